@@ -9,3 +9,4 @@
 
 pub mod cli;
 mod client;
+mod tune;

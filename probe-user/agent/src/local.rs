@@ -255,6 +255,11 @@ impl Local {
                     || Refused::of(RefusalReason::Host, "the cluster's settings are unknown".to_owned());
                 observed(self.cluster()?).settings().map(Answer::Configured).ok_or_else(unknown)
             }
+            Request::Survey { node, servers } => {
+                let silent =
+                    || Refused::of(RefusalReason::Host, "Patroni's REST API does not answer".to_owned());
+                observed(self.cluster()?).survey(&node, &servers).map(Answer::Survey).ok_or_else(silent)
+            }
             Request::ClusterIdentity => {
                 let unknown =
                     || Refused::of(RefusalReason::Host, "the cluster's identity is unknown".to_owned());

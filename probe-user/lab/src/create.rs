@@ -27,7 +27,7 @@ pub(crate) const BEAT: Duration = Duration::from_millis(250);
 const TAIL: usize = 12;
 
 impl Lab {
-    /// Creates a lab and returns when it is healthy. Patroni's lab then has one leader and two replicas that stream on its timeline, and
+    /// Creates a lab and returns when it is healthy. Patroni's lab then has one leader and replicas that stream on its timeline, and
     /// `HAProxy` has found them. Another system's has one leader and only followers, and `ready` succeeds on each node. If that fails,
     /// everything is removed again.
     ///
@@ -38,8 +38,8 @@ impl Lab {
             return Err(LabError::NotRoot);
         }
         let progress = Progress { listener, started: Instant::now() };
+        options.check()?;
         if let Some(system) = &options.system {
-            system.check()?;
             return Self::make(options, |layout| system::create(layout, system, options.patience, progress));
         }
         let servers = Servers::locate(&options.patroni)?;

@@ -62,7 +62,7 @@ impl Lab {
     fn bring_links_up(&self) -> Result<Vec<String>, LabError> {
         let mut repaired = Vec::new();
         for Machine { name: host, .. } in machines(self.layout()) {
-            let target = self.layout().namespace(&host);
+            let target = self.layout().namespace(host);
             for interface in network::links_down(&target)? {
                 network::switch_link(&target, interface, true)?;
                 repaired.push(format!("brought {interface} of {host} up"));
@@ -74,7 +74,7 @@ impl Lab {
     fn resume_stopped(&self) -> Result<Vec<String>, LabError> {
         let mut repaired = Vec::new();
         for Machine { name: host, .. } in machines(self.layout()) {
-            let target = self.layout().namespace(&host);
+            let target = self.layout().namespace(host);
             let mut names: Vec<String> = Vec::new();
             for pid in processes::stopped_in(&target) {
                 let name = processes::name(pid);

@@ -8,7 +8,10 @@ use std::{
     str::FromStr,
 };
 
-use netsplit_model::cluster::{Inventory, Target};
+use netsplit_model::cluster::{
+    Inventory, Target,
+    lab_setting::{NODE_NAMES, STORE_NAMES},
+};
 
 /// A lab's name: lower-case letters, digits and hyphens, 32 at most.
 ///
@@ -125,28 +128,27 @@ impl Layout {
     }
 
     pub fn data_dir(&self, host: LabMachine) -> PathBuf {
-        self.home(host).join("data")
+        self.on(host.into()).data_dir()
     }
 
     pub fn socket_dir(&self, host: LabMachine) -> PathBuf {
-        self.home(host).join("run")
+        self.on(host.into()).socket_dir()
     }
 
     pub fn log(&self, host: LabMachine, daemon: &str) -> PathBuf {
-        self.home(host).join(format!("{daemon}.log"))
+        self.on(host.into()).log(daemon)
     }
 
     pub fn pid_file(&self, host: LabMachine, daemon: &str) -> PathBuf {
-        self.home(host).join(format!("{daemon}.pid"))
+        self.on(host.into()).pid_file(daemon)
     }
 
     pub fn haproxy_socket(&self) -> PathBuf {
         self.home(LabMachine::Ha).join("haproxy.sock")
     }
 
-    /// Returns the pipe that replaces `/dev/watchdog`.
-    pub(super) fn watchdog(&self, host: LabMachine) -> PathBuf {
-        self.home(host).join("watchdog")
+    pub(crate) fn on(&self, machine: Machine) -> Place {
+        Place { home: self.folder(machine.name), target: self.namespace(machine.name) }
     }
 
     pub fn target(&self, host: LabMachine) -> Target {
@@ -158,14 +160,14 @@ impl Layout {
         self.namespace("sw")
     }
 
-    /// Returns the namespaces of Patroni's lab.
+    /// Returns the namespaces of Patroni's lab with three nodes.
     pub fn targets(&self) -> Vec<Target> {
         self.targets_of(&LabMachine::ALL.map(Into::into))
     }
 
     /// Returns the namespaces of a lab with these machines.
     pub(crate) fn targets_of(&self, machines: &[Machine]) -> Vec<Target> {
-        [self.switch()].into_iter().chain(machines.iter().map(|it| self.namespace(&it.name))).collect()
+        [self.switch()].into_iter().chain(machines.iter().map(|it| self.namespace(it.name))).collect()
     }
 
     /// Returns a namespace of this lab. The last part has no hyphen, so two labs never share a name.
@@ -178,32 +180,77 @@ impl Layout {
     }
 }
 
+/// The folder and the namespace of one machine in a lab.
+pub(crate) struct Place {
+    pub home: PathBuf,
+    pub target: Target,
+}
+
+impl Place {
+    pub(crate) fn data_dir(&self) -> PathBuf {
+        self.home.join("data")
+    }
+
+    pub(crate) fn socket_dir(&self) -> PathBuf {
+        self.home.join("run")
+    }
+
+    pub(crate) fn log(&self, daemon: &str) -> PathBuf {
+        self.home.join(format!("{daemon}.log"))
+    }
+
+    pub(crate) fn pid_file(&self, daemon: &str) -> PathBuf {
+        self.home.join(format!("{daemon}.pid"))
+    }
+
+    /// Returns the pipe that replaces `/dev/watchdog`.
+    pub(crate) fn watchdog(&self) -> PathBuf {
+        self.home.join("watchdog")
+    }
+}
+
 /// A machine of any lab: a network namespace with an address of its own.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Machine {
-    pub name: String,
+    pub name: &'static str,
     pub address: Ipv4Addr,
 }
 
 impl Machine {
-    /// The largest number of nodes in a system's lab.
-    pub(crate) const MOST_NODES: u8 = 9;
-
-    /// Returns the nodes of a system's lab: `n1`, `n2` and so on.
+    /// Returns the nodes of a system's lab.
     pub(crate) fn nodes(count: u8) -> impl Iterator<Item = Self> {
-        (1..=count.min(Self::MOST_NODES))
-            .map(|index| Self { name: format!("n{index}"), address: Ipv4Addr::new(10, 88, 0, 10 + index) })
+        Self::numbered(&["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"], 11).take(count.into())
+    }
+
+    /// Returns all nodes that Patroni's lab can have.
+    pub(crate) fn postgres() -> impl Iterator<Item = Self> {
+        Self::numbered(&NODE_NAMES, 11)
+    }
+
+    fn numbered(names: &'static [&'static str], first: u8) -> impl Iterator<Item = Self> {
+        names.iter().zip(first..).map(|(name, last)| Self { name, address: Ipv4Addr::new(10, 88, 0, last) })
     }
 
     /// Returns every machine that a lab can have.
     pub(crate) fn possible() -> Vec<Self> {
-        LabMachine::ALL.into_iter().map(Into::into).chain(Self::nodes(Self::MOST_NODES)).collect()
+        let servers = Self::postgres().chain(Self::nodes(u8::MAX)).chain(Self::numbered(&STORE_NAMES, 20));
+        servers.chain([LabMachine::Ha.into(), LabMachine::Mon.into()]).collect()
+    }
+
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        Self::possible().into_iter().find(|machine| machine.name == name)
+    }
+}
+
+impl fmt::Display for Machine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name)
     }
 }
 
 impl From<LabMachine> for Machine {
     fn from(machine: LabMachine) -> Self {
-        Self { name: machine.name().to_owned(), address: machine.address() }
+        Self { name: machine.name(), address: machine.address() }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Clusters in network namespaces: three Patroni nodes with etcd and `HAProxy`, or the nodes of any `[system]`. Each has an observer.
+//! Clusters in network namespaces: Patroni nodes with etcd and `HAProxy`, or the nodes of any `[system]`. Each has an observer.
 //!
 //! [`Lab::up`] makes everything and returns when the cluster is healthy; [`Lab::down`] leaves no trace.
 //! Each machine of the cluster is a network namespace with one interface on a common bridge.

@@ -121,14 +121,13 @@ fn whole(layout: &Layout) -> Result<(), LabError> {
     }
 }
 
-/// Returns the machines of a lab. The folders of the nodes show whether it is a system's, and how many it has.
+/// Returns the machines of a lab: those with a folder, and the observer's.
 pub(crate) fn machines(layout: &Layout) -> Vec<Machine> {
-    let nodes: Vec<_> =
-        Machine::nodes(Machine::MOST_NODES).filter(|it| layout.folder(&it.name).is_dir()).collect();
-    if nodes.is_empty() {
-        return LabMachine::ALL.map(Into::into).into();
+    let mut all = Machine::possible();
+    if layout.root().is_dir() {
+        all.retain(|it| *it == LabMachine::Mon.into() || layout.folder(it.name).is_dir());
     }
-    nodes.into_iter().chain([LabMachine::Mon.into()]).collect()
+    all
 }
 
 /// Checks whether a lab's state and its namespaces exist.
@@ -177,12 +176,12 @@ impl Lab {
     pub fn exec(&self, machine: &str, program: &OsStr, args: &[OsString]) -> LabError {
         let known = machines(&self.layout);
         let Some(found) = known.iter().find(|known| known.name == machine) else {
-            let known = known.into_iter().map(|known| known.name).collect();
+            let known = known.into_iter().map(|known| known.name.to_owned()).collect();
             return LabError::NoMachine { lab: self.layout.name().clone(), name: machine.to_owned(), known };
         };
         let command = match self.of_system() {
             Some(system) => Ok(system.command(found, program, args)),
-            None => self.command(LabMachine::named(machine).unwrap_or(LabMachine::Mon), program, args),
+            None => self.command_on(*found, program, args),
         };
         let mut command = match command {
             Ok(command) => command,

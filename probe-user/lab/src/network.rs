@@ -34,6 +34,13 @@ pub(super) fn create(layout: &Layout, machines: &[Machine]) -> Result<(), LabErr
     ip(&["-n", name(&switch)], &ports).map(drop)
 }
 
+/// Stops the bridge from passing frames among these machines. They still reach all others.
+pub(super) fn separate(layout: &Layout, machines: &[Machine]) -> Result<(), LabError> {
+    let commands: Vec<_> =
+        machines.iter().map(|host| format!("link set v-{host} type bridge_slave isolated on")).collect();
+    ip(&["-n", name(&layout.switch())], &commands).map(drop)
+}
+
 /// Removes the lab's namespaces. A missing one is no error.
 pub(super) fn remove(targets: &[Target]) -> Result<(), LabError> {
     for target in targets.iter().filter(|target| target.namespace_path().exists()) {

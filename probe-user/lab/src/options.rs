@@ -2,8 +2,8 @@
 
 use std::{fmt, time::Duration};
 
-use super::{LabName, Settings, SystemOptions};
-use netsplit_model::cluster::{LocalConnection, Timings};
+use super::{LabError, LabName, Settings, SystemOptions, patroni::Shape};
+use netsplit_model::cluster::{HaproxyChecks, LocalConnection, Timings};
 
 /// How many members etcd has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -54,9 +54,19 @@ impl Options {
     /// The Patroni that a lab runs by default.
     pub const PATRONI: &'static str = netsplit_setup::patroni::DEFAULT;
 
-    /// Returns whether the timings are shorter than Patroni's defaults. `HAProxy`'s timings follow them.
-    pub(super) fn is_fast(&self) -> bool {
-        self.timings.loop_wait < Timings::DEFAULT.loop_wait
+    /// Changes Patroni's timings and nothing else. A lab would otherwise choose `HAProxy`'s checks by them.
+    pub fn set_timings(&mut self, timings: Timings) {
+        let kept = HaproxyChecks::keep(&self.settings.texts(), self.timings, timings);
+        self.settings.dynamic.extend(kept.iter().filter_map(|setting| setting.parse().ok()));
+        self.timings = timings;
+    }
+
+    /// Refuses settings and tags of machines that the lab would not have.
+    pub fn check(&self) -> Result<(), LabError> {
+        match &self.system {
+            Some(system) => system.check(),
+            None => Shape::of(self).check(&self.settings).map_err(LabError::Setting),
+        }
     }
 }
 
@@ -85,7 +95,7 @@ pub enum StartupStage {
     Etcd,
     /// A Patroni has initialised PostgreSQL and holds the leader key.
     Leader,
-    /// The other two stream from it.
+    /// The others stream from it.
     Replicas,
     /// `HAProxy` has found the primary and the replicas.
     Haproxy,
@@ -101,7 +111,7 @@ impl fmt::Display for StartupStage {
             Self::Network => "network namespaces",
             Self::Etcd => "etcd",
             Self::Leader => "a leader",
-            Self::Replicas => "two streaming replicas",
+            Self::Replicas => "streaming replicas",
             Self::Haproxy => "HAProxy",
             Self::Servers => "the servers",
             Self::Health => "a healthy cluster",

@@ -13,7 +13,7 @@ use super::{Layout, layout::Machine, processes};
 use netsplit_model::clock::wait_until;
 
 pub(crate) fn data_dir(layout: &Layout, machine: &Machine) -> PathBuf {
-    layout.folder(&machine.name).join("data")
+    layout.folder(machine.name).join("data")
 }
 
 pub(crate) fn pid_file(layout: &Layout, machine: &Machine) -> PathBuf {
@@ -26,7 +26,7 @@ pub(crate) fn pid_file(layout: &Layout, machine: &Machine) -> PathBuf {
 pub(crate) fn stop(layout: &Layout, machines: &[Machine]) {
     let mut waiting = Vec::new();
     for machine in machines {
-        let target = layout.namespace(&machine.name);
+        let target = layout.namespace(machine.name);
         let send =
             |pid, signal| processes::signal(pid, std::slice::from_ref(&target), signal).unwrap_or(false);
         if let Some(postmaster) = processes::pid_of(&pid_file(layout, machine), &target) {

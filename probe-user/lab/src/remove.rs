@@ -36,7 +36,7 @@ pub(super) fn remove(layout: &Layout) -> Result<bool, LabError> {
 /// Copies the logs and configurations of a failed lab to a folder that is not removed.
 pub(super) fn keep_logs(layout: &Layout) {
     for machine in Machine::possible() {
-        for entry in fs::read_dir(layout.folder(&machine.name)).into_iter().flatten().flatten() {
+        for entry in fs::read_dir(layout.folder(machine.name)).into_iter().flatten().flatten() {
             let from = entry.path();
             let worth =
                 from.extension().is_some_and(|e| ["log", "yml", "cfg", "conf"].iter().any(|it| e == *it));

@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, process::Command};
 
-use super::{EtcdMembers, Lab, LabMachine, LabName, lifecycle::machines};
+use super::{Lab, LabMachine, LabName, Options, layout::Machine, lifecycle::machines, patroni::Shape};
 use netsplit_agent::ServiceManager;
 use netsplit_model::{
     causes::Failure,
@@ -28,8 +28,8 @@ impl LabServices {
         Ok(lab)
     }
 
-    fn of_patroni(&self, node: &Node) -> Result<LabMachine, Failure> {
-        LabMachine::named(&node.name).ok_or_else(|| self.no_machine(node))
+    fn of_patroni(&self, node: &Node) -> Result<Machine, Failure> {
+        Machine::named(&node.name).ok_or_else(|| self.no_machine(node))
     }
 
     fn no_machine(&self, node: &Node) -> Failure {
@@ -47,8 +47,8 @@ impl ServiceManager for LabServices {
         if let Some(system) = lab.of_system() {
             return system.machine(name);
         }
-        let host = LabMachine::named(name)?;
-        let node = Node::new(name, lab.layout().target(host), host.address().into());
+        let host = machines(lab.layout()).into_iter().find(|it| it.name == name)?;
+        let node = Node::new(name, lab.layout().on(host).target, host.address.into());
         Some(Node { postgres_port: 0, rest_port: 0, ..node })
     }
 
@@ -56,11 +56,13 @@ impl ServiceManager for LabServices {
         if self.has_system() {
             return Vec::new();
         }
-        let one_etcd = Lab::open(&self.0).is_ok_and(|lab| lab.etcd_members() == EtcdMembers::One);
-        match server.own_machine() {
-            Some(name) if server == Server::Haproxy || one_etcd => vec![name],
-            _ => LabMachine::POSTGRES.map(LabMachine::name).to_vec(),
-        }
+        let shape = Lab::open(&self.0).map_or_else(|_| Shape::of(&Options::default()), |lab| lab.shape());
+        let machines = match server {
+            Server::Haproxy => vec![LabMachine::Ha.into()],
+            Server::Etcd => shape.etcd,
+            _ => shape.nodes,
+        };
+        machines.iter().map(|it| it.name).collect()
     }
 
     fn manages(&self, node: &Node) -> bool {
@@ -74,8 +76,8 @@ impl ServiceManager for LabServices {
         }
         let host = self.of_patroni(node)?;
         Ok(match server {
-            Server::Postgres | Server::Patroni => lab.start_patroni(host),
-            Server::Etcd => lab.start_etcd(host),
+            Server::Postgres | Server::Patroni => lab.start_patroni_on(host),
+            Server::Etcd => lab.start_etcd_on(host),
             Server::Haproxy => lab.start_haproxy(),
             Server::Named(name) => return Err(format!("the lab `{}` has no server `{name}`", self.0).into()),
         }?)
@@ -87,7 +89,7 @@ impl ServiceManager for LabServices {
             return Ok(system.switch(&node.name, on)?);
         }
         let host = self.of_patroni(node)?;
-        Ok(if on { lab.power_on(host) } else { lab.power_off(host) }?)
+        Ok(lab.switch(host, on)?)
     }
 
     fn patronictl(&self, _: &Node, arguments: &[String]) -> Result<Command, Failure> {

@@ -27,7 +27,7 @@ pub struct LabStatus {
     pub system: Option<String>,
     /// Whether Patroni is in maintenance mode. Then it promotes no node, and does not start a stopped PostgreSQL again.
     pub paused: bool,
-    /// Whether the cluster is healthy: it has a leader, and two replicas stream from the leader on its timeline. Another system is healthy
+    /// Whether the cluster is healthy: it has a leader, and all other nodes stream from the leader on its timeline. Another system is healthy
     /// if it has no `problems`.
     pub healthy: bool,
     /// Why another system than Patroni is not healthy, in words.

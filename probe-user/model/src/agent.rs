@@ -13,11 +13,14 @@ pub use action::{
     Signal, Via,
 };
 pub use check::{Ability, CheckResult};
-pub use discovered::{Discovered, FoundHaproxy, FoundInPod, FoundPatroni, FoundPgbouncer, PatroniChoice};
+pub use discovered::{
+    Discovered, FoundHaproxy, FoundInPod, FoundPatroni, FoundPgbouncer, PatroniChoice, Survey,
+};
 pub use refusal::{RefusalReason, Refused};
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
     time::Duration,
 };
 
@@ -199,6 +202,8 @@ pub enum Request {
     Dependents,
     /// Ask the cluster from the observer's place for its settings. Answer: [`Configured`](crate::events::Configured).
     Settings,
+    /// Read on a node what a twin copies, and measure the round trips from there to these servers. Changes nothing. Answer: [`Survey`].
+    Survey { node: String, servers: Vec<SocketAddr> },
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.
@@ -229,6 +234,7 @@ pub enum Answer {
     Outcome(ActionOutcome),
     PutBack(PutBack),
     Configured(crate::events::Configured),
+    Survey(Survey),
 }
 
 /// A command of a scenario, and a node on which it runs.

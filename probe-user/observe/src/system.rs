@@ -1,11 +1,11 @@
 //! What the agent has to know of a kind of system.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::SocketAddr};
 
 use crate::{InsideObservers, ObserveError, Watcher};
 use netsplit_model::events::{Configured, NodeRole};
 use netsplit_model::{
-    agent::{CheckResult, Watching},
+    agent::{CheckResult, Survey, Watching},
     clients::{ClientsOrder, ClusterIdentity},
     cluster::Node,
     policy::Roles,
@@ -31,6 +31,11 @@ pub trait Observed {
 
     /// Reads the settings that are in force, if the system has some that netsplit knows.
     fn settings(&self) -> Option<Configured> {
+        None
+    }
+
+    /// Reads on a node what a twin copies, if the system can have a twin and the node answers.
+    fn survey(&self, _node: &str, _servers: &[SocketAddr]) -> Option<Survey> {
         None
     }
 

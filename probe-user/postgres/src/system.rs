@@ -1,6 +1,6 @@
 //! PostgreSQL as a kind of system, under Patroni or under another manager.
 
-use std::{cell::OnceCell, collections::BTreeMap};
+use std::{cell::OnceCell, collections::BTreeMap, net::SocketAddr};
 
 use crate::{
     access::{Access, only_host},
@@ -19,7 +19,7 @@ use crate::{
 };
 use netsplit_host::{block_on, is_here, within};
 use netsplit_model::{
-    agent::{CheckResult, Watching},
+    agent::{CheckResult, Survey, Watching},
     clients::{ClientsOrder, ClusterIdentity},
     cluster::{Inventory, Node, Observer, Server},
     events::{Configured, NodeRole, Source, Trouble},
@@ -100,6 +100,14 @@ impl Observed for Postgres<'_> {
     fn settings(&self) -> Option<Configured> {
         let cluster = Some(&self.cluster).filter(|it| has_patroni(it))?;
         within(cluster.observed_from(), || block_on(examine::configured(cluster, &Access::of(cluster))))
+            .ok()?
+            .ok()?
+    }
+
+    fn survey(&self, node: &str, servers: &[SocketAddr]) -> Option<Survey> {
+        let cluster = Some(&self.cluster).filter(|it| has_patroni(it))?;
+        let node = cluster.node(node)?;
+        within(&node.transport, || block_on(examine::survey(node, &Access::of(cluster), servers)))
             .ok()?
             .ok()?
     }

@@ -19,7 +19,9 @@ mod kubernetes;
 mod lanes;
 mod markdown;
 mod numbers;
-mod page;
+// For the pages of the command itself. It is no part of the public interface.
+#[doc(hidden)]
+pub mod page;
 mod paint;
 mod patroni;
 mod postgres;

@@ -20,7 +20,7 @@ impl Paint {
         }
     }
 
-    pub(crate) fn bold(self, text: &str) -> String {
+    pub fn bold(self, text: &str) -> String {
         self.text(text, Style::new().bold())
     }
 

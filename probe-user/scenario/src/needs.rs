@@ -104,7 +104,7 @@ impl Step {
                 | Condition::HasLeader
                 | Condition::MemberBack => Needs::Roles,
                 Condition::Node(condition) => condition.needs(),
-                Condition::Logged(_) => Needs::Patroni,
+                Condition::Logged(_) | Condition::LeaderRenewed => Needs::Patroni,
                 _ => Needs::Nothing,
             },
             _ => Needs::Nothing,

@@ -3,20 +3,25 @@
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
-use miette::IntoDiagnostic;
+use miette::{IntoDiagnostic, WrapErr};
 
 use super::{
     ExitCode,
+    cluster::report,
     interrupt::Interrupt,
-    labs::pools,
-    output::{print, print_json, print_lines, print_painted, say_reports, width},
+    lab::warnings::warnings,
+    labs::{like, pools},
+    output::{listed, print, print_json, print_lines, print_painted, say, say_reports, width},
     run::{ProgressOutput, RunClusterArgs, complete, directory, reserve},
 };
 use netsplit_judge::{
     compare::{self, Comparison, ComparisonSettings, Factor, Variant, check_factors, variants},
     crew::{CrewListener, CrewNotice, LabWork, about},
+    scenario::PreparedScenario,
+    suite::Suite,
     verdict::RunVerdict,
 };
+use netsplit_lab::Options;
 use netsplit_model::{cluster::Inventory, cut::BackendChoice};
 use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
 
@@ -34,13 +39,17 @@ use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
     netsplit compare policies/comparisons/drop-reject-reset.toml --vary action=drop,reject,reset --system policies/systems/etcd.toml\n  \
     netsplit compare policies/scenarios/primary-5432-drop.toml --vary timings=fast,default --lab fast --labs 2\n  \
     netsplit compare policies/scenarios/primary-5432-drop.toml --vary synchronous_mode=false,true --lab fast\n  \
+    netsplit compare policies/partitions --vary haproxy.inter=1s,3s --lab fast --labs 2\n  \
     netsplit compare policies/scenarios/primary-5432-drop.toml --vary step.4.wait=5s,30s --repeat 8\n\n\
     Exit codes: 0 all runs count, 3 some could not be made, 4 some are invalid (their cut hit nothing, or leaked), \
     130 interrupted")]
 pub(super) struct Args {
-    /// The scenario.
+    /// The scenario, or a folder of them. A folder gives one table of settings against scenarios.
     #[arg(value_name = "SCENARIO")]
     scenario: PathBuf,
+    /// Compare only these scenarios of the folder; `*` stands for any text.
+    #[arg(long, value_name = "ID", value_delimiter = ',')]
+    only: Vec<String>,
     /// What to vary, and its values. Can be repeated: then every combination runs.
     #[arg(long, value_name = "KEY=A,B", required = true)]
     vary: Vec<Factor>,
@@ -89,18 +98,21 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         miette::ensure!(is_new, help = "name all its values in one --vary", "`{key}` is varied twice");
     }
     // A cluster that cannot be read is reported below, after the mistakes in the scenario.
-    if !args.list
-        && let Ok(cluster) = args.cluster.planned()
-    {
-        check_factors(&args.vary, &cluster)?;
+    let cluster = (!args.list).then(|| args.cluster.planned());
+    if let Some(Ok(cluster)) = &cluster {
+        check_factors(&args.vary, cluster)?;
     }
     // All files are read before anything is touched.
-    let variants = variants(&args.scenario, &args.vary)?;
+    let (settings, variants) = plan(args)?;
+    cluster.transpose()?;
     if args.list {
         print_lines(variants.iter().map(|variant| &variant.name))?;
         return Ok(ExitCode::Success);
     }
     args.cluster.refuse_mistakes(variants.iter().map(|variant| &variant.prepared))?;
+    if let Some(main) = args.cluster.options("compare")? {
+        check_labs(&main, &args.vary, &variants)?;
+    }
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
     let (mut labs, _occupied) = args.cluster.labs("compare", Some(args.labs), args.backend, &stop)?;
@@ -116,7 +128,6 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     if !args.cluster.agrees(scenarios, &labs, reserved.as_deref())? {
         return Ok(ExitCode::Interrupted);
     }
-    let settings = settings(args, &variants);
     let directory = directory(args.out.as_deref(), &format!("compare-{}", settings.scenario));
     let mut progress = ComparisonProgress::begin(&settings, &directory);
     let comparison =
@@ -141,18 +152,75 @@ fn check_needs(variants: &[Variant], standing: &Inventory) -> miette::Result<()>
     Ok(())
 }
 
-fn settings(args: &Args, variants: &[Variant]) -> ComparisonSettings {
-    let scenario = variants.first().map(|variant| variant.prepared.scenario());
-    ComparisonSettings {
-        scenario: scenario.map(|scenario| scenario.id.clone()).unwrap_or_default(),
-        title: scenario.map(|scenario| scenario.title.clone()).unwrap_or_default(),
-        description: scenario.and_then(|scenario| scenario.description.clone()),
-        factors: args.vary.clone(),
-        cells: variants.iter().map(|variant| variant.levels.clone()).collect(),
-        repeat: args.repeat,
-        seed: args.seed.unwrap_or_else(|| fastrand::u32(..).into()),
-        labs: args.labs,
+/// Reads the scenario or the folder, and makes a variant for each combination.
+fn plan(args: &Args) -> miette::Result<(ComparisonSettings, Vec<Variant>)> {
+    let mut factors = args.vary.clone();
+    let (scenario, title, description, all) = if args.scenario.is_dir() {
+        let suite = Suite::load(std::slice::from_ref(&args.scenario))?.only(&args.only)?;
+        let all = variants_of_suite(&suite, &factors)?;
+        let levels = suite.scenarios().map(|it| it.scenario().id.clone()).collect();
+        factors.push(Factor { key: Factor::SCENARIO.to_owned(), levels });
+        (suite.id, suite.title, suite.description, all)
+    } else {
+        miette::ensure!(
+            args.only.is_empty(),
+            help = "name a folder, or leave it out",
+            "`--only` chooses among the scenarios of a folder"
+        );
+        let all = variants(&args.scenario, &factors)?;
+        let first = all[0].prepared.scenario().clone();
+        (first.id, first.title, first.description, all)
+    };
+    let cells = all.iter().map(|variant| variant.levels.clone()).collect();
+    let seed = args.seed.unwrap_or_else(|| fastrand::u32(..).into());
+    Ok((
+        ComparisonSettings {
+            scenario,
+            title,
+            description,
+            factors,
+            cells,
+            repeat: args.repeat,
+            seed,
+            labs: args.labs,
+        },
+        all,
+    ))
+}
+
+fn variants_of_suite(suite: &Suite, factors: &[Factor]) -> miette::Result<Vec<Variant>> {
+    let mut all = Vec::new();
+    for scenario in suite.scenarios().map(PreparedScenario::scenario) {
+        let (id, file) = (&scenario.id, Path::new(scenario.file.as_deref().unwrap_or_default()));
+        let of_one = variants(file, factors)
+            .wrap_err_with(|| format!("`{id}` cannot be compared; `--only` chooses other scenarios"))?;
+        all.extend(of_one.into_iter().map(|Variant { levels, name, prepared, backend }| Variant {
+            levels: [levels, vec![id.clone()]].concat(),
+            name: format!("{id}-{name}"),
+            // The folder's `suite.toml` can have limits.
+            prepared: prepared.accepting(&scenario.accept),
+            backend,
+        }));
     }
+    Ok(all)
+}
+
+/// Refuses a combination whose lab cannot be made, and warns of one that Patroni would change.
+fn check_labs(main: &Options, factors: &[Factor], variants: &[Variant]) -> miette::Result<()> {
+    let mut said = warnings(main);
+    for variant in variants {
+        let lab = like(main, &variant.prepared.scenario().lab);
+        lab.check().map_err(report)?;
+        for warning in warnings(&lab) {
+            if !said.contains(&warning) {
+                let levels =
+                    factors.iter().zip(&variant.levels).map(|(it, level)| format!("{}={level}", it.key));
+                say(&format!("warning: with {}, {warning}", listed(levels, " and ")));
+                said.push(warning);
+            }
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn show(comparison: &Comparison, directory: &Path, format: Format) -> miette::Result<ExitCode> {
@@ -216,14 +284,7 @@ impl CrewListener for ComparisonProgress {
             }
             CrewNotice::Begins { job, .. } => self.output.message(&job.directory),
             CrewNotice::Over { number, of, job, run, took, left, .. } => {
-                let word = match run.ok().map(|run| run.verdict) {
-                    Some(RunVerdict::Pass) => "as expected",
-                    Some(RunVerdict::Unknown) => "as expected; acceptable is UNKNOWN",
-                    Some(RunVerdict::NotAcceptable) => "as expected, NOT ACCEPTABLE",
-                    Some(RunVerdict::Fail) => "not as expected",
-                    Some(RunVerdict::Invalid) => "INVALID",
-                    Some(RunVerdict::Error) | None => "ERROR",
-                };
+                let word = in_words(run.ok().map(|run| run.verdict));
                 let reason = run.map_or_else(Some, |run| run.reason.as_deref());
                 let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
                 let (name, seconds, left) = (&job.directory, took.as_secs_f64(), about(left));
@@ -235,5 +296,16 @@ impl CrewListener for ComparisonProgress {
             }
             _ => {}
         }
+    }
+}
+
+pub(super) fn in_words(verdict: Option<RunVerdict>) -> &'static str {
+    match verdict {
+        Some(RunVerdict::Pass) => "as expected",
+        Some(RunVerdict::Unknown) => "as expected; acceptable is UNKNOWN",
+        Some(RunVerdict::NotAcceptable) => "as expected, NOT ACCEPTABLE",
+        Some(RunVerdict::Fail) => "not as expected",
+        Some(RunVerdict::Invalid) => "INVALID",
+        Some(RunVerdict::Error) | None => "ERROR",
     }
 }

@@ -1,18 +1,21 @@
 //! `netsplit lab`.
 
+mod choice;
 mod hosts;
 mod setup;
 mod status;
 pub(super) mod system;
+mod twin;
 mod up;
 pub(super) mod warnings;
 
 use std::ffi::OsString;
 
+pub(super) use choice::{LabChoice, Preset, set_etcd};
 use clap::Subcommand;
 pub(super) use system::{SystemArgs, load as load_system};
+pub(super) use twin::{LikeArgs, Twin};
 use up::Name;
-pub(super) use up::Preset;
 
 use super::{
     ExitCode,

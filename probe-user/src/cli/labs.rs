@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::agent::HostConnector;
+use super::{agent::HostConnector, lab::set_etcd};
 use netsplit_judge::{
     crew::{ClusterPool, Job},
     runner::{self, Cluster, Cutting, RunError, RunListener},
@@ -229,7 +229,7 @@ fn with_help(error: LabError) -> Failure {
 }
 
 /// Returns the options for a lab that differs from this one only in its needs. Its name says how it differs.
-fn like(options: &Options, needs: &LabNeeds) -> Options {
+pub(super) fn like(options: &Options, needs: &LabNeeds) -> Options {
     let mut like = options.clone();
     let mut short = Vec::new();
     if let Some(local) = needs.local {
@@ -245,7 +245,7 @@ fn like(options: &Options, needs: &LabNeeds) -> Options {
         short.push(if watchdog { "watchdog" } else { "plain" }.to_owned());
     }
     if let Some(members) = needs.etcd_members {
-        like.etcd = if members == 3 { EtcdMembers::Three } else { EtcdMembers::One };
+        set_etcd(&mut like, if members == 3 { EtcdMembers::Three } else { EtcdMembers::One });
         short.push(format!("etcd{members}"));
     }
     if !needs.set.is_empty() {
@@ -271,6 +271,8 @@ fn like(options: &Options, needs: &LabNeeds) -> Options {
             short.push(format!("{letter}{wanted}"));
         }
     }
+    let timings = std::mem::replace(&mut like.timings, options.timings);
+    like.set_timings(timings);
     if !short.is_empty() {
         like.name = options.name.with(&short.join("-"));
     }

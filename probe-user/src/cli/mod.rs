@@ -28,6 +28,7 @@ mod revert;
 mod run;
 mod schema;
 mod status;
+mod tune;
 mod typed;
 mod watch;
 
@@ -96,6 +97,7 @@ enum Verb {
     Status(status::Args),
     Run(run::Args),
     Compare(compare::Args),
+    Tune(tune::Args),
     Hunt(hunt::Args),
     Watch(watch::Args),
     Report(report::Args),
@@ -141,6 +143,7 @@ impl Cli {
             Verb::Status(args) => status::run(&args),
             Verb::Run(args) => run::run(&args, self.verbose),
             Verb::Compare(args) => compare::run(&args),
+            Verb::Tune(args) => tune::run(&args),
             Verb::Hunt(args) => hunt::run(&args),
             Verb::Watch(args) => watch::run(&args),
             Verb::Report(args) => report::run(&args),

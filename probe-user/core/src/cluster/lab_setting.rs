@@ -1,5 +1,27 @@
-//! A lab's settings, each written as `KEY=VALUE`. Most of them are Patroni's dynamic configuration. Keys below `haproxy` and `client`
-//! are the lab's own.
+//! A lab's settings, each written as `KEY=VALUE`. Most of them are Patroni's dynamic configuration. Keys below `cluster`, `haproxy`
+//! and `client` are the lab's own.
+
+use std::collections::BTreeSet;
+
+use super::HaproxyChecks;
+
+/// The names that PostgreSQL's nodes can have in a lab.
+pub const NODE_NAMES: [&str; 7] = ["pg1", "pg2", "pg3", "pg4", "pg5", "pg6", "pg7"];
+
+/// The names of a lab's machines that run only etcd.
+pub const STORE_NAMES: [&str; 7] = ["dcs", "dcs2", "dcs3", "dcs4", "dcs5", "dcs6", "dcs7"];
+
+/// The number of PostgreSQL's nodes. The default is 3.
+pub const NODES: &str = "cluster.nodes";
+
+/// The machines with a member of etcd, such as `pg1+pg2+dcs`.
+pub const ETCD: &str = "cluster.etcd";
+
+/// Whether clients reach each PostgreSQL through a pgbouncer on its node. The default is `false`.
+pub const PGBOUNCER: &str = "cluster.pgbouncer";
+
+/// The round trip among the machines of PostgreSQL and etcd, such as `20ms`. `cluster.round_trip.pg1.pg3` is that of one pair.
+pub const ROUND_TRIP: &str = "cluster.round_trip";
 
 /// Whether `HAProxy` ends its sessions to a server that it marks as down. The default is `true`.
 pub const SHUTDOWN_SESSIONS: &str = "haproxy.shutdown_sessions";
@@ -14,6 +36,7 @@ pub const CONNECT_TIMEOUT: &str = "client.connect_timeout";
 pub const FIRST_WORDS: &[&str] = &[
     "check_timeline",
     "client",
+    "cluster",
     "failsafe_mode",
     "haproxy",
     "ignore_slots",
@@ -38,7 +61,7 @@ pub const FIRST_WORDS: &[&str] = &[
 
 /// Returns whether the lab itself reads this key or setting, and not Patroni.
 pub fn is_own(key: &str) -> bool {
-    key.starts_with("haproxy.") || key.starts_with("client.")
+    ["cluster.", "haproxy.", "client."].iter().any(|start| key.starts_with(start))
 }
 
 pub fn key(setting: &str) -> &str {
@@ -54,19 +77,46 @@ pub fn value<'s>(settings: impl IntoIterator<Item = &'s String>, key: &str) -> O
 pub fn check(setting: &str) -> Result<(), String> {
     let parts = setting.split_once('=');
     let parts = parts.filter(|(key, value)| !value.is_empty() && key.split('.').all(|part| !part.is_empty()));
-    let fix = match parts {
-        None => "write KEY=VALUE, such as `synchronous_mode=true`".to_owned(),
-        Some((SHUTDOWN_SESSIONS, "true" | "false") | (ROUTE, "haproxy" | "hosts")) => return Ok(()),
-        Some((SHUTDOWN_SESSIONS, _)) => "write `true` or `false`".to_owned(),
-        Some((ROUTE, _)) => "write `haproxy` or `hosts`".to_owned(),
-        Some((CONNECT_TIMEOUT, seconds)) if seconds.parse::<u16>().is_ok() => return Ok(()),
-        Some((CONNECT_TIMEOUT, _)) => "write whole seconds, or 0 for no limit".to_owned(),
-        Some((key, _)) if is_own(key) => {
-            format!("use `{SHUTDOWN_SESSIONS}`, `{ROUTE}` or `{CONNECT_TIMEOUT}`")
-        }
-        Some(_) => return Ok(()),
+    let checked = match parts {
+        None => Err("write KEY=VALUE, such as `synchronous_mode=true`".to_owned()),
+        Some((key, value)) if is_own(key) => check_own(key, value),
+        Some(_) => Ok(()),
     };
-    Err(format!("`{setting}` is no setting: {fix}"))
+    checked.map_err(|fix| format!("`{setting}` is no setting: {fix}"))
+}
+
+fn check_own(key: &str, value: &str) -> Result<(), String> {
+    let are_machines = |names: &[&str]| {
+        let known = names.iter().filter(|name| NODE_NAMES.contains(name) || STORE_NAMES.contains(name));
+        known.collect::<BTreeSet<_>>().len() == names.len()
+    };
+    let (is_valid, fix) = match key.split('.').collect::<Vec<_>>()[..] {
+        ["haproxy", key] => return HaproxyChecks::check(key, value),
+        ["client", "route"] => (["haproxy", "hosts"].contains(&value), "write `haproxy` or `hosts`"),
+        ["client", "connect_timeout"] => {
+            (value.parse::<u16>().is_ok(), "write whole seconds, or 0 for no limit")
+        }
+        ["cluster", "nodes"] => (matches!(value.parse(), Ok(2..=7_u8)), "Patroni's lab has 2 to 7 nodes"),
+        ["cluster", "pgbouncer"] => (value.parse::<bool>().is_ok(), "write `true` or `false`"),
+        ["cluster", "etcd"] => (
+            are_machines(&value.split('+').collect::<Vec<_>>()),
+            "name the machine of each member, as in `pg1+pg2+dcs` or `dcs+dcs2+dcs3`",
+        ),
+        ["cluster", "round_trip", ref pair @ ..] if [0, 2].contains(&pair.len()) && are_machines(pair) => {
+            (round_trip_ms(value).is_some(), "write whole milliseconds, from `0ms` to `500ms`")
+        }
+        _ => {
+            return Err(format!(
+                "use `{NODES}`, `{ETCD}`, `{PGBOUNCER}`, `{ROUND_TRIP}`, `{ROUND_TRIP}.pg1.pg2`, `{ROUTE}` or `{CONNECT_TIMEOUT}`"
+            ));
+        }
+    };
+    if is_valid { Ok(()) } else { Err(fix.to_owned()) }
+}
+
+/// Reads the value of [`ROUND_TRIP`]. With a longer one, a lab's etcd would not keep a leader.
+pub fn round_trip_ms(value: &str) -> Option<u16> {
+    value.strip_suffix("ms")?.parse().ok().filter(|ms| *ms <= 500)
 }
 
 #[cfg(test)]
@@ -75,14 +125,31 @@ mod tests {
 
     #[test]
     fn the_labs_own_settings_are_checked() {
-        for good in
-            ["haproxy.shutdown_sessions=false", "client.route=hosts", "client.connect_timeout=0", "x.y=z"]
-        {
+        for good in [
+            "haproxy.shutdown_sessions=false",
+            "client.route=hosts",
+            "client.connect_timeout=0",
+            "x.y=z",
+            "cluster.etcd=pg1+dcs2",
+            "cluster.round_trip.pg1.dcs=2ms",
+        ] {
             assert_eq!(check(good), Ok(()));
         }
-        for bad in
-            ["haproxy.shutdown_sessions=off", "haproxy.x=1", "client.route=x", "client.connect_timeout=2s"]
-        {
+        for bad in [
+            "haproxy.shutdown_sessions=off",
+            "haproxy.x=1",
+            "client.route=x",
+            "client.connect_timeout=2s",
+            "haproxy.inter=3",
+            "haproxy.inter=0s",
+            "haproxy.rise=0",
+            "cluster.nodes=8",
+            "cluster.etcd=pg1+pg1",
+            "cluster.etcd=ha",
+            "cluster.round_trip=20",
+            "cluster.round_trip.pg1=2ms",
+            "cluster.round_trips=2ms",
+        ] {
             assert!(check(bad).is_err(), "{bad}");
         }
     }

@@ -45,7 +45,8 @@ impl Inventory {
         };
         let mut all = self.clone();
         if let ([], [only]) = (self.etcd.on.as_slice(), self.etcd.endpoints.as_slice()) {
-            all.etcd.on.extend(endpoint_address(only).and_then(|address| machine(Server::Etcd, address)));
+            let apart = endpoint_address(only).filter(|it| self.nodes.iter().all(|node| node.address != *it));
+            all.etcd.on.extend(apart.and_then(|address| machine(Server::Etcd, address)));
         }
         if let Some(haproxy) = all.haproxy.as_mut().filter(|haproxy| haproxy.on.is_empty()) {
             haproxy.on.extend(machine(Server::Haproxy, haproxy.primary.ip()));

@@ -18,7 +18,7 @@ pub(crate) use endpoints::NOT_KEPT;
 pub use endpoints::{
     Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres, without_password,
 };
-pub use haproxy::{HaproxyConfig, HaproxyRoute, HaproxySection, HaproxyServer};
+pub use haproxy::{HaproxyChecks, HaproxyConfig, HaproxyRoute, HaproxySection, HaproxyServer};
 pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
 pub use kubernetes::{Kubernetes, Pod};
 pub use misplaced::Misplaced;

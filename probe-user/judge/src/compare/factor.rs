@@ -14,6 +14,11 @@ pub struct Factor {
     pub levels: Vec<String>,
 }
 
+impl Factor {
+    /// The key of the last factor in the comparison of a folder. Its levels are the scenarios.
+    pub const SCENARIO: &'static str = "scenario";
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FactorError {
     #[error("`{0}` does not say which values to compare; write KEY=A,B as in action=drop,reset")]

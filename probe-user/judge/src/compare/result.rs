@@ -271,7 +271,8 @@ fn numbers(runs: &[Run], measure: &str) -> Vec<f64> {
 
 fn differences(factors: &[Factor], cells: &[Combination], measures: &[Measure]) -> Vec<Difference> {
     let mut all = Vec::new();
-    for (place, factor) in factors.iter().enumerate() {
+    // Two scenarios answer different questions.
+    for (place, factor) in factors.iter().enumerate().filter(|(_, it)| it.key != Factor::SCENARIO) {
         for family in families(place, factor, cells) {
             for measure in measures {
                 all.extend(of_family(place, factors, &family, measure.name));

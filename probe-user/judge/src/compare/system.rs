@@ -52,8 +52,7 @@ impl Measure {
 /// Returns whether two runs had the same kind of cluster.
 pub(super) fn are_alike(one: &Environment, other: &Environment) -> bool {
     let lab = |on: &Environment| on.lab.as_ref().map(|lab| (lab.local, lab.etcd_members));
-    // The variables of a described system are all that its labs can differ in.
-    let set = |on: &Environment| on.system.as_ref().and(on.lab.as_ref()).map(|lab| lab.set.clone());
+    let set = |on: &Environment| on.lab.as_ref().map(|lab| lab.set.clone());
     (&one.system, one.timings, &one.versions, lab(one), set(one))
         == (&other.system, other.timings, &other.versions, lab(other), set(other))
 }

@@ -106,6 +106,11 @@ struct Worker<'w, 's> {
     beside: Vec<LabNeeds>,
 }
 
+/// Returns whether two needs lead to the same lab. Every lab meets some needs.
+fn is_same_lab(one: &LabNeeds, other: &LabNeeds) -> bool {
+    *one == LabNeeds { stays_off: one.stays_off, haproxy: one.haproxy, ..other.clone() }
+}
+
 /// Why a worker takes no more jobs.
 enum StopReason {
     /// All workers end. After an interrupt the reason is not used.
@@ -313,7 +318,9 @@ impl<'w, 's> Worker<'w, 's> {
             let there = self.pool.inventory(one);
             there.is_some_and(|there| !self.pool.is_lab() || needs.unmet(there).is_empty())
         };
-        let fitting = [&main].into_iter().chain(&self.beside).find(fits).cloned();
+        // A lab that was made for other needs can have more settings, and a comparison would measure those, too.
+        let beside = self.beside.iter().filter(|one| !all_stay || is_same_lab(one, needs));
+        let fitting = [&main].into_iter().chain(beside).find(fits).cloned();
         // Two labs disturb each other's timing, so an extra lab exists only while it is needed.
         if !all_stay && fitting.as_ref().is_none_or(|one| *one == main) {
             self.remove_beside();

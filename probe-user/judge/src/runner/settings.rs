@@ -1,7 +1,7 @@
 //! Replaces the inventory's settings by those that are in force.
 
 use netsplit_model::{
-    cluster::{Inventory, Timings},
+    cluster::{HaproxyChecks, Inventory, Timings},
     events::Configured,
 };
 
@@ -31,6 +31,9 @@ pub(super) fn in_force(written: &Inventory, configured: &Configured) -> (Invento
     let mut inventory = written.clone();
     if !differences.is_empty() {
         (inventory.timings, inventory.patroni) = (is, inventory.patroni.configured(&dynamic));
+        if let Some(lab) = &mut inventory.lab {
+            lab.set.extend(HaproxyChecks::keep(&lab.set, was, is));
+        }
     }
     (inventory, differences)
 }

@@ -34,6 +34,7 @@ pub(crate) const SERVERS: &[Server] = &[
     Server { sign: Sign::Program("etcd"),    deb: "etcd-server", rpm: Rpm::Extra("etcd") },
     Server { sign: Sign::Program("etcdctl"), deb: "etcd-client", rpm: Rpm::Extra("etcd") },
     Server { sign: Sign::Program("haproxy"), deb: "haproxy",     rpm: Rpm::Own("haproxy") },
+    Server { sign: Sign::Program("pgbouncer"), deb: "pgbouncer", rpm: Rpm::Extra("pgbouncer") },
 ];
 
 /// What every lab needs, whichever system it runs.

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{daemon::Daemon, servers::Servers};
-use crate::{EtcdMembers, LabMachine, Layout, Options};
+use super::{Shape, daemon::Daemon, etcd, servers::Servers};
+use crate::{LabMachine, Layout, Options, layout::Machine};
 use netsplit_model::cluster::{LocalConnection, Timings, merge};
 
 /// The cluster's name in the DCS.
@@ -95,7 +95,7 @@ struct Authentication {
 }
 
 impl Config {
-    pub(crate) fn new(layout: &Layout, servers: &Servers, options: &Options, host: LabMachine) -> Self {
+    pub(crate) fn new(layout: &Layout, servers: &Servers, options: &Options, host: Machine) -> Self {
         let by_socket = options.local == LocalConnection::Socket;
         let mut dcs = json!({
             "maximum_lag_on_failover": 1 << 20,
@@ -111,17 +111,25 @@ impl Config {
                 },
             },
         });
+        let nodes = Shape::of(options).nodes.len();
+        if nodes > 4 {
+            // All replicas are copied at once, and each copy needs two senders and a slot of its own.
+            merge(
+                &mut dcs,
+                json!({"postgresql": {"parameters": {"max_wal_senders": 3 * nodes, "max_replication_slots": 3 * nodes}}}),
+            );
+        }
         options.settings.change(&mut dcs);
         merge(&mut dcs, json!(hurried(options.timings)));
         Self {
             scope: SCOPE,
             namespace: NAMESPACE,
-            name: host.name(),
+            name: host.name,
             restapi: RestApi {
                 listen: "0.0.0.0:8008".to_owned(),
-                connect_address: format!("{}:8008", host.address()),
+                connect_address: format!("{}:8008", host.address),
             },
-            etcd3: Etcd { hosts: options.etcd.addresses() },
+            etcd3: Etcd { hosts: etcd::addresses(&Shape::of(options)) },
             bootstrap: Bootstrap {
                 dcs,
                 // The data need not survive a crash of the machine, so the first sync to disk would only take time.
@@ -136,10 +144,10 @@ impl Config {
             },
             postgresql: Postgresql {
                 listen: "0.0.0.0:5432".to_owned(),
-                connect_address: format!("{}:5432", host.address()),
-                data_dir: layout.data_dir(host),
+                connect_address: format!("{}:5432", host.address),
+                data_dir: layout.on(host).data_dir(),
                 bin_dir: servers.postgres_bin.clone(),
-                pgpass: layout.home(host).join("pgpass"),
+                pgpass: layout.on(host).home.join("pgpass"),
                 use_unix_socket: by_socket,
                 use_unix_socket_repl: by_socket,
                 authentication: Authentication {
@@ -150,7 +158,7 @@ impl Config {
                 // Without it, pg_basebackup waits for the next checkpoint, which is spread over minutes.
                 basebackup: json!([{"checkpoint": "fast"}, "no-sync"]),
                 parameters: json!({
-                    "unix_socket_directories": layout.socket_dir(host),
+                    "unix_socket_directories": layout.on(host).socket_dir(),
                     // Servers are killed, never the machine. If each commit waited for the disk, whatever else uses it would stop the
                     // clients' writes for seconds, and the figures would be those of the disk.
                     "fsync": "off",
@@ -160,7 +168,7 @@ impl Config {
                     "dynamic_shared_memory_type": "mmap",
                     // PostgreSQL's log is a file of its own, separate from Patroni's.
                     "logging_collector": "on",
-                    "log_directory": layout.home(host),
+                    "log_directory": layout.on(host).home,
                     "log_filename": "postgresql.log",
                     "log_file_mode": "0644",
                     "log_rotation_age": 0,
@@ -169,16 +177,16 @@ impl Config {
                 }),
                 pg_hba: pg_hba(),
             },
-            watchdog: options.watchdog.then(|| watchdog(&layout.watchdog(host))),
-            tags: options.settings.by_node().remove(host.name()),
+            watchdog: options.watchdog.then(|| watchdog(&layout.on(host).watchdog())),
+            tags: options.settings.by_node().remove(host.name),
         }
     }
 }
 
 impl CtlConfig {
     /// Returns the configuration, which is the same for every machine.
-    pub(crate) fn new(etcd: EtcdMembers) -> Self {
-        Self { scope: SCOPE, namespace: NAMESPACE, etcd3: Etcd { hosts: etcd.addresses() } }
+    pub(crate) fn new(shape: &Shape) -> Self {
+        Self { scope: SCOPE, namespace: NAMESPACE, etcd3: Etcd { hosts: etcd::addresses(shape) } }
     }
 }
 
@@ -192,8 +200,9 @@ fn hurried(timings: Timings) -> Timings {
 const RETRY: &str = "wal_retrieve_retry_interval";
 
 /// Returns the change that gives a complete cluster its final settings.
-pub(crate) fn settled(timings: Timings) -> Value {
-    json!({"loop_wait": timings.loop_wait, "postgresql": {"parameters": {RETRY: null}}})
+pub(crate) fn settled(options: &Options) -> Value {
+    let retry = &Value::from(options.settings.changes())["postgresql"]["parameters"][RETRY];
+    json!({"loop_wait": options.timings.loop_wait, "postgresql": {"parameters": {RETRY: retry}}})
 }
 
 /// Returns Patroni's configuration for the watchdog. With the driver `testing`, Patroni writes to a pipe what it would send to the kernel.
@@ -212,11 +221,11 @@ fn pg_hba() -> Vec<String> {
     rules
 }
 
-pub(crate) fn config_file(layout: &Layout, host: LabMachine) -> PathBuf {
-    layout.home(host).join("patroni.yml")
+pub(crate) fn config_file(layout: &Layout, host: Machine) -> PathBuf {
+    layout.on(host).home.join("patroni.yml")
 }
 
-pub(crate) fn daemon(layout: &Layout, servers: &Servers, host: LabMachine) -> Daemon {
+pub(crate) fn daemon(layout: &Layout, servers: &Servers, host: Machine) -> Daemon {
     Daemon {
         name: "patroni",
         host,
@@ -228,11 +237,17 @@ pub(crate) fn daemon(layout: &Layout, servers: &Servers, host: LabMachine) -> Da
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::EtcdMembers;
 
     fn json(options: &Options) -> String {
         let layout = Layout::of(&options.name);
-        serde_json::to_string_pretty(&Config::new(&layout, &Servers::example(), options, LabMachine::Pg1))
-            .unwrap()
+        serde_json::to_string_pretty(&Config::new(
+            &layout,
+            &Servers::example(),
+            options,
+            LabMachine::Pg1.into(),
+        ))
+        .unwrap()
     }
 
     #[test]
@@ -254,7 +269,10 @@ mod tests {
 
     #[test]
     fn patronictl_finds_every_etcd() {
-        let config = |etcd| serde_json::to_string(&CtlConfig::new(etcd)).unwrap();
+        let config = |etcd| {
+            serde_json::to_string(&CtlConfig::new(&Shape::of(&Options { etcd, ..Options::default() })))
+                .unwrap()
+        };
         insta::assert_snapshot!(
             config(EtcdMembers::One),
             @r#"{"scope":"netsplit","namespace":"/service/","etcd3":{"hosts":["10.88.0.20:2379"]}}"#

@@ -1,13 +1,17 @@
 //! Creates Patroni's lab and starts its servers.
 
-use std::{fs, io, os::unix::fs::chown, path::Path};
+use std::{collections::BTreeSet, fs, io, os::unix::fs::chown, path::Path};
 
 use serde::Serialize;
 
-use super::{config, daemon::Running, etcd, haproxy, health::Probe, inventory, servers::Servers, watchdog};
+use super::{
+    Shape, config, daemon::Running, distance, etcd, haproxy, health::Probe, inventory,
+    machines::beside_patroni, pgbouncer, servers::Servers,
+};
 use crate::{
     LabError, LabMachine, LabView, Layout, Options, StartupStage,
     create::{BEAT, Progress, make_folders, tail},
+    layout::Machine,
     network, remove,
 };
 use netsplit_agent::host::within;
@@ -20,12 +24,20 @@ pub(crate) fn create(
     options: &Options,
     progress: Progress<'_>,
 ) -> Result<Inventory, LabError> {
-    Startup { layout, servers, options, progress, running: Vec::new() }.run()
+    let shape = &Shape::of(options);
+    if shape.pgbouncer && netsplit_setup::find::program(pgbouncer::NAME).is_none() {
+        return Err(LabError::Missing {
+            what: vec![pgbouncer::NAME.to_owned()],
+            patroni: options.patroni.clone(),
+        });
+    }
+    Startup { layout, shape, servers, options, progress, running: Vec::new() }.run()
 }
 
 /// A lab that is being created.
 struct Startup<'a, 'p> {
     layout: &'a Layout,
+    shape: &'a Shape,
     servers: Servers,
     options: &'a Options,
     progress: Progress<'p>,
@@ -36,15 +48,16 @@ struct Startup<'a, 'p> {
 struct Pending {
     seen: String,
     /// The daemon whose log to read if the stage never finishes.
-    blame: (&'static str, LabMachine),
+    blame: (&'static str, Machine),
 }
 
 impl Startup<'_, '_> {
     fn run(&mut self) -> Result<Inventory, LabError> {
         self.progress.report(StartupStage::Network)?;
         let layout = self.layout;
-        network::create(layout, &LabMachine::ALL.map(Into::into))?;
+        network::create(layout, &self.shape.machines())?;
         self.write_files()?;
+        self.running.extend(distance::start(layout, &self.servers, self.options)?);
         within(&layout.target(LabMachine::Mon), || network::runtime()?.block_on(self.start()))??;
         Ok(inventory(layout, self.options))
     }
@@ -52,55 +65,55 @@ impl Startup<'_, '_> {
     /// Creates folders and configuration files.
     fn write_files(&self) -> Result<(), LabError> {
         let layout = self.layout;
-        for host in LabMachine::ALL {
-            self.folder(&layout.home(host))?;
+        for host in self.shape.machines() {
+            self.folder(&layout.on(host).home)?;
         }
-        for host in LabMachine::POSTGRES {
-            self.folder(&layout.socket_dir(host))?;
+        for &host in &self.shape.nodes {
+            if self.shape.pgbouncer {
+                self.write(&pgbouncer::config_file(layout, host), &pgbouncer::config(layout, host))?;
+            }
+            self.folder(&layout.on(host).socket_dir())?;
             let config = config::Config::new(layout, &self.servers, self.options, host);
             self.write_json(&config::config_file(layout, host), &config)?;
         }
-        self.write_json(&layout.patronictl_config(), &config::CtlConfig::new(self.options.etcd))?;
-        let config =
-            haproxy::config(layout, self.options.is_fast(), self.options.settings.shuts_sessions_down());
+        self.write_json(&layout.patronictl_config(), &config::CtlConfig::new(self.shape))?;
+        let config = haproxy::config(layout, self.options);
         self.write(&layout.home(LabMachine::Ha).join("haproxy.cfg"), &config)
     }
 
     async fn start(&mut self) -> Result<(), LabError> {
-        let probe = Probe::new();
-        let layout = self.layout;
+        let (layout, shape) = (self.layout, self.shape);
+        let probe = Probe::new(shape);
 
         self.progress.report(StartupStage::Etcd)?;
-        for host in self.options.etcd.hosts() {
-            let member = etcd::member(layout, &self.servers, self.options.etcd, *host);
+        for host in &shape.etcd {
+            let member = etcd::member(layout, &self.servers, shape, *host);
             self.running.push(member.start(layout, &self.servers)?);
         }
         // If Patroni finds no etcd, it sleeps for five seconds.
-        let endpoints = self.options.etcd.endpoints();
-        let members = self.options.etcd.hosts();
-        self.wait(StartupStage::Etcd, async || etcd_is_ready(&probe, &endpoints, members).await).await?;
+        self.wait(StartupStage::Etcd, async || etcd_is_ready(&probe, &shape.etcd).await).await?;
 
-        for host in LabMachine::POSTGRES {
-            if self.options.watchdog {
-                let watchdog = watchdog::daemon(layout, &self.servers, self.options.etcd, host);
-                self.running.push(watchdog.start(layout, &self.servers)?);
+        for &host in &shape.nodes {
+            for daemon in beside_patroni(layout, &self.servers, self.options, host) {
+                self.running.push(daemon.start(layout, &self.servers)?);
             }
             let daemon = config::daemon(layout, &self.servers, host);
             self.running.push(daemon.start(layout, &self.servers)?);
         }
         self.wait(StartupStage::Leader, async || has_leader(&probe.cluster().await.unwrap_or_default()))
             .await?;
-        let settled = config::settled(self.options.timings);
-        let synchronous = self.options.settings.setup().synchronous == Some(true);
+        let settled = config::settled(self.options);
+        let setup = self.options.settings.setup();
+        let synchronous = setup.synchronous == Some(true);
         self.wait(StartupStage::Replicas, async || {
             let view = probe.cluster().await.unwrap_or_default();
-            streams(&view)?;
-            if let Some(seen) = view.problems(synchronous).pop() {
-                return Err(Pending { seen, blame: ("patroni", LabMachine::Pg1) });
+            streams(&view, &shape.nodes)?;
+            if let Some(seen) = view.problems(&shape.nodes, synchronous).pop() {
+                return Err(Pending { seen, blame: ("patroni", LabMachine::Pg1.into()) });
             }
-            probe.configure(LabMachine::Pg1, &settled).await.then_some(()).ok_or_else(|| Pending {
+            probe.configure(LabMachine::Pg1.into(), &settled).await.then_some(()).ok_or_else(|| Pending {
                 seen: "Patroni does not take its timings".to_owned(),
-                blame: ("patroni", LabMachine::Pg1),
+                blame: ("patroni", LabMachine::Pg1.into()),
             })
         })
         .await?;
@@ -111,7 +124,11 @@ impl Startup<'_, '_> {
         self.running.push(haproxy::daemon(layout, &self.servers).start(layout, &self.servers)?);
         self.wait(StartupStage::Haproxy, async || {
             let view = probe.cluster().await.unwrap_or_default();
-            haproxy_is_ready(&layout.haproxy_socket(), view.leader().map_or("no node", |leader| &leader.name))
+            haproxy_is_ready(
+                &layout.haproxy_socket(),
+                view.leader().map_or("no node", |leader| &leader.name),
+                &setup.noloadbalance,
+            )
         })
         .await
     }
@@ -119,7 +136,7 @@ impl Startup<'_, '_> {
     /// Checks that Patroni has the requested version, because the inventory will name it.
     async fn check_version(&self, probe: &Probe) -> Result<(), LabError> {
         let asked = &self.options.patroni;
-        match probe.version(LabMachine::Pg1).await {
+        match probe.version(LabMachine::Pg1.into()).await {
             Some(is) if is != *asked => Err(LabError::OtherPatroni {
                 asked: asked.clone(),
                 is,
@@ -148,7 +165,7 @@ impl Startup<'_, '_> {
             let Err(pending) = ask().await else { return Ok(()) };
             if self.progress.started.elapsed() > self.options.patience {
                 let (daemon, host) = pending.blame;
-                let log = self.layout.log(host, daemon);
+                let log = self.layout.on(host).log(daemon);
                 return Err(LabError::Timeout {
                     stage,
                     waited_s: self.options.patience.as_secs(),
@@ -186,8 +203,9 @@ impl Startup<'_, '_> {
     }
 }
 
-async fn etcd_is_ready(probe: &Probe, endpoints: &[String], hosts: &[LabMachine]) -> Result<(), Pending> {
-    for (endpoint, host) in endpoints.iter().zip(hosts) {
+async fn etcd_is_ready(probe: &Probe, hosts: &[Machine]) -> Result<(), Pending> {
+    for host in hosts {
+        let endpoint = &etcd::endpoint(*host);
         if !probe.etcd_is_ready(endpoint).await {
             return Err(Pending { seen: format!("{endpoint} is not ready"), blame: ("etcd", *host) });
         }
@@ -199,29 +217,30 @@ fn has_leader(view: &LabView) -> Result<(), Pending> {
     match view.leader() {
         Some(leader) if leader.state == "running" => Ok(()),
         leader => {
-            let host = leader.and_then(|leader| LabMachine::named(&leader.name)).unwrap_or(LabMachine::Pg1);
+            let host =
+                leader.and_then(|leader| Machine::named(&leader.name)).unwrap_or(LabMachine::Pg1.into());
             Err(Pending { seen: view.words(), blame: ("patroni", host) })
         }
     }
 }
 
-fn streams(view: &LabView) -> Result<(), Pending> {
-    if view.is_healthy() {
+fn streams(view: &LabView, nodes: &[Machine]) -> Result<(), Pending> {
+    if view.problems(nodes, false).is_empty() {
         return Ok(());
     }
-    let well = |host: &LabMachine| {
+    let well = |host: &Machine| {
         view.members.iter().any(|member| {
-            member.name == host.name() && (member.role == "leader" || view.streaming.contains(&member.name))
+            member.name == host.name && (member.role == "leader" || view.streaming.contains(&member.name))
         })
     };
-    let late = LabMachine::POSTGRES.into_iter().find(|host| !well(host)).unwrap_or(LabMachine::Pg1);
+    let late = nodes.iter().copied().find(|host| !well(host)).unwrap_or(LabMachine::Pg1.into());
     Err(Pending { seen: view.words(), blame: ("patroni", late) })
 }
 
-fn haproxy_is_ready(socket: &Path, leader: &str) -> Result<(), Pending> {
-    let problems = haproxy::problems(&haproxy::servers(socket).unwrap_or_default(), leader);
+fn haproxy_is_ready(socket: &Path, leader: &str, noloadbalance: &BTreeSet<String>) -> Result<(), Pending> {
+    let problems = haproxy::problems(&haproxy::servers(socket).unwrap_or_default(), leader, noloadbalance);
     if problems.is_empty() {
         return Ok(());
     }
-    Err(Pending { seen: problems.join(", "), blame: ("haproxy", LabMachine::Ha) })
+    Err(Pending { seen: problems.join(", "), blame: ("haproxy", LabMachine::Ha.into()) })
 }

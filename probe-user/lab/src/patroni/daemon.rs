@@ -14,7 +14,8 @@ use std::{
 
 use super::servers::Servers;
 use crate::{
-    LabError, LabMachine, Layout,
+    LabError, Layout,
+    layout::Machine,
     processes::{self, Exit},
 };
 use netsplit_agent::host::within;
@@ -30,7 +31,7 @@ const FOR_ETCD: [(&str, &str); 2] = [("ETCD_UNSAFE_NO_FSYNC", "true"), ("GOGC", 
 pub(crate) struct Daemon {
     /// The name of its log and its pid file, also used in messages.
     pub name: &'static str,
-    pub host: LabMachine,
+    pub host: Machine,
     pub program: PathBuf,
     pub args: Vec<OsString>,
 }
@@ -49,7 +50,7 @@ impl Daemon {
     /// Starts the daemon: in the machine's namespace, as the servers' user, in a session of its own, with a clean
     /// environment, no input, and its output in its log. It keeps running when this process ends.
     pub(crate) fn start(&self, layout: &Layout, servers: &Servers) -> Result<Running, LabError> {
-        let log = layout.log(self.host, self.name);
+        let log = layout.on(self.host).log(self.name);
         let open = || OpenOptions::new().create(true).append(true).mode(0o644).open(&log);
         let out = open().map_err(LabError::file("open", &log))?;
         let err = out.try_clone().map_err(LabError::file("open", &log))?;
@@ -71,10 +72,10 @@ impl Daemon {
             .stderr(err)
             .gid(servers.user.gid)
             .uid(servers.user.uid);
-        let child = within(&layout.target(self.host), || command.spawn())?
+        let child = within(&layout.on(self.host).target, || command.spawn())?
             .map_err(|source| LabError::Start { daemon: self.to_string(), source })?;
 
-        let pid_file = layout.pid_file(self.host, self.name);
+        let pid_file = layout.on(self.host).pid_file(self.name);
         fs::write(&pid_file, format!("{}\n", child.id())).map_err(LabError::file("write", &pid_file))?;
         // After a reset by its watchdog, a machine starts its servers itself.
         for file in [&log, &pid_file] {

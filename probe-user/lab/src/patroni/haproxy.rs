@@ -6,7 +6,7 @@
 //! Patroni is still writing then, may notice the reset, and before 4.1.5 logs a traceback of it.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt::Write as _,
     io::{self, Read, Write},
     os::unix::net::UnixStream,
@@ -14,8 +14,9 @@ use std::{
     time::Duration,
 };
 
-use super::{daemon::Daemon, servers::Servers};
-use crate::{LabMachine, Layout};
+use super::{Shape, daemon::Daemon, servers::Servers};
+use crate::{LabMachine, Layout, Options, layout::Machine};
+use netsplit_model::cluster::HaproxyChecks;
 
 pub(crate) const PRIMARY_PORT: u16 = 5000;
 
@@ -41,13 +42,13 @@ impl ProxyServer {
     }
 }
 
-/// Returns `haproxy.cfg`. With `fast`, checks are faster in proportion to Patroni's loop.
+/// Returns `haproxy.cfg`.
 ///
 /// Between hosts on one kernel, an ICMP refusal arrives while `connect` still runs. Linux then reports an error on the socket, but
 /// goes on connecting for a second. Without edge-triggered polling, `HAProxy` asks again all that time, and takes a whole processor.
-pub(crate) fn config(layout: &Layout, fast: bool, shuts_sessions_down: bool) -> String {
-    let on_down = if shuts_sessions_down { " on-marked-down shutdown-sessions" } else { "" };
-    let (inter, check, connect) = if fast { ("500ms", "1s", "1s") } else { ("3s", "5s", "4s") };
+pub(crate) fn config(layout: &Layout, options: &Options) -> String {
+    let shape = Shape::of(options);
+    let checks = HaproxyChecks::of_lab(options.timings, &options.settings.texts()).lines().join("\n    ");
     let socket = layout.haproxy_socket();
     let mut text = format!(
         "\
@@ -64,9 +65,7 @@ defaults
     retries 2
     timeout client 30m
     timeout server 30m
-    timeout connect {connect}
-    timeout check {check}
-    default-server inter {inter} fall 3 rise 2{on_down}
+    {checks}
 ",
         socket.display()
     );
@@ -83,8 +82,13 @@ listen {proxy}
     http-check expect status 200
 "
         );
-        for host in LabMachine::POSTGRES {
-            let _ = writeln!(text, "    server {host} {}:5432 maxconn 100 check port 8008", host.address());
+        for host in &shape.nodes {
+            let _ = writeln!(
+                text,
+                "    server {host} {}:{} maxconn 100 check port 8008",
+                host.address,
+                shape.port()
+            );
         }
     }
     text
@@ -93,7 +97,7 @@ listen {proxy}
 pub(crate) fn daemon(layout: &Layout, servers: &Servers) -> Daemon {
     let config = layout.home(LabMachine::Ha).join("haproxy.cfg");
     let args = vec!["-db".into(), "-f".into(), config.into()];
-    Daemon { name: "haproxy", host: LabMachine::Ha, program: servers.haproxy.clone(), args }
+    Daemon { name: "haproxy", host: LabMachine::Ha.into(), program: servers.haproxy.clone(), args }
 }
 
 /// Asks the admin socket (`show stat`) for the state of every server.
@@ -108,13 +112,21 @@ pub(crate) fn servers(socket: &Path) -> io::Result<Vec<ProxyServer>> {
 }
 
 /// Returns what is missing until checks have found the leader as primary and the other nodes as replicas.
-pub(crate) fn problems(servers: &[ProxyServer], leader: &str) -> Vec<String> {
+pub(crate) fn problems(
+    servers: &[ProxyServer],
+    leader: &str,
+    noloadbalance: &BTreeSet<String>,
+) -> Vec<String> {
     if servers.is_empty() {
         return vec!["HAProxy does not answer".to_owned()];
     }
     let mut problems = Vec::new();
     for server in servers {
-        let wanted = (server.proxy == "primary") == (server.server == leader);
+        let wanted = if server.proxy == "primary" {
+            server.server == leader
+        } else {
+            server.server != leader && !noloadbalance.contains(&server.server)
+        };
         let word = match (wanted, server.is_up(), server.status.as_str()) {
             (true, true, _) | (false, false, "DOWN") => continue,
             (true, ..) => "not UP",
@@ -141,7 +153,7 @@ fn parse(csv: &str) -> Vec<ProxyServer> {
                 status: cell("status")?,
                 check: cell("check_status")?,
             };
-            LabMachine::named(&server.server).is_some().then_some(server)
+            Machine::named(&server.server).is_some().then_some(server)
         })
         .collect()
 }
@@ -153,8 +165,10 @@ mod tests {
     #[test]
     fn checks_follow_the_timings() {
         let layout = Layout::of(&crate::LabName::default());
-        insta::assert_snapshot!(config(&layout, false, true));
-        let fast = config(&layout, true, false);
+        insta::assert_snapshot!(config(&layout, &Options::default()));
+        let mut options = Options { timings: netsplit_model::cluster::Timings::FAST, ..Options::default() };
+        options.settings.dynamic.push("haproxy.shutdown_sessions=false".parse().unwrap());
+        let fast = config(&layout, &options);
         assert!(fast.contains("default-server inter 500ms fall 3 rise 2\n"), "{fast}");
         assert!(fast.contains("timeout check 1s"), "{fast}");
     }
@@ -184,6 +198,11 @@ mod tests {
             server("replica", "pg1", "DOWN"),
             server("replica", "pg2", "UP"),
         ];
+        assert_eq!(
+            problems(&servers, "pg1", &["pg2".to_owned()].into()),
+            ["HAProxy has replica pg2 UP, not DOWN"]
+        );
+        let problems = |servers: &[ProxyServer], leader| problems(servers, leader, &BTreeSet::new());
         assert_eq!(problems(&servers, "pg1"), [""; 0]);
         assert_eq!(
             problems(&servers[..2], "pg2"),

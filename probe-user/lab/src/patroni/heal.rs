@@ -7,7 +7,9 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::{config::SUPERUSER, etcd, haproxy, health::Probe};
-use crate::{Lab, LabError, LabMachine, LabView, create::BEAT, network, processes};
+use crate::{
+    Lab, LabError, LabMachine, LabView, create::BEAT, layout::Machine, lifecycle, network, processes,
+};
 use netsplit_agent::host::within;
 use netsplit_model::cluster::Healed;
 
@@ -15,8 +17,8 @@ use netsplit_model::cluster::Healed;
 const STUCK: Duration = Duration::from_secs(1);
 
 impl Lab {
-    /// Starts etcd, Patroni and `HAProxy` where they do not run, and ends maintenance mode. Then waits until a leader runs, two replicas
-    /// stream on its timeline and have received all that it had written, `HAProxy` has found all three, and all three accept logins over
+    /// Starts etcd, Patroni and `HAProxy` where they do not run, and ends maintenance mode. Then waits until a leader runs, the replicas
+    /// stream on its timeline and have received all that it had written, `HAProxy` has found all nodes, and all accept logins over
     /// the network. PostgreSQL is left to Patroni.
     pub(crate) fn heal_patroni(
         &self,
@@ -27,7 +29,7 @@ impl Lab {
     ) -> Result<Healed, LabError> {
         within(&self.layout().target(LabMachine::Mon), || {
             network::runtime()?.block_on(async {
-                let probe = Probe::new();
+                let probe = Probe::new(&self.shape());
                 self.start_missing(&probe, &mut repaired).await?;
                 let mut paused = false;
                 let mut written = None;
@@ -75,21 +77,20 @@ impl Lab {
 
     /// Makes standbys connect to the leader again. Otherwise a connection that was cut waits for TCP's next attempt, for half a minute or
     /// more.
-    fn reconnect(&self, standbys: &[LabMachine]) -> Result<(), LabError> {
+    fn reconnect(&self, standbys: &[Machine]) -> Result<(), LabError> {
         for host in standbys {
-            for pid in processes::titled(&self.layout().target(*host), "walreceiver") {
-                self.signal(*host, pid, Signal::TERM)?;
+            for pid in processes::titled(&self.layout().on(*host).target, "walreceiver") {
+                lifecycle::signal(&self.layout().on(*host).target, pid, Signal::TERM)?;
             }
         }
         Ok(())
     }
 
     async fn start_missing(&self, probe: &Probe, repaired: &mut Vec<String>) -> Result<(), LabError> {
-        let members = self.etcd_members();
         let mut etcds = Vec::new();
-        for host in members.hosts() {
-            if self.pids(*host).etcd.is_none() {
-                self.start_etcd(*host)?;
+        for host in &self.shape().etcd {
+            if self.pids_on(*host).etcd.is_none() {
+                self.start_etcd_on(*host)?;
                 repaired.push(format!("started etcd on {host}"));
                 etcds.push(etcd::endpoint(*host));
             }
@@ -101,10 +102,12 @@ impl Lab {
                 tokio::time::sleep(BEAT).await;
             }
         }
-        for host in LabMachine::POSTGRES {
-            if self.pids(host).patroni.is_none() {
-                self.start_patroni(host)?;
+        for &host in &probe.nodes {
+            if self.pids_on(host).patroni.is_none() {
+                self.start_patroni_on(host)?;
                 repaired.push(format!("started Patroni on {host}"));
+            } else {
+                repaired.extend(self.start_beside_patroni(host)?);
             }
         }
         if self.pids(LabMachine::Ha).haproxy.is_none() {
@@ -117,7 +120,7 @@ impl Lab {
     /// Returns what differs from the state after [`Lab::up`], in words.
     async fn problems(&self, probe: &Probe, view: Option<&LabView>) -> Vec<String> {
         let mut problems = Vec::new();
-        for host in self.etcd_members().hosts() {
+        for host in &self.shape().etcd {
             if !probe.etcd_is_ready(&etcd::endpoint(*host)).await {
                 problems.push(format!("etcd on {host} is not ready"));
             }
@@ -127,13 +130,13 @@ impl Lab {
             Some(view) => {
                 problems.extend(view.paused.then(|| "Patroni is in maintenance mode".to_owned()));
                 let synchronous = self.inventory().patroni.synchronous == Some(true);
-                problems.extend(view.problems(synchronous));
+                problems.extend(view.problems(&probe.nodes, synchronous));
                 let leader = view.leader().map_or("no node", |leader| &leader.name);
                 let servers = haproxy::servers(&self.layout().haproxy_socket()).unwrap_or_default();
-                problems.extend(haproxy::problems(&servers, leader));
+                problems.extend(haproxy::problems(&servers, leader, &self.inventory().patroni.noloadbalance));
             }
         }
-        let nodes = LabMachine::POSTGRES.map(async |host| {
+        let nodes = probe.nodes.iter().copied().map(async |host| {
             let patroni = probe.postgres_runs(host).await;
             let login = takes_logins(host).await;
             let words = [
@@ -154,16 +157,16 @@ impl Lab {
 async fn behind(
     probe: &Probe,
     view: &LabView,
-    written: &mut Option<(LabMachine, u64)>,
-) -> Result<Vec<LabMachine>, String> {
+    written: &mut Option<(Machine, u64)>,
+) -> Result<Vec<Machine>, String> {
     let leader =
-        view.leader().and_then(|leader| LabMachine::named(&leader.name)).ok_or("no node is the leader")?;
+        view.leader().and_then(|leader| Machine::named(&leader.name)).ok_or("no node is the leader")?;
     if written.is_none_or(|(host, _)| host != leader) {
         *written = probe.wal(leader).await.map(|end| (leader, end));
     }
     let (_, end) = written.ok_or_else(|| format!("Patroni on {leader} does not report its WAL position"))?;
     let mut behind = Vec::new();
-    for host in LabMachine::POSTGRES.into_iter().filter(|host| *host != leader) {
+    for host in probe.nodes.iter().copied().filter(|host| *host != leader) {
         if probe.wal(host).await.is_none_or(|received| received < end) {
             behind.push(host);
         }
@@ -173,7 +176,7 @@ async fn behind(
 
 /// Ends maintenance mode through the first Patroni that accepts the request. Returns whether one did.
 async fn end_maintenance(probe: &Probe) -> bool {
-    for host in LabMachine::POSTGRES {
+    for &host in &probe.nodes {
         if probe.configure(host, &json!({"pause": Value::Null})).await {
             return true;
         }
@@ -182,10 +185,10 @@ async fn end_maintenance(probe: &Probe) -> bool {
 }
 
 /// Returns whether PostgreSQL accepts a login of the lab's own role over the lab's network.
-async fn takes_logins(host: LabMachine) -> bool {
+async fn takes_logins(host: Machine) -> bool {
     let mut config = tokio_postgres::Config::new();
     config.user(SUPERUSER.username).password(SUPERUSER.password).dbname("postgres");
-    config.host(host.address().to_string()).application_name("netsplit");
+    config.host(host.address.to_string()).application_name("netsplit");
     let session = tokio::time::timeout(Probe::ANSWER_TIMEOUT, config.connect(tokio_postgres::NoTls)).await;
     // The session is dropped at once. PostgreSQL sees that the client has closed it.
     session.is_ok_and(|session| session.is_ok())

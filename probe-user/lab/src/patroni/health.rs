@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::haproxy;
-use crate::{HostStatus, Lab, LabError, LabMachine, LabStatus, network::runtime};
+use super::{Shape, haproxy};
+use crate::{HostStatus, Lab, LabError, LabMachine, LabStatus, layout::Machine, network::runtime};
 use netsplit_agent::host::within;
 use netsplit_model::events::{MemberKey, Streaming};
 use netsplit_record::View;
@@ -42,20 +42,20 @@ impl LabView {
         self.members.iter().find(|member| member.role == "leader")
     }
 
-    /// Returns whether a leader runs and every other node streams from it on its timeline.
+    /// Returns whether a leader runs and every other node streams from it on its timeline, in a lab with three nodes.
     pub fn is_healthy(&self) -> bool {
-        self.problems(false).is_empty()
+        self.problems(&LabMachine::POSTGRES.map(Into::into), false).is_empty()
     }
 
     /// Returns what is missing for that, in words. With `synchronous`, a standby must also be synchronous.
-    pub(crate) fn problems(&self, synchronous: bool) -> Vec<String> {
+    pub(crate) fn problems(&self, nodes: &[Machine], synchronous: bool) -> Vec<String> {
         let key = |name: &str| {
             let MemberView { role, state, .. } = self.members.iter().find(|it| it.name == name)?.clone();
             Some(MemberKey { role, state, timeline: None, replication_state: None })
         };
         let streams = Streaming { state: "streaming".to_owned(), sync_state: String::new() };
         let standbys = self.streaming.iter().map(|name| (name.clone(), streams.clone())).collect();
-        let (nodes, leader) = (LabMachine::POSTGRES.map(LabMachine::name), self.leader());
+        let (nodes, leader) = (nodes.iter().map(|it| it.name).collect::<Vec<_>>(), self.leader());
         let view = View {
             leader: Some(leader.map(|leader| leader.name.clone())),
             members: nodes.iter().map(|name| ((*name).to_owned(), key(name))).collect(),
@@ -88,20 +88,21 @@ impl LabView {
 #[derive(Clone, Debug)]
 pub(crate) struct Probe {
     http: reqwest::Client,
+    pub nodes: Vec<Machine>,
 }
 
 impl Probe {
     /// Later answers count as none, because a hanging API is normal under a cut.
     pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(shape: &Shape) -> Self {
         let http = reqwest::Client::builder()
             .no_proxy()
             .timeout(Self::ANSWER_TIMEOUT)
             .pool_max_idle_per_host(0)
             .build()
             .unwrap_or_default();
-        Self { http }
+        Self { http, nodes: shape.nodes.clone() }
     }
 
     /// Returns whether this etcd member has a leader and accepts requests.
@@ -116,10 +117,10 @@ impl Probe {
     /// Returns the members as the first node that answers lists them, with the replicas that stream according to the
     /// leader.
     pub(crate) async fn cluster(&self) -> Option<LabView> {
-        for host in LabMachine::POSTGRES {
-            let url = format!("http://{}:8008/cluster", host.address());
+        for host in &self.nodes {
+            let url = format!("http://{}:8008/cluster", host.address);
             if let Some(mut view) = self.get::<LabView>(&url).await {
-                view.streaming = match view.leader().and_then(|leader| LabMachine::named(&leader.name)) {
+                view.streaming = match view.leader().and_then(|leader| Machine::named(&leader.name)) {
                     Some(leader) => self.streaming_from(leader).await,
                     None => Vec::new(),
                 };
@@ -129,7 +130,7 @@ impl Probe {
         None
     }
 
-    async fn streaming_from(&self, leader: LabMachine) -> Vec<String> {
+    async fn streaming_from(&self, leader: Machine) -> Vec<String> {
         #[derive(Deserialize)]
         struct Node {
             #[serde(default)]
@@ -140,7 +141,7 @@ impl Probe {
             application_name: String,
             state: String,
         }
-        let node = self.get::<Node>(&format!("http://{}:8008/patroni", leader.address())).await;
+        let node = self.get::<Node>(&format!("http://{}:8008/patroni", leader.address)).await;
         let replicas = node.into_iter().flat_map(|node| node.replication);
         let streaming = replicas.filter(|replica| replica.state == "streaming");
         streaming.map(|replica| replica.application_name).collect()
@@ -148,17 +149,17 @@ impl Probe {
 
     /// Returns the end of a node's WAL according to its Patroni (`GET /patroni`), in bytes: what a primary has written,
     /// or what a replica has received or replayed.
-    pub(crate) async fn wal(&self, host: LabMachine) -> Option<u64> {
+    pub(crate) async fn wal(&self, host: Machine) -> Option<u64> {
         #[derive(Deserialize)]
         struct Node {
             xlog: Wal,
         }
-        let node: Node = self.get(&format!("http://{}:8008/patroni", host.address())).await?;
+        let node: Node = self.get(&format!("http://{}:8008/patroni", host.address)).await?;
         node.xlog.end()
     }
 
     /// Returns the version of a node's Patroni (`GET /patroni`), if it answers.
-    pub(crate) async fn version(&self, host: LabMachine) -> Option<String> {
+    pub(crate) async fn version(&self, host: Machine) -> Option<String> {
         #[derive(Deserialize)]
         struct Node {
             patroni: Patroni,
@@ -167,19 +168,19 @@ impl Probe {
         struct Patroni {
             version: String,
         }
-        let node = self.get::<Node>(&format!("http://{}:8008/patroni", host.address())).await;
+        let node = self.get::<Node>(&format!("http://{}:8008/patroni", host.address)).await;
         node.map(|node| node.patroni.version)
     }
 
     /// Returns whether this node's Patroni reports that its PostgreSQL runs (`GET /health`).
-    pub(crate) async fn postgres_runs(&self, host: LabMachine) -> bool {
-        let url = format!("http://{}:8008/health", host.address());
+    pub(crate) async fn postgres_runs(&self, host: Machine) -> bool {
+        let url = format!("http://{}:8008/health", host.address);
         self.http.get(url).send().await.is_ok_and(|answer| answer.status().is_success())
     }
 
     /// Changes Patroni's dynamic configuration (`PATCH /config`). Every node applies it at once.
-    pub(crate) async fn configure(&self, host: LabMachine, change: &serde_json::Value) -> bool {
-        let url = format!("http://{}:8008/config", host.address());
+    pub(crate) async fn configure(&self, host: Machine, change: &serde_json::Value) -> bool {
+        let url = format!("http://{}:8008/config", host.address);
         let answer = self.http.patch(url).json(change).send().await;
         answer.is_ok_and(|answer| answer.status().is_success())
     }
@@ -206,18 +207,20 @@ impl Wal {
 impl Lab {
     /// Reads the state of every machine, Patroni's list and `HAProxy`'s view.
     pub(crate) fn patroni_status(&self) -> Result<LabStatus, LabError> {
+        let shape = self.shape();
         let view = within(&self.layout().target(LabMachine::Mon), || {
-            Ok::<_, LabError>(runtime()?.block_on(Probe::new().cluster()).unwrap_or_default())
+            Ok::<_, LabError>(runtime()?.block_on(Probe::new(&shape).cluster()).unwrap_or_default())
         })??;
-        let hosts = LabMachine::ALL
+        let hosts = shape
+            .machines()
             .into_iter()
             .map(|host| {
-                let member = view.members.iter().find(|member| member.name == host.name());
-                let pids = self.pids(host);
+                let member = view.members.iter().find(|member| member.name == host.name);
+                let pids = self.pids_on(host);
                 HostStatus {
                     name: host.to_string(),
-                    address: host.address().to_string(),
-                    namespace: self.layout().target(host).to_string(),
+                    address: host.address.to_string(),
+                    namespace: self.layout().on(host).target.to_string(),
                     role: member.map(|member| member.role.clone()),
                     state: member.map(|member| member.state.clone()),
                     timeline: member.and_then(|member| member.timeline),
@@ -236,7 +239,7 @@ impl Lab {
             leader: view.leader().map(|leader| leader.name.clone()),
             patroni: self.options().patroni,
             paused: view.paused,
-            healthy: view.is_healthy(),
+            healthy: view.problems(&shape.nodes, false).is_empty(),
             hosts,
             haproxy: haproxy::servers(&self.layout().haproxy_socket()).unwrap_or_default(),
             ..LabStatus::default()
@@ -301,15 +304,19 @@ mod tests {
             replica("pg2", "stopped", None),
             replica("pg3", "running", Some(2)),
         ];
+        let nodes = &LabMachine::POSTGRES.map(Into::into);
         let seen = LabView { streaming: Vec::new(), ..view(&members) };
         assert_eq!(
-            seen.problems(false),
+            seen.problems(nodes, false),
             ["pg2: its member key says stopped, it does not stream", "pg3: it does not stream"]
         );
-        assert_eq!(view(&members[1..]).problems(false)[0], "no node holds the leader key");
+        assert_eq!(view(&members[1..]).problems(nodes, false)[0], "no node holds the leader key");
         let old = [members[0], replica("pg3", "streaming", Some(1))];
-        assert_eq!(view(&old).problems(true), ["no standby is synchronous", "pg2: its member key is gone"]);
+        assert_eq!(
+            view(&old).problems(nodes, true),
+            ["no standby is synchronous", "pg2: its member key is gone"]
+        );
         let old = [old[0], old[1], replica("pg2", "streaming", Some(2))];
-        assert_eq!(view(&old).problems(false), ["Patroni does not list all nodes on one timeline"]);
+        assert_eq!(view(&old).problems(nodes, false), ["Patroni does not list all nodes on one timeline"]);
     }
 }

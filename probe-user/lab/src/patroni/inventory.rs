@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
-use super::{config, haproxy};
-use crate::{LabMachine, Layout, Options};
+use super::{Shape, config, etcd, haproxy, pgbouncer};
+use crate::{LabMachine, Layout, Options, layout::Machine};
 use netsplit_model::cluster::{
     EtcdEndpoints, HaproxyEndpoints, Inventory, LabFacts, LogLocation, Node, Observer, PatroniSetup, Postgres,
 };
@@ -12,11 +12,18 @@ use netsplit_model::cluster::{
 pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
     let at = |port| SocketAddr::new(LabMachine::Ha.address().into(), port);
     let proxies = ["primary", "replica"].map(|proxy| (proxy.to_owned(), proxy.to_owned()));
-    let nodes = LabMachine::POSTGRES.into_iter().map(|host| Node {
-        socket_dir: Some(layout.socket_dir(host)),
-        data_dir: Some(layout.data_dir(host)),
-        patroni_log: Some(LogLocation::File(layout.log(host, "patroni"))),
-        ..Node::new(host.name(), layout.target(host), host.address().into())
+    let shape = Shape::of(options);
+    let machine = |host: Machine| Node::new(host.name, layout.on(host).target, host.address.into());
+    // `Inventory::with_lab_machines` knows the usual single member.
+    let stores = shape.stores().filter(|_| shape.etcd != [LabMachine::Dcs.into()]);
+    let nodes = shape.nodes.iter().map(|&host| Node {
+        pgbouncer: shape
+            .pgbouncer
+            .then(|| layout.on(host).socket_dir().join(format!(".s.PGSQL.{}", pgbouncer::PORT))),
+        socket_dir: Some(layout.on(host).socket_dir()),
+        data_dir: Some(layout.on(host).data_dir()),
+        patroni_log: Some(LogLocation::File(layout.on(host).log("patroni"))),
+        ..machine(host)
     });
     Inventory {
         namespace: config::NAMESPACE.to_owned(),
@@ -27,8 +34,11 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
             database: "postgres".to_owned(),
         }),
         patroni: PatroniSetup { watchdog: options.watchdog.then_some(true), ..options.settings.setup() },
-        client: options.settings.client(),
-        etcd: EtcdEndpoints::at(options.etcd.endpoints()),
+        client: options.settings.client(&shape),
+        etcd: EtcdEndpoints {
+            on: stores.map(|host| Node { postgres_port: 0, rest_port: 0, ..machine(host) }).collect(),
+            ..EtcdEndpoints::at(shape.etcd.iter().copied().map(etcd::endpoint).collect())
+        },
         haproxy: Some(HaproxyEndpoints {
             replica: Some(at(haproxy::REPLICA_PORT)),
             stats_socket: Some(layout.haproxy_socket()),
@@ -39,8 +49,8 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
             name: layout.name().to_string(),
             local: options.local,
             patroni: options.patroni.clone(),
-            etcd_members: options.etcd.count(),
-            set: options.settings.dynamic.iter().map(ToString::to_string).collect(),
+            etcd_members: shape.etcd.len().try_into().unwrap_or(u8::MAX),
+            set: options.settings.texts(),
             tags: options.settings.tags.iter().map(ToString::to_string).collect(),
         }),
         ..Inventory::new(config::SCOPE, options.timings, nodes.collect())

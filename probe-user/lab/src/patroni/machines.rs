@@ -7,8 +7,10 @@ use std::{
 
 use rustix::process::Signal;
 
-use super::{config, etcd, haproxy, servers::Servers, watchdog};
-use crate::{EtcdMembers, Lab, LabError, LabMachine, Layout, Options, lifecycle, network, processes};
+use super::{Shape, config, daemon::Daemon, etcd, haproxy, pgbouncer, servers::Servers, watchdog};
+use crate::{
+    EtcdMembers, Lab, LabError, LabMachine, Layout, Options, layout::Machine, lifecycle, network, processes,
+};
 
 /// The processes of one machine. `None` if the machine does not have the server, or it is not running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -23,14 +25,22 @@ pub struct Pids {
 impl Lab {
     /// Returns the processes of a machine. Each is checked to be in the machine's namespace.
     pub fn pids(&self, host: LabMachine) -> Pids {
-        let target = self.layout().target(host);
-        let daemon = |name| processes::pid_of(&self.layout().pid_file(host, name), &target);
+        self.pids_on(host.into())
+    }
+
+    pub(crate) fn pids_on(&self, host: Machine) -> Pids {
+        let place = self.layout().on(host);
         Pids {
-            patroni: daemon("patroni"),
-            postmaster: processes::pid_of(&self.layout().data_dir(host).join("postmaster.pid"), &target),
-            etcd: daemon("etcd"),
-            haproxy: daemon("haproxy"),
+            patroni: self.pid(host, "patroni"),
+            postmaster: processes::pid_of(&place.data_dir().join("postmaster.pid"), &place.target),
+            etcd: self.pid(host, "etcd"),
+            haproxy: self.pid(host, "haproxy"),
         }
+    }
+
+    fn pid(&self, host: Machine, daemon: &str) -> Option<u32> {
+        let place = self.layout().on(host);
+        processes::pid_of(&place.pid_file(daemon), &place.target)
     }
 
     /// Sends a signal to a process if it runs on that machine, and returns whether it was sent.
@@ -45,36 +55,60 @@ impl Lab {
 
     /// Switches a machine off. Its link goes down first, so that no peer notices the end of its processes.
     pub fn power_off(&self, host: LabMachine) -> Result<(), LabError> {
-        network::switch_power(&self.layout().target(host), false)?;
-        self.kill_host(host)
+        self.switch(host.into(), false)
     }
 
-    /// Switches a PostgreSQL node on again: its link, etcd if it has a member, and Patroni.
+    /// Switches a machine on again: its link, and the servers that it has.
     pub fn power_on(&self, host: LabMachine) -> Result<(), LabError> {
-        network::switch_power(&self.layout().target(host), true)?;
-        if self.etcd_members() == EtcdMembers::Three {
-            self.start_etcd(host)?;
+        self.switch(host.into(), true)
+    }
+
+    pub(crate) fn switch(&self, host: Machine, on: bool) -> Result<(), LabError> {
+        let (target, shape) = (self.layout().on(host).target, self.shape());
+        network::switch_power(&target, on)?;
+        if !on {
+            return processes::kill_all(&[target]);
         }
-        self.start_patroni(host)
+        if shape.etcd.contains(&host) {
+            self.start_etcd_on(host)?;
+        }
+        if shape.nodes.contains(&host) {
+            self.start_patroni_on(host)?;
+        }
+        if host == LabMachine::Ha.into() { self.start_haproxy() } else { Ok(()) }
     }
 
     /// Starts Patroni on a node. Patroni starts PostgreSQL, or manages the one that already runs.
     pub fn start_patroni(&self, host: LabMachine) -> Result<(), LabError> {
+        self.start_patroni_on(host.into())
+    }
+
+    pub(crate) fn start_patroni_on(&self, host: Machine) -> Result<(), LabError> {
         let servers = self.servers()?;
-        let watched =
-            processes::pid_of(&self.layout().pid_file(host, watchdog::NAME), &self.layout().target(host));
-        if self.has_watchdog() && watched.is_none() {
-            watchdog::daemon(self.layout(), &servers, self.etcd_members(), host)
-                .start(self.layout(), &servers)?;
-        }
+        self.start_beside_patroni(host)?;
         config::daemon(self.layout(), &servers, host).start(self.layout(), &servers).map(drop)
+    }
+
+    /// Starts a node's watchdog and pgbouncer, if the lab has them and they do not run. Returns what it has started, in words.
+    pub(crate) fn start_beside_patroni(&self, host: Machine) -> Result<Vec<String>, LabError> {
+        let servers = self.servers()?;
+        let all = beside_patroni(self.layout(), &servers, &self.options(), host);
+        let missing = all.iter().filter(|it| self.pid(host, it.name).is_none());
+        missing.map(|it| Ok(format!("started {}", it.start(self.layout(), &servers)?.daemon))).collect()
     }
 
     /// Starts the etcd member of a machine, with its existing data.
     pub fn start_etcd(&self, host: LabMachine) -> Result<(), LabError> {
+        self.start_etcd_on(host.into())
+    }
+
+    pub(crate) fn start_etcd_on(&self, host: Machine) -> Result<(), LabError> {
         let servers = self.servers()?;
-        let members = self.etcd_members();
-        etcd::member(self.layout(), &servers, members, host).start(self.layout(), &servers).map(drop)
+        etcd::member(self.layout(), &servers, &self.shape(), host).start(self.layout(), &servers).map(drop)
+    }
+
+    pub(crate) fn shape(&self) -> Shape {
+        Shape::of(&self.options())
     }
 
     pub fn start_haproxy(&self) -> Result<(), LabError> {
@@ -101,6 +135,15 @@ impl Lab {
     /// `psql`, `patronictl` and `etcdctl` need no arguments. On a PostgreSQL node `psql` uses the Unix socket;
     /// elsewhere it connects through `HAProxy` to the primary. Start the command inside the machine's namespace.
     pub fn command(&self, host: LabMachine, program: &OsStr, args: &[OsString]) -> Result<Command, LabError> {
+        self.command_on(host.into(), program, args)
+    }
+
+    pub(crate) fn command_on(
+        &self,
+        host: Machine,
+        program: &OsStr,
+        args: &[OsString],
+    ) -> Result<Command, LabError> {
         let servers = self.servers()?;
         let mut path = OsString::from(servers.path());
         if let Some(old) = std::env::var_os("PATH") {
@@ -118,8 +161,8 @@ impl Lab {
             .env("PATRONICTL_CONFIG_FILE", self.layout().patronictl_config())
             .env("ETCDCTL_API", "3")
             .env("ETCDCTL_ENDPOINTS", self.inventory().etcd.endpoints.join(","));
-        if LabMachine::POSTGRES.contains(&host) {
-            command.env("PGHOST", self.layout().socket_dir(host)).env("PGPORT", "5432");
+        if self.shape().nodes.contains(&host) {
+            command.env("PGHOST", self.layout().on(host).socket_dir()).env("PGPORT", "5432");
         } else {
             let port = haproxy::PRIMARY_PORT.to_string();
             command.env("PGHOST", LabMachine::Ha.address().to_string()).env("PGPORT", port);
@@ -128,11 +171,23 @@ impl Lab {
     }
 }
 
+/// Returns the daemons that a node starts before Patroni.
+pub(super) fn beside_patroni(
+    layout: &Layout,
+    servers: &Servers,
+    options: &Options,
+    host: Machine,
+) -> Vec<Daemon> {
+    let shape = Shape::of(options);
+    let watchdog = options.watchdog.then(|| watchdog::daemon(layout, servers, &shape, host));
+    watchdog.into_iter().chain(shape.pgbouncer.then(|| pgbouncer::daemon(layout, host))).collect()
+}
+
 /// Kills Patroni on each node of a lab, so that it does not start PostgreSQL again.
 pub(crate) fn kill_managers(layout: &Layout) {
-    for host in LabMachine::POSTGRES {
-        let target = layout.target(host);
-        if let Some(patroni) = processes::pid_of(&layout.pid_file(host, "patroni"), &target) {
+    for host in Machine::postgres() {
+        let target = layout.on(host).target;
+        if let Some(patroni) = processes::pid_of(&layout.on(host).pid_file("patroni"), &target) {
             let _ = processes::signal(patroni, &[target], Signal::KILL);
         }
     }

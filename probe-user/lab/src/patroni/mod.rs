@@ -1,16 +1,19 @@
-//! Patroni's lab: three PostgreSQL nodes under Patroni, etcd and `HAProxy`.
+//! Patroni's lab: PostgreSQL nodes under Patroni, etcd and `HAProxy`.
 
 pub(crate) mod config;
 mod create;
 mod daemon;
+mod distance;
 mod etcd;
 mod haproxy;
 mod heal;
 mod health;
 mod inventory;
 mod machines;
+mod pgbouncer;
 pub(crate) mod servers;
 mod settings;
+mod shape;
 pub(crate) mod watchdog;
 
 pub(crate) use create::create;
@@ -20,3 +23,4 @@ pub(crate) use inventory::inventory;
 pub use machines::Pids;
 pub(crate) use machines::kill_managers;
 pub use settings::{Setting, Settings};
+pub(crate) use shape::Shape;

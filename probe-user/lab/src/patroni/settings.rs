@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use serde_json::{Map, Value, json};
 
-use super::haproxy::PRIMARY_PORT;
+use super::{Shape, haproxy::PRIMARY_PORT};
 use crate::LabMachine;
 use netsplit_model::cluster::{Client, LabFacts, PatroniSetup, Timings, lab_setting, merge};
 
@@ -12,8 +12,10 @@ use netsplit_model::cluster::{Client, LabFacts, PatroniSetup, Timings, lab_setti
 pub struct Settings {
     /// Change Patroni's dynamic configuration, as `patronictl edit-config --set` does, for example `synchronous_mode=true`.
     ///
-    /// A lab in network namespaces has three more: `haproxy.shutdown_sessions=false` lets `HAProxy` keep its sessions to a server that is
-    /// down, `client.route=hosts` gives clients a list of all hosts instead of `HAProxy`, and `client.connect_timeout=SECONDS` is libpq's.
+    /// A lab in network namespaces has more keys. `haproxy.inter=1s` changes `HAProxy`'s checks, and so do `fastinter`, `downinter`, `fall`, `rise`,
+    /// `timeout_connect`, `timeout_check` and `shutdown_sessions`. `cluster.nodes=5`, `cluster.etcd=pg1+pg2+dcs`, `cluster.pgbouncer=true` and
+    /// `cluster.round_trip=20ms` change the machines. `client.route=hosts` gives clients a list of all hosts instead of `HAProxy`, and
+    /// `client.connect_timeout=SECONDS` is libpq's.
     ///
     /// With `--system`, it changes a variable of the file's `env`.
     #[arg(long = "set", value_name = "KEY=VALUE")]
@@ -44,8 +46,7 @@ impl fmt::Display for Setting {
 impl Setting {
     /// Reads a node's tag.
     pub fn tag(text: &str) -> Result<Self, String> {
-        let node = text.split_once('.').and_then(|(node, _)| LabMachine::named(node));
-        if node.is_some_and(|node| LabMachine::POSTGRES.contains(&node)) {
+        if text.split_once('.').is_some_and(|(node, _)| lab_setting::NODE_NAMES.contains(&node)) {
             text.parse()
         } else {
             Err(format!("`{text}` is no tag of a node: write NODE.TAG=VALUE, such as `pg3.nofailover=true`"))
@@ -78,23 +79,23 @@ impl Settings {
         }
     }
 
-    /// Returns the first setting that is about `HAProxy` or the clients, and not about Patroni.
+    /// Returns the first setting that is about the machines, `HAProxy` or the clients, and not about Patroni.
     pub fn beyond_patroni(&self) -> Option<&Setting> {
         self.dynamic.iter().find(|setting| lab_setting::is_own(&setting.0))
     }
 
-    /// Returns whether `HAProxy` ends its sessions to a server that it marks as down.
-    pub(crate) fn shuts_sessions_down(&self) -> bool {
-        self.value(lab_setting::SHUTDOWN_SESSIONS) != Some("false")
+    pub(crate) fn texts(&self) -> Vec<String> {
+        self.dynamic.iter().map(ToString::to_string).collect()
     }
 
     /// Returns how clients connect, if that is not the default.
-    pub(crate) fn client(&self) -> Option<Client> {
+    pub(crate) fn client(&self, shape: &Shape) -> Option<Client> {
         let timeout = self.value(lab_setting::CONNECT_TIMEOUT).filter(|seconds| seconds.parse() != Ok(0_u16));
         let timeout = timeout.map(|seconds| format!(" connect_timeout={seconds}"));
         let route = if self.value(lab_setting::ROUTE) == Some("hosts") {
-            let hosts = LabMachine::POSTGRES.map(|host| host.address().to_string()).join(",");
-            format!("host={hosts} port=5432,5432,5432 target_session_attrs=read-write")
+            let hosts: Vec<_> = shape.nodes.iter().map(|host| host.address.to_string()).collect();
+            let ports = vec![shape.port().to_string(); hosts.len()];
+            format!("host={} port={} target_session_attrs=read-write", hosts.join(","), ports.join(","))
         } else {
             timeout.as_ref()?;
             format!("host={} port={PRIMARY_PORT}", LabMachine::Ha.address())
@@ -102,7 +103,7 @@ impl Settings {
         Some(Client { connect: route + &timeout.unwrap_or_default(), from: None })
     }
 
-    fn value(&self, key: &str) -> Option<&str> {
+    pub(crate) fn value(&self, key: &str) -> Option<&str> {
         lab_setting::value(self.dynamic.iter().map(|setting| &setting.0), key)
     }
 
@@ -129,7 +130,7 @@ impl Settings {
         if self.dynamic.is_empty() { setup } else { setup.configured(&self.changes()) }
     }
 
-    fn changes(&self) -> Map<String, Value> {
+    pub(crate) fn changes(&self) -> Map<String, Value> {
         let mut changes = json!({});
         self.change(&mut changes);
         changes.as_object().cloned().unwrap_or_default()
@@ -174,8 +175,8 @@ mod tests {
     fn settings_for_haproxy_and_clients_do_not_reach_patroni() {
         let own = settings(&["haproxy.shutdown_sessions=false", "client.route=hosts"], &[]);
         assert!(own.changes().is_empty());
-        assert!(!own.shuts_sessions_down() && Settings::default().shuts_sessions_down());
-        let connect = |dynamic: &[&str]| settings(dynamic, &[]).client().map(|client| client.connect);
+        let shape = Shape::of(&crate::Options::default());
+        let connect = |dynamic: &[&str]| settings(dynamic, &[]).client(&shape).map(|client| client.connect);
         let hosts =
             "host=10.88.0.11,10.88.0.12,10.88.0.13 port=5432,5432,5432 target_session_attrs=read-write";
         assert_eq!(connect(&["client.connect_timeout=0"]), None);
@@ -191,7 +192,7 @@ mod tests {
         for bad in ["", "=", "a", "a=", "=1", "a..b=1", ".a=1"] {
             assert!(bad.parse::<Setting>().is_err(), "{bad}");
         }
-        for bad in ["nofailover=true", "pg4.nofailover=true", "ha.nofailover=true", "pg1=true", "pg1.x"] {
+        for bad in ["nofailover=true", "pg8.nofailover=true", "ha.nofailover=true", "pg1=true", "pg1.x"] {
             assert!(Setting::tag(bad).is_err(), "{bad}");
         }
     }

@@ -5,17 +5,18 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{config, daemon::Daemon, etcd, servers::Servers};
-use crate::{EtcdMembers, LabMachine, Layout};
+use super::{Shape, config, daemon::Daemon, etcd, pgbouncer, servers::Servers};
+use crate::{Layout, layout::Machine};
 
 pub(crate) const NAME: &str = "watchdog";
 
 pub(crate) const PROGRAM: &str = include_str!("watchdog.py");
 
 /// Returns the watchdog of a machine. It starts the machine's servers again after a reset.
-pub(crate) fn daemon(layout: &Layout, servers: &Servers, members: EtcdMembers, host: LabMachine) -> Daemon {
-    let etcd = members.hosts().contains(&host).then(|| etcd::member(layout, servers, members, host));
-    let enabled = etcd.into_iter().chain([config::daemon(layout, servers, host)]);
+pub(crate) fn daemon(layout: &Layout, servers: &Servers, shape: &Shape, host: Machine) -> Daemon {
+    let etcd = shape.etcd.contains(&host).then(|| etcd::member(layout, servers, shape, host));
+    let pooler = shape.pgbouncer.then(|| pgbouncer::daemon(layout, host));
+    let enabled = etcd.into_iter().chain(pooler).chain([config::daemon(layout, servers, host)]);
     let commands: BTreeMap<_, Vec<_>> = enabled
         .map(|server| {
             let words = [server.program.into_os_string()].into_iter().chain(server.args);
@@ -29,7 +30,7 @@ pub(crate) fn daemon(layout: &Layout, servers: &Servers, members: EtcdMembers, h
         args: vec![
             "-c".into(),
             PROGRAM.into(),
-            layout.watchdog(host).into(),
+            layout.on(host).watchdog().into(),
             json!(commands).to_string().into(),
         ],
     }

@@ -55,8 +55,8 @@ impl SystemOptions {
         let has_postgres = system.profile().knows(Server::Postgres);
         let port = system.ports.iter().find(|(name, _)| name.as_str() == Server::Postgres.word());
         let nodes = self.nodes().map(|machine| {
-            let dir = layout.folder(&machine.name);
-            let plain = Node::new(&machine.name, layout.namespace(&machine.name), machine.address.into());
+            let dir = layout.folder(machine.name);
+            let plain = Node::new(machine.name, layout.namespace(machine.name), machine.address.into());
             Node {
                 data_dir: has_postgres.then(|| postgres::data_dir(layout, &machine)),
                 socket_dir: has_postgres.then(|| dir.clone()),

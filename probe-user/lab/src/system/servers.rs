@@ -103,7 +103,7 @@ impl<'l> SystemLab<'l> {
     pub(crate) fn command(&self, machine: &Machine, program: &OsStr, args: &[OsString]) -> Command {
         let mut command = Command::new(program);
         command.args(args);
-        let Some(node) = self.machine(&machine.name) else { return command };
+        let Some(node) = self.machine(machine.name) else { return command };
         command.envs(self.cluster.variables(&node));
         if let (Some(login), Some(first)) = (&self.cluster.postgres, self.cluster.nodes.first()) {
             command.env("PGUSER", &login.user).env("PGPASSWORD", &login.password);

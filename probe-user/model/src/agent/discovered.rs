@@ -1,9 +1,11 @@
 //! What an agent finds out about a cluster, for `netsplit discover`.
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     fmt,
     net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
@@ -70,6 +72,20 @@ impl Discovered {
             unknown: Vec::new(),
         }
     }
+}
+
+/// What a node says for a twin. Only values from a list of harmless ones leave its host.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Survey {
+    /// The settings in force, by their keys in Patroni's dynamic configuration.
+    pub settings: BTreeMap<String, String>,
+    /// The tags of each member.
+    pub tags: BTreeMap<String, BTreeMap<String, String>>,
+    /// The names of the other settings and tags.
+    pub withheld: BTreeSet<String>,
+    /// The round trip to each server of the request. `None` if it did not answer.
+    pub round_trips: Vec<Option<Duration>>,
 }
 
 /// What the database's container says of its PostgreSQL, and of Kubernetes.

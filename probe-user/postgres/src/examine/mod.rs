@@ -20,8 +20,8 @@ use netsplit_model::{
     cluster::{Inventory, LogLocation, Node},
 };
 use netsplit_observe::{Examined, Identity, ObserveError};
-pub(crate) use patroni::configured::configured;
 pub use patroni::log::judge_log;
+pub(crate) use patroni::{configured::configured, survey::survey};
 use patroni::{log::log, rest::from_outside, rewind::rewind};
 use postgres::{client, from_inside, language, roles_by_sql};
 

@@ -1,6 +1,7 @@
 //! `report.md` of a comparison.
 
 use super::{
+    overview::{LEGEND, overview},
     short::short,
     table::{exceptions, introduction, legend, sections, worst},
 };
@@ -16,6 +17,12 @@ pub fn markdown(comparison: &Comparison) -> String {
     lines.extend(comparison.description.iter().map(|description| paragraphs(description)));
     lines.push(in_markdown(&worst(comparison)) + "\n");
     lines.extend(introduction(comparison).into_iter().map(|line| with_code(&line) + "\n"));
+    if let Some(all) = overview(comparison) {
+        let escaped = |cells: &[String]| row(cells.iter().map(|cell| plain(cell)));
+        lines.extend([escaped(&all.columns), row(all.columns.iter().map(|_| "---".to_owned()))]);
+        lines.extend(all.rows.iter().map(|cells| escaped(cells)));
+        lines.push(format!("\n{LEGEND}\n"));
+    }
     for section in sections(comparison) {
         if !section.heading.is_empty() {
             lines.push(format!("## {}\n", plain(&section.heading)));

@@ -3,6 +3,7 @@
 mod csv;
 mod html;
 mod markdown;
+mod overview;
 mod short;
 mod table;
 mod terminal;

@@ -1,6 +1,8 @@
 //! The tables of a comparison: the first factor's levels are the columns, and each setting of the other factors has its own
 //! table.
 
+use std::collections::BTreeSet;
+
 use crate::{figures, system::meanings, text::grouped};
 use netsplit_judge::compare::{
     Combination, Comparison, Difference, Given, Named, Reading, Spread, Strength, Unit,
@@ -137,6 +139,7 @@ pub(super) fn introduction(comparison: &Comparison) -> Vec<String> {
     )];
     let actions = comparison.factors.iter().filter(|factor| factor.key == "action");
     lines.extend(actions.flat_map(|factor| &factor.levels).filter_map(|level| what_it_does(level)));
+    lines.extend(timings_in_force(comparison));
     let planned = comparison.cells.len() * comparison.repeat as usize;
     if made < planned {
         lines.push(format!("{made} of {planned} runs were made."));
@@ -154,6 +157,15 @@ pub(super) fn introduction(comparison: &Comparison) -> Vec<String> {
         lines.push("It was interrupted.".to_owned());
     }
     lines
+}
+
+/// Names the timings if they differ. Patroni can have changed some that were not varied.
+fn timings_in_force(comparison: &Comparison) -> Option<String> {
+    let all = comparison.environments.iter().map(|on| on.timings);
+    let all: BTreeSet<_> =
+        all.map(|it| format!("{}/{}/{}", it.ttl, it.loop_wait, it.retry_timeout)).collect();
+    (all.len() > 1)
+        .then(|| format!("In force as ttl/loop_wait/retry_timeout: {}.", Vec::from_iter(all).join(", ")))
 }
 
 /// Describes the effect of an action, after its word.
@@ -213,7 +225,7 @@ pub fn each(times: u32) -> String {
 }
 
 /// Returns the median, the least and the most. If the event did not happen in all runs, also says in how many it did.
-fn spread(spread: &Spread, unit: Unit) -> String {
+pub(super) fn spread(spread: &Spread, unit: Unit) -> String {
     let bare = |one: f64| number(one, unit).trim_end_matches(" s").to_owned();
     let always = spread.happened == spread.runs;
     let range = match (spread.least, spread.most) {

@@ -3,10 +3,15 @@
 use comfy_table::{Attribute, Cell, Table, TableComponent, presets};
 
 use super::{
+    overview::{LEGEND, overview},
     short::short,
     table::{Section, exceptions, introduction, legend, sections, worst},
 };
-use crate::{Paint, figures::in_terminal, table::fit};
+use crate::{
+    Paint,
+    figures::in_terminal,
+    table::{fit, ruled},
+};
 use netsplit_judge::compare::Comparison;
 
 /// Returns the tables, at most `width` columns wide.
@@ -15,18 +20,25 @@ pub fn terminal(comparison: &Comparison, paint: Paint, width: u16) -> String {
     lines.extend(introduction(comparison));
     lines.push(String::new());
     lines.extend(in_terminal(&worst(comparison), paint));
-    for section in sections(comparison) {
-        lines.push(String::new());
-        if !section.heading.is_empty() {
-            lines.push(paint.bold(&section.heading));
+    if let Some(all) = overview(comparison) {
+        lines.push(format!(
+            "\n{}\n{LEGEND} The page has all measures.",
+            ruled(all.columns, all.rows, width).trim_fmt()
+        ));
+    } else {
+        for section in sections(comparison) {
+            lines.push(String::new());
+            if !section.heading.is_empty() {
+                lines.push(paint.bold(&section.heading));
+            }
+            lines.push(short(&section));
+            lines.extend(table(&section, paint, width).lines().map(|line| line.trim_end().to_owned()));
+            if !section.quiet.is_empty() {
+                lines.push(format!("zero or unknown in all runs: {}", section.quiet.join(", ")));
+            }
         }
-        lines.push(short(&section));
-        lines.extend(table(&section, paint, width).lines().map(|line| line.trim_end().to_owned()));
-        if !section.quiet.is_empty() {
-            lines.push(format!("zero or unknown in all runs: {}", section.quiet.join(", ")));
-        }
+        lines.push(format!("\n{}", legend(comparison)));
     }
-    lines.push(format!("\n{}", legend(comparison)));
     let exceptions = exceptions(comparison);
     if !exceptions.is_empty() {
         lines.push("\nNot as expected, or not acceptable:".to_owned());

@@ -16,5 +16,6 @@ mod shell;
 mod tests;
 
 pub(crate) use chart::{Chart, Panel, Pin, chart, shortened};
-pub(crate) use plot::round_step;
-pub(crate) use shell::{Section, code, figure, page, paragraphs, prose, table};
+pub use plot::round_step;
+pub use shell::{Section, code, page, table};
+pub(crate) use shell::{figure, paragraphs, prose};

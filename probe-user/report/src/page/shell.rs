@@ -9,7 +9,7 @@ const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("script.js");
 
 /// A part of a page with a heading of its own.
-pub(crate) struct Section {
+pub struct Section {
     /// Its anchor for links; unique in its page.
     id: &'static str,
     /// Its heading, and its line in the contents.
@@ -31,7 +31,7 @@ enum Look {
 }
 
 impl Section {
-    pub(crate) fn new(id: &'static str, title: &'static str, body: Markup) -> Self {
+    pub fn new(id: &'static str, title: &'static str, body: Markup) -> Self {
         Self { id, title, body, look: Look::Plain }
     }
 
@@ -47,7 +47,7 @@ impl Section {
 /// Returns a whole page. `header` has its `h1` and the most important facts; the sections follow in order.
 ///
 /// The page is self-contained: it loads no other file, neither from the network nor from the disk.
-pub(crate) fn page(title: &str, header: &Markup, sections: &[Section]) -> String {
+pub fn page(title: &str, header: &Markup, sections: &[Section]) -> String {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -92,7 +92,7 @@ pub(crate) fn page(title: &str, header: &Markup, sections: &[Section]) -> String
 /// numbers are.
 /// `label` describes the table for screen readers.
 /// `rows` are whole `tr` elements. If a row has a heading (`th scope=row`), it comes first.
-pub(crate) fn table(label: &str, columns: &[&str], rows: &Markup) -> Markup {
+pub fn table(label: &str, columns: &[&str], rows: &Markup) -> Markup {
     html! {
         // This lets readers without a mouse scroll the table with the arrow keys.
         div.wide role="region" aria-label=(label) tabindex="0" {
@@ -120,7 +120,7 @@ pub(crate) fn figure(text: impl Render, line: Option<usize>) -> Markup {
 }
 
 /// Converts `code`, and leaves all other text unchanged. It is for texts that can quote a server.
-pub(crate) fn code(text: &str) -> Markup {
+pub fn code(text: &str) -> Markup {
     html! { @for (is_code, part) in parts(text) { @if is_code { code { (part) } } @else { (part) } } }
 }
 

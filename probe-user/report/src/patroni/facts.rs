@@ -1,7 +1,7 @@
 //! What a run's environment says of Patroni.
 
 use netsplit_model::{
-    cluster::{LabFacts, LocalConnection, PatroniSetup, Timings},
+    cluster::{HaproxyChecks, LabFacts, LocalConnection, PatroniSetup, Timings},
     events::Environment,
 };
 
@@ -9,7 +9,10 @@ pub(crate) fn rows(environment: &Environment) -> Vec<(&'static str, String)> {
     let mut rows = vec![("timings", timings_in_words(environment.timings))];
     rows.extend(Some(("store", environment.store.clone())).filter(|(_, store)| !store.is_empty()));
     rows.extend(settings(&environment.setup()));
-    rows.extend(environment.lab.iter().map(|lab| ("lab", lab_in_words(lab))));
+    if let Some(lab) = &environment.lab {
+        rows.push(("HAProxy's checks", HaproxyChecks::of_lab(environment.timings, &lab.set).to_string()));
+        rows.push(("lab", lab_in_words(lab)));
+    }
     rows
 }
 
@@ -18,7 +21,7 @@ fn timings_in_words(Timings { ttl, loop_wait, retry_timeout }: Timings) -> Strin
 }
 
 fn lab_in_words(lab: &LabFacts) -> String {
-    let changes = lab.set.iter().chain(&lab.tags).cloned();
+    let changes = lab.set.iter().filter(|it| !it.starts_with("haproxy.")).chain(&lab.tags).cloned();
     std::iter::once(format!("{} etcd", lab.etcd_members)).chain(changes).collect::<Vec<_>>().join(", ")
 }
 

@@ -10,10 +10,12 @@ use crate::{
 use netsplit_model::{
     cluster::Timings,
     document::{Reported, Table},
-    events::{Environment, Event, EventKind, StepMark},
+    events::{Environment, Event, EventKind, LogEntry, StepMark},
     policy::Role,
 };
-use netsplit_record::{Metrics, View, by_group, in_order, lacks_now, member_back, metrics, writing};
+use netsplit_record::{
+    Metrics, View, by_group, in_order, lacks_now, member_back, metrics, patroni::renews_the_key, writing,
+};
 
 /// How long writes must continue on a healthy cluster without a cut before the step no longer waits for an outage.
 const UNDISTURBED: Duration = Duration::from_secs(10);
@@ -51,9 +53,11 @@ pub enum Condition {
     Node(NodeCondition),
     /// An entry was logged, since the run's zero.
     Logged(Logged),
+    /// Patroni has renewed the leader key since the step began.
+    LeaderRenewed,
 }
 
-pub(super) const WORDS: [(&str, Condition); 8] = [
+pub(super) const WORDS: [(&str, Condition); 9] = [
     ("leader-lost", Condition::LeaderLost),
     ("new-leader", Condition::NewLeader),
     ("has-leader", Condition::HasLeader),
@@ -62,6 +66,7 @@ pub(super) const WORDS: [(&str, Condition); 8] = [
     ("writing", Condition::Writing),
     ("member-back", Condition::MemberBack),
     ("healthy", Condition::Healthy),
+    ("leader-renewed", Condition::LeaderRenewed),
 ];
 
 /// The kind of an `until`, as named in scenario files.
@@ -124,6 +129,7 @@ impl Condition {
             Self::Writing => writing(&in_order(events)).is_some(),
             Self::MemberBack => member_back(&in_order(events)).is_some(),
             Self::Healthy => lacks_now(&in_order(events), nodes).is_empty(),
+            Self::LeaderRenewed => is_renewed(&in_order(events)),
             Self::Node(condition) => condition.now(&Evidence::new(events, timings)),
             Self::Logged(logged) => {
                 let evidence = Evidence::new(events, timings);
@@ -136,6 +142,13 @@ impl Condition {
 fn last_step<'e>(events: &[&'e Event]) -> Option<&'e Event> {
     let begins = |event: &&&Event| event.after::<StepMark>().is_some_and(|mark| mark.phase == "begin");
     events.iter().rfind(begins).copied()
+}
+
+fn is_renewed(events: &[&Event]) -> bool {
+    last_step(events).is_some_and(|step| {
+        let since = events.iter().filter(|event| event.boot_ns > step.boot_ns);
+        since.filter_map(|event| event.after::<LogEntry>()).any(|entry| renews_the_key(&entry.text))
+    })
 }
 
 /// Returns whether clients write again after an outage, or the step has waited long enough for an outage that did not come. Writes to a

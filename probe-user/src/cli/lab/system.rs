@@ -15,15 +15,20 @@ pub(in crate::cli) struct SystemArgs {
     /// Make the lab from this file with a table `[system]`, or from the shipped system with this name, instead of Patroni's.
     #[arg(long, value_name = "FILE")]
     system: Option<PathBuf>,
-    /// With --system: the number of nodes; if not given, the file's `nodes`, or 3.
-    #[arg(long, value_name = "N", requires = "system", value_parser = clap::value_parser!(u8).range(3..=9))]
-    nodes: Option<u8>,
+    /// The number of a lab's nodes: 2 to 7 under Patroni, or 3 to 9 with --system. If not given, the file's `nodes`, or 3.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(2..=9))]
+    pub nodes: Option<u8>,
 }
 
 impl SystemArgs {
     /// Reads the system, if the command line names one, and checks the settings for it.
     pub(in crate::cli) fn options(&self, set: &[Setting]) -> miette::Result<Option<SystemOptions>> {
         let Some(file) = &self.system else { return Ok(None) };
+        miette::ensure!(
+            self.nodes != Some(2),
+            help = "write 3 to 9",
+            "the lab of a system cannot have 2 nodes"
+        );
         let mut system = load(file)?;
         if self.nodes.is_some() && !system.lab_nodes.is_empty() {
             miette::bail!(

@@ -7,12 +7,12 @@ use std::{
 
 use miette::IntoDiagnostic;
 
-use super::{ExitCode, SystemArgs, print, report, say};
+use super::{ExitCode, LabChoice, LikeArgs, Preset, SystemArgs, print, report, say};
 use crate::cli::{interrupt::Interrupt, run::ProgressOutput};
-use netsplit_lab::{EtcdMembers, Lab, LabError, LabName, LabProgress, Options, Settings};
-use netsplit_model::cluster::{LocalConnection, Timings};
+use netsplit_lab::{EtcdMembers, Lab, LabError, LabName, LabProgress, Settings};
+use netsplit_model::cluster::LocalConnection;
 
-/// Start three PostgreSQL nodes under Patroni, etcd and `HAProxy`, each in its own network namespace.
+/// Start PostgreSQL nodes under Patroni, etcd and `HAProxy`, each in its own network namespace.
 ///
 /// Returns when the cluster is healthy, some ten seconds later, and prints the leader and the inventory. The lab stays
 /// until `netsplit lab down`. With `--system`, it starts the servers of that file instead.
@@ -21,33 +21,37 @@ use netsplit_model::cluster::{LocalConnection, Timings};
   netsplit lab up
   netsplit lab up --timings fast --local socket
   netsplit lab up --name two --etcd 3
+  netsplit lab up --nodes 5 --set cluster.round_trip=20ms
+  netsplit lab up --like inventory.toml
   netsplit lab up --watchdog --patroni 3.0.2
   netsplit lab up --set synchronous_mode=true --tag pg3.nofailover=true
   netsplit lab up --system redis-sentinel --nodes 5 --set MIN_REPLICAS=1
   netsplit lab up --system policies/systems/etcd.toml")]
-#[command(mut_arg("system", |system| system.conflicts_with("tags")))]
+#[command(mut_arg("system", |system| system.conflicts_with_all(["tags", "like"])))]
 pub(super) struct Args {
     #[command(flatten)]
     lab: Name,
     #[command(flatten)]
     system: SystemArgs,
-    /// Patroni's timings.
-    #[arg(long, value_enum, default_value = "default", conflicts_with = "system")]
+    #[command(flatten)]
+    like: LikeArgs,
+    /// Patroni's timings, and `HAProxy`'s checks.
+    #[arg(long, value_enum, default_value = "default", conflicts_with_all = ["system", "like"])]
     timings: Preset,
-    /// How Patroni reaches its own PostgreSQL; this decides whether a cut of port 5432 loses the leader.
-    #[arg(long, value_enum, default_value = "tcp", conflicts_with = "system")]
-    local: LocalConnection,
-    /// etcd members: one on a machine of its own, or one beside each PostgreSQL.
-    #[arg(long, value_enum, default_value = "1", conflicts_with = "system")]
-    etcd: EtcdMembers,
+    /// How Patroni reaches its own PostgreSQL; this decides whether a cut of port 5432 loses the leader. If not given, tcp.
+    #[arg(long, value_enum, conflicts_with = "system")]
+    local: Option<LocalConnection>,
+    /// etcd members: one on a machine of its own, which is the default, or three beside PostgreSQL.
+    #[arg(long, value_enum, conflicts_with = "system")]
+    etcd: Option<EtcdMembers>,
     /// Reset a node whose leading Patroni hangs, as a hardware watchdog does.
     #[arg(long, conflicts_with = "system")]
     watchdog: bool,
     #[command(flatten)]
     settings: Settings,
-    /// Patroni's version, as installed under /var/lib/netsplit/patroni.
-    #[arg(long, default_value = Options::PATRONI, value_name = "VERSION", conflicts_with = "system")]
-    patroni: String,
+    /// Patroni's version, as installed under /var/lib/netsplit/patroni; if not given, the newest that `netsplit lab setup` installs.
+    #[arg(long, value_name = "VERSION", conflicts_with = "system")]
+    patroni: Option<String>,
 }
 
 /// A lab to make, or to take down.
@@ -58,36 +62,20 @@ pub(super) struct Name {
     pub(super) name: LabName,
 }
 
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
-pub(in crate::cli) enum Preset {
-    /// Patroni's own: ttl 30 s, loop wait 10 s, retry timeout 10 s.
-    Default,
-    /// The shortest that Patroni accepts: 20 s, 1 s, 3 s.
-    Fast,
-}
-
-impl From<Preset> for Timings {
-    fn from(preset: Preset) -> Self {
-        match preset {
-            Preset::Default => Timings::DEFAULT,
-            Preset::Fast => Timings::FAST,
-        }
-    }
-}
-
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let interrupt = Interrupt::catch().into_diagnostic()?;
-    let options = Options {
-        name: args.lab.name.clone(),
-        timings: args.settings.timings(args.timings.into()),
-        local: args.local,
-        etcd: args.etcd,
-        watchdog: args.watchdog,
-        settings: args.settings.clone(),
-        patroni: args.patroni.clone(),
+    let choice = LabChoice {
+        preset: Some(args.timings),
+        twin: args.like.twin()?,
         system: args.system.options(&args.settings.dynamic)?,
-        ..Options::default()
+        nodes: args.system.nodes,
+        local: args.local,
+        patroni: args.patroni.clone(),
+        watchdog: args.watchdog,
+        etcd: args.etcd,
+        settings: args.settings.clone(),
     };
+    let options = choice.options(args.lab.name.clone())?;
     super::warnings::warn_of_settings(&options);
     let output = ProgressOutput::begin("{spinner} {msg} {elapsed:.dim}", None);
     let mut stages = Stages { started: Instant::now(), output, last: None };

@@ -24,14 +24,18 @@ const NESTED: [&str; 12] = [
 ];
 
 pub(in crate::cli) fn warn_of_settings(options: &Options) {
+    for warning in warnings(options) {
+        say(&format!("warning: {warning}"));
+    }
+}
+
+pub(in crate::cli) fn warnings(options: &Options) -> Vec<String> {
     if options.system.is_some() {
-        return;
+        return Vec::new();
     }
     let of_keys =
         options.settings.dynamic.iter().filter_map(|it| misspelt(lab_setting::key(&it.to_string())));
-    for warning in of_keys.chain(adjusted(options.timings, &options.patroni)) {
-        say(&format!("warning: {warning}"));
-    }
+    of_keys.chain(adjusted(options.timings, &options.patroni)).collect()
 }
 
 fn misspelt(key: &str) -> Option<String> {

@@ -8,7 +8,7 @@ use super::briefing::agreed;
 use crate::cli::{
     agent::{NO_LOGS, check_whereabouts},
     cluster::{ClusterArgs, located, report},
-    lab::{Preset, SystemArgs, warnings::warn_of_settings},
+    lab::{LabChoice, LikeArgs, Preset, SystemArgs, warnings::warn_of_settings},
     labs::Labs,
     protect::ProtectArgs,
 };
@@ -22,33 +22,35 @@ use netsplit_model::{
 
 /// The cluster, and the addresses on it that no cut may touch.
 #[derive(Debug, clap::Args)]
-#[command(group(clap::ArgGroup::new("own_lab").args(["lab", "system"]).conflicts_with("cluster")))]
-#[command(mut_arg("nodes", |nodes| nodes.conflicts_with("cluster")))]
+#[command(group(clap::ArgGroup::new("own_lab").args(["lab", "like", "system"]).conflicts_with("cluster")))]
+#[command(mut_arg("nodes", |nodes| nodes.requires("own_lab").conflicts_with("cluster")))]
 pub(in crate::cli) struct RunClusterArgs {
     #[command(flatten)]
     standing: ClusterArgs,
     /// Make a lab with these timings for this run, named by `--name`, and always remove it at the end.
-    #[arg(long, value_enum, value_name = "TIMINGS", conflicts_with = "nodes")]
+    #[arg(long, value_enum, value_name = "TIMINGS")]
     lab: Option<Preset>,
     #[command(flatten)]
+    like: LikeArgs,
+    #[command(flatten)]
     system: SystemArgs,
-    /// With --lab: how Patroni reaches its own PostgreSQL.
-    #[arg(long, value_enum, requires = "lab", conflicts_with = "system")]
+    /// With --lab or --like: how Patroni reaches its own PostgreSQL.
+    #[arg(long, value_enum, requires = "own_lab", conflicts_with = "system")]
     local: Option<LocalConnection>,
-    /// With --lab: Patroni's version, as installed under /var/lib/netsplit/patroni.
-    #[arg(long, value_name = "VERSION", requires = "lab", conflicts_with = "system")]
+    /// With --lab or --like: Patroni's version, as installed under /var/lib/netsplit/patroni.
+    #[arg(long, value_name = "VERSION", requires = "own_lab", conflicts_with = "system")]
     patroni: Option<String>,
-    /// With --lab: reset a node whose leading Patroni hangs, as a hardware watchdog does.
-    #[arg(long, requires = "lab", conflicts_with = "system")]
+    /// With --lab or --like: reset a node whose leading Patroni hangs, as a hardware watchdog does.
+    #[arg(long, requires = "own_lab", conflicts_with = "system")]
     watchdog: bool,
-    /// With --lab: the number of etcd members.
-    #[arg(long, value_enum, requires = "lab", conflicts_with = "system")]
+    /// With --lab or --like: the number of etcd members.
+    #[arg(long, value_enum, requires = "own_lab", conflicts_with = "system")]
     etcd: Option<EtcdMembers>,
-    /// With --lab: a setting, as `netsplit lab up --set` takes it, for example `synchronous_mode=true`. With --system: a variable of its `env`.
+    /// With --lab or --like: a setting, as `netsplit lab up --set` takes it, for example `synchronous_mode=true`. With --system: a variable of its `env`.
     #[arg(long, value_name = "KEY=VALUE", requires = "own_lab")]
     set: Vec<Setting>,
-    /// With --lab: give a node one of Patroni's tags, for example `pg3.nofailover=true`.
-    #[arg(long, value_name = "NODE.TAG=VALUE", value_parser = Setting::tag, requires = "lab", conflicts_with = "system")]
+    /// With --lab or --like: give a node one of Patroni's tags, for example `pg3.nofailover=true`.
+    #[arg(long, value_name = "NODE.TAG=VALUE", value_parser = Setting::tag, requires = "own_lab", conflicts_with = "system")]
     tag: Vec<Setting>,
     /// Record no line of any log. Reports then quote none, and expectations about a log are not judged.
     #[arg(long)]
@@ -148,29 +150,30 @@ impl RunClusterArgs {
         Ok((inventory, occupied))
     }
 
-    /// Returns the options of the lab for `--lab` or `--system`. Without `--name` the lab is named after `purpose`.
-    fn options(&self, purpose: &str) -> miette::Result<Option<Options>> {
+    /// Returns the options of the lab for `--lab`, `--like` or `--system`. Without `--name` the lab is named after `purpose`.
+    pub(in crate::cli) fn options(&self, purpose: &str) -> miette::Result<Option<Options>> {
         let system = self.system.options(&self.set)?;
-        if self.lab.is_none() && system.is_none() {
+        let twin = self.like.twin()?;
+        if self.lab.is_none() && system.is_none() && twin.is_none() {
             return Ok(None);
         }
-        let defaults = Options::default();
-        let settings = Settings { dynamic: self.set.clone(), tags: self.tag.clone() };
-        Ok(Some(Options {
-            name: match &self.standing.lab.name {
-                Some(name) => name.clone(),
-                None => format!("{purpose}-{}", std::process::id())
-                    .parse()
-                    .map_err(|error: String| miette!(error))?,
-            },
-            timings: settings.timings(self.lab.map_or(defaults.timings, Into::into)),
+        let name = match &self.standing.lab.name {
+            Some(name) => name.clone(),
+            None => {
+                format!("{purpose}-{}", std::process::id()).parse().map_err(|error: String| miette!(error))?
+            }
+        };
+        let choice = LabChoice {
+            preset: self.lab,
+            twin,
             system,
-            settings,
-            etcd: self.etcd.unwrap_or(defaults.etcd),
-            local: self.local.unwrap_or(defaults.local),
+            nodes: self.system.nodes,
+            local: self.local,
+            patroni: self.patroni.clone(),
             watchdog: self.watchdog,
-            patroni: self.patroni.clone().unwrap_or_else(|| defaults.patroni.clone()),
-            ..defaults
-        }))
+            etcd: self.etcd,
+            settings: Settings { dynamic: self.set.clone(), tags: self.tag.clone() },
+        };
+        choice.options(name).map(Some)
     }
 }

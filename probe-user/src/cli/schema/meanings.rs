@@ -75,6 +75,10 @@ const EXPECTATIONS: &[(&str, &str)] = &[
 ];
 
 const WAITS: &[(&str, &str)] = &[
+    (
+        "leader-renewed",
+        "Patroni logs that it has renewed the leader key, after this step began. So the next step begins at a known moment of Patroni's loop, up to half a second late. It needs the log level `INFO`.",
+    ),
     ("has-leader", "A node leads at this moment, so that `@leader` means one."),
     ("writes-stopped", "The client `app` has had no acknowledgement for 2 s."),
     ("writing", "The client `app` can write at this moment."),

@@ -8,6 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+use super::HaproxyChecks;
 use crate::cluster::Login;
 
 /// What `haproxy.cfg` says about the ways to PostgreSQL. If it is sent to another host, it has no password.
@@ -48,6 +49,9 @@ pub struct HaproxySection {
     /// The lines with `use_backend`, in their order.
     pub(super) switches: Vec<Switch>,
     pub(super) default_backend: Option<String>,
+    /// Only the two timeouts belong to a section.
+    #[serde(default)]
+    pub(super) timeouts: HaproxyChecks,
 }
 
 /// A server of a section.
@@ -63,6 +67,8 @@ pub struct HaproxyServer {
     pub is_backup: bool,
     /// The server whose health checks count for this one: `[SECTION/]SERVER`.
     pub(super) tracks: Option<String>,
+    #[serde(default)]
+    pub(super) checks: HaproxyChecks,
 }
 
 /// A line that passes clients on to a backend.

@@ -1,6 +1,7 @@
 //! What `HAProxy` says about the ways to PostgreSQL: in its configuration (`parse`, `words`), and while it runs (`running`). `routes`
 //! chooses the sections of one cluster. Pure.
 
+mod checks;
 mod config;
 mod parse;
 mod routes;
@@ -9,5 +10,6 @@ mod running;
 mod tests;
 mod words;
 
+pub use checks::HaproxyChecks;
 pub use config::{HaproxyConfig, HaproxySection, HaproxyServer};
 pub use routes::HaproxyRoute;

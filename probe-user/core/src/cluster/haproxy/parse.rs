@@ -256,6 +256,9 @@ impl Reader<'_> {
 impl HaproxyServer {
     fn read(&mut self, options: &[&str]) {
         self.check_port = after("port", options).and_then(|port| port.parse().ok()).or(self.check_port);
+        for pair in options.windows(2) {
+            self.checks.set(pair[0], pair[1]);
+        }
         self.tracks = after("track", options).map(str::to_owned).or(self.tracks.take());
         self.is_backup = (self.is_backup || options.contains(&"backup")) && !options.contains(&"no-backup");
     }
@@ -264,6 +267,7 @@ impl HaproxyServer {
 impl HaproxySection {
     fn read(&mut self, words: &[&str]) {
         match *words {
+            ["timeout", kind, time] => _ = self.timeouts.set(&format!("timeout_{kind}"), time),
             ["mode", mode] => self.is_http = mode == "http",
             [state @ ("disabled" | "enabled")] => self.is_disabled = state == "disabled",
             ["default_backend", name, ..] => self.set_default_backend(name),

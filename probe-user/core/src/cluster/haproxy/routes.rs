@@ -10,7 +10,7 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use super::{HaproxyConfig, HaproxySection, HaproxyServer, config::Condition};
+use super::{HaproxyChecks, HaproxyConfig, HaproxySection, HaproxyServer, config::Condition};
 use crate::cluster::{HaproxyEndpoints, Node};
 
 /// A way through `HAProxy` to the nodes that have one role.
@@ -26,6 +26,19 @@ pub struct HaproxyRoute<'c> {
     /// The port of the servers, if it is not that of PostgreSQL. Most often, pgbouncer listens there.
     other_port: Option<u16>,
     check: &'c str,
+    checks: (&'c str, HaproxyChecks),
+}
+
+impl HaproxyRoute<'_> {
+    /// Returns the name of the section that checks the servers, and the checks of the first server.
+    pub fn checks(&self) -> (&str, HaproxyChecks) {
+        self.checks
+    }
+
+    /// Returns whether it leads to another port than PostgreSQL's, as that of pgbouncer.
+    pub fn is_pooled(&self) -> bool {
+        self.other_port.is_some()
+    }
 }
 
 impl fmt::Display for HaproxyRoute<'_> {
@@ -156,10 +169,25 @@ impl HaproxyConfig {
 
     fn route<'c>(&'c self, section: &'c HaproxySection, nodes: &[Node]) -> Option<HaproxyRoute<'c>> {
         let (server, node) = self.servers_of(section, nodes).next()?;
-        let check = self.checked(section, server).0.check.as_deref()?;
+        let (checking, checked) = self.checked(section, server);
+        let check = checking.check.as_deref()?;
+        let HaproxyChecks { timeout_connect, timeout_check, .. } = checking.timeouts;
+        let shutdown_sessions = server.checks.shutdown_sessions;
+        let checks = (
+            checking.name.as_str(),
+            HaproxyChecks { timeout_connect, timeout_check, shutdown_sessions, ..checked.checks },
+        );
         let (entry, is_conditional) = self.entry(section)?;
         let other_port = Some(server.port.unwrap_or(entry.port())).filter(|port| *port != node.postgres_port);
-        Some(HaproxyRoute { role: role_of(check)?, section, entry, is_conditional, other_port, check })
+        Some(HaproxyRoute {
+            role: role_of(check)?,
+            section,
+            entry,
+            is_conditional,
+            other_port,
+            check,
+            checks,
+        })
     }
 
     /// Returns the role that these nodes must have to get clients, if the section leads to them.

@@ -31,6 +31,7 @@ impl HaproxyConfig {
                 let server = HaproxyServer {
                     is_backup: written.is_backup,
                     tracks: written.tracks,
+                    checks: written.checks,
                     check_port,
                     ..server
                 };

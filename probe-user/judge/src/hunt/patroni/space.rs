@@ -5,6 +5,7 @@ use crate::hunt::{
     CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Search, Wait,
     scenario::prepare, system::Faults,
 };
+use netsplit_model::cluster::lab_setting;
 use netsplit_model::{cluster::Inventory, policy::Direction};
 
 const ROLES: [NodeRole; 3] = [NodeRole::Leader, NodeRole::FirstLeader, NodeRole::Standby];
@@ -44,8 +45,10 @@ impl Space {
         let from_proxy = Disruption::Cut(RecipeCut::isolation(PeerGroup::Proxy));
         let proxy = prepare(&Recipe::of(&[(from_proxy, Wait::Long)]).scenario(None), "proxy");
         Self {
-            store: cluster.lab.as_ref().is_some_and(|lab| lab.etcd_members == 1)
-                || cluster.machine("dcs").is_some(),
+            store: cluster.lab.as_ref().is_some_and(|lab| {
+                lab.etcd_members == 1
+                    && lab_setting::value(&lab.set, lab_setting::ETCD).is_none_or(|on| on == "dcs")
+            }) || cluster.machine("dcs").is_some(),
             proxy: proxy.is_ok_and(|proxy| proxy.unmet(cluster).is_empty()),
             power: cluster.lab.is_some(),
         }

@@ -6,3 +6,4 @@ pub(super) mod rest;
 pub(super) mod rewind;
 pub(super) mod settings;
 pub(super) mod streaming;
+pub(super) mod survey;

@@ -6,6 +6,7 @@ mod strip;
 use maud::{Markup, html};
 
 use super::{
+    overview::{LEGEND, overview},
     short::short,
     table::{Section as Table, exceptions, introduction, legend, sections, worst},
 };
@@ -40,6 +41,12 @@ fn header(comparison: &Comparison, tables: &[Table<'_>]) -> Markup {
         h1 { "A comparison: " (comparison.scenario) }
         p.asked { (prose(&comparison.title)) }
         (in_html(&worst(comparison)))
+        @if let Some(all) = overview(comparison) {
+            (table("Settings against scenarios", &all.columns.iter().map(String::as_str).collect::<Vec<_>>(), &html! {
+                @for row in &all.rows { tr { th scope="row" { (row[0]) } @for cell in &row[1..] { td { (cell) } } } }
+            }))
+            p.quiet { (LEGEND) }
+        }
         div.verdict {
             @for one in tables { p.told { @if !one.heading.is_empty() { strong { (one.heading) } } (short(one)) } }
         }

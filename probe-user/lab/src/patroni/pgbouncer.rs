@@ -1,0 +1,38 @@
+//! A pgbouncer on each node, which reaches its PostgreSQL by the Unix socket.
+
+use std::path::PathBuf;
+
+use super::{config::SUPERUSER, daemon::Daemon};
+use crate::{Layout, layout::Machine};
+use netsplit_setup::find::program;
+
+pub(crate) const NAME: &str = "pgbouncer";
+
+pub(crate) const PORT: u16 = 6432;
+
+pub(crate) fn config_file(layout: &Layout, host: Machine) -> PathBuf {
+    layout.on(host).home.join("pgbouncer.conf")
+}
+
+pub(crate) fn config(layout: &Layout, host: Machine) -> String {
+    format!(
+        "\
+[databases]
+* = host={sockets} port=5432 user={user}
+[pgbouncer]
+listen_addr = 0.0.0.0
+listen_port = {PORT}
+unix_socket_dir = {sockets}
+auth_type = any
+log_connections = 0
+log_disconnections = 0
+",
+        sockets = layout.on(host).socket_dir().display(),
+        user = SUPERUSER.username,
+    )
+}
+
+pub(crate) fn daemon(layout: &Layout, host: Machine) -> Daemon {
+    let program = program(NAME).unwrap_or_else(|| NAME.into());
+    Daemon { name: NAME, host, program, args: vec![config_file(layout, host).into()] }
+}

@@ -1,0 +1,60 @@
+//! The one table of a folder's comparison: a row for each scenario, and a column for each combination of settings.
+
+use super::table::{readings, spread};
+use crate::text::grouped;
+use netsplit_judge::{
+    compare::{Combination, Comparison, Factor, Unit},
+    verdict::RunVerdict,
+};
+use netsplit_model::clock::in_seconds;
+
+pub(super) const LEGEND: &str = "Each cell has the outage as the median of its runs, with the lowest and the highest value. Lost writes, \
+    split brain and runs that did not pass follow, if there were any.";
+
+pub(super) struct Overview {
+    pub(super) columns: Vec<String>,
+    pub(super) rows: Vec<Vec<String>>,
+}
+
+/// Returns `None` for the comparison of one scenario.
+pub(super) fn overview(comparison: &Comparison) -> Option<Overview> {
+    let (last, varied) = comparison.factors.split_last().filter(|(last, _)| last.key == Factor::SCENARIO)?;
+    let scenarios = grouped(comparison.cells.iter().filter_map(|cell| Some((cell.levels.last()?, cell))));
+    let heading = |cell: &&Combination| {
+        let settings =
+            varied.iter().zip(&cell.levels).map(|(factor, level)| format!("{}={level}", factor.key));
+        settings.collect::<Vec<_>>().join(" ")
+    };
+    let columns = [last.key.clone()].into_iter().chain(scenarios.first()?.1.iter().map(heading)).collect();
+    let rows = scenarios
+        .into_iter()
+        .map(|(id, cells)| [id.clone()].into_iter().chain(cells.into_iter().map(in_words)).collect());
+    Some(Overview { columns, rows: rows.collect() })
+}
+
+fn in_words(cell: &Combination) -> String {
+    let counted = || cell.runs.iter().filter(|run| run.counts);
+    if counted().next().is_none() {
+        return "no run counts".to_owned();
+    }
+    let figures = || counted().filter_map(|run| run.figures.as_ref());
+    let bound = if figures().any(|it| it.outage.at_least) { "at least " } else { "" };
+    let outage = cell.spreads.get("writes_stopped").map(|it| format!("{bound}{}", spread(it, Unit::Seconds)));
+    let mut parts = vec![outage.unwrap_or_else(|| "outage unknown".to_owned())];
+    let lost = figures().filter_map(|it| it.lost_writes.value).fold(0.0, f64::max);
+    let anywhere = readings(cell, "lost_anywhere").filter_map(|it| it.counted()).fold(0.0, f64::max);
+    let split = figures().filter_map(|it| it.split_brain.value).fold(0.0, f64::max);
+    parts.extend((lost > 0.0).then(|| format!("{lost} lost at worst")));
+    parts.extend((anywhere > lost).then(|| format!("{anywhere} lost with the uncounted clients")));
+    parts.extend((split > 0.0).then(|| format!("split brain for {}", in_seconds(split))));
+    let with = |verdict| counted().filter(|run| run.verdict == Some(verdict)).count();
+    for (count, words) in [
+        (with(RunVerdict::Fail), "not as expected"),
+        (with(RunVerdict::NotAcceptable), "not acceptable"),
+        (with(RunVerdict::Unknown), "unknown"),
+        (cell.runs.len() - counted().count(), "not counted"),
+    ] {
+        parts.extend((count > 0).then(|| format!("{count} of {} {words}", cell.runs.len())));
+    }
+    parts.join("; ")
+}

@@ -1,0 +1,77 @@
+//! Makes the options of a lab from what a command line says.
+
+use super::{Twin, report};
+use netsplit_lab::{EtcdMembers, LabName, Options, Settings, SystemOptions};
+use netsplit_model::cluster::{LocalConnection, Timings, lab_setting};
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(in crate::cli) enum Preset {
+    /// Patroni's own: ttl 30 s, loop wait 10 s, retry timeout 10 s. `HAProxy` checks every 3 s.
+    Default,
+    /// The shortest that Patroni accepts: 20 s, 1 s, 3 s. `HAProxy` checks every 0.5 s.
+    Fast,
+}
+
+impl From<Preset> for Timings {
+    fn from(preset: Preset) -> Self {
+        match preset {
+            Preset::Default => Timings::DEFAULT,
+            Preset::Fast => Timings::FAST,
+        }
+    }
+}
+
+/// A preset or a twin, and the user's changes to it.
+#[derive(Default)]
+pub(in crate::cli) struct LabChoice<'a> {
+    pub preset: Option<Preset>,
+    pub twin: Option<&'a Twin>,
+    pub system: Option<SystemOptions>,
+    pub nodes: Option<u8>,
+    pub local: Option<LocalConnection>,
+    pub patroni: Option<String>,
+    pub watchdog: bool,
+    pub etcd: Option<EtcdMembers>,
+    pub settings: Settings,
+}
+
+impl LabChoice<'_> {
+    pub(in crate::cli) fn options(self, name: LabName) -> miette::Result<Options> {
+        let of_preset =
+            || Options { timings: self.preset.unwrap_or(Preset::Default).into(), ..Options::default() };
+        let base = self.twin.map_or_else(of_preset, |twin| twin.options.clone());
+        let mut options = Options {
+            name,
+            system: self.system,
+            local: self.local.unwrap_or(base.local),
+            patroni: self.patroni.unwrap_or(base.patroni),
+            watchdog: self.watchdog || base.watchdog,
+            ..base
+        };
+        if let Some(members) = self.etcd {
+            set_etcd(&mut options, members);
+        }
+        if let Some(count) = self.nodes.filter(|_| options.system.is_none()) {
+            let setting = format!("{}={count}", lab_setting::NODES).parse();
+            options.settings.dynamic.push(setting.map_err(|why: String| miette::miette!(why))?);
+        }
+        let timings = self.settings.timings(options.timings);
+        options.settings.dynamic.extend(self.settings.dynamic);
+        options.settings.tags.extend(self.settings.tags);
+        options.set_timings(timings);
+        options.check().map_err(report)?;
+        Ok(options)
+    }
+}
+
+/// Gives a lab this number of etcd members. If it has that number already, they stay on their machines.
+pub(in crate::cli) fn set_etcd(options: &mut Options, members: EtcdMembers) {
+    if options.inventory().etcd.endpoints.len() != usize::from(members.count()) {
+        options.settings.dynamic.retain(|it| {
+            let setting = it.to_string();
+            let key = lab_setting::key(&setting);
+            key != lab_setting::ETCD && !(key.starts_with(lab_setting::ROUND_TRIP) && key.contains(".dcs"))
+        });
+        options.etcd = members;
+    }
+}

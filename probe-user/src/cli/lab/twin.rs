@@ -1,0 +1,177 @@
+//! `--like INVENTORY`: reads a real cluster, and describes a lab with the settings that decide its failover.
+
+mod copy;
+
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::OnceLock,
+};
+
+use crate::cli::{
+    HostCannot,
+    agent::{discover, reachable},
+    cluster::located,
+    discover::ask,
+    output::say,
+};
+use netsplit_lab::Options;
+use netsplit_model::{
+    agent::{Agent, Discovered, PatroniChoice, Request, Survey, TO_THE_END},
+    at_once,
+    causes::in_a_line,
+    cluster::{HaproxyChecks, Inventory, Server, lab_setting::NODE_NAMES},
+};
+
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct LikeArgs {
+    /// Make the lab a twin of the Patroni cluster in this inventory. netsplit only reads that cluster.
+    #[arg(long, value_name = "INVENTORY")]
+    like: Option<PathBuf>,
+    #[arg(skip)]
+    read: OnceLock<Box<Twin>>,
+}
+
+#[derive(Debug)]
+pub(in crate::cli) struct Twin {
+    pub options: Options,
+    /// The real cluster.
+    pub of: Inventory,
+    /// The section of the real `haproxy.cfg` that checks for the primary.
+    pub section: Option<String>,
+    /// What the twin lacks, in words.
+    pub lacks: Vec<String>,
+}
+
+/// What the real cluster has answered.
+struct Seen {
+    /// The inventory, with Patroni's setup and etcd's members as they are now.
+    cluster: Inventory,
+    /// The answer of each node. Its round trips are to [`servers`].
+    surveys: Vec<Option<Survey>>,
+    proxy: Option<Proxy>,
+    pgbouncer_port: Option<u16>,
+    /// What netsplit could not read, in words.
+    unread: Vec<String>,
+}
+
+struct Proxy {
+    section: String,
+    checks: HaproxyChecks,
+    is_pooled: bool,
+}
+
+impl LikeArgs {
+    /// Returns the twin, if the command line asks for one. The first call reads the cluster, and prints what it has copied.
+    pub(in crate::cli) fn twin(&self) -> miette::Result<Option<&Twin>> {
+        if let Some(file) = self.like.as_ref().filter(|_| self.read.get().is_none()) {
+            let twin = copy::twin(read(file)?);
+            say(&copy::in_words(&twin));
+            self.read.get_or_init(|| Box::new(twin));
+        }
+        Ok(self.read.get().map(AsRef::as_ref))
+    }
+}
+
+fn read(file: &Path) -> miette::Result<Seen> {
+    let written = Inventory::load(file)?;
+    miette::ensure!(
+        written.profile().knows(Server::Patroni),
+        help = "`--system FILE` makes the lab of another system",
+        "only a cluster under Patroni can have a twin, and {} describes another system",
+        file.display()
+    );
+    miette::ensure!(
+        (2..=NODE_NAMES.len()).contains(&written.nodes.len()),
+        help = "name 2 to 7 of the cluster's nodes in a copy of the inventory",
+        "a twin has 2 to 7 nodes, but {} names {}",
+        file.display(),
+        written.nodes.len()
+    );
+    let mut cluster = located(&written)?.with_lab_machines().into_owned();
+    say(&format!("reading the cluster `{}`", cluster.name()));
+    let (agent, unreached) = reachable(&cluster);
+    let mut unread: Vec<_> =
+        unreached.iter().map(|(host, why)| format!("what only {host} knows: {}", in_a_line(why))).collect();
+    let no_answer = |why: &[String]| {
+        let help = format!("`netsplit doctor --cluster {}` says what is missing", file.display());
+        HostCannot::new(
+            format!("no Patroni tells its settings, so netsplit cannot copy {}", why.join("; ")),
+            Some(help),
+        )
+    };
+    let found = at_once(&cluster.nodes, |node| ask(&*agent, &node.transport, &PatroniChoice::of(node)));
+    let found: Vec<Discovered> = found.into_iter().flatten().collect();
+    let mut live = found.iter().map(|it| &it.cluster).filter(|it| it.patroni.version.is_some());
+    if let Some(first) = live.next() {
+        let own = |it: &Inventory| (it.patroni.version.clone(), it.patroni.local, it.patroni.watchdog);
+        if live.any(|other| own(other) != own(first)) {
+            unread.push(format!(
+                "the nodes' differences in version, watchdog or local connection: all are like {}",
+                first.nodes[0].name
+            ));
+        }
+        let unnamed = first.nodes.iter().filter(|it| cluster.node(&it.name).is_none());
+        unread.extend(unnamed.map(|it| format!("the member {}, which the inventory lacks", it.name)));
+        cluster.patroni = first.patroni.clone();
+        if !first.etcd.endpoints.is_empty() {
+            cluster.etcd.endpoints.clone_from(&first.etcd.endpoints);
+        }
+    } else {
+        unread.push(
+            "Patroni's own configuration: version, watchdog and local connection are those of the inventory"
+                .to_owned(),
+        );
+    }
+    let servers = servers(&cluster);
+    let mut surveys = Vec::new();
+    // One node after the other, so that they do not slow each other's round trips.
+    for node in &cluster.nodes {
+        let answer = agent.call::<Survey>(
+            Request::Survey { node: node.name.clone(), servers: servers.clone() },
+            TO_THE_END,
+        );
+        if let Err(why) = &answer
+            && unreached.iter().all(|(host, _)| *host != node.transport)
+        {
+            unread.push(format!("what only {} knows: {}", node.name, in_a_line(why)));
+        }
+        surveys.push(answer.ok());
+    }
+    if surveys.iter().all(Option::is_none) {
+        return Err(no_answer(&unread).into());
+    }
+    let pgbouncer_port = found.iter().find_map(|it| Some(it.pgbouncer.as_ref()?.port));
+    Ok(Seen { proxy: proxy(&*agent, &cluster, &found), cluster, surveys, pgbouncer_port, unread })
+}
+
+fn proxy(agent: &dyn Agent, cluster: &Inventory, of_nodes: &[Discovered]) -> Option<Proxy> {
+    let preferred = Vec::from_iter(cluster.haproxy.as_ref()?.proxies.get("primary").cloned());
+    let known_as = |address| {
+        Some(of_nodes.iter().find(|it| it.addresses.contains(&address))?.cluster.nodes.first()?.address)
+    };
+    let mut all = discover(agent, cluster.haproxy_seen_from()).ok()?.haproxies;
+    all.iter_mut().find_map(|found| {
+        found.config.readdress(|address| {
+            known_as(address).filter(|_| cluster.nodes.iter().all(|it| it.address != address))
+        });
+        let route =
+            found.config.routes(&cluster.nodes, &preferred).into_iter().find(|it| it.role == "primary")?;
+        let (section, checks) = route.checks();
+        Some(Proxy { section: section.to_owned(), checks, is_pooled: route.is_pooled() })
+    })
+}
+
+/// Returns PostgreSQL on each node, and then the members of etcd that are on no node.
+fn servers(cluster: &Inventory) -> Vec<SocketAddr> {
+    let nodes = cluster.nodes.iter().map(|node| SocketAddr::new(node.address, node.postgres_port));
+    nodes.chain(etcd_members(cluster).filter(|member| node_of(cluster, *member).is_none())).collect()
+}
+
+fn etcd_members(cluster: &Inventory) -> impl Iterator<Item = SocketAddr> {
+    cluster.etcd.endpoints.iter().filter_map(|url| url.split('/').nth(2)?.parse().ok())
+}
+
+fn node_of(cluster: &Inventory, server: SocketAddr) -> Option<usize> {
+    cluster.nodes.iter().position(|node| node.addresses().any(|own| own == server.ip()))
+}

@@ -1,0 +1,220 @@
+//! Turns what a cluster has answered into the options of a lab. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Seen, Twin, etcd_members, node_of, servers};
+use crate::cli::output::listed;
+use netsplit_lab::{Options, Setting, Settings};
+use netsplit_model::{
+    accept::Accept,
+    cluster::{
+        HaproxyChecks, Timings,
+        lab_setting::{CONNECT_TIMEOUT, ETCD, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP, ROUTE, STORE_NAMES},
+    },
+    events::Configured,
+    libpq,
+};
+
+const NEVER_COPIED: &str = "the data, the load, the hardware, TLS, etcd's timeouts, the distance of clients and HAProxy, and the versions of \
+    PostgreSQL, etcd and HAProxy";
+
+pub(super) fn twin(seen: Seen) -> Twin {
+    let (setup, plain) = (seen.cluster.setup(), Options::default());
+    let mut lacks = vec![NEVER_COPIED.to_owned()];
+    let (timings, mut set) = of_patroni(&seen, &mut lacks);
+    set.extend(machines(&seen, &mut lacks));
+    set.extend(round_trips(&seen, &mut lacks));
+    set.extend(route(&seen, &mut lacks));
+    let mut dynamic = Vec::new();
+    for setting in set {
+        match setting.parse() {
+            Ok(setting) => dynamic.push(setting),
+            Err(why) => lacks.push(why),
+        }
+    }
+    let tags = seen.cluster.nodes.iter().zip(NODE_NAMES).flat_map(|(node, name)| {
+        let tags = seen.surveys.iter().flatten().find_map(|it| it.tags.get(&node.name)).into_iter().flatten();
+        tags.filter_map(move |(tag, value)| Setting::tag(&format!("{name}.{tag}={value}")).ok())
+    });
+    let mut options = Options {
+        local: setup.local.unwrap_or(plain.local),
+        watchdog: setup.watchdog == Some(true),
+        patroni: setup.version.unwrap_or(plain.patroni),
+        settings: Settings { dynamic, tags: tags.collect() },
+        ..plain
+    };
+    options.set_timings(timings);
+    lacks.extend(seen.unread);
+    Twin { options, of: seen.cluster, section: seen.proxy.map(|it| it.section), lacks }
+}
+
+fn of_patroni(seen: &Seen, lacks: &mut Vec<String>) -> (Timings, Vec<String>) {
+    let surveys = || seen.surveys.iter().flatten();
+    // A lab's default differs from Patroni's.
+    let mut all = BTreeMap::from([("postgresql.use_pg_rewind".to_owned(), "false".to_owned())]);
+    all.extend(surveys().rev().flat_map(|it| it.settings.clone()));
+    let differing: Vec<_> = all
+        .iter()
+        .filter(|(key, value)| surveys().any(|it| it.settings.get(*key).is_some_and(|own| own != *value)))
+        .map(|(key, _)| key)
+        .collect();
+    if !differing.is_empty() {
+        lacks.push(format!("the nodes' differences in {}", listed(differing, ", ")));
+    }
+    let withheld: BTreeSet<_> = surveys()
+        .flat_map(|it| &it.withheld)
+        .map(|key| key.trim_start_matches("postgresql.parameters."))
+        .collect();
+    if !withheld.is_empty() {
+        lacks.push(format!("the settings {}", listed(withheld, ", ")));
+    }
+    let written = Timings::DEFAULT.configured(&Configured::new(all.clone()).typed());
+    all.retain(|key, _| !["ttl", "loop_wait", "retry_timeout"].contains(&key.as_str()));
+    (
+        written.as_used_by(seen.cluster.setup().version.as_deref()),
+        all.iter().map(|(key, value)| format!("{key}={value}")).collect(),
+    )
+}
+
+fn machines(Seen { cluster, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
+    let mut apart = STORE_NAMES.into_iter();
+    let members = etcd_members(cluster).filter_map(|member| {
+        node_of(cluster, member).map(|place| NODE_NAMES[place]).or_else(|| apart.next())
+    });
+    let members: BTreeSet<_> = members.collect();
+    let nodes = format!("{NODES}={}", cluster.nodes.len());
+    if members.is_empty() {
+        let store = cluster.setup().store.map_or_else(|| "unknown".to_owned(), |it| it.to_string());
+        lacks.push(format!(
+            "the configuration store ({store}): the twin has one member of etcd, so its times can differ much"
+        ));
+        return vec![nodes];
+    }
+    if members.len() != cluster.etcd.endpoints.len() {
+        lacks.push(format!("some of the {} members of etcd", cluster.etcd.endpoints.len()));
+    }
+    vec![nodes, format!("{ETCD}={}", listed(members, "+"))]
+}
+
+/// Leaves out those below 1 ms, which a lab has by itself.
+fn round_trips(seen: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
+    let nodes = seen.cluster.nodes.len();
+    let names: Vec<_> =
+        NODE_NAMES[..nodes].iter().chain(&STORE_NAMES).take(servers(&seen.cluster).len()).collect();
+    let measured = |from: usize, to: usize| *seen.surveys.get(from)?.as_ref()?.round_trips.get(to)?;
+    let (mut set, mut unknown) = (Vec::new(), Vec::new());
+    for (from, one) in names.iter().enumerate() {
+        for (to, other) in names.iter().enumerate().skip(from + 1) {
+            match measured(from, to).into_iter().chain(measured(to, from)).min().map(|it| it.as_millis()) {
+                Some(0) => {}
+                Some(ms) => set.push(format!("{ROUND_TRIP}.{one}.{other}={ms}ms")),
+                None => unknown.push(format!("{one}–{other}")),
+            }
+        }
+    }
+    if !unknown.is_empty() {
+        lacks.push(format!("the round trips {}", unknown.join(", ")));
+    }
+    set
+}
+
+/// Returns the settings for the way from clients to the primary.
+fn route(Seen { cluster, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
+    let connect = cluster.client.as_ref().and_then(|client| libpq::Settings::parse(&client.connect).ok());
+    let parameter = |name: &str| connect.as_ref()?.get(name);
+    let has_port =
+        |port: u16| parameter("port").unwrap_or("5432").split(',').any(|it| it.parse() == Ok(port));
+    let hosts = parameter("host").or(parameter("hostaddr"));
+    let by_haproxy =
+        cluster.haproxy.as_ref().is_some_and(|it| hosts.is_none() || has_port(it.primary.port()));
+    let mut set = proxy.as_ref().map(|it| it.checks.settings()).unwrap_or_default();
+    if !by_haproxy {
+        set.push(format!("{ROUTE}=hosts"));
+        if hosts.is_some_and(|hosts| !hosts.contains(',')) || cluster.kubernetes.is_some() {
+            lacks.push("the time in which the clients' address follows the primary: the twin's clients try all nodes".to_owned());
+        }
+    } else if proxy.is_none() {
+        lacks.push("HAProxy's checks, which netsplit cannot read: the twin has those of `--lab default`, unless you name them, as in `--set haproxy.inter=2s`".to_owned());
+    }
+    if by_haproxy
+        && cluster
+            .haproxy
+            .iter()
+            .any(|it| it.on.is_empty() || it.on.iter().any(|on| cluster.node(&on.name).is_some()))
+    {
+        lacks.push("the loss of an HAProxy with its node: the twin's has a machine of its own".to_owned());
+    }
+    let is_pooled = if by_haproxy {
+        proxy.as_ref().is_some_and(|it| it.is_pooled)
+    } else {
+        pgbouncer_port.is_some_and(has_port)
+    };
+    if is_pooled {
+        set.push(format!("{PGBOUNCER}=true"));
+        lacks.push("pgbouncer's settings".to_owned());
+    }
+    set.extend(parameter("connect_timeout").map(|seconds| format!("{CONNECT_TIMEOUT}={seconds}")));
+    if !cluster.clients.is_empty() || cluster.accept != Accept::default() {
+        lacks.push("[[clients]] and [accept] of the inventory".to_owned());
+    }
+    set
+}
+
+pub(super) fn in_words(Twin { options, of, lacks, .. }: &Twin) -> String {
+    let Timings { ttl, loop_wait, retry_timeout } = options.timings;
+    let names = of.nodes.iter().zip(NODE_NAMES).map(|(node, name)| {
+        if node.name == name { name.to_owned() } else { format!("{} as {name}", node.name) }
+    });
+    let all: Vec<_> =
+        options.settings.dynamic.iter().chain(&options.settings.tags).map(ToString::to_string).collect();
+    let has_proxy = !all.contains(&format!("{ROUTE}=hosts"));
+    let checks = HaproxyChecks::of_lab(options.timings, &all);
+    format!(
+        "the twin has:\n  {}\n  Patroni {} {} a watchdog, which reaches PostgreSQL by {}\n  ttl={ttl} loop_wait={loop_wait} retry_timeout={retry_timeout}\n  {}\n{}it lacks:\n  {}",
+        listed(names, ", "),
+        options.patroni,
+        if options.watchdog { "with" } else { "without" },
+        options.local,
+        listed(all.iter().filter(|it| !it.starts_with("haproxy.")), " "),
+        if has_proxy { format!("  HAProxy with {checks}\n") } else { String::new() },
+        lacks.join("\n  ")
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use netsplit_model::{
+        agent::Survey,
+        cluster::{Client, EtcdEndpoints, Inventory, Node, Target},
+    };
+
+    #[test]
+    fn a_twin_has_the_live_settings_under_the_labs_names_and_no_address() {
+        let node = |name, last| Node::new(name, Target::Local, [192, 0, 2, last].into());
+        let connect = "host=192.0.2.100 port=6432 password=secret connect_timeout=3".to_owned();
+        let cluster = Inventory {
+            etcd: EtcdEndpoints::at([1, 2, 9].map(|last| format!("https://192.0.2.{last}:2379")).into()),
+            client: Some(Client { connect, from: None }),
+            ..Inventory::new("shop", Timings::DEFAULT, vec![node("east", 1), node("west", 2)])
+        };
+        let mut survey = Survey::default();
+        survey.settings.insert("ttl".into(), "20".into());
+        survey.tags.insert("west".into(), [("nosync".into(), "true".into())].into());
+        survey.withheld.insert("postgresql.parameters.archive_command".into());
+        survey.round_trips = [100, 12_300, 400].map(|it| Some(Duration::from_micros(it))).into();
+        let twin = twin(Seen {
+            cluster,
+            surveys: vec![Some(survey), None],
+            proxy: None,
+            pgbouncer_port: Some(6432),
+            unread: Vec::new(),
+        });
+        twin.options.check().unwrap();
+        let lab = format!("{:?}", twin.options.inventory());
+        assert!(!lab.contains("192.0.2") && !lab.contains("secret"), "{lab}");
+        insta::assert_snapshot!(in_words(&twin));
+    }
+}

@@ -1,0 +1,256 @@
+//! `netsplit tune`.
+
+mod rounds;
+
+use std::{
+    fs::{self, File},
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+use miette::{IntoDiagnostic, WrapErr, miette};
+
+use super::{
+    ExitCode,
+    apply::span,
+    cluster::report,
+    examples::shell_word,
+    interrupt::Interrupt,
+    lab::{LabChoice, LikeArgs, Preset, Twin, warnings::warn_of_settings},
+    output::{Format, listed, say, say_reports, width},
+    run::directory,
+};
+use crate::tune::{
+    Entry, JOURNAL, Question,
+    answer::{Answer, State},
+    faults::outcomes,
+    model::{Bounds, Candidate, Goal},
+    page,
+    search::Search,
+};
+use netsplit_judge::{
+    compare,
+    journal::{self, Journal},
+};
+use netsplit_lab::{Lab, LabError, LabName, Options, Setting, Settings};
+use netsplit_model::cluster::{LabFacts, lab_setting};
+use rounds::Rounds;
+
+const MOST_LABS: u32 = 16;
+
+/// Find the smallest change of Patroni's and `HAProxy`'s settings that meets your goals for a failover.
+///
+/// netsplit measures today's settings and some candidates on twins of your cluster, and repeats the best at five moments of
+/// Patroni's loop. It prints the lines for `patronictl edit-config` and `haproxy.cfg`. It only reads the real cluster.
+#[derive(Debug, clap::Args)]
+#[command(group(clap::ArgGroup::new("own_lab").args(["like", "lab"]).required(true)))]
+#[command(after_help = "Examples:
+  netsplit tune --like inventory.toml --outage 35s --survive 5s
+  netsplit tune --lab default --outage 40s --survive 8s --no-lost-writes
+
+Exit codes: 0 settings meet the goals, 1 none were found, 3 the tuning could not be finished, 130 interrupted")]
+pub(super) struct Args {
+    #[command(flatten)]
+    like: LikeArgs,
+    /// Begin with a lab's settings, instead of those of a real cluster.
+    #[arg(long, value_enum, value_name = "TIMINGS")]
+    lab: Option<Preset>,
+    /// The longest time without writes that a dead or isolated primary may cost.
+    #[arg(long, value_name = "SPAN", value_parser = goal)]
+    outage: f64,
+    /// How long the primary must be able to lose its network without a demotion.
+    #[arg(long, value_name = "SPAN", value_parser = goal)]
+    survive: f64,
+    /// Also demand that no acknowledged write is lost. This needs synchronous replication.
+    #[arg(long)]
+    no_lost_writes: bool,
+    /// A setting that the cluster has today, as `netsplit lab up --set` takes it.
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<Setting>,
+    /// Patroni's version, as installed under /var/lib/netsplit/patroni; if not given, that of the cluster.
+    #[arg(long, value_name = "VERSION")]
+    patroni: Option<String>,
+    /// How many labs to use in parallel; if not given, as many as have 12 nodes together, and at most 4.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MOST_LABS)))]
+    labs: Option<u32>,
+    /// The longest time to measure.
+    #[arg(long = "for", value_name = "SPAN", default_value = "19m", value_parser = span)]
+    time: Duration,
+    /// What the names of the labs begin with.
+    #[arg(long, value_name = "NAME", default_value = "tune")]
+    name: LabName,
+    /// The tuning's directory; if it has a tuning, that one goes on. If not given, runs/TIME-tune.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// What to print at the end: the answer, or result.json.
+    #[arg(long, value_enum, default_value = "table")]
+    format: Format,
+}
+
+fn goal(text: &str) -> Result<f64, String> {
+    let span = Some(span(text)?).filter(|it| *it <= Duration::from_mins(10));
+    span.map(|it| it.as_secs_f64())
+        .ok_or_else(|| "it must be at most 10m, because each run can take so long".to_owned())
+}
+
+pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+    let began = Instant::now();
+    let twin = args.like.twin()?;
+    let settings = Settings { dynamic: args.set.clone(), tags: Vec::new() };
+    let choice =
+        LabChoice { preset: args.lab, twin, patroni: args.patroni.clone(), settings, ..LabChoice::default() };
+    // No lab of the user has this name, so a later call may remove the labs that a killed one has left.
+    let mut options = choice.options(args.name.with(&format!("{:06x}", fastrand::u32(..1 << 24))))?;
+    warn_of_settings(&options);
+    let question = question(args, twin, &options)?;
+    if question.today.smallest_change(&question.goal, Bounds::NONE).is_none() {
+        return show(&Answer::excluded(&question), args.format);
+    }
+    if !rustix::process::geteuid().is_root() {
+        return Err(report(LabError::NotRoot));
+    }
+    if netsplit_lab::setup::patroni::bin(&options.patroni).is_none() {
+        return Err(report(LabError::Missing {
+            what: vec![format!("Patroni {}", options.patroni)],
+            patroni: options.patroni,
+        }));
+    }
+    let directory = directory(args.out.as_deref(), "tune");
+    let _lock = lock(&directory)?;
+    let (mut journal, mut search) = begin(&directory, question, &mut options)?;
+    let interrupt = Interrupt::catch().into_diagnostic()?;
+    let stop = || interrupt.came() || began.elapsed() > args.time;
+    let labs = args.labs.map_or((12 / options.inventory().nodes.len()).clamp(2, 4), |it| it as usize);
+    say(&format!("recorded in {}", directory.display()));
+    let ended =
+        Rounds { twin: &options, labs, directory: &directory, stop: &stop }.run(&mut search, &mut journal);
+    let answer = Answer::of(&search);
+    let code = write_and_show(&answer, &directory, args.format)?;
+    if answer.state != State::Unfinished {
+        return Ok(code);
+    }
+    let why = if began.elapsed() > args.time { "the time of `--for` is over; " } else { "" };
+    say(&format!("{why}to go on, repeat the command with `--out {}`", shell_word(&directory)));
+    ended.map(|()| if interrupt.came() { ExitCode::Interrupted } else { code })
+}
+
+fn question(args: &Args, twin: Option<&Twin>, options: &Options) -> miette::Result<Question> {
+    let lab = options.inventory();
+    let mut words = vec!["patronictl".to_owned()];
+    words.extend(
+        twin.and_then(|it| it.of.nodes[0].patroni_config.as_ref())
+            .map(|file| format!("-c {}", shell_word(file))),
+    );
+    words.push("edit-config".to_owned());
+    words.extend(twin.map(|it| shell_word(Path::new(&it.of.scope))));
+    words.extend(twin.and_then(|it| it.of.citus_group).map(|group| format!("--group {group}")));
+    let mut lacks = twin.map(|it| it.lacks.clone()).unwrap_or_default();
+    if twin.is_some() && !args.set.is_empty() {
+        lacks.push(format!("the cluster's own values where `--set` says {}", listed(&args.set, " ")));
+    }
+    Ok(Question {
+        goal: Goal { outage_s: args.outage, survive_s: args.survive, no_lost_writes: args.no_lost_writes },
+        today: Candidate::of(&lab),
+        lab: lab.lab.ok_or_else(|| miette!("the twin is no lab"))?,
+        watchdog: options.watchdog,
+        cluster: twin.map_or("a lab", |it| it.of.name()).to_owned(),
+        edit_config: words.join(" "),
+        section: twin.and_then(|it| it.section.clone()),
+        lacks,
+    })
+}
+
+/// Makes the directory, and keeps other tunings out of it while the file is open.
+fn lock(directory: &Path) -> miette::Result<File> {
+    let (name, help) = (directory.display(), "name another directory with `--out`");
+    let folder = fs::create_dir_all(directory).and_then(|()| File::open(directory));
+    let folder = folder.map_err(|why| miette!(help = help, "{name} cannot be written: {why}"))?;
+    miette::ensure!(
+        !matches!(folder.try_lock(), Err(fs::TryLockError::WouldBlock)),
+        help = help,
+        "another tuning is using {name}"
+    );
+    let is_foreign = !directory.join(JOURNAL).exists()
+        && ["result.json", "report.html"].iter().any(|it| directory.join(it).exists());
+    miette::ensure!(!is_foreign, help = help, "{name} holds other reports");
+    Ok(folder)
+}
+
+/// Begins a tuning, or goes on with the one in the directory. That keeps its twin, because round trips differ each time.
+fn begin(
+    directory: &Path,
+    question: Question,
+    twin: &mut Options,
+) -> miette::Result<(Journal<Entry>, Search)> {
+    if !directory.join(JOURNAL).exists() {
+        let mut journal = Journal::create(directory, JOURNAL)?;
+        journal.append(Entry::Begun(Box::new(question.clone())))?;
+        return Ok((journal, Search { question, measured: Vec::new() }));
+    }
+    let (entries, search) = read(directory)?;
+    let essence = |it: &Question| {
+        let set = it.lab.set.iter().filter(|it| !it.starts_with(lab_setting::ROUND_TRIP)).cloned().collect();
+        (it.goal, it.today, it.watchdog, LabFacts { name: String::new(), set, ..it.lab.clone() })
+    };
+    miette::ensure!(
+        essence(&search.question) == essence(&question),
+        help = "name another directory with `--out`",
+        "the tuning in {} has other goals, or the cluster had other settings then",
+        directory.display()
+    );
+    let stored = &search.question.lab;
+    twin.name = stored.name.parse().map_err(|why: String| miette!(why))?;
+    twin.settings.dynamic = stored.set.iter().filter_map(|it| it.parse().ok()).collect();
+    for number in 1..=MOST_LABS {
+        Lab::remove(&twin.numbered(number).name).map_err(report)?;
+    }
+    say(&format!("going on after {} runs", search.measured.iter().map(|it| it.runs.len()).sum::<usize>()));
+    Ok((Journal::reopen(directory, JOURNAL, entries)?, search))
+}
+
+/// Reads a tuning, and judges its runs again.
+fn read(directory: &Path) -> miette::Result<(Vec<Entry>, Search)> {
+    let entries = journal::read(&directory.join(JOURNAL), |first| matches!(first, Entry::Begun(_)))?;
+    let Entry::Begun(question) = entries[0].clone() else {
+        unreachable!("`read` has checked the first line")
+    };
+    let mut search = Search { question: *question, measured: Vec::new() };
+    for entry in &entries {
+        // netsplit can have been killed before the comparison wrote anything.
+        if let Entry::Comparison { directory: name, settings } = entry
+            && fs::metadata(directory.join(name).join(compare::JOURNAL)).is_ok_and(|it| it.len() > 0)
+        {
+            search.add(*settings, outcomes(&netsplit_report::compare::rebuild(&directory.join(name))?));
+        }
+    }
+    Ok((entries, search))
+}
+
+pub(super) fn show_again(directory: &Path, format: Format) -> miette::Result<ExitCode> {
+    write_and_show(&Answer::of(&read(directory)?.1), directory, format)
+}
+
+fn write_and_show(answer: &Answer, directory: &Path, format: Format) -> miette::Result<ExitCode> {
+    let code = show(answer, format)?;
+    let files = [
+        ("report.html", page::html(answer)),
+        ("result.json", serde_json::to_string_pretty(answer).into_diagnostic()? + "\n"),
+    ];
+    for (name, text) in &files {
+        let path = directory.join(name);
+        fs::write(&path, text)
+            .into_diagnostic()
+            .wrap_err_with(|| format!("{} cannot be written", path.display()))?;
+    }
+    say_reports(directory, &files.map(|(name, _)| name));
+    Ok(code)
+}
+
+fn show(answer: &Answer, format: Format) -> miette::Result<ExitCode> {
+    format.print(answer, |paint| answer.terminal(paint, width()))?;
+    Ok(match answer.state {
+        State::Found => ExitCode::Success,
+        State::NotFound | State::Excluded => ExitCode::ExpectationFailed,
+        State::Unfinished => ExitCode::HostCannot,
+    })
+}

@@ -1,0 +1,297 @@
+//! What a tuning has found: as data for `result.json`, and in words.
+
+use serde::Serialize;
+
+use super::{
+    Question,
+    faults::{Fault, Outcome},
+    model::{Candidate, Goal},
+    search::{Measured, Next, Search},
+};
+use netsplit_model::clock::in_seconds;
+use netsplit_report::{Paint, table::ruled};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum State {
+    Found,
+    /// No candidate met the goal.
+    NotFound,
+    /// By the model, no settings can meet it.
+    Excluded,
+    Unfinished,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Answer {
+    schema: &'static str,
+    pub state: State,
+    pub question: Question,
+    /// The answer in words. The first sentence is the verdict.
+    pub summary: Vec<String>,
+    /// The command that changes Patroni.
+    pub patronictl: Option<String>,
+    /// The line for `haproxy.cfg`.
+    pub haproxy: Option<String>,
+    pub measured: Vec<Row>,
+}
+
+/// One set of settings with its runs.
+#[derive(Debug, Serialize)]
+pub(crate) struct Row {
+    /// Empty for today's settings.
+    pub changes: Vec<String>,
+    pub chosen: bool,
+    pub model_outage_s: f64,
+    pub model_survives_s: f64,
+    pub runs: Vec<Outcome>,
+}
+
+pub(crate) const COLUMNS: [&str; 7] =
+    ["settings", "dead", "isolated", "model's worst", "interruptions survived", "lost writes", "goals met"];
+
+pub(crate) const LEGEND: &str = "Outages and lost writes are those of the worst run. Lost writes include a client beside the old primary.";
+
+impl Row {
+    pub(crate) fn name(&self) -> String {
+        if self.changes.is_empty() { "today".to_owned() } else { self.changes.join(" ") }
+    }
+
+    /// Returns the run with the longest outage among these faults.
+    pub(crate) fn worst(&self, faults: &[Fault]) -> Option<&Outcome> {
+        let known = self
+            .runs
+            .iter()
+            .filter(|run| faults.contains(&run.case.fault))
+            .filter_map(|run| Some((run.outage_s?, run)));
+        known.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, run)| run)
+    }
+
+    pub(crate) fn worst_failover(&self) -> Option<&Outcome> {
+        self.worst(&[Fault::Dead, Fault::Isolated])
+    }
+
+    fn most(&self, figure: fn(&Outcome) -> Option<f64>) -> Option<f64> {
+        self.runs.iter().filter_map(figure).reduce(f64::max)
+    }
+
+    pub(crate) fn cells(&self) -> [String; 7] {
+        [
+            self.name(),
+            outage(self.worst(&[Fault::Dead])),
+            outage(self.worst(&[Fault::Isolated])),
+            in_seconds(self.model_outage_s),
+            share(self.runs.iter().filter(|run| run.case.fault == Fault::Interrupted)),
+            self.most(|run| run.lost_writes).map_or_else(|| "unknown".to_owned(), |it| it.to_string()),
+            share(self.runs.iter()),
+        ]
+    }
+}
+
+pub(crate) fn outage(run: Option<&Outcome>) -> String {
+    let known = run.and_then(|run| {
+        Some(format!("{}{}", if run.at_least { "at least " } else { "" }, in_seconds(run.outage_s?)))
+    });
+    known.unwrap_or_else(|| "unknown".to_owned())
+}
+
+/// Says how many of the decided runs met the goal.
+fn share<'r>(runs: impl Iterator<Item = &'r Outcome>) -> String {
+    let decided: Vec<bool> = runs.filter_map(|run| run.met).collect();
+    if decided.is_empty() {
+        "unknown".to_owned()
+    } else {
+        format!("{} of {}", decided.iter().filter(|it| **it).count(), decided.len())
+    }
+}
+
+impl Answer {
+    fn new(question: &Question, state: State, summary: Vec<String>) -> Self {
+        Self {
+            schema: "netsplit/tuning/1",
+            state,
+            question: question.clone(),
+            summary,
+            patronictl: None,
+            haproxy: None,
+            measured: Vec::new(),
+        }
+    }
+
+    /// Names the nearest goals that the model allows.
+    pub(crate) fn excluded(question: &Question) -> Self {
+        let Question { goal: Goal { outage_s, survive_s, .. }, today, .. } = question;
+        let least_s = today.least_outage_s(*survive_s).ceil();
+        let shorter = (1..=u16::MAX)
+            .map(f64::from)
+            .take_while(|it| it < survive_s && today.least_outage_s(*it) <= *outage_s)
+            .last();
+        let (verdict, why, other) = match shorter {
+            Some(shorter) => (
+                "The goals exclude each other.",
+                "`retry_timeout` must outlast the interruption, and `ttl` must be more than twice as long.",
+                format!(", or `--outage {outage_s}s --survive {shorter}s`"),
+            ),
+            None => (
+                "No settings make every failover so short.",
+                "Patroni's shortest `ttl` is 20 s, and the promotion follows it.",
+                String::new(),
+            ),
+        };
+        let nearest = format!(
+            "The nearest goals that the model allows: `--outage {least_s}s --survive {survive_s}s`{other}."
+        );
+        Self::new(
+            question,
+            State::Excluded,
+            vec![verdict.to_owned(), format!("{why} netsplit has measured nothing."), nearest],
+        )
+    }
+
+    pub(crate) fn of(search: &Search) -> Self {
+        let (question, next) = (&search.question, search.next());
+        let today = &question.today;
+        let row = |Measured { settings, runs }: &Measured| Row {
+            changes: settings.changes(today),
+            chosen: next == Next::Found(*settings),
+            model_outage_s: settings.worst_s(),
+            model_survives_s: settings.survives_s(),
+            runs: runs.clone(),
+        };
+        let measured: Vec<Row> = search.measured.iter().map(row).collect();
+        let mut answer = match (&next, measured.iter().find(|row| row.chosen)) {
+            (Next::Found(best), Some(row)) => Self {
+                patronictl: patronictl(question, best),
+                haproxy: best.checks.filter(|_| best.checks != today.checks).and_then(|it| it.lines().pop()),
+                ..Self::new(question, State::Found, found(question, best, row))
+            },
+            (Next::Nothing, _) => {
+                let missed = measured.iter().filter_map(|row| {
+                    let run = row.runs.iter().find(|run| run.met == Some(false))?;
+                    Some(format!("`{}` missed them: {}.", row.name(), run.reason.as_ref()?))
+                });
+                Self::new(
+                    question,
+                    State::NotFound,
+                    ["netsplit found no settings that meet the goals.".to_owned()]
+                        .into_iter()
+                        .chain(missed)
+                        .collect(),
+                )
+            }
+            _ => Self::new(
+                question,
+                State::Unfinished,
+                vec!["The tuning is not finished, so netsplit recommends nothing yet.".to_owned()],
+            ),
+        };
+        for row in &measured {
+            if let Some(seconds) = row.most(|run| run.split_brain_s).filter(|it| *it > 0.0) {
+                answer.summary.push(format!(
+                    "With `{}`, two nodes were writable for {}.",
+                    row.name(),
+                    in_seconds(seconds)
+                ));
+            }
+        }
+        let undecided: Vec<_> =
+            measured.iter().flat_map(|row| &row.runs).filter(|run| run.met.is_none()).collect();
+        if let Some(Outcome { directory, reason, .. }) = undecided.last() {
+            let why = reason.as_deref().unwrap_or("it has no verdict");
+            answer.summary.push(format!(
+                "Runs that decided nothing: {}. The last was {directory}: {why}.",
+                undecided.len()
+            ));
+        }
+        Self { measured, ..answer }
+    }
+
+    pub(crate) fn goal(&self) -> String {
+        let Goal { outage_s, survive_s, no_lost_writes } = self.question.goal;
+        let lost = if no_lost_writes { " No write is lost." } else { "" };
+        format!(
+            "Goals: a dead or isolated primary costs at most {outage_s} s. An interruption of {survive_s} s causes no demotion.{lost}"
+        )
+    }
+
+    pub(crate) fn today(&self) -> String {
+        let today = &self.question.today;
+        let proxy =
+            today.checks.map_or_else(|| "clients try all nodes".to_owned(), |it| format!("HAProxy has {it}"));
+        format!("Today: {}; {proxy}.", today.timing_settings().join(" "))
+    }
+
+    /// Returns each change to make: where, and its line.
+    pub(crate) fn instructions(&self) -> Vec<(String, &str)> {
+        let section = self
+            .question
+            .section
+            .as_ref()
+            .map_or_else(|| "the primary's section".to_owned(), |it| format!("the section `{it}`"));
+        let in_proxy = format!(
+            "In {section} of haproxy.cfg, put this directly above the `server` lines. Remove the same keywords from those lines, and reload HAProxy:"
+        );
+        let all = [("On one node, run:".to_owned(), &self.patronictl), (in_proxy, &self.haproxy)];
+        all.into_iter().filter_map(|(place, line)| Some((place, line.as_deref()?))).collect()
+    }
+
+    pub(crate) fn terminal(&self, paint: Paint, width: u16) -> String {
+        let mut parts = vec![format!("{}\n{}", self.goal(), self.today())];
+        if !self.measured.is_empty() {
+            parts.push(format!(
+                "{}\n{LEGEND}",
+                ruled(COLUMNS, self.measured.iter().map(Row::cells), width).trim_fmt()
+            ));
+        }
+        parts.push([&[paint.bold(&self.summary[0])], &self.summary[1..]].concat().join("\n"));
+        parts.extend(self.instructions().iter().map(|(place, line)| format!("{place}\n    {line}")));
+        parts.join("\n\n") + "\n"
+    }
+}
+
+/// Says what met the goals, and at which price.
+fn found(Question { goal, today, .. }: &Question, best: &Candidate, row: &Row) -> Vec<String> {
+    let runs = row.runs.iter().filter(|run| run.met.is_some()).count();
+    let mut lines = vec![
+        if best == today {
+            format!("Today's settings met the goals in all {runs} runs.")
+        } else {
+            format!("The smallest change that met the goals in all {runs} runs: `{}`.", row.name())
+        },
+        format!(
+            "The worst failover took {}. The model's worst case is {}.",
+            outage(row.worst_failover()),
+            in_seconds(best.worst_s())
+        ),
+        format!("The worst interruption stopped writes for {}.", outage(row.worst(&[Fault::Interrupted]))),
+    ];
+    if !best.fits(goal) {
+        lines.push("The model does not promise the goals, so a rare fault may miss them.".to_owned());
+    }
+    if best.survives_s() < today.survives_s() {
+        lines.push(format!(
+            "By the model, the primary then survives an interruption of {} s, and today one of {} s.",
+            best.survives_s(),
+            today.survives_s()
+        ));
+    }
+    if best.keeps_writes() && !today.keeps_writes() {
+        lines.push("Each commit then waits for a standby, also while that standby fails.".to_owned());
+    }
+    if let Some(lost) = row.most(|run| run.lost_writes).filter(|it| *it > 0.0) {
+        lines.push(format!(
+            "One run LOST {lost} acknowledged writes. `--no-lost-writes` looks for settings that lose none."
+        ));
+    }
+    if best.checks.is_none_or(|it| !it.shutdown_sessions) {
+        lines.push("The outages are those of clients that give up after 2 s. Nothing ends the session of a client without a timeout, so it can hang for minutes.".to_owned());
+    }
+    lines
+}
+
+fn patronictl(Question { today, edit_config, .. }: &Question, best: &Candidate) -> Option<String> {
+    // The stored timings can differ from those that Patroni uses, so the command names all three.
+    let timings = best.timing_settings().into_iter().filter(|_| best.timings != today.timings);
+    let all: Vec<_> = timings.chain(best.replication_changes(today)).collect();
+    (!all.is_empty()).then(|| format!("{edit_config} --set {}", all.join(" --set ")))
+}

@@ -1,0 +1,49 @@
+//! `netsplit tune`: looks for the smallest change of settings that meets a goal.
+//!
+//! `model` proposes settings, `faults` writes the scenarios and reads their runs, and `search` decides what to measure next. Each
+//! measurement is an ordinary comparison. `answer` and `page` say what was found. All of that is pure; `cli/tune.rs` runs it.
+
+pub(crate) mod answer;
+pub(crate) mod faults;
+pub(crate) mod model;
+pub(crate) mod page;
+pub(crate) mod search;
+#[cfg(test)]
+mod tests;
+
+use serde::{Deserialize, Serialize};
+
+use model::{Candidate, Goal};
+use netsplit_model::cluster::LabFacts;
+
+pub(crate) const JOURNAL: &str = "tuning.jsonl";
+
+/// A line of the journal.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "note", rename_all = "kebab-case")]
+pub(crate) enum Entry {
+    Begun(Box<Question>),
+    /// A comparison begins in this directory, below that of the tuning.
+    Comparison {
+        directory: String,
+        settings: Candidate,
+    },
+}
+
+/// What the user has asked, and of which cluster.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Question {
+    pub goal: Goal,
+    pub today: Candidate,
+    /// The twin. The names of all labs begin with its name.
+    pub lab: LabFacts,
+    pub watchdog: bool,
+    /// The real cluster's name.
+    pub cluster: String,
+    /// The command that changes the real cluster, without the settings.
+    pub edit_config: String,
+    /// The section of the real `haproxy.cfg` that checks for the primary.
+    pub section: Option<String>,
+    /// What the twin lacks, in words.
+    pub lacks: Vec<String>,
+}

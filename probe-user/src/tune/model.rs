@@ -1,0 +1,224 @@
+//! A model of Patroni's failover. It only proposes settings; runs decide.
+
+use serde::{Deserialize, Serialize};
+
+use netsplit_model::cluster::{HaproxyChecks, Inventory, Timings, endpoint_address, lab_setting};
+
+const PROMOTION_S: f64 = 2.0;
+
+/// A client that tries all nodes waits this long for the silent one.
+const SILENT_HOST_S: f64 = 2.0;
+
+/// If the primary takes etcd's leader with it, etcd elects another one, and that starts the key's `ttl` again.
+const ETCD_ELECTION_S: f64 = 3.0;
+
+/// In failsafe mode, the standbys first ask the old primary, and wait this long for it.
+const FAILSAFE_S: f64 = 2.0;
+
+/// The part of `retry_timeout` for which Patroni surely keeps trying to reach etcd.
+const RETRIED: f64 = 2.0 / 3.0;
+
+const COMMIT: &str = "postgresql.parameters.synchronous_commit";
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Goal {
+    pub outage_s: f64,
+    pub survive_s: f64,
+    pub no_lost_writes: bool,
+}
+
+/// The settings that the model knows.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Candidate {
+    pub timings: Timings,
+    /// `None` if clients do not use `HAProxy`.
+    pub checks: Option<HaproxyChecks>,
+    pub synchronous_mode: bool,
+    /// Whether `synchronous_commit` lets a commit wait for a standby.
+    pub commits_wait: bool,
+    /// The part of the worst outage that none of these settings changes.
+    pub fixed_s: f64,
+}
+
+/// What runs have added to the goal.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Bounds {
+    /// The limit for [`Candidate::likely_s`].
+    pub likely_s: f64,
+    /// The shortest `retry_timeout`.
+    pub retry_timeout: u64,
+}
+
+impl Bounds {
+    pub(crate) const NONE: Self = Self { likely_s: f64::INFINITY, retry_timeout: 0 };
+
+    /// Adds that these settings missed the outage by so many seconds.
+    pub(crate) fn faster_than(self, settings: &Candidate, by_s: f64) -> Self {
+        Self { likely_s: self.likely_s.min(settings.likely_s() - by_s), ..self }
+    }
+
+    /// Adds that these settings did not survive the interruption.
+    pub(crate) fn calmer_than(self, settings: &Candidate) -> Self {
+        Self { retry_timeout: self.retry_timeout.max(settings.timings.retry_timeout + 2), ..self }
+    }
+
+    pub(crate) fn allow(self, settings: &Candidate) -> bool {
+        settings.likely_s() <= self.likely_s && settings.timings.retry_timeout >= self.retry_timeout
+    }
+}
+
+pub(crate) fn real(seconds: u64) -> f64 {
+    u32::try_from(seconds).map_or(f64::INFINITY, f64::from)
+}
+
+impl Candidate {
+    pub(crate) fn of(lab: &Inventory) -> Self {
+        let (set, setup) = (lab.lab.as_ref().map_or(&[][..], |it| &it.set), lab.setup());
+        let value = |key| lab_setting::value(set, key);
+        let is_node = |url: &String| lab.nodes.iter().any(|node| endpoint_address(url) == Some(node.address));
+        let election_s = if lab.etcd.endpoints.iter().any(is_node) { ETCD_ELECTION_S } else { 0.0 };
+        let failsafe_s = if setup.failsafe == Some(true) { FAILSAFE_S } else { 0.0 };
+        Self {
+            timings: lab.timings.as_used_by(setup.version.as_deref()),
+            checks: (value(lab_setting::ROUTE) != Some("hosts"))
+                .then(|| HaproxyChecks::of_lab(lab.timings, set)),
+            synchronous_mode: setup.synchronous == Some(true),
+            commits_wait: !matches!(value(COMMIT), Some("local" | "off" | "false" | "no" | "0")),
+            fixed_s: PROMOTION_S + election_s + failsafe_s,
+        }
+    }
+
+    /// Returns the longest outage after the loss of the primary's host.
+    pub(crate) fn worst_s(&self) -> f64 {
+        self.outage_s(self.timings.loop_wait)
+    }
+
+    /// Returns the same if a standby notices at once that the key has expired. It usually does, because it watches the key.
+    pub(crate) fn likely_s(&self) -> f64 {
+        self.outage_s(0)
+    }
+
+    fn outage_s(&self, to_notice: u64) -> f64 {
+        let promoted = real(self.timings.ttl + to_notice) + self.fixed_s;
+        let Some(checks) = self.checks else { return promoted + SILENT_HOST_S };
+        let seconds = |ms: u32| f64::from(if ms == 0 { checks.inter } else { ms }) / 1000.0;
+        let (inter, fast) = (seconds(checks.inter), seconds(checks.fastinter));
+        let up = seconds(checks.downinter) + f64::from(checks.rise - 1) * fast;
+        // Clients are sent to the old primary until it is DOWN, and each check of it waits for a timeout.
+        let timeout =
+            if checks.timeout_check == 0 { inter } else { inter.min(seconds(checks.timeout_connect)) };
+        let down = inter + f64::from(checks.fall) * timeout + f64::from(checks.fall - 1) * fast;
+        (promoted + up).max(down)
+    }
+
+    /// Returns the longest interruption that causes no demotion.
+    pub(crate) fn survives_s(&self) -> f64 {
+        survives_s(self.timings.retry_timeout)
+    }
+
+    pub(crate) fn keeps_writes(&self) -> bool {
+        self.synchronous_mode && self.commits_wait
+    }
+
+    pub(crate) fn fits(&self, goal: &Goal) -> bool {
+        self.worst_s() <= goal.outage_s
+            && self.survives_s() >= goal.survive_s
+            && (self.keeps_writes() || !goal.no_lost_writes)
+    }
+
+    /// Returns the three timings as settings.
+    pub(crate) fn timing_settings(&self) -> [String; 3] {
+        let Timings { ttl, loop_wait, retry_timeout } = self.timings;
+        [format!("ttl={ttl}"), format!("loop_wait={loop_wait}"), format!("retry_timeout={retry_timeout}")]
+    }
+
+    /// Returns the changed settings that keep writes.
+    pub(crate) fn replication_changes(&self, today: &Self) -> Vec<String> {
+        let mode =
+            (self.synchronous_mode != today.synchronous_mode).then(|| "synchronous_mode=true".to_owned());
+        mode.into_iter()
+            .chain((self.commits_wait != today.commits_wait).then(|| format!("{COMMIT}=on")))
+            .collect()
+    }
+
+    /// Returns all that differs from today, as `--set` takes it.
+    pub(crate) fn changes(&self, today: &Self) -> Vec<String> {
+        let timings = self.timing_settings().into_iter().filter(|it| !today.timing_settings().contains(it));
+        let checks = self.checks.zip(today.checks).into_iter().flat_map(|(new, old)| new.changes_from(&old));
+        timings.chain(self.replication_changes(today)).chain(checks).collect()
+    }
+
+    /// Returns the size of the change: the number of keys, and then the sum of their relative changes, which stays below 1.
+    pub(crate) fn distance(&self, today: &Self) -> f64 {
+        let values = |it: &Self| {
+            let (timings, checks) = (it.timings, it.checks.unwrap_or_default());
+            let of_proxy = [checks.inter, checks.downinter, checks.fall, checks.rise].map(u64::from);
+            [timings.ttl, timings.loop_wait, timings.retry_timeout].into_iter().chain(of_proxy)
+        };
+        let changed = values(self).zip(values(today)).filter(|(new, old)| new != old);
+        changed.map(|(new, old)| 1.0 + real(new.abs_diff(old)) / real(new.max(old)) / 10.0).sum()
+    }
+
+    /// Returns the smallest change of these settings that meets the goal by the model, and is within the bounds.
+    pub(crate) fn smallest_change(&self, goal: &Goal, bounds: Bounds) -> Option<Self> {
+        let retry = retry_timeout_for(goal.survive_s).max(bounds.retry_timeout);
+        let base = if goal.no_lost_writes {
+            Self { synchronous_mode: true, commits_wait: true, ..*self }
+        } else {
+            *self
+        };
+        let with = |checks, loop_wait: u64| {
+            let shortest = (loop_wait + 2 * retry).max(Timings::FAST.ttl);
+            let candidates = (shortest..=shortest.max(self.timings.ttl)).map(|ttl| {
+                let retry_timeout = self.timings.retry_timeout.clamp(retry, (ttl - loop_wait) / 2);
+                Self { timings: Timings { ttl, loop_wait, retry_timeout }, checks, ..base }
+            });
+            candidates.take_while(|it| it.fits(goal) && bounds.allow(it)).last()
+        };
+        let all = self
+            .faster_checks()
+            .into_iter()
+            .flat_map(|checks| (1..=self.timings.loop_wait).filter_map(move |wait| with(checks, wait)));
+        all.chain(Some(base).filter(|it| it.fits(goal) && bounds.allow(it)))
+            .min_by(|one, other| one.distance(self).total_cmp(&other.distance(self)))
+    }
+
+    /// Returns the shortest worst case of all settings that survive such an interruption.
+    pub(crate) fn least_outage_s(&self, survive_s: f64) -> f64 {
+        let retry_timeout = retry_timeout_for(survive_s);
+        let timings =
+            Timings { ttl: (1 + 2 * retry_timeout).max(Timings::FAST.ttl), loop_wait: 1, retry_timeout };
+        self.faster_checks()
+            .into_iter()
+            .map(|checks| Self { timings, checks, ..*self }.worst_s())
+            .fold(f64::INFINITY, f64::min)
+    }
+
+    /// Returns today's checks, and some that find a new primary sooner. `downinter` and `rise` do so without marking a healthy one DOWN any
+    /// sooner, so `inter` and `fall` never go below `HAProxy`'s own defaults.
+    fn faster_checks(&self) -> Vec<Option<HaproxyChecks>> {
+        let Some(today) = self.checks else { return vec![None] };
+        let changes: [fn(&mut HaproxyChecks); 5] = [
+            |it| it.rise = 1,
+            |it| it.downinter = 1000,
+            |it| it.downinter = 500,
+            |it| it.inter = it.inter.min(HaproxyChecks::default().inter),
+            |it| it.fall = it.fall.min(HaproxyChecks::default().fall),
+        ];
+        let mut all = vec![today];
+        for change in changes {
+            let mut more = all.clone();
+            more.iter_mut().for_each(change);
+            all.extend(more);
+        }
+        all.into_iter().map(Some).collect()
+    }
+}
+
+fn survives_s(retry_timeout: u64) -> f64 {
+    (real(retry_timeout) * RETRIED).floor()
+}
+
+fn retry_timeout_for(survive_s: f64) -> u64 {
+    (Timings::FAST.retry_timeout..u64::MAX).find(|it| survives_s(*it) >= survive_s).unwrap_or_default()
+}

@@ -1,0 +1,147 @@
+//! Tests the search on simulated results.
+
+use super::{
+    Question,
+    answer::{Answer, State},
+    faults::{Case, Fault, MOMENTS, Outcome},
+    model::{Bounds, Candidate, Goal, real},
+    page,
+    search::{Next, Search},
+};
+use netsplit_lab::Options;
+use netsplit_report::Paint;
+
+fn search(outage_s: f64, survive_s: f64, no_lost_writes: bool) -> Search {
+    let lab = Options::default().inventory();
+    let question = Question {
+        goal: Goal { outage_s, survive_s, no_lost_writes },
+        today: Candidate::of(&lab),
+        lab: lab.lab.unwrap(),
+        watchdog: false,
+        cluster: "<b>shop".to_owned(),
+        edit_config: "patronictl edit-config shop".to_owned(),
+        section: Some("writes".to_owned()),
+        lacks: Vec::new(),
+    };
+    Search { question, measured: Vec::new() }
+}
+
+/// A cluster that differs from the model, but only at the last moment of its loop.
+#[derive(Clone, Copy)]
+struct World {
+    slower_s: f64,
+    margin_s: f64,
+}
+
+const KIND: World = World { slower_s: 0.0, margin_s: 1.0 };
+
+impl World {
+    fn run(self, goal: &Goal, settings: &Candidate, case: Case) -> Outcome {
+        let World { slower_s, margin_s } = if case.moment == MOMENTS { self } else { KIND };
+        let (outage_s, met) = match case.fault {
+            Fault::Interrupted => {
+                (goal.survive_s, goal.survive_s + margin_s <= real(settings.timings.retry_timeout))
+            }
+            _ => (settings.likely_s() + slower_s, settings.likely_s() + slower_s <= goal.outage_s),
+        };
+        Outcome {
+            case,
+            directory: "01/run".to_owned(),
+            met: Some(met),
+            outage_s: Some(outage_s),
+            at_least: false,
+            lost_writes: Some(0.0),
+            split_brain_s: None,
+            reason: None,
+        }
+    }
+
+    fn tune(self, mut search: Search) -> Search {
+        for _ in 0..12 {
+            let Next::Measure(all) = search.next() else { return search };
+            for (settings, cases) in all {
+                let runs =
+                    cases.into_iter().map(|case| self.run(&search.question.goal, &settings, case)).collect();
+                search.add(settings, runs);
+            }
+        }
+        panic!("the search does not end: {search:#?}");
+    }
+}
+
+#[test]
+fn an_answer_holds_at_every_moment_also_where_the_model_is_wrong() {
+    for (slower_s, margin_s) in [(0.0, 1.0), (6.0, 1.0), (0.0, 7.0), (4.0, 6.0)] {
+        for (outage_s, survive_s) in [(35.0, 5.0), (32.0, 2.0), (50.0, 12.0)] {
+            let world = World { slower_s, margin_s };
+            let done = world.tune(search(outage_s, survive_s, false));
+            let Next::Found(best) = done.next() else { panic!("{slower_s} {margin_s} {outage_s}") };
+            assert_eq!(best.timings.as_used_by(None), best.timings, "Patroni would change them");
+            assert!(
+                Case::up_to(MOMENTS)
+                    .all(|case| world.run(&done.question.goal, &best, case).met == Some(true))
+            );
+        }
+    }
+}
+
+#[test]
+fn good_settings_stay_and_a_slow_cluster_gets_no_answer() {
+    let good = Answer::of(&KIND.tune(search(50.0, 5.0, false)));
+    assert_eq!((good.state, good.instructions()), (State::Found, Vec::new()));
+    let slow = Answer::of(&World { slower_s: 20.0, ..KIND }.tune(search(35.0, 5.0, false)));
+    assert_eq!((slow.state, slow.instructions()), (State::NotFound, Vec::new()));
+}
+
+#[test]
+fn luck_does_not_meet_the_goal_of_no_lost_writes() {
+    let mut asked = search(50.0, 5.0, true);
+    asked.question.today.commits_wait = false;
+    assert_eq!(
+        Answer::of(&KIND.tune(asked)).patronictl.unwrap(),
+        "patronictl edit-config shop --set synchronous_mode=true --set postgresql.parameters.synchronous_commit=on"
+    );
+}
+
+#[test]
+fn only_the_run_that_decided_nothing_is_repeated() {
+    let mut done = KIND.tune(search(35.0, 5.0, false));
+    let best = done.measured.iter_mut().max_by_key(|it| it.runs.len()).unwrap();
+    best.runs[7].met = None;
+    let again = Next::Measure(vec![(best.settings, vec![best.runs[7].case])]);
+    assert_eq!((done.next(), Answer::of(&done).state), (again, State::Unfinished));
+}
+
+#[test]
+fn the_nearest_goals_are_possible_and_nearer_ones_are_not() {
+    let is_possible = |(outage_s, survive_s)| {
+        let Question { goal, today, .. } = search(outage_s, survive_s, false).question;
+        today.smallest_change(&goal, Bounds::NONE).is_some()
+    };
+    let nearest = Answer::excluded(&search(30.0, 20.0, false).question).summary.pop().unwrap();
+    assert!(nearest.ends_with("`--outage 65s --survive 20s`, or `--outage 30s --survive 8s`."), "{nearest}");
+    assert_eq!(
+        [(65.0, 20.0), (30.0, 8.0), (64.0, 20.0), (30.0, 9.0)].map(is_possible),
+        [true, true, false, false]
+    );
+}
+
+#[test]
+fn every_case_is_a_valid_scenario() {
+    for no_lost_writes in [false, true] {
+        let Question { goal, today, .. } = search(35.0, 0.5, no_lost_writes).question;
+        for case in Case::up_to(MOMENTS) {
+            let prepared = case.variant(&goal, &today).unwrap().prepared;
+            assert_eq!(prepared.mistakes(Some(&Options::default().inventory())), []);
+        }
+    }
+}
+
+#[test]
+fn the_answer_has_the_figures_and_the_lines() {
+    let answer = Answer::of(&KIND.tune(search(27.0, 5.0, false)));
+    insta::assert_snapshot!(answer.terminal(Paint::Plain, 140));
+    let page = page::html(&answer);
+    assert!(page.contains("&lt;b&gt;shop") && !page.contains("<b>shop"));
+    assert_eq!(page.matches("r=\"5\"").count(), answer.measured.len());
+}

@@ -1,5 +1,5 @@
 //! The part of the datapath that is plain Rust: it decodes packets, finds the rule that decides, and builds
-//! answers.
+//! answers. To cut from your own tests, begin with the crate `netsplit-kit`.
 //!
 //! This code accesses no maps and no hooks. The eBPF programs in `program/` connect it to them, and host
 //! tests call it directly. [`abi`] has the types that user space and the kernel share.

@@ -1,5 +1,7 @@
 //! The `netsplit` command: reads the command line, calls the other crates, and prints the results.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! Data flows one way: parse → resolve → plan → compile → apply → observe → judge → report. `netsplit-model` has the data and the
 //! pure rules, `netsplit-agent` does the work on a host, `netsplit-lab` makes test clusters, `netsplit-judge` judges from afar,
 //! and `netsplit-report` writes the reports. ARCHITECTURE.md has the map.

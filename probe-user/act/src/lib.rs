@@ -1,4 +1,6 @@
 //! Actions on a cluster's servers and machines, and how the end of a run undoes them.
+//!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
 mod context;
 mod error;

@@ -1,5 +1,7 @@
 //! The part of netsplit that works on one host. It joins the crates that cut, observe and act, and answers a controller.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! It knows neither scenarios nor reports.
 
 // Shared by path, because a crate does not export its test code.

@@ -1,5 +1,7 @@
 //! The account of a run: where the time of its outage went, who acknowledged its lost writes, and which setting would change that.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! The account is a pure function of the record. [`phases`] and [`losses`] divide the outage and the lost writes, in the same way for every
 //! system. A cause is what a system knows of such a part, or of another figure. It needs its evidence, and is left out if the time of that
 //! evidence is unknown. A kind of system adds its causes by [`Explained`].

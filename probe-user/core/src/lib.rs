@@ -1,5 +1,7 @@
 //! netsplit's data and pure rules: the cluster's nodes, the policies that cut them from each other, the kernel's tables for them, and the
 //! events of a run. Nothing in this crate touches a host. Other crates reach it through `netsplit-model`.
+//!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
 pub mod accept;
 pub mod clients;

@@ -1,5 +1,7 @@
 //! Cuts: netsplit enforces a plan in the kernel of one host, proves that packets are hit, and reverts it.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! | Module | Does |
 //! |---|---|
 //! | [`cut`] | applies, reads and reverts cuts, and guards SSH sessions and protected addresses |

@@ -36,8 +36,18 @@ const TRIES: u32 = 4;
 /// The pause before the second attempt. The next ones are longer.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// What the error says of an agent from another build.
-const FOREIGN: &str = "speaks another protocol";
+/// Why no agent was started.
+enum NoAgent {
+    /// The agent is from another build.
+    Foreign(Refused),
+    Other(Refused),
+}
+
+impl From<Refused> for NoAgent {
+    fn from(refused: Refused) -> Self {
+        Self::Other(refused)
+    }
+}
 
 /// A version that no installed agent has.
 const NOT_INSTALLED: &str = "none";
@@ -142,16 +152,18 @@ pub(crate) fn start(host: &SshHost, patience: Option<Duration>, path: Path) -> R
     let mut tries = 1;
     loop {
         match attempt(host, patience, path, env!("CARGO_PKG_VERSION")) {
-            Err(refused) if refused.said.contains(BUSY) && tries < TRIES => {
+            Err(NoAgent::Other(refused)) if refused.said.contains(BUSY) && tries < TRIES => {
                 thread::sleep(PAUSE * tries);
                 tries += 1;
             }
             // A copy of this build's agent takes its place, if the host can run one.
-            Err(refused) if refused.said.contains(FOREIGN) => {
+            Err(NoAgent::Foreign(refused)) => {
                 let copied = attempt(host, patience, path, NOT_INSTALLED);
-                return copied.map_err(|again| if again.said.contains(FOREIGN) { again } else { refused });
+                return copied
+                    .map_err(|again| if let NoAgent::Foreign(again) = again { again } else { refused });
             }
-            other => return other,
+            Err(NoAgent::Other(refused)) => return Err(refused),
+            Ok(started) => return Ok(started),
         }
     }
 }
@@ -162,7 +174,7 @@ fn attempt(
     patience: Option<Duration>,
     path: Path,
     version: &str,
-) -> Result<Started, Refused> {
+) -> Result<Started, NoAgent> {
     // A host that has refused the password does not get it again, so the second connection starts the agent without sudo.
     loop {
         if let Some(started) = begin(command(host, patience, path), &host.to_string(), version)? {
@@ -208,7 +220,7 @@ pub(crate) fn spawn(
 }
 
 /// Connects once. Returns `None` if sudo has refused the password.
-fn begin(mut command: Command, host: &str, version: &str) -> Result<Option<Started>, Refused> {
+fn begin(mut command: Command, host: &str, version: &str) -> Result<Option<Started>, NoAgent> {
     let cannot = |error: io::Error| Refused::of(RefusalReason::Host, format!("ssh cannot be run: {error}"));
     let (mut child, mut input, mut output, said) = spawn(&mut command, host).map_err(cannot)?;
     let mut greeting = Greeting {
@@ -223,17 +235,24 @@ fn begin(mut command: Command, host: &str, version: &str) -> Result<Option<Start
     if let Ok(Heard::Sudo { user, words }) = heard {
         (heard, no_sudo) = use_sudo(&mut greeting, &Refusal { host: host.to_owned(), user, words });
     }
-    let failure = |words: &str| Refused::of(RefusalReason::Host, format!("{host}: {words}"));
+    let copied = greeting.binary.filter(|_| version == NOT_INSTALLED);
+    let refusal = |words: &str| Refused::of(RefusalReason::Host, format!("{host}: {words}"));
+    let failure = |words: &str| NoAgent::Other(refusal(words));
     let outcome = match heard {
         Ok(Heard::Hello(hello)) if hello.protocol == PROTOCOL => {
             return Ok(Some(Started { child, input, output, hello, said, no_sudo }));
         }
-        Ok(Heard::Hello(hello)) => Err(failure(&format!(
-            "its agent is netsplit {}, and {FOREIGN} than this netsplit {}: install the same build on both, or \
+        Ok(Heard::Hello(_)) if let Some(binary) = copied => Err(NoAgent::Foreign(refusal(&format!(
+            "its agent is a copy of {}, which speaks another protocol than this netsplit, because it is from another build: replace this \
+             file by the agent of the same build (in the source tree: `cargo build`)",
+            binary.file.display()
+        )))),
+        Ok(Heard::Hello(hello)) => Err(NoAgent::Foreign(refusal(&format!(
+            "its agent is netsplit {}, and speaks another protocol than this netsplit {}: install the same build on both, or \
              remove `netsplit-agent` from /usr/lib/netsplit and /usr/local/lib/netsplit there",
             hello.version,
             env!("CARGO_PKG_VERSION")
-        ))),
+        )))),
         Ok(Heard::WrongPassword | Heard::Forbidden(_)) => Ok(None),
         Ok(Heard::Sudo { words, .. }) => Err(failure(&words)),
         Err(refused) => Err(failure(&refused.said)),

@@ -1,5 +1,7 @@
 //! Properties that must hold for any input. Each module covers one subject, and its `check` panics if a property does not hold.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! `cargo test` runs every check over the committed corpus; `cargo xtask fuzz` lets libFuzzer look for more.
 
 #![allow(clippy::unwrap_used, reason = "a check that fails ends what runs it")]

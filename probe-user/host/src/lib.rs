@@ -1,5 +1,7 @@
 //! A host: its network namespaces, its processes, and the service managers that start them. Cuts, observers and actions stand on it.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! It knows how a Patroni was started and configured, because that says which process belongs to a node.
 
 mod address;
@@ -55,7 +57,7 @@ pub use privilege::{
     missing_for_ebpf, privilege_fix,
 };
 pub use process::{Paused, Process, ProcessError};
-pub use program::{Program, ProgramError, helper};
+pub use program::{Program, ProgramError, helper, start_helpers_from};
 pub use resolver::lookup_host;
 pub use scope::give_scope;
 pub use services::{Kubelet, ServiceManager, Systemd, manager_of, reboot_soon};

@@ -3,8 +3,12 @@
 use std::{
     io::{self, Read},
     os::unix::process::CommandExt,
+    path::PathBuf,
     process::{Child, Command, ExitStatus, Stdio},
-    sync::mpsc::{Receiver, channel},
+    sync::{
+        OnceLock,
+        mpsc::{Receiver, channel},
+    },
     thread,
     time::{Duration, Instant},
 };
@@ -122,11 +126,21 @@ fn end(child: &mut Child) {
     let _ = child.wait();
 }
 
+static HELPERS: OnceLock<PathBuf> = OnceLock::new();
+
+/// Names the program that [`helper`] starts, for a process that is not netsplit itself. The first call counts.
+pub fn start_helpers_from(program: PathBuf) {
+    HELPERS.get_or_init(|| program);
+}
+
 /// Returns the command that starts the running program again as a helper, even if its file has been replaced. The helper talks through its
 /// stdin and stdout. It has a process group of its own, so that Ctrl-C does not end it.
 pub fn helper(title: &str, verb: &str) -> Command {
-    let mut command =
-        if in_pod::is_in_pod() { in_pod::own_program() } else { Command::new("/proc/self/exe") };
+    let mut command = match HELPERS.get() {
+        Some(program) => Command::new(program),
+        None if in_pod::is_in_pod() => in_pod::own_program(),
+        None => Command::new("/proc/self/exe"),
+    };
     command.arg0(title).arg(verb).current_dir("/").process_group(0);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     command

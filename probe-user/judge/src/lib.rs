@@ -1,6 +1,8 @@
 //! The part that judges a cluster from afar: scenarios with their expectations, suites, comparisons, and the evaluation of a
 //! run's events.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! It joins the crates for records, scenarios and causes, and reaches hosts by messages to an agent. It writes no reports; its callers do.
 
 pub mod compare;

@@ -1,5 +1,7 @@
 //! Clusters in network namespaces: Patroni nodes with etcd and `HAProxy`, or the nodes of any `[system]`. Each has an observer.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! [`Lab::up`] makes everything and returns when the cluster is healthy; [`Lab::down`] leaves no trace.
 //! Each machine of the cluster is a network namespace with one interface on a common bridge.
 //! Nothing appears in the caller's own network namespace.

@@ -1,5 +1,7 @@
 //! All of netsplit's data and pure rules under one name. This crate adds what a controller asks an agent, and who reaches whom under a plan.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! Nothing in it touches a host. Every other crate may use it.
 
 pub mod agent;

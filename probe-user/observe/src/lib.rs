@@ -1,6 +1,8 @@
 //! Observers: each watches one thing from one place, and sends an event when it changes. This crate has what all of them share,
 //! and those of a system that commands describe. A kind of system adds its own by [`Observed`]. The table lists all.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! | Observer | Watches | From | Period | Timeout |
 //! |---|---|---|---|---|
 //! | `patroni` | each node's `GET /patroni` | outside | 400 ms | 1 s; 5 s if it is slow |

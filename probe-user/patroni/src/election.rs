@@ -94,8 +94,12 @@ pub(crate) fn key_was_kept(run: &Run<'_>) -> Option<Cause> {
     let (timings, until) = (run.environment.timings, gone.map_or(outage.seen_until, |event| event.boot_ns));
     let renewed = earlier(until, timings.ttl);
     let is_seen = run.evidence.coverage.gaps(&[Watched::Store]).all(|gap| !gap.overlaps(outage.begin, until));
-    let last =
-        log(run).rfind(|said| said.node == old && said.event.boot_ns <= until && renews_the_key(said.text));
+    // Patroni logs a renewal at the end of its round, which can hang. So the first such line can be about the time before the outage.
+    let during = later(outage.begin, 1)..=until;
+    let last = log(run)
+        .filter(|said| said.node == old && during.contains(&said.event.boot_ns) && renews_the_key(said.text))
+        .skip(1)
+        .last();
     // A leader that hangs can still have renewed its key in its last round.
     let last_round = later(outage.begin, timings.loop_wait + timings.retry_timeout + 1);
     if !is_seen
@@ -119,7 +123,7 @@ pub(crate) fn key_was_kept(run: &Run<'_>) -> Option<Cause> {
     let in_a_chain =
         |last, next| if (last..=later(last, timings.ttl).min(until)).contains(&next) { next } else { last };
     let last_renewal = renewals.fold(outage.begin, in_a_chain);
-    let because = if last_renewal <= last_round || later(last_renewal, ELECTION) < renewed {
+    let because = if last.is_none() || last_renewal <= last_round || later(last_renewal, ELECTION) < renewed {
         format!("The leader key of {old} stayed for longer than `ttl`, so no standby could take over.")
     } else if gone.is_some() {
         format!("Patroni on {old} kept renewing its leader key until {}.", run.when(last_renewal))

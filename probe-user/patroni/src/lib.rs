@@ -1,5 +1,7 @@
 //! PostgreSQL and Patroni on the judge's side: the causes of an outage, of lost writes and of a split brain, with the settings that would
 //! change them.
+//!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
 mod command;
 mod demotion;

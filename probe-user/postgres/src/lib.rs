@@ -1,5 +1,7 @@
 //! PostgreSQL and Patroni on the agent's side: logins, observers, clients, requests, the checks of `netsplit doctor`, and `netsplit discover`.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! It also has what stands around them: etcd, `HAProxy` and pgbouncer. [`Postgres`] is what the agent sees of it.
 
 mod access;

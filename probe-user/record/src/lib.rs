@@ -1,4 +1,6 @@
 //! The record of a run: events as observers saw them, and the transitions that follow from them.
+//!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
 mod baseline;
 mod claims;

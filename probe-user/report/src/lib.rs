@@ -1,5 +1,7 @@
 //! Reports of a run for terminals, people and programs, and the screen of `netsplit watch`.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! Each format is a pure function of a [`RunResult`](netsplit_judge::verdict::RunResult). This crate builds on `netsplit-model`
 //! and `netsplit-judge`, and accesses no host.
 

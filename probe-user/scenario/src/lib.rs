@@ -1,4 +1,6 @@
-//! Scenarios: steps and expectations.
+//! Reads scenarios, and decides from the events of a run whether their expectations were met.
+//!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
 mod act;
 mod briefing;

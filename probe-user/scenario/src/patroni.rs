@@ -100,6 +100,19 @@ impl LabNeeds {
     /// Returns the needs that the cluster does not meet, each with the fix; empty if it meets all. For settings that the inventory does not
     /// name, see [`Scenario::undecided`].
     pub fn unmet(&self, inventory: &Inventory) -> Vec<String> {
+        // Only a lab can be made again in another way.
+        self.unmet_with(inventory, |option| {
+            if inventory.lab.is_some() { format!(": `netsplit lab up {option}`") } else { String::new() }
+        })
+    }
+
+    /// Returns the same without the fixes.
+    pub fn differences(&self, inventory: &Inventory) -> Vec<String> {
+        self.unmet_with(inventory, |_| String::new())
+    }
+
+    /// `fix` gets the option of `netsplit lab up` that meets a need.
+    fn unmet_with(&self, inventory: &Inventory, fix: impl Fn(String) -> String) -> Vec<String> {
         let mut unmet = Vec::new();
         let of_any_system = Self {
             stays_off: self.stays_off,
@@ -125,10 +138,6 @@ impl LabNeeds {
             ),
             _ => {}
         }
-        // Only a lab can be made again in another way.
-        let fix = |option: String| {
-            if inventory.lab.is_some() { format!(": `netsplit lab up {option}`") } else { String::new() }
-        };
         if let Some((local, is)) = self.local.zip(setup.local).filter(|(local, is)| local != is) {
             unmet.push(format!(
                 "Patroni must reach its PostgreSQL by {local}, but uses {is}{}",

@@ -1,5 +1,7 @@
 //! Runs the real runner and judge against a simulated cluster whose truth is known, in virtual time.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! A seed draws a [`Case`]. [`simulate`] runs it, and the oracle compares each statement of the result with the truth.
 //! `docs/design/simulator.md` has the method and its limits.
 

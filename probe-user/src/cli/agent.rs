@@ -5,7 +5,7 @@ use std::{
     path::Path,
     sync::Arc,
     sync::atomic::{AtomicBool, Ordering},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use super::{ExitCode, HostCannot};
@@ -129,8 +129,9 @@ pub(super) fn agent_at_guess(target: &Target, patience: &mut Duration) -> Result
     if target.is_here() {
         return Ok(this_machine());
     }
+    let began = Instant::now();
     let connected = FleetMember::connect(target, None, false, EventSink::discard(), Some(*patience));
-    if connected.as_ref().is_err_and(|refused| refused.said.contains("timed out")) {
+    if connected.is_err() && began.elapsed() >= *patience {
         *patience = OTHER_NAME;
     }
     Ok(connected?.into_agent())

@@ -250,7 +250,7 @@ impl Answer {
 }
 
 /// Says what met the goals, and at which price.
-fn found(Question { goal, today, .. }: &Question, best: &Candidate, row: &Row) -> Vec<String> {
+fn found(Question { goal, today, watchdog, .. }: &Question, best: &Candidate, row: &Row) -> Vec<String> {
     let runs = row.runs.iter().filter(|run| run.met.is_some()).count();
     let mut lines = vec![
         if best == today {
@@ -274,6 +274,9 @@ fn found(Question { goal, today, .. }: &Question, best: &Candidate, row: &Row) -
             best.survives_s(),
             today.survives_s()
         ));
+    }
+    if best.is_tight() && !watchdog {
+        lines.push("`ttl` is less than 3 × `retry_timeout`. In rare cases, an isolated primary then steps down only after its successor is writable. A watchdog prevents that.".to_owned());
     }
     if best.keeps_writes() && !today.keeps_writes() {
         lines.push("Each commit then waits for a standby, also while that standby fails.".to_owned());

@@ -81,11 +81,13 @@ impl Case {
     }
 
     /// Returns the time from a renewal of the leader key to the fault. A failover is longest just after a renewal, and an interruption is
-    /// worst just before one. A cut begins a few tenths of a second late.
+    /// worst just before one. A cut begins up to a second late.
     fn delay_s(self, loop_s: f64) -> f64 {
         let step = f64::from(self.moment - 1);
         match self.fault {
-            Fault::Interrupted if self.moment <= 3 => (0.25 * step - 0.9).rem_euclid(loop_s),
+            Fault::Interrupted if self.moment <= 3 => {
+                [-1.0_f64, -1.5, -0.5][usize::from(self.moment - 1)].rem_euclid(loop_s)
+            }
             Fault::Interrupted => loop_s * (step - 3.0) / 2.0,
             _ => loop_s * (step / f64::from(MOMENTS)).powi(2),
         }

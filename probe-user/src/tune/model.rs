@@ -47,10 +47,12 @@ pub(crate) struct Bounds {
     pub likely_s: f64,
     /// The shortest `retry_timeout`.
     pub retry_timeout: u64,
+    /// The least for [`Candidate::spare`].
+    pub spare: u64,
 }
 
 impl Bounds {
-    pub(crate) const NONE: Self = Self { likely_s: f64::INFINITY, retry_timeout: 0 };
+    pub(crate) const NONE: Self = Self { likely_s: f64::INFINITY, retry_timeout: 0, spare: 0 };
 
     /// Adds that these settings missed the outage by so many seconds.
     pub(crate) fn faster_than(self, settings: &Candidate, by_s: f64) -> Self {
@@ -62,8 +64,15 @@ impl Bounds {
         Self { retry_timeout: self.retry_timeout.max(settings.timings.retry_timeout + 2), ..self }
     }
 
+    /// Adds that the old primary was demoted too late with these settings.
+    pub(crate) fn safer_than(self, settings: &Candidate) -> Self {
+        Self { spare: self.spare.max(settings.spare() + 3), ..self }
+    }
+
     pub(crate) fn allow(self, settings: &Candidate) -> bool {
-        settings.likely_s() <= self.likely_s && settings.timings.retry_timeout >= self.retry_timeout
+        settings.likely_s() <= self.likely_s
+            && settings.timings.retry_timeout >= self.retry_timeout
+            && settings.spare() >= self.spare
     }
 }
 
@@ -114,6 +123,16 @@ impl Candidate {
     /// Returns the longest interruption that causes no demotion.
     pub(crate) fn survives_s(&self) -> f64 {
         survives_s(self.timings.retry_timeout)
+    }
+
+    /// Returns the seconds of `ttl` that are left after two requests to etcd have failed.
+    fn spare(&self) -> u64 {
+        self.timings.ttl.saturating_sub(2 * self.timings.retry_timeout)
+    }
+
+    /// Returns whether the key can expire before an isolated primary gives up. A failed request can take longer than `retry_timeout`.
+    pub(crate) fn is_tight(&self) -> bool {
+        self.spare() < self.timings.retry_timeout
     }
 
     pub(crate) fn keeps_writes(&self) -> bool {
@@ -168,9 +187,10 @@ impl Candidate {
             *self
         };
         let with = |checks, loop_wait: u64| {
-            let shortest = (loop_wait + 2 * retry).max(Timings::FAST.ttl);
+            let spare = loop_wait.max(bounds.spare);
+            let shortest = (spare + 2 * retry).max(Timings::FAST.ttl);
             let candidates = (shortest..=shortest.max(self.timings.ttl)).map(|ttl| {
-                let retry_timeout = self.timings.retry_timeout.clamp(retry, (ttl - loop_wait) / 2);
+                let retry_timeout = self.timings.retry_timeout.clamp(retry, (ttl - spare) / 2);
                 Self { timings: Timings { ttl, loop_wait, retry_timeout }, checks, ..base }
             });
             candidates.take_while(|it| it.fits(goal) && bounds.allow(it)).last()

@@ -23,7 +23,7 @@ pub(crate) fn html(answer: &Answer) -> String {
     };
     let rows = html! { @for (number, row) in (1..).zip(&answer.measured) {
         @let [name, cells @ ..] = row.cells();
-        tr { th.good[row.chosen] scope="row" { (number) ": " (name) } @for cell in cells { td { (cell) } } }
+        tr { th.good[row.chosen] scope="row" { (number) ": " (name) } @for cell in cells { td.nowrap { (cell) } } }
     } };
     let measured = html! { p { (answer.today()) } (table("Settings that were measured", &COLUMNS, &rows)) p.quiet { (LEGEND) } (plot(answer)) };
     let twin = html! {

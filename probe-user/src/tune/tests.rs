@@ -113,6 +113,17 @@ fn only_the_run_that_decided_nothing_is_repeated() {
 }
 
 #[test]
+fn after_a_split_brain_the_search_leaves_more_of_ttl() {
+    let mut done = KIND.tune(search(35.0, 5.0, false));
+    let first = done.measured.iter_mut().max_by_key(|it| it.runs.len()).unwrap();
+    (first.runs[4].met, first.runs[4].split_brain_s) = (Some(false), Some(0.8));
+    let spare = |it: Candidate| it.timings.ttl - 2 * it.timings.retry_timeout;
+    let (before, done) = (spare(first.settings), KIND.tune(done));
+    assert!(matches!(done.next(), Next::Found(best) if spare(best) > before));
+    assert!(Answer::of(&done).summary.concat().contains("two nodes were writable for 0.8 s"));
+}
+
+#[test]
 fn the_nearest_goals_are_possible_and_nearer_ones_are_not() {
     let is_possible = |(outage_s, survive_s)| {
         let Question { goal, today, .. } = search(outage_s, survive_s, false).question;

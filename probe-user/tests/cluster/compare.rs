@@ -44,20 +44,22 @@ struct Bench {
     folder: tempfile::TempDir,
     name: Name,
     labs: u32,
+    /// The scenario's file, or nothing for its folder.
+    file: &'static str,
 }
 
 impl Bench {
     fn new(what: &str, labs: u32) -> Self {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("moment.toml"), SCENARIO).unwrap();
-        Self { folder, name: Name::new(&format!("cmp-{what}")), labs }
+        Self { folder, name: Name::new(&format!("cmp-{what}")), labs, file: "moment.toml" }
     }
 
     fn compare(&self, vary: &str, more: &[&str]) -> Child {
         spawn(
             netsplit_command()
                 .arg("compare")
-                .arg(self.folder.path().join("moment.toml"))
+                .arg(self.folder.path().join(self.file))
                 .args(["--vary", vary, "--lab", "fast", "--name", self.name.0.as_str(), "--out"])
                 .arg(self.out())
                 .args(["--labs", &self.labs.to_string()])
@@ -65,6 +67,15 @@ impl Bench {
                 .stdout(Stdio::piped())
                 .stderr(Stdio::piped()),
         )
+    }
+
+    fn has_logs(&self, comparison: &Comparison) -> bool {
+        let mut runs = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
+        runs.any(|run| {
+            fs::read_to_string(self.out().join(&run.directory).join("events.jsonl"))
+                .unwrap()
+                .contains(r#""source":"log""#)
+        })
     }
 
     fn out(&self) -> std::path::PathBuf {
@@ -81,6 +92,7 @@ fn two_labs_side_by_side_tell_a_drop_from_a_reset() {
     assert_eq!(output.status.code(), Some(0), "{said}");
     let comparison: Comparison = result(&bench.out());
     assert_eq!(comparison.counted(), (4, 4), "{said}");
+    assert!(bench.has_logs(&comparison));
     let seconds = |cell: usize, measure: &str| match comparison.cells[cell].runs[0].readings[measure] {
         Reading::Number(seconds) => seconds,
         other => panic!("{measure} is {other:?}"),
@@ -109,7 +121,7 @@ fn two_labs_side_by_side_tell_a_drop_from_a_reset() {
 
 #[test]
 fn a_field_of_the_lab_is_varied_by_labs_that_differ_in_it() {
-    let bench = Bench::new("lab", 1);
+    let bench = Bench { file: "", ..Bench::new("lab", 1) };
     let output = bench.compare("local=tcp,socket", &["--repeat", "1"]).wait_with_output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{said}");
@@ -128,19 +140,26 @@ fn a_field_of_the_lab_is_varied_by_labs_that_differ_in_it() {
     ];
     assert_eq!(asked.collect::<Vec<_>>(), wanted, "{said}");
     assert_eq!(comparison.environments.len(), 2, "two kinds of clusters");
+    let table = String::from_utf8_lossy(&output.stdout);
+    assert!(
+        table.lines().any(|line| line.split_whitespace().eq(["scenario", "local=tcp", "local=socket"])),
+        "{table}"
+    );
+    assert!(table.lines().any(|line| line.starts_with(" moment ")), "{table}");
     assert_eq!(bench.name.labs(), [], "labs stay");
 }
 
 #[test]
 fn an_interrupt_reverts_reports_and_removes_the_labs() {
     let bench = Bench::new("int", 1);
-    let child = bench.compare("action=drop,reset", &["--repeat", "50"]);
+    let child = bench.compare("action=drop,reset", &["--repeat", "50", "--no-logs"]);
     wait_for_words(&bench.out().join(JOURNAL), "\"ran\"", Duration::from_mins(3));
     signal(child.id(), Signal::INT);
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(130), "{}", String::from_utf8_lossy(&output.stderr));
     let comparison: Comparison = result(&bench.out());
     assert!(comparison.interrupted && comparison.counted().0 >= 1);
+    assert!(!bench.has_logs(&comparison));
     assert_eq!(bench.name.labs(), [], "labs stay");
 }
 

@@ -32,4 +32,5 @@ mod shapes;
 mod store_behind_the_cut;
 mod suite;
 mod systems;
+mod tune;
 mod watch_lab;

@@ -20,6 +20,7 @@ mod datapath;
 mod datapath_log;
 mod doctor;
 mod explain;
+mod kit;
 mod left_behind;
 mod link;
 mod manual;

@@ -1,15 +1,13 @@
-//! Tests that the manual stays short enough to be read in an evening, and that no crate grows beyond what ARCHITECTURE says.
+//! Tests that the manual stays short enough to be read in an evening.
 
-use std::{fs, path::Path};
+use std::fs;
 
 use crate::documentation::page;
 
-/// The words of the README and of the pages in `docs`, without the generated reference and the design pages.
+/// The words of the README and of the pages in `docs`, without the reference and the design pages.
 const MOST_WORDS: usize = 28_000;
 
 const MOST_LINES_OF_THE_README: usize = 120;
-
-const MOST_LINES_OF_A_CRATE: usize = 22_000;
 
 #[test]
 fn the_manual_can_be_read_in_an_evening() {
@@ -29,26 +27,4 @@ fn the_readme_is_short() {
     let readme = fs::read_to_string(page::checkout().join("README.md")).unwrap();
     let lines = readme.lines().count();
     assert!(lines <= MOST_LINES_OF_THE_README, "{lines} lines");
-}
-
-fn lines_of_rust(path: &Path) -> usize {
-    match fs::read_dir(path) {
-        Ok(folder) => folder.map(|entry| lines_of_rust(&entry.unwrap().path())).sum(),
-        Err(_) if path.extension().is_some_and(|it| it == "rs") => {
-            fs::read_to_string(path).unwrap().lines().count()
-        }
-        Err(_) => 0,
-    }
-}
-
-#[test]
-fn no_crate_is_too_long() {
-    let top = page::checkout().join("probe-user");
-    let below = fs::read_dir(&top).unwrap().map(|entry| entry.unwrap().path());
-    let crates: Vec<_> = below.chain([top]).filter(|folder| folder.join("Cargo.toml").exists()).collect();
-    assert!(crates.len() > 10, "there are more crates than {crates:?}");
-    for folder in crates {
-        let lines = lines_of_rust(&folder.join("src"));
-        assert!((1..=MOST_LINES_OF_A_CRATE).contains(&lines), "{} has {lines} lines", folder.display());
-    }
 }

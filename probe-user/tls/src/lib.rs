@@ -1,4 +1,6 @@
 //! Connections by TLS, with the files that this host's Patroni or an application uses.
+//!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
 #[cfg(feature = "fuzz")]
 pub mod fuzz;

@@ -10,7 +10,7 @@ use super::{
 use crate::{command, failure::Failure, needs::Group, setup};
 
 /// The pages that show commands for a server, in blocks of class `bare`.
-const PAGES: [&str; 2] = ["README.md", "docs/installing.md"];
+const PAGES: [&str; 1] = ["docs/installing.md"];
 
 /// The files that tell pip how this machine reaches its registry. mmdebstrap copies those for the names of hosts.
 const WAY_OUT: [&str; 2] = ["etc/pip.conf", "usr/local/share/ca-certificates"];

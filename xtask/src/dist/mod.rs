@@ -30,7 +30,7 @@ pub(crate) struct Args {
     /// this machine. No bill of materials is written for them.
     #[arg(long, value_name = "DIR", conflicts_with = "target")]
     programs: Option<PathBuf>,
-    /// Also install the RPM by `rpm`, follow the README in a bare Debian 12 from the package to the demo's report, and
+    /// Also install the RPM by `rpm`, follow the manual in a bare Debian 12 from the package to the demo's report, and
     /// cut a host of `netsplit lab hosts` with the packed programs. Needs root.
     #[arg(long)]
     check: bool,

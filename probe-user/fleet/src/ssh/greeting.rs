@@ -12,11 +12,11 @@ use rustix::{
     process::{Pid, Signal, kill_process},
 };
 
-use super::{ASK, CONNECT_TIMEOUT, FOREIGN, MARK, NEED, NONE, NOT_INSTALLED, SUDO, Said, lines};
+use super::{ASK, CONNECT_TIMEOUT, MARK, NEED, NONE, SUDO, Said, lines};
 use crate::binary::Binary;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
-    wire::{Hello, PROTOCOL},
+    wire::Hello,
 };
 
 /// How often a wait for the agent looks whether sudo asks for the password.
@@ -117,14 +117,6 @@ impl Greeting<'_> {
         } else if let Some((user, words)) = line.strip_prefix(SUDO).and_then(|rest| rest.split_once(':')) {
             return Ok(Some(Heard::Sudo { user: user.trim().to_owned(), words: words.trim().to_owned() }));
         } else if let Ok(hello) = serde_json::from_str::<Hello>(line) {
-            if self.version == NOT_INSTALLED && hello.protocol != PROTOCOL {
-                let said = format!(
-                    "its agent is a copy of {}, which {FOREIGN} than this netsplit, because it is from another build: replace this \
-                     file by the agent of the same build (in the source tree: `cargo build`)",
-                    binary.file.display()
-                );
-                return Err(Refused::of(RefusalReason::Host, said));
-            }
             return Ok(Some(Heard::Hello(hello)));
         }
         Ok(None)

@@ -334,9 +334,7 @@ impl<'w, 's> Worker<'w, 's> {
             return Err(why.clone());
         }
         self.remove_unneeded();
-        let asks = self.pool.inventory(&main).map(|main| needs.unmet(main)).unwrap_or_default();
-        // Each text ends with a proposed fix. This lab is that fix, so the text is cut off there.
-        let asks: Vec<_> = asks.iter().map(|asked| asked.split(": `").next().unwrap_or(asked)).collect();
+        let asks = self.pool.inventory(&main).map(|main| needs.differences(main)).unwrap_or_default();
         self.make(needs, &format!("for {}: {}", job.id, asks.join("; ")))
             .inspect_err(|why| self.shared().missing.push((needs.clone(), why.clone())))?;
         self.beside.push(needs.clone());

@@ -1,5 +1,7 @@
 //! Finds and installs the servers that labs run, for `netsplit lab setup` and for `cargo xtask`.
 //!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
 //! [`Needs`] lists what this machine lacks. An [`Installer`] installs that: packages by apt, and everything else into folders of
 //! netsplit's own. On a system without apt, it names the packages, and the operator installs them.
 

@@ -63,7 +63,7 @@ pub(crate) async fn get_within(limit: Duration, api: &RestApi, path: &str) -> Re
 }
 
 /// Sends a `GET` over a new connection, and returns the answer's status and body.
-pub(super) async fn get(api: &RestApi, path: &str) -> io::Result<(u16, Vec<u8>)> {
+pub(crate) async fn get(api: &RestApi, path: &str) -> io::Result<(u16, Vec<u8>)> {
     let stream = connect(api.address).await?;
     let address = socket_address_now(api.address);
     match &api.tls {

@@ -57,7 +57,9 @@ fn apply() -> [TableKind; 2] {
         keys.extend([
             Key::optional(
                 "for",
-                expression("The lease of the cut. The default is the rest of the scenario plus a margin."),
+                expression(
+                    "The lease of the cut. The default is the longest time until its revert, plus 30 s.",
+                ),
             ),
             Key::optional(
                 "must_hit",

@@ -35,9 +35,9 @@ use netsplit_judge::{
 use netsplit_model::clients::BESIDE;
 use netsplit_model::{
     agent::{Ability, Agent, CheckResult, Refused, Request, StopCheck, TO_THE_END},
-    cluster::Inventory,
+    cluster::{Inventory, Timings},
     document::list_of,
-    events::EventSink,
+    events::{Configured, EventSink},
     policy::Roles,
     system::{System, SystemFacts},
 };
@@ -262,6 +262,10 @@ pub(super) fn inspect(
     }
     if client.is_some() {
         cluster.leave_out_client();
+    }
+    if let Ok(configured) = agent.call::<Configured>(Request::Settings, stop) {
+        cluster.timings =
+            Timings::DEFAULT.configured(&configured.typed()).as_used_by(cluster.setup().version.as_deref());
     }
     for line in lacks(&findings) {
         say(&line);

@@ -12,7 +12,7 @@ use crate::{
     tune::{
         Entry, Question,
         faults::{Case, outcomes},
-        model::Candidate,
+        model::{Candidate, real},
         search::{Next, Search},
     },
 };
@@ -20,11 +20,11 @@ use netsplit_judge::{
     compare::{self, Comparison, ComparisonSettings},
     crew::{CrewListener, CrewNotice, LabWork},
     journal::Journal,
+    record::Figures,
     runner::Cutting,
-    verdict::figures::in_a_line,
 };
 use netsplit_lab::Options;
-use netsplit_model::at_once;
+use netsplit_model::{at_once, clock::in_seconds};
 
 /// After so many rounds in a row without a decided run, another one would not help.
 const IN_VAIN: u32 = 2;
@@ -134,6 +134,25 @@ impl Rounds<'_> {
     }
 }
 
+fn in_short(figures: &Figures) -> String {
+    let bound = if figures.outage.at_least { "at least " } else { "" };
+    let mut parts = vec![format!(
+        "outage {}",
+        figures.outage.value.map_or_else(|| "unknown".to_owned(), |it| format!("{bound}{}", in_seconds(it)))
+    )];
+    let lost = figures.lost_writes.value.unwrap_or_default()
+        + real(figures.uncounted.iter().map(|it| it.lost_writes).sum());
+    parts.extend((lost > 0.0).then(|| format!("{lost} lost")));
+    parts.extend(
+        figures
+            .split_brain
+            .value
+            .filter(|it| *it > 0.0)
+            .map(|it| format!("split brain for {}", in_seconds(it))),
+    );
+    parts.join(", ")
+}
+
 struct Progress<'p> {
     name: String,
     output: &'p ProgressOutput,
@@ -149,7 +168,7 @@ impl CrewListener for Progress<'_> {
             }
             CrewNotice::Over { job, run, .. } => {
                 let words = run.map_or_else(str::to_owned, |run| {
-                    format!("{}; {}", in_words(Some(run.verdict)), in_a_line(&run.figures))
+                    format!("{}; {}", in_words(Some(run.verdict)), in_short(&run.figures))
                 });
                 self.output.say(&format!("  {}, {}: {words}", self.name, job.id));
                 if let Some(bar) = self.output.bar() {

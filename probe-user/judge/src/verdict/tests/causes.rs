@@ -375,6 +375,15 @@ fn one_late_renewal_is_not_called_a_series() {
 }
 
 #[test]
+fn the_late_end_of_a_round_that_hung_is_no_renewal() {
+    let story = stopped().port(1.0, "pg1", "times-out").silent(3.0, "pg1").leader(23.4, None);
+    let story = story.leader(25.5, Some("pg2")).inside(25.7, "pg2", true, 2).writing(26.0, 28.0);
+    let story = with_timings(story, Timings { ttl: 20, loop_wait: 2, retry_timeout: 9 });
+    let first = |story: &Story| result(story).phases.remove(0).because;
+    assert_eq!(first(&story), first(&story.log(13.0, "pg1", "INFO", RENEWS)));
+}
+
+#[test]
 fn synchronous_mode_is_advised_together_with_commits_that_wait() {
     let local =
         Configured::new([("postgresql.parameters.synchronous_commit".to_owned(), "local".to_owned())].into());

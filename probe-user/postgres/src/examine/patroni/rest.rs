@@ -9,18 +9,20 @@ use crate::{
     access::{Access, RestApi},
     examine::ANSWER_TIMEOUT,
     observe::{
+        denial::Denial,
         patroni::{
             etcd::{KeySpace, gateways},
             roles::Roster,
         },
-        reach::get_within,
+        reach::{get, get_within},
     },
 };
 use netsplit_model::{
     agent::{Ability, CheckResult},
+    causes::in_a_line,
     cluster::{Inventory, PatroniSetup, Store},
 };
-use netsplit_observe::ObserveError;
+use netsplit_observe::{ObserveError, timeout};
 
 /// How long Patroni's REST API may take to answer. A run waits as long for a slow one.
 const SLOW: Duration = Duration::from_secs(5);
@@ -40,8 +42,8 @@ pub(crate) async fn from_outside(
     for node in &cluster.nodes {
         let api = access.rest(node);
         let asked = format!("{} at {}", node.name, api.url("/patroni"));
-        let why = match get_within(SLOW, &api, "/patroni").await {
-            Ok((200, about)) => {
+        let (why, denial) = match timeout(SLOW, get(&api, "/patroni")).await {
+            Ok(Ok((200, about))) => {
                 findings.push(CheckResult::works(WHAT, format!("{asked} answers")));
                 let about: Map<String, Value> = serde_json::from_slice(&about).unwrap_or_default();
                 versions.extend(PatroniSetup::version_in(&about).map(str::to_owned));
@@ -51,11 +53,12 @@ pub(crate) async fn from_outside(
                 }
                 continue;
             }
-            Ok((status, _)) => format!("status {status}"),
-            Err(why) => why,
+            Ok(Ok((status, _))) => (format!("status {status}"), None),
+            Ok(Err(error)) => (in_a_line(&error), Denial::of(&error)),
+            Err(_) => ("no answer in time".to_owned(), None),
         };
         answers.push((node.name.as_str(), None));
-        let fix = fix(&why, NO_REST);
+        let fix = fix(denial, NO_REST);
         findings.push(CheckResult::fails(WHAT, Ability::Missing, format!("{asked}: {why}"), fix));
     }
     findings.extend(streaming(&answers));
@@ -70,20 +73,17 @@ pub(super) async fn answer(api: &RestApi, path: &str) -> Option<Map<String, Valu
     if status == 200 { serde_json::from_slice(&body).ok() } else { None }
 }
 
-/// Returns the fix for a server that cannot be asked. A server refuses an unknown certificate by an alert of TLS.
-fn fix<'a>(why: &str, otherwise: &'a str) -> &'a str {
-    if why.contains("fatal alert") {
-        "the server refuses the certificate of the host that asks: correct it or [tls], or name another [observer]"
-    } else if why.contains("invalid peer certificate") {
-        "correct the server's certificate, or the CA file of the host that asks: `cacert` in [tls], or without [tls] the \
-         one in Patroni's configuration"
-    } else if why.contains("user name is empty") {
-        "etcd asks for a login: add login = { user = \"…\", password = \"…\" } to [etcd], or leave out that table"
-    } else if why.contains("etcdserver: permission denied") {
-        "let the user of etcd read Patroni's keys, or name another `login` in [etcd]"
-    } else {
-        otherwise
-    }
+/// Returns the fix for a server that cannot be asked.
+fn fix(denial: Option<Denial>, otherwise: &str) -> &str {
+    denial.map_or(otherwise, |denial| match denial {
+        Denial::OwnCertificate => "the server refuses the certificate of the host that asks: correct it or [tls], or name another [observer]",
+        Denial::ServersCertificate => {
+            "correct the server's certificate, or the CA file of the host that asks: `cacert` in [tls], or without [tls] the \
+             one in Patroni's configuration"
+        }
+        Denial::NoLogin => "etcd asks for a login: add login = { user = \"…\", password = \"…\" } to [etcd], or leave out that table",
+        Denial::NoPermission => "let the user of etcd read Patroni's keys, or name another `login` in [etcd]",
+    })
 }
 
 /// Without a leader key, no run can begin.
@@ -92,6 +92,7 @@ async fn store(cluster: &Inventory, access: &Access) -> Result<CheckResult, Obse
     let key = KeySpace::new(cluster).leader();
     let roles = Roster::new(cluster, access)?.roles().await;
     let by_patroni = cluster.etcd.endpoints.is_empty();
+    let mut denial = None;
     let by = if by_patroni {
         let why = match cluster.setup().store {
             None | Some(Store::Etcd3) => "the inventory has no [etcd]".to_owned(),
@@ -106,7 +107,10 @@ async fn store(cluster: &Inventory, access: &Access) -> Result<CheckResult, Obse
         // Each member is asked, because a cut may leave only one.
         let mut silent = Vec::new();
         for etcd in gateways(cluster, access)? {
-            silent.extend(etcd.value(&key).await.err().map(|why| why.to_string()));
+            if let Err(why) = etcd.value(&key).await {
+                denial = denial.or(why.1);
+                silent.push(why.0);
+            }
         }
         if silent.is_empty() { "etcd".to_owned() } else { format!("etcd, without {}", silent.join("; ")) }
     };
@@ -129,7 +133,7 @@ async fn store(cluster: &Inventory, access: &Access) -> Result<CheckResult, Obse
         }
         Err(why) => {
             let no_etcd = "correct [etcd]; without that table, Patroni's REST API is asked";
-            let fix = fix(&why, if by_patroni { NO_REST } else { no_etcd });
+            let fix = fix(denial, if by_patroni { NO_REST } else { no_etcd });
             CheckResult::fails(WHAT, Ability::Missing, why, fix)
         }
     })
@@ -137,6 +141,8 @@ async fn store(cluster: &Inventory, access: &Access) -> Result<CheckResult, Obse
 
 #[cfg(test)]
 mod tests {
+    use std::io;
+
     use serde_json::json;
 
     use super::*;
@@ -148,11 +154,11 @@ mod tests {
         let alert = rustls::Error::AlertReceived(rustls::AlertDescription::UnknownCA);
         let unknown = rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer);
         for (why, expected) in [
-            (alert.to_string(), "certificate of the host that asks"),
-            (unknown.to_string(), "`cacert` in [tls]"),
-            ("Connection refused (os error 111)".to_owned(), NO_REST),
+            (io::Error::other(alert), "certificate of the host that asks"),
+            (io::Error::other(io::Error::other(unknown)), "`cacert` in [tls]"),
+            (io::ErrorKind::ConnectionRefused.into(), NO_REST),
         ] {
-            assert!(fix(&why, NO_REST).contains(expected), "{why}");
+            assert!(fix(Denial::of(&why), NO_REST).contains(expected), "{why}");
         }
     }
 

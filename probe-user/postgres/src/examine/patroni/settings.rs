@@ -12,6 +12,8 @@ use netsplit_model::{
 /// The JSON object in an answer of Patroni.
 type Answer = Map<String, Value>;
 
+const TIMINGS: &str = "[timings]";
+
 /// Patroni's default for `primary_start_timeout`, in seconds.
 const START_TIMEOUT: u64 = 300;
 
@@ -20,7 +22,7 @@ const LOCAL: &str =
     "`local = \"tcp\"` in [patroni], or \"socket\" if Patroni's configuration has `use_unix_socket: true`";
 
 /// Compares the members' versions and tags and the dynamic configuration with the inventory. `answers` are those of a
-/// member to `GET /config` and `GET /cluster`. netsplit judges a run by the inventory, so no run may begin with other settings.
+/// member to `GET /config` and `GET /cluster`.
 pub(crate) fn settings(
     cluster: &Inventory,
     versions: &[String],
@@ -52,12 +54,14 @@ pub(crate) fn settings(
         values(Timings::DEFAULT.configured(dynamic).as_used_by(current.version.as_deref()), &current);
     let (mut differences, mut changes) = (Vec::new(), Vec::new());
     let (mut unnamed, mut additions) = (Vec::new(), Vec::new());
+    let mut only_timings = true;
     for ((table, key, old), (_, _, new)) in inventory.into_iter().zip(patroni) {
         let Some(new) = new.filter(|new| old.as_ref() != Some(new)) else { continue };
         let line = format!("`{key} = {new}` in {table}");
         if let Some(old) = old {
             differences.push(format!("`{key}` is {new}, not {old}"));
             changes.push(line);
+            only_timings &= table == TIMINGS;
         } else {
             unnamed.push(key);
             additions.push(line);
@@ -70,11 +74,13 @@ pub(crate) fn settings(
     let fix = |lines: &[String]| format!("write into the inventory: {}", lines.join("; "));
     let mut findings = Vec::new();
     if !differences.is_empty() {
-        let seen = format!(
-            "they differ from the inventory, by which netsplit judges a run: {}",
-            differences.join("; ")
-        );
-        findings.push(CheckResult::fails(WHAT, Ability::Missing, seen, &fix(&changes)));
+        let (ability, effect) = if only_timings {
+            (Ability::Lacking, "so netsplit takes Patroni's timings")
+        } else {
+            (Ability::Missing, "by which netsplit chooses the steps of a run")
+        };
+        let seen = format!("they differ from the inventory, {effect}: {}", differences.join("; "));
+        findings.push(CheckResult::fails(WHAT, ability, seen, &fix(&changes)));
     }
     if !unnamed.is_empty() {
         let seen = format!(
@@ -101,9 +107,9 @@ fn values(timings: Timings, patroni: &PatroniSetup) -> [(&'static str, &'static 
     let strict = patroni.synchronous_strict.unwrap_or_default();
     let start_timeout = patroni.primary_start_timeout.unwrap_or(START_TIMEOUT);
     [
-        ("[timings]", "ttl", Some(timings.ttl.to_string())),
-        ("[timings]", "loop_wait", Some(timings.loop_wait.to_string())),
-        ("[timings]", "retry_timeout", Some(timings.retry_timeout.to_string())),
+        (TIMINGS, "ttl", Some(timings.ttl.to_string())),
+        (TIMINGS, "loop_wait", Some(timings.loop_wait.to_string())),
+        (TIMINGS, "retry_timeout", Some(timings.retry_timeout.to_string())),
         ("[patroni]", "version", patroni.version.as_ref().map(|version| format!("{version:?}"))),
         ("[patroni]", "failsafe", patroni.failsafe.map(|on| on.to_string())),
         ("[patroni]", "synchronous", patroni.synchronous.map(|on| on.to_string())),

@@ -96,18 +96,17 @@ fn machines(Seen { cluster, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String>
     vec![nodes, format!("{ETCD}={}", listed(members, "+"))]
 }
 
-/// Leaves out those below 1 ms, which a lab has by itself.
+/// Returns the most common round trip in whole milliseconds, and then the pairs that differ.
 fn round_trips(seen: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
     let nodes = seen.cluster.nodes.len();
     let names: Vec<_> =
         NODE_NAMES[..nodes].iter().chain(&STORE_NAMES).take(servers(&seen.cluster).len()).collect();
     let measured = |from: usize, to: usize| *seen.surveys.get(from)?.as_ref()?.round_trips.get(to)?;
-    let (mut set, mut unknown) = (Vec::new(), Vec::new());
+    let (mut known, mut unknown) = (Vec::new(), Vec::new());
     for (from, one) in names.iter().enumerate() {
         for (to, other) in names.iter().enumerate().skip(from + 1) {
             match measured(from, to).into_iter().chain(measured(to, from)).min().map(|it| it.as_millis()) {
-                Some(0) => {}
-                Some(ms) => set.push(format!("{ROUND_TRIP}.{one}.{other}={ms}ms")),
+                Some(ms) => known.push((one, other, ms)),
                 None => unknown.push(format!("{one}–{other}")),
             }
         }
@@ -115,7 +114,16 @@ fn round_trips(seen: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
     if !unknown.is_empty() {
         lacks.push(format!("the round trips {}", unknown.join(", ")));
     }
-    set
+    let usual = known
+        .iter()
+        .map(|it| it.2)
+        .min_by_key(|ms| (known.iter().filter(|it| it.2 != *ms).count(), *ms))
+        .unwrap_or(0);
+    let others = known
+        .iter()
+        .filter(|it| it.2 != usual)
+        .map(|(one, other, ms)| format!("{ROUND_TRIP}.{one}.{other}={ms}ms"));
+    (usual > 0).then(|| format!("{ROUND_TRIP}={usual}ms")).into_iter().chain(others).collect()
 }
 
 /// Returns the settings for the way from clients to the primary.

@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 
 use super::answers::{EtcdMember, Frame, Frames, KeyValue, LeaseAnswer, MemberList, Range};
 use crate::access::Access;
+use crate::observe::denial::Denial;
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Login, endpoint_address},
@@ -59,7 +60,7 @@ pub(crate) fn gateways(inventory: &Inventory, access: &Access) -> Result<Vec<Gat
 /// The reason why an endpoint gave no answer.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct Unanswered(pub(crate) String);
+pub(crate) struct Unanswered(pub(crate) String, pub(crate) Option<Denial>);
 
 impl Gateway {
     /// Returns the value of one key as the quorum has it, or `None` if the key does not exist.
@@ -197,7 +198,12 @@ impl Gateway {
         let body: Value = answer.json().await.unwrap_or_default();
         // Since version 3.6, etcd has only `message`.
         let why = body["error"].as_str().or(body["message"].as_str());
-        Err(self.unanswered(why.unwrap_or(&status.to_string())))
+        let denial = match status {
+            StatusCode::FORBIDDEN if body.is_object() => Some(Denial::NoPermission),
+            // etcd gives this the code of every invalid argument.
+            _ => why.is_some_and(|why| why.ends_with("user name is empty")).then_some(Denial::NoLogin),
+        };
+        Err(Unanswered(self.unanswered(why.unwrap_or(&status.to_string())).0, denial))
     }
 
     async fn read<T: DeserializeOwned>(&self, answer: reqwest::Result<Response>) -> Result<T, Unanswered> {
@@ -232,11 +238,12 @@ impl Gateway {
         if error.is_timeout() {
             return self.unanswered("no answer in time");
         }
-        self.unanswered(&in_a_line(&error.without_url()))
+        let error = error.without_url();
+        Unanswered(self.unanswered(&in_a_line(&error)).0, Denial::of(&error))
     }
 
     fn unanswered(&self, why: &str) -> Unanswered {
-        Unanswered(format!("{}: {why}", self.endpoint))
+        Unanswered(format!("{}: {why}", self.endpoint), None)
     }
 }
 
@@ -443,7 +450,7 @@ mod tests {
                 _ => (400, format!(r#"{{"{field}":"no user","code":3}}"#)),
             });
             let answer = gateway_with_login(&etcd).value("a").await;
-            assert_eq!(answer, Err(Unanswered(format!("{etcd}: wrong password"))));
+            assert_eq!(answer, Err(Unanswered(format!("{etcd}: wrong password"), None)));
         }
     }
 }

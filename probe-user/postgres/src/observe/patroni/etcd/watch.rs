@@ -77,7 +77,7 @@ impl Keys {
                     tracing::debug!(why, "the watch of etcd ended, and starts again");
                     silent.clear();
                 }
-                Err(Unanswered(why)) => silent.push(why),
+                Err(Unanswered(why, _)) => silent.push(why),
             }
             place = (place + 1) % self.gateways.len();
             if silent.len() >= self.gateways.len() {
@@ -139,7 +139,7 @@ impl Keys {
         }
         let space = self.space.clone();
         Ok(tokio::select! {
-            ended = self.listen(gateway) => ended.unwrap_or_else(|Unanswered(why)| why),
+            ended = self.listen(gateway) => ended.unwrap_or_else(|Unanswered(why, _)| why),
             ended = quorum_lost(gateway, &space) => ended,
         })
     }
@@ -234,7 +234,7 @@ async fn quorum_lost(gateway: &Gateway, space: &KeySpace) -> String {
     let leader = space.leader();
     loop {
         sleep(PROOF_PERIOD).await;
-        if let Err(Unanswered(why)) = gateway.value(&leader).await {
+        if let Err(Unanswered(why, _)) = gateway.value(&leader).await {
             return why;
         }
     }

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
+    Said,
     command::{self, Varied},
     log,
 };
@@ -88,18 +89,23 @@ fn old_leader<'r>(run: &Run<'r>) -> Option<(String, Option<&'r Event>)> {
     Some((old, gone.map(|(event, _)| event)))
 }
 
+/// Returns the entries that show a renewal after this moment. Patroni logs one at the end of its round, which can hang. So the first entry
+/// can be about an earlier renewal.
+fn renewals_since<'r>(run: &Run<'r>, node: &str, from: BootInstant) -> impl Iterator<Item = Said<'r>> {
+    log(run)
+        .filter(move |said| {
+            said.node == node && said.event.boot_ns >= later(from, 1) && renews_the_key(said.text)
+        })
+        .skip(1)
+}
+
 /// The leader was of no use to clients for longer than its key lives, and still had the key.
 pub(crate) fn key_was_kept(run: &Run<'_>) -> Option<Cause> {
     let (outage, (old, gone)) = run.outage().zip(old_leader(run))?;
     let (timings, until) = (run.environment.timings, gone.map_or(outage.seen_until, |event| event.boot_ns));
     let renewed = earlier(until, timings.ttl);
     let is_seen = run.evidence.coverage.gaps(&[Watched::Store]).all(|gap| !gap.overlaps(outage.begin, until));
-    // Patroni logs a renewal at the end of its round, which can hang. So the first such line can be about the time before the outage.
-    let during = later(outage.begin, 1)..=until;
-    let last = log(run)
-        .filter(|said| said.node == old && during.contains(&said.event.boot_ns) && renews_the_key(said.text))
-        .skip(1)
-        .last();
+    let last = renewals_since(run, &old, outage.begin).filter(|said| said.event.boot_ns <= until).last();
     // A leader that hangs can still have renewed its key in its last round.
     let last_round = later(outage.begin, timings.loop_wait + timings.retry_timeout + 1);
     if !is_seen
@@ -174,18 +180,15 @@ fn has_expired(run: &Run<'_>, old: &str, gone: BootInstant) -> bool {
     // The last renewal was one `ttl` ago. Patroni has done nothing since then, except for ending that round.
     let silent_since = later(earlier(gone, timings.ttl), timings.loop_wait + 2);
     let is_recent = |at: BootInstant| silent_since < at && at <= later(gone, 1);
-    let worked = log(run).any(|said| {
-        said.node == old
-            && is_recent(said.event.boot_ns)
-            && (renews_the_key(said.text) || said.text == "Leader key released")
-    });
+    let fault = run.history.fault.map_or(run.zero.at, |(begin, _)| begin);
+    let released = log(run).filter(|said| said.node == old && said.text == "Leader key released");
+    let worked = renewals_since(run, old, fault).chain(released).any(|said| is_recent(said.event.boot_ns));
     // A Patroni that is stopped deletes its key, and ends.
     let has_ended = run.of::<ServerProcess>(old).any(|(event, process)| {
         process.server == Server::Patroni
             && process.pid.is_none()
             && event.boot_ns.since(gone).max(gone.since(event.boot_ns)).as_secs() < 3
     });
-    let fault = run.history.fault.map_or(run.zero.at, |(begin, _)| begin);
     // A Patroni that answers may have worked, unless its log shows the opposite.
     let has_log = log(run).any(|said| said.node == old)
         && run.evidence.coverage.hiding(&[Watched::Log(old.to_owned())], silent_since, gone).is_none();

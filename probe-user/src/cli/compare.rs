@@ -160,7 +160,9 @@ fn plan(args: &Args) -> miette::Result<(ComparisonSettings, Vec<Variant>)> {
         let all = variants_of_suite(&suite, &factors)?;
         let levels = suite.scenarios().map(|it| it.scenario().id.clone()).collect();
         factors.push(Factor { key: Factor::SCENARIO.to_owned(), levels });
-        (suite.id, suite.title, suite.description, all)
+        let title =
+            if suite.title == suite.id { "Settings against scenarios".to_owned() } else { suite.title };
+        (suite.id, title, suite.description, all)
     } else {
         miette::ensure!(
             args.only.is_empty(),

@@ -152,7 +152,12 @@ because = "These are the goals of the tuning."
             at_least: figures.is_some_and(|it| it.outage.at_least),
             lost_writes: figures.and_then(|it| lost.or(it.lost_writes.value)),
             split_brain_s: figures.and_then(|it| it.split_brain.value),
-            reason: run.reason.clone(),
+            reason: match (self.fault, run.verdict) {
+                (Fault::Interrupted, Some(RunVerdict::Fail)) => {
+                    Some("the interruption demoted the primary".to_owned())
+                }
+                _ => run.reason.clone(),
+            },
         }
     }
 }

@@ -16,7 +16,7 @@ const ETCD_ELECTION_S: f64 = 3.0;
 const FAILSAFE_S: f64 = 2.0;
 
 /// The part of `retry_timeout` for which Patroni surely keeps trying to reach etcd.
-const RETRIED: f64 = 2.0 / 3.0;
+const RETRIED: f64 = 0.6;
 
 const COMMIT: &str = "postgresql.parameters.synchronous_commit";
 

@@ -72,7 +72,7 @@ impl World {
 #[test]
 fn an_answer_holds_at_every_moment_also_where_the_model_is_wrong() {
     for (slower_s, margin_s) in [(0.0, 1.0), (6.0, 1.0), (0.0, 7.0), (4.0, 6.0)] {
-        for (outage_s, survive_s) in [(35.0, 5.0), (32.0, 2.0), (50.0, 12.0)] {
+        for (outage_s, survive_s) in [(35.0, 5.0), (32.0, 2.0), (55.0, 12.0)] {
             let world = World { slower_s, margin_s };
             let done = world.tune(search(outage_s, survive_s, false));
             let Next::Found(best) = done.next() else { panic!("{slower_s} {margin_s} {outage_s}") };
@@ -130,9 +130,9 @@ fn the_nearest_goals_are_possible_and_nearer_ones_are_not() {
         today.smallest_change(&goal, Bounds::NONE).is_some()
     };
     let nearest = Answer::excluded(&search(30.0, 20.0, false).question).summary.pop().unwrap();
-    assert!(nearest.ends_with("`--outage 65s --survive 20s`, or `--outage 30s --survive 8s`."), "{nearest}");
+    assert!(nearest.ends_with("`--outage 73s --survive 20s`, or `--outage 30s --survive 7s`."), "{nearest}");
     assert_eq!(
-        [(65.0, 20.0), (30.0, 8.0), (64.0, 20.0), (30.0, 9.0)].map(is_possible),
+        [(73.0, 20.0), (30.0, 7.0), (72.0, 20.0), (30.0, 8.0)].map(is_possible),
         [true, true, false, false]
     );
 }

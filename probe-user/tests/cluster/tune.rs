@@ -62,6 +62,8 @@ fn a_twin_is_measured_and_a_killed_tuning_goes_on() {
         assert_eq!(run["met"], true, "{run}");
         assert_eq!(run["outage_s"].as_f64().unwrap() > 15.0, run["fault"] != "interrupted", "{run}");
     }
+    let page = fs::read_to_string(out.join("01-ttl20/dead-1-1/report.html")).unwrap();
+    assert!(page.contains("inter 500ms fall 3 rise 3"), "a report lists the checks in force");
     fs::remove_file(out.join("result.json")).unwrap();
     assert_eq!((report(out).status.code(), result::<Value>(out)), (Some(3), answer));
 }

@@ -13,14 +13,14 @@ use crate::cli::{
     agent::{discover, reachable},
     cluster::located,
     discover::ask,
-    output::say,
+    output::{listed, say},
 };
 use netsplit_lab::Options;
 use netsplit_model::{
     agent::{Agent, Discovered, PatroniChoice, Request, Survey, TO_THE_END},
     at_once,
     causes::in_a_line,
-    cluster::{HaproxyChecks, Inventory, Server, lab_setting::NODE_NAMES},
+    cluster::{HaproxyChecks, Inventory, Node, Server, lab_setting::NODE_NAMES},
 };
 
 #[derive(Debug, clap::Args)]
@@ -91,15 +91,7 @@ fn read(file: &Path) -> miette::Result<Seen> {
     let mut cluster = located(&written)?.with_lab_machines().into_owned();
     say(&format!("reading the cluster `{}`", cluster.name()));
     let (agent, unreached) = reachable(&cluster);
-    let mut unread: Vec<_> =
-        unreached.iter().map(|(host, why)| format!("what only {host} knows: {}", in_a_line(why))).collect();
-    let no_answer = |why: &[String]| {
-        let help = format!("`netsplit doctor --cluster {}` says what is missing", file.display());
-        HostCannot::new(
-            format!("no Patroni tells its settings, so netsplit cannot copy {}", why.join("; ")),
-            Some(help),
-        )
-    };
+    let mut unread = Vec::new();
     let found = at_once(&cluster.nodes, |node| ask(&*agent, &node.transport, &PatroniChoice::of(node)));
     let found: Vec<Discovered> = found.into_iter().flatten().collect();
     let mut live = found.iter().map(|it| &it.cluster).filter(|it| it.patroni.version.is_some());
@@ -124,23 +116,25 @@ fn read(file: &Path) -> miette::Result<Seen> {
         );
     }
     let servers = servers(&cluster);
-    let mut surveys = Vec::new();
     // One node after the other, so that they do not slow each other's round trips.
-    for node in &cluster.nodes {
-        let answer = agent.call::<Survey>(
-            Request::Survey { node: node.name.clone(), servers: servers.clone() },
-            TO_THE_END,
-        );
-        if let Err(why) = &answer
-            && unreached.iter().all(|(host, _)| *host != node.transport)
-        {
-            unread.push(format!("what only {} knows: {}", node.name, in_a_line(why)));
-        }
-        surveys.push(answer.ok());
+    let survey = |node: &Node| match unreached.iter().find(|(host, _)| *host == node.transport) {
+        Some((_, why)) => Err(in_a_line(why)),
+        None => agent
+            .call::<Survey>(Request::Survey { node: node.name.clone(), servers: servers.clone() }, TO_THE_END)
+            .map_err(|why| in_a_line(&why.by_name(&node.name))),
+    };
+    let answers: Vec<_> = cluster.nodes.iter().map(survey).collect();
+    let silent: Vec<_> = answers.iter().filter_map(|it| it.as_ref().err()).collect();
+    if silent.len() == answers.len() {
+        let help = format!("`netsplit doctor --cluster {}` says what is missing", file.display());
+        return Err(HostCannot::new(
+            format!("no node tells its settings:\n{}", listed(silent, "\n")),
+            Some(help),
+        )
+        .into());
     }
-    if surveys.iter().all(Option::is_none) {
-        return Err(no_answer(&unread).into());
-    }
+    unread.extend(silent.iter().map(|why| format!("the own settings of {why}")));
+    let surveys = answers.into_iter().map(Result::ok).collect();
     let pgbouncer_port = found.iter().find_map(|it| Some(it.pgbouncer.as_ref()?.port));
     Ok(Seen { proxy: proxy(&*agent, &cluster, &found), cluster, surveys, pgbouncer_port, unread })
 }

@@ -18,7 +18,10 @@ pub struct Cut {
 
 impl Cut {
     pub(crate) fn apply(request: &CutRequest) -> Result<Self, Error> {
-        let cut = cut::apply(request).map_err(|error| Error::of(&error))?;
+        let cut = cut::apply(request).map_err(|error| match error {
+CutError::Privilege(_) => Error("a cut needs privileges: run the test as root, or in a network of its own, with `unshare -rn sh -c 'ip link set lo up && cargo test'`".to_owned()),
+error => Error::of(&error),
+})?;
         Ok(Self { id: cut.id.clone(), guard: Guard::new(cut) })
     }
 

@@ -63,7 +63,8 @@ fn fits_a_lab(run: &Run<'_>) -> bool {
 /// Returns the options for a lab like the run's cluster, except for the key that is varied.
 fn lab_options(run: &Run<'_>, varied: &str, with: &[String]) -> Vec<String> {
     let (timings, lab) = (run.environment.timings, run.environment.lab.as_ref());
-    let is_fast = timings.loop_wait < Timings::DEFAULT.loop_wait;
+    // `--lab fast` also checks faster than real proxies do.
+    let is_fast = lab.is_some() && timings.loop_wait < Timings::DEFAULT.loop_wait;
     let (name, preset) = if is_fast { ("fast", Timings::FAST) } else { ("default", Timings::DEFAULT) };
     let mut words = vec!["--lab".to_owned(), name.to_owned()];
     if run.setup.local == Some(LocalConnection::Socket) {
@@ -74,7 +75,7 @@ fn lab_options(run: &Run<'_>, varied: &str, with: &[String]) -> Vec<String> {
     }
     if let Some(lab) = lab {
         words.extend(["--patroni".to_owned(), lab.patroni.clone()]);
-        if lab.etcd_members > 1 {
+        if lab.etcd_members == 3 {
             words.extend(["--etcd".to_owned(), lab.etcd_members.to_string()]);
         }
         words.extend(lab.tags.iter().flat_map(|tag| ["--tag".to_owned(), tag.clone()]));

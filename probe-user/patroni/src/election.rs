@@ -92,11 +92,14 @@ fn old_leader<'r>(run: &Run<'r>) -> Option<(String, Option<&'r Event>)> {
 /// Returns the entries that show a renewal after this moment. Patroni logs one at the end of its round, which can hang. So the first entry
 /// can be about an earlier renewal.
 fn renewals_since<'r>(run: &Run<'r>, node: &str, from: BootInstant) -> impl Iterator<Item = Said<'r>> {
-    log(run)
+    let hangs_until = later(from, 2 * run.environment.timings.retry_timeout);
+    let mut all = log(run)
         .filter(move |said| {
             said.node == node && said.event.boot_ns >= later(from, 1) && renews_the_key(said.text)
         })
-        .skip(1)
+        .peekable();
+    all.next_if(|first| first.event.boot_ns <= hangs_until);
+    all
 }
 
 /// The leader was of no use to clients for longer than its key lives, and still had the key.

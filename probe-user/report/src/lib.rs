@@ -21,7 +21,7 @@ mod kubernetes;
 mod lanes;
 mod markdown;
 mod numbers;
-// For the pages of the command itself. It is no part of the public interface.
+// For the pages that the command itself makes.
 #[doc(hidden)]
 pub mod page;
 mod paint;

@@ -14,7 +14,7 @@ use netsplit_judge::{
     scenario::LabNeeds,
     verdict::RunResult,
 };
-use netsplit_lab::{EtcdMembers, Lab, LabError, LabName, Options, Settings};
+use netsplit_lab::{Lab, LabError, LabName, Options, Settings};
 use netsplit_model::{
     causes::Failure,
     cluster::{Healed, Inventory},
@@ -245,7 +245,7 @@ pub(super) fn like(options: &Options, needs: &LabNeeds) -> Options {
         short.push(if watchdog { "watchdog" } else { "plain" }.to_owned());
     }
     if let Some(members) = needs.etcd_members {
-        set_etcd(&mut like, if members == 3 { EtcdMembers::Three } else { EtcdMembers::One });
+        set_etcd(&mut like, members);
         short.push(format!("etcd{members}"));
     }
     if !needs.set.is_empty() {

@@ -156,6 +156,8 @@ fn question(args: &Args, twin: Option<&Twin>, options: &Options) -> miette::Resu
         cluster: twin.map_or("a lab", |it| it.of.name()).to_owned(),
         edit_config: words.join(" "),
         section: twin.and_then(|it| it.section.clone()),
+        checks_assumed: twin.is_some_and(|it| it.section.is_none()),
+        given: args.set.iter().map(ToString::to_string).collect(),
         lacks,
     })
 }
@@ -188,22 +190,29 @@ fn begin(
         return Ok((journal, Search { question, measured: Vec::new() }));
     }
     let (entries, search) = read(directory)?;
-    let essence = |it: &Question| {
-        let set = it.lab.set.iter().filter(|it| !it.starts_with(lab_setting::ROUND_TRIP)).cloned().collect();
-        (it.goal, it.today, it.watchdog, LabFacts { name: String::new(), set, ..it.lab.clone() })
-    };
-    miette::ensure!(
-        essence(&search.question) == essence(&question),
-        help = "name another directory with `--out`",
-        "the tuning in {} has other goals, or the cluster had other settings then",
-        directory.display()
-    );
     let stored = &search.question.lab;
     twin.name = stored.name.parse().map_err(|why: String| miette!(why))?;
     twin.settings.dynamic = stored.set.iter().filter_map(|it| it.parse().ok()).collect();
     for number in 1..=MOST_LABS {
         Lab::remove(&twin.numbered(number).name).map_err(report)?;
     }
+    let essence = |it: &Question| {
+        let set = it.lab.set.iter().filter(|it| !it.starts_with(lab_setting::ROUND_TRIP)).cloned().collect();
+        (
+            it.goal,
+            it.today,
+            it.watchdog,
+            it.edit_config.clone(),
+            it.given.clone(),
+            LabFacts { name: String::new(), set, ..it.lab.clone() },
+        )
+    };
+    miette::ensure!(
+        essence(&search.question) == essence(&question),
+        help = "name another directory with `--out`",
+        "the tuning in {} has other goals, another cluster or other settings",
+        directory.display()
+    );
     say(&format!("going on after {} runs", search.measured.iter().map(|it| it.runs.len()).sum::<usize>()));
     Ok((Journal::reopen(directory, JOURNAL, entries)?, search))
 }

@@ -162,7 +162,10 @@ impl Answer {
         let mut answer = match (&next, measured.iter().find(|row| row.chosen)) {
             (Next::Found(best), Some(row)) => Self {
                 patronictl: patronictl(question, best),
-                haproxy: best.checks.filter(|_| best.checks != today.checks).and_then(|it| it.lines().pop()),
+                haproxy: best
+                    .checks
+                    .filter(|_| best.checks != today.checks || question.checks_assumed)
+                    .and_then(|it| it.lines().pop()),
                 ..Self::new(question, State::Found, found(question, best, row))
             },
             (Next::Nothing, _) => {
@@ -216,8 +219,10 @@ impl Answer {
 
     pub(crate) fn today(&self) -> String {
         let today = &self.question.today;
-        let proxy =
-            today.checks.map_or_else(|| "clients try all nodes".to_owned(), |it| format!("HAProxy has {it}"));
+        let verb = if self.question.checks_assumed { "was not read, and is assumed to have" } else { "has" };
+        let proxy = today
+            .checks
+            .map_or_else(|| "clients try all nodes".to_owned(), |it| format!("HAProxy {verb} {it}"));
         format!("Today: {}; {proxy}.", today.timing_settings().join(" "))
     }
 
@@ -280,6 +285,9 @@ fn found(Question { goal, today, watchdog, .. }: &Question, best: &Candidate, ro
     }
     if best.keeps_writes() && !today.keeps_writes() {
         lines.push("Each commit then waits for a standby, also while that standby fails.".to_owned());
+    }
+    if best.commits_wait != today.commits_wait {
+        lines.push("Also remove `synchronous_commit` from patroni.yml, from `ALTER SYSTEM`, and from databases and roles, because those values win.".to_owned());
     }
     if let Some(lost) = row.most(|run| run.lost_writes).filter(|it| *it > 0.0) {
         lines.push(format!(

@@ -116,7 +116,7 @@ impl Case {
         let text = format!(
             r#"title = "The primary is {fault}, {delay_s:.1} s after it has renewed its key"
 step = [
-  {{ until = "leader-renewed", within = "2 * loop_wait + 10s", required = true }},
+  {{ until = "leader-renewed", within = "2 * loop_wait + 10s" }},
   {{ wait = {delay} }},
   {steps},
 ]

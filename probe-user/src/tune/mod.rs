@@ -44,6 +44,10 @@ pub(crate) struct Question {
     pub edit_config: String,
     /// The section of the real `haproxy.cfg` that checks for the primary.
     pub section: Option<String>,
+    /// Whether netsplit could not read the real `HAProxy`.
+    pub checks_assumed: bool,
+    /// The values of `--set`.
+    pub given: Vec<String>,
     /// What the twin lacks, in words.
     pub lacks: Vec<String>,
 }

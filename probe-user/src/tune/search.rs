@@ -82,7 +82,13 @@ impl Search {
             .map(|it| it.settings)
             .filter(|it| is_possible(it) && self.open(*it, 1).is_empty());
         let best = tried.min_by(|one, other| one.distance(today).total_cmp(&other.distance(today)));
-        let mut all = vec![(*today, self.open(*today, 1))];
+        // The answer can do without one of today's figures.
+        let mut of_today = self.open(*today, 1);
+        of_today.retain(|case| {
+            self.runs(*today).filter(|run| run.case == *case).count() < 2
+                || today.fits(goal) && is_possible(today)
+        });
+        let mut all = vec![(*today, of_today)];
         if let Some(best) = best {
             all.push((best, self.open(best, MOMENTS)));
         } else if let Some(first) = today.smallest_change(goal, bounds).filter(is_possible) {

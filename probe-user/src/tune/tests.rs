@@ -21,6 +21,8 @@ fn search(outage_s: f64, survive_s: f64, no_lost_writes: bool) -> Search {
         cluster: "<b>shop".to_owned(),
         edit_config: "patronictl edit-config shop".to_owned(),
         section: Some("writes".to_owned()),
+        checks_assumed: false,
+        given: Vec::new(),
         lacks: Vec::new(),
     };
     Search { question, measured: Vec::new() }
@@ -110,6 +112,15 @@ fn only_the_run_that_decided_nothing_is_repeated() {
     best.runs[7].met = None;
     let again = Next::Measure(vec![(best.settings, vec![best.runs[7].case])]);
     assert_eq!((done.next(), Answer::of(&done).state), (again, State::Unfinished));
+}
+
+#[test]
+fn a_run_of_today_that_never_decides_does_not_block_the_answer() {
+    let mut done = KIND.tune(search(35.0, 5.0, false));
+    let (found, runs) = (done.next(), &mut done.measured[0].runs);
+    runs[2].met = None;
+    runs.push(runs[2].clone());
+    assert_eq!(done.next(), found);
 }
 
 #[test]

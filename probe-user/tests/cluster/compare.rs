@@ -167,8 +167,9 @@ fn an_interrupt_reverts_reports_and_removes_the_labs() {
 #[test]
 fn the_advice_of_failsafe_mode_keeps_a_primary_without_the_store() {
     let bench = Bench::new("safe", 1);
+    // If the cut begins just after a renewal, the rest of that round fails first, and only the next one demotes.
     let scenario = "title = 'The primary loses the store'\n[[step]]\n[[step.rule]]\nnode = '@leader'\ndirection = 'out'\n\
-        peer_ports = [2379]\naction = 'drop'\n[[step]]\nwait = '14s'\n[[step]]\nrevert = true\n\
+        peer_ports = [2379]\naction = 'drop'\n[[step]]\nwait = '17s'\n[[step]]\nrevert = true\n\
         [[expect]]\nthat = 'writes-continue'";
     let (file, first) = (bench.folder.path().join("store.toml"), bench.folder.path().join("first"));
     fs::write(&file, scenario).unwrap();

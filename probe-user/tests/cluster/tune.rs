@@ -24,6 +24,13 @@ fn a_twin_is_measured_and_a_killed_tuning_goes_on() {
             .status
             .success()
     );
+    for node in ["pg1", "pg2"] {
+        wait_for_words(
+            &real.layout().root().join(node).join("data/patroni.dynamic.json"),
+            r#""retry_timeout": 9"#,
+            Duration::from_mins(1),
+        );
+    }
     let state = || {
         (
             name.exec("mon", &["patronictl", "show-config"]).stdout,

@@ -74,6 +74,14 @@ fn a_stored_hunt_has_the_same_result() {
 }
 
 #[test]
+fn a_stored_tuning_has_the_same_question() {
+    let (folder, _) = stored("tuning", &["tuning.jsonl"]);
+    let (code, answer) = report(&folder.path().join("tuning"));
+    assert_eq!((code, &answer["state"]), (Some(3), &json!("unfinished")));
+    assert_eq!(answer["question"]["today"]["checks"]["inter"], 3000);
+}
+
+#[test]
 fn a_stored_comparison_has_the_same_numbers() {
     let runs =
         ["drop-1/events.jsonl", "drop-1/scenario.toml", "reset-1/events.jsonl", "reset-1/scenario.toml"];

@@ -115,10 +115,14 @@ fn make_empty(folder: &Path) -> Result<(), Failure> {
     .map_err(Failure::io(format!("cannot empty {}", folder.display())))
 }
 
-/// Describes the crates of a checkout that are part of the command.
+/// Describes the crates of a checkout that are part of the command or of the library.
 fn describe(checkout: &Path, build: Build) -> Result<Vec<Crate>, Failure> {
     let mut cargo = command::cargo();
     cargo.args(["tree", "--locked", "--package", "probe-user", "--edges", "normal", "--prefix", "none"]);
+    // An earlier commit may not have the library.
+    if checkout.join("probe-user/kit").exists() {
+        cargo.args(["--package", "netsplit-kit"]);
+    }
     let packages = own_crates(&command::output_of(cargo.current_dir(checkout))?);
     rustdoc::describe(checkout, &packages, build)
 }

@@ -8,8 +8,8 @@ use netsplit_model::{
 /// Returns the inventory by which a run is judged, and how it differs from the written one.
 pub(super) fn in_force(written: &Inventory, configured: &Configured) -> (Inventory, Vec<String>) {
     let (dynamic, named) = (configured.typed(), written.setup());
-    let (was, is) =
-        (written.timings, Timings::DEFAULT.configured(&dynamic).as_used_by(named.version.as_deref()));
+    let [was, is] = [written.timings, Timings::DEFAULT.configured(&dynamic)]
+        .map(|it| it.as_used_by(named.version.as_deref()));
     let now = named.clone().configured(&dynamic);
     let start = |seconds: Option<u64>| seconds.unwrap_or(300);
     let numbers = [
@@ -29,10 +29,10 @@ pub(super) fn in_force(written: &Inventory, configured: &Configured) -> (Invento
     let differences: Vec<_> =
         differing.map(|(key, [was, is])| format!("`{key}` is {is}, not {was}")).collect();
     let mut inventory = written.clone();
-    if !differences.is_empty() {
+    if !differences.is_empty() || written.timings != is {
         (inventory.timings, inventory.patroni) = (is, inventory.patroni.configured(&dynamic));
         if let Some(lab) = &mut inventory.lab {
-            lab.set.extend(HaproxyChecks::keep(&lab.set, was, is));
+            lab.set.extend(HaproxyChecks::keep(&lab.set, written.timings, is));
         }
     }
     (inventory, differences)

@@ -202,7 +202,10 @@ const RETRY: &str = "wal_retrieve_retry_interval";
 /// Returns the change that gives a complete cluster its final settings.
 pub(crate) fn settled(options: &Options) -> Value {
     let retry = &Value::from(options.settings.changes())["postgresql"]["parameters"][RETRY];
-    json!({"loop_wait": options.timings.loop_wait, "postgresql": {"parameters": {RETRY: retry}}})
+    // At the start, Patroni has stored the timings as it had adjusted them to the short `loop_wait`.
+    let mut change = json!(options.timings);
+    change["postgresql"] = json!({"parameters": {RETRY: retry}});
+    change
 }
 
 /// Returns Patroni's configuration for the watchdog. With the driver `testing`, Patroni writes to a pipe what it would send to the kernel.

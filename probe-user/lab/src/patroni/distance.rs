@@ -24,13 +24,13 @@ pub(super) fn start(
     let machines = Shape::of(options).servers();
     let texts = options.settings.texts();
     let one_way = |from: &Machine, to: &Machine| {
-        let keys =
-            [format!("{ROUND_TRIP}.{from}.{to}"), format!("{ROUND_TRIP}.{to}.{from}"), ROUND_TRIP.to_owned()];
-        let last = texts
+        let keys = [format!("{ROUND_TRIP}.{from}.{to}"), format!("{ROUND_TRIP}.{to}.{from}")];
+        let of_pair = texts
             .iter()
             .filter_map(|it| it.split_once('='))
             .rfind(|(key, _)| keys.iter().any(|it| it == key));
-        f64::from(last.and_then(|(_, value)| round_trip_ms(value)).unwrap_or(0)) / 2000.0
+        let value = of_pair.map(|(_, value)| value).or_else(|| options.settings.value(ROUND_TRIP));
+        f64::from(value.and_then(round_trip_ms).unwrap_or(0)) / 2000.0
     };
     let to_others = |from: &Machine| -> BTreeMap<String, f64> {
         machines.iter().filter(|to| *to != from).map(|to| (format!("v-{to}"), one_way(from, to))).collect()

@@ -4,6 +4,7 @@ use super::table::{readings, spread};
 use crate::text::grouped;
 use netsplit_judge::{
     compare::{Combination, Comparison, Factor, Unit},
+    record::{Figure, Figures},
     verdict::RunVerdict,
 };
 use netsplit_model::clock::in_seconds;
@@ -38,15 +39,25 @@ fn in_words(cell: &Combination) -> String {
         return "no run counts".to_owned();
     }
     let figures = || counted().filter_map(|run| run.figures.as_ref());
-    let bound = if figures().any(|it| it.outage.at_least) { "at least " } else { "" };
-    let outage = cell.spreads.get("writes_stopped").map(|it| format!("{bound}{}", spread(it, Unit::Seconds)));
+    let bound =
+        |of: fn(&Figures) -> &Figure| if figures().any(|it| of(it).at_least) { "at least " } else { "" };
+    let outage = cell
+        .spreads
+        .get("writes_stopped")
+        .map(|it| format!("{}{}", bound(|all| &all.outage), spread(it, Unit::Seconds)));
     let mut parts = vec![outage.unwrap_or_else(|| "outage unknown".to_owned())];
     let lost = figures().filter_map(|it| it.lost_writes.value).fold(0.0, f64::max);
     let anywhere = readings(cell, "lost_anywhere").filter_map(|it| it.counted()).fold(0.0, f64::max);
     let split = figures().filter_map(|it| it.split_brain.value).fold(0.0, f64::max);
-    parts.extend((lost > 0.0).then(|| format!("{lost} lost at worst")));
+    parts.extend((lost > 0.0).then(|| format!("{}{lost} lost in one run", bound(|it| &it.lost_writes))));
     parts.extend((anywhere > lost).then(|| format!("{anywhere} lost with the uncounted clients")));
-    parts.extend((split > 0.0).then(|| format!("split brain for {}", in_seconds(split))));
+    parts.extend(
+        (split > 0.0)
+            .then(|| format!("split brain for {}{}", bound(|it| &it.split_brain), in_seconds(split))),
+    );
+    let is_open = |figure: &Figure| figure.value.is_none_or(|value| value == 0.0 && figure.at_least);
+    parts.extend(figures().any(|it| is_open(&it.lost_writes)).then(|| "lost writes unknown".to_owned()));
+    parts.extend(figures().any(|it| is_open(&it.split_brain)).then(|| "split brain unknown".to_owned()));
     let with = |verdict| counted().filter(|run| run.verdict == Some(verdict)).count();
     for (count, words) in [
         (with(RunVerdict::Fail), "not as expected"),

@@ -49,7 +49,7 @@ impl LabChoice<'_> {
             ..base
         };
         if let Some(members) = self.etcd {
-            set_etcd(&mut options, members);
+            set_etcd(&mut options, members.count());
         }
         if let Some(count) = self.nodes.filter(|_| options.system.is_none()) {
             let setting = format!("{}={count}", lab_setting::NODES).parse();
@@ -65,13 +65,13 @@ impl LabChoice<'_> {
 }
 
 /// Gives a lab this number of etcd members. If it has that number already, they stay on their machines.
-pub(in crate::cli) fn set_etcd(options: &mut Options, members: EtcdMembers) {
-    if options.inventory().etcd.endpoints.len() != usize::from(members.count()) {
+pub(in crate::cli) fn set_etcd(options: &mut Options, members: u8) {
+    if options.inventory().etcd.endpoints.len() != usize::from(members) {
         options.settings.dynamic.retain(|it| {
             let setting = it.to_string();
             let key = lab_setting::key(&setting);
             key != lab_setting::ETCD && !(key.starts_with(lab_setting::ROUND_TRIP) && key.contains(".dcs"))
         });
-        options.etcd = members;
+        options.etcd = if members == 3 { EtcdMembers::Three } else { EtcdMembers::One };
     }
 }

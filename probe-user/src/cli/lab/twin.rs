@@ -106,7 +106,8 @@ fn read(file: &Path) -> miette::Result<Seen> {
         let unnamed = first.nodes.iter().filter(|it| cluster.node(&it.name).is_none());
         unread.extend(unnamed.map(|it| format!("the member {}, which the inventory lacks", it.name)));
         cluster.patroni = first.patroni.clone();
-        if !first.etcd.endpoints.is_empty() {
+        // Patroni can know only a proxy, or one of the members.
+        if first.etcd.endpoints.len() >= cluster.etcd.endpoints.len() {
             cluster.etcd.endpoints.clone_from(&first.etcd.endpoints);
         }
     } else {

@@ -9,7 +9,7 @@ use crate::cli::{
     agent::{NO_LOGS, check_whereabouts},
     cluster::{ClusterArgs, located, report},
     lab::{LabChoice, LikeArgs, Preset, SystemArgs, warnings::warn_of_settings},
-    labs::Labs,
+    labs::{Labs, like},
     protect::ProtectArgs,
 };
 use netsplit_judge::{runner::Cutting, scenario::PreparedScenario};
@@ -114,8 +114,14 @@ impl RunClusterArgs {
             let known = scenario.lab.set.iter().try_for_each(|setting| system.set(setting));
             known.map_err(|why| miette!("`{}` cannot run: {why}", scenario.id))?;
         }
+        let of_patroni = self.options("run")?.filter(|it| it.system.is_none());
         let mut all = scenarios.into_iter().flat_map(|prepared| {
-            prepared.mistakes(Some(&cluster)).into_iter().map(|mistake| (&prepared.scenario().id, mistake))
+            // A scenario's own lab can have other nodes.
+            let own = of_patroni.as_ref().map(|main| like(main, &prepared.scenario().lab).inventory());
+            prepared
+                .mistakes(own.as_ref().or(Some(&cluster)))
+                .into_iter()
+                .map(|mistake| (&prepared.scenario().id, mistake))
         });
         let Some((id, first)) = all.next() else { return Ok(()) };
         let more = all.filter(|(other, mistake)| *other != id || *mistake != first);

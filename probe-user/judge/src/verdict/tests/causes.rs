@@ -163,12 +163,17 @@ fn a_demotion_is_explained_with_and_without_failsafe_mode() {
     let story = stopped().log(2.5, "pg1", "INFO", DEMOTING).write(9.0, 2.0, "failed");
     let command = |story: &Story| causes(story).remove(0).change.and_then(|change| change.command);
     let start = "netsplit compare scenario.toml --vary";
-    assert_eq!(command(&story), Some(format!("{start} failsafe_mode=false,true --lab fast")));
+    assert_eq!(
+        command(&story),
+        Some(format!(
+            "{start} failsafe_mode=false,true --lab default --set ttl=20 --set loop_wait=1 --set retry_timeout=3"
+        ))
+    );
     assert_eq!(command(&story.clone().silent(1.0, "pg3")), None, "failsafe mode needs every member");
     let silent = "Request failed to pg2: POST http://10.88.0.12:8008/failsafe (timed out)";
     let story = story.set_up(|it| it.failsafe = Some(true)).log(2.4, "pg1", "WARNING", silent);
     assert!(causes(&story)[0].because.ends_with("pg2 gave none."));
-    let options = "--lab fast --set failsafe_mode=true --set ttl=81";
+    let options = "--lab default --set failsafe_mode=true --set loop_wait=1 --set ttl=81";
     assert_eq!(command(&story), Some(format!("{start} retry_timeout=3,40 {options}")));
     let long = story.write(100.0, 2.0, "failed");
     for gone in [long.clone().acted(-1.0, -0.5, "pg2"), long.reverted(100.0, "pg1")] {

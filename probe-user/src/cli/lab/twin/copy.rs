@@ -133,8 +133,12 @@ fn route(Seen { cluster, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut Vec<Str
     let has_port =
         |port: u16| parameter("port").unwrap_or("5432").split(',').any(|it| it.parse() == Ok(port));
     let hosts = parameter("host").or(parameter("hostaddr"));
-    let by_haproxy =
-        cluster.haproxy.as_ref().is_some_and(|it| hosts.is_none() || has_port(it.primary.port()));
+    // HAProxy can have the same port as PostgreSQL.
+    let tries_nodes = parameter("target_session_attrs").is_some()
+        && hosts.is_some_and(|it| it.contains(','))
+        && has_port(cluster.nodes[0].postgres_port);
+    let by_haproxy = !tries_nodes
+        && cluster.haproxy.as_ref().is_some_and(|it| hosts.is_none() || has_port(it.primary.port()));
     let mut set = proxy.as_ref().map(|it| it.checks.settings()).unwrap_or_default();
     if !by_haproxy {
         set.push(format!("{ROUTE}=hosts"));

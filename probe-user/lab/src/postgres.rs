@@ -13,7 +13,7 @@ use super::{Layout, layout::Machine, processes};
 use netsplit_model::clock::wait_until;
 
 pub(crate) fn data_dir(layout: &Layout, machine: &Machine) -> PathBuf {
-    layout.folder(machine.name).join("data")
+    layout.on(*machine).data_dir()
 }
 
 pub(crate) fn pid_file(layout: &Layout, machine: &Machine) -> PathBuf {

@@ -10,7 +10,7 @@ use super::{
     cluster::report,
     interrupt::Interrupt,
     lab::warnings::warnings,
-    labs::{like, pools},
+    labs::{like, not_removed, pools},
     output::{listed, print, print_json, print_lines, print_painted, say, say_reports, width},
     run::{ProgressOutput, RunClusterArgs, complete, directory, reserve},
 };
@@ -280,9 +280,7 @@ impl CrewListener for ComparisonProgress {
                 self.output.say(&format!("the lab {lab} cannot be made: {why}"));
             }
             CrewNotice::LabEnds(LabWork { lab, makes: false, .. }, _, Some(error)) => {
-                self.output.say(&format!(
-                    "the lab {lab} cannot be removed: {error}; `netsplit lab down --name {lab}` tries again"
-                ));
+                self.output.say(&not_removed(lab, error));
             }
             CrewNotice::Begins { job, .. } => self.output.message(&job.directory),
             CrewNotice::Over { number, of, job, run, took, left, .. } => {

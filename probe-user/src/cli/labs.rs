@@ -22,6 +22,11 @@ use netsplit_model::{
 };
 use netsplit_report::write;
 
+/// Says that a lab is left over, and how to remove it.
+pub(super) fn not_removed(lab: &str, error: &str) -> String {
+    format!("the lab {lab} cannot be removed: {error}; `netsplit lab down --name {lab}` tries again")
+}
+
 /// The main cluster, which exists already or is a lab to be made, and extra labs for runs with other needs.
 ///
 /// Dropping this removes the labs that it made.

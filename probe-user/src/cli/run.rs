@@ -3,6 +3,7 @@
 mod briefing;
 mod cluster;
 mod dependents;
+mod inspect;
 mod list;
 mod progress;
 mod reserve;

@@ -52,9 +52,14 @@ pub(crate) const COLUMNS: [&str; 7] =
 
 pub(crate) const LEGEND: &str = "Outages and lost writes are those of the worst run. Lost writes include a client beside the old primary.";
 
+/// Names settings by what they change.
+pub(crate) fn name_of(changes: &[String]) -> String {
+    if changes.is_empty() { "today".to_owned() } else { changes.join(" ") }
+}
+
 impl Row {
     pub(crate) fn name(&self) -> String {
-        if self.changes.is_empty() { "today".to_owned() } else { self.changes.join(" ") }
+        name_of(&self.changes)
     }
 
     /// Returns the run with the longest outage among these faults.

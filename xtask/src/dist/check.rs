@@ -9,8 +9,8 @@ use super::{
 };
 use crate::{command, failure::Failure, needs::Group, setup};
 
-/// The pages that show commands for a server, in blocks of class `bare`.
-const PAGES: [&str; 1] = ["docs/installing.md"];
+/// The page that shows commands for a server, in blocks of class `bare`.
+const PAGE: &str = "docs/installing.md";
 
 /// The files that tell pip how this machine reaches its registry. mmdebstrap copies those for the names of hosts.
 const WAY_OUT: [&str; 2] = ["etc/pip.conf", "usr/local/share/ca-certificates"];
@@ -69,12 +69,9 @@ pub(super) fn install_rpm(packages: &Path) -> Result<(), Failure> {
 }
 
 pub(super) fn install(packages: &Path) -> Result<(), Failure> {
-    let mut commands = Vec::new();
-    for page in PAGES {
-        let text = fs::read_to_string(crate::root().join(page));
-        let text = text.map_err(Failure::io(format!("cannot read {page}")))?;
-        commands.extend(shown(&text).map(str::to_owned));
-    }
+    let text = fs::read_to_string(crate::root().join(PAGE));
+    let text = text.map_err(Failure::io(format!("cannot read {PAGE}")))?;
+    let commands: Vec<_> = shown(&text).collect();
     eprintln!("installing the packages in a bare Debian 12 …");
     let bare = tempfile::tempdir_in(crate::root().join("target"))
         .map_err(Failure::io("cannot make a folder for a bare Debian"))?;

@@ -1,6 +1,6 @@
 //! Refuses a run whose clients would disturb what depends on the database, such as a subscriber.
 
-use super::{briefing::with_fix, reserve::no_run};
+use super::{inspect::with_fix, reserve::no_run};
 use crate::cli::{
     agent::{reachable, refused},
     output::say,

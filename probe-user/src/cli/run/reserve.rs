@@ -2,10 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{
-    briefing::{inspect, span},
-    dependents::spare,
-};
+use super::{briefing::span, dependents::spare, inspect::inspect};
 use crate::cli::{
     HostCannot,
     agent::{is_in, reachable},

@@ -6,11 +6,12 @@ use crate::{
     cli::{
         HostCannot,
         compare::in_words,
-        labs::{Labs, pools},
+        labs::{Labs, not_removed, pools},
         run::ProgressOutput,
     },
     tune::{
         Entry, Question,
+        answer::name_of,
         faults::{Case, outcomes},
         model::{Candidate, real},
         search::{Next, Search},
@@ -102,7 +103,7 @@ impl Rounds<'_> {
         output: &ProgressOutput,
     ) -> miette::Result<Comparison> {
         let changes = share.settings.changes(&question.today);
-        let name = if changes.is_empty() { "today".to_owned() } else { changes.join(" ") };
+        let name = name_of(&changes);
         output.say(&format!("measuring {name}: runs {}, labs {}", share.cases.len(), share.labs.len()));
         let mut options = self.twin.clone();
         options.set_timings(share.settings.timings);
@@ -162,9 +163,7 @@ impl CrewListener for Progress<'_> {
     fn notice(&mut self, notice: CrewNotice<'_>) {
         match notice {
             CrewNotice::LabEnds(LabWork { lab, makes: false, .. }, _, Some(error)) => {
-                self.output.say(&format!(
-                    "the lab {lab} cannot be removed: {error}; `netsplit lab down --name {lab}` tries again"
-                ));
+                self.output.say(&not_removed(lab, error));
             }
             CrewNotice::Over { job, run, .. } => {
                 let words = run.map_or_else(str::to_owned, |run| {

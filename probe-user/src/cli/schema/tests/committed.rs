@@ -39,9 +39,9 @@ fn assert_committed(folder: &str, files: Vec<(String, String)>) {
         );
         names.insert(name);
     }
-    let there = fs::read_dir(&folder).expect("the folder").map(|entry| entry.expect("an entry"));
+    let there = fs::read_dir(&folder).expect("the folder").map(|entry| entry.expect("an entry").file_name());
     // People write the pages in `reference/details`.
-    let there = there.filter(|entry| entry.path().is_file()).map(|entry| entry.file_name());
+    let there = there.filter(|name| !folder.join(name).ends_with("reference/details"));
     let there: BTreeSet<_> = there.map(|name| name.to_string_lossy().into_owned()).collect();
     assert_eq!(there, names, "delete the files that the code does not make");
 }

@@ -471,15 +471,15 @@ fn problems_of_a_cluster_are_named() {
     // Patroni's settings change after netsplit has read them, and change back.
     let patronictl = "/var/lib/netsplit/patroni/3.0.2/bin/patronictl";
     let edit = [patronictl, "-c", "/etc/orders/patroni.yml", "edit-config", "--force", "--set"];
-    for (ttl, code, said) in [
-        ("ttl=25", 0, "write into the inventory: `ttl = 25` in [timings]"),
-        ("ttl=20", 0, "as in the inventory"),
-    ] {
+    for (ttl, said) in
+        [("ttl=25", "write into the inventory: `ttl = 25` in [timings]"), ("ttl=20", "as in the inventory")]
+    {
         hosts.on("pg1", &[&edit[..], &[ttl]].concat());
         // Each member notices it in its next round.
         poll_until(&format!("the inventory is compared with {ttl}"), Duration::from_mins(1), || {
-            let doctor = netsplit(&["doctor", "--cluster", "inventory.toml"]);
-            doctor.code == Some(code) && doctor.out.contains(said)
+            // The table would break the lines.
+            let doctor = netsplit(&["doctor", "--cluster", "inventory.toml", "--format", "json"]);
+            doctor.code == Some(0) && doctor.out.contains(said)
         });
     }
 

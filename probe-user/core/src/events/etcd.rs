@@ -5,18 +5,24 @@ use serde::{Deserialize, Serialize};
 
 use super::{LaneState, Payload, State, kind::NOTHING};
 
-/// The words of [`LeaderUnseen`]. Older records have them as a [`Trouble`](super::Trouble).
+/// The words of [`LeaderUnseen`] if nothing answers. Older records have them as a [`Trouble`](super::Trouble).
 pub const UNSEEN_LEADER: &str =
     "neither the configuration store nor any Patroni answers netsplit, so it is unknown who leads";
 
 /// The beginning of a time in which netsplit does not see the leader key. It ends with the next event about that key, or when etcd answers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct LeaderUnseen {}
+pub struct LeaderUnseen {
+    /// Whether Patroni answers, but perhaps from a member of etcd that lags.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub old_answers: bool,
+}
 
 impl Payload for LeaderUnseen {
     fn in_words(&self) -> String {
-        UNSEEN_LEADER.to_owned()
+        let old =
+            "etcd does not answer netsplit, and Patroni's answers may be old, so it is unknown who leads";
+        if self.old_answers { old } else { UNSEEN_LEADER }.to_owned()
     }
 }
 

@@ -194,6 +194,13 @@ impl Keys {
         self.silence.saw(LeaderUnseen::default());
     }
 
+    /// Reports that no answer is known to be current.
+    pub(crate) fn saw_old_answers(&mut self) {
+        let mut unseen = LeaderUnseen::default();
+        unseen.old_answers = true;
+        self.silence.saw(unseen);
+    }
+
     /// Ends a silence. The leader is then reported again, so that the record shows the end.
     pub(crate) fn saw_no_change(&mut self, view: &ClusterView) {
         if self.silence.forget() {

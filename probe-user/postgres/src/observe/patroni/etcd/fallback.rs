@@ -4,7 +4,8 @@
 //! the observer asks every Patroni, and reports an answer only if it differs from the previous one of the same node, and if that node is not
 //! catching up with changes that another one has reported.
 //!
-//! A Patroni can also go back in time: after a cut, it may read from a member of etcd that has not caught up yet. Timelines show that.
+//! A Patroni can also go back in time: after a cut, it may read from a member of etcd that has not caught up yet. Timelines show that,
+//! once the new leader's promotion is in the keys. If that leader itself names an earlier one before then, it is unknown who leads.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
@@ -75,7 +76,11 @@ impl Fallback {
                 continue;
             };
             if leaders.outdate(&self.names[place], &view) {
-                self.keys.saw_no_change(&known);
+                if leaders.are_in_doubt {
+                    self.keys.saw_old_answers();
+                } else {
+                    self.keys.saw_no_change(&known);
+                }
                 continue;
             }
             if is_news(&self.names[place], [&previous[place], &view], &known) {
@@ -109,6 +114,8 @@ struct Leaders {
     /// The highest timeline on which each has led.
     timelines: BTreeMap<String, Option<u32>>,
     last: Option<String>,
+    /// Whether the last leader names an earlier one, and no timeline shows which of them is the later one.
+    are_in_doubt: bool,
 }
 
 impl Leaders {
@@ -116,18 +123,25 @@ impl Leaders {
         if let Some(leader) = leader_of(view) {
             let highest = self.timelines.entry(leader.to_owned()).or_default();
             *highest = view.members[leader].timeline.max(*highest);
+            self.are_in_doubt &= self.last.as_deref() == Some(leader);
             self.last = Some(leader.to_owned());
         }
     }
 
-    /// Returns whether a node's answer is from before the last leader took over. That leader itself is believed, because an old
-    /// leader can really take the key back.
-    fn outdate(&self, node: &str, view: &ClusterView) -> bool {
-        let Some(last) = self.last.as_deref().filter(|last| *last != node) else { return false };
+    /// Returns whether a node's answer may be from before the last leader took over.
+    fn outdate(&mut self, node: &str, view: &ClusterView) -> bool {
+        let Some(last) = self.last.as_deref() else { return false };
         let timeline = |name: &str| view.members.get(name)?.timeline;
         let has_led_so = |name: &str| self.timelines.get(name).is_some_and(|led| timeline(name) <= *led);
-        timeline(last).is_some_and(|it| Some(it) < self.timelines[last])
-            || leader_of(view).is_some_and(|leader| leader != last && has_led_so(leader))
+        let is_old = timeline(last).is_some_and(|it| Some(it) < self.timelines[last]);
+        let earlier = leader_of(view).filter(|leader| *leader != last && has_led_so(leader));
+        if node != last {
+            return is_old || earlier.is_some();
+        }
+        // An earlier leader can really take the key back. An answer that also has the last one's promotion proves that.
+        let is_back = |earlier: &str| self.timelines[earlier].is_some_and(|led| timeline(last) > Some(led));
+        self.are_in_doubt = !is_old && earlier.is_some_and(|earlier| !is_back(earlier));
+        is_old || self.are_in_doubt
     }
 }
 
@@ -151,6 +165,12 @@ mod tests {
             leaders.take(&view(leader, [1, 1, 1]));
         }
         assert!(leaders.outdate("old", &view("old", [1, 1, 1])), "before the promotion shows");
+        assert!(!leaders.are_in_doubt);
+        for (leader, in_doubt) in [("old", true), ("new", false)] {
+            assert_eq!(leaders.outdate("new", &view(leader, [1, 1, 1])), in_doubt);
+            assert!(leaders.outdate("old", &view("old", [1, 1, 1])));
+            assert_eq!(leaders.are_in_doubt, in_doubt);
+        }
         leaders.take(&view("new", [1, 2, 1]));
         for (node, leader, timelines, expected) in [
             ("old", "old", [1, 1, 1], true),
@@ -160,6 +180,8 @@ mod tests {
             ("third", "third", [1, 2, 1], false),
             ("third", "old", [2, 2, 2], false),
             ("new", "old", [1, 2, 1], false),
+            ("new", "old", [1, 1, 1], true),
+            ("new", "", [1, 1, 1], true),
         ] {
             assert_eq!(
                 leaders.outdate(node, &view(leader, timelines)),

@@ -246,7 +246,7 @@ mod tests {
         net::SocketAddr,
         sync::{
             Arc,
-            atomic::{AtomicBool, Ordering::SeqCst},
+            atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
         },
     };
 
@@ -389,6 +389,26 @@ mod tests {
         assert!(reported[2].contains("unreachable"), "{reported:?}");
         // When etcd is back, it decides again.
         assert_eq!(reported[3..], ["pg3", r#""reachable""#, "pg2"]);
+    }
+
+    #[tokio::test]
+    async fn a_new_leader_that_names_the_old_one_makes_the_leader_unknown() {
+        let (named, is_cut) = member("");
+        let answers = AtomicUsize::new(0);
+        let pg1 = fakes::patroni(move |_| {
+            let leader = ["pg3", "pg1", "pg3", "pg1"][answers.fetch_add(1, SeqCst).min(3)];
+            let member = json!({"name": leader, "role": "leader", "state": "running", "timeline": 1});
+            ("200 OK", json!({"members": [member]}).to_string())
+        });
+        let has_doubted = AtomicBool::new(false);
+        let until = |last: &str| {
+            is_cut.store(true, SeqCst);
+            has_doubted.fetch_or(last.contains("may be old"), SeqCst) && last == "pg1"
+        };
+        let reported = reported_beside(&[named], &[pg1], until).await;
+        assert_eq!(reported[3..5], ["pg3", "pg1"]);
+        assert!(reported[5].contains("may be old"), "{reported:?}");
+        assert_eq!(reported[6..], ["pg1"]);
     }
 
     #[tokio::test]

@@ -67,9 +67,8 @@ pub fn perform(
             Err(ActError::Impossible(format!("{} is not a pod", context.named()?.name)))
         }
         Operation::Run(words) => run(words, &context),
-        Operation::Patroni(request) => manager.ask(request, &context),
         Operation::Power(on) => reboot::power(*on, &context),
-        _ => Err(ActError::Impossible("this version does not know the action".to_owned())),
+        operation => manager.perform(operation, &context),
     }
 }
 

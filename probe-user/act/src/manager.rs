@@ -2,12 +2,20 @@
 
 use crate::{ActError, ActionContext, Undone};
 use netsplit_model::{
-    agent::{ActionOutcome, PatroniRequest},
+    agent::{ActionOutcome, Operation, PatroniRequest},
     cluster::Inventory,
 };
 
 /// A cluster manager that takes requests, and has a maintenance mode.
 pub trait ClusterManager: Sync {
+    /// Carries out an operation that is about no process, link or machine. By default, a manager knows only requests.
+    fn perform(&self, operation: &Operation, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+        match operation {
+            Operation::Patroni(request) => self.ask(request, context),
+            _ => Err(ActError::Impossible("this version does not know the action".to_owned())),
+        }
+    }
+
     /// Sends a request. Every answer is a valid outcome; the controller decides whether it is the expected one.
     fn ask(&self, request: &PatroniRequest, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError>;
 

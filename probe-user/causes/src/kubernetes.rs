@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use crate::{Cause, PhaseState, Run, Subject, Witness, run::lasted};
 use netsplit_model::{
-    clients::Counts,
     clock::BootInstant,
     events::{Event, WriteOutcome},
 };
@@ -48,8 +47,7 @@ fn times<'r>(run: &Run<'r>) -> Vec<Astray<'r>> {
 
 /// Returns the writes that began in this time and got no acknowledgement, of the clients that count and do not choose a node themselves.
 fn missed<'r>(run: &Run<'r>, time: &Astray<'_>) -> Vec<&'r Write> {
-    let clients =
-        run.history.clients.iter().filter(|it| it.counts() == Counts::Always && !run.chooses_its_node(it));
+    let clients = run.history.counted().filter(|it| !run.chooses_its_node(it));
     let then = clients
         .flat_map(|client| &client.writes)
         .filter(|it| (time.first.boot_ns..time.end).contains(&it.begin));

@@ -24,28 +24,12 @@ impl Judged for Patroni {
         view.list.is_some()
     }
 
-    /// Refuses a cluster in maintenance mode, because Patroni would not repair there what the scenario breaks.
     fn refusal(&self, cluster: &Inventory, view: &View) -> Option<String> {
-        view.list.as_ref().filter(|list| list.paused)?;
-        let in_lab = cluster.lab.as_ref().map(|lab| {
-            format!(" (in this lab: `netsplit lab exec --name {} mon -- patronictl resume`)", lab.name)
-        });
-        Some(format!(
-            "Patroni is in maintenance mode, so the run did not start. In this mode, Patroni neither starts PostgreSQL again nor \
-             promotes a standby. `patronictl resume` ends it{}",
-            in_lab.unwrap_or_default()
-        ))
+        netsplit_patroni::refusal(cluster, view)
     }
 
     fn versions(&self, cluster: &Inventory, installed: Versions) -> Versions {
-        let setup = cluster.setup();
-        let mut versions = Versions::from_iter(setup.version.map(|version| ("patroni".to_owned(), version)));
-        versions.extend(installed);
-        // A host can have an etcd that the cluster does not use.
-        if setup.store.is_some_and(|store| !store.is_etcd()) {
-            versions.remove("etcd");
-        }
-        versions
+        netsplit_patroni::versions(cluster, installed)
     }
 
     /// What is known of a lab follows from its options.

@@ -8,7 +8,7 @@ use std::{
 
 use crate::{Cut, Error};
 use netsplit_model::{
-    cluster::Target,
+    cluster::{Protected, Target},
     cut::{BackendChoice, CutRequest, DEFAULT_LEASE, TcFlavour},
     document,
     policy::{self, Roles, Targets, resolve_asking},
@@ -119,8 +119,6 @@ impl Policy {
         if plan.nodes.iter().flat_map(|node| &node.rules).any(|rule| rule.delay.is_some()) {
             netsplit_host::start_helpers_from(program()?);
         }
-        let protected = env::var("NETSPLIT_PROTECT").unwrap_or_default();
-        let protected = protected.split(',').flat_map(str::split_whitespace).map(str::parse);
         Cut::apply(&CutRequest {
             id: None,
             plan,
@@ -128,9 +126,8 @@ impl Policy {
             choice: BackendChoice::Auto,
             flavour: TcFlavour::Auto,
             cut_own_session: false,
-            protect: protected
-                .collect::<Result<_, _>>()
-                .map_err(|why| Error(format!("NETSPLIT_PROTECT: {why}")))?,
+            protect: Protected::from_environment()
+                .map_err(|why| Error(format!("{}: {why}", Protected::VARIABLE)))?,
             edges: Vec::new(),
         })
     }

@@ -1,15 +1,24 @@
-//! PostgreSQL and Patroni on the judge's side: the causes of an outage, of lost writes and of a split brain, with the settings that would
-//! change them.
+//! PostgreSQL and Patroni on the judge's side: the settings in force, the answers to steps, and the causes of an outage, of lost writes and of
+//! a split brain, with the settings that would change them.
 //!
 //! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
+mod answers;
 mod command;
 mod demotion;
 mod election;
+mod facts;
+mod in_force;
 mod old_primary;
 mod recovery;
 mod replication;
 mod route;
+mod start;
+
+pub use answers::{is_as_expected, judge_answer};
+pub use facts::facts;
+pub use in_force::in_force;
+pub use start::{refusal, versions};
 
 use netsplit_causes::{Cause, Explained, Finder, Lost, Run, Witness};
 use netsplit_model::{

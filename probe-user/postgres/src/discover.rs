@@ -315,7 +315,7 @@ impl Discovery {
         cluster.patroni =
             PatroniSetup { watchdog: Some(watchdog), ..setup(config, version, dynamic.as_ref()) };
         if let Some(dynamic) = &dynamic {
-            cluster.timings = Timings::DEFAULT.configured(dynamic).as_used_by(version);
+            cluster.timings = Timings::in_force(dynamic, version);
             cluster.patroni.standby_cluster = self.sources(&cluster.nodes[0].transport, dynamic);
             match physical_slots(&cluster.nodes[0], &access).await {
                 Ok(slots) => {

@@ -60,7 +60,7 @@ fn encoded(name: &str) -> String {
 }
 
 /// Writes texts into the files with these names. Makes control characters visible, because people also read reports in terminals.
-pub(super) fn write_files(
+pub fn write_files(
     directory: &Path,
     files: impl IntoIterator<Item = (impl AsRef<Path>, String)>,
 ) -> Result<(), ReportError> {

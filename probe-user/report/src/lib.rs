@@ -3,7 +3,7 @@
 //! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 //!
 //! Each format is a pure function of a [`RunResult`](netsplit_judge::verdict::RunResult). This crate builds on `netsplit-model`
-//! and `netsplit-judge`, and accesses no host.
+//! and the judge's crates, and accesses no host.
 
 mod causes;
 mod clients;
@@ -43,7 +43,7 @@ mod trace;
 mod trace_events;
 mod verdict;
 
-pub use directory::{ReportError, write};
+pub use directory::{ReportError, write, write_files};
 pub use exposition::exposition;
 pub use paint::Paint;
 pub use terminal::{closing, details, main_timeline, terminal};

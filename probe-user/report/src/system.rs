@@ -130,7 +130,7 @@ pub(crate) fn labels(environment: Option<&Environment>) -> Labels {
 pub(crate) fn facts(environment: &Environment) -> Vec<(&'static str, String)> {
     match &environment.system {
         Some(system) => described(system, environment.lab.as_ref()),
-        None => patroni::facts::rows(environment),
+        None => netsplit_patroni::facts(environment),
     }
 }
 

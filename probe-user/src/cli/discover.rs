@@ -29,6 +29,7 @@ use super::{
 };
 use client::path_through;
 use haproxy::has_client_of_haproxy;
+pub(super) use haproxy::known_as;
 use netsplit_model::cluster::{Inventory, Node, Protected, Target};
 pub(super) use places::ask;
 use pods::{Named, PodSearch};

@@ -1,7 +1,5 @@
 //! The addresses that no cut may touch.
 
-use std::env;
-
 use miette::IntoDiagnostic;
 
 use netsplit_judge::runner::Cutting;
@@ -9,9 +7,6 @@ use netsplit_model::{
     cluster::{Inventory, Protected},
     cut::BackendChoice,
 };
-
-/// The environment variable with more of them, separated by commas.
-const VARIABLE: &str = "NETSPLIT_PROTECT";
 
 /// Protected addresses.
 #[derive(Debug, clap::Args)]
@@ -28,13 +23,9 @@ pub(super) struct ProtectArgs {
 impl ProtectArgs {
     /// Returns the addresses from the command line and the environment.
     fn named(&self) -> miette::Result<Vec<Protected>> {
-        let variable = env::var(VARIABLE).unwrap_or_default();
-        let words = variable.split([',', ' ']).filter(|word| !word.is_empty());
-        let mut all = words
-            .map(str::parse)
-            .collect::<Result<Vec<_>, _>>()
-            .into_diagnostic()
-            .map_err(|error| error.wrap_err(format!("the variable {VARIABLE} cannot be used")))?;
+        let mut all = Protected::from_environment().into_diagnostic().map_err(|error| {
+            error.wrap_err(format!("the variable {} cannot be used", Protected::VARIABLE))
+        })?;
         all.extend(&self.protect);
         Ok(all)
     }

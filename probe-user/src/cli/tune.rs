@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use miette::{IntoDiagnostic, WrapErr, miette};
+use miette::{IntoDiagnostic, miette};
 
 use super::{
     ExitCode,
@@ -245,13 +245,9 @@ fn write_and_show(answer: &Answer, directory: &Path, format: Format) -> miette::
         ("report.html", page::html(answer)),
         ("result.json", serde_json::to_string_pretty(answer).into_diagnostic()? + "\n"),
     ];
-    for (name, text) in &files {
-        let path = directory.join(name);
-        fs::write(&path, text)
-            .into_diagnostic()
-            .wrap_err_with(|| format!("{} cannot be written", path.display()))?;
-    }
-    say_reports(directory, &files.map(|(name, _)| name));
+    let names = files.each_ref().map(|(name, _)| *name);
+    netsplit_report::write_files(directory, files)?;
+    say_reports(directory, &names);
     Ok(code)
 }
 

@@ -1,6 +1,6 @@
 //! Addresses that no cut may touch: an entry of the inventory's `protect`, and of `--protect`.
 
-use std::{fmt, net::IpAddr, str::FromStr};
+use std::{env, fmt, net::IpAddr, str::FromStr};
 
 use ipnet::IpNet;
 use schemars::JsonSchema;
@@ -29,6 +29,15 @@ pub struct Protected {
 pub struct ProtectedError(String);
 
 impl Protected {
+    /// The environment variable with protected addresses, separated by commas or white space.
+    pub const VARIABLE: &str = "NETSPLIT_PROTECT";
+
+    /// Returns the addresses in [`Self::VARIABLE`].
+    pub fn from_environment() -> Result<Vec<Self>, ProtectedError> {
+        let list = env::var_os(Self::VARIABLE).unwrap_or_default();
+        list.to_string_lossy().split(',').flat_map(str::split_whitespace).map(str::parse).collect()
+    }
+
     /// Returns the key with which a rule leaves these packets alone.
     pub fn exception(&self) -> String {
         let peers = format!("peers = [\"{}\"]", Self { port: None, ..*self });

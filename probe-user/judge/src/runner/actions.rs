@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 
-use crate::verdict::is_as_expected;
 use netsplit_model::{
     agent::{ActionOutcome, ActionRequest, Agent, Operation, Refused, Request, TO_THE_END},
     at_once,
@@ -10,6 +9,7 @@ use netsplit_model::{
     cluster::Inventory,
     policy::{Role, Roles},
 };
+use netsplit_patroni::is_as_expected;
 use netsplit_scenario::{ActionStep, Scenario, StepContext, StepKind};
 
 /// The nodes that `@replica` and `@sync` meant in the last step that disturbed them.

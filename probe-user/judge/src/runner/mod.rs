@@ -25,7 +25,6 @@ mod moves;
 mod reading;
 mod rehearsal;
 mod roles;
-mod settings;
 mod sides;
 mod stalls;
 mod start;
@@ -197,7 +196,8 @@ fn record<E>(
     let unmet = prepared.unmet(inventory);
     let asked = agent.as_ref().ok().filter(|_| !inventory.timings.is_none());
     let configured = asked.and_then(|agent| agent.call::<Configured>(Request::Settings, stop).ok());
-    let (in_force, differences) = configured.as_ref().map(|it| settings::in_force(inventory, it)).unzip();
+    let (in_force, differences) =
+        configured.as_ref().map(|it| netsplit_patroni::in_force(inventory, it)).unzip();
     if let Some(all) = differences.filter(|all| !all.is_empty()) {
         tracing::warn!(
             "the inventory differs from the settings in force, by which this run is judged: {}",

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Grounds, GroupResult, grounds::Outcome, patroni::answers, result::INTERRUPTED, steps::StepsAndCuts,
+    Grounds, GroupResult,
+    grounds::Outcome,
+    result::INTERRUPTED,
+    steps::{StepsAndCuts, answers},
 };
 use crate::system::judged;
 use netsplit_causes::{Account, Run, Subject};
@@ -111,7 +114,7 @@ impl Judging<'_> {
         self.forget_outage_before_the_fault(&mut found);
         let recovery = found.grounds.recovery.holds;
         let has_failed = !failed.is_empty()
-            || answers::judged(scenario, &record.steps).into_iter().any(|judged| fails(&judged))
+            || answers(scenario, &record.steps).into_iter().any(|judged| fails(&judged))
             || record.steps.iter().any(|step| step.error.as_ref().is_some_and(|error| error != INTERRUPTED))
             || recovery == Accepted::No;
         let failures = Subject::of_failures(recovery, &failed, &found.figures);

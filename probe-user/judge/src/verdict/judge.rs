@@ -3,10 +3,9 @@
 use super::{
     Grounds, NOT_AS_EXPECTED, RunResult, RunVerdict, SCHEMA, deviation, figures,
     findings::{Findings, Judging},
-    patroni::answers,
     proof,
     result::INTERRUPTED,
-    steps::{EndMark, StepsAndCuts, steps_and_cuts},
+    steps::{EndMark, StepsAndCuts, answers, steps_and_cuts},
     troubles,
 };
 use netsplit_causes::{Account, Phase};
@@ -37,7 +36,7 @@ impl RunResult {
             groups,
         ) = run.all_groups(events);
         let mut expectations: Vec<_> = expectations.into_values().collect();
-        expectations.extend(answers::judged(scenario, &record.steps));
+        expectations.extend(answers(scenario, &record.steps));
         let is_aborted = ordered.iter().any(|event| event.after() == Some(&Checkpoint::Aborted));
         // What a gap hides cannot make up for the harm that was seen.
         let is_decided =

@@ -7,7 +7,6 @@ pub mod figures;
 mod findings;
 mod grounds;
 mod judge;
-mod patroni;
 pub mod proof;
 mod rebuild;
 mod result;
@@ -18,7 +17,6 @@ pub use deviation::deviations;
 pub(crate) use deviation::measured;
 pub use grounds::{GapRecord, Ground, Grounds};
 pub use netsplit_scenario::SCENARIO;
-pub(crate) use patroni::answers::is_as_expected;
 pub use rebuild::{INVENTORY, RebuildError, name, rebuild};
 pub(crate) use result::INTERRUPTED;
 pub use result::{

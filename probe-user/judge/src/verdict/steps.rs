@@ -10,8 +10,9 @@ use netsplit_model::{
     events::{Applied, Event, HitSummary, Observation},
     policy::{PlannedRule, part_of, rule_in_words},
 };
+use netsplit_patroni::judge_answer;
 use netsplit_record::{Zero, hits};
-use netsplit_scenario::{Condition, Scenario, StepKind};
+use netsplit_scenario::{Condition, Judgement, Scenario, StepKind};
 
 /// What the events say about the steps and the cuts.
 pub(super) struct StepsAndCuts {
@@ -93,6 +94,18 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
     }
     proof::prove(&mut record.cuts, &parts, &planned, ordered);
     record
+}
+
+/// Returns one judgement for each step that expects an answer to its request.
+pub(super) fn answers(scenario: &Scenario, steps: &[StepRecord]) -> Vec<Judgement> {
+    let judge = |step: &StepRecord| {
+        let name = scenario.steps.get(step.index).and_then(|step| step.name.clone());
+        let name = name.unwrap_or_else(|| format!("step-{}", step.index + 1));
+        let mut judged = judge_answer(&name, step.action.as_ref()?.request.as_ref()?)?;
+        judged.at_s = step.to_s;
+        Some(judged)
+    };
+    steps.iter().filter_map(judge).collect()
 }
 
 fn does(step: &StepKind) -> StepDoes {

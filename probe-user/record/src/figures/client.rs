@@ -148,8 +148,7 @@ pub(super) struct Longest {
 
 /// Returns the wait that is the RTO: the longest one from the zero on, of the clients that count.
 pub fn longest_wait(history: &History, zero: Zero) -> Option<(&ClientHistory, Session, Outage)> {
-    let counted =
-        history.clients.iter().rev().filter(|it| it.counts() == Counts::Always && is_on_a_route(it));
+    let counted = history.counted().rev().filter(|it| is_on_a_route(it));
     let waits = counted.flat_map(|it| it.waits().into_iter().map(move |(session, wait)| (it, session, wait)));
     waits.filter(|(.., wait)| wait.seen_until > zero.at).max_by_key(|(.., wait)| wait.length())
 }

@@ -6,7 +6,7 @@ use super::{ClientResult, Figure, client::is_on_a_route};
 use crate::{ClientHistory, History, Outage, Unseen, Zero, milliseconds, writes::whole_waits};
 use netsplit_model::{
     accept::{Accept, CountLimit, TimeLimit},
-    clients::{Counts, Does, Session, client_in_words},
+    clients::{Does, Session, client_in_words},
     events::GapCause,
 };
 
@@ -18,7 +18,7 @@ pub(super) fn outages(run: Option<(&History, Zero)>, rto: &Figure, accept: &Acce
     let Some((history, zero)) = run.filter(|_| rto.value.is_some()) else {
         return limits.map(|limit| limit.map(|_| Figure::unknown(&rto.rests_on).judge(limit)));
     };
-    let counted = history.clients.iter().filter(|it| it.counts() == Counts::Always && is_on_a_route(it));
+    let counted = history.counted().filter(|it| is_on_a_route(it));
     let each =
         counted.clone().flat_map(|it| [Session::Kept, Session::New].map(|session| stops(it, session, zero)));
     let (count, sum) =

@@ -241,7 +241,7 @@ const CLEARLY_LONGER_S: f64 = 3.0;
 
 /// Returns the longest outage of the clients that count, and judges it.
 fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Figure {
-    let counted = history.clients.iter().filter(|client| client.counts() == Counts::Always);
+    let counted = history.counted();
     let outages: Vec<_> =
         counted.filter_map(|it| Some((&it.name, client::outage(it, history, zero)?))).collect();
     let at_most = outages.iter().try_fold(0.0, |most: f64, (_, longest)| Some(most.max(longest.at_most?)));
@@ -271,7 +271,7 @@ fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Figure {
 
 /// Returns whether a client that counts could not write when the clean-up began.
 fn outlasts_steps(history: &History) -> bool {
-    let counted = history.clients.iter().filter(|client| client.counts() == Counts::Always);
+    let counted = history.counted();
     history
         .clean_up
         .is_some_and(|at| counted.flat_map(ClientHistory::waits).any(|(_, wait)| wait.lasts_at(at)))

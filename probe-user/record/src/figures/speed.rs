@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Figure;
 use crate::{ClientHistory, History, milliseconds};
 use netsplit_model::{
-    clients::{APP, Counts, client_in_words},
+    clients::{APP, client_in_words},
     clock::BootInstant,
     events::WriteOutcome,
 };
@@ -131,7 +131,7 @@ pub(super) fn latency(history: Option<&History>, limit: Option<f64>) -> Option<F
     let Some((history, fault)) = history.and_then(|history| Some((history, history.fault?))) else {
         return unknown("nothing was done to the cluster");
     };
-    let writers = history.clients.iter().filter(|it| it.counts() == Counts::Always && !it.writes.is_empty());
+    let writers = history.counted().filter(|it| !it.writes.is_empty());
     let mut all: Vec<_> = writers.map(|client| (client, Speeds::of(client, history))).collect();
     let mut gaps = all.iter().flat_map(|(client, _)| &client.gaps);
     if let Some(gap) = gaps.find(|gap| limit.is_some() && gap.is_long() && gap.overlaps(fault.0, fault.1)) {

@@ -124,6 +124,11 @@ pub struct RoleHistory {
 }
 
 impl History {
+    /// Returns the clients that count for a run's figures, whatever its limits are.
+    pub fn counted(&self) -> impl DoubleEndedIterator<Item = &ClientHistory> + Clone {
+        self.clients.iter().filter(|client| client.counts() == Counts::Always)
+    }
+
     pub fn client(&self, name: &str) -> Option<&ClientHistory> {
         self.clients.iter().find(|client| client.name == name)
     }

@@ -1,6 +1,6 @@
 //! Chooses the sections of `HAProxy` through which clients reach the cluster.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use super::{is_same_machine, search::DiscoveredCluster};
 use crate::cli::output::{listed, say};
@@ -9,19 +9,25 @@ use netsplit_model::{
     cluster::{Client, HaproxyEndpoints, HaproxyRoute, Inventory, Node},
 };
 
+/// Returns the inventory's address of the node that also has `address`. `held` are all addresses of the nodes' hosts, each with its node.
+pub(in crate::cli) fn known_as(
+    address: IpAddr,
+    held: &[(IpAddr, String)],
+    cluster: &Inventory,
+) -> Option<IpAddr> {
+    let mut holders = held.iter().filter(|(held, _)| *held == address).map(|(_, node)| node);
+    // The bridge of docker has the same address on all hosts.
+    let node = holders.next().filter(|first| holders.all(|other| other == *first))?;
+    let is_known = cluster.nodes.iter().any(|node| node.address == address);
+    Some(cluster.node(node).filter(|_| !is_known)?.address)
+}
+
 impl DiscoveredCluster {
     /// Gives each server that has another address of a node's host the node's own address.
     pub(super) fn readdress_servers(&mut self) {
         let Some(cluster) = &self.cluster else { return };
         for haproxy in &mut self.haproxies {
-            haproxy.config.readdress(|address| {
-                let mut holders =
-                    self.addresses.iter().filter(|(held, _)| *held == address).map(|(_, node)| node);
-                // The bridge of docker has the same address on all hosts.
-                let node = holders.next().filter(|first| holders.all(|other| other == *first))?;
-                let is_known = cluster.nodes.iter().any(|node| node.address == address);
-                Some(cluster.node(node).filter(|_| !is_known)?.address)
-            });
+            haproxy.config.readdress(|address| known_as(address, &self.addresses, cluster));
         }
     }
 

@@ -12,7 +12,7 @@ use crate::cli::{
     HostCannot,
     agent::{discover, reachable},
     cluster::located,
-    discover::ask,
+    discover::{ask, known_as},
     output::{listed, say},
 };
 use netsplit_lab::Options;
@@ -142,14 +142,11 @@ fn read(file: &Path) -> miette::Result<Seen> {
 
 fn proxy(agent: &dyn Agent, cluster: &Inventory, of_nodes: &[Discovered]) -> Option<Proxy> {
     let preferred = Vec::from_iter(cluster.haproxy.as_ref()?.proxies.get("primary").cloned());
-    let known_as = |address| {
-        Some(of_nodes.iter().find(|it| it.addresses.contains(&address))?.cluster.nodes.first()?.address)
-    };
+    let hosts = of_nodes.iter().filter_map(|it| Some((&it.addresses, &it.cluster.nodes.first()?.name)));
+    let held: Vec<_> = hosts.flat_map(|(all, node)| all.iter().map(|it| (*it, node.clone()))).collect();
     let mut all = discover(agent, cluster.haproxy_seen_from()).ok()?.haproxies;
     all.iter_mut().find_map(|found| {
-        found.config.readdress(|address| {
-            known_as(address).filter(|_| cluster.nodes.iter().all(|it| it.address != address))
-        });
+        found.config.readdress(|address| known_as(address, &held, cluster));
         let route =
             found.config.routes(&cluster.nodes, &preferred).into_iter().find(|it| it.role == "primary")?;
         let (section, checks) = route.checks();

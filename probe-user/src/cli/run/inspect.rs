@@ -33,8 +33,7 @@ pub(super) fn inspect(
         cluster.leave_out_client();
     }
     if let Ok(configured) = agent.call::<Configured>(Request::Settings, stop) {
-        cluster.timings =
-            Timings::DEFAULT.configured(&configured.typed()).as_used_by(cluster.setup().version.as_deref());
+        cluster.timings = Timings::in_force(&configured.typed(), cluster.setup().version.as_deref());
     }
     for line in lacks(&findings) {
         say(&line);

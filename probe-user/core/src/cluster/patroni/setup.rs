@@ -167,6 +167,11 @@ impl Timings {
         }
     }
 
+    /// Returns the timings that this version of Patroni takes from its whole dynamic configuration.
+    pub fn in_force(dynamic: &Map<String, Value>, version: Option<&str>) -> Self {
+        Self::DEFAULT.configured(dynamic).as_used_by(version)
+    }
+
     /// Returns the timings with which this version of Patroni works. Since 3.2, Patroni raises each to its lowest value. Then it lowers
     /// `loop_wait`, and if that is not enough also `retry_timeout`, until `loop_wait` + 2 × `retry_timeout` ≤ `ttl`.
     #[must_use]

@@ -1,7 +1,7 @@
 //! Whether the first fault met a steady cluster.
 
 use super::Ground;
-use netsplit_model::{clients::Counts, clock::in_seconds, events::Checkpoint};
+use netsplit_model::{clock::in_seconds, events::Checkpoint};
 use netsplit_record::{Accepted, History, WRITE_PAUSE, Zero, ZeroFrom, checkpoint, first_action};
 use netsplit_scenario::Evidence;
 
@@ -20,7 +20,7 @@ pub(super) fn of(evidence: &Evidence<'_>, history: &History, zero: Zero, error: 
         .into_iter()
         .chain(first_action(evidence.events.iter().copied()))
         .fold(zero.at, Ord::min);
-    let counted = history.clients.iter().filter(|client| client.counts() == Counts::Always);
+    let counted = history.counted();
     let mut waits =
         counted.flat_map(|client| client.waits().into_iter().map(move |(_, wait)| (&client.name, wait)));
     match waits.find(|(_, wait)| fault.since(wait.begin) >= WRITE_PAUSE && wait.seen_until > fault) {

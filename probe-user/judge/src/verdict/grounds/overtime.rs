@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use netsplit_model::{accept::Accept, clients::Counts, clock::BootInstant};
+use netsplit_model::{accept::Accept, clock::BootInstant};
 use netsplit_record::{Accepted, ClientHistory, Figures, History, Transition, Zero, before};
 use netsplit_scenario::{Check, Evidence, Expectation};
 
@@ -65,7 +65,7 @@ impl Overtime {
                 && (moves_the_lead && is_before(self.to + AFTERMATH)
                     || change.what.is_reaction() && change.at < self.to)
         };
-        let counted = history.clients.iter().filter(|client| client.counts() == Counts::Always);
+        let counted = history.counted();
         let stops = counted.flat_map(ClientHistory::waits).filter(|(_, wait)| wait.is_stop());
         let stops = stops.map(|(_, stop)| (stop.begin, stop.end.unwrap_or(stop.seen_until)));
         let mut harms = stops.chain(history.roles.two_writable.iter().map(|it| (it.begin, it.seen_until)));

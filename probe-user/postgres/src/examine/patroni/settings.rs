@@ -50,8 +50,7 @@ pub(crate) fn settings(
         }
     }
     let inventory = values(cluster.timings, &named);
-    let patroni =
-        values(Timings::DEFAULT.configured(dynamic).as_used_by(current.version.as_deref()), &current);
+    let patroni = values(Timings::in_force(dynamic, current.version.as_deref()), &current);
     let (mut differences, mut changes) = (Vec::new(), Vec::new());
     let (mut unnamed, mut additions) = (Vec::new(), Vec::new());
     let mut only_timings = true;

@@ -5,7 +5,8 @@ use netsplit_model::{
     events::Environment,
 };
 
-pub(crate) fn rows(environment: &Environment) -> Vec<(&'static str, String)> {
+/// Returns the settings of a run, each with its name in a report.
+pub fn facts(environment: &Environment) -> Vec<(&'static str, String)> {
     let mut rows = vec![("timings", timings_in_words(environment.timings))];
     rows.extend(Some(("store", environment.store.clone())).filter(|(_, store)| !store.is_empty()));
     rows.extend(settings(&environment.setup()));

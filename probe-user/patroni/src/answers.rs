@@ -1,8 +1,7 @@
 //! Checks whether Patroni answered each request as its step expects. Each answer is an expectation of its own.
 
-use crate::verdict::StepRecord;
 use netsplit_model::{events::Answered, visible::in_short};
-use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario};
+use netsplit_scenario::{ExpectationVerdict, Judgement};
 
 /// The success codes that Patroni documents; the default if a step expects no other.
 const SUCCESS: [u16; 2] = [200, 202];
@@ -10,19 +9,11 @@ const SUCCESS: [u16; 2] = [200, 202];
 /// How many characters of an answer fit into a table cell; the record has all of it.
 const LONGEST: usize = 160;
 
-/// Returns one judgement for each step that sent a request to Patroni, named after the step.
-pub(in crate::verdict) fn judged(scenario: &Scenario, steps: &[StepRecord]) -> Vec<Judgement> {
-    let name = |index: usize| scenario.steps.get(index).and_then(|step| step.name.clone());
-    let requests = steps.iter().filter_map(|step| Some((step, step.action.as_ref()?.request.as_ref()?)));
-    let judge = |(step, answer): (&StepRecord, &Answered)| {
-        let name =
-            format!("{}-answer", name(step.index).unwrap_or_else(|| format!("step-{}", step.index + 1)));
-        let expected = format!("{} to {}", expected(answer), answer.request);
-        let mut judged = Judgement::new(name, verdict(answer), expected, observed(answer));
-        judged.at_s = step.to_s;
-        judged
-    };
-    requests.filter(|(_, answer)| !answer.any).map(judge).collect()
+/// Judges the answer to the step with this name. Returns `None` if the step accepts any answer.
+pub fn judge_answer(step: &str, answer: &Answered) -> Option<Judgement> {
+    let expected = format!("{} to {}", expected(answer), answer.request);
+    (!answer.any)
+        .then(|| Judgement::new(format!("{step}-answer"), verdict(answer), expected, observed(answer)))
 }
 
 fn verdict(answer: &Answered) -> ExpectationVerdict {
@@ -33,7 +24,8 @@ fn verdict(answer: &Answered) -> ExpectationVerdict {
     }
 }
 
-pub(crate) fn is_as_expected(answer: &Answered) -> bool {
+/// Returns whether the answer has the status, the exit code and the words that its step expects.
+pub fn is_as_expected(answer: &Answered) -> bool {
     let status = match (answer.expected, answer.expected_exit) {
         (Some(expected), _) => answer.status == Some(expected),
         // If the step expects only an exit code, any status is accepted.

@@ -6,10 +6,10 @@ use netsplit_model::{
 };
 
 /// Returns the inventory by which a run is judged, and how it differs from the written one.
-pub(super) fn in_force(written: &Inventory, configured: &Configured) -> (Inventory, Vec<String>) {
+pub fn in_force(written: &Inventory, configured: &Configured) -> (Inventory, Vec<String>) {
     let (dynamic, named) = (configured.typed(), written.setup());
-    let [was, is] = [written.timings, Timings::DEFAULT.configured(&dynamic)]
-        .map(|it| it.as_used_by(named.version.as_deref()));
+    let version = named.version.as_deref();
+    let (was, is) = (written.timings.as_used_by(version), Timings::in_force(&dynamic, version));
     let now = named.clone().configured(&dynamic);
     let start = |seconds: Option<u64>| seconds.unwrap_or(300);
     let numbers = [

@@ -1,3 +1,0 @@
-//! The judgements that only Patroni has.
-
-pub(super) mod answers;

@@ -94,10 +94,12 @@ impl Row {
 }
 
 pub(crate) fn outage(run: Option<&Outcome>) -> String {
-    let known = run.and_then(|run| {
-        Some(format!("{}{}", if run.at_least { "at least " } else { "" }, in_seconds(run.outage_s?)))
-    });
-    known.unwrap_or_else(|| "unknown".to_owned())
+    outage_in_words(run.and_then(|run| run.outage_s), run.is_some_and(|run| run.at_least))
+}
+
+pub(crate) fn outage_in_words(seconds: Option<f64>, at_least: bool) -> String {
+    let bound = if at_least { "at least " } else { "" };
+    seconds.map_or_else(|| "unknown".to_owned(), |it| format!("{bound}{}", in_seconds(it)))
 }
 
 /// Says how many of the decided runs met the goal.

@@ -11,7 +11,7 @@ use crate::{
     },
     tune::{
         Entry, Question,
-        answer::name_of,
+        answer::{name_of, outage_in_words},
         faults::{Case, outcomes},
         model::{Candidate, real},
         search::{Next, Search},
@@ -136,11 +136,8 @@ impl Rounds<'_> {
 }
 
 fn in_short(figures: &Figures) -> String {
-    let bound = if figures.outage.at_least { "at least " } else { "" };
-    let mut parts = vec![format!(
-        "outage {}",
-        figures.outage.value.map_or_else(|| "unknown".to_owned(), |it| format!("{bound}{}", in_seconds(it)))
-    )];
+    let mut parts =
+        vec![format!("outage {}", outage_in_words(figures.outage.value, figures.outage.at_least))];
     let lost = figures.lost_writes.value.unwrap_or_default()
         + real(figures.uncounted.iter().map(|it| it.lost_writes).sum());
     parts.extend((lost > 0.0).then(|| format!("{lost} lost")));

@@ -16,7 +16,7 @@ use netsplit_model::{
     clock::BootInstant,
     events::{
         ClientWrite, ClusterView, EtcdState, Event, EventKind, Inside, InsideState, LeaderKey, MemberKey,
-        PortState, RestState, RowsFound, ServerState, Trouble, WriteOutcome,
+        PortState, RestState, RowsFound, ServerState, Source, Trouble, WriteOutcome,
     },
 };
 use recorded::RecordedEvents;
@@ -57,7 +57,12 @@ fn server_is(event: &Event, proxy: &str, status: &str) -> bool {
 
 #[test]
 fn a_cluster_is_seen_from_every_side() {
-    let lab = TestLab::up("observe");
+    let lab = TestLab::with("observe", |mut options| {
+        // Replication is asynchronous, so a failover can lose rows. Without one, a row that is reported lost is netsplit's error.
+        options.settings.tags =
+            ["pg2.nofailover=true", "pg3.nofailover=true"].map(|tag| tag.parse().unwrap()).into();
+        options
+    });
     let inventory = lab.inventory().clone();
     let dir = tempfile::tempdir().unwrap();
     let seen = RecordedEvents { recorder: Recorder::create(dir.path()).unwrap() };
@@ -72,7 +77,7 @@ fn a_cluster_is_seen_from_every_side() {
     a_client_that_reaches_only_a_replica_counts_nothing(&lab, replica);
     a_replica_dies_and_comes_back(&seen, &lab, replica);
     the_primary_dies_and_comes_back(&seen, &lab, &leader);
-    etcd_goes_and_comes_back(&seen, &lab);
+    etcd_goes_and_comes_back(&seen, &lab, replica);
 
     let stopping = Instant::now();
     watch.stop(Duration::from_secs(20));
@@ -200,7 +205,9 @@ fn the_primary_dies_and_comes_back(seen: &RecordedEvents, lab: &TestLab, node: &
     seen.wait("writes again", failed.boot_ns, is_acknowledged);
 }
 
-fn etcd_goes_and_comes_back(seen: &RecordedEvents, lab: &TestLab) {
+fn etcd_goes_and_comes_back(seen: &RecordedEvents, lab: &TestLab, replica: &str) {
+    // Otherwise, the primary could demote itself before etcd is back.
+    lab.patronictl(&["pause", "--wait"]);
     let host = LabMachine::named("dcs").unwrap();
     let pid = lab.pids(host).etcd.unwrap();
     let killed = BootInstant::now();
@@ -208,19 +215,15 @@ fn etcd_goes_and_comes_back(seen: &RecordedEvents, lab: &TestLab) {
     let gone = seen
         .wait("etcd unreachable", killed, |event| matches!(event.after(), Some(EtcdState::Unreachable(_))));
     lab.start_etcd(host).unwrap();
-    let back =
-        seen.wait("etcd reachable", gone.boot_ns, |event| event.after() == Some(&EtcdState::Reachable));
+    seen.wait("etcd reachable", gone.boot_ns, |event| event.after() == Some(&EtcdState::Reachable));
     // netsplit watches the keys in etcd again, so it sees what Patroni does next.
-    let node = lab.inventory().nodes[0].name.clone();
-    let killed = kill_postmaster(lab, &node);
-    seen.wait("a key that changes after the watch was lost", back.boot_ns, |event| {
-        of(event, &node, EventKind::MemberKey)
+    let killed = kill_postmaster(lab, replica);
+    let changed = seen.wait("a key that changes after the watch was lost", killed, |event| {
+        let key = event.after::<Option<MemberKey>>().and_then(Option::as_ref);
+        of(event, replica, EventKind::MemberKey) && key.is_some_and(|key| key.state != "running")
     });
-    // The node may be the primary, and the rows cannot be read back before that runs again.
-    let silent = seen.wait("silence inside", killed, |event| {
-        of(event, &node, EventKind::Inside) && event.after() == Some(&InsideState::Silent)
-    });
-    seen.wait("writes after all", silent.boot_ns, is_acknowledged);
+    assert_eq!(changed.source, Source::Etcd);
+    seen.wait("writes after all", changed.boot_ns, is_acknowledged);
 }
 
 fn every_acknowledged_row_is_there(events: &[Event]) {

@@ -28,7 +28,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// How long a request may take. A Patroni without etcd answers slowly, and gets no other request meanwhile.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// If no Patroni has answered for this long, it is unknown who leads.
+/// If no Patroni has answered for this long, or only with old keys, it is unknown who leads.
 const SILENCE: Duration = Duration::from_secs(2);
 
 pub(super) struct Fallback {
@@ -61,34 +61,42 @@ impl Fallback {
         leaders.take(&known);
         let mut requests: FuturesUnordered<_> =
             (0..self.apis.len()).map(|place| ask(place, Duration::ZERO)).collect();
+        // The leader that has named an earlier one. Another node's unchanged answer does not end that doubt.
+        let mut doubter = None;
         loop {
+            let mut has_old_answers = false;
             let next_answer = async {
                 while let Some((place, answer)) = requests.next().await {
                     requests.push(ask(place, PAUSE));
-                    if let Some(view) = answer {
-                        return (place, view);
+                    let Some(view) = answer else { continue };
+                    match leaders.age_of(&self.names[place], &view) {
+                        Age::Old => has_old_answers = true,
+                        age => return (place, view, age),
                     }
                 }
                 std::future::pending().await
             };
-            let Ok((place, view)) = timeout(SILENCE, next_answer).await else {
-                self.keys.saw_nothing();
-                continue;
-            };
-            if leaders.outdate(&self.names[place], &view) {
-                if leaders.are_in_doubt {
+            let Ok((place, view, age)) = timeout(SILENCE, next_answer).await else {
+                if has_old_answers {
                     self.keys.saw_old_answers();
                 } else {
-                    self.keys.saw_no_change(&known);
+                    self.keys.saw_nothing();
                 }
+                continue;
+            };
+            if age == Age::InDoubt {
+                doubter = Some(place);
+                self.keys.saw_old_answers();
                 continue;
             }
             if is_news(&self.names[place], [&previous[place], &view], &known) {
+                doubter = None;
                 self.keys.saw(&view);
                 self.has_reported = true;
                 leaders.take(&view);
                 known.clone_from(&view);
-            } else {
+            } else if doubter.is_none_or(|doubter| doubter == place) {
+                doubter = None;
                 self.keys.saw_no_change(&known);
             }
             previous[place] = view;
@@ -108,14 +116,23 @@ fn is_news(node: &str, [before, now]: [&ClusterView; 2], known: &ClusterView) ->
     before != now && (was == known || is == known || is == Some(node) && was != is)
 }
 
+/// Whether an answer is from before the last leader took over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Age {
+    /// Nothing in it says so.
+    Current,
+    /// It is, so it says nothing about the present.
+    Old,
+    /// The last leader names an earlier one, and no timeline shows which of them is the later one.
+    InDoubt,
+}
+
 /// The nodes that were reported as leaders.
 #[derive(Default)]
 struct Leaders {
     /// The highest timeline on which each has led.
     timelines: BTreeMap<String, Option<u32>>,
     last: Option<String>,
-    /// Whether the last leader names an earlier one, and no timeline shows which of them is the later one.
-    are_in_doubt: bool,
 }
 
 impl Leaders {
@@ -123,25 +140,22 @@ impl Leaders {
         if let Some(leader) = leader_of(view) {
             let highest = self.timelines.entry(leader.to_owned()).or_default();
             *highest = view.members[leader].timeline.max(*highest);
-            self.are_in_doubt &= self.last.as_deref() == Some(leader);
             self.last = Some(leader.to_owned());
         }
     }
 
-    /// Returns whether a node's answer may be from before the last leader took over.
-    fn outdate(&mut self, node: &str, view: &ClusterView) -> bool {
-        let Some(last) = self.last.as_deref() else { return false };
+    fn age_of(&self, node: &str, view: &ClusterView) -> Age {
+        let Some(last) = self.last.as_deref() else { return Age::Current };
         let timeline = |name: &str| view.members.get(name)?.timeline;
         let has_led_so = |name: &str| self.timelines.get(name).is_some_and(|led| timeline(name) <= *led);
         let is_old = timeline(last).is_some_and(|it| Some(it) < self.timelines[last]);
         let earlier = leader_of(view).filter(|leader| *leader != last && has_led_so(leader));
-        if node != last {
-            return is_old || earlier.is_some();
+        if is_old || node != last && earlier.is_some() {
+            return Age::Old;
         }
         // An earlier leader can really take the key back. An answer that also has the last one's promotion proves that.
         let is_back = |earlier: &str| self.timelines[earlier].is_some_and(|led| timeline(last) > Some(led));
-        self.are_in_doubt = !is_old && earlier.is_some_and(|earlier| !is_back(earlier));
-        is_old || self.are_in_doubt
+        if earlier.is_none_or(is_back) { Age::Current } else { Age::InDoubt }
     }
 }
 
@@ -161,30 +175,29 @@ mod tests {
         };
         let mut leaders = Leaders::default();
         for leader in ["old", "", "old", "", "new"] {
-            assert!(!leaders.outdate("third", &view(leader, [1, 1, 1])), "{leader}");
+            assert_eq!(leaders.age_of("third", &view(leader, [1, 1, 1])), Age::Current, "{leader}");
             leaders.take(&view(leader, [1, 1, 1]));
         }
-        assert!(leaders.outdate("old", &view("old", [1, 1, 1])), "before the promotion shows");
-        assert!(!leaders.are_in_doubt);
-        for (leader, in_doubt) in [("old", true), ("new", false)] {
-            assert_eq!(leaders.outdate("new", &view(leader, [1, 1, 1])), in_doubt);
-            assert!(leaders.outdate("old", &view("old", [1, 1, 1])));
-            assert_eq!(leaders.are_in_doubt, in_doubt);
+        // The promotion is not in the keys yet.
+        for (node, leader, expected) in
+            [("old", "old", Age::Old), ("new", "old", Age::InDoubt), ("new", "new", Age::Current)]
+        {
+            assert_eq!(leaders.age_of(node, &view(leader, [1, 1, 1])), expected, "{node}: {leader}");
         }
         leaders.take(&view("new", [1, 2, 1]));
         for (node, leader, timelines, expected) in [
-            ("old", "old", [1, 1, 1], true),
-            ("third", "old", [1, 1, 1], true),
-            ("third", "", [1, 1, 1], true),
-            ("third", "", [1, 2, 1], false),
-            ("third", "third", [1, 2, 1], false),
-            ("third", "old", [2, 2, 2], false),
-            ("new", "old", [1, 2, 1], false),
-            ("new", "old", [1, 1, 1], true),
-            ("new", "", [1, 1, 1], true),
+            ("old", "old", [1, 1, 1], Age::Old),
+            ("third", "old", [1, 1, 1], Age::Old),
+            ("third", "", [1, 1, 1], Age::Old),
+            ("third", "", [1, 2, 1], Age::Current),
+            ("third", "third", [1, 2, 1], Age::Current),
+            ("third", "old", [2, 2, 2], Age::Current),
+            ("new", "old", [1, 2, 1], Age::Current),
+            ("new", "old", [1, 1, 1], Age::Old),
+            ("new", "", [1, 1, 1], Age::Old),
         ] {
             assert_eq!(
-                leaders.outdate(node, &view(leader, timelines)),
+                leaders.age_of(node, &view(leader, timelines)),
                 expected,
                 "{node}: {leader} {timelines:?}"
             );

@@ -394,9 +394,10 @@ mod tests {
     #[tokio::test]
     async fn a_new_leader_that_names_the_old_one_makes_the_leader_unknown() {
         let (named, is_cut) = member("");
-        let answers = AtomicUsize::new(0);
+        let answers = Arc::new(AtomicUsize::new(0));
+        let asked = answers.clone();
         let pg1 = fakes::patroni(move |_| {
-            let leader = ["pg3", "pg1", "pg3", "pg1"][answers.fetch_add(1, SeqCst).min(3)];
+            let leader = ["pg3", "pg1", "pg3", "pg3", "pg1"][answers.fetch_add(1, SeqCst).min(4)];
             let member = json!({"name": leader, "role": "leader", "state": "running", "timeline": 1});
             ("200 OK", json!({"members": [member]}).to_string())
         });
@@ -405,10 +406,34 @@ mod tests {
             is_cut.store(true, SeqCst);
             has_doubted.fetch_or(last.contains("may be old"), SeqCst) && last == "pg1"
         };
-        let reported = reported_beside(&[named], &[pg1], until).await;
+        // This node repeats its last copy of the keys, which does not end the doubt.
+        let stale = fakes::patroni(|_| ("200 OK", r#"{"members": []}"#.to_owned()));
+        let reported = reported_beside(&[named], &[pg1, stale], until).await;
+        assert!(asked.load(SeqCst) > 4, "{reported:?}");
         assert_eq!(reported[3..5], ["pg3", "pg1"]);
         assert!(reported[5].contains("may be old"), "{reported:?}");
         assert_eq!(reported[6..], ["pg1"]);
+    }
+
+    #[tokio::test]
+    async fn the_leader_is_unknown_while_all_answers_are_from_before_its_promotion() {
+        let (named, is_cut) = member("");
+        let lags = Arc::new(AtomicBool::new(false));
+        let switch = lags.clone();
+        let pg1 = fakes::patroni(move |_| {
+            let (role, timeline) = if lags.load(SeqCst) { ("replica", 1) } else { ("leader", 2) };
+            let member = json!({"name": "pg3", "role": role, "state": "running", "timeline": timeline});
+            ("200 OK", json!({"members": [member]}).to_string())
+        });
+        let has_doubted = AtomicBool::new(false);
+        let until = |last: &str| {
+            is_cut.store(true, SeqCst);
+            switch.store(last == "pg3", SeqCst);
+            has_doubted.fetch_or(last.contains("may be old"), SeqCst) && last == "pg3"
+        };
+        let reported = reported_beside(&[named], &[pg1], until).await;
+        assert!(reported.len() == 6 && reported[4].contains("may be old"), "{reported:?}");
+        assert_eq!([&reported[3], &reported[5]], ["pg3", "pg3"]);
     }
 
     #[tokio::test]

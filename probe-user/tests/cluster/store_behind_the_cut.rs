@@ -7,7 +7,7 @@ use netsplit_judge::{
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_lab::{EtcdMembers, Options};
-use netsplit_model::cluster::{Inventory, Node, Observer};
+use netsplit_model::cluster::{Client, Inventory, Node, Observer, Timings};
 
 use crate::{
     fixture::{TestLab, result, write},
@@ -73,7 +73,9 @@ fn run(lab: &TestLab, change: impl FnOnce(&mut Inventory, &Node)) -> bool {
 
 #[test]
 fn another_member_of_etcd_or_patroni_says_who_leads() {
-    let lab = TestLab::with("behind", |fast| Options { etcd: EtcdMembers::Three, ..fast });
+    // The cut and its end can each make etcd elect. With a short `retry_timeout`, the primary would then demote itself.
+    let timings = Timings { loop_wait: 1, ..Timings::DEFAULT };
+    let lab = TestLab::with("behind", |fast| Options { etcd: EtcdMembers::Three, timings, ..fast });
     let has_lost_etcd = run(&lab, |inventory, standby| {
         let address = format!("//{}:", standby.address);
         inventory.etcd.endpoints.retain(|endpoint| endpoint.contains(&address));
@@ -81,6 +83,9 @@ fn another_member_of_etcd_or_patroni_says_who_leads() {
     });
     assert!(!has_lost_etcd, "the other members answer");
     let has_lost_etcd = run(&lab, |inventory, standby| {
+        // The clients stay where they are. The figures of a client that waits behind the cut would be unknown.
+        let from = Some(inventory.observed_from().clone());
+        inventory.client = Some(Client { connect: inventory.written_to(), from });
         inventory.observer = Some(Observer { transport: standby.transport.clone() });
     });
     assert!(has_lost_etcd, "the observer is behind the cut");

@@ -20,6 +20,8 @@ pub use netsplit_act::keep_link;
 pub use netsplit_cut::{backend, cut};
 pub use netsplit_host::{ServiceManager, Systemd};
 pub use netsplit_postgres::judge_log;
+#[doc(hidden)]
+pub use serve::{VERSION, is_ours};
 pub use serve::{boot, serve, serve_in_pod};
 
 /// The nodes' hosts: network namespaces, processes, installed servers.

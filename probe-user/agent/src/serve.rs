@@ -31,6 +31,10 @@ use netsplit_host::{begin_of, block_on, drop_unneeded_capabilities, pod};
 use netsplit_model::wire::{Hello, PROTOCOL, PodOrder};
 use session::Session;
 
+/// netsplit's version with a hash of the agent's source, such as `0.1.0+5d41402a`.
+#[doc(hidden)]
+pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+", env!("NETSPLIT_AGENT_SOURCE"));
+
 /// A controller asks for the time every few seconds. After this silence it is gone, even if no end of the connection has arrived.
 const LONGEST_SILENCE: Duration = Duration::from_mins(10);
 
@@ -70,12 +74,19 @@ pub fn serve() -> io::Result<()> {
     Ok(())
 }
 
+/// Returns whether an agent is built from the same source as this program. Another one could misread a message, or cut and observe in
+/// another way.
+#[doc(hidden)]
+pub fn is_ours(hello: &Hello) -> bool {
+    hello.protocol == PROTOCOL && hello.version == VERSION
+}
+
 fn hello() -> Hello {
     let system = rustix::system::uname();
     let pid = std::process::id();
     Hello {
         protocol: PROTOCOL,
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: VERSION.to_owned(),
         host: system.nodename().to_string_lossy().into_owned(),
         uid: rustix::process::geteuid().as_raw(),
         kernel: system.release().to_string_lossy().into_owned(),

@@ -20,7 +20,7 @@ use greeting::{Greeting, Heard};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::SshHost,
-    wire::{FromAgent, Hello, Joined, PROTOCOL, ToAgent},
+    wire::{FromAgent, Hello, Joined, ToAgent},
 };
 pub(crate) use said::Said;
 
@@ -239,19 +239,19 @@ fn begin(mut command: Command, host: &str, version: &str) -> Result<Option<Start
     let refusal = |words: &str| Refused::of(RefusalReason::Host, format!("{host}: {words}"));
     let failure = |words: &str| NoAgent::Other(refusal(words));
     let outcome = match heard {
-        Ok(Heard::Hello(hello)) if hello.protocol == PROTOCOL => {
+        Ok(Heard::Hello(hello)) if netsplit_agent::is_ours(&hello) => {
             return Ok(Some(Started { child, input, output, hello, said, no_sudo }));
         }
         Ok(Heard::Hello(_)) if let Some(binary) = copied => Err(NoAgent::Foreign(refusal(&format!(
-            "its agent is a copy of {}, which speaks another protocol than this netsplit, because it is from another build: replace this \
+            "its agent is a copy of {}, which is built from other source than this netsplit: replace this \
              file by the agent of the same build (in the source tree: `cargo build`)",
             binary.file.display()
         )))),
         Ok(Heard::Hello(hello)) => Err(NoAgent::Foreign(refusal(&format!(
-            "its agent is netsplit {}, and speaks another protocol than this netsplit {}: install the same build on both, or \
+            "its agent is netsplit {}, which is built from other source than this netsplit {}: install the same build on both, or \
              remove `netsplit-agent` from /usr/lib/netsplit and /usr/local/lib/netsplit there",
             hello.version,
-            env!("CARGO_PKG_VERSION")
+            netsplit_agent::VERSION
         )))),
         Ok(Heard::WrongPassword | Heard::Forbidden(_)) => Ok(None),
         Ok(Heard::Sudo { words, .. }) => Err(failure(&words)),

@@ -18,8 +18,8 @@ use netsplit_core::{
     events::Event,
 };
 
-/// The protocol's version. A controller refuses agents with another version. `build.rs` computes it from the source of this crate, so
-/// every change of a message changes it.
+/// The protocol's version. A controller refuses agents with another version. `build.rs` computes it from the source of this crate and
+/// of those below it, so every change of a message changes it.
 pub const PROTOCOL: u32 = match u32::from_str_radix(env!("NETSPLIT_PROTOCOL"), 16) {
     Ok(version) => version,
     Err(_) => panic!("build.rs writes 32 bits in hexadecimal"),

@@ -11,7 +11,7 @@ use crate::ssh::{Started, limit, lines, spawn};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::{Inventory, Pod, Server, Target},
-    wire::{EnteredContainer, Hello, PROTOCOL, PodOrder},
+    wire::{EnteredContainer, Hello, PodOrder},
 };
 
 /// The script that the container runs. It names its architecture and its `nft`. Then it reads lines: `file PATH SIZE` offers a file, `path
@@ -100,7 +100,7 @@ fn exec(kubectl: &Kubectl, pod: &Pod, container: &str, order: &PodOrder) -> Resu
         greet(&mut input, &mut output, order.enters.is_none())
     };
     let refused = match greeted {
-        Ok(Some(hello)) if hello.protocol == PROTOCOL => {
+        Ok(Some(hello)) if netsplit_agent::is_ours(&hello) => {
             return Ok(Started { child, input, output, hello, said, no_sudo: None });
         }
         Ok(Some(_)) => Refused::of(

@@ -30,12 +30,12 @@ test $# = 0 || exec /usr/local/lib/netsplit/real "$@"
 sed -u '/"arm"/e pkill -STOP -x real' | /usr/local/lib/netsplit/real
 "#;
 
-/// Returns an agent with the version of this netsplit and another protocol.
+/// Returns an agent with the version and the protocol of this netsplit, and other source.
 fn agent_of_another_build() -> String {
     let version = env!("CARGO_PKG_VERSION");
     let hello = Hello {
-        protocol: !PROTOCOL,
-        version: version.to_owned(),
+        protocol: PROTOCOL,
+        version: format!("{version}+other"),
         host: "pg3".to_owned(),
         uid: 0,
         kernel: String::new(),
@@ -288,7 +288,7 @@ fn hosts_that_refuse_say_what_to_do() {
         served.hosts.on(host, &["chmod", "755", AGENT]);
     };
     install("pg3", &agent_of_another_build());
-    refused(&cut("pg3"), &["speaks another protocol", "install the same build on both"]);
+    refused(&cut("pg3"), &["is built from other source", "install the same build on both"]);
     // On a host with space, a copy takes its place.
     install("pg1", &agent_of_another_build());
     served.netsplit("status --on ssh:pg1").data();

@@ -42,7 +42,7 @@ impl Lab {
         if let Some(system) = &options.system {
             return Self::make(options, |layout| system::create(layout, system, options.patience, progress));
         }
-        let servers = Servers::locate(&options.patroni)?;
+        let servers = Servers::of_lab(options)?;
         Self::make(options, |layout| patroni::create(layout, servers, options, progress))
     }
 

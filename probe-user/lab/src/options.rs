@@ -2,7 +2,10 @@
 
 use std::{fmt, time::Duration};
 
-use super::{LabError, LabName, Settings, SystemOptions, patroni::Shape};
+use super::{
+    LabError, LabName, Settings, SystemOptions,
+    patroni::{Shape, servers::Servers},
+};
 use netsplit_model::cluster::{HaproxyChecks, LocalConnection, Timings};
 
 /// How many members etcd has.
@@ -66,6 +69,15 @@ impl Options {
         match &self.system {
             Some(system) => system.check(),
             None => Shape::of(self).check(&self.settings).map_err(LabError::Setting),
+        }
+    }
+
+    /// Fails if this machine lacks a program of Patroni's lab. Only its start shows what the lab of another system lacks.
+    #[doc(hidden)]
+    pub fn check_installed(&self) -> Result<(), LabError> {
+        match self.system {
+            Some(_) => Ok(()),
+            None => Servers::of_lab(self).map(drop),
         }
     }
 }

@@ -53,9 +53,7 @@ struct Main {
 impl<'s> Labs<'s> {
     /// Uses an existing cluster. It counts as a lab only if netsplit made it and it is up.
     pub(super) fn on(inventory: Inventory, cutting: Cutting, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
-        // Any inventory can have a [lab] table. The cluster is a lab only if its nodes are those of the lab that is up.
-        let lab = LabName::of(&inventory).and_then(|name| Lab::open(&name).ok());
-        let lab = lab.filter(|lab| lab.inventory().nodes == inventory.nodes);
+        let lab = standing_lab(&inventory);
         let main = lab.map(|lab| Main { options: lab.options(), lab: Some(lab), ours: false });
         Self { main, given: Some(inventory), beside: Vec::new(), used: Vec::new(), stop, cutting }
     }
@@ -76,6 +74,11 @@ impl<'s> Labs<'s> {
     pub(super) fn kind(&self) -> netsplit_model::system::SystemKind {
         let planned = || self.main.as_ref().map(|main| main.options.inventory().kind());
         self.main().map(Inventory::kind).or_else(planned).unwrap_or_default()
+    }
+
+    /// Returns the options of the main cluster, if it is a lab.
+    pub(super) fn options(&self) -> Option<&Options> {
+        self.main.as_ref().map(|main| &main.options)
     }
 
     /// Changes variables of the main lab's system, before that lab is made for a single scenario. Leaves Patroni's lab unchanged.
@@ -208,6 +211,13 @@ impl ClusterPool for Labs<'_> {
     }
 }
 
+/// Returns the lab that an inventory describes, if it is up.
+pub(super) fn standing_lab(inventory: &Inventory) -> Option<Lab> {
+    // Any inventory can have a [lab] table. The cluster is a lab only if its nodes are those of the lab that is up.
+    let lab = Lab::open(&LabName::of(inventory)?).ok()?;
+    (lab.inventory().nodes == inventory.nodes).then_some(lab)
+}
+
 pub(super) fn pools<'l>(labs: &'l mut [Labs<'_>]) -> Vec<&'l mut dyn ClusterPool> {
     labs.iter_mut().map(|labs| labs as &mut dyn ClusterPool).collect()
 }
@@ -226,7 +236,7 @@ fn heed(stop: &(dyn Fn() -> bool + Sync)) -> ControlFlow<()> {
 }
 
 /// Converts an error with its fix to one line.
-fn with_help(error: LabError) -> Failure {
+pub(super) fn with_help(error: LabError) -> Failure {
     match error.help() {
         Some(help) => format!("{}; {help}", netsplit_model::causes::in_a_line(&error)).into(),
         None => error.into(),

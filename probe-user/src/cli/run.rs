@@ -4,6 +4,7 @@ mod briefing;
 mod cluster;
 mod dependents;
 mod inspect;
+mod installed;
 mod list;
 mod progress;
 mod reserve;
@@ -25,7 +26,7 @@ use super::{
     agent::{HostConnector, this_machine, why_nft},
     cluster::report,
     interrupt::Interrupt,
-    labs::{Labs, pools, write_reports},
+    labs::{Labs, pools, standing_lab, write_reports},
     output::{Format, say},
 };
 use netsplit_judge::{
@@ -143,6 +144,11 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
             fit(&mut suite, &mut cluster, None)?;
         } else {
             refuse_unmet(suite.scenarios(), &cluster, args.single())?;
+            if !args.single()
+                && let Some(lab) = standing_lab(&cluster)
+            {
+                installed::keep_runnable(&mut suite, &lab.options())?;
+            }
         }
         return dry_run(suite.scenarios(), &cluster, &args.cluster.cutting(args.backend)?, args.format);
     }
@@ -156,6 +162,10 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     {
         fit(&mut suite, cluster, reserved.as_deref())?;
     }
+    let is_one_run = args.single() && suite.sections.iter().all(|one| one.title.is_none());
+    if !is_one_run && let Some(main) = labs[0].options() {
+        installed::keep_runnable(&mut suite, main)?;
+    }
     if !args.cluster.agrees(suite.scenarios(), &labs, reserved.as_deref())? {
         return Ok(ExitCode::Interrupted);
     }
@@ -167,13 +177,9 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     {
         say(&format!("nft enforces the cuts: {why}"));
     }
-    match suite
-        .scenarios()
-        .next()
-        .filter(|_| args.single() && suite.sections.iter().all(|one| one.title.is_none()))
-    {
-        Some(prepared) => one(args, prepared, &mut labs[0], &stop, verbose > 0),
-        None => several(args, &suite, &mut labs, &stop, verbose),
+    match suite.scenarios().next() {
+        Some(prepared) if is_one_run => one(args, prepared, &mut labs[0], &stop, verbose > 0),
+        _ => several(args, &suite, &mut labs, &stop, verbose),
     }
 }
 

@@ -109,12 +109,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     if !rustix::process::geteuid().is_root() {
         return Err(report(LabError::NotRoot));
     }
-    if netsplit_lab::setup::patroni::bin(&options.patroni).is_none() {
-        return Err(report(LabError::Missing {
-            what: vec![format!("Patroni {}", options.patroni)],
-            patroni: options.patroni,
-        }));
-    }
+    options.check_installed().map_err(report)?;
     let directory = directory(args.out.as_deref(), "tune");
     let _lock = lock(&directory)?;
     let (mut journal, mut search) = begin(&directory, question, &mut options)?;

@@ -2,7 +2,12 @@
 
 use std::{env, fs, io::ErrorKind, path::Path};
 
-use crate::{fixture::Name, harness::netsplit_command};
+use netsplit_judge::suite::SuiteResult;
+
+use crate::{
+    fixture::{Name, result},
+    harness::netsplit_command,
+};
 
 /// The number of clusters on which the rows run side by side.
 const LABS: u8 = 3;
@@ -25,4 +30,6 @@ fn every_row_passes() {
         .arg(&reports)
         .status();
     assert!(status.unwrap().success(), "the reports are in {}", reports.display());
+    let left_out = result::<SuiteResult>(&reports).left_out;
+    assert!(left_out.is_empty(), "{left_out:?}");
 }

@@ -167,6 +167,33 @@ fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
 }
 
 #[test]
+fn a_scenario_whose_patroni_is_missing_is_named_before_the_first_run() {
+    let bench = Bench::new("lack");
+    let needs_another = QUIET.replacen("[[step]]", "[lab]\npatroni = '0.0.1'\n[[step]]", 1);
+    write(&bench.folder.path().join("scenarios"), "late", &needs_another);
+    let fix = "netsplit lab setup --patroni 0.0.1";
+
+    // Nothing is left to run, or the main lab lacks it, too.
+    for options in [["--only", "late"], ["--patroni", "0.0.1"]] {
+        let output = bench.run(&options).wait_with_output().unwrap();
+        let talk = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(3), "{talk}");
+        assert!(talk.contains(fix) && !bench.out().exists(), "{talk}");
+    }
+
+    let output = bench.run(&["--only", "quiet,late"]).wait_with_output().unwrap();
+    let (table, talk) =
+        (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
+    assert_eq!(output.status.code(), Some(0), "{talk}{table}");
+    let first = talk.lines().next().unwrap();
+    assert!(first.starts_with("`late` is left out: ") && first.contains(fix), "{talk}");
+    assert!(table.contains("1 of 1 rows passed") && table.contains("Left out: late ("), "{table}");
+    let suite: SuiteResult = result(&bench.out());
+    let late = suite.left_out.iter().find(|scenario| scenario.id == "late").unwrap();
+    assert!(late.reason.contains("not installed: Patroni 0.0.1"), "{late:?}");
+}
+
+#[test]
 fn an_interrupted_suite_reports_what_it_has_and_leaves_no_lab() {
     let bench = Bench::new("stop");
     let run = bench.run(&["--only", "quiet,fails,l*"]);

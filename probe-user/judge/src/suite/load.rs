@@ -195,7 +195,8 @@ impl Suite {
     }
 
     /// Leaves out the scenarios for which there is a reason.
-    fn leave_out(&mut self, reason: impl Fn(&PreparedScenario) -> Option<String>) {
+    #[doc(hidden)]
+    pub fn leave_out(&mut self, reason: impl Fn(&PreparedScenario) -> Option<String>) {
         for section in &mut self.sections {
             section.scenarios.retain(|prepared| {
                 let Some(reason) = reason(prepared) else { return true };

@@ -25,12 +25,6 @@ pub(crate) fn create(
     progress: Progress<'_>,
 ) -> Result<Inventory, LabError> {
     let shape = &Shape::of(options);
-    if shape.pgbouncer && netsplit_setup::find::program(pgbouncer::NAME).is_none() {
-        return Err(LabError::Missing {
-            what: vec![pgbouncer::NAME.to_owned()],
-            patroni: options.patroni.clone(),
-        });
-    }
     Startup { layout, shape, servers, options, progress, running: Vec::new() }.run()
 }
 

@@ -2,7 +2,8 @@
 
 use std::{fs, path::PathBuf};
 
-use crate::LabError;
+use super::{Shape, pgbouncer};
+use crate::{LabError, Options};
 pub(crate) use netsplit_setup::find::User;
 use netsplit_setup::{
     find::{postgres_bin, program, user},
@@ -24,6 +25,16 @@ pub(crate) struct Servers {
 }
 
 impl Servers {
+    /// Finds the programs of every lab, and checks those that only this lab runs.
+    pub(crate) fn of_lab(options: &Options) -> Result<Self, LabError> {
+        let servers = Self::locate(&options.patroni)?;
+        if Shape::of(options).pgbouncer && program(pgbouncer::NAME).is_none() {
+            let what = vec![pgbouncer::NAME.to_owned()];
+            return Err(LabError::Missing { what, patroni: options.patroni.clone() });
+        }
+        Ok(servers)
+    }
+
     /// Finds every program. The error names all that are missing.
     pub(crate) fn locate(patroni: &str) -> Result<Self, LabError> {
         let mut missing = Vec::new();

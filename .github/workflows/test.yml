@@ -39,6 +39,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      # `netsplit client` is tested as an ordinary user. The runner's Ubuntu forbids user namespaces to such users, also in a container.
+      - name: Allow user namespaces
+        run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: rustup component add clippy rustfmt
       - name: Check that Cargo.lock matches the manifests
         run: cargo fetch --locked

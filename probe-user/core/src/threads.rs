@@ -17,10 +17,24 @@ pub fn at_once<I: Send, T: Send>(items: impl IntoIterator<Item = I>, work: impl 
     if crate::clock::virtual_time().is_some() {
         return items.into_iter().map(work).collect();
     }
+    let items: Vec<I> = items.into_iter().collect();
+    let mut results: Vec<Option<T>> = items.iter().map(|_| None).collect();
+    let mut jobs: Vec<Job<'_>> = Vec::new();
+    for (item, result) in items.into_iter().zip(&mut results) {
+        jobs.push(Box::new(|| *result = Some(work(item))));
+    }
+    run_all(jobs);
+    results.into_iter().flatten().collect()
+}
+
+type Job<'a> = Box<dyn FnOnce() + Send + 'a>;
+
+/// Runs each job on a thread of its own, and waits for all. It is not generic, so the code for threads is compiled only once.
+fn run_all(jobs: Vec<Job<'_>>) {
     thread::scope(|scope| {
-        let work = &work;
-        let working: Vec<_> = items.into_iter().map(|item| scope.spawn(move || work(item))).collect();
-        let results = working.into_iter().map(thread::ScopedJoinHandle::join);
-        results.map(|result| result.unwrap_or_else(|panic| resume_unwind(panic))).collect()
-    })
+        let working: Vec<_> = jobs.into_iter().map(|job| scope.spawn(job)).collect();
+        for thread in working {
+            thread.join().unwrap_or_else(|panic| resume_unwind(panic));
+        }
+    });
 }

@@ -2,24 +2,19 @@
 
 use std::io::{self, IsTerminal};
 
-use netsplit::cli::{Cli, ExitCode, say_error, say_where_examples_are};
-use tracing_subscriber::EnvFilter;
+use netsplit::cli::{Cli, ExitCode, log_filter, say_error, say_where_examples_are};
+use tracing_subscriber::prelude::*;
 
 fn main() -> std::process::ExitCode {
     let cli = Cli::read();
-    let level = match cli.verbose {
-        0 => "warn,netlink_packet_route=error",
-        1 => "netsplit=info,warn,netlink_packet_route=error",
-        _ => "netsplit=trace,info,netlink_packet_route=error",
-    };
-    tracing_subscriber::fmt()
-        .with_env_filter(EnvFilter::try_from_env("NETSPLIT_LOG").unwrap_or_else(|_| EnvFilter::new(level)))
+    let log = tracing_subscriber::fmt::layer()
         // The log formatter itself makes escape sequences visible.
         .with_writer(io::stderr)
         // These errors would also go to stderr, and cause a panic if the disk behind it is full.
         .log_internal_errors(false)
-        .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none())
-        .init();
+        .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none());
+    let filter = log_filter(&std::env::var("NETSPLIT_LOG").unwrap_or_default(), cli.verbose);
+    tracing_subscriber::registry().with(log).with(filter).init();
     let code = cli.run().unwrap_or_else(|report| {
         say_error(&*report);
         ExitCode::of(&report)

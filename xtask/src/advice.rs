@@ -40,7 +40,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         );
     }
     setup::ensure(&[Group::Demo])?;
-    netsplit::build()?;
+    netsplit::build_as_for_tests()?;
     let queue = &Mutex::new(files.iter());
     let failed: usize = thread::scope(|scope| {
         let work = |lab: usize| {

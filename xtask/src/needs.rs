@@ -46,6 +46,8 @@ pub(crate) enum Group {
     Servers,
     /// The servers of the demo: Patroni's lab, with one version of Patroni.
     Demo,
+    /// The servers of `policies/patroni-ha`: those of the demo, and an older Patroni.
+    Procedure,
     /// The Debian that `netsplit lab hosts` boots.
     Hosts,
     /// podman, which runs the nodes of a test's cluster as containers.
@@ -120,6 +122,7 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
                 systems(needs);
             }
             Group::Demo => needs.servers(patroni.or(Some(netsplit_setup::patroni::DEFAULT))),
+            Group::Procedure => needs.servers(patroni),
             Group::Hosts => needs.hosts(),
             Group::Containers => containers(needs),
             Group::Pods => pods(&mut all),

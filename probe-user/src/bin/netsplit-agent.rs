@@ -8,17 +8,19 @@ use std::{
 };
 
 use netsplit_agent::{backend::datapath, serve};
+use tracing::Level;
+use tracing_subscriber::{filter::Targets, prelude::*};
 
 fn main() -> ExitCode {
     // The controller shows these lines with the name of the host.
-    tracing_subscriber::fmt()
-        .with_env_filter("warn,netlink_packet_route=error")
+    let log = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)
         .with_ansi(false)
         .without_time()
         .with_target(false)
-        .log_internal_errors(false)
-        .init();
+        .log_internal_errors(false);
+    let filter = Targets::new().with_default(Level::WARN).with_target("netlink_packet_route", Level::ERROR);
+    tracing_subscriber::registry().with(log).with(filter).init();
     let done = match env::args().nth(1).as_deref() {
         Some("--version") => writeln!(io::stdout(), "netsplit-agent {}", env!("CARGO_PKG_VERSION")),
         // This program is its own holder of delayed packets, as `netsplit` is.

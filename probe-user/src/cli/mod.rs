@@ -18,6 +18,7 @@ mod hunt;
 mod interrupt;
 mod lab;
 mod labs;
+mod log;
 mod man;
 mod output;
 mod planned;
@@ -42,6 +43,8 @@ use netsplit_model::visible::visible;
 pub use examples::say_where_examples_are;
 pub use exit::ExitCode;
 use exit::HostCannot;
+#[doc(hidden)]
+pub use log::log_filter;
 pub use output::say_error;
 
 /// Cuts a cluster on purpose, in the kernel, and records what the cluster does about it.

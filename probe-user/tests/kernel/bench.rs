@@ -30,7 +30,7 @@ fn a_quick_run_has_every_figure_and_leaves_nothing_behind() {
     let folder = tempfile::tempdir().unwrap();
     let before = present();
     // The bench is built with the options of the tests, so that it shares their dependencies.
-    let bench = ["bench", "--profile", "dev", "--workspace", "--features", "probe-user/all-tests"];
+    let bench = ["bench", "--profile", "test", "--workspace", "--features", "probe-user/all-tests"];
     // Cargo describes this test's package in the environment. Build scripts that read these variables would run again, and
     // their packages would be built again.
     let mut cargo = Command::new(env::var_os("CARGO").unwrap());

@@ -17,6 +17,7 @@ use std::{
 };
 
 /// Gives the crate that is being built an environment variable with the hash of its source, in hexadecimal. `more` names further files.
+#[expect(clippy::print_stdout, reason = "cargo reads the output of a build script")]
 pub fn export_hash(variable: &str, more: &[&str]) -> io::Result<()> {
     let mut files = source_files(Path::new("."))?;
     files.extend(more.iter().map(PathBuf::from));

@@ -33,7 +33,7 @@ pub(crate) fn run(_args: &Args) -> Result<(), Failure> {
     say(
         1,
         "netsplit is built, and the servers are installed meanwhile",
-        "the first time, about two minutes on two cores",
+        "the first time, three to five minutes on two cores",
         "cargo build --bin netsplit; target/debug/netsplit lab setup",
     );
     prepare()?;

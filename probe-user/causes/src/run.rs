@@ -7,7 +7,7 @@ use crate::{
     phases::{Stretch, Wait, divide},
 };
 use netsplit_model::{
-    clients::APP,
+    clients::{ANY_SITE, APP},
     clock::{BootInstant, in_seconds},
     cluster::{PatroniSetup, Target, lab_setting},
     events::{ClientWrite, Configured, Environment, Event, LeaderKey, NamedWrite, OfKind, Standbys},
@@ -139,7 +139,7 @@ impl<'r> Run<'r> {
             .iter()
             .take_while(|it| it.boot_ns == write.end);
         let mut writes = then.filter_map(|event| match event.after::<NamedWrite>() {
-            Some(named) => (named.client == client.name).then_some(&named.write),
+            Some(named) => (named.client == client.name || client.name == ANY_SITE).then_some(&named.write),
             None => event.after::<ClientWrite>().filter(|_| client.name == APP),
         });
         writes.find(|it| it.id == write.id)?.error.as_deref()

@@ -56,6 +56,11 @@ pub struct Accept {
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_but_stored: Option<CountLimit>,
+    /// The longest acceptable time in which one place cannot write while another one can, such as `10s`, or `any`. The default is `any`, if no
+    /// table sets it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stranded: Option<TimeLimit>,
     /// Whether the run ends its faults as soon as `outage`, `outages`, `total_outage`, `split_brain` or `stale_reads` can no longer be met. The default is `false`, if no
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -113,6 +118,7 @@ impl Accept {
         let (stale_reads, recovery, latency) = (span("stale_reads"), span("recovery"), span("latency"));
         let (outages, total_outage) = (number("outages"), span("total_outage"));
         let (stored_twice, failed_but_stored) = (number("stored_twice"), number("failed_but_stored"));
+        let stranded = span("stranded");
         let because = table.optional("because").map(|value| value.text()).transpose();
         let abort = table.optional("abort").map(|value| value.boolean()).transpose();
         let (place, problems) = (table.span(), table.problems());
@@ -130,6 +136,7 @@ impl Accept {
             total_outage: total_outage?,
             stored_twice: stored_twice?,
             failed_but_stored: failed_but_stored?,
+            stranded: stranded?,
             abort: abort?,
             because,
         };
@@ -175,6 +182,7 @@ impl Accept {
             total_outage: self.total_outage.or(outer.total_outage),
             stored_twice: self.stored_twice.or(outer.stored_twice),
             failed_but_stored: self.failed_but_stored.or(outer.failed_but_stored),
+            stranded: self.stranded.or(outer.stranded),
             abort: self.abort.or(outer.abort),
             because: (!reasons.is_empty()).then(|| reasons.join(" ")),
         }

@@ -30,6 +30,12 @@ pub fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
         Lookup::Host(name) => addresses_at(on, name)?,
         Lookup::Process(by, name) => return identify(on, *by, name).map(|found| vec![found]),
         Lookup::Held => inside(on, &held)?,
+        Lookup::Addresses => inside(on, &|| {
+            addresses(&Target::Local, |scope| scope != AddressScope::Host)
+                .into_iter()
+                .map(|(_, it)| it)
+                .collect()
+        })?,
         Lookup::Gateways => {
             inside(on, &|| gateways(&fs::read_to_string("/proc/thread-self/net/route").unwrap_or_default()))?
         }
@@ -50,6 +56,10 @@ pub fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
 
 /// Returns the addresses at which other hosts can reach a target, each with the index of its interface, in the kernel's order.
 pub fn addresses_held(target: &Target) -> Vec<(u32, IpAddr)> {
+    addresses(target, |scope| scope == AddressScope::Universe)
+}
+
+fn addresses(target: &Target, is_wanted: fn(AddressScope) -> bool) -> Vec<(u32, IpAddr)> {
     let answers =
         within(target, || ask(RouteNetlinkMessage::GetAddress(AddressMessage::default()), NLM_F_DUMP));
     let held = |answer| {
@@ -61,7 +71,7 @@ pub fn addresses_held(target: &Target) -> Vec<(u32, IpAddr)> {
             _ => None,
         });
         let (_, address) = addresses.min()?;
-        (message.header.scope == AddressScope::Universe).then_some((message.header.index, address))
+        is_wanted(message.header.scope).then_some((message.header.index, address))
     };
     answers.into_iter().flatten().flatten().filter_map(held).collect()
 }

@@ -65,6 +65,12 @@ impl Run {
     pub fn split_brain(&self) -> Figure {
         figure(&self.0.figures.split_brain)
     }
+
+    /// Returns the longest time in which one place could not write while another one could, in seconds. It is unknown if the run had
+    /// clients in only one place.
+    pub fn stranded(&self) -> Figure {
+        self.0.figures.stranded.as_ref().map_or(Figure::Unknown, figure)
+    }
 }
 
 fn figure(seen: &record::Figure) -> Figure {

@@ -15,7 +15,7 @@ use super::{
     patroni::{self, servers::Servers},
     remove, system,
 };
-use netsplit_model::cluster::Inventory;
+use netsplit_model::cluster::{Inventory, InventoryFile};
 
 /// A callback that gets the lab's progress. It can ask to stop.
 type Listener<'a> = &'a mut (dyn FnMut(LabProgress) -> ControlFlow<()> + Send);
@@ -59,9 +59,10 @@ impl Lab {
                 remove::keep_logs(&layout);
             }
         })?;
-        inventory.save(&layout.inventory())?;
+        let file = InventoryFile::new(inventory, options.sites());
+        file.save(&layout.inventory())?;
         std::mem::forget(unfinished);
-        Ok(Self::new(layout, inventory))
+        Ok(Self::new(layout, file.inventory))
     }
 }
 

@@ -144,7 +144,7 @@ impl Layout {
     }
 
     pub fn haproxy_socket(&self) -> PathBuf {
-        self.home(LabMachine::Ha).join("haproxy.sock")
+        self.on(LabMachine::Ha.into()).haproxy_socket()
     }
 
     pub(crate) fn on(&self, machine: Machine) -> Place {
@@ -203,6 +203,10 @@ impl Place {
         self.home.join(format!("{daemon}.pid"))
     }
 
+    pub(crate) fn haproxy_socket(&self) -> PathBuf {
+        self.home.join("haproxy.sock")
+    }
+
     /// Returns the pipe that replaces `/dev/watchdog`.
     pub(crate) fn watchdog(&self) -> PathBuf {
         self.home.join("watchdog")
@@ -227,14 +231,33 @@ impl Machine {
         Self::numbered(&NODE_NAMES, 11)
     }
 
+    /// Returns the machines for the `HAProxy` of each site.
+    pub(crate) fn proxies() -> impl Iterator<Item = Self> {
+        Self::numbered(&["ha1", "ha2", "ha3", "ha4", "ha5", "ha6", "ha7"], 31)
+    }
+
+    /// Returns the machines for the client of each site.
+    pub(crate) fn client_hosts() -> impl Iterator<Item = Self> {
+        Self::numbered(&["app1", "app2", "app3", "app4", "app5", "app6", "app7"], 41)
+    }
+
+    /// Returns the machines that can run only etcd.
+    pub(crate) fn stores() -> impl Iterator<Item = Self> {
+        Self::numbered(&STORE_NAMES, 20)
+    }
+
     fn numbered(names: &'static [&'static str], first: u8) -> impl Iterator<Item = Self> {
         names.iter().zip(first..).map(|(name, last)| Self { name, address: Ipv4Addr::new(10, 88, 0, last) })
     }
 
     /// Returns every machine that a lab can have.
     pub(crate) fn possible() -> Vec<Self> {
-        let servers = Self::postgres().chain(Self::nodes(u8::MAX)).chain(Self::numbered(&STORE_NAMES, 20));
-        servers.chain([LabMachine::Ha.into(), LabMachine::Mon.into()]).collect()
+        let servers = Self::postgres().chain(Self::nodes(u8::MAX)).chain(Self::stores());
+        servers
+            .chain([LabMachine::Ha.into(), LabMachine::Mon.into()])
+            .chain(Self::proxies())
+            .chain(Self::client_hosts())
+            .collect()
     }
 
     pub(crate) fn named(name: &str) -> Option<Self> {

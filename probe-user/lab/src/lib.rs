@@ -9,6 +9,7 @@
 //! [`hosts`] are the other kind of cluster: complete servers that are reached by SSH. [`setup`] installs what both kinds need.
 
 mod create;
+mod distance;
 mod error;
 mod heal;
 pub mod hosts;
@@ -21,6 +22,7 @@ mod postgres;
 mod processes;
 mod remove;
 mod services;
+mod sites;
 mod status;
 mod system;
 

@@ -18,7 +18,7 @@ use super::{
     system::SystemLab,
 };
 use netsplit_agent::host::within;
-use netsplit_model::cluster::{Inventory, Target};
+use netsplit_model::cluster::{Inventory, InventoryFile, Target};
 
 /// An embedded cluster that is up.
 ///
@@ -145,10 +145,11 @@ impl Options {
     /// Returns the inventory that a lab with these options will have.
     pub fn inventory(&self) -> Inventory {
         let layout = Layout::of(&self.name);
-        match &self.system {
+        let cluster = match &self.system {
             Some(system) => system.inventory(&layout),
             None => patroni::inventory(&layout, self),
-        }
+        };
+        InventoryFile::new(cluster, self.sites()).inventory
     }
 }
 

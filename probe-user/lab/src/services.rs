@@ -58,7 +58,7 @@ impl ServiceManager for LabServices {
         }
         let shape = Lab::open(&self.0).map_or_else(|_| Shape::of(&Options::default()), |lab| lab.shape());
         let machines = match server {
-            Server::Haproxy => vec![LabMachine::Ha.into()],
+            Server::Haproxy => shape.proxies(),
             Server::Etcd => shape.etcd,
             _ => shape.nodes,
         };
@@ -78,7 +78,7 @@ impl ServiceManager for LabServices {
         Ok(match server {
             Server::Postgres | Server::Patroni => lab.start_patroni_on(host),
             Server::Etcd => lab.start_etcd_on(host),
-            Server::Haproxy => lab.start_haproxy(),
+            Server::Haproxy => lab.start_haproxy_on(host),
             Server::Named(name) => return Err(format!("the lab `{}` has no server `{name}`", self.0).into()),
         }?)
     }

@@ -18,6 +18,7 @@ mod metrics;
 mod moves;
 pub mod patroni;
 mod primaries;
+mod spans;
 #[cfg(any(test, feature = "made-up"))]
 pub mod story;
 #[cfg(any(test, feature = "made-up"))]
@@ -59,3 +60,8 @@ pub use transitions::{FLAP, Follower, transitions};
 pub use view::{View, new_leader, setup};
 pub use writes::{Outage, WRITE_PAUSE, longest_wait_before, outages, stops, writing};
 pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseconds, own_probes, zero};
+#[doc(hidden)]
+pub use {
+    figures::PlaceResult,
+    history::{Layout, LinksCut, Place},
+};

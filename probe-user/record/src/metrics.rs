@@ -81,6 +81,11 @@ pub struct Metrics {
     /// What all clients met together. Missing if the run had only the client `app`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub all_clients: Option<AllClients>,
+    /// The longest time in which one place could not write while another one could, in seconds. Missing if that is unknown, or if the run had
+    /// only one place.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stranded_s: Option<f64>,
     /// The latency and the rate of the client `app` under the fault. Missing if they are unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub under_the_fault: Option<Speed>,

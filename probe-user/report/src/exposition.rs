@@ -32,6 +32,7 @@ pub(super) fn tell(out: &mut Exposition, runs: &Runs<'_>) {
     seconds(out, runs);
     clients(out, runs);
     each_client(out, runs);
+    each_place(out, runs);
     writes(out, runs);
     cuts(out, runs);
 }
@@ -54,6 +55,20 @@ fn each_client(out: &mut Exposition, runs: &Runs<'_>) {
     gauge("run_client_lost_writes", None, help, |client| client.lost_writes.map(|lost| lost as f64));
     let help = "The age of a client's stalest read.";
     gauge("run_client_stalest_read", Some(Unit::Seconds), help, |client| client.stalest_read);
+}
+
+fn each_place(out: &mut Exposition, runs: &Runs<'_>) {
+    let places =
+        runs.iter().flat_map(|(labels, run)| run.figures.places.iter().map(move |place| (labels, place)));
+    let samples = places
+        .filter(|(_, place)| place.stranded > 0.0)
+        .map(|(labels, place)| (with(labels, [("place", place.name.clone())]), place.stranded));
+    out.gauge(
+        "run_place_stranded",
+        Some(Unit::Seconds),
+        "How long a place could not write while another one could.",
+        samples,
+    );
 }
 
 fn about(out: &mut Exposition, runs: &Runs<'_>) {
@@ -111,7 +126,10 @@ fn about(out: &mut Exposition, runs: &Runs<'_>) {
 /// A number of a run: its name, its help text, and the function that reads it.
 type RunNumber = (&'static str, &'static str, fn(&Metrics) -> Option<f64>);
 
-const SECONDS: [RunNumber; 11] = [
+const SECONDS: [RunNumber; 12] = [
+    ("run_stranded", "The longest time in which one place could not write while another one could.", |of| {
+        of.stranded_s
+    }),
     ("run_detection", "From the run's zero to the first reaction of the cluster.", |of| of.detection_s),
     ("run_leader_lost", "From the zero until the leader no longer led.", |of| of.leader_lost_s),
     ("run_new_leader", "From the zero until another node led.", |of| of.new_leader_s),

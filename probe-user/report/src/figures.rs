@@ -8,13 +8,17 @@ use super::{
 };
 use netsplit_judge::{
     causes::Loss,
-    record::{Accepted, ClientResult, Figure, Figures, WRITE_PAUSE},
+    record::{Accepted, ClientResult, Figure, Figures, PlaceResult, WRITE_PAUSE},
     verdict::{
         RunResult,
         figures::{InWords, all_rows, compare, harms, lost_elsewhere, rows, waited_longer},
     },
 };
-use netsplit_model::{clients::client_in_words, document::in_a_row};
+use netsplit_model::{
+    clients::{ANY_SITE, client_in_words},
+    clock::in_seconds,
+    document::in_a_row,
+};
 
 fn tone(row: &InWords<'_>) -> Tone {
     match row.figure.accepted {
@@ -22,7 +26,12 @@ fn tone(row: &InWords<'_>) -> Tone {
         Accepted::No => Tone::Bad,
         Accepted::Unknown => Tone::Change,
         // A lost write is not good news, even if a reason makes it acceptable.
-        Accepted::Yes if row.figure.value.is_none() || row.needs_reason() || row.shows_surplus() => {
+        Accepted::Yes
+            if row.figure.value.is_none()
+                || row.needs_reason()
+                || row.shows_surplus()
+                || row.shows_stranded() =>
+        {
             Tone::Change
         }
         // Nothing says that it is acceptable.
@@ -79,7 +88,10 @@ impl ReportFigure {
 pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
     let mut links = OF_FIGURES.iter().map(|number| format!("#{}", anchor(number)));
     let mut waited = waited_longer(&result.figures);
-    let mut whose = whose_outage(result);
+    let mut whose = whose_outage(result)
+        .into_iter()
+        .chain(by_site(&result.figures))
+        .reduce(|one, other| format!("{one}; {other}"));
     let did_harm = !harms(&result.figures).is_empty();
     let each = all_rows(&result.figures).map(|row| {
         let Figure { value, at_least, rests_on, accepted, .. } = row.figure;
@@ -91,8 +103,14 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
         let limit =
             row.limit().filter(|_| value.is_some_and(|value| value > 0.0 || *accepted != Accepted::Yes));
         let limit = limit.map(|limit| format!("the limit is {limit}"));
-        let note: Vec<_> =
-            whose.take().into_iter().chain(limit).chain(is_open.then(|| rests_on.clone())).collect();
+        let places = PlaceResult::in_words(&result.figures.places).filter(|_| row.is_about_places());
+        let note: Vec<_> = whose
+            .take()
+            .into_iter()
+            .chain(places)
+            .chain(limit)
+            .chain(is_open.then(|| rests_on.clone()))
+            .collect();
         let figure =
             ReportFigure::of(&row, note.join("; "), !note.is_empty(), links.next().unwrap_or_default());
         // The outage comes first.
@@ -114,11 +132,27 @@ fn whose_outage(result: &RunResult) -> Option<String> {
     let client = result.figures.outage_of.as_ref()?;
     // netsplit does not know whether a system's commands keep a connection.
     let has_commands = result.environment.as_ref().is_some_and(|on| on.kind().profile().is_probed_by_writes);
-    let whose = if has_commands { format!("the client {client}") } else { client_in_words(client) };
+    let whose = if has_commands && !client.starts_with(ANY_SITE) {
+        format!("the client {client}")
+    } else {
+        client_in_words(client)
+    };
     let step = result.outage_ended_after.as_ref();
     let step =
         step.map(|step| format!("; writes came back only after the step `{step}` had ended the fault"));
     Some(format!("for {whose}{}", step.unwrap_or_default()))
+}
+
+/// Returns the longest outage of each site, unless none had one.
+fn by_site(figures: &Figures) -> Option<String> {
+    let sites = || figures.places.iter().filter(|place| place.is_site);
+    sites().find(|site| site.outage.is_none_or(|seconds| seconds >= WRITE_PAUSE.as_secs_f64()))?;
+    let each = sites().map(|site| match site.outage {
+        Some(seconds) if site.outage_at_least => format!("{} at least {}", site.name, in_seconds(seconds)),
+        Some(seconds) => format!("{} {}", site.name, in_seconds(seconds)),
+        None => format!("{} unknown", site.name),
+    });
+    Some(each.collect::<Vec<_>>().join(", "))
 }
 
 /// Returns one of the three figures for each group, unless all are 0.
@@ -137,6 +171,7 @@ pub(super) fn of_find(figures: &Figures, page: &str) -> Vec<ReportFigure> {
     let each = all_rows(figures).map(|row| {
         ReportFigure::of(&row, row.figure.rests_on.clone(), row.figure.at_least, page.to_owned())
             .with(also.next().flatten())
+            .with(PlaceResult::in_words(&figures.places).filter(|_| row.is_about_places()))
     });
     each.collect()
 }
@@ -243,14 +278,16 @@ pub(super) fn worst<'r>(
     three.chain(worst_of_others(runs.clone())).collect()
 }
 
-/// Returns the worst runs in which nodes diverged, or Kubernetes took two pods for the primary, if there are any.
+/// Returns the worst runs in which a place was stranded, nodes diverged, or Kubernetes took two pods for the primary, if there are any.
 fn worst_of_others<'r>(
     runs: impl Iterator<Item = (&'r str, Option<&'r str>, &'r Figures)>,
 ) -> Vec<ReportFigure> {
     let rows =
         runs.flat_map(|(name, directory, figures)| all_rows(figures).map(move |row| (row, name, directory)));
     let mut rows: Vec<_> = rows
-        .filter(|(row, ..)| row.is_about_pods() || row.is_about_copies() || row.shows_surplus())
+        .filter(|(row, ..)| {
+            row.is_about_pods() || row.is_about_copies() || row.shows_surplus() || row.shows_stranded()
+        })
         .collect();
     let value = |row: &InWords<'_>| row.figure.value.unwrap_or_default();
     rows.sort_by(|(one, ..), (other, ..)| other.name.cmp(one.name).then(value(other).total_cmp(&value(one))));

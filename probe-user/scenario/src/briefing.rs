@@ -117,12 +117,15 @@ impl Briefing {
                     act.node.as_ref().map_or_else(
                         || Ok(vec![on(None)]),
                         |role| {
-                            Ok(StepContext::new(cluster, roles)
-                                .names_of(role)?
-                                .into_iter()
-                                .map(Some)
-                                .map(on)
-                                .collect())
+                            let (context, mut names) = (StepContext::new(cluster, roles), Vec::new());
+                            for entry in role.entries() {
+                                let more = act
+                                    .machines_for(entry, &context)?
+                                    .into_iter()
+                                    .filter(|name| !names.contains(name));
+                                names.extend(more.collect::<Vec<_>>());
+                            }
+                            Ok(names.into_iter().map(Some).map(on).collect())
                         },
                     )
                 }

@@ -21,6 +21,7 @@ mod patroni;
 mod pods;
 mod prepared;
 mod read;
+mod sites;
 mod step;
 #[cfg(test)]
 mod tests;

@@ -205,7 +205,16 @@ impl ActionStep {
             Role::Name(name) => {
                 let server = self.action.server()?;
                 let own = server.own_machine().filter(|own| machines.machine(own).is_some());
-                let homes = own.map_or_else(|| cluster.names(), |own| vec![own]);
+                let has_it = |machine: &&str| machines.servers_on(machine).contains(&server);
+                let named = || {
+                    machines
+                        .machines()
+                        .into_iter()
+                        .map(|machine| machine.name.as_str())
+                        .filter(has_it)
+                        .collect()
+                };
+                let homes = own.map_or_else(|| cluster.names(), |_| named());
                 let fix = || format!("write node = \"{}\"", homes.join("\", \""));
                 (!homes.contains(&name.as_str()))
                     .then(|| format!("{server} does not run on {name} in this lab: {}", fix()))

@@ -86,7 +86,13 @@ impl Needs {
 
 fn of_roles<'r>(roles: impl IntoIterator<Item = &'r Role>) -> Needs {
     let need = |role: &Role| match role {
-        Role::Local | Role::Any | Role::All | Role::Name(_) | Role::Several(_) | Role::Haproxy => None,
+        Role::Local
+        | Role::Any
+        | Role::All
+        | Role::Name(_)
+        | Role::Several(_)
+        | Role::Haproxy
+        | Role::Site(_) => None,
         Role::Sync | Role::Source => Some(Needs::Patroni),
         Role::Dcs => Some(Needs::Store),
         _ => Some(Needs::Roles),

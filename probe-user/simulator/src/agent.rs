@@ -97,6 +97,7 @@ impl SimulatedAgent<'_> {
             Request::Watch(_) => world.watch(&self.app),
             Request::Roles => return Ok(Answer::Roles(Roles::led_by(Some(NODES[0])))),
             Request::Seen { .. } => {}
+            Request::LookUp(..) => return Ok(Answer::Found(Vec::new())),
             Request::StartClients(order) => world.each(|world| {
                 for client in &order.clients {
                     world.clients.start(client.plan.clone(), world.case.system, &mut world.out);
@@ -130,8 +131,11 @@ fn reach(world: &mut World, host: usize) {
 }
 
 fn commit(world: &mut World, id: CutId, request: &CutRequest) -> Cut {
-    let Some(&Fault::Cut { node, lease }) = world.case.script.faults.last() else {
-        panic!("the cut is the last fault")
+    let (node, lease) = match world.case.script.faults.last() {
+        Some(&Fault::Cut { node, lease }) => (node, lease),
+        // A follower that does not hear its leader is as useless as an isolated one.
+        Some(&Fault::Link { node }) => (node, None),
+        _ => panic!("the cut is the last fault"),
     };
     reach(world, node);
     let deadline = instant(world.now()) + request.lease;

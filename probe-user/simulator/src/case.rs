@@ -5,7 +5,7 @@ use std::fmt::Write;
 use fastrand::Rng;
 use netsplit_model::cluster::Inventory;
 
-use crate::{Disturbance, Hindrance, Script, time::Ms};
+use crate::{Disturbance, Fault, Hindrance, Script, time::Ms};
 
 /// The nodes. Each runs on a host of its name, and the first one leads at the beginning.
 pub(crate) const NODES: [&str; 3] = ["n1", "n2", "n3"];
@@ -101,6 +101,11 @@ impl Case {
                     (pick(rng, [Place::Chosen, Place::OnLeader]), Vec::new());
             }
             4 | 5 if case.system != System::Patroni => case.shard = Some(Behaviour::draw(rng, case.system)),
+            6.. if case.system == System::Quorum
+                && case.script.faults == [Fault::Cut { node: 1, lease: None }] =>
+            {
+                case.script.faults = vec![Fault::Link { node: 1 }];
+            }
             _ => {}
         }
         case

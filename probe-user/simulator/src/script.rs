@@ -26,6 +26,8 @@ pub struct Script {
 pub enum Fault {
     /// Isolates a node, with or without `for`.
     Cut { node: usize, lease: Option<u64> },
+    /// Cuts a follower from the first leader only.
+    Link { node: usize },
     /// Stops a node's server.
     Stop { node: usize },
 }
@@ -142,6 +144,10 @@ impl Script {
         let mut steps = Vec::from_iter((self.prelude > 0).then(|| wait(self.prelude)));
         steps.extend(self.faults.iter().map(|fault| match *fault {
             Fault::Stop { node } => format!("stop = '{server}', node = '{}'", NODES[node]),
+            Fault::Link { node } => format!(
+                "topology = [{{ kind = 'edge', between = ['{}', '{}'], action = 'drop' }}]",
+                NODES[0], NODES[node]
+            ),
             Fault::Cut { node, lease } => format!(
                 "{key} = [{{ node = '{}', {shape}, action = 'drop' }}]{}",
                 NODES[node],
@@ -155,7 +161,7 @@ impl Script {
                 Fault::Stop { node } => {
                     format!("start = '{server}', node = '{}', as = 'started'", NODES[node])
                 }
-                Fault::Cut { .. } => "revert = true".to_owned(),
+                Fault::Cut { .. } | Fault::Link { .. } => "revert = true".to_owned(),
             }));
         }
         if let Ending::UndoAndAwait(condition) = self.ending {

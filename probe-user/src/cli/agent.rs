@@ -19,7 +19,7 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     clients::DeclaredClient,
-    cluster::{Inventory, Misplaced, Node, Observer, Target},
+    cluster::{Inventory, Misplaced, Node, Observer, Sites, Target},
     cut::{BackendChoice, CutStatus},
     events::{EventSink, Source},
     policy::Roles,
@@ -32,7 +32,10 @@ pub(super) const GUESS: Duration = Duration::from_secs(10);
 const OTHER_NAME: Duration = Duration::from_secs(3);
 
 /// Connects to the hosts of a cluster.
-pub(crate) struct HostConnector;
+#[derive(Default)]
+pub(crate) struct HostConnector {
+    pub(crate) sites: Sites,
+}
 
 /// Whether the user has asked for records without logs.
 pub(super) static NO_LOGS: AtomicBool = AtomicBool::new(false);
@@ -50,6 +53,10 @@ impl Connect for HostConnector {
         }
         let (agent, others) = reachable_of(&hosts, cluster, &events);
         others.into_iter().next().map_or(Ok(agent), |(_, refused)| Err(refused))
+    }
+
+    fn sites(&self) -> Sites {
+        self.sites.clone()
     }
 
     fn locate(&self, cluster: &Inventory) -> Result<Inventory, Refused> {
@@ -212,6 +219,16 @@ pub(super) fn namespace_of(target: &Target) -> Option<NamespaceId> {
 pub(super) fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
     let ask = || agent_on(&[on], None)?.call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END);
     kubernetes::look_up(on, lookup).unwrap_or_else(ask).map_err(|refused| in_a_line(&refused))
+}
+
+/// Does the same for a machine that the command need not enter. It gives up early, and puts no agent into a pod.
+pub(super) fn look_up_in_passing(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
+    if on.pod().is_some() {
+        return Err("`apply` asks a pod only with `all_addresses = true`".to_owned());
+    }
+    let ask =
+        || agent_at_guess(on, &mut { GUESS })?.call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END);
+    ask().map_err(|refused| in_a_line(&refused))
 }
 
 /// Returns which node has which role, as it is seen from outside. If the inventory has no `[observer]`, and one node cannot say that, asks

@@ -115,8 +115,8 @@ pub(super) fn span(text: &str) -> Result<Duration, String> {
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let policy = args.policy.policy()?;
     let mut during = During::of(&args.command)?;
-    let cluster = args.policy.inventory(&policy)?;
-    let plan = args.policy.plan(&policy, cluster.as_ref())?;
+    let (cluster, sites) = args.policy.inventory(&policy)?;
+    let (plan, roles) = args.policy.plan(&policy, cluster.as_ref(), &sites)?;
     // nft has no such tables.
     if let Some((why, fix)) =
         too_large(&[&policy], cluster.as_ref()).filter(|_| args.backend != BackendChoice::Nft)
@@ -133,6 +133,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     if let Some(why) = why_nft(&*agent, args.backend)? {
         say(&format!("nft enforces it: {why}"));
     }
+    args.policy.warn_of_open_addresses(&policy, &plan, cluster.as_ref(), &roles);
     if args.dry_run {
         let (protect, cut_own_session) = (args.protect.all(cluster.as_ref())?, args.cut_own_session);
         let way_in = CutRehearsal { plan: plan.clone(), choice: None, cut_own_session, protect };
@@ -143,7 +144,11 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     // Only probes need the earlier cuts. If an error here matters, apply itself reports it later.
     let earlier: Vec<CutStatus> =
         if args.prove { agent.call(Request::Status, TO_THE_END).unwrap_or_default() } else { Vec::new() };
-    let edges = planned_edges(&plan, cluster.as_ref(), &in_force(&earlier));
+    let edges = planned_edges(
+        &roles.without_further_addresses(&plan, cluster.as_ref()),
+        cluster.as_ref(),
+        &in_force(&earlier),
+    );
     let request = CutRequest {
         id: None,
         plan,

@@ -12,7 +12,7 @@ use output::{Format, Output};
 use super::{ExitCode, lab::load_system};
 use netsplit_judge::suite::SuiteError;
 use netsplit_lab::{Options, SystemOptions};
-use netsplit_model::cluster::Inventory;
+use netsplit_model::cluster::{InventoryFile, Sites};
 
 pub(super) use output::FileResults;
 
@@ -44,7 +44,7 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let cluster = args.cluster.as_deref().map(Inventory::load).transpose()?;
+    let cluster = args.cluster.as_deref().map(InventoryFile::load).transpose()?;
     let cluster = match &args.system {
         Some(file) => Some(lab_of(file)?),
         None => cluster,
@@ -65,8 +65,8 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 }
 
 /// Returns the inventory of the lab that `--system` makes.
-fn lab_of(file: &Path) -> miette::Result<Inventory> {
+fn lab_of(file: &Path) -> miette::Result<InventoryFile> {
     let system =
         SystemOptions { system: load_system(file)?, set: Vec::new(), file: file.display().to_string() };
-    Ok(Options { system: Some(system), ..Options::default() }.inventory())
+    Ok(InventoryFile::new(Options { system: Some(system), ..Options::default() }.inventory(), Sites::new()))
 }

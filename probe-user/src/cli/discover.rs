@@ -30,7 +30,7 @@ use super::{
 use client::path_through;
 use haproxy::has_client_of_haproxy;
 pub(super) use haproxy::known_as;
-use netsplit_model::cluster::{Inventory, Node, Protected, Target};
+use netsplit_model::cluster::{Inventory, InventoryFile, Node, Protected, SiteTables, Sites, Target};
 pub(super) use places::ask;
 use pods::{Named, PodSearch};
 use search::DiscoveredCluster;
@@ -65,7 +65,7 @@ pub(super) struct Args {
     /// The inventory to write; `-` prints it
     #[arg(long, value_name = "FILE", default_value = "inventory.toml")]
     out: PathBuf,
-    /// Replace the file if it exists. Keep its tables `[accept]` and `[client]` if it is about the same cluster
+    /// Replace the file if it exists. Keep its tables `[accept]`, `[client]` and `[site]` if it is about the same cluster
     #[arg(long)]
     force: bool,
     /// The Patroni to take if a host has several: its scope, `SCOPE/GROUP` for Citus, its member's name, its configuration file or its
@@ -84,13 +84,16 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let old = replaced(args)?;
+    let (old, sites) = replaced(args)?.map_or((None, Sites::new()), |mut file| {
+        file.inventory.remove_clients_of(&file.sites);
+        (Some(file.inventory), file.sites)
+    });
     let mut found = match &args.system {
         Some(file) => described::find(args, file, old)?,
         None => find_postgres(args, old)?,
     };
     found.describe_shared_addresses();
-    let text = found.written(args)?;
+    let text = found.written(args)? + &found.kept_sites(&sites)?;
     if args.out == Path::new("-") {
         print(&text)?;
     } else {
@@ -145,7 +148,7 @@ fn find_postgres(args: &Args, old: Option<Inventory>) -> miette::Result<Discover
 }
 
 /// Reads the inventory that `--force` replaces. An empty file has nothing to keep.
-fn replaced(args: &Args) -> miette::Result<Option<Inventory>> {
+fn replaced(args: &Args) -> miette::Result<Option<InventoryFile>> {
     let has_text = fs::metadata(&args.out).is_ok_and(|file| file.is_file() && file.len() > 0);
     if !args.force || !has_text {
         return Ok(None);
@@ -156,7 +159,7 @@ fn replaced(args: &Args) -> miette::Result<Option<Inventory>> {
             "`--force` keeps `[accept]` and `[client]` of {file}, but cannot read them: correct or delete the file"
         )
     };
-    Inventory::load(&args.out).map(Some).wrap_err_with(unread)
+    InventoryFile::load(&args.out).map(Some).wrap_err_with(unread)
 }
 
 /// Returns whether two entries mean the same machine. Two clusters may have the same names.
@@ -187,6 +190,19 @@ fn write(path: &Path, text: &str, force: bool) -> miette::Result<()> {
 }
 
 impl DiscoveredCluster {
+    /// Returns the tables of the old sites, if the cluster still has their machines.
+    fn kept_sites(&self, sites: &Sites) -> miette::Result<String> {
+        if let Some(mistake) = self.cluster.iter().flat_map(|cluster| cluster.mistakes_of_sites(sites)).next()
+        {
+            miette::bail!(
+                help = "correct the sites in the old inventory, or delete it",
+                "`--force` cannot keep the sites: {}",
+                mistake.why
+            );
+        }
+        SiteTables::text(sites).into_diagnostic()
+    }
+
     /// Keeps what only the operator knows of the cluster.
     fn keep_old_tables(&mut self, mut old: Inventory) {
         let Some(cluster) = &mut self.cluster else { return };
@@ -355,7 +371,7 @@ mod tests {
             let mut found = DiscoveredCluster { cluster: Some(*same(found)), ..DiscoveredCluster::default() };
             let args = args(&out, force);
             if let Some(old) = replaced(&args).expect("an inventory") {
-                found.keep_old_tables(old);
+                found.keep_old_tables(old.inventory);
             }
             let text = found.written(&args);
             let written = Inventory::parse(&text.expect("TOML"), "x.toml").expect("a good inventory");

@@ -1,6 +1,7 @@
 //! `netsplit explain`.
 
 mod picture;
+mod sites;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,6 +9,7 @@ use miette::{Diagnostic, GraphicalReportHandler, GraphicalTheme, NamedSource, So
 use picture::picture;
 use schemars::JsonSchema;
 use serde::Serialize;
+use sites::BySite;
 
 use super::{
     ExitCode,
@@ -69,6 +71,10 @@ pub(super) struct Explained<'a> {
     /// Which host reaches which, before and after the policy is applied.
     #[serde(skip_serializing_if = "Option::is_none")]
     reach: Option<Vec<ReachTable>>,
+    /// What this policy alone does to the packets between the sites, such as `ok` or `drop`: by the sending site, then by the receiving one.
+    /// Missing without sites.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sites: Option<BySite>,
     /// The packets that `--packet` names, and what happens to each.
     #[serde(skip_serializing_if = "Option::is_none")]
     packets: Option<&'a [PacketTrace]>,
@@ -90,6 +96,7 @@ impl<'a> Explained<'a> {
             description: &plan.description,
             plan: None,
             reach: None,
+            sites: None,
             packets: None,
         }
     }
@@ -99,10 +106,15 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     // Report an invalid packet before asking the cluster for its roles.
     let packets = args.packet.iter().map(|text| packet::parse(text)).collect::<Result<Vec<_>, _>>()?;
     let policy = args.policy.policy()?;
-    let cluster = args.policy.inventory(&policy)?;
-    let plan = args.policy.plan(&policy, cluster.as_ref())?;
+    let (cluster, sites) = args.policy.inventory(&policy)?;
+    let (plan, roles) = args.policy.plan(&policy, cluster.as_ref(), &sites)?;
     if packets.is_empty() {
-        explain_reach(args, &plan, cluster.as_ref())?;
+        let by_site = cluster
+            .as_ref()
+            .filter(|_| !sites.is_empty())
+            .map(|cluster| BySite::of(&plan, cluster, &sites, &roles));
+        let parties = parties(&roles.without_further_addresses(&plan, cluster.as_ref()), cluster.as_ref());
+        explain_reach(args, &plan, &parties, by_site.transpose().map_err(miette::Report::from_err)?)?;
     } else {
         explain_packets(args, &policy, &plan, cluster.as_ref(), &packets)?;
     }
@@ -113,12 +125,11 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     Ok(ExitCode::Success)
 }
 
-fn explain_reach(args: &Args, plan: &Plan, cluster: Option<&Inventory>) -> miette::Result<()> {
-    let parties = parties(plan, cluster);
+fn explain_reach(args: &Args, plan: &Plan, parties: &[Party], by_site: Option<BySite>) -> miette::Result<()> {
     let is_here = parties.iter().filter_map(|party| party.target.as_ref()).any(Target::is_here);
     let cuts: Result<Vec<CutStatus>, _> =
         if is_here { this_machine().call(Request::Status, TO_THE_END) } else { Ok(Vec::new()) };
-    print_reach(args, plan, &parties, cuts.as_deref().unwrap_or_default())?;
+    print_reach(args, plan, parties, cuts.as_deref().unwrap_or_default(), by_site)?;
     // Print this below the plan, where the operator sees it.
     if let Err(error) = cuts {
         say(&format!("the cuts in force cannot be read, and are left out: {}", in_a_line(&error)));
@@ -134,17 +145,25 @@ fn explain_reach(args: &Args, plan: &Plan, cluster: Option<&Inventory>) -> miett
     Ok(())
 }
 
-fn print_reach(args: &Args, plan: &Plan, parties: &[Party], cuts: &[CutStatus]) -> miette::Result<()> {
+fn print_reach(
+    args: &Args,
+    plan: &Plan,
+    parties: &[Party],
+    cuts: &[CutStatus],
+    by_site: Option<BySite>,
+) -> miette::Result<()> {
     let reached = reach_after_cuts(plan, parties, &in_force(cuts)).map_err(miette::Report::from_err)?;
     if args.format == Format::Json {
         return print_json(&Explained {
             plan: Some(&plan.nodes),
             reach: Some(reach_tables(&reached, parties)),
+            sites: by_site,
             ..Explained::new(plan)
         });
     }
+    let by_site = by_site.map(|table| format!("\n{}\n", table.in_words(width()))).unwrap_or_default();
     print(&format!(
-        "{}\n\n{}\n\n{}\n",
+        "{}\n\n{}\n\n{}\n{by_site}",
         plan.description,
         plan_table(plan, width()),
         picture(&reached, parties, width())

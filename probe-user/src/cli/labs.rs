@@ -17,7 +17,7 @@ use netsplit_judge::{
 use netsplit_lab::{Lab, LabError, LabName, Options, Settings};
 use netsplit_model::{
     causes::Failure,
-    cluster::{Healed, Inventory},
+    cluster::{Healed, Inventory, InventoryFile, Sites, lab_setting},
     events::Event,
 };
 use netsplit_report::write;
@@ -35,6 +35,8 @@ pub(super) struct Labs<'s> {
     main: Option<Main>,
     /// The operator's inventory of the main cluster, if that cluster existed already. It may say more than a lab's own inventory.
     pub(super) given: Option<Inventory>,
+    /// The sites in that inventory.
+    given_sites: Sites,
     /// Extra labs, by the needs that they meet.
     beside: Vec<(LabNeeds, Lab)>,
     /// The labs that have had a run since they were made.
@@ -52,22 +54,50 @@ struct Main {
 
 impl<'s> Labs<'s> {
     /// Uses an existing cluster. It counts as a lab only if netsplit made it and it is up.
-    pub(super) fn on(inventory: Inventory, cutting: Cutting, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
+    pub(super) fn on(
+        InventoryFile { inventory, sites }: InventoryFile,
+        cutting: Cutting,
+        stop: &'s (dyn Fn() -> bool + Sync),
+    ) -> Self {
         let lab = standing_lab(&inventory);
         let main = lab.map(|lab| Main { options: lab.options(), lab: Some(lab), ours: false });
-        Self { main, given: Some(inventory), beside: Vec::new(), used: Vec::new(), stop, cutting }
+        Self {
+            main,
+            given: Some(inventory),
+            given_sites: sites,
+            beside: Vec::new(),
+            used: Vec::new(),
+            stop,
+            cutting,
+        }
     }
 
     /// Prepares a lab that [`Labs::make_main`] makes and that is removed at the end.
     pub(super) fn of(options: Options, cutting: Cutting, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
         let main = Some(Main { lab: None, options, ours: true });
-        Self { main, given: None, beside: Vec::new(), used: Vec::new(), stop, cutting }
+        Self {
+            main,
+            given: None,
+            given_sites: Sites::new(),
+            beside: Vec::new(),
+            used: Vec::new(),
+            stop,
+            cutting,
+        }
     }
 
     /// Returns the main cluster, if it exists.
     pub(super) fn main(&self) -> Option<&Inventory> {
         let Some(main) = &self.main else { return self.given.as_ref() };
         main.lab.as_ref().map(|lab| self.given.as_ref().unwrap_or_else(|| lab.inventory()))
+    }
+
+    /// Returns the sites of the cluster with these needs.
+    pub(super) fn sites(&self, cluster: &LabNeeds) -> Sites {
+        if self.given.is_some() && *cluster == LabNeeds::default() {
+            return self.given_sites.clone();
+        }
+        self.lab(cluster).map(|lab| lab.options().sites()).unwrap_or_default()
     }
 
     /// Returns the kind of the main cluster, also before it is made.
@@ -206,7 +236,8 @@ impl ClusterPool for Labs<'_> {
         let inventory = self.inventory(cluster).unwrap_or_else(|| unreachable!("a run has a cluster"));
         let choice = job.backend.unwrap_or(self.cutting.choice);
         let cutting = Cutting { choice, ..self.cutting.clone() };
-        let cluster = Cluster { inventory, connect: &HostConnector, cutting: &cutting };
+        let connect = &HostConnector { sites: self.sites(cluster) };
+        let cluster = Cluster { inventory, connect, cutting: &cutting };
         runner::run(job.prepared, &cluster, directory, write_reports, self.stop, progress)
     }
 }
@@ -268,6 +299,12 @@ pub(super) fn like(options: &Options, needs: &LabNeeds) -> Options {
         let dynamic = needs.set.iter().filter_map(|setting| setting.parse().ok()).collect();
         let more = Settings { dynamic, tags: Vec::new() };
         like.timings = more.timings(like.timings);
+        // A scenario that says how many nodes each site has replaces the lab's machines.
+        if lab_setting::value(&needs.set, lab_setting::SITES).is_some_and(|sizes| sizes.contains('+')) {
+            like.settings.dynamic.retain(|it| {
+                ![lab_setting::NODES, lab_setting::ETCD].contains(&lab_setting::key(&it.to_string()))
+            });
+        }
         like.settings.dynamic.extend(more.dynamic);
         if let Some(system) = &mut like.system {
             system.set.extend_from_slice(&needs.set);

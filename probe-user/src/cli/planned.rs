@@ -6,13 +6,13 @@ use comfy_table::Row;
 
 use super::output::say;
 use super::{
-    agent::{look_up, refused, roles_of},
+    agent::{look_up, look_up_in_passing, refused, roles_of},
     cluster::{ClusterArgs, located, report},
 };
 use netsplit_lab::LabError;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
-    cluster::{Inventory, Target},
+    cluster::{Inventory, InventoryFile, Sites, Target},
     cut::{CutStatus, UnsupportedRule},
     document::{self, Problem},
     policy::{NodePlan, Plan, PlannedRule, Policy, Roles, RuleOptions, Targets, reject_part, resolve_asking},
@@ -50,26 +50,37 @@ impl PolicyArgs {
     }
 
     /// Returns the cluster, if the policy needs one or the command names one.
-    pub(super) fn inventory(&self, policy: &Policy) -> miette::Result<Option<Inventory>> {
+    pub(super) fn inventory(&self, policy: &Policy) -> miette::Result<(Option<Inventory>, Sites)> {
+        let Some(file) = self.file(policy)? else { return Ok((None, Sites::new())) };
+        Ok((Some(located(&file.inventory)?), file.sites))
+    }
+
+    fn file(&self, policy: &Policy) -> miette::Result<Option<InventoryFile>> {
         if !policy.needs_cluster() && !self.cluster.is_named() {
             return Ok(None);
         }
         if policy.may_name_only_hosts() && !self.cluster.is_named() {
-            let lab = self.cluster.inventory().ok().and_then(|file| Inventory::load(&file).ok());
-            let lab =
-                lab.filter(|lab| policy.names().any(|name| lab.with_lab_machines().machine(name).is_some()));
-            return lab.map(|lab| located(&lab)).transpose();
+            let lab = self.cluster.inventory().ok().and_then(|file| InventoryFile::load(&file).ok());
+            let lab = lab.filter(|lab| {
+                policy.names().any(|name| lab.inventory.with_lab_machines().machine(name).is_some())
+            });
+            return Ok(lab);
         }
         match self.cluster.inventory() {
-            Ok(file) => located(&Inventory::load(&file)?).map(Some),
+            Ok(file) => Ok(Some(InventoryFile::load(&file)?)),
             // The error of the policy itself is better: it points at the rule that needs a cluster.
             Err(LabError::NoneUp) => Ok(None),
             Err(error) => Err(report(error)),
         }
     }
 
-    /// Resolves the policy with the cluster's current roles.
-    pub(super) fn plan(&self, policy: &Policy, cluster: Option<&Inventory>) -> miette::Result<Plan> {
+    /// Resolves the policy with the cluster's current roles. Returns them, too, with all that the hosts have said.
+    pub(super) fn plan(
+        &self,
+        policy: &Policy,
+        cluster: Option<&Inventory>,
+        sites: &Sites,
+    ) -> miette::Result<(Plan, Roles)> {
         if let Some(why) = cluster.filter(|_| policy.needs_roles()).and_then(Inventory::why_no_roles) {
             miette::bail!(
                 help =
@@ -77,17 +88,30 @@ impl PolicyArgs {
                 "the policy names a role, such as `@leader`, but roles are unknown: {why}"
             );
         }
-        let mut roles = match cluster {
+        let roles = match cluster {
             Some(inventory) if policy.needs_roles() => roles_of(inventory).map_err(refused)?,
             _ => Roles::default(),
         };
+        let mut roles = roles.with_sites(sites.clone());
         let targets = Targets { cluster, local: self.on.clone() };
         let plan = resolve_asking(policy, &targets, &mut roles, look_up);
         roles.unknown_ways().iter().for_each(|doubt| say(doubt));
-        plan.map_err(|error| {
+        plan.map(|plan| (plan, roles)).map_err(|error| {
             self.at_part(error.origin, "cannot be resolved", &error.why(), &error.fix())
                 .unwrap_or_else(|| error.into())
         })
+    }
+
+    /// Names the addresses of machines that a plan leaves open.
+    pub(super) fn warn_of_open_addresses(
+        &self,
+        policy: &Policy,
+        plan: &Plan,
+        cluster: Option<&Inventory>,
+        roles: &Roles,
+    ) {
+        let targets = Targets { cluster, local: self.on.clone() };
+        roles.open_addresses(policy, plan, &targets, look_up_in_passing).iter().for_each(|line| say(line));
     }
 
     /// Converts a cut's error. If a backend refuses a rule, the error shows the rule in the policy.

@@ -32,11 +32,16 @@ use super::{
 use netsplit_judge::{
     crew::{ClusterPool, GoOn},
     runner::{Cluster, run as run_scenario},
-    scenario::PreparedScenario,
+    scenario::{LabNeeds, PreparedScenario},
     suite::{Suite, SuiteOptions, run as run_suite},
     verdict::RunResult,
 };
-use netsplit_model::{agent::Agent, cluster::Inventory, cut::BackendChoice, visible::visible};
+use netsplit_model::{
+    agent::Agent,
+    cluster::{Inventory, InventoryFile},
+    cut::BackendChoice,
+    visible::visible,
+};
 use netsplit_report::{Paint, closing, details, main_timeline, suite::write as write_suite, terminal};
 
 pub(super) use briefing::DryRun;
@@ -139,7 +144,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     }
     args.cluster.refuse_mistakes(suite.scenarios())?;
     if args.preview.dry_run {
-        let mut cluster = args.cluster.inventory()?;
+        let InventoryFile { inventory: mut cluster, sites } = args.cluster.inventory()?;
         if cluster.lab.is_none() {
             fit(&mut suite, &mut cluster, None)?;
         } else {
@@ -150,7 +155,13 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
                 installed::keep_runnable(&mut suite, &lab.options())?;
             }
         }
-        return dry_run(suite.scenarios(), &cluster, &args.cluster.cutting(args.backend)?, args.format);
+        return dry_run(
+            suite.scenarios(),
+            &cluster,
+            sites,
+            &args.cluster.cutting(args.backend)?,
+            args.format,
+        );
     }
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
@@ -163,8 +174,12 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
         fit(&mut suite, cluster, reserved.as_deref())?;
     }
     let is_one_run = args.single() && suite.sections.iter().all(|one| one.title.is_none());
-    if !is_one_run && let Some(main) = labs[0].options() {
-        installed::keep_runnable(&mut suite, main)?;
+    if let Some(main) = labs[0].options() {
+        if is_one_run {
+            main.check_installed().map_err(report)?;
+        } else {
+            installed::keep_runnable(&mut suite, main)?;
+        }
     }
     if !args.cluster.agrees(suite.scenarios(), &labs, reserved.as_deref())? {
         return Ok(ExitCode::Interrupted);
@@ -228,7 +243,8 @@ fn one(
     let Some(inventory) = labs.main() else { return Ok(ExitCode::HostCannot) };
     let directory = directory(args.out.as_deref(), &prepared.scenario().id);
     let mut progress = RunProgress::begin(prepared.scenario(), inventory.kind(), &directory, verbose);
-    let cluster = Cluster { inventory, connect: &HostConnector, cutting: &labs.cutting };
+    let connect = &HostConnector { sites: labs.sites(&LabNeeds::default()) };
+    let cluster = Cluster { inventory, connect, cutting: &labs.cutting };
     let result = run_scenario(prepared, &cluster, &directory, write_reports, stop, &mut progress)?;
     drop(progress);
     labs.clear().map_err(report)?;

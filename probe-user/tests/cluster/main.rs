@@ -29,6 +29,7 @@ mod pods;
 mod procedure;
 mod scenario;
 mod shapes;
+mod sites;
 mod store_behind_the_cut;
 mod suite;
 mod systems;

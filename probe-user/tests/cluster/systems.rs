@@ -161,7 +161,12 @@ fn etcd_loses_nothing_in_any_partition() {
     let system = write(folder.path(), "etcd.toml", &text);
     let rows = ["follower-isolated", "bridge", "leader-and-follower", "one-way", "flapping"];
     let name = Name::new("etcd0");
-    harmless_rows(&name, &rows, &["--system", system.to_str().unwrap()], &folder.path().join("others"));
+    let runs =
+        harmless_rows(&name, &rows, &["--system", system.to_str().unwrap()], &folder.path().join("others"));
+    // A follower that does not hear its leader serves nobody (etcd's issue 8129). One that is isolated is not expected to.
+    let [isolated, parted] = [0, 2].map(|row| result::<RunResult>(&runs[row]).figures.places);
+    assert!(isolated.iter().any(|place| place.cut_off > 3.0), "{isolated:?}");
+    assert!(parted.iter().all(|place| place.cut_off == 0.0), "{parted:?}");
     assert_eq!(name.labs(), [], "labs stay");
 }
 

@@ -24,6 +24,10 @@ pub const READER: &str = "reader";
 /// The beginning of the name of the client on a node's own host. The node's name follows.
 pub const BESIDE: &str = "beside-";
 
+/// The clients of all sites as one: it can write while any of them can.
+#[doc(hidden)]
+pub const ANY_SITE: &str = "any-site";
+
 /// Describes a client for readers who do not know the names of netsplit's own clients.
 pub fn client_in_words(name: &str) -> String {
     if let Some((name, group)) = name.rsplit_once(':').filter(|(_, group)| group.parse::<Word>().is_ok()) {
@@ -34,6 +38,7 @@ pub fn client_in_words(name: &str) -> String {
         (NEW_CONNECTIONS, _) => "an application that connects for each write".to_owned(),
         (PATIENT, _) => "an application without a timeout".to_owned(),
         (READER, _) => "an application that reads from standbys".to_owned(),
+        (ANY_SITE, _) => "all sites together".to_owned(),
         (_, Some(node)) => format!("a client on {node} itself"),
         (_, None) => format!("the client {name}"),
     }

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    fs, io,
+    io,
     net::IpAddr,
     path::{Path, PathBuf},
     time::Duration,
@@ -13,18 +13,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Kubernetes, LabFacts, LogLocation, Node, Observer,
-    PatroniSetup, Postgres, Protected, SshHost, Target, Timings,
+    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, InventoryFile, Kubernetes, LabFacts, LogLocation,
+    Node, Observer, PatroniSetup, Postgres, Protected, Sites, SshHost, Target, Timings,
 };
-use crate::{
-    accept::Accept,
-    clients::DeclaredClient,
-    cluster::Server,
-    secrets::{KNOWN, Secrets},
-    system::System,
-};
+use crate::{accept::Accept, clients::DeclaredClient, cluster::Server, secrets::Secrets, system::System};
 use netsplit_text::{
-    document::{self, Problem, Problems, Rejected, not_a_file_name},
+    document::{Problem, Problems, Rejected, not_a_file_name},
     libpq::Mistake,
     visible::is_hidden,
 };
@@ -143,31 +137,21 @@ impl Inventory {
 
     /// Reads a file. From then on, this process masks the inventory's secrets.
     pub fn load(path: &Path) -> Result<Self, InventoryError> {
-        let text = document::text_of_file(path)
-            .map_err(|source| InventoryError::Read { path: path.to_owned(), source })?;
-        let mut inventory = Self::parse(&text, &path.display().to_string())?;
-        inventory.system.iter_mut().for_each(|system| system.is_from(path));
-        KNOWN.learn(|secrets| secrets.add_inventory(&inventory));
-        Ok(inventory)
+        InventoryFile::load(path).map(|file| file.inventory)
     }
 
     /// Parses and validates an inventory; `name` is the file's name in errors.
     pub fn parse(text: &str, name: &str) -> Result<Self, Rejected> {
-        let check =
-            |inventory: &Self, problems: &Problems| inventory.clone().with_psql().check(text, problems);
-        document::deserialize(name, text, check).map(Self::with_psql)
+        InventoryFile::parse(text, name).map(|file| file.inventory)
     }
 
     /// Writes the whole file, or leaves the old one unchanged.
     pub fn save(&self, path: &Path) -> Result<(), InventoryError> {
-        let write = |source| InventoryError::Write { path: path.to_owned(), source };
-        let text = self.to_toml().map_err(|error| write(io::Error::other(error)))?;
-        let draft = path.with_extension("toml.new");
-        fs::write(&draft, text).and_then(|()| fs::rename(&draft, path)).map_err(write)
+        InventoryFile { inventory: self.clone(), sites: Sites::new() }.save(path)
     }
 
     /// Returns the file's text. It has no default value of a key that the cluster's kind does not use.
-    fn to_toml(&self) -> Result<String, toml::ser::Error> {
+    pub(super) fn to_toml(&self) -> Result<String, toml::ser::Error> {
         if self.profile().knows(Server::Patroni) {
             return toml::to_string_pretty(self);
         }
@@ -278,7 +262,7 @@ impl Inventory {
     }
 
     /// Reports values that no inventory may have.
-    fn check(&self, text: &str, problems: &Problems) {
+    pub(super) fn check(&self, text: &str, problems: &Problems) {
         let report =
             |message: String, help: &str, value: &str| problems.report_near(text, value, message, help);
         if self.nodes.is_empty() {
@@ -371,6 +355,8 @@ pub fn healing_patience(cluster: Option<&Inventory>) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     const GOOD: &str = r#"

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::HaproxyChecks;
+use crate::system::Word;
 
 /// The names that PostgreSQL's nodes can have in a lab.
 pub const NODE_NAMES: [&str; 7] = ["pg1", "pg2", "pg3", "pg4", "pg5", "pg6", "pg7"];
@@ -23,6 +24,15 @@ pub const PGBOUNCER: &str = "cluster.pgbouncer";
 /// The round trip among the machines of PostgreSQL and etcd, such as `20ms`. `cluster.round_trip.pg1.pg3` is that of one pair.
 pub const ROUND_TRIP: &str = "cluster.round_trip";
 
+/// The number of sites, or the number of nodes in each, such as `2+2+0`.
+#[doc(hidden)]
+pub const SITES: &str = "cluster.sites";
+/// The beginning of a key with the machines of one site, as in `cluster.site.east=pg1+pg3+dcs`. Such keys replace [`SITES`].
+#[doc(hidden)]
+pub const SITE: &str = "cluster.site.";
+/// The round trip between machines in different sites.
+#[doc(hidden)]
+pub const SITES_ROUND_TRIP: &str = "cluster.round_trip.sites";
 /// Whether `HAProxy` ends its sessions to a server that it marks as down. The default is `true`.
 pub const SHUTDOWN_SESSIONS: &str = "haproxy.shutdown_sessions";
 
@@ -97,6 +107,17 @@ fn check_own(key: &str, value: &str) -> Result<(), String> {
             (value.parse::<u16>().is_ok(), "write whole seconds, or 0 for no limit")
         }
         ["cluster", "nodes"] => (matches!(value.parse(), Ok(2..=7_u8)), "Patroni's lab has 2 to 7 nodes"),
+        ["cluster", "sites"] => (
+            sizes_of_sites(value, None).is_some(),
+            "write 2 or 3, or the nodes of each of two or three sites, as in `2+1`; a site with 0 has only a member of etcd",
+        ),
+        ["cluster", "site", name] => {
+            name.parse::<Word>()?;
+            (are_machines(&value.split('+').collect::<Vec<_>>()), "name its machines, as in `pg1+pg3+dcs`")
+        }
+        ["cluster", "round_trip", "sites"] => {
+            (round_trip_ms(value).is_some(), "write whole milliseconds, from `0ms` to `500ms`")
+        }
         ["cluster", "pgbouncer"] => (value.parse::<bool>().is_ok(), "write `true` or `false`"),
         ["cluster", "etcd"] => (
             are_machines(&value.split('+').collect::<Vec<_>>()),
@@ -107,7 +128,7 @@ fn check_own(key: &str, value: &str) -> Result<(), String> {
         }
         _ => {
             return Err(format!(
-                "use `{NODES}`, `{ETCD}`, `{PGBOUNCER}`, `{ROUND_TRIP}`, `{ROUND_TRIP}.pg1.pg2`, `{ROUTE}` or `{CONNECT_TIMEOUT}`"
+                "use `{NODES}`, `{ETCD}`, `{SITES}`, `{PGBOUNCER}`, `{ROUND_TRIP}`, `{ROUND_TRIP}.pg1.pg2`, `{ROUTE}` or `{CONNECT_TIMEOUT}`"
             ));
         }
     };
@@ -117,6 +138,27 @@ fn check_own(key: &str, value: &str) -> Result<(), String> {
 /// Reads the value of [`ROUND_TRIP`]. With a longer one, a lab's etcd would not keep a leader.
 pub fn round_trip_ms(value: &str) -> Option<u16> {
     value.strip_suffix("ms")?.parse().ok().filter(|ms| *ms <= 500)
+}
+
+/// Reads the value of [`SITES`], and returns the number of nodes in each site. A number of sites shares `nodes`, or has one in each.
+#[doc(hidden)]
+pub fn sizes_of_sites(value: &str, nodes: Option<u8>) -> Option<Vec<u8>> {
+    let numbers: Vec<u8> =
+        value.split('+').map(|it| it.parse().ok().filter(|it| *it <= 9)).collect::<Option<_>>()?;
+    match numbers[..] {
+        [sites @ (2 | 3)] => {
+            let nodes = nodes.unwrap_or(sites);
+            Some((0..sites).map(|place| nodes / sites + u8::from(place < nodes % sites)).collect())
+        }
+        [_, _] | [_, _, _] => Some(numbers),
+        _ => None,
+    }
+}
+
+/// Returns whether a setting is about sites. The lab of every system takes those.
+#[doc(hidden)]
+pub fn is_of_sites(setting: &str) -> bool {
+    [SITES, SITES_ROUND_TRIP].contains(&key(setting))
 }
 
 #[cfg(test)]

@@ -33,12 +33,7 @@ impl Inventory {
     /// Returns the inventory with a lab's machines `ha` and `dcs`, which a lab's file does not name. Their namespaces are named as those of
     /// the nodes are.
     pub fn with_lab_machines(&self) -> Cow<'_, Self> {
-        let prefix =
-            self.nodes.first().filter(|_| self.lab.is_some()).and_then(|node| match &node.transport {
-                Target::Netns(name) => name.strip_suffix(&node.name),
-                _ => None,
-            });
-        let Some(prefix) = prefix else { return Cow::Borrowed(self) };
+        let Some(prefix) = self.lab_prefix() else { return Cow::Borrowed(self) };
         let machine = |server: Server, address| {
             let name = server.own_machine()?;
             Some(Node::new(name, Target::Netns(format!("{prefix}{name}")), address))
@@ -52,6 +47,20 @@ impl Inventory {
             haproxy.on.extend(machine(Server::Haproxy, haproxy.primary.ip()));
         }
         Cow::Owned(all)
+    }
+
+    /// Returns the beginning of the names of a lab's namespaces.
+    fn lab_prefix(&self) -> Option<&str> {
+        let node = self.nodes.first().filter(|_| self.lab.is_some())?;
+        let Target::Netns(name) = &node.transport else { return None };
+        name.strip_suffix(&node.name)
+    }
+
+    /// Returns the name of a host, if it is a machine of this lab.
+    #[doc(hidden)]
+    pub fn name_in_lab<'t>(&self, host: &'t Target) -> Option<&'t str> {
+        let Target::Netns(name) = host else { return None };
+        name.strip_prefix(self.lab_prefix()?)
     }
 
     /// Says that no machine has this name, with the fix.

@@ -3,6 +3,7 @@
 mod addresses;
 mod endpoints;
 mod haproxy;
+mod hosts;
 mod inventory;
 mod kubernetes;
 pub mod lab_setting;
@@ -11,6 +12,7 @@ mod misplaced;
 mod node;
 mod patroni;
 mod protected;
+pub(crate) mod site;
 mod target;
 
 pub use addresses::{PodAddresses, replace_addresses};
@@ -30,6 +32,8 @@ pub use patroni::{
     },
 };
 pub use protected::{Protected, ProtectedError};
+#[doc(hidden)]
+pub use site::{InventoryFile, Site, SiteMistake, SiteTables, Sites};
 pub use target::{SshHost, Target, TargetError, endpoint_address};
 
 /// What is known of a cluster's settings. It decides which steps and expectations are for the cluster (`when`).

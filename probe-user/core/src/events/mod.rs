@@ -21,6 +21,7 @@ mod kind;
 mod kubernetes;
 mod patroni;
 mod pgbouncer;
+mod places;
 mod postgres;
 mod server;
 mod state;
@@ -45,6 +46,8 @@ pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
 pub use patroni::{ClusterMember, ClusterView, LogEntry, LogUnread, MemberList, RestState, UNREAD_LOG};
 pub use pgbouncer::PoolerState;
+#[doc(hidden)]
+pub use places::{CutLink, CutLinks, Host, HostRuns, Hosts};
 pub use postgres::{
     Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, SmartShutdown, Standbys, Streaming,
     WalPosition, WalReceiver, inside_in_words,
@@ -174,6 +177,12 @@ kinds! {
     ServerLine(ServerLine),
     /// The settings that were in force when the run began.
     Configured(Configured),
+    /// The hosts of the run, with their sites. There is one such event, before the first step.
+    #[doc(hidden)]
+    Hosts(Hosts),
+    /// The links between these hosts that a cut hits. There is one such event for each cut.
+    #[doc(hidden)]
+    CutLinks(CutLinks),
 }
 
 /// A payload with its place in [`Observation`].

@@ -2,11 +2,15 @@
 
 mod error;
 mod except;
+mod further;
 mod lookup;
 #[cfg(test)]
 mod named;
 mod outside;
 mod room;
+mod site;
+#[cfg(test)]
+mod site_tests;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -26,7 +30,7 @@ use std::{
 use ipnet::IpNet;
 
 use super::{LOOPBACK, NodePlan, Peer, Plan, PlannedRule, Policy, Port, PortRange, Role, Roles, Rule, Terms};
-use crate::cluster::{Inventory, Node, Server, Store, Target};
+use crate::cluster::{Inventory, Node, Server, Sites, Store, Target};
 use targets::RuleTarget;
 
 /// Resolves a policy.
@@ -44,6 +48,8 @@ pub fn resolve(policy: &Policy, targets: &Targets<'_>, roles: &Roles) -> Result<
         planned.extend(placed(rule, &of_rules, roles).map_err(at(rule.terms.origin))?);
     }
     for topology in &policy.topologies {
+        // A site can have these machines, so there they are machines like all others.
+        let targets = if topology.shape.roles().any(Role::is_site) { &of_rules } else { targets };
         for rule in topology.rules(targets, roles).map_err(at(topology.terms.origin))? {
             planned.extend(placed(&rule, targets, roles).map_err(at(rule.terms.origin))?);
         }
@@ -65,7 +71,7 @@ pub fn resolve(policy: &Policy, targets: &Targets<'_>, roles: &Roles) -> Result<
 fn placed<'a>(
     rule: &Rule,
     targets: &'a Targets<'_>,
-    roles: &Roles,
+    roles: &'a Roles,
 ) -> Result<Vec<(RuleTarget<'a>, PlannedRule)>, Why> {
     let narrowed = to_api_server(rule, targets);
     let rule = narrowed.as_ref().unwrap_or(rule);
@@ -87,7 +93,10 @@ fn placed<'a>(
             placed.extend(plain.into_iter().map(|planned| (target, planned)));
         }
     }
-    if !placed.is_empty() {
+    // Only a look-up shows the addresses of a client's host.
+    let is_unknown = |peer: &Peer| matches!(peer, Peer::Node(Role::ClientOf(_) | Role::FurtherAddresses));
+    let peers = &rule.terms.peers;
+    if !placed.is_empty() || roles.answers.is_none() && !peers.is_empty() && peers.iter().all(is_unknown) {
         return Ok(placed);
     }
     if !rule.terms.except.0.is_empty() {
@@ -138,6 +147,10 @@ fn prefixes_of(
     for peer in &rule.peers {
         match peer {
             Peer::Prefix(prefix) => prefixes.push(*prefix),
+            Peer::Node(Role::FurtherAddresses) => {}
+            Peer::Node(named @ Role::ClientOf(_)) => {
+                prefixes.extend(client_of(named, rule, own, targets, roles)?);
+            }
             Peer::Node(named) if targets.looks_up(named) => {
                 let addresses = roles.addresses_of(named, own.target).map_err(|why| targets.mistyped(why))?;
                 prefixes.extend(addresses.into_iter().map(IpNet::from));
@@ -162,6 +175,9 @@ fn prefixes_of(
                         reached.push(&node.name);
                     }
                 }
+                if named.is_site() {
+                    prefixes.extend(client_of(named, rule, own, targets, roles)?);
+                }
             }
         }
     }
@@ -171,6 +187,16 @@ fn prefixes_of(
             .into_iter()
             .filter(|way| way.nodes.iter().all(|node| reached.contains(&node)));
         prefixes.extend(ways.flat_map(|way| way.addresses).map(IpNet::from));
+    }
+    if let Some(cluster) = targets.cluster.filter(|_| rule.has_all_addresses()) {
+        // A rule that writes an address means that address.
+        let is_written = |address: IpAddr| rule.peers.contains(&Peer::Prefix(address.into()));
+        for machine in cluster.machines().into_iter().filter(|it| !own.is(it) && !is_written(it.address)) {
+            if prefixes.contains(&machine.address.into()) {
+                let further = roles.further_addresses(&machine.transport, own.target, cluster)?;
+                prefixes.extend(further.into_iter().map(IpNet::from));
+            }
+        }
     }
     let mut seen = HashSet::new();
     prefixes.retain(|prefix| seen.insert(*prefix));
@@ -186,6 +212,29 @@ fn prefixes_of(
         }
     }
     Ok(Some(prefixes))
+}
+
+/// Returns the addresses of the host of a site's client. There are none if that is a machine of the cluster, or without look-ups.
+fn client_of(
+    site: &Role,
+    rule: &Terms<Peer, Port>,
+    own: &RuleTarget<'_>,
+    targets: &Targets<'_>,
+    roles: &Roles,
+) -> Result<Vec<IpNet>, Why> {
+    let cluster = targets.cluster_for(site)?;
+    let (name, site) = roles.site_of(site, cluster)?;
+    let Some(host) = site.client_host(cluster).filter(|host| *host != own.target && roles.answers.is_some())
+    else {
+        return Ok(Vec::new());
+    };
+    // Without an answer, the cut would leave this host out silently.
+    roles.found(host, Lookup::Addresses, &Role::ClientOf(name))?;
+    let addresses = roles.further_addresses(host, own.target, cluster)?.into_iter();
+    Ok(addresses
+        .filter(|it| rule.has_all_addresses() || !further::is_link_local(*it))
+        .map(IpNet::from)
+        .collect())
 }
 
 /// Returns the addresses that a node has for itself on `lo`.
@@ -261,10 +310,17 @@ impl Policy {
     /// Returns why the policy can never be resolved on this cluster, whichever node leads, and the fix. So a run can be refused before it
     /// begins.
     pub fn impossible_on(&self, cluster: &Inventory) -> Option<String> {
+        // An `Inventory` does not say which sites there are.
+        if self.names_a_site() { None } else { self.impossible_with_sites(cluster, &Sites::new()) }
+    }
+
+    /// Does the same for a cluster with these sites.
+    #[doc(hidden)]
+    pub fn impossible_with_sites(&self, cluster: &Inventory, sites: &Sites) -> Option<String> {
         let targets = Targets { cluster: Some(cluster), local: Target::Local };
         let mut first = None;
         for roles in possible_roles(cluster) {
-            let Err(error) = resolve(self, &targets, &roles) else { return None };
+            let Err(error) = resolve(self, &targets, &roles.with_sites(sites.clone())) else { return None };
             // Only the hosts know whether a name has an address.
             if error.needs_a_host() {
                 return None;
@@ -293,6 +349,7 @@ fn possible_roles(cluster: &Inventory) -> Vec<Roles> {
                 nofailover: cluster.patroni.nofailover.clone(),
                 without_data: BTreeSet::new(),
                 answers: None,
+                sites: Sites::new(),
                 store_leader: Some(leader.clone()),
                 of_groups: cluster.groups().iter().map(|group| (*group, old_leader.clone())).collect(),
             }));

@@ -9,7 +9,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::resolve::Answers;
-use crate::{cluster::Pod, system::Word};
+use crate::{
+    cluster::{Pod, Sites},
+    system::Word,
+};
 use netsplit_text::{
     document::{Reported, Value, did_you_mean},
     schema::{named, one_or_more},
@@ -63,6 +66,21 @@ pub enum Role {
     Container(String),
     /// A list in `node`: all that its entries mean. It has two or more, and none of them is a list or `local`.
     Several(Vec<Self>),
+    /// `@site:NAME`: all machines of a site, and the host of its client.
+    #[doc(hidden)]
+    Site(Word),
+    /// `@leader-site`: the site of the leader. While no node leads, that of the last one.
+    #[doc(hidden)]
+    LeaderSite,
+    /// `@other-site`: one site that did not have the leader when the run's first cut or action began.
+    #[doc(hidden)]
+    OtherSite,
+    /// Only as a peer: the host of a site's client.
+    #[doc(hidden)]
+    ClientOf(Word),
+    /// Only as a peer: all further addresses of the machines among the other peers. A file says `all_addresses = true`.
+    #[doc(hidden)]
+    FurtherAddresses,
 }
 
 /// The place that names a role. It decides which roles are allowed.
@@ -81,7 +99,7 @@ pub enum Namer {
 use Namer::{Action, Expectation, Policy, Step};
 
 /// The roles with their words, and the places that can name them.
-const WORDS: [(&str, Role, &[Namer]); 15] = [
+const WORDS: [(&str, Role, &[Namer]); 17] = [
     ("@leader", Role::Leader, &[Policy, Action, Step, Expectation]),
     ("@old-leader", Role::OldLeader, &[Action, Step, Expectation]),
     ("@new-leader", Role::NewLeader, &[Action, Step, Expectation]),
@@ -94,6 +112,8 @@ const WORDS: [(&str, Role, &[Namer]); 15] = [
     ("@etcd-leader", Role::StoreLeader, &[Policy, Step]),
     ("@haproxy", Role::Haproxy, &[Policy, Step]),
     ("@source", Role::Source, &[Policy]),
+    ("@leader-site", Role::LeaderSite, &[Policy, Step]),
+    ("@other-site", Role::OtherSite, &[Policy, Step]),
     // Where a policy can name these two depends on the key.
     ("*", Role::All, &[Step, Expectation]),
     ("local", Role::Local, &[]),
@@ -128,6 +148,9 @@ impl Role {
     /// Returns the role that a word or its synonym means there, in upper or lower case.
     pub fn known(text: &str, namer: Namer) -> Option<Self> {
         let text = text.to_ascii_lowercase();
+        if let Some(site) = text.strip_prefix("@site:") {
+            return site.parse().ok().map(Self::Site).filter(|_| matches!(namer, Policy | Step));
+        }
         if let Some((leader, group)) = text.split_once(':') {
             Self::known(leader, namer).filter(|role| *role == Self::Leader)?;
             return group.parse().ok().map(Self::LeaderOf);
@@ -194,6 +217,12 @@ impl Role {
         matches!(self, Self::Dcs | Self::Haproxy | Self::Source)
     }
 
+    /// Returns whether the role means a whole site.
+    #[doc(hidden)]
+    pub fn is_site(&self) -> bool {
+        matches!(self, Self::Site(_) | Self::LeaderSite | Self::OtherSite)
+    }
+
     /// Returns whether it can only be a rule's peer, and needs no inventory.
     pub(super) fn is_only_a_peer(&self) -> bool {
         matches!(self, Self::Kubelet | Self::Service(_) | Self::Container(_))
@@ -249,6 +278,9 @@ impl fmt::Display for Role {
             Self::Name(name) => f.pad(name),
             Self::Service(service) => f.pad(&format!("service:{service}")),
             Self::Container(name) => f.pad(&format!("container:{name}")),
+            Self::Site(site) => f.pad(&format!("@site:{site}")),
+            Self::ClientOf(site) => f.pad(&format!("the client of @site:{site}")),
+            Self::FurtherAddresses => f.pad("all their addresses"),
             Self::LeaderOf(group) => f.pad(&format!("@leader:{group}")),
             Self::Several(roles) => f.pad(&roles.iter().map(Self::to_string).collect::<Vec<_>>().join(", ")),
             role => f.pad(WORDS.iter().find(|(_, known, _)| known == role).map_or("", |(word, ..)| word)),
@@ -285,6 +317,9 @@ pub struct Roles {
     /// What [`resolve_asking`](super::resolve_asking) has found out at that moment.
     #[serde(skip)]
     pub(crate) answers: Option<Answers>,
+    /// The sites of the cluster.
+    #[serde(skip)]
+    pub(crate) sites: Sites,
 }
 
 impl Roles {
@@ -358,7 +393,12 @@ impl Roles {
             Role::Several(roles) => {
                 among(&|node| roles.iter().any(|role| self.nodes(role, nodes).contains(&node)))
             }
-            Role::Local
+            Role::Site(_)
+            | Role::LeaderSite
+            | Role::OtherSite
+            | Role::ClientOf(_)
+            | Role::FurtherAddresses
+            | Role::Local
             | Role::Dcs
             | Role::Haproxy
             | Role::Source

@@ -124,6 +124,9 @@ impl SystemFile {
 impl System {
     /// Gives a variable of `env` another value. The setting is `NAME=VALUE`. The error names the fix.
     pub fn set(&mut self, setting: &str) -> Result<(), String> {
+        if crate::cluster::lab_setting::is_of_sites(setting) {
+            return crate::cluster::lab_setting::check(setting);
+        }
         let (name, value) = setting.split_once('=').unwrap_or((setting, ""));
         if let Some(known) = self.env.get_mut(name) {
             value.clone_into(known);

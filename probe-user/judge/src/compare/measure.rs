@@ -154,6 +154,7 @@ pub(super) const OF_ALL_CLIENTS: &[Measure] = &[
     measure("outage_anywhere", "longest wait of any client", Seconds, |of| {
         known(of.all_clients.as_ref().and_then(|all| all.outage_anywhere_s))
     }),
+    measure("stranded", "a place was stranded", Seconds, |of| known(of.stranded_s)),
     measure("stalest_read", "stalest read", Seconds, |of| {
         known(of.all_clients.as_ref().and_then(|all| all.stalest_read_s))
     }),

@@ -12,7 +12,7 @@ use netsplit_model::{cluster::Inventory, events::Environment};
 
 /// All measures, in the order of the reports: RTO, RPO and split brain come first.
 pub const MEASURES: &[Measure] =
-    &joined::<26>(&[FIGURES, COURSE, postgres::MEASURES, patroni::MEASURES, OF_ALL_CLIENTS, SPEED]);
+    &joined::<27>(&[FIGURES, COURSE, postgres::MEASURES, patroni::MEASURES, OF_ALL_CLIENTS, SPEED]);
 
 /// Returns the measures that runs in this environment can have.
 pub(super) fn measures(on: Option<&Environment>) -> Vec<Measure> {

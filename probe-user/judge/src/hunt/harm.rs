@@ -72,6 +72,12 @@ impl Harm {
             (HarmKind::SplitBrain, splitting(&in_order(worst(2)), hunted))
         } else if figures.outage.accepted == Accepted::No {
             (HarmKind::Outage, blocking(&in_order(worst(0))))
+        } else if figures
+            .stranded
+            .as_ref()
+            .is_some_and(|it| it.limit.or(figures.outage.limit).is_some_and(|most| it.value > Some(most)))
+        {
+            (HarmKind::Outage, "A place was stranded: it could not write, while others could".to_owned())
         } else if has_lost_elsewhere(result) {
             (
                 HarmKind::LostWrites,

@@ -12,7 +12,7 @@ use netsplit_model::{
 use netsplit_patroni::is_as_expected;
 use netsplit_scenario::{ActionStep, Scenario, StepContext, StepKind};
 
-/// The nodes that `@replica` and `@sync` meant in the last step that disturbed them.
+/// The nodes that `@replica`, `@sync` and `@leader-site` meant in the last step that disturbed them.
 ///
 /// A fault changes these groups: a manager replaces a synchronous standby that is paused. The step that ends the fault means the same nodes.
 #[derive(Default)]
@@ -29,8 +29,10 @@ impl Disturbed {
         let mut all = Vec::new();
         for role in node.entries() {
             let earlier = self.0.get(role).filter(|_| act.action.restores()).cloned();
-            let names = earlier.map_or_else(|| context.names_of(role), Ok)?;
-            if matches!(role, Role::Replica | Role::Sync | Role::StoreLeader) && !act.action.restores() {
+            let names = earlier.map_or_else(|| act.machines_for(role, context), Ok)?;
+            if matches!(role, Role::Replica | Role::Sync | Role::StoreLeader | Role::LeaderSite)
+                && !act.action.restores()
+            {
                 self.0.insert(role.clone(), names.clone());
             }
             for name in names.into_iter().map(Some) {

@@ -71,7 +71,7 @@ pub(super) fn refusal(not_working: &[String], inventory: &Inventory, events: &[E
     });
     Some(format!(
         "the client `{name}` does not work on the healthy cluster, so the run did not start: {why}. Correct its `connect` or `from` in \
-         [[clients]]"
+         [[clients]], or in its site"
     ))
 }
 

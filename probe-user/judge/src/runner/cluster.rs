@@ -2,7 +2,7 @@
 
 use netsplit_model::{
     agent::{Agent, Refused},
-    cluster::{Inventory, Protected},
+    cluster::{Inventory, Protected, Sites},
     cut::BackendChoice,
     events::EventSink,
 };
@@ -24,6 +24,12 @@ pub trait Connect {
     /// Returns the cluster with the addresses that its machines have now. Only pods change theirs.
     fn locate(&self, cluster: &Inventory) -> Result<Inventory, Refused> {
         Ok(cluster.clone())
+    }
+
+    /// Returns the sites of the cluster.
+    #[doc(hidden)]
+    fn sites(&self) -> Sites {
+        Sites::new()
     }
 }
 

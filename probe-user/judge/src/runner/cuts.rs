@@ -11,7 +11,8 @@ use netsplit_model::{
     causes::in_a_line,
     clock::BootInstant,
     cut::{self, Cut, CutId, CutStatus, TcFlavour},
-    events::{Applied, Event, Reverted, Source, Trouble},
+    events::{Applied, CutLinks, Event, Reverted, Source, Trouble},
+    explain::{links, parties_of},
     policy::{NodePlan, Plan},
     proof::{PlannedEdge, planned_edges},
 };
@@ -46,7 +47,8 @@ impl<'run> Cuts<'run> {
     /// Applies a plan, and keeps the cut under this name.
     pub(super) fn apply(&mut self, name: &str, located: &Located, lease: Duration) -> Result<(), Refused> {
         let (Located { plan, inventory, addresses, .. }, cutting) = (located, self.cluster.cutting);
-        let mut edges = planned_edges(plan, Some(inventory), &self.in_force());
+        let named = located.roles.without_further_addresses(plan, Some(inventory));
+        let mut edges = planned_edges(&named, Some(inventory), &self.in_force());
         // A pod that is not there can neither send nor get a probe.
         edges.retain(|edge| !addresses.missing().contains(&edge.peer.as_str()));
         let protect = cutting.protect.iter().chain(&inventory.protect).filter(|_| !cutting.cut_protected);
@@ -72,6 +74,15 @@ impl<'run> Cuts<'run> {
             place,
         });
         self.record_applied(&cut, plan, &edges);
+        let hosts = inventory.hosts(&self.cluster.connect.sites());
+        if let Ok(links) = links(plan, &parties_of(&hosts, inventory, plan, &located.roles)) {
+            self.recorder.sink().send(Event::now(
+                None,
+                Source::Cut,
+                None,
+                CutLinks { cut: cut.id.to_string(), links },
+            ));
+        }
         for doubt in located.doubts() {
             self.recorder.sink().send(Event::now(None, Source::Cut, None, Trouble(doubt)));
         }

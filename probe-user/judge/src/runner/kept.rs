@@ -8,7 +8,7 @@ use crate::{
     verdict::{INVENTORY, SCENARIO},
 };
 use netsplit_model::{
-    cluster::Inventory,
+    cluster::{Inventory, InventoryFile, Sites},
     secrets::{KNOWN, Secrets},
 };
 use netsplit_scenario::{Check, Condition, Scenario, StepKind};
@@ -19,6 +19,7 @@ pub(super) fn begin(
     directory: &Path,
     scenario: &Scenario,
     inventory: &Inventory,
+    sites: Sites,
 ) -> Result<(Recorder, Scenario), RunError> {
     let mut secrets = Secrets::default();
     secrets.add_inventory(inventory);
@@ -30,7 +31,9 @@ pub(super) fn begin(
         Recorder::masking(directory, Arc::new(secrets))?.filtering_logs(searched_in_logs(scenario));
     let path = directory.join(SCENARIO);
     fs::write(&path, &kept.text).map_err(|source| RunError::Keep { path, source })?;
-    inventory.clone().without_passwords().save(&directory.join(INVENTORY))?;
+    InventoryFile { inventory: inventory.clone(), sites }
+        .without_passwords()
+        .save(&directory.join(INVENTORY))?;
     Ok((recorder, kept))
 }
 

@@ -56,7 +56,7 @@ use netsplit_model::{
     causes::{Failure, full_disk, in_a_line},
     clock::{BootInstant, sleep},
     cluster::{Inventory, InventoryError, Observer},
-    events::{Configured, Event, EventSink, StepMark, Trouble},
+    events::{Configured, Event, EventSink, Hosts, StepMark, Trouble},
     policy::Roles,
 };
 use netsplit_record::{in_order, outdated_cuts};
@@ -140,7 +140,8 @@ fn run_with(
 ) -> Result<RunResult, RunError> {
     let (mut masked, mut stalls) = (None, None);
     let begin = |inventory: &Inventory| {
-        let (recorder, scenario) = kept::begin(directory, prepared.scenario(), inventory)?;
+        let (recorder, scenario) =
+            kept::begin(directory, prepared.scenario(), inventory, cluster.connect.sites())?;
         (masked, stalls) = (Some(scenario), Some(stalls::watch(recorder.sink())));
         Ok::<_, RunError>(recorder)
     };
@@ -193,7 +194,10 @@ fn record<E>(
     let sink = recorder.sink();
     let agent = located.as_ref().map_err(Clone::clone).and_then(|_| connector.connect(cluster, &sink));
     let facts = agent.as_ref().ok().and_then(|agent| agent.call(Request::Describe, TO_THE_END).ok());
-    let unmet = prepared.unmet(inventory);
+    let sites = cluster.connect.sites();
+    let mut unmet = prepared.unmet(inventory);
+    unmet
+        .extend(prepared.mistakes_with_sites(inventory, &sites).iter().map(|it| format!("{it}; {}", it.fix)));
     let asked = agent.as_ref().ok().filter(|_| !inventory.timings.is_none());
     let configured = asked.and_then(|agent| agent.call::<Configured>(Request::Settings, stop).ok());
     let (in_force, differences) =
@@ -207,6 +211,7 @@ fn record<E>(
     let cluster = &Cluster { inventory: in_force.as_ref().unwrap_or(inventory), ..*cluster };
     let environment = environment::environment(scenario, cluster.inventory, facts.unwrap_or_default());
     sink.send(event(environment));
+    sink.send(event(Hosts { hosts: inventory.hosts(&sites) }));
     if let Some(configured) = configured {
         sink.send(event(configured));
     }
@@ -305,7 +310,8 @@ fn place_observer(
     }
     // If the cluster cannot be asked, the run itself reports that.
     let agent = connector.connect(cluster, &EventSink::discard()).ok()?;
-    let roles = || agent.call::<Roles>(Request::Roles, TO_THE_END).ok();
+    let roles =
+        || Some(agent.call::<Roles>(Request::Roles, TO_THE_END).ok()?.with_sites(cluster.connect.sites()));
     let mut now = roles()?;
     // Before a node leads, it is unknown which nodes the scenario touches.
     while now.leader.is_none()

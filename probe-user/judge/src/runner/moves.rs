@@ -6,7 +6,7 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Misplaced, PodAddresses, Target},
     events::Event,
-    policy::{Plan, Policy, ResolveError, Roles, Targets, resolve, resolve_asking},
+    policy::{Found, Lookup, Plan, Policy, ResolveError, Roles, Targets, resolve, resolve_asking},
 };
 
 /// A plan, and the addresses with which it was made.
@@ -17,6 +17,12 @@ pub(super) struct Located {
     pub(super) addresses: PodAddresses,
     /// The roles, with all that the hosts have said.
     pub(super) roles: Roles,
+    /// The sentences about the addresses that the plan leaves open.
+    open: Vec<String>,
+}
+
+fn look_up(agent: &dyn Agent, on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
+    agent.call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END).map_err(|refused| in_a_line(&refused))
 }
 
 /// Resolves a policy of a run, and asks the hosts for names and ways.
@@ -27,11 +33,7 @@ pub(super) fn resolve_by(
     roles: &mut Roles,
 ) -> Result<Plan, ResolveError> {
     let targets = Targets { cluster: Some(cluster), local: Target::Local };
-    resolve_asking(policy, &targets, roles, |on, lookup| {
-        agent
-            .call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END)
-            .map_err(|refused| in_a_line(&refused))
-    })
+    resolve_asking(policy, &targets, roles, |on, lookup| look_up(agent, on, lookup))
 }
 
 impl Located {
@@ -51,7 +53,11 @@ impl Located {
             None => resolve(policy, &Targets { cluster: Some(&inventory), local: Target::Local }, &roles),
         };
         let plan = plan.map_err(|error| EarlyEnd::Failed(in_a_line(&error)))?;
-        Ok(Self { plan, inventory, addresses, roles })
+        let targets = Targets { cluster: Some(&inventory), local: Target::Local };
+        let open = agent.map(|agent| {
+            roles.open_addresses(policy, &plan, &targets, |on, lookup| look_up(agent, on, lookup))
+        });
+        Ok(Self { open: open.unwrap_or_default(), plan, inventory, addresses, roles })
     }
 
     /// Returns what a reader has to know of the ways to the nodes: those that are unknown, and those that `app` loses with its node.
@@ -66,7 +72,7 @@ impl Located {
                 "netsplit's clients run on {node}, so they also lose {way} until the cut ends; `from` in [client] names a place outside the cluster"
             )
         });
-        self.roles.unknown_ways().into_iter().chain(of_app).collect()
+        self.roles.unknown_ways().into_iter().chain(of_app).chain(self.open.clone()).collect()
     }
 
     /// Returns a pod without an address that has rules, or that rules name.

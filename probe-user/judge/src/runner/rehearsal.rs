@@ -98,6 +98,7 @@ impl<'r> Rehearsal<'r> {
                     | Role::Replica
                     | Role::Sync
                     | Role::StoreLeader
+                    | Role::LeaderSite
             )
     }
 

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use super::RunResult;
-use netsplit_model::{clients::client_in_words, clock::in_short_seconds};
+use netsplit_model::{clients::client_in_words, clock::in_short_seconds, document::in_a_row};
 use netsplit_record::{Accepted, Figure, Figures, Uncounted, WRITE_PAUSE};
 
 /// A figure with its names.
@@ -27,6 +27,7 @@ enum Unit {
 const RTO: &str = "RTO";
 const RPO: &str = "RPO";
 const SPLIT_BRAIN: &str = "split brain";
+const STRANDED: &str = "stranded";
 const DIVERGED: &str = "diverged";
 const STALE: &str = "stale reads";
 const LATENCY: &str = "latency";
@@ -37,7 +38,8 @@ const NOT_FAILED: &str = "false failures";
 const KUBERNETES: &str = "Kubernetes";
 
 /// The figures that have no limit by default.
-const UNLIMITED: [&str; 8] = [RTO, STALE, LATENCY, KUBERNETES, OUTAGES, DOWNTIME, TWICE, NOT_FAILED];
+const UNLIMITED: [&str; 9] =
+    [RTO, STRANDED, STALE, LATENCY, KUBERNETES, OUTAGES, DOWNTIME, TWICE, NOT_FAILED];
 
 /// Returns all three, in the same order for every report.
 pub fn rows(figures: &Figures) -> [InWords<'_>; 3] {
@@ -85,7 +87,34 @@ pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
     let counts = counts.into_iter().filter_map(|(name, term, figure, unit)| {
         Some(InWords { name, term, figure: figure.as_ref()?, unit })
     });
-    rows(figures).into_iter().chain(counts).chain(diverged).chain(latency).chain(more)
+    rows(figures)
+        .into_iter()
+        .chain(stranded_row(figures))
+        .chain(counts)
+        .chain(diverged)
+        .chain(latency)
+        .chain(more)
+}
+
+/// Returns the figure of stranded places, if the run had several places or a limit for it.
+#[doc(hidden)]
+pub fn stranded_row(figures: &Figures) -> Option<InWords<'_>> {
+    Some(InWords {
+        name: "a place was stranded",
+        term: STRANDED,
+        figure: figures.stranded.as_ref()?,
+        unit: Unit::Seconds,
+    })
+}
+
+/// Says which places were stranded, if any were.
+#[doc(hidden)]
+pub fn stranded_places(figures: &Figures) -> Option<String> {
+    let row = stranded_row(figures).filter(InWords::shows_stranded)?;
+    let names: Vec<_> =
+        figures.places.iter().filter(|it| it.stranded > 0.0).map(|it| it.name.as_str()).collect();
+    let verb = if names.len() > 1 { "were" } else { "was" };
+    Some(format!("{} {verb} stranded for {}", in_a_row(names, "and"), row.value()))
 }
 
 /// Lists the clients that have a number, each with that number.
@@ -134,7 +163,7 @@ pub fn lost_elsewhere_in_short(figures: &Figures) -> Option<String> {
     lost.or_else(|| sum(|met| met.seen_then_lost).map(|seen| format!("{seen} read, then lost")))
 }
 
-/// Names the harm that a run did to the data, whether or not it is acceptable.
+/// Names the harm that a run did to the data or to a place, whether or not it is acceptable.
 pub fn harms(figures: &Figures) -> Vec<&'static str> {
     let is_seen = |figure: &Figure| figure.value.is_some_and(|value| value > 0.0);
     let has_lost = is_seen(&figures.lost_writes) || figures.uncounted.iter().any(|met| met.lost_writes > 0);
@@ -144,6 +173,7 @@ pub fn harms(figures: &Figures) -> Vec<&'static str> {
         ("writes that are stored twice", figures.stored_twice.as_ref().is_some_and(is_seen)),
         ("failed writes that are stored", figures.failed_but_stored.as_ref().is_some_and(is_seen)),
         ("a split brain", is_seen(&figures.split_brain)),
+        ("a stranded place", figures.stranded.as_ref().is_some_and(is_seen)),
         ("nodes that have diverged", figures.diverged.as_ref().is_some_and(is_seen)),
         ("two holders of an address", figures.two_holders.as_ref().is_some_and(is_seen)),
     ];
@@ -207,6 +237,7 @@ impl InWords<'_> {
             RTO => ("the outage", "the outage was too long"),
             RPO => ("the lost writes", "acknowledged writes were lost"),
             SPLIT_BRAIN => ("the split brain", "two nodes were writable"),
+            STRANDED => ("whether a place was stranded", "a place was stranded for too long"),
             DIVERGED => ("whether the nodes agree", "nodes have diverged"),
             OUTAGES => ("the number of outages", "writes stopped too often"),
             DOWNTIME => ("the sum of the outages", "the outages together were too long"),
@@ -230,6 +261,17 @@ impl InWords<'_> {
     /// Returns whether it shows writes that are stored although they should not be.
     pub fn shows_surplus(&self) -> bool {
         [TWICE, NOT_FAILED].contains(&self.term) && self.figure.value > Some(0.0)
+    }
+
+    #[doc(hidden)]
+    pub fn is_about_places(&self) -> bool {
+        self.term == STRANDED
+    }
+
+    /// Returns whether it shows that a place was stranded.
+    #[doc(hidden)]
+    pub fn shows_stranded(&self) -> bool {
+        self.is_about_places() && self.figure.value > Some(0.0)
     }
 
     pub fn is_about_latency(&self) -> bool {
@@ -259,7 +301,10 @@ impl InWords<'_> {
 pub fn in_a_line(figures: &Figures) -> String {
     let is_mentioned =
         |row: &InWords<'_>| UNLIMITED.contains(&row.term) || row.needs_reason() || row.figure.value.is_none();
-    let words = all_rows(figures).filter(is_mentioned).map(|row| format!("{} {}", row.name, row.value()));
+    let is_calm = |row: &InWords<'_>| row.is_about_places() && row.figure.value == Some(0.0);
+    let words = all_rows(figures)
+        .filter(|row| is_mentioned(row) && !is_calm(row))
+        .map(|row| format!("{} {}", row.name, row.value()));
     words.chain(lost_elsewhere(figures)).collect::<Vec<_>>().join(", ")
 }
 

@@ -56,6 +56,7 @@ impl RunResult {
         let of_app = clients.iter().find(|client| client.name == APP);
         (metrics.all_clients, metrics.under_the_fault) =
             (AllClients::of(&clients, &figures), of_app.and_then(|app| app.speed.under));
+        metrics.stranded_s = figures.stranded.as_ref().and_then(|figure| figure.value);
         Self {
             schema: SCHEMA,
             outage_ended_after: figures

@@ -5,12 +5,13 @@ use std::{collections::BTreeSet, fs, io, os::unix::fs::chown, path::Path};
 use serde::Serialize;
 
 use super::{
-    Shape, config, daemon::Running, distance, etcd, haproxy, health::Probe, inventory,
-    machines::beside_patroni, pgbouncer, servers::Servers,
+    Shape, config, daemon::Running, etcd, haproxy, health::Probe, inventory, machines::beside_patroni,
+    pgbouncer, servers::Servers,
 };
 use crate::{
     LabError, LabMachine, LabView, Layout, Options, StartupStage,
     create::{BEAT, Progress, make_folders, tail},
+    distance::{self, Distances},
     layout::Machine,
     network, remove,
 };
@@ -51,7 +52,12 @@ impl Startup<'_, '_> {
         let layout = self.layout;
         network::create(layout, &self.shape.machines())?;
         self.write_files()?;
-        self.running.extend(distance::start(layout, &self.servers, self.options)?);
+        if let Some(distances) =
+            Distances::of(&self.options.settings.texts(), &self.shape.servers(), &self.shape.sites)
+        {
+            let (log, exit) = distances.start(layout, &self.servers.patroni_bin.join("python3"))?;
+            self.running.push(Running { daemon: distance::NAME.to_owned(), log, exit });
+        }
         within(&layout.target(LabMachine::Mon), || network::runtime()?.block_on(self.start()))??;
         Ok(inventory(layout, self.options))
     }
@@ -71,8 +77,12 @@ impl Startup<'_, '_> {
             self.write_json(&config::config_file(layout, host), &config)?;
         }
         self.write_json(&layout.patronictl_config(), &config::CtlConfig::new(self.shape))?;
-        let config = haproxy::config(layout, self.options);
-        self.write(&layout.home(LabMachine::Ha).join("haproxy.cfg"), &config)
+        self.shape.proxies().into_iter().try_for_each(|host| {
+            self.write(
+                &layout.on(host).home.join("haproxy.cfg"),
+                &haproxy::config(layout, self.options, host),
+            )
+        })
     }
 
     async fn start(&mut self) -> Result<(), LabError> {
@@ -87,18 +97,23 @@ impl Startup<'_, '_> {
         // If Patroni finds no etcd, it sleeps for five seconds.
         self.wait(StartupStage::Etcd, async || etcd_is_ready(&probe, &shape.etcd).await).await?;
 
-        for &host in &shape.nodes {
-            for daemon in beside_patroni(layout, &self.servers, self.options, host) {
-                self.running.push(daemon.start(layout, &self.servers)?);
-            }
-            let daemon = config::daemon(layout, &self.servers, host);
-            self.running.push(daemon.start(layout, &self.servers)?);
-        }
-        self.wait(StartupStage::Leader, async || has_leader(&probe.cluster().await.unwrap_or_default()))
-            .await?;
-        let settled = config::settled(self.options);
         let setup = self.options.settings.setup();
         let synchronous = setup.synchronous == Some(true);
+        // If the first site has several nodes, it gets the leader and its synchronous standby, as most main sites have them.
+        let main = shape.sites.first().map(|site| site.nodes.as_slice()).filter(|nodes| nodes.len() > 1);
+        let main = main.filter(|nodes| nodes.iter().all(|node| !setup.nofailover.contains(node.name)));
+        self.start_nodes(main.unwrap_or(&shape.nodes))?;
+        self.wait(StartupStage::Leader, async || has_leader(&probe.cluster().await.unwrap_or_default()))
+            .await?;
+        if let Some(main) = main {
+            self.wait(StartupStage::Replicas, async || {
+                streams(&probe.cluster().await.unwrap_or_default(), main)
+            })
+            .await?;
+            let others: Vec<_> = shape.nodes.iter().copied().filter(|node| !main.contains(node)).collect();
+            self.start_nodes(&others)?;
+        }
+        let settled = config::settled(self.options);
         self.wait(StartupStage::Replicas, async || {
             let view = probe.cluster().await.unwrap_or_default();
             streams(&view, &shape.nodes)?;
@@ -115,16 +130,30 @@ impl Startup<'_, '_> {
         self.check_version(&probe).await?;
 
         // Started last, so that its first check already finds every server in its final state.
-        self.running.push(haproxy::daemon(layout, &self.servers).start(layout, &self.servers)?);
+        for host in shape.proxies() {
+            self.running.push(haproxy::daemon(layout, &self.servers, host).start(layout, &self.servers)?);
+        }
         self.wait(StartupStage::Haproxy, async || {
             let view = probe.cluster().await.unwrap_or_default();
-            haproxy_is_ready(
-                &layout.haproxy_socket(),
-                view.leader().map_or("no node", |leader| &leader.name),
-                &setup.noloadbalance,
-            )
+            let leader = view.leader().map_or("no node", |leader| &leader.name);
+            shape
+                .proxies()
+                .into_iter()
+                .try_for_each(|host| haproxy_is_ready(layout, host, leader, &setup.noloadbalance))
         })
         .await
+    }
+
+    fn start_nodes(&mut self, nodes: &[Machine]) -> Result<(), LabError> {
+        for &host in nodes {
+            let patroni = config::daemon(self.layout, &self.servers, host);
+            for daemon in
+                beside_patroni(self.layout, &self.servers, self.options, host).into_iter().chain([patroni])
+            {
+                self.running.push(daemon.start(self.layout, &self.servers)?);
+            }
+        }
+        Ok(())
     }
 
     /// Checks that Patroni has the requested version, because the inventory will name it.
@@ -231,10 +260,19 @@ fn streams(view: &LabView, nodes: &[Machine]) -> Result<(), Pending> {
     Err(Pending { seen: view.words(), blame: ("patroni", late) })
 }
 
-fn haproxy_is_ready(socket: &Path, leader: &str, noloadbalance: &BTreeSet<String>) -> Result<(), Pending> {
-    let problems = haproxy::problems(&haproxy::servers(socket).unwrap_or_default(), leader, noloadbalance);
+fn haproxy_is_ready(
+    layout: &Layout,
+    host: Machine,
+    leader: &str,
+    noloadbalance: &BTreeSet<String>,
+) -> Result<(), Pending> {
+    let problems = haproxy::problems(
+        &haproxy::servers(&layout.on(host).haproxy_socket()).unwrap_or_default(),
+        leader,
+        noloadbalance,
+    );
     if problems.is_empty() {
         return Ok(());
     }
-    Err(Pending { seen: problems.join(", "), blame: ("haproxy", LabMachine::Ha.into()) })
+    Err(Pending { seen: problems.join(", "), blame: ("haproxy", host) })
 }

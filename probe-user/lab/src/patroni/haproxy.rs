@@ -15,7 +15,7 @@ use std::{
 };
 
 use super::{Shape, daemon::Daemon, servers::Servers};
-use crate::{LabMachine, Layout, Options, layout::Machine};
+use crate::{Layout, Options, layout::Machine};
 use netsplit_model::cluster::HaproxyChecks;
 
 pub(crate) const PRIMARY_PORT: u16 = 5000;
@@ -46,10 +46,10 @@ impl ProxyServer {
 ///
 /// Between hosts on one kernel, an ICMP refusal arrives while `connect` still runs. Linux then reports an error on the socket, but
 /// goes on connecting for a second. Without edge-triggered polling, `HAProxy` asks again all that time, and takes a whole processor.
-pub(crate) fn config(layout: &Layout, options: &Options) -> String {
+pub(crate) fn config(layout: &Layout, options: &Options, host: Machine) -> String {
     let shape = Shape::of(options);
     let checks = HaproxyChecks::of_lab(options.timings, &options.settings.texts()).lines().join("\n    ");
-    let socket = layout.haproxy_socket();
+    let socket = layout.on(host).haproxy_socket();
     let mut text = format!(
         "\
 global
@@ -94,10 +94,10 @@ listen {proxy}
     text
 }
 
-pub(crate) fn daemon(layout: &Layout, servers: &Servers) -> Daemon {
-    let config = layout.home(LabMachine::Ha).join("haproxy.cfg");
+pub(crate) fn daemon(layout: &Layout, servers: &Servers, host: Machine) -> Daemon {
+    let config = layout.on(host).home.join("haproxy.cfg");
     let args = vec!["-db".into(), "-f".into(), config.into()];
-    Daemon { name: "haproxy", host: LabMachine::Ha.into(), program: servers.haproxy.clone(), args }
+    Daemon { name: "haproxy", host, program: servers.haproxy.clone(), args }
 }
 
 /// Asks the admin socket (`show stat`) for the state of every server.
@@ -165,10 +165,10 @@ mod tests {
     #[test]
     fn checks_follow_the_timings() {
         let layout = Layout::of(&crate::LabName::default());
-        insta::assert_snapshot!(config(&layout, &Options::default()));
+        insta::assert_snapshot!(config(&layout, &Options::default(), crate::LabMachine::Ha.into()));
         let mut options = Options { timings: netsplit_model::cluster::Timings::FAST, ..Options::default() };
         options.settings.dynamic.push("haproxy.shutdown_sessions=false".parse().unwrap());
-        let fast = config(&layout, &options);
+        let fast = config(&layout, &options, crate::LabMachine::Ha.into());
         assert!(fast.contains("default-server inter 500ms fall 3 rise 2\n"), "{fast}");
         assert!(fast.contains("timeout check 1s"), "{fast}");
     }

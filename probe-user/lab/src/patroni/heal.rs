@@ -110,9 +110,13 @@ impl Lab {
                 repaired.extend(self.start_beside_patroni(host)?);
             }
         }
-        if self.pids(LabMachine::Ha).haproxy.is_none() {
-            self.start_haproxy()?;
-            repaired.push("started HAProxy".to_owned());
+        for host in self.shape().proxies().into_iter().filter(|host| self.pids_on(*host).haproxy.is_none()) {
+            self.start_haproxy_on(host)?;
+            repaired.push(if host == LabMachine::Ha.into() {
+                "started HAProxy".to_owned()
+            } else {
+                format!("started HAProxy on {host}")
+            });
         }
         Ok(())
     }
@@ -132,8 +136,15 @@ impl Lab {
                 let synchronous = self.inventory().patroni.synchronous == Some(true);
                 problems.extend(view.problems(&probe.nodes, synchronous));
                 let leader = view.leader().map_or("no node", |leader| &leader.name);
-                let servers = haproxy::servers(&self.layout().haproxy_socket()).unwrap_or_default();
-                problems.extend(haproxy::problems(&servers, leader, &self.inventory().patroni.noloadbalance));
+                for host in self.shape().proxies() {
+                    let servers =
+                        haproxy::servers(&self.layout().on(host).haproxy_socket()).unwrap_or_default();
+                    problems.extend(haproxy::problems(
+                        &servers,
+                        leader,
+                        &self.inventory().patroni.noloadbalance,
+                    ));
+                }
             }
         }
         let nodes = probe.nodes.iter().copied().map(async |host| {

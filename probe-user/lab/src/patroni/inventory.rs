@@ -15,7 +15,9 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
     let shape = Shape::of(options);
     let machine = |host: Machine| Node::new(host.name, layout.on(host).target, host.address.into());
     // `Inventory::with_lab_machines` knows the usual single member.
-    let stores = shape.stores().filter(|_| shape.etcd != [LabMachine::Dcs.into()]);
+    let stores = shape.stores().filter(|_| shape.etcd != [LabMachine::Dcs.into()] || !shape.sites.is_empty());
+    let proxies_on = shape.proxies().into_iter().filter(|_| !shape.sites.is_empty());
+    let without_postgres = |host| Node { postgres_port: 0, rest_port: 0, ..machine(host) };
     let nodes = shape.nodes.iter().map(|&host| Node {
         pgbouncer: shape
             .pgbouncer
@@ -36,12 +38,13 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
         patroni: PatroniSetup { watchdog: options.watchdog.then_some(true), ..options.settings.setup() },
         client: options.settings.client(&shape),
         etcd: EtcdEndpoints {
-            on: stores.map(|host| Node { postgres_port: 0, rest_port: 0, ..machine(host) }).collect(),
+            on: stores.map(without_postgres).collect(),
             ..EtcdEndpoints::at(shape.etcd.iter().copied().map(etcd::endpoint).collect())
         },
         haproxy: Some(HaproxyEndpoints {
             replica: Some(at(haproxy::REPLICA_PORT)),
             stats_socket: Some(layout.haproxy_socket()),
+            on: proxies_on.map(without_postgres).collect(),
             proxies: BTreeMap::from(proxies),
             ..HaproxyEndpoints::at(at(haproxy::PRIMARY_PORT))
         }),

@@ -75,7 +75,7 @@ impl Lab {
         if shape.nodes.contains(&host) {
             self.start_patroni_on(host)?;
         }
-        if host == LabMachine::Ha.into() { self.start_haproxy() } else { Ok(()) }
+        if shape.proxies().contains(&host) { self.start_haproxy_on(host) } else { Ok(()) }
     }
 
     /// Starts Patroni on a node. Patroni starts PostgreSQL, or manages the one that already runs.
@@ -112,8 +112,12 @@ impl Lab {
     }
 
     pub fn start_haproxy(&self) -> Result<(), LabError> {
+        self.start_haproxy_on(LabMachine::Ha.into())
+    }
+
+    pub(crate) fn start_haproxy_on(&self, host: Machine) -> Result<(), LabError> {
         let servers = self.servers()?;
-        haproxy::daemon(self.layout(), &servers).start(self.layout(), &servers).map(drop)
+        haproxy::daemon(self.layout(), &servers, host).start(self.layout(), &servers).map(drop)
     }
 
     pub(crate) fn servers(&self) -> Result<Servers, LabError> {
@@ -165,7 +169,9 @@ impl Lab {
             command.env("PGHOST", self.layout().on(host).socket_dir()).env("PGPORT", "5432");
         } else {
             let port = haproxy::PRIMARY_PORT.to_string();
-            command.env("PGHOST", LabMachine::Ha.address().to_string()).env("PGPORT", port);
+            let site = self.shape().sites.into_iter().find(|site| site.machines().any(|own| own == host));
+            let proxy = site.and_then(|site| site.proxy).unwrap_or(LabMachine::Ha.into());
+            command.env("PGHOST", proxy.address.to_string()).env("PGPORT", port);
         }
         Ok(command)
     }

@@ -3,7 +3,7 @@
 pub(crate) mod config;
 mod create;
 mod daemon;
-mod distance;
+
 mod etcd;
 mod haproxy;
 mod heal;

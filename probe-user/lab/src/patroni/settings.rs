@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use serde_json::{Map, Value, json};
 
 use super::{Shape, haproxy::PRIMARY_PORT};
-use crate::LabMachine;
+use crate::{LabMachine, layout::Machine};
 use netsplit_model::cluster::{Client, LabFacts, PatroniSetup, Timings, lab_setting, merge};
 
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -90,17 +90,25 @@ impl Settings {
 
     /// Returns how clients connect, if that is not the default.
     pub(crate) fn client(&self, shape: &Shape) -> Option<Client> {
-        let timeout = self.value(lab_setting::CONNECT_TIMEOUT).filter(|seconds| seconds.parse() != Ok(0_u16));
-        let timeout = timeout.map(|seconds| format!(" connect_timeout={seconds}"));
+        let is_usual = self.value(lab_setting::ROUTE) != Some("hosts") && self.connect_timeout().is_none();
+        (!is_usual).then(|| Client { connect: self.route(shape, LabMachine::Ha.into()), from: None })
+    }
+
+    fn connect_timeout(&self) -> Option<&str> {
+        self.value(lab_setting::CONNECT_TIMEOUT).filter(|seconds| seconds.parse() != Ok(0_u16))
+    }
+
+    /// Returns the connection string of clients whose `HAProxy` runs on this machine.
+    pub(crate) fn route(&self, shape: &Shape, proxy: Machine) -> String {
         let route = if self.value(lab_setting::ROUTE) == Some("hosts") {
             let hosts: Vec<_> = shape.nodes.iter().map(|host| host.address.to_string()).collect();
             let ports = vec![shape.port().to_string(); hosts.len()];
             format!("host={} port={} target_session_attrs=read-write", hosts.join(","), ports.join(","))
         } else {
-            timeout.as_ref()?;
-            format!("host={} port={PRIMARY_PORT}", LabMachine::Ha.address())
+            format!("host={} port={PRIMARY_PORT}", proxy.address)
         };
-        Some(Client { connect: route + &timeout.unwrap_or_default(), from: None })
+        route
+            + &self.connect_timeout().map(|seconds| format!(" connect_timeout={seconds}")).unwrap_or_default()
     }
 
     pub(crate) fn value(&self, key: &str) -> Option<&str> {

@@ -1,8 +1,16 @@
 //! Which machines Patroni's lab has, and what runs on each.
 
 use super::pgbouncer;
-use crate::{EtcdMembers, LabMachine, Options, Settings, layout::Machine};
-use netsplit_model::cluster::lab_setting::{ETCD, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP};
+use crate::{
+    EtcdMembers, LabMachine, Options, Settings,
+    layout::Machine,
+    sites::{self, LabSite},
+};
+use netsplit_model::cluster::lab_setting::{
+    ETCD, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP, SITE, SITES_ROUND_TRIP,
+};
+use netsplit_model::system::Word;
+use std::collections::BTreeMap;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Shape {
@@ -10,21 +18,48 @@ pub(crate) struct Shape {
     /// The machines with a member of etcd.
     pub etcd: Vec<Machine>,
     pub pgbouncer: bool,
+    pub sites: Vec<LabSite>,
 }
 
 impl Shape {
     pub(crate) fn of(options: &Options) -> Self {
-        let value = |key| options.settings.value(key);
-        let nodes: Vec<_> =
-            Machine::postgres().take(value(NODES).and_then(|it| it.parse().ok()).unwrap_or(3)).collect();
+        let (value, texts) = (|key| options.settings.value(key), options.settings.texts());
+        let count = value(NODES).and_then(|it| it.parse().ok());
+        let sizes = sites::sizes(&texts, count);
+        let count = if sizes.is_empty() { count.unwrap_or(3) } else { sizes.iter().sum() };
+        let nodes: Vec<_> = Machine::postgres().take(count.into()).collect();
         let etcd = match (value(ETCD), options.etcd) {
-            (Some(names), _) => names.split('+').filter_map(Machine::named).collect(),
+            (Some(names), _) => named(names).collect(),
+            (None, _) if !sizes.is_empty() => Machine::stores().take(sizes.len()).collect(),
             (None, EtcdMembers::One) => vec![LabMachine::Dcs.into()],
             (None, EtcdMembers::Three) => {
                 nodes.iter().copied().chain([LabMachine::Dcs.into()]).take(3).collect()
             }
         };
-        Self { nodes, etcd, pgbouncer: value(PGBOUNCER) == Some("true") }
+        let mut shape = Self { nodes, etcd, pgbouncer: value(PGBOUNCER) == Some("true"), sites: Vec::new() };
+        shape.sites = if sizes.is_empty() { named_sites(&texts) } else { shape.shared_by(&sizes) };
+        for (site, proxy) in shape.sites.iter_mut().zip(Machine::proxies()) {
+            site.proxy = site.client.map(|_| proxy);
+        }
+        shape
+    }
+
+    /// Gives the nodes to sites of these sizes. Each site gets a machine of etcd, first those without a node.
+    fn shared_by(&self, counts: &[u8]) -> Vec<LabSite> {
+        let mut sites = LabSite::sharing(counts, self.nodes.iter().copied());
+        let mut order: Vec<_> = (0..sites.len()).collect();
+        if self.stores().count() < sites.len() {
+            order.sort_by_key(|place| counts[*place] > 0);
+        }
+        for (store, place) in self.stores().zip(order.into_iter().cycle()) {
+            sites[place].stores.push(store);
+        }
+        sites
+    }
+
+    /// Returns the machines of `HAProxy`: the one for applications outside the sites, and that of each site.
+    pub(crate) fn proxies(&self) -> Vec<Machine> {
+        [LabMachine::Ha.into()].into_iter().chain(self.sites.iter().filter_map(|site| site.proxy)).collect()
     }
 
     /// Returns the machines that run only etcd.
@@ -39,7 +74,8 @@ impl Shape {
 
     pub(crate) fn machines(&self) -> Vec<Machine> {
         let always = [LabMachine::Dcs, LabMachine::Ha, LabMachine::Mon].map(Machine::from);
-        let servers = self.servers();
+        let mut servers = self.servers();
+        servers.extend(self.sites.iter().flat_map(|site| site.proxy.into_iter().chain(site.client)));
         Machine::possible().into_iter().filter(|it| always.contains(it) || servers.contains(it)).collect()
     }
 
@@ -48,18 +84,66 @@ impl Shape {
         if self.pgbouncer { pgbouncer::PORT } else { 5432 }
     }
 
+    fn check_sites(&self, settings: &Settings) -> Result<(), String> {
+        if self.sites.is_empty() {
+            let fix = "a round trip between sites is set, but the lab has no sites; add `--sites 3`";
+            return settings.value(SITES_ROUND_TRIP).map_or(Ok(()), |_| Err(fix.to_owned()));
+        }
+        let count: u8 = sites::sizes(&settings.texts(), settings.value(NODES).and_then(|it| it.parse().ok()))
+            .iter()
+            .sum();
+        if self.nodes.len() < 2 || usize::from(count) > NODE_NAMES.len() {
+            return Err(format!("the sites have {count} nodes together, but Patroni's lab has 2 to 7 nodes"));
+        }
+        if let Some(nodes) = settings.value(NODES).filter(|nodes| nodes.parse() != Ok(self.nodes.len())) {
+            return Err(format!(
+                "the sites have {count} nodes together, but the lab is to have {nodes}; leave out `--nodes`"
+            ));
+        }
+        if let Some(empty) = self.sites.iter().find(|site| site.machines().next().is_none()) {
+            return Err(format!(
+                "the site {} would have no machine; give `{ETCD}` a machine such as dcs for it",
+                empty.name
+            ));
+        }
+        let all: Vec<_> = self.sites.iter().flat_map(LabSite::machines).collect();
+        let twice = all.iter().enumerate().find(|(place, machine)| all[..*place].contains(machine));
+        twice.map_or(Ok(()), |(_, machine)| Err(format!("{machine} is in two sites; name it in one")))
+    }
+
     pub(crate) fn check(&self, settings: &Settings) -> Result<(), String> {
+        self.check_sites(settings)?;
         let (texts, tagged) = (settings.texts(), settings.by_node());
-        let pairs = texts.iter().filter_map(|it| it.split_once('=')?.0.strip_prefix(ROUND_TRIP));
+        let pairs = texts
+            .iter()
+            .filter_map(|it| it.split_once('=')?.0.strip_prefix(ROUND_TRIP))
+            .filter(|pair| *pair != ".sites");
         let mut named = pairs
             .flat_map(|pair| pair.split('.').skip(1))
             .chain(tagged.keys().map(String::as_str))
-            .chain(self.etcd.iter().map(|it| it.name));
+            .chain(self.etcd.iter().map(|it| it.name))
+            .chain(self.sites.iter().flat_map(LabSite::machines).map(|it| it.name));
         let known: Vec<_> = self.machines().iter().map(|it| it.name).collect();
         named.find(|name| !known.contains(name)).map_or(Ok(()), |name| {
             Err(format!("a setting or a tag names {name}, but the lab has only {}; leave it out, or change `{NODES}` or `{ETCD}`", known.join(", ")))
         })
     }
+}
+
+fn named(names: &str) -> impl Iterator<Item = Machine> {
+    names.split('+').filter_map(Machine::named)
+}
+
+/// Returns the sites whose machines the settings name.
+fn named_sites(settings: &[String]) -> Vec<LabSite> {
+    let each = settings.iter().filter_map(|setting| setting.strip_prefix(SITE)?.split_once('='));
+    let sites: BTreeMap<Word, _> =
+        each.filter_map(|(name, machines)| Some((name.parse().ok()?, machines))).collect();
+    let site = |(place, (name, machines))| {
+        let (nodes, stores) = named(machines).partition(|machine| NODE_NAMES.contains(&machine.name));
+        LabSite { stores, ..LabSite::new(name, place, nodes) }
+    };
+    sites.into_iter().enumerate().map(site).collect()
 }
 
 #[cfg(test)]

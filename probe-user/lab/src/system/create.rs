@@ -14,6 +14,7 @@ use super::{
 use crate::{
     LabError, LabMachine, Layout, StartupStage,
     create::{BEAT, Progress, make_folders, tail},
+    distance::Distances,
     network,
     processes::{self, Exit},
     remove,
@@ -47,7 +48,18 @@ pub(crate) fn create(
         // The default depends on who calls netsplit, and the files stay those of this user.
         system.user.get_or_insert_with(|| user.to_string());
     }
-    network::create(layout, &options.nodes().chain([LabMachine::Mon.into()]).collect::<Vec<_>>())?;
+    let (nodes, sites): (Vec<_>, _) = (options.nodes().collect(), options.sites());
+    let of_clients: Vec<_> = sites.iter().filter_map(|site| site.client).collect();
+    // A lab finds its machines by their folders.
+    of_clients.iter().try_for_each(|host| make_folders(&layout.folder(host.name)))?;
+    network::create(layout, &[&nodes[..], &[LabMachine::Mon.into()], &of_clients].concat())?;
+    if let Some(distances) = Distances::of(&options.set, &nodes, &sites) {
+        let python = find::program("python3").ok_or_else(|| LabError::NoStart {
+            what: "a round trip between sites needs python3".to_owned(),
+            fix: "install it, or leave the round trip out".to_owned(),
+        })?;
+        distances.start(layout, &python)?;
+    }
     let lab = SystemLab::new(layout, inventory.clone());
     Startup { lab: &lab, options, patience, progress, started: Vec::new() }.run()?;
     Ok(inventory)

@@ -1,8 +1,13 @@
 //! The options of a system's lab, and the inventory that follows from them.
 
-use crate::{LabError, LabMachine, Layout, layout::Machine, postgres};
+use crate::{
+    LabError, LabMachine, Layout,
+    layout::Machine,
+    postgres,
+    sites::{self, LabSite},
+};
 use netsplit_model::{
-    cluster::{Inventory, LabFacts, Node, Observer, Postgres, Server, Timings},
+    cluster::{Inventory, LabFacts, Node, Observer, Postgres, Server, Timings, lab_setting},
     system::System,
 };
 
@@ -34,12 +39,45 @@ impl SystemOptions {
     /// Checks that the system has a variable for each setting.
     pub fn check(&self) -> Result<(), LabError> {
         let mut system = self.system.clone();
-        self.set.iter().try_for_each(|setting| system.set(setting)).map_err(LabError::Setting)
+        self.set
+            .iter()
+            .try_for_each(|setting| system.set(setting))
+            .and_then(|()| self.check_sites())
+            .map_err(LabError::Setting)
+    }
+
+    fn check_sites(&self) -> Result<(), String> {
+        let sizes = self.sizes();
+        let (count, asked) = (sizes.iter().sum::<u8>(), self.asked_nodes());
+        if sizes.is_empty() && lab_setting::value(&self.set, lab_setting::SITES_ROUND_TRIP).is_some() {
+            Err("a round trip between sites is set, but the lab has no sites; add `--sites 3`".to_owned())
+        } else if sizes.contains(&0) {
+            Err("only Patroni's lab has a site with nothing but etcd; give each site a node".to_owned())
+        } else if let Some(asked) = asked.filter(|asked| count > 0 && *asked != count) {
+            Err(format!("the sites have {count} nodes together, but the system has {asked}"))
+        } else if !sizes.is_empty() && !(3..=9).contains(&count) {
+            Err(format!("the sites have {count} nodes together, but the lab of a system has 3 to 9"))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns the number of nodes, if the file or the command line says it.
+    fn asked_nodes(&self) -> Option<u8> {
+        u8::try_from(self.system.lab_nodes.len()).ok().filter(|count| *count > 0).or(self.system.nodes)
+    }
+
+    fn sizes(&self) -> Vec<u8> {
+        sites::sizes(&self.set, Some(self.asked_nodes().unwrap_or(Self::USUAL_NODES)))
+    }
+
+    pub(crate) fn sites(&self) -> Vec<LabSite> {
+        LabSite::sharing(&self.sizes(), self.nodes())
     }
 
     pub(super) fn nodes(&self) -> impl Iterator<Item = Machine> {
-        let described = u8::try_from(self.system.lab_nodes.len()).ok().filter(|count| *count > 0);
-        Machine::nodes(described.or(self.system.nodes).unwrap_or(Self::USUAL_NODES))
+        let of_sites = self.sizes().into_iter().reduce(|one, other| one + other);
+        Machine::nodes(self.asked_nodes().or(of_sites).unwrap_or(Self::USUAL_NODES))
     }
 
     pub(crate) fn inventory(&self, layout: &Layout) -> Inventory {

@@ -32,12 +32,12 @@ impl<'l> SystemLab<'l> {
         Self { layout, cluster: inventory.spelled_out() }
     }
 
-    /// Returns a node, or the observer's machine.
+    /// Returns a node, or the machine of the observer or of a site's client.
     pub(crate) fn machine(&self, name: &str) -> Option<Node> {
-        let mon = LabMachine::Mon;
-        let observer = || Node::new(name, self.layout.target(mon), mon.address().into());
+        let host = Machine::client_hosts().chain([LabMachine::Mon.into()]).find(|host| host.name == name);
         let node = self.cluster.nodes.iter().find(|node| node.name == name);
-        node.cloned().or_else(|| (name == mon.name()).then(observer))
+        node.cloned()
+            .or_else(|| host.map(|host| Node::new(name, self.layout.on(host).target, host.address.into())))
     }
 
     /// Returns the servers that the lab starts on a node, in their order.

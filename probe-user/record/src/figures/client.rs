@@ -39,7 +39,8 @@ pub struct ClientResult {
     pub counts: bool,
     /// The key of `[accept]` that makes the client count. `null` if it counts, or if no key does that.
     pub counts_with: Option<String>,
-    /// The client's longest time without an acknowledged write, in seconds. `null` for a client that reads, or that writes to one node alone.
+    /// The client's longest time without an acknowledged write, in seconds. `null` for a client that reads, or beside a node that need not
+    /// take writes.
     pub outage: Option<f64>,
     /// Whether `outage` is only a lower bound.
     pub outage_at_least: bool,
@@ -128,7 +129,7 @@ impl ClientResult {
     }
 }
 
-/// Returns whether the client writes to whichever node leads. Only such a client has an outage.
+/// Returns whether the client writes to whichever node leads.
 pub(super) fn is_on_a_route(client: &ClientHistory) -> bool {
     !client.is_beside() && client.plan.as_ref().is_none_or(|plan| plan.does == Does::Write)
 }
@@ -148,14 +149,14 @@ pub(super) struct Longest {
 
 /// Returns the wait that is the RTO: the longest one from the zero on, of the clients that count.
 pub fn longest_wait(history: &History, zero: Zero) -> Option<(&ClientHistory, Session, Outage)> {
-    let counted = history.counted().rev().filter(|it| is_on_a_route(it));
+    let counted = history.behind_the_rto().rev().filter(|it| is_on_a_route(it));
     let waits = counted.flat_map(|it| it.waits().into_iter().map(move |(session, wait)| (it, session, wait)));
     waits.filter(|(.., wait)| wait.seen_until > zero.at).max_by_key(|(.., wait)| wait.length())
 }
 
 /// Returns the client's longest wait for an acknowledgement from the zero on. Returns `None` if it has no outage, or had no turn to write.
 pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> Option<Longest> {
-    if !is_on_a_route(client) {
+    if !is_on_a_route(client) && !history.is_meant_to_serve(client) {
         return None;
     }
     let open = |figure| Some(Longest { figure, at_most: None });

@@ -18,7 +18,7 @@ pub(super) fn outages(run: Option<(&History, Zero)>, rto: &Figure, accept: &Acce
     let Some((history, zero)) = run.filter(|_| rto.value.is_some()) else {
         return limits.map(|limit| limit.map(|_| Figure::unknown(&rto.rests_on).judge(limit)));
     };
-    let counted = history.counted().filter(|it| is_on_a_route(it));
+    let counted = history.behind_the_rto().filter(|it| is_on_a_route(it));
     let each =
         counted.clone().flat_map(|it| [Session::Kept, Session::New].map(|session| stops(it, session, zero)));
     let (count, sum) =

@@ -1,7 +1,7 @@
 //! The figures of a run with several groups: the worst outage and split brain, and the sum of the losses.
 
 use super::{ClientResult, Figure, Figures};
-use crate::{History, Zero};
+use crate::{ClientHistory, History, Zero};
 use netsplit_model::{accept::Accept, system::Word};
 
 impl Figures {
@@ -15,6 +15,11 @@ impl Figures {
                 whole = History { clients: Vec::new(), ..history.clone() };
             } else {
                 whole.add_doubts_of(history);
+                let named = |client: &ClientHistory| ClientHistory {
+                    name: format!("{}:{group}", client.name),
+                    ..client.clone()
+                };
+                whole.any_site.extend(history.any_site.iter().map(named));
             }
             let own = history.clients.iter().cloned().zip(results);
             // Most nodes have no data of most groups.
@@ -33,6 +38,16 @@ impl Figures {
         let diverged =
             each.iter().filter_map(|(group, own)| Some((*group, own.diverged.as_ref()?))).collect::<Vec<_>>();
         all.diverged = joined(&diverged, |one, other| one + other);
+        let stranded =
+            each.iter().filter_map(|(group, own)| Some((*group, own.stranded.as_ref()?))).collect::<Vec<_>>();
+        all.stranded = joined(&stranded, f64::max);
+        all.places.clear();
+        for place in each.iter().flat_map(|(_, own)| &own.places) {
+            match all.places.iter_mut().find(|known| known.name == place.name) {
+                Some(known) => known.add(place),
+                None => all.places.push(place.clone()),
+            }
+        }
         (all, clients)
     }
 }

@@ -9,19 +9,21 @@ mod counts;
 mod groups;
 mod speed;
 mod stale;
+mod stranded;
 #[cfg(test)]
 mod tests;
 
 pub use client::{ClientResult, CutOff, at_most, longest_wait};
 pub use speed::{Speed, Speeds};
 pub use stale::stale_reads;
+pub use stranded::PlaceResult;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ClientHistory, History, MarkedTwice, PrimaryMark, TwoPrimaries, Zero, milliseconds};
 use netsplit_model::{
-    accept::Accept,
+    accept::{Accept, TimeLimit},
     clients::{APP, Counts, Does, client_in_words},
     clock::BootInstant,
     events::Watched,
@@ -31,12 +33,22 @@ use netsplit_model::{
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Figures {
-    /// The longest time without an acknowledged write, in seconds (RTO), of the clients that count.
+    /// The longest time without an acknowledged write, in seconds (RTO), of the clients that count. With clients in several sites, the longest
+    /// time in which no site could write.
     pub outage: Figure,
     /// The number of acknowledged writes that were lost (RPO), of all clients that count together.
     pub lost_writes: Figure,
     /// How long two nodes were writable at the same time, in seconds (split brain).
     pub split_brain: Figure,
+    /// The longest time in which one place could not write while another one could, in seconds. Missing if the run had clients in only one
+    /// place, and no limit is set.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stranded: Option<Figure>,
+    /// What each place met. Missing if there was only one.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub places: Vec<PlaceResult>,
     /// The client whose wait is the RTO. Missing if no wait reached 2 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_of: Option<String>,
@@ -174,7 +186,10 @@ impl Figures {
         let [outages, total_outage] = counts::outages(run, &outage, accept);
         let [stored_twice, failed_but_stored] = counts::surplus(run.map(|run| run.0), clients, accept);
         let longest = run.and_then(|(history, zero)| longest_wait(history, zero));
+        let (stranded, places) = stranded::stranded(run, accept.stranded.and_then(TimeLimit::seconds));
         Self {
+            stranded,
+            places,
             outage_of: longest.filter(|(.., wait)| wait.is_stop()).map(|(client, ..)| client.name.clone()),
             outages,
             total_outage,
@@ -226,6 +241,7 @@ impl Figures {
                     .into_iter()
                     .flatten(),
             )
+            .chain(&self.stranded)
             .chain(&self.diverged)
             .chain(&self.stale_reads)
             .chain(&self.latency)
@@ -241,7 +257,7 @@ const CLEARLY_LONGER_S: f64 = 3.0;
 
 /// Returns the longest outage of the clients that count, and judges it.
 fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Figure {
-    let counted = history.counted();
+    let counted = history.behind_the_rto();
     let outages: Vec<_> =
         counted.filter_map(|it| Some((&it.name, client::outage(it, history, zero)?))).collect();
     let at_most = outages.iter().try_fold(0.0, |most: f64, (_, longest)| Some(most.max(longest.at_most?)));
@@ -271,7 +287,7 @@ fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Figure {
 
 /// Returns whether a client that counts could not write when the clean-up began.
 fn outlasts_steps(history: &History) -> bool {
-    let counted = history.counted();
+    let counted = history.behind_the_rto();
     history
         .clean_up
         .is_some_and(|at| counted.flat_map(ClientHistory::waits).any(|(_, wait)| wait.lasts_at(at)))
@@ -378,7 +394,8 @@ fn uncounted(
         let is_in_rpo = has_all_losses || client.counts() == Counts::Always;
         Uncounted {
             client: result.name.clone(),
-            outage: result.outage.filter(is_longer),
+            // A longer outage of a client that serves its place is in the figure `stranded`.
+            outage: result.outage.filter(|own| client.counts() == Counts::Shown && is_longer(own)),
             outage_at_least: result.outage_at_least,
             lost_writes: result.lost_writes.filter(|_| !is_in_rpo).unwrap_or_default(),
             seen_then_lost: result.seen_then_lost.unwrap_or_default(),

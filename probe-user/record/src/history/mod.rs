@@ -2,9 +2,11 @@
 //!
 //! Only `read` knows the events of a product. The types here, and the code that uses them, are the same for every system.
 
+mod places;
 mod read;
 mod unseen;
 
+pub use places::{Layout, LinksCut, Place};
 pub(crate) use read::writable_now;
 pub use read::{as_app, blind_spots, unseen};
 
@@ -48,6 +50,11 @@ pub struct History {
     pub was_read_too_early: bool,
     /// The gaps of the pods' labels, and of the Service for writes.
     pub kubernetes_gaps: Vec<Unseen>,
+    /// The hosts, and what was done to them.
+    #[doc(hidden)]
+    pub layout: Layout,
+    /// For each group with clients in several sites: these clients as one.
+    pub(crate) any_site: Vec<ClientHistory>,
 }
 
 /// The operations of one client.

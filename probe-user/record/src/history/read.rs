@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    ClientHistory, History, Read, RoleHistory, Write,
+    ClientHistory, History, Layout, Read, RoleHistory, Write,
     unseen::{hiding_two_writable, leads_after_the_clients},
 };
 use crate::{
@@ -44,6 +44,7 @@ impl History {
             cuts: cuts(ordered),
             clean_up: clean_up(ordered),
             fault: fault(ordered),
+            layout: Layout::of(ordered),
             // If a cut ends with a reset of its host, that is the cluster's own reaction.
             reverts: cut_ends(ordered)
                 .filter(|(_, end)| ![Reverted::RESET, Reverted::POD_GONE].contains(&end.why.as_str()))
@@ -64,6 +65,7 @@ impl History {
         }
         history.was_read_too_early = history.roles.by_clients && history.is_read_too_early(ordered);
         history.clients.retain(|client| client.plan.is_some() || !client.writes.is_empty());
+        history.any_site = history.sites_as_one().into_iter().collect();
         history
     }
 

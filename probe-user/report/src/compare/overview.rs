@@ -55,6 +55,17 @@ fn in_words(cell: &Combination) -> String {
         (split > 0.0)
             .then(|| format!("split brain for {}{}", bound(|it| &it.split_brain), in_seconds(split))),
     );
+    let stranded =
+        figures().filter_map(|it| it.stranded.as_ref()).filter_map(|it| Some((it.value?, it.at_least)));
+    if let Some((seconds, at_least)) =
+        stranded.max_by(|one, other| one.0.total_cmp(&other.0)).filter(|it| it.0 > 0.0)
+    {
+        parts.push(format!(
+            "a place stranded for {}{}",
+            if at_least { "at least " } else { "" },
+            in_seconds(seconds)
+        ));
+    }
     let is_open = |figure: &Figure| figure.value.is_none_or(|value| value == 0.0 && figure.at_least);
     parts.extend(figures().any(|it| is_open(&it.lost_writes)).then(|| "lost writes unknown".to_owned()));
     parts.extend(figures().any(|it| is_open(&it.split_brain)).then(|| "split brain unknown".to_owned()));

@@ -30,6 +30,7 @@ const QUESTIONS: &[Question] = &[
         words: "clients could not write for",
         none: "there was no gap of 2 s in clients' writes",
     },
+    Question { measure: "stranded", words: "a place was stranded for", none: "no place was stranded" },
     Question {
         measure: "two_primaries",
         words: "two nodes were writable for",

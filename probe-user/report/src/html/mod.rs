@@ -7,6 +7,7 @@ mod events;
 mod expectations;
 mod happened;
 mod numbers;
+mod partition;
 mod summary;
 
 use maud::Markup;
@@ -37,6 +38,9 @@ pub(super) fn html(result: &RunResult, events: &[Event]) -> String {
         Section::new("run", "What was asked, and what the figures rest on", asked::section(&run))
             .folded(true),
     ];
+    if let Some(drawings) = partition::section(&run) {
+        sections.insert(0, Section::new("partition", "Who could reach whom", drawings));
+    }
     if !result.clients.is_empty() {
         sections.push(Section::new("clients", "Clients", clients::in_html(result)).folded(false));
     }

@@ -17,7 +17,10 @@ use crate::{
 };
 use netsplit_judge::{
     hunt::{Find, HuntResult, read_journal},
-    verdict::{figures::rows, name},
+    verdict::{
+        figures::{rows, stranded_places},
+        name,
+    },
 };
 
 /// The folder with the scenarios of the finds.
@@ -80,6 +83,7 @@ fn markdown(result: &HuntResult) -> String {
         lines.push(format!("{}. [The scenario]({scenario}), [its worst run]({run}).\n", times(find)));
         lines
             .extend(rows(&find.figures).iter().map(|row| format!("- {}: {}", row.name, plain(&row.value()))));
+        lines.extend(stranded_places(&find.figures).map(|words| format!("- {}", plain(&words))));
         if !find.variants.is_empty() {
             lines.push("\nOther recipes with the same result:\n".to_owned());
         }
@@ -144,7 +148,12 @@ fn worst(result: &HuntResult) -> Vec<ReportFigure> {
 fn cells(find: &Find) -> [String; 7] {
     let [outage, lost, split] = rows(&find.figures).map(|row| row.short());
     let shown = format!("{} of {}", find.did, find.ran);
-    [find.id.clone(), find.title.clone(), find.harm.story.clone(), outage, lost, split, shown]
+    let story = [find.harm.story.clone()]
+        .into_iter()
+        .chain(stranded_places(&find.figures))
+        .collect::<Vec<_>>()
+        .join("; ");
+    [find.id.clone(), find.title.clone(), story, outage, lost, split, shown]
 }
 
 fn counted(count: usize, word: &str) -> String {

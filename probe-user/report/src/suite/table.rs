@@ -10,7 +10,9 @@ use netsplit_judge::{
     record::{Accepted, Figures},
     scenario::{ExpectationVerdict, Judgement},
     suite::{Healing, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
-    verdict::figures::{all_rows, compare, lost_elsewhere, lost_elsewhere_in_short, rows, two_pods},
+    verdict::figures::{
+        all_rows, compare, lost_elsewhere, lost_elsewhere_in_short, rows, stranded_places, two_pods,
+    },
 };
 
 pub(super) const HEADER: [&str; 9] =
@@ -111,6 +113,7 @@ pub(super) fn cells(one: &ScenarioRecord) -> [Vec<String>; 9] {
         None => {}
     }
     measured.extend(of_pods(one));
+    measured.extend(stranded(one));
     if measured.is_empty() {
         measured.push(dash());
     }
@@ -122,6 +125,13 @@ pub(super) fn cells(one: &ScenarioRecord) -> [Vec<String>; 9] {
     let claim = vec![one.document.clone().unwrap_or_else(dash)];
     let [outage, lost, split] = of_scenario(one);
     [vec![id], test, vec![commands], claim, measured, outage, lost, split, verdict]
+}
+
+/// Says which places were stranded, from the worst run of a scenario.
+fn stranded(one: &ScenarioRecord) -> Option<String> {
+    let seconds = |figures: &&Figures| figures.stranded.as_ref().and_then(|it| it.value).unwrap_or_default();
+    let runs = one.runs.iter().filter_map(|run| run.figures.as_ref());
+    stranded_places(runs.max_by(|one, other| seconds(one).total_cmp(&seconds(other)))?)
 }
 
 /// Says that Kubernetes took two pods for the primary, from the first run of a scenario in which it did.

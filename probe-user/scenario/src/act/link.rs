@@ -58,6 +58,10 @@ impl LinkStep {
 }
 
 impl ClusterAction for LinkStep {
+    fn is_for_any_host(&self) -> bool {
+        true
+    }
+
     fn span(&self) -> Option<&Expression> {
         self.lease.as_ref()
     }

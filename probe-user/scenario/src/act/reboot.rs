@@ -75,6 +75,10 @@ pub(super) const POWER_ON: ActionSpec = ActionSpec {
 struct Switch(bool);
 
 impl ClusterAction for Switch {
+    fn is_for_any_host(&self) -> bool {
+        true
+    }
+
     fn in_words(&self, place: &str) -> String {
         format!("power {}{}", if self.0 { "on" } else { "off" }, place.replacen(" on ", " ", 1))
     }
@@ -117,6 +121,10 @@ fn keys(key: &'static str, description: &str) -> Vec<Key> {
 }
 
 impl ClusterAction for Reboot {
+    fn is_for_any_host(&self) -> bool {
+        true
+    }
+
     fn span(&self) -> Option<&Expression> {
         Some(&self.off)
     }

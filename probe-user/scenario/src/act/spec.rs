@@ -54,6 +54,12 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
         false
     }
 
+    /// Returns whether the action is done to a whole machine, whatever runs on it.
+    #[doc(hidden)]
+    fn is_for_any_host(&self) -> bool {
+        false
+    }
+
     /// Returns whether the question before a run names this step. It names every action.
     fn is_announced(&self) -> bool {
         true
@@ -147,6 +153,11 @@ impl<'a> StepContext<'a> {
         let mut nodes = self.inventory.names();
         match role {
             _ if role.is_outside() => return self.inventory.machines_of(role),
+            _ if role.is_site() => {
+                let site =
+                    self.roles.site(role, self.inventory).map_err(|(why, fix)| format!("{why}; {fix}"))?;
+                return Ok(site.machines.clone());
+            }
             Role::All => {}
             Role::Sync => nodes.retain(|node| self.roles.sync.contains(*node)),
             Role::Replica => {

@@ -118,7 +118,11 @@ impl Oracle<'_> {
 
     /// Returns the nodes that had a cut or an action.
     pub(super) fn touched(&self) -> impl Iterator<Item = usize> {
-        self.case.script.faults.iter().map(|(Fault::Cut { node, .. } | Fault::Stop { node })| *node)
+        self.case
+            .script
+            .faults
+            .iter()
+            .map(|(Fault::Cut { node, .. } | Fault::Link { node } | Fault::Stop { node })| *node)
     }
 
     fn members_are_back(&self, limit: u64) -> Fact {

@@ -8,6 +8,7 @@ use netsplit_model::clients::{APP, NEW_CONNECTIONS, PATIENT};
 
 use super::{Fact, Oracle, excuses::Need, is_stop};
 use crate::{
+    case::place,
     time::{Span, seconds},
     truth::State,
 };
@@ -120,7 +121,11 @@ impl Oracle<'_> {
             } else {
                 1.0
             };
-            let own = Measure { slack: outage.slack + pace, ..outage };
+            let mut own = Measure { slack: outage.slack + pace, ..outage };
+            if let Some(node) = client.machine.as_deref().filter(|_| client.beside).map(place) {
+                // After a refusal, the client beside a follower pauses for a second more.
+                own = Measure { value: seconds(self.longest_refusal(node)), slack: own.slack + 1.0, ..own };
+            }
             if let Some(said) = client.outage.filter(|said| !own.agrees(*said, client.outage_at_least)) {
                 let bound = if client.outage_at_least { "at least " } else { "" };
                 let said = format!("{name} could not write for {bound}{said} s");

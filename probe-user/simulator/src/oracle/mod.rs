@@ -9,6 +9,7 @@ mod expectations;
 mod figures;
 mod grounds;
 mod shards;
+mod stranded;
 mod verdict;
 
 pub(crate) use shards::of_shards;
@@ -79,6 +80,7 @@ pub(crate) fn contradictions(case: &Case, truth: &Truth, result: &RunResult) -> 
     oracle.check_transitions();
     if truth.first_fault.is_some() {
         oracle.check_figures();
+        oracle.check_stranded();
         oracle.check_expectations();
         oracle.check_metrics();
         oracle.check_phases();

@@ -259,3 +259,22 @@ fn a_run_waits_for_the_expectations_of_each_shard() {
         (Ending::Open, Some(Behaviour { fails_over: false, ..Behaviour::default() }));
     assert_verdict(&case, RunVerdict::Fail, "e0");
 }
+
+#[test]
+fn a_follower_without_its_leader_is_stranded_and_an_isolated_one_is_not() {
+    let mut case = cut(System::Quorum, 1, &[]);
+    let isolated = truthful(case.clone()).result.figures;
+    assert_eq!(isolated.stranded.unwrap().value, Some(0.0));
+    assert!(
+        isolated.places.iter().any(|place| place.name == "n2" && place.cut_off > 11.0),
+        "{:?}",
+        isolated.places
+    );
+    case.script.faults = vec![Fault::Link { node: 1 }];
+    let run = truthful(case);
+    let stranded: Vec<_> =
+        run.result.figures.places.iter().filter(|it| it.stranded > 11.0).map(|it| &it.name).collect();
+    assert_eq!(stranded, ["n2"], "{run}");
+    assert!(run.result.figures.outage.value < Some(1.0), "{run}");
+    assert!(run.result.metrics.all_clients.as_ref().unwrap().outage_anywhere_s > Some(11.0), "{run}");
+}

@@ -8,7 +8,7 @@ use netsplit_simulator::{Case, Run, simulate, simulate_all};
 const SEEDS: u64 = 600;
 
 /// All that must really happen in these seeds.
-const FEATURES: &str = "Patroni Commands Quorum Cut Stop failover lost-writes split-brain broken backlog write-in-flight \
+const FEATURES: &str = "Patroni Commands Quorum Cut Link Stop failover lost-writes split-brain broken backlog write-in-flight \
     cut-ends-early NoAnswer StoreUnseen Late Stall Lost Slow SlowUnmarked Silent WritesContinue WritesStopWithin \
     WritesStopAtMost WritesBack LeaderUnchanged LeaderLost NewLeader LeaderIs NeverTwoWritable TwoWritableAtLeast NothingLost \
     MemberBack Pass Unknown NotAcceptable Fail Invalid Error undisturbed NoLeader LeaderDown LeaderReadOnly LeaderUnreachable \

@@ -9,7 +9,7 @@ use netsplit_judge::{
     suite::{Suite, SuiteError},
 };
 use netsplit_model::{
-    cluster::Inventory,
+    cluster::{Inventory, InventoryFile, lab_setting::is_of_sites},
     document::{LoadError, Problem, Problems},
     policy::{self, too_large},
 };
@@ -19,8 +19,18 @@ pub(super) fn check(
     name: &str,
     file: Option<&Path>,
     text: &str,
-    cluster: Option<&Inventory>,
+    described: Option<&InventoryFile>,
 ) -> Result<(), SuiteError> {
+    let cluster = described.map(|file| &file.inventory);
+    let mistakes = |prepared: &PreparedScenario| {
+        let mut all = prepared.mistakes(cluster);
+        // A scenario's own lab can have other sites.
+        let described = described.filter(|_| !prepared.scenario().lab.set.iter().any(|it| is_of_sites(it)));
+        all.extend(
+            described.into_iter().flat_map(|file| prepared.mistakes_with_sites(&file.inventory, &file.sites)),
+        );
+        all
+    };
     let problem = |Impossible { why, fix }| Problem::new(why).help(fix);
     let found: Vec<Problem> = match (kind, file) {
         (FileKind::Inventory | FileKind::System, _) | (FileKind::Suite, None) => Vec::new(),
@@ -28,7 +38,9 @@ pub(super) fn check(
             let policy = policy::parse(name, text).map_err(LoadError::from)?;
             notice(name, cluster, policy.names_of_a_system());
             let large = too_large(&[&policy], cluster).map(|(why, fix)| Problem::new(why).help(fix));
-            let impossible = cluster.and_then(|cluster| policy.impossible_on(cluster)).map(Problem::new);
+            let impossible = described
+                .and_then(|file| policy.impossible_with_sites(&file.inventory, &file.sites))
+                .map(Problem::new);
             large.into_iter().chain(impossible).collect()
         }
         (FileKind::Scenario, None) => {
@@ -36,7 +48,7 @@ pub(super) fn check(
             // On stdin, there is no folder with the files that it names.
             let prepared = PreparedScenario::reading(scenario, |_| Ok(policy::Policy::default()))?;
             notice(name, cluster, prepared.names_of_a_system());
-            prepared.mistakes(cluster).into_iter().map(problem).collect()
+            mistakes(&prepared).into_iter().map(problem).collect()
         }
         (FileKind::Scenario | FileKind::Suite, Some(file)) => {
             let suite = Suite::load(&[file.to_owned()])?;
@@ -49,7 +61,7 @@ pub(super) fn check(
                 } else {
                     String::new()
                 };
-                let mistakes = prepared.mistakes(cluster).into_iter();
+                let mistakes = mistakes(prepared).into_iter();
                 mistakes.map(move |it| problem(Impossible { why: format!("{within}{it}"), ..it }))
             };
             suite.scenarios().flat_map(of_one).collect()

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::cli::{cluster::report, examples};
 use netsplit_lab::{Setting, SystemOptions};
 use netsplit_model::{
+    cluster::lab_setting::{SITES, SITES_ROUND_TRIP},
     document::{LoadError, list_of},
     system::{System, SystemFile},
 };
@@ -18,9 +19,29 @@ pub(in crate::cli) struct SystemArgs {
     /// The number of a lab's nodes: 2 to 7 under Patroni, or 3 to 9 with --system. If not given, the file's `nodes`, or 3.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(2..=9))]
     pub nodes: Option<u8>,
+    /// The lab's sites: 2 or 3, or the nodes of each, as in `2+2+0`. Each has a client, and under Patroni an `HAProxy` and a member of etcd. A site
+    /// with 0 nodes has only that member.
+    #[arg(long, value_name = "N|N+N[+N]")]
+    sites: Option<String>,
+    /// The round trip between the lab's sites, such as `20ms`.
+    #[arg(long, value_name = "TIME")]
+    round_trip: Option<String>,
 }
 
 impl SystemArgs {
+    /// Returns these settings, and those that `--sites` and `--round-trip` stand for.
+    pub(in crate::cli) fn with_sites(&self, set: &[Setting]) -> miette::Result<Vec<Setting>> {
+        let own = [(SITES, &self.sites), (SITES_ROUND_TRIP, &self.round_trip)];
+        let own =
+            own.into_iter().filter_map(|(key, value)| Some(format!("{key}={}", value.as_ref()?).parse()));
+        set.iter()
+            .cloned()
+            .map(Ok)
+            .chain(own)
+            .collect::<Result<_, String>>()
+            .map_err(|why| miette::miette!(why))
+    }
+
     /// Reads the system, if the command line names one, and checks the settings for it.
     pub(in crate::cli) fn options(&self, set: &[Setting]) -> miette::Result<Option<SystemOptions>> {
         let Some(file) = &self.system else { return Ok(None) };

@@ -20,7 +20,7 @@ use netsplit_model::{
     agent::{Agent, Discovered, PatroniChoice, Request, Survey, TO_THE_END},
     at_once,
     causes::in_a_line,
-    cluster::{HaproxyChecks, Inventory, Node, Server, lab_setting::NODE_NAMES},
+    cluster::{HaproxyChecks, Inventory, InventoryFile, Node, Server, Sites, lab_setting::NODE_NAMES},
 };
 
 #[derive(Debug, clap::Args)]
@@ -47,6 +47,7 @@ pub(in crate::cli) struct Twin {
 struct Seen {
     /// The inventory, with Patroni's setup and etcd's members as they are now.
     cluster: Inventory,
+    sites: Sites,
     /// The answer of each node. Its round trips are to [`servers`].
     surveys: Vec<Option<Survey>>,
     proxy: Option<Proxy>,
@@ -74,7 +75,7 @@ impl LikeArgs {
 }
 
 fn read(file: &Path) -> miette::Result<Seen> {
-    let written = Inventory::load(file)?;
+    let InventoryFile { inventory: written, sites } = InventoryFile::load(file)?;
     miette::ensure!(
         written.profile().knows(Server::Patroni),
         help = "`--system FILE` makes the lab of another system",
@@ -137,7 +138,7 @@ fn read(file: &Path) -> miette::Result<Seen> {
     unread.extend(silent.iter().map(|why| format!("the own settings of {why}")));
     let surveys = answers.into_iter().map(Result::ok).collect();
     let pgbouncer_port = found.iter().find_map(|it| Some(it.pgbouncer.as_ref()?.port));
-    Ok(Seen { proxy: proxy(&*agent, &cluster, &found), cluster, surveys, pgbouncer_port, unread })
+    Ok(Seen { proxy: proxy(&*agent, &cluster, &found), cluster, sites, surveys, pgbouncer_port, unread })
 }
 
 fn proxy(agent: &dyn Agent, cluster: &Inventory, of_nodes: &[Discovered]) -> Option<Proxy> {

@@ -22,7 +22,8 @@ use netsplit_model::cluster::LocalConnection;
   netsplit lab up --timings fast --local socket
   netsplit lab up --name two --etcd 3
   netsplit lab up --nodes 5 --set cluster.round_trip=20ms
-  netsplit lab up --like inventory.toml
+  netsplit lab up --sites 3 --round-trip 20ms
+netsplit lab up --like inventory.toml
   netsplit lab up --watchdog --patroni 3.0.2
   netsplit lab up --set synchronous_mode=true --tag pg3.nofailover=true
   netsplit lab up --system redis-sentinel --nodes 5 --set MIN_REPLICAS=1
@@ -64,16 +65,18 @@ pub(super) struct Name {
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let interrupt = Interrupt::catch().into_diagnostic()?;
+    let settings =
+        Settings { dynamic: args.system.with_sites(&args.settings.dynamic)?, ..args.settings.clone() };
     let choice = LabChoice {
         preset: Some(args.timings),
         twin: args.like.twin()?,
-        system: args.system.options(&args.settings.dynamic)?,
+        system: args.system.options(&settings.dynamic)?,
         nodes: args.system.nodes,
         local: args.local,
         patroni: args.patroni.clone(),
         watchdog: args.watchdog,
         etcd: args.etcd,
-        settings: args.settings.clone(),
+        settings,
     };
     let options = choice.options(args.lab.name.clone())?;
     super::warnings::warn_of_settings(&options);

@@ -28,7 +28,7 @@ use netsplit_judge::{
 use netsplit_model::clients::BESIDE;
 use netsplit_model::{
     agent::{Agent, Refused, Request, StopCheck, TO_THE_END},
-    cluster::Inventory,
+    cluster::{Inventory, Sites},
     document::list_of,
     events::EventSink,
     policy::Roles,
@@ -139,16 +139,19 @@ fn commands_of(cluster: &Inventory) -> Vec<&'static str> {
 pub(super) fn dry_run<'p>(
     scenarios: impl Iterator<Item = &'p PreparedScenario>,
     cluster: &Inventory,
+    sites: Sites,
     cutting: &Cutting,
     format: Format,
 ) -> miette::Result<ExitCode> {
-    let (scenarios, roles): (Vec<_>, _) = (scenarios.collect(), roles_now(cluster).map_err(refused)?);
+    let (scenarios, roles): (Vec<_>, _) =
+        (scenarios.collect(), roles_now(cluster).map_err(refused)?.with_sites(sites));
     let asks_hosts = |prepared: &&PreparedScenario| {
         needs_rehearsal(prepared.scenario(), cluster) || !prepared.policies_on(cluster).is_empty()
     };
     let writes = cluster.why_no_client().is_none();
+    let connector = HostConnector::default();
     let agent = if scenarios.iter().any(asks_hosts) {
-        HostConnector.connect(cluster, EventSink::discard()).map_err(refused)?
+        connector.connect(cluster, EventSink::discard()).map_err(refused)?
     } else if writes {
         reachable(cluster).0
     } else {
@@ -242,6 +245,7 @@ pub(super) fn span(seconds: f64) -> String {
 pub(super) fn agreed<'p>(
     scenarios: impl Iterator<Item = &'p PreparedScenario>,
     cluster: &Inventory,
+    sites: Sites,
     cutting: &Cutting,
     agent: &dyn Agent,
     yes: bool,
@@ -253,6 +257,7 @@ pub(super) fn agreed<'p>(
         Err(_) if yes => Roles::default(),
         roles => roles.map_err(refused)?,
     };
+    let roles = roles.with_sites(sites);
     let scenarios: Vec<_> = scenarios.collect();
     rehearse_all(&scenarios, cluster, cutting, &roles, agent)?;
     let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles);

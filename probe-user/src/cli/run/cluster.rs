@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use miette::miette;
 
-use super::briefing::agreed;
+use super::{briefing::agreed, installed::setting_of_patroni};
 use crate::cli::{
     agent::{NO_LOGS, check_whereabouts},
     cluster::{ClusterArgs, located, report},
@@ -12,11 +12,14 @@ use crate::cli::{
     labs::{Labs, like},
     protect::ProtectArgs,
 };
-use netsplit_judge::{runner::Cutting, scenario::PreparedScenario};
+use netsplit_judge::{
+    runner::Cutting,
+    scenario::{LabNeeds, PreparedScenario},
+};
 use netsplit_lab::{EtcdMembers, Lab, LabName, Occupied, Options, Setting, Settings};
 use netsplit_model::{
     agent::Agent,
-    cluster::{Inventory, LocalConnection},
+    cluster::{Inventory, InventoryFile, LocalConnection, lab_setting},
     cut::BackendChoice,
 };
 
@@ -24,6 +27,8 @@ use netsplit_model::{
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("own_lab").args(["lab", "like", "system"]).conflicts_with("cluster")))]
 #[command(mut_arg("nodes", |nodes| nodes.requires("own_lab").conflicts_with("cluster")))]
+#[command(mut_arg("sites", |sites| sites.requires("own_lab").conflicts_with("cluster")))]
+#[command(mut_arg("round_trip", |time| time.requires("own_lab").conflicts_with("cluster")))]
 pub(in crate::cli) struct RunClusterArgs {
     #[command(flatten)]
     standing: ClusterArgs,
@@ -93,7 +98,15 @@ impl RunClusterArgs {
     ) -> miette::Result<bool> {
         let asked = labs.first().and_then(|labs| Some((labs, labs.given.as_ref()?, reserved?)));
         asked.map_or(Ok(true), |(labs, cluster, agent)| {
-            agreed(scenarios, cluster, &labs.cutting, agent, self.yes, labs.stop)
+            agreed(
+                scenarios,
+                cluster,
+                labs.sites(&LabNeeds::default()),
+                &labs.cutting,
+                agent,
+                self.yes,
+                labs.stop,
+            )
         })
     }
 
@@ -107,21 +120,32 @@ impl RunClusterArgs {
         &self,
         scenarios: impl Iterator<Item = &'p PreparedScenario>,
     ) -> miette::Result<()> {
-        let cluster = self.planned()?;
-        let scenarios: Vec<_> = scenarios.collect();
+        let InventoryFile { inventory: cluster, sites } = self.planned_file()?;
+        let mut scenarios: Vec<_> = scenarios.collect();
+        // A suite leaves such a scenario out.
+        if let Some(system) = cluster.system.as_ref().filter(|_| scenarios.len() > 1) {
+            scenarios.retain(|prepared| setting_of_patroni(prepared, system).is_none());
+        }
         for scenario in scenarios.iter().map(|prepared| prepared.scenario()) {
             let Some(mut system) = cluster.system.clone() else { break };
             let known = scenario.lab.set.iter().try_for_each(|setting| system.set(setting));
             known.map_err(|why| miette!("`{}` cannot run: {why}", scenario.id))?;
         }
-        let of_patroni = self.options("run")?.filter(|it| it.system.is_none());
+        let main = self.options("run")?;
+        let of_patroni = main.as_ref().filter(|it| it.system.is_none());
         let mut all = scenarios.into_iter().flat_map(|prepared| {
             // A scenario's own lab can have other nodes.
-            let own = of_patroni.as_ref().map(|main| like(main, &prepared.scenario().lab).inventory());
-            prepared
-                .mistakes(own.as_ref().or(Some(&cluster)))
-                .into_iter()
-                .map(|mistake| (&prepared.scenario().id, mistake))
+            let own = of_patroni.map(|main| like(main, &prepared.scenario().lab).inventory());
+            // So can its sites. A cluster that is no lab leaves such a scenario out.
+            let own_sites = main.as_ref().map(|main| like(main, &prepared.scenario().lab).sites());
+            let has_own_sites =
+                prepared.scenario().lab.set.iter().any(|setting| lab_setting::is_of_sites(setting));
+            let on = own.as_ref().unwrap_or(&cluster);
+            let mut mistakes = prepared.mistakes(Some(on));
+            if own.is_some() || !has_own_sites {
+                mistakes.extend(prepared.mistakes_with_sites(on, own_sites.as_ref().unwrap_or(&sites)));
+            }
+            mistakes.into_iter().map(|mistake| (&prepared.scenario().id, mistake))
         });
         let Some((id, first)) = all.next() else { return Ok(()) };
         let more = all.filter(|(other, mistake)| *other != id || *mistake != first);
@@ -132,33 +156,42 @@ impl RunClusterArgs {
 
     /// Returns the existing cluster, or the lab as it will be. Asks no host, and makes no lab.
     pub(in crate::cli) fn planned(&self) -> miette::Result<Inventory> {
-        self.options("run")?.map_or_else(|| self.written(), |options| Ok(options.inventory()))
+        Ok(self.planned_file()?.inventory)
+    }
+
+    fn planned_file(&self) -> miette::Result<InventoryFile> {
+        self.options("run")?.map_or_else(
+            || self.written(),
+            |lab| Ok(InventoryFile { inventory: lab.inventory(), sites: lab.sites() }),
+        )
     }
 
     /// Returns the existing cluster, with today's addresses.
-    pub(in crate::cli) fn inventory(&self) -> miette::Result<Inventory> {
-        located(&self.written()?)
+    pub(in crate::cli) fn inventory(&self) -> miette::Result<InventoryFile> {
+        let file = self.written()?;
+        Ok(InventoryFile { inventory: located(&file.inventory)?, ..file })
     }
 
     /// Returns the existing cluster as its file describes it.
-    fn written(&self) -> miette::Result<Inventory> {
-        let inventory = Inventory::load(&self.standing.inventory().map_err(report)?)?;
-        check_whereabouts(inventory.machines())?;
-        Ok(inventory)
+    fn written(&self) -> miette::Result<InventoryFile> {
+        let file = InventoryFile::load(&self.standing.inventory().map_err(report)?)?;
+        check_whereabouts(file.inventory.machines())?;
+        Ok(file)
     }
 
     /// Returns the existing cluster, and reserves it for this process if it is a lab.
-    fn standing(&self) -> miette::Result<(Inventory, Option<Occupied>)> {
+    fn standing(&self) -> miette::Result<(InventoryFile, Option<Occupied>)> {
         let inventory = self.inventory()?;
         // If the lab of this inventory no longer exists, the code that connects to the cluster reports the problem.
-        let lab = LabName::of(&inventory).and_then(|name| Lab::open(&name).ok());
+        let lab = LabName::of(&inventory.inventory).and_then(|name| Lab::open(&name).ok());
         let occupied = lab.map(|lab| lab.occupy()).transpose().map_err(report)?;
         Ok((inventory, occupied))
     }
 
     /// Returns the options of the lab for `--lab`, `--like` or `--system`. Without `--name` the lab is named after `purpose`.
     pub(in crate::cli) fn options(&self, purpose: &str) -> miette::Result<Option<Options>> {
-        let system = self.system.options(&self.set)?;
+        let set = self.system.with_sites(&self.set)?;
+        let system = self.system.options(&set)?;
         let twin = self.like.twin()?;
         if self.lab.is_none() && system.is_none() && twin.is_none() {
             return Ok(None);
@@ -178,7 +211,7 @@ impl RunClusterArgs {
             patroni: self.patroni.clone(),
             watchdog: self.watchdog,
             etcd: self.etcd,
-            settings: Settings { dynamic: self.set.clone(), tags: self.tag.clone() },
+            settings: Settings { dynamic: set, tags: self.tag.clone() },
         };
         choice.options(name).map(Some)
     }

@@ -8,14 +8,20 @@ use crate::cli::{
 };
 use netsplit_judge::{scenario::PreparedScenario, suite::Suite};
 use netsplit_lab::Options;
+use netsplit_model::{cluster::lab_setting, system::System};
 
-/// Leaves out the scenarios whose `[lab]` needs a program that is not installed, and names them. Fails if the `main` lab lacks a program, or
+/// Leaves out the scenarios whose `[lab]` needs Patroni or a program that is not there, and names them. Fails if the `main` lab lacks a program, or
 /// if no scenario is left.
 pub(super) fn keep_runnable(suite: &mut Suite, main: &Options) -> miette::Result<()> {
     main.check_installed().map_err(report)?;
     let missing = |prepared: &PreparedScenario| like(main, &prepared.scenario().lab).check_installed().err();
     let before = suite.left_out.len();
     suite.leave_out(|prepared| missing(prepared).map(|error| with_help(error).to_string()));
+
+    suite.leave_out(|prepared| {
+        let setting = setting_of_patroni(prepared, &main.system.as_ref()?.system)?;
+        Some(format!("for another cluster: `{setting}` is a setting of Patroni"))
+    });
     for scenario in &suite.left_out[before..] {
         say(&format!("`{}` is left out: {}", scenario.id, scenario.reason));
     }
@@ -24,4 +30,10 @@ pub(super) fn keep_runnable(suite: &mut Suite, main: &Options) -> miette::Result
         return Err(HostCannot::new(why, Some("install what the lines above name".to_owned())).into());
     }
     Ok(())
+}
+
+/// Returns a setting in a scenario's `[lab]` that is Patroni's, and that this system does not have.
+pub(super) fn setting_of_patroni<'p>(prepared: &'p PreparedScenario, system: &System) -> Option<&'p String> {
+    let is_foreign = |key: &str| lab_setting::FIRST_WORDS.contains(&key) && !system.env.contains_key(key);
+    prepared.scenario().lab.set.iter().find(|setting| is_foreign(lab_setting::key(setting)))
 }

@@ -11,7 +11,7 @@ use netsplit_judge::{
 };
 use netsplit_lab::LabStatus;
 use netsplit_model::{
-    cluster::Inventory,
+    cluster::{Inventory, SiteTables},
     events::Event,
     policy::{self, PrintedPlan},
     schema::{read, written},
@@ -54,7 +54,7 @@ pub(super) fn documents() -> Vec<Document> {
         file("policy", "A netsplit policy", policy::schema::policy),
         file("scenario", "A netsplit scenario", scenario::schema),
         file("suite", "A netsplit suite (suite.toml)", read::<SuiteFile>),
-        file("inventory", "A netsplit inventory", read::<Inventory>),
+        file("inventory", "A netsplit inventory", inventory),
         file("system", "A netsplit system (--system FILE)", read::<SystemFile>),
         document("event", "A line of a run's events.jsonl", written::<Event>),
         document("result", "A run's result.json", written::<RunResult>),
@@ -80,4 +80,12 @@ pub(super) fn documents() -> Vec<Document> {
         document("lab-status", "What netsplit lab status prints", written::<LabStatus>),
         document("doctor", "What netsplit doctor prints", written::<doctor::Report<'_>>),
     ]
+}
+
+/// Returns the schema of an inventory's file. The type `Inventory` has all of it but the sites.
+fn inventory() -> Value {
+    let (mut schema, sites) = (read::<Inventory>(), read::<SiteTables>());
+    schema["properties"]["site"] = sites["properties"]["site"].clone();
+    schema["$defs"]["Site"] = sites["$defs"]["Site"].clone();
+    schema
 }

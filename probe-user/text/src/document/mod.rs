@@ -38,6 +38,8 @@ pub use miette::SourceSpan as Span;
 pub use name::{did_you_mean, in_a_row, list_of, nearest, not_a_file_name, not_a_name};
 pub use patience::Patience;
 pub use problem::{Problem, Problems, Rejected, Reported, TextPosition};
+#[doc(hidden)]
+pub use reader::deserialize_with;
 pub use reader::{deserialize, read};
 pub use source::QuotedText;
 pub use syntax::with_quotes;

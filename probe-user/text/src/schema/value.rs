@@ -102,9 +102,14 @@ pub fn interface() -> Value {
     json!({"type": "string", "minLength": 1, "maxLength": 15, "pattern": r"^[^/:\s]+$"})
 }
 
-/// A node: one of these words, or its name in the inventory.
+/// A site by its name.
+fn site() -> Value {
+    json!({"type": "string", "pattern": format!("^@site:{}", &WORD[1..]), "examples": ["@site:a"]})
+}
+
+/// A node or a site: one of these words, or its name in the inventory.
 pub fn node(description: &str, words: &[&str]) -> Value {
-    json!({"anyOf": [{"enum": words}, {"type": "string", "pattern": NAME}], "description": description})
+    json!({"anyOf": [{"enum": words}, {"type": "string", "pattern": NAME}, site()], "description": description})
 }
 
 /// A node, or an address or a prefix.
@@ -113,6 +118,7 @@ pub fn party(words: &[&str]) -> Value {
         "anyOf": [
             {"enum": words},
             {"type": "string", "pattern": NAME},
+            site(),
             {"type": "string", "pattern": ADDRESS, "examples": ["10.0.0.0/8", "fd00::1"]},
         ],
         "not": {"const": "local"},
@@ -124,6 +130,9 @@ pub fn named(description: &str, words: &[&str], never: &[&str]) -> Value {
     let mut name = json!({"type": "string", "pattern": "^[^@]"});
     if words.contains(&"@leader") {
         name["pattern"] = json!(format!("^[^@]|^@leader:{}", &WORD[1..]));
+    }
+    if words.contains(&"@leader-site") {
+        name["pattern"] = json!(format!("^[^@]|^@(leader|site):{}", &WORD[1..]));
     }
     if !never.is_empty() {
         name["not"] = json!({"enum": never});

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{
-    address, except, lines, port, rule, shadow,
+    ALL_ADDRESSES, address, except, lines, port, rule, shadow,
     term::{ReadList, ReadValue, Term},
     word::{self, At, Wrong},
 };
@@ -92,18 +92,23 @@ impl RuleOptions {
             return self.policy_of_lines();
         }
         let with: Vec<_> = self.with.iter().map(|field| document::with_quotes(field)).collect();
-        let (narrowing, delay, except) = document::read("--with", &with.join("\n"), |table| {
-            let narrowing = Narrowing::read(&table);
-            let delay = Delay::read_keys(&table).map(|read| read.map(|(delay, _)| delay));
-            let except = Exceptions::read(&table, "except");
-            table.finish();
-            Ok((narrowing?, delay?, except?.value))
-        })?;
+        let (narrowing, delay, except, all_addresses) =
+            document::read("--with", &with.join("\n"), |table| {
+                let narrowing = Narrowing::read(&table);
+                let delay = Delay::read_keys(&table).map(|read| read.map(|(delay, _)| delay));
+                let except = Exceptions::read(&table, "except");
+                let all_addresses = bool::read(&table, ALL_ADDRESSES);
+                table.finish();
+                Ok((narrowing?, delay?, except?.value, all_addresses?.value))
+            })?;
         let problems = Problems::default();
         let (line, draft) = self.draft(narrowing, delay, except, &problems);
         rule::check(&draft, &problems);
-        let rule =
+        let mut rule =
             draft.rule(0).inspect(|rule| shadow::check(&[((0, line.len()).into(), rule.clone())], &problems));
+        if let Some(rule) = rule.as_mut().ok().filter(|rule| all_addresses && !rule.terms.peers.is_empty()) {
+            rule.terms.add_all_addresses();
+        }
         let policy =
             rule.map(|rule| Policy { description: line.clone(), rules: vec![rule], ..Policy::default() });
         problems.conclude("the command line", &line, policy)

@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, path::Path};
 
-use super::{lines, rule, shadow, term::located, topology, word, word::At};
+use super::{ALL_ADDRESSES, Term, lines, rule, shadow, term::located, topology, word, word::At};
 use crate::policy::{Policy, Role, Rule, Topology, terms::Draft};
 use netsplit_text::document::{self, LoadError, Problem, Rejected, Reported, Span, Table, Value};
 
@@ -107,7 +107,13 @@ fn one_rule(origin: usize, table: Table<'_>) -> Result<Vec<(Span, Rule)>, Report
         return lines::rules(origin, node, &value, table);
     }
     let draft = Draft::read(node, &table);
+    let all_addresses = bool::read(&table, ALL_ADDRESSES);
     table.finish();
     rule::check(&draft, problems);
-    Ok(vec![(span, draft.rule(origin)?)])
+    let mut rule = draft.rule(origin)?;
+    // A rule without peers has every address already.
+    if all_addresses?.value && !rule.terms.peers.is_empty() {
+        rule.terms.add_all_addresses();
+    }
+    Ok(vec![(span, rule)])
 }

@@ -27,3 +27,6 @@ pub(super) use {
     shadow::without_covered,
     word::{Wrong, interface, peer},
 };
+
+/// The key that extends a cut to all addresses of its machines. It is no term, because a plan has only the addresses.
+const ALL_ADDRESSES: &str = "all_addresses";

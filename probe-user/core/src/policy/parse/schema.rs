@@ -5,10 +5,11 @@
 
 use serde_json::{Value, json};
 
-use super::{except, lines, topology::ENDS};
+use super::{ALL_ADDRESSES, except, lines, topology::ENDS};
 use crate::policy::{Namer, Role, ShapeKind, Terms};
 use netsplit_text::schema::{
-    Key, TableKind, also, has, node, one_of, one_or_more, party, says, some_of, table, table_of_kinds, text,
+    Key, TableKind, also, flag, has, node, one_of, one_or_more, party, says, some_of, table, table_of_kinds,
+    text,
 };
 
 pub fn policy() -> Value {
@@ -60,6 +61,7 @@ fn rule() -> Value {
         one_or_more("The rule as lines of iptables, instead of the other keys.", &line),
     ));
     keys.extend(Terms::keys());
+    keys.push(all_addresses());
     let mut schema = table("One rule: which packets of a node it matches, and what happens to them.", &keys);
     schema["required"] = json!(["node"]);
     let beside_lines = json!({"propertyNames": {"enum": ["node", lines::KEY, "close_sockets"]}});
@@ -77,6 +79,7 @@ fn topology() -> Value {
         ),
     )];
     common.extend(Terms::keys().into_iter().filter(|key| !ENDS.contains(&key.name())));
+    common.push(all_addresses());
     let kinds = ShapeKind::WORDS
         .iter()
         .map(|(word, kind)| TableKind { when: says("kind", &[word]), keys: keys(*kind) });
@@ -149,4 +152,10 @@ fn groups(least: usize, most: Option<usize>) -> Value {
         schema["maxItems"] = json!(most);
     }
     schema
+}
+
+fn all_addresses() -> Key {
+    let about = "Whether the cut covers all addresses that its machines have when it begins, such as those of IPv6 and of a second interface. \
+                 By default, it covers only those in the inventory.";
+    Key::optional(ALL_ADDRESSES, flag(about))
 }

@@ -123,7 +123,7 @@ fn role_covers(earlier: &Role, role: &Role) -> bool {
     use Role::{All, AnyReplica, Local, OtherReplica, Replica, Sync};
     match (earlier, role) {
         // `local` may be a place outside of the inventory.
-        (All, other) => *other != Local,
+        (All, other) => ![Local, Role::FurtherAddresses].contains(other) && !other.is_site(),
         (Replica, AnyReplica | OtherReplica | Sync) => true,
         (earlier, role) => earlier == role,
     }

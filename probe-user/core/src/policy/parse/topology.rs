@@ -2,8 +2,8 @@
 
 use super::{
     super::Action,
-    rule,
-    term::{ReadList, ReadValue, located},
+    ALL_ADDRESSES, rule,
+    term::{ReadList, ReadValue, Term, located},
     word::{self, At, Wrong},
 };
 use crate::policy::{Member, Peer, Role, Shape, ShapeKind, Topology, terms::Draft};
@@ -30,11 +30,15 @@ fn one_topology(origin: usize, table: Table<'_>) -> Result<Topology, Reported> {
     let table = table.named(called(kind)).without(ENDS);
     let shape = shape(&table, kind);
     let draft = Draft::read(Ok(At { value: Role::All, span: table.span() }), &table);
+    let all_addresses = bool::read(&table, ALL_ADDRESSES);
     let names_traffic =
         ["protocol", "ports", "peer_ports", "flows", "tcp_flags"].iter().any(|key| table.has(key));
     table.finish();
     rule::check(&draft, problems);
-    let terms = draft.rule(origin)?.terms;
+    let mut terms = draft.rule(origin)?.terms;
+    if all_addresses?.value {
+        terms.add_all_addresses();
+    }
     Ok(Topology { is_tcp_by_default: !names_traffic && terms.action != Action::Reset, terms, shape: shape? })
 }
 

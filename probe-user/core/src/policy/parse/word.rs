@@ -110,7 +110,7 @@ fn role(text: &str) -> Result<Role, Wrong> {
     let meant = nearest(text, Role::spellings(Namer::Policy));
     let help = match meant {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None => format!("the roles are {}", list_of(known(), "and")),
+        None => format!("the roles are {}", list_of(known().chain(["@site:NAME"]), "and")),
     };
     Err(Wrong::new(format!("there is no role `{text}`"), "unknown role", help))
 }

@@ -8,7 +8,7 @@ use super::{
     super::{Policy, Role},
     Lookup,
 };
-use crate::cluster::Target;
+use crate::{cluster::Target, system::Word};
 use netsplit_text::document::{did_you_mean, list_of};
 
 /// Why a policy could not be resolved: which rule, why, and the fix.
@@ -82,6 +82,16 @@ pub(in crate::policy) enum Why {
         "neither `{one}` nor `{other}` is a node of the inventory, so nothing can be enforced between them"
     )]
     BothOutside { one: String, other: String },
+    #[error("it names `{role}`, but the cluster has no sites")]
+    NoSites { role: Role },
+    #[error("the inventory has no site `{name}`")]
+    UnknownSite { name: Word, known: Vec<String> },
+    #[error("it names `@leader-site`, but the leader {leader} is in no site")]
+    LeaderInNoSite { leader: String },
+    #[error("it names `@other-site`, but the cluster has only the leader's site")]
+    OneSite,
+    #[error("`{role}` is a site, but a ring has single machines")]
+    SiteInRing { role: Role },
     #[error("it cuts no node off")]
     CutsNoNode { is_ring: bool },
 }
@@ -116,6 +126,11 @@ impl Why {
                 "wait until the cluster has a leader (`patronictl list`), or name the node"
             }
             Self::ForeignLeader { .. } => "add it to the inventory as a [[node]]",
+            Self::NoSites { .. } | Self::OneSite => "add a table [site.NAME] for each site to the inventory, or make the lab with `--sites 3`",
+            Self::UnknownSite { known, .. } => return format!("it has {}", list_of(known.iter().map(String::as_str), "and")),
+            Self::LeaderInNoSite { .. } => "add it to `machines` of its site",
+            Self::SiteInRing { .. } => "write an edge for each pair of sites that cannot reach each other",
+            Self::NotFound { peer: Role::ClientOf(_), .. } => "correct `from` of the site, or leave it out",
             Self::UnknownNode { name, known } => {
                 let known = || known.iter().map(String::as_str);
                 return did_you_mean(name, known()).unwrap_or_else(|| format!("it has {}", list_of(known(), "and")));

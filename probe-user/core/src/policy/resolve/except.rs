@@ -74,7 +74,10 @@ impl Names for OnTarget<'_> {
 
     fn peers(&self, peers: &[Peer]) -> Result<Vec<IpNet>, Why> {
         let of = |loopback| {
-            let terms = Terms { peers: peers.to_vec(), loopback, ..self.rule.terms.clone() };
+            let mut terms = Terms { peers: peers.to_vec(), loopback, ..self.rule.terms.clone() };
+            if self.rule.terms.has_all_addresses() && !peers.is_empty() {
+                terms.add_all_addresses();
+            }
             prefixes_of(&terms, self.target, self.targets, self.roles)
         };
         // If the node itself is among the peers, its packets on `lo` are excepted, too.

@@ -34,6 +34,9 @@ pub enum Lookup {
     Kubelet,
     /// The kernel's id of a user or of a cgroup. The name in the answer is the cgroup's folder.
     Process(ProcessBy, String),
+    /// All addresses of the target, also those that only one link reaches.
+    #[doc(hidden)]
+    Addresses,
 }
 
 /// One entry of an answer.
@@ -98,14 +101,26 @@ pub fn resolve_asking(
 
 impl Roles {
     /// Returns the answer to a question; `None` if the policy is resolved without look-ups.
-    fn answer(&self, on: &Target, lookup: Lookup) -> Result<Option<&Result<Vec<Found>, String>>, Why> {
+    pub(super) fn answer(
+        &self,
+        on: &Target,
+        lookup: Lookup,
+    ) -> Result<Option<&Result<Vec<Found>, String>>, Why> {
         let Some(Answers(answers)) = &self.answers else { return Ok(None) };
         let question = (on.clone(), lookup);
         answers.get(&question).map(Some).ok_or(Why::Unasked { on: Box::new(question.0), lookup: question.1 })
     }
 
+    /// Returns the targets that gave no answer to a question, each with the reason.
+    pub(super) fn failures(&self, asked: &Lookup) -> impl Iterator<Item = (&Target, &String)> {
+        let answers = self.answers.iter().flat_map(|answers| &answers.0);
+        answers
+            .filter(move |((_, lookup), _)| lookup == asked)
+            .filter_map(|((on, _), answer)| Some((on, answer.as_ref().err()?)))
+    }
+
     /// Returns the entries of an answer that is needed.
-    fn found(&self, on: &Target, lookup: Lookup, peer: &Role) -> Result<&[Found], Why> {
+    pub(super) fn found(&self, on: &Target, lookup: Lookup, peer: &Role) -> Result<&[Found], Why> {
         let why = match self.answer(on, lookup)? {
             Some(Ok(found)) => return Ok(found),
             Some(Err(why)) => why.clone(),

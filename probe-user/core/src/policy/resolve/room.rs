@@ -54,7 +54,7 @@ pub fn too_large(policies: &[&Policy], cluster: Option<&Inventory>) -> Option<(S
 }
 
 fn is_surely_a_node(role: &Role) -> bool {
-    *role != Role::Local && !role.is_outside()
+    *role != Role::Local && !role.is_outside() && !role.is_site()
 }
 
 /// Returns a rule with the usual ports, and only those peers that are addresses.

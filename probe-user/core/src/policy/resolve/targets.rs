@@ -39,7 +39,7 @@ impl RuleTarget<'_> {
 
 impl<'a> Targets<'a> {
     /// Returns the targets of a rule's `node`, at least one.
-    pub(super) fn of_rule(&'a self, role: &Role, roles: &Roles) -> Result<Vec<RuleTarget<'a>>, Why> {
+    pub(super) fn of_rule(&'a self, role: &Role, roles: &'a Roles) -> Result<Vec<RuleTarget<'a>>, Why> {
         if *role == Role::Local {
             return Ok(vec![self.local_target()]);
         }
@@ -47,11 +47,26 @@ impl<'a> Targets<'a> {
         for entry in role.entries() {
             nodes.extend(self.meant(entry, roles)?);
         }
-        let inventory = self.cluster_for(role)?.machines().into_iter().enumerate();
-        Ok(inventory
-            .filter(|(_, node)| nodes.iter().any(|chosen| chosen.name == node.name))
+        let cluster = self.cluster_for(role)?;
+        let machines = cluster.machines();
+        let chosen = machines
+            .iter()
+            .enumerate()
+            .filter(|(_, node)| nodes.iter().any(|chosen| chosen.name == node.name));
+        let mut targets: Vec<_> = chosen
             .map(|(rank, node)| RuleTarget { node: Some(node), target: &node.transport, rank })
-            .collect())
+            .collect();
+        let sites = role
+            .entries()
+            .iter()
+            .filter(|entry| entry.is_site())
+            .map(|entry| Ok(roles.site_of(entry, cluster)?.0));
+        let sites = sites.collect::<Result<Vec<_>, Why>>()?;
+        for (rank, (name, site)) in (machines.len()..).zip(&roles.sites) {
+            let host = site.client_host(cluster).filter(|_| sites.contains(name));
+            targets.extend(host.map(|target| RuleTarget { node: None, target, rank }));
+        }
+        Ok(targets)
     }
 
     /// Returns the nodes that a rule's peer means, seen from a target; none if the only one is the target itself.
@@ -94,6 +109,10 @@ impl<'a> Targets<'a> {
         let cluster = self.cluster_for(role)?;
         if role.is_outside() {
             return self.outside_machines(role);
+        }
+        if role.is_site() {
+            let (_, site) = roles.site_of(role, cluster)?;
+            return Ok(cluster.machines().into_iter().filter(|machine| site.has(&machine.name)).collect());
         }
         if let Role::Name(name) = role
             && let Some(machine) = cluster.machine(name)
@@ -165,7 +184,8 @@ impl Policy {
 
     /// Returns whether resolving the policy needs the cluster's current roles.
     pub fn needs_roles(&self) -> bool {
-        let is_fixed = |role: &Role| matches!(role, Role::Local | Role::Any | Role::All | Role::Name(_));
+        let is_fixed =
+            |role: &Role| matches!(role, Role::Local | Role::Any | Role::All | Role::Name(_) | Role::Site(_));
         self.roles().any(|role| !is_fixed(role) && !role.is_outside() && !role.is_only_a_peer())
     }
 
@@ -180,8 +200,8 @@ impl Policy {
         let rules = self.rules.iter().flat_map(|rule| {
             let excepted = rule.terms.except.all().into_iter().flat_map(|one| &one.peers);
             let peers = rule.terms.peers.iter().chain(excepted).filter_map(|peer| match peer {
+                Peer::Node(Role::FurtherAddresses) | Peer::Prefix(_) => None,
                 Peer::Node(role) => Some(role),
-                Peer::Prefix(_) => None,
             });
             rule.node.entries().iter().chain(peers)
         });

@@ -22,6 +22,10 @@ impl Topology {
             let ResolvedMember::Node(node, _) = hearer else {
                 for other in silent {
                     let ResolvedMember::Node(node, _) = other else {
+                        // A site's client talks only to the cluster.
+                        if [hearer, other].iter().any(|it| matches!(it, ResolvedMember::ClientOf(_))) {
+                            continue;
+                        }
                         let (one, other) = (hearer.to_string(), other.to_string());
                         return Err(Why::BothOutside { one, other });
                     };
@@ -47,7 +51,11 @@ impl Topology {
                 ..self.terms.clone()
             },
         });
-        Ok(arriving.into_iter().chain(leaving).collect())
+        let mut all: Vec<_> = arriving.into_iter().chain(leaving).collect();
+        for rule in all.iter_mut().filter(|_| self.terms.has_all_addresses()) {
+            rule.terms.add_all_addresses();
+        }
+        Ok(all)
     }
 
     /// Returns which members cannot hear which others; never empty.
@@ -55,15 +63,18 @@ impl Topology {
         let unheard = match &self.shape {
             Shape::Split { groups } => {
                 let sides = groups_of(resolver, groups)?;
-                everyone_placed(resolver, &sides, None)?;
+                everyone_placed(resolver, &sides, &[])?;
                 Unheard::split(&distinct(sides)?)
             }
             Shape::Isolate { node, from } => {
-                let node = one(resolver, &Member::from(node.clone()))?;
-                let mut others =
-                    if from.is_empty() { resolver.everyone()? } else { resolver.members(from)? };
-                others.retain(|other| *other != node);
-                Unheard::split(&distinct(vec![("`node`".into(), vec![node]), ("`from`".into(), others)])?)
+                let alone = one(resolver, &Member::from(node.clone()))?;
+                let mut others = match from.as_slice() {
+                    [] if node.is_site() => resolver.all_hosts(node)?,
+                    [] => resolver.everyone()?,
+                    from => resolver.members(from)?,
+                };
+                others.retain(|other| !alone.contains(other));
+                Unheard::split(&distinct(vec![("`node`".into(), alone), ("`from`".into(), others)])?)
             }
             Shape::Majority { minority, keep } => {
                 let (minority, majority) = majority(resolver, minority, keep)?;
@@ -75,11 +86,14 @@ impl Topology {
             Shape::Bridge { node, groups } => {
                 let bridge = one(resolver, &Member::from(node.clone()))?;
                 let mut sides = groups_of(resolver, groups)?;
-                everyone_placed(resolver, &sides, Some(&bridge))?;
-                sides.push(("`node`".into(), vec![bridge]));
+                everyone_placed(resolver, &sides, &bridge)?;
+                sides.push(("`node`".into(), bridge));
                 Unheard::split(&distinct(sides)?[..groups.len()])
             }
             Shape::Ring { nodes } => {
+                if let Some(site) = self.shape.roles().find(|role| role.is_site()) {
+                    return Err(Why::SiteInRing { role: site.clone() });
+                }
                 let order = if nodes.is_empty() { resolver.everyone()? } else { resolver.members(nodes)? };
                 if order.len() < 3 {
                     return Err(Why::SmallRing { found: order.len() });
@@ -95,7 +109,7 @@ impl Topology {
                 Unheard::one_way(&sides[0], &sides[1])
             }
             Shape::Edge { between: [a, b] } => {
-                let ends = [a, b].map(|end| Ok::<_, Why>((format!("`{end}`"), vec![one(resolver, end)?])));
+                let ends = [a, b].map(|end| Ok::<_, Why>((format!("`{end}`"), one(resolver, end)?)));
                 Unheard::split(&distinct(ends.into_iter().collect::<Result<_, _>>()?)?)
             }
         };
@@ -112,10 +126,11 @@ fn groups_of(resolver: &MemberResolver<'_>, groups: &[Vec<Member>]) -> Result<Ve
     named.map(|(number, group)| Ok((format!("group {number}"), resolver.members(group)?))).collect()
 }
 
-/// Returns the one node or host that a member means.
-fn one(resolver: &MemberResolver<'_>, member: &Member) -> Result<ResolvedMember, Why> {
+/// Returns the one node or host that a member means, or all members of its one site.
+fn one(resolver: &MemberResolver<'_>, member: &Member) -> Result<Vec<ResolvedMember>, Why> {
     match resolver.members(std::slice::from_ref(member))?.as_slice() {
-        [only] => Ok(only.clone()),
+        all if matches!(member, Member::Node(role) if role.is_site()) => Ok(all.to_vec()),
+        [only] => Ok(vec![only.clone()]),
         [] => Err(Why::EmptySide { side: format!("`{member}`") }),
         several => {
             let found: Vec<_> = several.iter().map(ToString::to_string).collect();
@@ -144,13 +159,13 @@ fn distinct(sides: Vec<Side>) -> Result<Vec<Vec<ResolvedMember>>, Why> {
 fn everyone_placed(
     resolver: &MemberResolver<'_>,
     sides: &[Side],
-    bridge: Option<&ResolvedMember>,
+    bridge: &[ResolvedMember],
 ) -> Result<(), Why> {
     let everyone = resolver.everyone()?;
     let placed =
-        |who: &ResolvedMember| sides.iter().any(|(_, side)| side.contains(who)) || bridge == Some(who);
+        |who: &ResolvedMember| sides.iter().any(|(_, side)| side.contains(who)) || bridge.contains(who);
     match everyone.into_iter().find(|who| !placed(who)) {
-        Some(who) => Err(Why::LeftOut { who: who.to_string(), has_bridge: bridge.is_some() }),
+        Some(who) => Err(Why::LeftOut { who: who.to_string(), has_bridge: !bridge.is_empty() }),
         None => Ok(()),
     }
 }
@@ -161,6 +176,8 @@ fn majority(
     minority: &[Member],
     keep: &[Member],
 ) -> Result<(Vec<ResolvedMember>, Vec<ResolvedMember>), Why> {
+    let has_site = minority.iter().any(|member| matches!(member, Member::Node(role) if role.is_site()));
+    let of_sites = if has_site { resolver.in_sites()? } else { Vec::new() };
     let everyone = resolver.everyone()?;
     let keep = resolver.members(keep)?;
     let minority = if minority.is_empty() {
@@ -176,7 +193,12 @@ fn majority(
     if 2 * nodes >= everyone.len() {
         return Err(Why::NoMinority { minority: nodes, nodes: everyone.len() });
     }
-    let others = everyone.into_iter().filter(|node| !minority.contains(node) && !keep.contains(node));
+    let of_sites = of_sites.into_iter().filter(|host| !everyone.contains(host));
+    let others = everyone
+        .iter()
+        .cloned()
+        .chain(of_sites)
+        .filter(|node| !minority.contains(node) && !keep.contains(node));
     let majority = keep.iter().cloned().chain(others).collect();
     Ok((minority, majority))
 }

@@ -8,7 +8,7 @@ use super::{
     super::{Peer, Role, Roles, Targets, resolve::Why},
     Member,
 };
-use crate::cluster::Node;
+use crate::{cluster::Node, system::Word};
 
 /// A host that a member of a topology means.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +19,8 @@ pub(super) enum ResolvedMember {
     Outside(IpNet),
     /// The API server of Kubernetes, by its first address. It is one member, however many addresses it has.
     ApiServer(IpNet),
+    /// The host of a site's client. As for a host outside, its peers enforce the rules.
+    ClientOf(Word),
 }
 
 impl ResolvedMember {
@@ -26,14 +28,18 @@ impl ResolvedMember {
         Self::Node(node.name.clone(), node.address.into())
     }
 
-    fn prefix(&self) -> &IpNet {
+    fn prefix(&self) -> Option<&IpNet> {
         match self {
-            Self::Node(_, prefix) | Self::Outside(prefix) | Self::ApiServer(prefix) => prefix,
+            Self::Node(_, prefix) | Self::Outside(prefix) | Self::ApiServer(prefix) => Some(prefix),
+            Self::ClientOf(_) => None,
         }
     }
 
     pub(super) fn overlaps(&self, other: &Self) -> bool {
-        self.prefix().contains(other.prefix()) || other.prefix().contains(self.prefix())
+        match self.prefix().zip(other.prefix()) {
+            Some((own, other)) => own.contains(other) || other.contains(own),
+            None => self == other,
+        }
     }
 
     /// Returns it as a rule's peer.
@@ -42,6 +48,7 @@ impl ResolvedMember {
             Self::Node(name, _) => Peer::Node(Role::Name(name.clone())),
             Self::Outside(prefix) => Peer::Prefix(*prefix),
             Self::ApiServer(_) => Peer::Node(Role::Dcs),
+            Self::ClientOf(site) => Peer::Node(Role::ClientOf(*site)),
         }
     }
 }
@@ -63,6 +70,19 @@ impl MemberResolver<'_> {
     /// Returns every node of the inventory, in its order.
     pub(super) fn everyone(&self) -> Result<Vec<ResolvedMember>, Why> {
         self.nodes(&Role::All)
+    }
+
+    /// Returns all machines of the cluster, and the hosts of all sites' clients.
+    pub(super) fn all_hosts(&self, site: &Role) -> Result<Vec<ResolvedMember>, Why> {
+        let cluster = self.targets.cluster_for(site)?;
+        let sites = self.roles.sites.iter().filter(|(_, site)| site.client_host(cluster).is_some());
+        let clients = sites.map(|(name, _)| ResolvedMember::ClientOf(*name));
+        Ok(cluster.machines().into_iter().map(ResolvedMember::node).chain(clients).collect())
+    }
+
+    /// Returns the members of all sites.
+    pub(super) fn in_sites(&self) -> Result<Vec<ResolvedMember>, Why> {
+        self.members(&self.roles.sites.keys().map(|name| Member::Node(Role::Site(*name))).collect::<Vec<_>>())
     }
 
     /// Returns the nodes that a role means, at least one.
@@ -93,6 +113,11 @@ impl MemberResolver<'_> {
             Ok(self.targets.outside(&role)?.into_iter().map(|address| host(address.into())).collect())
         };
         match member {
+            Member::Node(role) if role.is_site() => {
+                let (name, site) = self.roles.site_of(role, cluster)?;
+                let client = site.client_host(cluster).map(|_| ResolvedMember::ClientOf(name));
+                Ok(self.nodes(role)?.into_iter().chain(client).collect())
+            }
             Member::Node(role) => self.nodes(role),
             Member::Prefix(prefix) => Ok(vec![host(*prefix)]),
             Member::Haproxy => outside(Role::Haproxy),

@@ -129,6 +129,9 @@ impl Shape {
     /// Returns the node of `isolate`, and the members that it is cut from in words, unless those are all addresses.
     pub(in crate::policy) fn still_reached(&self) -> Option<(&Role, String)> {
         let Self::Isolate { node, from } = self else { return None };
+        if node.is_site() {
+            return None;
+        }
         let word = |member: &Member| match member {
             Member::Node(Role::All) => "the other nodes".to_owned(),
             member => member.to_string(),

@@ -3,6 +3,7 @@
 mod causes;
 mod clients;
 mod gaps;
+mod places;
 mod shapes;
 mod speed;
 mod systems;

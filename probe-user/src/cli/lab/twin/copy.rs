@@ -9,7 +9,9 @@ use netsplit_model::{
     accept::Accept,
     cluster::{
         HaproxyChecks, Timings,
-        lab_setting::{CONNECT_TIMEOUT, ETCD, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP, ROUTE, STORE_NAMES},
+        lab_setting::{
+            CONNECT_TIMEOUT, ETCD, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP, ROUTE, SITE, STORE_NAMES,
+        },
     },
     events::Configured,
     libpq,
@@ -23,6 +25,7 @@ pub(super) fn twin(seen: Seen) -> Twin {
     let mut lacks = vec![NEVER_COPIED.to_owned()];
     let (timings, mut set) = of_patroni(&seen, &mut lacks);
     set.extend(machines(&seen, &mut lacks));
+    set.extend(sites(&seen, &mut lacks));
     set.extend(round_trips(&seen, &mut lacks));
     set.extend(route(&seen, &mut lacks));
     let mut dynamic = Vec::new();
@@ -96,6 +99,27 @@ fn machines(Seen { cluster, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String>
     vec![nodes, format!("{ETCD}={}", listed(members, "+"))]
 }
 
+/// Returns the machines of each site, by their names in the lab.
+fn sites(Seen { cluster, sites, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
+    let nodes = cluster.nodes.iter().map(|node| node.address).zip(NODE_NAMES);
+    let stores = etcd_members(cluster).filter(|member| node_of(cluster, *member).is_none());
+    let names: BTreeMap<_, _> = nodes.chain(stores.map(|member| member.ip()).zip(STORE_NAMES)).collect();
+    let mut set = Vec::new();
+    for (name, site) in sites {
+        let machines: Vec<_> =
+            site.machines.iter().filter_map(|it| names.get(&cluster.machine(it)?.address)).collect();
+        if machines.is_empty() {
+            lacks.push(format!("the site {name}, which has no node and no member of etcd"));
+        } else {
+            set.push(format!("{SITE}{name}={}", listed(machines, "+")));
+        }
+    }
+    lacks.extend((!set.is_empty()).then(|| {
+        "the sites' own routes: each site of the twin with a node has a client and an HAProxy".to_owned()
+    }));
+    set
+}
+
 /// Returns the most common round trip in whole milliseconds, and then the pairs that differ.
 fn round_trips(seen: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
     let nodes = seen.cluster.nodes.len();
@@ -127,7 +151,7 @@ fn round_trips(seen: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
 }
 
 /// Returns the settings for the way from clients to the primary.
-fn route(Seen { cluster, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
+fn route(Seen { cluster, sites, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
     let connect = cluster.client.as_ref().and_then(|client| libpq::Settings::parse(&client.connect).ok());
     let parameter = |name: &str| connect.as_ref()?.get(name);
     let has_port =
@@ -166,7 +190,9 @@ fn route(Seen { cluster, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut Vec<Str
         lacks.push("pgbouncer's settings".to_owned());
     }
     set.extend(parameter("connect_timeout").map(|seconds| format!("{CONNECT_TIMEOUT}={seconds}")));
-    if !cluster.clients.is_empty() || cluster.accept != Accept::default() {
+    if cluster.clients.len() > sites.values().filter(|site| site.has_client()).count()
+        || cluster.accept != Accept::default()
+    {
         lacks.push("[[clients]] and [accept] of the inventory".to_owned());
     }
     set
@@ -217,8 +243,14 @@ mod tests {
         survey.tags.insert("west".into(), [("nosync".into(), "true".into())].into());
         survey.withheld.insert("postgresql.parameters.archive_command".into());
         survey.round_trips = [100, 12_300, 400].map(|it| Some(Duration::from_micros(it))).into();
+        let east = netsplit_model::cluster::Site {
+            machines: vec![cluster.nodes[1].name.clone()],
+            from: None,
+            connect: None,
+        };
         let twin = twin(Seen {
             cluster,
+            sites: BTreeMap::from([("east".parse().unwrap(), east)]),
             surveys: vec![Some(survey), None],
             proxy: None,
             pgbouncer_port: Some(6432),

@@ -1,0 +1,294 @@
+//! The sites of a cluster: the tables `[site.NAME]` of its inventory.
+
+use std::{collections::BTreeMap, fs, io, path::Path};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Inventory, InventoryError, Target, without_password};
+use crate::{
+    clients::{DeclaredClient, Does, OnTimeout, Patience, Session},
+    secrets::{KNOWN, Secrets},
+    system::Word,
+};
+use netsplit_text::document::{self, Problems, Rejected, did_you_mean};
+
+/// The sites of a cluster, by their names.
+pub type Sites = BTreeMap<Word, Site>;
+
+/// Machines that fail together, such as those of one data centre. A site with `from` or `connect` has a client of its own, `site-NAME`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Site {
+    /// The names of its nodes, and of its machines in `[[etcd.on]]` and `[[haproxy.on]]`.
+    #[schemars(length(min = 1))]
+    pub machines: Vec<String>,
+    /// Where the site's client runs. The default is the site's first machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<Target>,
+    /// The route of the site's client, as a connection string. The default is that of the client `app`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1))]
+    pub connect: Option<String>,
+}
+
+impl Site {
+    /// Returns the name of a site's client.
+    pub fn client_name(site: Word) -> String {
+        format!("site-{site}")
+    }
+
+    pub fn has_client(&self) -> bool {
+        self.from.is_some() || self.connect.is_some()
+    }
+
+    pub fn has(&self, machine: &str) -> bool {
+        self.machines.iter().any(|own| own == machine)
+    }
+
+    /// Returns the host of its client, unless that is a machine of the cluster.
+    pub fn client_host(&self, cluster: &Inventory) -> Option<&Target> {
+        self.from.as_ref().filter(|from| cluster.machines().iter().all(|machine| machine.transport != **from))
+    }
+
+    fn client(&self, name: Word) -> Option<DeclaredClient> {
+        self.has_client().then(|| DeclaredClient {
+            name: Self::client_name(name),
+            from: self.from.as_ref().map(Target::to_string).or_else(|| self.machines.first().cloned()),
+            connect: self.connect.clone(),
+            does: Does::Write,
+            session: Session::Kept,
+            timeout: Patience::default(),
+            on_timeout: OnTimeout::Close,
+        })
+    }
+}
+
+/// All that the file of an inventory has. The clients of the sites are among those of `inventory`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InventoryFile {
+    pub inventory: Inventory,
+    pub sites: Sites,
+}
+
+/// The key of the sites in the file.
+#[derive(JsonSchema, Serialize)]
+pub struct SiteTables {
+    /// The sites, by their names. Rules, topologies and actions name one as `@site:NAME`.
+    #[serde(default)]
+    site: Sites,
+}
+
+impl SiteTables {
+    /// Returns the tables as the end of an inventory's text. It is empty without sites.
+    pub fn text(sites: &Sites) -> Result<String, toml::ser::Error> {
+        if sites.is_empty() {
+            return Ok(String::new());
+        }
+        Ok(format!("\n{}", toml::to_string(&Self { site: sites.clone() })?))
+    }
+}
+
+impl InventoryFile {
+    /// Adds the clients of the sites to a cluster.
+    pub fn new(mut inventory: Inventory, sites: Sites) -> Self {
+        inventory.remove_clients_of(&sites);
+        inventory.clients.extend(sites.iter().filter_map(|(name, site)| site.client(*name)));
+        Self { inventory, sites }
+    }
+
+    /// Reads a file. From then on, this process masks the inventory's secrets.
+    pub fn load(path: &Path) -> Result<Self, InventoryError> {
+        let text = document::text_of_file(path)
+            .map_err(|source| InventoryError::Read { path: path.to_owned(), source })?;
+        let mut file = Self::parse(&text, &path.display().to_string())?;
+        file.inventory.system.iter_mut().for_each(|system| system.is_from(path));
+        KNOWN.learn(|secrets| secrets.add_inventory(&file.inventory));
+        Ok(file)
+    }
+
+    /// Parses and validates an inventory; `name` is the file's name in errors.
+    pub fn parse(text: &str, name: &str) -> Result<Self, Rejected> {
+        let check = |inventory: &Inventory, sites: &Sites, problems: &Problems| {
+            let mistakes = inventory.mistakes_of_sites(sites);
+            // The client of a wrong site would only repeat the mistake.
+            let sites = if mistakes.is_empty() { sites.clone() } else { Sites::new() };
+            for SiteMistake { value, why, fix } in mistakes {
+                problems.report_near(text, &value, why, &fix);
+            }
+            Self::new(inventory.clone().with_psql(), sites).inventory.check(text, problems);
+        };
+        let (inventory, sites) = document::deserialize_with(name, text, "site", check)?;
+        Ok(Self::new(inventory.with_psql(), sites))
+    }
+
+    /// Writes the whole file, or leaves the old one unchanged.
+    pub fn save(&self, path: &Path) -> Result<(), InventoryError> {
+        let write = |source| InventoryError::Write { path: path.to_owned(), source };
+        let mut inventory = self.inventory.clone();
+        inventory.remove_clients_of(&self.sites);
+        let text = inventory.to_toml().and_then(|text| Ok(text + &SiteTables::text(&self.sites)?));
+        let text = text.map_err(|error| write(io::Error::other(error)))?;
+        let draft = path.with_extension("toml.new");
+        fs::write(&draft, text).and_then(|()| fs::rename(&draft, path)).map_err(write)
+    }
+
+    /// Returns the file as a run's directory keeps it.
+    #[must_use]
+    pub fn without_passwords(mut self) -> Self {
+        let mut secrets = Secrets::default();
+        secrets.add_inventory(&self.inventory);
+        for connect in self.sites.values_mut().filter_map(|site| site.connect.as_mut()) {
+            *connect = secrets.in_data(without_password(connect));
+        }
+        Self { inventory: self.inventory.without_passwords(), ..self }
+    }
+}
+
+/// What is wrong with a site.
+pub struct SiteMistake {
+    /// The text in the file that it is about.
+    pub value: String,
+    pub why: String,
+    pub fix: String,
+}
+
+impl Inventory {
+    /// Removes the clients that these sites have added.
+    #[doc(hidden)]
+    pub fn remove_clients_of(&mut self, sites: &Sites) {
+        let names: Vec<_> = sites.iter().filter_map(|(name, site)| Some(site.client(*name)?.name)).collect();
+        self.clients.retain(|client| !names.contains(&client.name));
+    }
+
+    /// Returns what is wrong with these sites. The inventory must not have their clients yet.
+    #[doc(hidden)]
+    pub fn mistakes_of_sites(&self, sites: &Sites) -> Vec<SiteMistake> {
+        let cluster = self.with_lab_machines();
+        let machines = cluster.machines();
+        let known = || machines.iter().map(|machine| machine.name.as_str());
+        let (mut all, mut placed) = (Vec::new(), Vec::<(String, Word)>::new());
+        let mut report = |value: &str, why, fix: &str| {
+            all.push(SiteMistake { value: value.to_owned(), why, fix: fix.to_owned() });
+        };
+        for (name, site) in sites {
+            if site.machines.is_empty() {
+                let why = format!("the site `{name}` has no machines");
+                report(&format!("site.{name}"), why, "name at least one in `machines`");
+            }
+            for unknown in site.machines.iter().filter(|it| !known().any(|known| known == *it)) {
+                let fix = did_you_mean(unknown, known()).unwrap_or_else(|| {
+                    let there = known().collect::<Vec<_>>().join(", ");
+                    format!(
+                        "write one of {there}, or add the machine as [[node]], [[etcd.on]] or [[haproxy.on]]"
+                    )
+                });
+                report(
+                    unknown,
+                    format!("the site `{name}` names `{unknown}`, which is no machine of the inventory"),
+                    &fix,
+                );
+            }
+            let from = site.from.as_ref().map(|from| {
+                let machine = machines.iter().find(|machine| machine.transport == *from);
+                machine.map_or_else(|| from.to_string(), |machine| machine.name.clone())
+            });
+            if let Some(from) = from.as_ref().filter(|from| known().any(|it| it == *from) && !site.has(from))
+            {
+                let why =
+                    format!("the client of the site `{name}` runs on `{from}`, which is not in that site");
+                report(&format!("site.{name}"), why, "add the machine to `machines`, or correct `from`");
+            }
+            let host = site.client_host(&cluster).map(Target::to_string);
+            for member in site.machines.iter().cloned().chain(host) {
+                match placed.iter().find(|(other, _)| *other == member) {
+                    Some((_, first)) if first == name => {
+                        report(&member, format!("the site `{name}` names `{member}` twice"), "name it once");
+                    }
+                    Some((_, first)) => {
+                        let why = format!("`{member}` is in two sites, `{first}` and `{name}`");
+                        report(&member, why, "a machine stands in one site: remove it from the other");
+                    }
+                    None => placed.push((member, *name)),
+                }
+            }
+            let client = Site::client_name(*name);
+            if site.has_client() && self.clients.iter().any(|other| other.name == client) {
+                report(
+                    &client,
+                    format!("`{client}` is the name of the client of the site `{name}`"),
+                    "give the one in [[clients]] another name",
+                );
+            }
+        }
+        all
+    }
+
+    /// Returns the name of a host in reports: that of its machine, that in its lab, or else the target itself.
+    #[doc(hidden)]
+    pub fn name_of_host(&self, host: &Target) -> String {
+        if let Some(machine) = self.machines().into_iter().find(|machine| machine.transport == *host) {
+            return machine.name.clone();
+        }
+        self.name_in_lab(host).map_or_else(|| host.to_string(), str::to_owned)
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    /// Three sites. The third has only a member of etcd.
+    pub(crate) const THREE_SITES: &str = "scope = 'main'
+timings = { ttl = 30, loop_wait = 10, retry_timeout = 10 }
+node = [
+  { name = 'db1', transport = 'ssh:db1', address = '10.1.0.1' },
+  { name = 'db2', transport = 'ssh:db2', address = '10.1.0.2' },
+  { name = 'db3', transport = 'ssh:db3', address = '10.2.0.1' },
+]
+etcd = { endpoints = ['http://10.3.0.1:2379'], on = [{ name = 'e1', transport = 'ssh:e1', address = '10.3.0.1' }] }
+[site.a]
+machines = ['db1', 'db2']
+from = 'ssh:app1'
+connect = 'host=10.1.0.9 password=hunter22'
+[site.b]
+machines = ['db3']
+connect = 'host=10.2.0.9'
+[site.arbiter]
+machines = ['e1']
+";
+
+    #[test]
+    fn sites_get_clients_and_are_saved_without_passwords() {
+        let file = InventoryFile::parse(THREE_SITES, "x.toml").unwrap();
+        let clients: Vec<_> =
+            file.inventory.clients.iter().map(|it| (&*it.name, it.from.as_deref())).collect();
+        assert_eq!(clients, [("site-a", Some("ssh:app1")), ("site-b", Some("db3"))]);
+        assert_eq!(Inventory::parse(THREE_SITES, "x.toml").unwrap(), file.inventory);
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("x.toml");
+        file.save(&path).unwrap();
+        assert_eq!(InventoryFile::load(&path).unwrap(), file);
+        file.without_passwords().save(&path).unwrap();
+        assert!(!fs::read_to_string(&path).unwrap().contains("hunter22"));
+        assert_eq!(InventoryFile::load(&path).unwrap().sites.len(), 3);
+    }
+
+    #[test]
+    fn wrong_sites_are_refused() {
+        for (from, to, said) in [
+            ("['db3']", "['db4']", "names `db4`, which is no machine"),
+            ("['db3']", "['db3', 'db1']", "`db1` is in two sites, `a` and `b`"),
+            ("['db3']", "['db3', 'db3']", "names `db3` twice"),
+            ("['db3']", "[]", "the site `b` has no machines"),
+            ("['db3']", "['db3']\nfrom = 'ssh:app1'", "`ssh:app1` is in two sites"),
+            ("['db3']", "['db3']\nfrom = 'ssh:db1'", "runs on `db1`, which is not in that site"),
+            ("[site.b]", "[site.B]", "cannot be a name"),
+            ("[site.b]", "[sites.b]", "did you mean `site`"),
+            ("[site.b]", "[[clients]]\nname = 'site-b'\n[site.b]", "is the name of the client of the site"),
+        ] {
+            let rejected = InventoryFile::parse(&THREE_SITES.replace(from, to), "x.toml").expect_err(said);
+            assert!(format!("{rejected:?}").contains(said), "{rejected:?}");
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! Where the machines and the clients of a run stand, and which links between them a cut hits.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Payload;
+use crate::{cluster::Target, policy::Action, system::Word};
+
+/// The hosts of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct Hosts {
+    /// The nodes, the other machines of the cluster, and the hosts on which only clients run.
+    pub hosts: Vec<Host>,
+}
+
+/// A host of a run.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct Host {
+    /// Its name in the inventory or in the lab, or else its target.
+    pub name: String,
+    /// How netsplit reaches it.
+    pub target: Target,
+    /// What runs on it.
+    pub runs: HostRuns,
+    /// Its site. Missing if it is in none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<Word>,
+}
+
+/// What runs on a host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum HostRuns {
+    /// A node of the cluster.
+    Node,
+    /// A member of etcd, and no node.
+    Etcd,
+    /// Only `HAProxy`.
+    Haproxy,
+    /// Only clients.
+    Clients,
+}
+
+impl Payload for Hosts {
+    fn in_words(&self) -> String {
+        let each = self.hosts.iter().map(|host| match host.site {
+            Some(site) => format!("{} in site {site}", host.name),
+            None => host.name.clone(),
+        });
+        each.collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// The links between the hosts of a run that one cut hits.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct CutLinks {
+    /// The cut's id.
+    pub cut: String,
+    /// An entry for each direction of each link.
+    pub links: Vec<CutLink>,
+}
+
+/// One direction of a link that a cut hits.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct CutLink {
+    /// The host that sends the packets.
+    pub from: String,
+    /// The host that they are for.
+    pub to: String,
+    /// What happens to them.
+    pub action: Action,
+    /// The traffic that is hit, such as `tcp 5432`. Missing if that is all ports, or nearly all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traffic: Option<String>,
+    /// Whether only some of these packets are hit, such as a share of them or those of new connections.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub partly: bool,
+}
+
+impl Payload for CutLinks {
+    fn in_words(&self) -> String {
+        let each: Vec<_> = self.links.iter().map(|link| format!("{} to {}", link.from, link.to)).collect();
+        format!(
+            "cut {} hits {}",
+            self.cut,
+            if each.is_empty() { "no link between hosts".to_owned() } else { each.join(", ") }
+        )
+    }
+}

@@ -1,0 +1,63 @@
+//! Which links between hosts a plan hits. Pure.
+
+use probe_ebpf::decode::protocol;
+
+use super::{Class, Party, reach_after_cuts};
+use netsplit_core::{
+    cluster::Inventory,
+    events::{CutLink, Host},
+    policy::{Action, Plan, Roles},
+    tables::CompileError,
+};
+
+/// Returns these hosts as parties. A host whose address is unknown gets one for documentation (RFC 5737), which only rules for everyone match.
+pub fn parties_of(hosts: &[Host], cluster: &Inventory, plan: &Plan, roles: &Roles) -> Vec<Party> {
+    let cluster = cluster.with_lab_machines();
+    let party = |(host, last): (&Host, u8)| {
+        let known = cluster.machine(&host.name).map(|machine| machine.address);
+        let address =
+            known.or_else(|| roles.address_of(&host.target, plan)).unwrap_or([198, 51, 100, last].into());
+        Party { name: host.name.clone(), address, target: Some(host.target.clone()) }
+    };
+    hosts.iter().zip(1..=u8::MAX).map(party).collect()
+}
+
+/// Returns each direction of a link between two parties that a plan hits. A link that flaps counts as cut.
+pub fn links(plan: &Plan, parties: &[Party]) -> Result<Vec<CutLink>, CompileError> {
+    let mut steady = plan.clone();
+    for rule in steady.nodes.iter_mut().flat_map(|node| &mut node.rules) {
+        rule.narrowing.flap = None;
+    }
+    let reached = reach_after_cuts(&steady, parties, &[])?;
+    let mut links = Vec::new();
+    for (caller, from) in parties.iter().enumerate() {
+        for (called, to) in parties.iter().enumerate().filter(|(called, _)| *called != caller) {
+            // The action, whether it hits only some packets, and the traffic. Of a request whose answer is hit, the link is the way back.
+            let mut hits: Vec<(Action, bool, Class)> = Vec::new();
+            for reach in &reached {
+                let (there, back) = (&reach.after[caller][called], &reach.after[called][caller]);
+                let requests = [&there.new, &there.open].map(|it| it.hit.as_ref().filter(|hit| !hit.answer));
+                let answers = [&back.new, &back.open].map(|it| it.hit.as_ref().filter(|hit| hit.answer));
+                let both = if requests.iter().any(Option::is_some) { requests } else { answers };
+                if let Some(hit) = both.into_iter().flatten().next() {
+                    let partly = both.iter().any(|hit| hit.is_none_or(|hit| hit.only.is_some()));
+                    hits.extend(reach.classes.iter().map(|class| (hit.action, partly, *class)));
+                }
+            }
+            let widest = hits
+                .iter()
+                .min_by_key(|(action, partly, class)| (!action.stops(), !is_wide(*class), *partly));
+            let Some(&(action, partly, class)) = widest else { continue };
+            let named: Vec<_> =
+                hits.iter().filter(|hit| hit.0 == action).map(|hit| hit.2.to_string()).collect();
+            let traffic = (!is_wide(class)).then(|| named.join(", "));
+            links.push(CutLink { from: from.name.clone(), to: to.name.clone(), action, traffic, partly });
+        }
+    }
+    Ok(links)
+}
+
+/// Returns whether a class has most ports of TCP.
+fn is_wide(class: Class) -> bool {
+    class.protocol == protocol::TCP && class.ports.is_none_or(|ports| ports.last - ports.first > u16::MAX / 2)
+}

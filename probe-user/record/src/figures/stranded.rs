@@ -1,0 +1,202 @@
+//! Stranded places. A place is stranded while it cannot write, another place can, and its route was meant to go on serving.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Figure, client::outage};
+use crate::{ClientHistory, History, Outage, Place, WRITE_PAUSE, Zero, milliseconds, spans::Spans};
+use netsplit_model::{
+    clock::{BootInstant, in_seconds},
+    document::in_a_row,
+};
+
+/// A client that waits for one attempt to time out is back this much later than that.
+const NEXT_ATTEMPT: Duration = Duration::from_secs(1);
+
+/// The same when the lead has moved. Two load balancers do not find the new leader at the same check.
+const NEXT_CHECK: Duration = Duration::from_secs(3);
+
+/// A client that makes no attempt for this long has a gap.
+const SILENCE: Duration = Duration::from_secs(5);
+
+/// A place of clients, and what it met.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PlaceResult {
+    /// The place: `site NAME`, a node, or another host.
+    pub name: String,
+    /// Whether the place is a site.
+    pub is_site: bool,
+    /// Its longest time without an acknowledged write, in seconds. `null` if that is unknown.
+    pub outage: Option<f64>,
+    /// Whether `outage` is only a lower bound.
+    pub outage_at_least: bool,
+    /// The longest time in which it could not write while another place could, in seconds. The times of `cut_off` are not in it.
+    pub stranded: f64,
+    /// The same while the fault cut it off from all others, or was done to the place itself. That is no harm of the cluster.
+    pub cut_off: f64,
+}
+
+/// Returns the figure, and what each place met. The figure is missing if there is only one place, and no limit.
+pub(super) fn stranded(
+    run: Option<(&History, Zero)>,
+    limit: Option<f64>,
+) -> (Option<Figure>, Vec<PlaceResult>) {
+    let places = run.map(|(history, _)| history.places()).unwrap_or_default();
+    let Some((history, zero)) = run.filter(|_| places.len() > 1) else {
+        let why = "netsplit had no clients in two places; give sites a client, or add [[clients]]";
+        return (limit.map(|_| Figure::unknown(why).judge(limit)), Vec::new());
+    };
+    let excused: Vec<_> = places.iter().map(|place| excused(place, history)).collect();
+    // A place behind the cut can go on writing to an old leader. That strands nobody.
+    let writing: Vec<_> =
+        places.iter().zip(&excused).map(|(place, own)| writing(place, history).without(own)).collect();
+    let (mut results, mut open) = (Vec::new(), None);
+    for (index, (place, excused)) in places.iter().zip(&excused).enumerate() {
+        let others = writing.iter().enumerate().filter(|(other, _)| *other != index);
+        let others: Spans = others.flat_map(|(_, spans)| spans.iter()).collect();
+        let (mut stranded, mut cut_off) = (Duration::ZERO, Duration::ZERO);
+        for (client, wait) in stops(place) {
+            let alone = others.within(wait.begin.max(zero.at), wait.seen_until);
+            let harm = alone.without(excused).length();
+            let usual = usual_delay(client, wait, history);
+            if harm > usual {
+                stranded = stranded.max(harm);
+                open = open.or_else(|| why_open(wait, history));
+            } else if alone.length() > usual {
+                cut_off = cut_off.max(alone.length());
+            }
+        }
+        let outages: Vec<_> =
+            place.clients.iter().filter_map(|it| Some(outage(it, history, zero)?.figure)).collect();
+        results.push(PlaceResult {
+            name: place.name.clone(),
+            is_site: place.is_site,
+            outage: outages.iter().filter_map(|figure| figure.value).reduce(f64::max),
+            outage_at_least: outages.iter().any(|figure| figure.at_least),
+            stranded: milliseconds(stranded.as_secs_f64()),
+            cut_off: milliseconds(cut_off.as_secs_f64()),
+        });
+    }
+    let longest = results.iter().map(|place| place.stranded).fold(0.0, f64::max);
+    let unseen =
+        places.iter().flat_map(|place| &place.clients).find_map(|client| unseen(client, history, zero));
+    let figure = match (unseen, open) {
+        (Some(why), _) if longest == 0.0 => Figure::unknown(why),
+        (Some(why), _) => Figure::at_least(longest, why),
+        (None, Some(why)) => Figure::at_least(longest, why),
+        (None, None) => Figure::exactly(longest, format!("a client in each of {} places", places.len())),
+    };
+    (Some(figure.judge(limit)), results)
+}
+
+impl PlaceResult {
+    /// Keeps the worse of what this place met in two groups.
+    pub(super) fn add(&mut self, other: &Self) {
+        self.outage = self.outage.into_iter().chain(other.outage).reduce(f64::max);
+        self.outage_at_least |= other.outage_at_least;
+        self.stranded = self.stranded.max(other.stranded);
+        self.cut_off = self.cut_off.max(other.cut_off);
+    }
+
+    /// Says which places were stranded, and which were cut off. `None` if there is nothing to say.
+    pub fn in_words(places: &[Self]) -> Option<String> {
+        let those = |seconds: fn(&Self) -> f64, one: &str, many: &str| {
+            let hit: Vec<_> = places.iter().filter(|place| seconds(place) > 0.0).collect();
+            let each = hit.iter().map(|place| format!("{} for {}", place.name, in_seconds(seconds(place))));
+            match hit[..] {
+                [] => None,
+                [only] => Some(format!("{} {one} for {}", only.name, in_seconds(seconds(only)))),
+                _ => Some(format!("{many}: {}", in_a_row(each, "and"))),
+            }
+        };
+        let stranded =
+            those(|it| it.stranded, "alone could not write", "these could not write while others could");
+        let cut_off =
+            those(|it| it.cut_off, "was itself cut off or down", "these were themselves cut off or down");
+        let cut_off = cut_off.map(|words| format!("{words}, which does not count"));
+        stranded.into_iter().chain(cut_off).reduce(|one, other| format!("{one}; {other}"))
+    }
+}
+
+/// Returns the outages of a place's clients.
+fn stops<'h>(place: &Place<'h>) -> impl Iterator<Item = (&'h ClientHistory, Outage)> {
+    let each = place
+        .clients
+        .iter()
+        .flat_map(|client| client.waits().into_iter().map(move |(_, wait)| (*client, wait)));
+    each.filter(|(_, wait)| wait.is_stop())
+}
+
+/// Returns the times between two acknowledgements of a client in a place, except its outages.
+fn writing(place: &Place<'_>, history: &History) -> Spans {
+    let each = place.clients.iter().flat_map(|client| {
+        let ends = || client.acknowledged().map(|write| write.end);
+        ends().zip(ends().skip(1))
+    });
+    each.filter(|(one, next)| next.since(*one) < WRITE_PAUSE + history.layout.extra_pause).collect()
+}
+
+/// Returns the times in which a place could not write because of the fault itself.
+///
+/// TCP finds a path again after as long as it was cut, and the place then has the time of a failover. An action ends with the outage that it
+/// began.
+fn excused(place: &Place<'_>, history: &History) -> Spans {
+    let layout = &history.layout;
+    let mut changes: Vec<_> = layout.cuts.iter().flat_map(|cut| [cut.from, cut.to]).collect();
+    changes.sort_unstable();
+    let cut_off = changes.windows(2).filter(|pair| layout.is_cut_off(place, &layout.links_at(pair[0])));
+    let cut_off: Spans = cut_off.map(|pair| (pair[0], pair[1])).collect();
+    let until_it_writes = |at: BootInstant| {
+        let lasting = stops(place).filter(|(_, wait)| wait.begin < at + WRITE_PAUSE && at < wait.seen_until);
+        lasting.map(|(_, wait)| wait.seen_until).max().unwrap_or(at)
+    };
+    let cuts = cut_off
+        .iter()
+        .map(|(from, to)| (from, until_it_writes(to).min(to + to.since(from) + layout.failover)));
+    let actions = layout.actions.iter().filter(|(_, machines)| layout.is_acted_on(place, machines));
+    // A server can take a while to stop, so the outage need not begin with the action.
+    let actions = actions.map(|(at, _)| {
+        let next = stops(place)
+            .map(|(_, wait)| wait)
+            .filter(|wait| *at < wait.seen_until && wait.begin < *at + layout.failover);
+        (*at, next.map(|wait| wait.seen_until).min().unwrap_or(*at))
+    });
+    cuts.chain(actions).collect()
+}
+
+/// Returns how much later than other places a client can be back, although nothing is wrong with its place.
+fn usual_delay(client: &ClientHistory, wait: Outage, history: &History) -> Duration {
+    let timeout = client.plan.as_ref().and_then(|plan| plan.timeout.0).unwrap_or(WRITE_PAUSE);
+    let has_moved =
+        history.layout.leaders.iter().any(|(at, _)| wait.begin - WRITE_PAUSE < *at && *at < wait.seen_until);
+    (timeout + if has_moved { NEXT_CHECK } else { NEXT_ATTEMPT }).max(WRITE_PAUSE)
+        + history.layout.extra_pause
+}
+
+/// Returns why a place may have been stranded for longer than this wait.
+fn why_open(wait: Outage, history: &History) -> Option<&'static str> {
+    if wait.end.is_none() {
+        Some("that had not ended when the run did")
+    } else if history.reverts.iter().chain(&history.clean_up).any(|at| wait.lasts_at(*at)) {
+        Some("that lasted as long as the fault")
+    } else {
+        None
+    }
+}
+
+/// Returns why netsplit may have missed an outage of a client.
+fn unseen(client: &ClientHistory, history: &History, zero: Zero) -> Option<String> {
+    let end = history.fault.map_or(zero.at, |(_, end)| end);
+    let (mut last, mut is_silent) = (zero.at, false);
+    let attempts: Spans =
+        client.writes.iter().map(|write| (write.begin, write.end + Duration::from_millis(1))).collect();
+    for (from, to) in attempts.iter().chain([(end, end)]).filter(|(from, _)| *from <= end) {
+        is_silent |= from.since(last) > SILENCE + history.layout.extra_pause;
+        last = last.max(to);
+    }
+    let why = client.unseen.as_deref().or(is_silent.then_some("it made no attempt for a while"))?;
+    Some(format!("{} was not seen all the time: {why}", client.name))
+}

@@ -1,0 +1,220 @@
+//! The places of a run's clients, and the faults that hit a place itself.
+
+use std::collections::BTreeSet;
+
+use super::{ClientHistory, History, Write};
+use crate::View;
+use netsplit_model::{
+    clients::{ANY_SITE, APP, ClientPlan, Counts, Does},
+    clock::BootInstant,
+    cluster::Site,
+    events::{
+        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, Reverted, StepMark, WriteOutcome,
+    },
+    system::Word,
+};
+
+/// The hosts of a run, and what was done to them. The record of an older version has no hosts.
+#[derive(Clone, Debug, Default)]
+pub struct Layout {
+    pub hosts: Vec<Host>,
+    pub cuts: Vec<LinksCut>,
+    /// The beginning of each action, with its machines.
+    pub actions: Vec<(BootInstant, Vec<String>)>,
+    /// When another node began to lead, or none did.
+    pub leaders: Vec<(BootInstant, Option<String>)>,
+    /// How long a failover may take.
+    pub failover: std::time::Duration,
+    /// How much longer than the usual second a client may pause between two writes.
+    pub extra_pause: std::time::Duration,
+}
+
+/// The links that a cut hit, and when.
+#[derive(Clone, Debug)]
+pub struct LinksCut {
+    pub from: BootInstant,
+    pub to: BootInstant,
+    pub links: Vec<CutLink>,
+}
+
+/// Where clients run: a site, a node, or another host.
+#[derive(Clone, Debug)]
+pub struct Place<'h> {
+    /// Its name in reports.
+    pub name: String,
+    /// The host of its first client.
+    pub host: &'h Host,
+    /// Whether it is the whole site of that host.
+    pub is_site: bool,
+    pub clients: Vec<&'h ClientHistory>,
+}
+
+impl Layout {
+    pub(super) fn of(ordered: &[&Event]) -> Self {
+        let Some(Hosts { hosts }) = ordered.iter().find_map(|event| event.after()).cloned() else {
+            return Self::default();
+        };
+        let environment = ordered.iter().find_map(|event| event.after::<Environment>());
+        let mut layout = Self {
+            hosts,
+            failover: environment.map(Environment::failover).unwrap_or_default(),
+            extra_pause: environment.map(Environment::extra_pause).unwrap_or_default(),
+            ..Self::default()
+        };
+        let (mut view, mut step_began) = (View::default(), None);
+        for (place, event) in ordered.iter().enumerate() {
+            if let Some(CutLinks { cut, links }) = event.after() {
+                let end = ordered[place..]
+                    .iter()
+                    .rfind(|it| it.after::<Reverted>().is_some_and(|end| end.cut == *cut));
+                let to = end.or(ordered.last()).map_or(event.boot_ns, |it| it.boot_ns);
+                // Packets are hit before the hosts have said so.
+                layout.cuts.push(LinksCut {
+                    from: step_began.unwrap_or(event.boot_ns),
+                    to,
+                    links: links.clone(),
+                });
+            } else if let Some(mark) = event.after::<StepMark>() {
+                step_began = (mark.phase == "begin").then_some(event.boot_ns);
+                layout
+                    .actions
+                    .extend(mark.action.iter().map(|it| (it.began, it.names().map(str::to_owned).collect())));
+            } else if View::moves_the_lead(event.kind()) {
+                view.take(event);
+                if layout.leaders.last().map(|(_, node)| node.as_deref()) != Some(view.holder()) {
+                    layout.leaders.push((event.boot_ns, view.holder().map(str::to_owned)));
+                }
+            }
+        }
+        layout
+    }
+
+    /// Returns the hosts of a site.
+    pub fn in_site(&self, site: Word) -> impl Iterator<Item = &Host> + Clone {
+        self.hosts.iter().filter(move |host| host.site == Some(site))
+    }
+
+    /// Returns the links that are cut at a moment.
+    pub fn links_at(&self, at: BootInstant) -> Vec<&CutLink> {
+        self.cuts.iter().filter(|cut| cut.from <= at && at < cut.to).flat_map(|cut| &cut.links).collect()
+    }
+
+    /// Returns whether these links cut a place off from all others: by itself, or with its whole site.
+    pub fn is_cut_off(&self, place: &Place<'_>, links: &[&CutLink]) -> bool {
+        let with_site = place.host.site.is_some_and(|site| {
+            let others = self
+                .hosts
+                .iter()
+                .filter(|it| it.site != Some(site) && (it.site.is_some() || it.runs == HostRuns::Node));
+            let machines = |host: &&Host| host.runs != HostRuns::Clients;
+            are_parted(self.in_site(site).filter(machines), &others.filter(machines), links)
+        });
+        // A site's client needs the machines of its site, too. A node and an application need the nodes.
+        let is_needed =
+            |host: &&Host| host.runs == HostRuns::Node || place.is_site && host.site == place.host.site;
+        let others = self.hosts.iter().filter(is_needed).filter(|host| host.name != place.host.name);
+        with_site || are_parted([place.host].into_iter(), &others, links)
+    }
+
+    /// Returns whether an action on these machines is done to a place itself.
+    pub fn is_acted_on(&self, place: &Place<'_>, machines: &[String]) -> bool {
+        let is_named = |host: &Host| machines.contains(&host.name);
+        match place.host.site.filter(|_| place.is_site) {
+            Some(site) => self.in_site(site).filter(|host| host.runs != HostRuns::Clients).all(is_named),
+            None => is_named(place.host),
+        }
+    }
+
+    fn host_of(&self, client: &ClientHistory) -> Option<&Host> {
+        let plan = client.plan.as_ref()?;
+        let by_name = self.hosts.iter().find(|host| Some(&host.name) == plan.machine.as_ref());
+        by_name.or_else(|| self.hosts.iter().find(|host| host.target == plan.from))
+    }
+
+    fn is_of_a_site(&self, client: &ClientHistory) -> bool {
+        self.host_of(client)
+            .and_then(|host| host.site)
+            .is_some_and(|site| client.name == Site::client_name(site))
+    }
+}
+
+/// Returns whether the same traffic is stopped between each of some hosts and each of the others, in one direction at least.
+fn are_parted<'h>(
+    some: impl Iterator<Item = &'h Host>,
+    others: &(impl Iterator<Item = &'h Host> + Clone),
+    links: &[&CutLink],
+) -> bool {
+    let stopped = |(one, other): (&Host, &Host)| -> BTreeSet<Option<&String>> {
+        let ends = [(&one.name, &other.name), (&other.name, &one.name)];
+        let between = links.iter().filter(|link| ends.contains(&(&link.from, &link.to)));
+        between.filter(|link| link.action.stops() && !link.partly).map(|link| link.traffic.as_ref()).collect()
+    };
+    let each: Vec<_> =
+        some.flat_map(|one| others.clone().map(move |other| (one, other))).map(stopped).collect();
+    let has = |traffic| each.iter().all(|own| own.contains(traffic) || own.contains(&None));
+    each.iter().flatten().any(has)
+}
+
+impl History {
+    /// Returns whether a client's route is meant to serve all the time. That of a client beside a node is if all nodes take writes.
+    pub(crate) fn is_meant_to_serve(&self, client: &ClientHistory) -> bool {
+        let is_early = |write: &Write| self.fault.is_none_or(|(begin, _)| write.end <= begin);
+        let wrote_before =
+            |it: &ClientHistory| it.is_beside() && it.acknowledged().next().is_some_and(is_early);
+        if client.is_beside() {
+            return wrote_before(client) && self.clients.iter().filter(|it| wrote_before(it)).count() > 1;
+        }
+        client.counts() == Counts::Always && client.plan.as_ref().is_none_or(|plan| plan.does == Does::Write)
+    }
+
+    /// Returns the places that have a client whose route is meant to serve.
+    #[doc(hidden)]
+    pub fn places(&self) -> Vec<Place<'_>> {
+        let mut places: Vec<Place<'_>> = Vec::new();
+        let of_app = self.client(APP).and_then(|app| self.layout.host_of(app));
+        for client in self.clients.iter().filter(|it| self.is_meant_to_serve(it)) {
+            let Some(host) = self.layout.host_of(client) else { continue };
+            let site = host.site.filter(|_| self.layout.is_of_a_site(client));
+            let name = match site {
+                Some(site) => format!("site {site}"),
+                None if of_app == Some(host) && !client.is_beside() => "the applications' host".to_owned(),
+                None => host.name.clone(),
+            };
+            match places.iter_mut().find(|place| place.name == name) {
+                Some(place) => place.clients.push(client),
+                None => places.push(Place { name, host, is_site: site.is_some(), clients: vec![client] }),
+            }
+        }
+        places
+    }
+
+    /// Returns the clients of all sites as one, if there are several. It waits only while none of them gets an acknowledgement.
+    pub(super) fn sites_as_one(&self) -> Option<ClientHistory> {
+        let clients: Vec<_> = self.counted().filter(|client| self.layout.is_of_a_site(client)).collect();
+        let [first, _, ..] = clients[..] else { return None };
+        let mut writes: Vec<_> = clients.iter().flat_map(|client| client.writes.clone()).collect();
+        writes.sort_by_key(|write| write.end);
+        let mut acknowledged = BootInstant::default();
+        for write in &mut writes {
+            write.begin = write.begin.max(acknowledged);
+            if write.outcome == WriteOutcome::Acknowledged {
+                acknowledged = write.end;
+            }
+        }
+        Some(ClientHistory {
+            name: ANY_SITE.to_owned(),
+            plan: first.plan.clone().map(|plan| ClientPlan { name: ANY_SITE.to_owned(), ..plan }),
+            store: first.store.clone(),
+            writes,
+            reads: Vec::new(),
+            found_lost: None,
+            unseen: clients.iter().find_map(|client| client.unseen.clone()),
+            gaps: clients.iter().flat_map(|client| client.gaps.clone()).collect(),
+        })
+    }
+
+    /// Returns the clients whose waits make the RTO: all sites as one, or else those that count.
+    pub(crate) fn behind_the_rto(&self) -> impl DoubleEndedIterator<Item = &ClientHistory> + Clone {
+        self.any_site.iter().chain(self.counted().filter(|_| self.any_site.is_empty()))
+    }
+}

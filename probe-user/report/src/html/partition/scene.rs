@@ -1,0 +1,216 @@
+//! What the drawing of one fault shows. Pure.
+
+use std::collections::BTreeSet;
+
+use crate::{Tone, text::grouped};
+use netsplit_judge::{
+    record::{History, Layout, Place, WRITE_PAUSE, Zero},
+    verdict::RunResult,
+};
+use netsplit_model::{
+    clock::{BootInstant, in_seconds},
+    document::in_a_row,
+    events::{CutLink, Host, HostRuns},
+};
+
+/// The most pairs of machines that a line names.
+const MOST_PAIRS: usize = 4;
+
+/// A time in which the same faults were in force.
+pub(super) struct Scene {
+    pub(super) title: String,
+    pub(super) groups: Vec<Group>,
+    pub(super) ties: Vec<Tie>,
+    /// The cut links and the leaders in words.
+    pub(super) lines: Vec<String>,
+}
+
+/// A site, a node without one, or all other hosts.
+pub(super) struct Group {
+    pub(super) title: String,
+    /// A row for each machine, and one for each place with what it met.
+    pub(super) rows: Vec<(String, Tone)>,
+}
+
+/// The cut links between two groups, by their places in the scene.
+pub(super) struct Tie {
+    pub(super) ends: [usize; 2],
+    /// Whether packets are stopped, and not just delayed or thinned out.
+    pub(super) stops: bool,
+    /// Whether only packets from the first group to the second are hit.
+    pub(super) is_one_way: bool,
+}
+
+/// Returns the first scenes of a run, and the number of the others.
+pub(super) fn scenes(history: &History, result: &RunResult, zero: Zero, most: usize) -> (Vec<Scene>, usize) {
+    let layout = &history.layout;
+    let has_sites = layout.hosts.iter().any(|host| host.site.is_some());
+    let actions = layout.actions.iter().filter(|(_, machines)| has_sites && !machines.is_empty());
+    let mut changes: Vec<_> = layout.cuts.iter().flat_map(|cut| [cut.from, cut.to]).collect();
+    changes.extend(actions.clone().map(|(at, _)| *at).chain(history.fault.map(|(_, end)| end)));
+    changes.sort_unstable();
+    let times = changes
+        .windows(2)
+        .map(|pair| (pair[0], pair[1]))
+        .filter(|(from, to)| to.since(*from) >= WRITE_PAUSE / 2);
+    let acted = |from| actions.clone().rfind(|(at, _)| *at <= from && from < *at + WRITE_PAUSE / 2);
+    let times: Vec<_> =
+        times.filter(|(from, _)| !layout.links_at(*from).is_empty() || acted(*from).is_some()).collect();
+    let places = history.places();
+    let scene = |&(from, to): &(BootInstant, BootInstant)| {
+        let action = acted(from).and_then(|(at, machines)| {
+            let step =
+                result.steps.iter().find(|step| step.action.as_ref().is_some_and(|it| it.began == *at))?;
+            Some((step.what.as_str(), machines.as_slice()))
+        });
+        Moment { layout, places: &places, from, to, action }.scene(zero)
+    };
+    (times.iter().take(most).map(scene).collect(), times.len().saturating_sub(most))
+}
+
+struct Moment<'h> {
+    layout: &'h Layout,
+    places: &'h [Place<'h>],
+    from: BootInstant,
+    to: BootInstant,
+    /// The step that began it, with its machines.
+    action: Option<(&'h str, &'h [String])>,
+}
+
+fn title_of(host: &Host) -> String {
+    match (host.site, host.runs) {
+        (Some(site), _) => format!("site {site}"),
+        (None, HostRuns::Node) => host.name.clone(),
+        (None, _) => "other hosts".to_owned(),
+    }
+}
+
+impl Moment<'_> {
+    fn scene(&self, zero: Zero) -> Scene {
+        let groups = grouped(self.layout.hosts.iter().map(|host| (title_of(host), host)));
+        let links = self.layout.links_at(self.from);
+        let (mut ties, mut words) = (Vec::new(), Vec::new());
+        words.extend(self.action.map(|(step, machines)| format!("{step}: {}", machines.join(", "))));
+        for (first, (one, some)) in groups.iter().enumerate() {
+            for (second, (other, others)) in groups.iter().enumerate().skip(first) {
+                let (there, back) = (between(&links, some, others), between(&links, others, some));
+                let all: Vec<_> = there.iter().chain(&back).copied().collect();
+                let Some(worst) = all.iter().min_by_key(|link| (!link.action.stops(), link.partly)) else {
+                    continue;
+                };
+                let is_one_way = there.is_empty() || back.is_empty();
+                let (ends, from, to) = if there.is_empty() {
+                    ([second, first], other, one)
+                } else {
+                    ([first, second], one, other)
+                };
+                let way = match (first == second, is_one_way) {
+                    (true, _) => format!("Within {one}"),
+                    (_, true) => format!("From {from} to {to}"),
+                    _ => format!("Between {one} and {other}"),
+                };
+                let some_packets = if worst.partly { " of some packets" } else { "" };
+                let traffic =
+                    worst.traffic.as_ref().map(|traffic| format!(" on {traffic}")).unwrap_or_default();
+                words.push(format!(
+                    "{way}: {}{some_packets}{traffic}{}",
+                    worst.action,
+                    only(&all, some, others)
+                ));
+                ties.extend((first != second).then_some(Tie {
+                    ends,
+                    stops: worst.action.stops() && !worst.partly,
+                    is_one_way,
+                }));
+            }
+        }
+        let leaders = self.leaders();
+        let led = leaders.iter().map(|node| node.unwrap_or("no node")).collect::<Vec<_>>().join(", then ");
+        words.extend((!led.is_empty()).then(|| format!("Who led: {led}")));
+        let groups =
+            groups.into_iter().map(|(title, hosts)| Group { rows: self.rows(&hosts, &leaders), title });
+        let [from, to] = [self.from, self.to].map(|at| in_seconds(zero.seconds(at).max(0.0)));
+        Scene { title: format!("From {from} to {to}"), groups: groups.collect(), ties, lines: words }
+    }
+
+    /// Returns who led at the beginning, and after each change.
+    fn leaders(&self) -> Vec<Option<&str>> {
+        let all = &self.layout.leaders;
+        let first = all.partition_point(|(at, _)| *at <= self.from).saturating_sub(1);
+        all[first..].iter().take_while(|(at, _)| *at < self.to).map(|(_, node)| node.as_deref()).collect()
+    }
+
+    fn rows(&self, hosts: &[&Host], leaders: &[Option<&str>]) -> Vec<(String, Tone)> {
+        let machine = |host: &&Host| {
+            let name = Some(host.name.as_str());
+            let (what, tone) = match host.runs {
+                HostRuns::Node if leaders.last() == Some(&name) => ("★ leads", Tone::Cut),
+                HostRuns::Node if leaders.contains(&name) => ("☆ led", Tone::Cut),
+                HostRuns::Node => ("node", Tone::Step),
+                HostRuns::Etcd => ("etcd", Tone::Step),
+                HostRuns::Haproxy => ("HAProxy", Tone::Step),
+                HostRuns::Clients => ("clients", Tone::Step),
+            };
+            let is_acted_on = self.action.is_some_and(|(_, machines)| machines.contains(&host.name));
+            (format!("{}: {what}{}", host.name, if is_acted_on { " ⚡" } else { "" }), tone)
+        };
+        let here = self.places.iter().filter(|place| hosts.contains(&place.host));
+        let is_alone = here.clone().count() == 1;
+        let met = here.map(|place| {
+            let (words, tone) = self.met(place);
+            let whose = if place.is_site {
+                "site"
+            } else if place.clients[0].is_beside() {
+                &place.host.name
+            } else {
+                "app"
+            };
+            (if is_alone { words } else { format!("{whose}: {words}") }, tone)
+        });
+        hosts.iter().map(machine).chain(met).collect()
+    }
+
+    /// Says whether a place could write in this time.
+    fn met(&self, place: &Place<'_>) -> (String, Tone) {
+        let waits = place.clients.iter().flat_map(|client| client.waits()).map(|(_, wait)| wait);
+        let stops: Vec<_> =
+            waits.filter(|it| it.is_stop() && it.begin < self.to && self.from < it.seen_until).collect();
+        let longest = stops.iter().map(|it| it.seen_until.min(self.to).since(it.begin.max(self.from))).max();
+        let mut gaps = place.clients.iter().flat_map(|client| &client.gaps);
+        let mut writes = place.clients.iter().flat_map(|client| client.acknowledged());
+        let has_written = writes.any(|write| self.from < write.end && write.end < self.to);
+        match longest.map(|longest| in_seconds(longest.as_secs_f64())) {
+            Some(longest) if stops.iter().any(|it| self.to < it.seen_until + WRITE_PAUSE / 2) => {
+                (format!("✕ no writes for {longest}"), Tone::Bad)
+            }
+            Some(longest) => (format!("✓ writes after {longest}"), Tone::Change),
+            None if !has_written || gaps.any(|gap| gap.is_long() && gap.overlaps(self.from, self.to)) => {
+                ("? writes not seen".to_owned(), Tone::Change)
+            }
+            None => ("✓ writes".to_owned(), Tone::Good),
+        }
+    }
+}
+
+fn between<'l>(links: &[&'l CutLink], from: &[&Host], to: &[&Host]) -> Vec<&'l CutLink> {
+    let has = |hosts: &[&Host], name: &str| hosts.iter().any(|host| host.name == name);
+    links.iter().copied().filter(|link| has(from, &link.from) && has(to, &link.to)).collect()
+}
+
+/// Names the pairs of hosts that these links join, unless they join all machines of two groups.
+fn only(links: &[&CutLink], some: &[&Host], others: &[&Host]) -> String {
+    let pairs: BTreeSet<_> =
+        links.iter().map(|it| ((&it.from).min(&it.to), (&it.from).max(&it.to))).collect();
+    let machines = |hosts: &[&Host]| {
+        hosts.iter().filter(|it| it.runs != HostRuns::Clients).map(|it| it.name.clone()).collect::<Vec<_>>()
+    };
+    let (some, others) = (machines(some), machines(others));
+    let mut all =
+        some.iter().flat_map(|one| others.iter().map(move |other| (one.min(other), one.max(other))));
+    if all.all(|pair| pairs.contains(&pair)) {
+        return String::new();
+    }
+    let named = pairs.iter().take(MOST_PAIRS).map(|(one, other)| format!("{one}–{other}"));
+    let more = (pairs.len() > MOST_PAIRS).then(|| format!("{} more", pairs.len() - MOST_PAIRS));
+    format!(", only {}", in_a_row(named.chain(more), "and"))
+}

@@ -35,7 +35,7 @@ pub(crate) fn reboot(
     let node = context.named()?;
     let servers = context.cluster.servers_on(&node.name);
     let first = servers.first().copied();
-    if first.is_none() && context.cluster.node(&node.name).is_none() {
+    if first.is_none() && context.cluster.node(&node.name).is_none() && !has_only_clients(node, context) {
         let why = format!("{} is a machine of a lab, and only the nodes there can reboot", node.name);
         return Err(ActError::Impossible(why));
     }
@@ -122,6 +122,9 @@ pub(crate) fn reboot(
 /// Cuts a machine's power, or gives it back. The end of the run gives it back, too.
 pub(crate) fn power(on: bool, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
     let node = context.named()?;
+    if has_only_clients(node, context) {
+        return power_of_clients(on, node, context);
+    }
     let first = context.cluster.servers_on(&node.name).first().copied().filter(|_| !is_own(&node.transport));
     let first = first
         .ok_or_else(|| ActError::Impossible(format!("netsplit could not switch {} on again", node.name)))?;
@@ -154,6 +157,31 @@ pub(crate) fn power(on: bool, context: &ActionContext<'_>) -> Result<ActionOutco
     manager.switch(node, false)?;
     context.until_end.lasting.watch(&node.name, LastingFault::Power, None, is_started(first, node));
     Ok(said(format!("{} is off", node.name)))
+}
+
+/// Returns whether this is a machine of a lab on which only the client of a site runs.
+fn has_only_clients(node: &Node, context: &ActionContext<'_>) -> bool {
+    let cluster = context.cluster;
+    cluster.lab.is_some()
+        && cluster.machine(&node.name).is_none()
+        && cluster.clients.iter().any(|client| client.target().as_ref() == Some(&node.transport))
+}
+
+/// Switches such a machine. It has no server to wait for.
+fn power_of_clients(on: bool, node: &Node, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+    let manager = context.needed_manager("switch it", "name the site's other machines")?;
+    if !on {
+        let (own, switch) = (node.clone(), Arc::clone(&manager));
+        context.until_end.push(None, move || {
+            switch.switch(&own, true).map(|()| None).map_err(|error| LeftBehind {
+                what: format!("{} is not on again: {error}", own.name),
+                node: Some(own.name.clone()),
+                command: switch.remedy(Server::Haproxy, &own),
+            })
+        });
+    }
+    manager.switch(node, on)?;
+    Ok(said(format!("{} is {}", node.name, if on { "on" } else { "off" })))
 }
 
 fn is_off(first: Server, node: &Node) -> bool {

@@ -18,6 +18,7 @@ mod metrics;
 mod moves;
 pub mod patroni;
 mod primaries;
+mod rules;
 mod spans;
 #[cfg(any(test, feature = "made-up"))]
 pub mod story;
@@ -63,5 +64,6 @@ pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseco
 #[doc(hidden)]
 pub use {
     figures::PlaceResult,
-    history::{Layout, LinksCut, Place},
+    history::{ActionDone, Layout, LinksCut, Place},
+    rules::rules_in_words,
 };

@@ -42,7 +42,6 @@ use netsplit_model::{
         Applied, Event, EventKind, GapCause, InsideState, NodeRole, Reverted, Watched, Writable,
         closed_in_words, within_in_words,
     },
-    policy::rule_in_words,
     system::SystemKind,
 };
 
@@ -226,7 +225,7 @@ impl Follower {
     fn cut(&mut self, event: &Event) {
         let node = event.node.as_deref().unwrap_or("cluster");
         if let Some(applied) = event.after::<Applied>() {
-            let rules = applied.rules.iter().map(rule_in_words);
+            let rules = crate::rules_in_words(&applied.rules).into_iter();
             let closed = applied.closed_sockets.map(closed_in_words);
             let within = applied.within_us.map(|within| within_in_words(within, applied.clock_error_us));
             let rules: Vec<String> = rules.chain(closed).chain(within).collect();

@@ -145,3 +145,12 @@ fn an_agent_without_an_answer_is_silent_or_gone() {
     assert_eq!(Passage::to((pid, begin_of(pid).unwrap())).err(), Some(Joined::Silent));
     assert_eq!(Passage::to((pid, 0)).err(), Some(Joined::Gone));
 }
+
+#[test]
+fn an_agent_is_ours_only_with_our_protocol_and_our_source() {
+    assert!(super::is_ours(&super::hello()));
+    let (mut other_protocol, mut other_source) = (super::hello(), super::hello());
+    other_protocol.protocol ^= 1;
+    other_source.version.push('0');
+    assert!(!super::is_ours(&other_protocol) && !super::is_ours(&other_source));
+}

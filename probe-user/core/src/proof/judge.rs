@@ -1,6 +1,6 @@
 //! Decides what probes and counters prove about an edge.
 
-use super::{Edge, EdgeProbe, EdgeVerdict, PlannedEdge, ProbeMet, RuleHits};
+use super::{Edge, EdgeProbe, EdgeVerdict, PlannedEdge, ProbeKind, ProbeMet, RuleHits};
 
 /// Returns the verdict on each edge.
 ///
@@ -23,7 +23,9 @@ pub fn edges_enforced(
             let packets =
                 counters.iter().filter(|one| one.rule == edge.rule_id()).map(|one| one.packets).sum();
             let own = probes.iter().filter(|probe| is_of(probe, edge));
-            let judged: Vec<_> = own.map(|probe| judge(edge, probe, by_nft)).collect();
+            let judged = own
+                .map(|probe| passed_datagram(probe, planned).unwrap_or_else(|| judge(edge, probe, by_nft)));
+            let judged: Vec<_> = judged.collect();
             let worst = judged.iter().rev().find(|(verdict, _)| *verdict == EdgeVerdict::Leaked);
             let best = || judged.iter().rev().min_by_key(|(verdict, _)| *verdict);
             let (verdict, why) =
@@ -43,6 +45,16 @@ pub fn edges_enforced(
 fn is_of(probe: &EdgeProbe, edge: &PlannedEdge) -> bool {
     let to = edge.probe.as_ref().ok().map(|planned| planned.to);
     (&probe.node, probe.rule, &probe.peer, Some(probe.to)) == (&edge.node, edge.rule, &edge.peer, to)
+}
+
+/// A datagram gets no answer even if it passes. So its silence shows nothing about a rule that hits only some packets.
+fn passed_datagram(probe: &EdgeProbe, planned: &[PlannedEdge]) -> Option<(EdgeVerdict, String)> {
+    let mut sent =
+        planned.iter().filter(|edge| is_of(probe, edge)).filter_map(|edge| edge.probe.as_ref().ok());
+    let may_pass = sent.any(|it| it.kind == ProbeKind::Datagram && it.tries > 1);
+    let why = "the rule did not hit a datagram: it matches only some packets, at random or at certain times";
+    (may_pass && probe.met == ProbeMet::Silence && probe.hits < probe.probes)
+        .then(|| (EdgeVerdict::NoTraffic, why.to_owned()))
 }
 
 /// Returns the verdict on an edge that was not probed.

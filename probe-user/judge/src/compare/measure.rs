@@ -142,6 +142,10 @@ pub(super) const SPEED: &[Measure] = &[
     }),
 ];
 
+/// The measures of a run with clients in several places. Scripts read the columns of a CSV by their order, so these come last.
+pub(super) const OF_PLACES: &[Measure] =
+    &[measure("stranded", "a place was stranded", Seconds, |of| known(of.stranded_s))];
+
 /// The measures that would say "never" if no role was watched.
 pub(super) const NEED_ROLES: [&str; 5] =
     ["detection", "leader_lost", "new_leader", "member_lost", "member_back"];
@@ -154,7 +158,6 @@ pub(super) const OF_ALL_CLIENTS: &[Measure] = &[
     measure("outage_anywhere", "longest wait of any client", Seconds, |of| {
         known(of.all_clients.as_ref().and_then(|all| all.outage_anywhere_s))
     }),
-    measure("stranded", "a place was stranded", Seconds, |of| known(of.stranded_s)),
     measure("stalest_read", "stalest read", Seconds, |of| {
         known(of.all_clients.as_ref().and_then(|all| all.stalest_read_s))
     }),

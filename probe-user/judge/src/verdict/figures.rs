@@ -100,7 +100,7 @@ pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
 #[doc(hidden)]
 pub fn stranded_row(figures: &Figures) -> Option<InWords<'_>> {
     Some(InWords {
-        name: "a place was stranded",
+        name: "one place could not write",
         term: STRANDED,
         figure: figures.stranded.as_ref()?,
         unit: Unit::Seconds,

@@ -103,20 +103,22 @@ impl PlaceResult {
 
     /// Says which places were stranded, and which were cut off. `None` if there is nothing to say.
     pub fn in_words(places: &[Self]) -> Option<String> {
-        let those = |seconds: fn(&Self) -> f64, one: &str, many: &str| {
-            let hit: Vec<_> = places.iter().filter(|place| seconds(place) > 0.0).collect();
-            let each = hit.iter().map(|place| format!("{} for {}", place.name, in_seconds(seconds(place))));
-            match hit[..] {
-                [] => None,
-                [only] => Some(format!("{} {one} for {}", only.name, in_seconds(seconds(only)))),
-                _ => Some(format!("{many}: {}", in_a_row(each, "and"))),
-            }
+        let those = |seconds: fn(&Self) -> f64| {
+            let hit = places.iter().filter(move |place| seconds(place) > 0.0);
+            hit.map(move |place| (&place.name, in_seconds(seconds(place)))).collect::<Vec<_>>()
         };
-        let stranded =
-            those(|it| it.stranded, "alone could not write", "these could not write while others could");
+        let each = |all: &[(&String, String)]| {
+            in_a_row(all.iter().map(|(name, time)| format!("{name} for {time}")), "and")
+        };
+        // The figure has the time of a single place.
+        let stranded = match &those(|it| it.stranded)[..] {
+            [] => None,
+            [(name, _)] => Some(format!("{name}, while others could")),
+            all => Some(format!("{}, while others could", each(all))),
+        };
+        let cut_off = Some(those(|it| it.cut_off)).filter(|all| !all.is_empty());
         let cut_off =
-            those(|it| it.cut_off, "was itself cut off or down", "these were themselves cut off or down");
-        let cut_off = cut_off.map(|words| format!("{words}, which does not count"));
+            cut_off.map(|all| format!("not counted, because the fault hit the place itself: {}", each(&all)));
         stranded.into_iter().chain(cut_off).reduce(|one, other| format!("{one}; {other}"))
     }
 }
@@ -156,9 +158,10 @@ fn excused(place: &Place<'_>, history: &History) -> Spans {
     let cuts = cut_off
         .iter()
         .map(|(from, to)| (from, until_it_writes(to).min(to + to.since(from) + layout.failover)));
-    let actions = layout.actions.iter().filter(|(_, machines)| layout.is_acted_on(place, machines));
+    let actions = layout.actions.iter().filter(|action| action.hits(place, layout));
     // A server can take a while to stop, so the outage need not begin with the action.
-    let actions = actions.map(|(at, _)| {
+    let actions = actions.map(|action| {
+        let at = &action.began;
         let next = stops(place)
             .map(|(_, wait)| wait)
             .filter(|wait| *at < wait.seen_until && wait.begin < *at + layout.failover);

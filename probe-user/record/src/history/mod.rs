@@ -6,7 +6,7 @@ mod places;
 mod read;
 mod unseen;
 
-pub use places::{Layout, LinksCut, Place};
+pub use places::{ActionDone, Layout, LinksCut, Place};
 pub(crate) use read::writable_now;
 pub use read::{as_app, blind_spots, unseen};
 

@@ -19,14 +19,39 @@ use netsplit_model::{
 pub struct Layout {
     pub hosts: Vec<Host>,
     pub cuts: Vec<LinksCut>,
-    /// The beginning of each action, with its machines.
-    pub actions: Vec<(BootInstant, Vec<String>)>,
+    pub actions: Vec<ActionDone>,
     /// When another node began to lead, or none did.
     pub leaders: Vec<(BootInstant, Option<String>)>,
     /// How long a failover may take.
     pub failover: std::time::Duration,
     /// How much longer than the usual second a client may pause between two writes.
     pub extra_pause: std::time::Duration,
+}
+
+/// An action on machines.
+#[derive(Clone, Debug)]
+pub struct ActionDone {
+    pub began: BootInstant,
+    pub machines: Vec<String>,
+    /// The step in words. The record's format fixes its first word, and how it names a site.
+    pub what: String,
+}
+
+impl ActionDone {
+    /// Returns whether it is done to a place itself. A client with a route does not need the servers on its own host.
+    pub fn hits(&self, place: &Place<'_>, layout: &Layout) -> bool {
+        let is_named = |host: &Host| self.machines.contains(&host.name);
+        if place.is_beside() {
+            return is_named(place.host);
+        }
+        let is_of_hosts = ["power", "reboot", "link"].iter().any(|word| self.what.starts_with(word));
+        // Outside a lab, netsplit leaves the host of a site's client alone. The step means it, too.
+        let names_a_site =
+            ["@site:", "@leader-site", "@other-site"].iter().any(|role| self.what.contains(role));
+        let is_its_site =
+            |site| layout.in_site(site).filter(|host| host.runs != HostRuns::Clients).all(is_named);
+        is_of_hosts && (is_named(place.host) || names_a_site && place.host.site.is_some_and(is_its_site))
+    }
 }
 
 /// The links that a cut hit, and when.
@@ -47,6 +72,13 @@ pub struct Place<'h> {
     /// Whether it is the whole site of that host.
     pub is_site: bool,
     pub clients: Vec<&'h ClientHistory>,
+}
+
+impl Place<'_> {
+    /// Returns whether its clients write to their own node alone.
+    pub fn is_beside(&self) -> bool {
+        self.clients.iter().all(|client| client.is_beside())
+    }
 }
 
 impl Layout {
@@ -76,9 +108,11 @@ impl Layout {
                 });
             } else if let Some(mark) = event.after::<StepMark>() {
                 step_began = (mark.phase == "begin").then_some(event.boot_ns);
-                layout
-                    .actions
-                    .extend(mark.action.iter().map(|it| (it.began, it.names().map(str::to_owned).collect())));
+                layout.actions.extend(mark.action.iter().map(|it| ActionDone {
+                    began: it.began,
+                    machines: it.names().map(str::to_owned).collect(),
+                    what: mark.what.clone(),
+                }));
             } else if View::moves_the_lead(event.kind()) {
                 view.take(event);
                 if layout.leaders.last().map(|(_, node)| node.as_deref()) != Some(view.holder()) {
@@ -101,28 +135,24 @@ impl Layout {
 
     /// Returns whether these links cut a place off from all others: by itself, or with its whole site.
     pub fn is_cut_off(&self, place: &Place<'_>, links: &[&CutLink]) -> bool {
+        let machines = || self.hosts.iter().filter(|host| host.runs != HostRuns::Clients);
+        let are_parted = |some: &[&Host], others: &[&Host]| match stopped_between(some, others, links) {
+            // A client with a route could use another port. One beside a node has only that node.
+            Some(traffic) => traffic.contains(&None) || place.is_beside(),
+            None => false,
+        };
         let with_site = place.host.site.is_some_and(|site| {
-            let others = self
-                .hosts
-                .iter()
-                .filter(|it| it.site != Some(site) && (it.site.is_some() || it.runs == HostRuns::Node));
-            let machines = |host: &&Host| host.runs != HostRuns::Clients;
-            are_parted(self.in_site(site).filter(machines), &others.filter(machines), links)
+            let own: Vec<_> = machines().filter(|it| it.site == Some(site)).chain([place.host]).collect();
+            let is_other =
+                |it: &&Host| it.site != Some(site) && (it.site.is_some() || it.runs == HostRuns::Node);
+            are_parted(&own, &machines().filter(is_other).collect::<Vec<_>>())
         });
         // A site's client needs the machines of its site, too. A node and an application need the nodes.
         let is_needed =
             |host: &&Host| host.runs == HostRuns::Node || place.is_site && host.site == place.host.site;
-        let others = self.hosts.iter().filter(is_needed).filter(|host| host.name != place.host.name);
-        with_site || are_parted([place.host].into_iter(), &others, links)
-    }
-
-    /// Returns whether an action on these machines is done to a place itself.
-    pub fn is_acted_on(&self, place: &Place<'_>, machines: &[String]) -> bool {
-        let is_named = |host: &Host| machines.contains(&host.name);
-        match place.host.site.filter(|_| place.is_site) {
-            Some(site) => self.in_site(site).filter(|host| host.runs != HostRuns::Clients).all(is_named),
-            None => is_named(place.host),
-        }
+        let others: Vec<_> =
+            machines().filter(is_needed).filter(|host| host.name != place.host.name).collect();
+        with_site || are_parted(&[place.host], &others)
     }
 
     fn host_of(&self, client: &ClientHistory) -> Option<&Host> {
@@ -138,21 +168,25 @@ impl Layout {
     }
 }
 
-/// Returns whether the same traffic is stopped between each of some hosts and each of the others, in one direction at least.
-fn are_parted<'h>(
-    some: impl Iterator<Item = &'h Host>,
-    others: &(impl Iterator<Item = &'h Host> + Clone),
-    links: &[&CutLink],
-) -> bool {
-    let stopped = |(one, other): (&Host, &Host)| -> BTreeSet<Option<&String>> {
+/// Returns the traffic that is stopped between each of some hosts and each of the others, in one direction at least. `None` in it means all
+/// traffic. There is no result if nothing is stopped, or if the pairs differ.
+fn stopped_between<'l>(
+    some: &[&Host],
+    others: &[&Host],
+    links: &[&'l CutLink],
+) -> Option<BTreeSet<Option<&'l str>>> {
+    let stopped = |one: &Host, other: &Host| {
         let ends = [(&one.name, &other.name), (&other.name, &one.name)];
         let between = links.iter().filter(|link| ends.contains(&(&link.from, &link.to)));
-        between.filter(|link| link.action.stops() && !link.partly).map(|link| link.traffic.as_ref()).collect()
+        let traffic: BTreeSet<_> = between
+            .filter(|link| link.action.stops() && !link.partly)
+            .map(|link| link.traffic.as_deref())
+            .collect();
+        if traffic.contains(&None) { BTreeSet::from([None]) } else { traffic }
     };
-    let each: Vec<_> =
-        some.flat_map(|one| others.clone().map(move |other| (one, other))).map(stopped).collect();
-    let has = |traffic| each.iter().all(|own| own.contains(traffic) || own.contains(&None));
-    each.iter().flatten().any(has)
+    let mut each: BTreeSet<_> =
+        some.iter().flat_map(|one| others.iter().map(|other| stopped(one, other))).collect();
+    each.pop_first().filter(|traffic| each.is_empty() && !traffic.is_empty())
 }
 
 impl History {

@@ -39,7 +39,9 @@ pub(super) fn html(result: &RunResult, events: &[Event]) -> String {
             .folded(true),
     ];
     if let Some(drawings) = partition::section(&run) {
-        sections.insert(0, Section::new("partition", "Who could reach whom", drawings));
+        // The shape of the fault comes first where it explains the figures.
+        let is_first = result.figures.places.iter().any(|place| place.is_site || place.stranded > 0.0);
+        sections.insert(usize::from(!is_first), Section::new("partition", "Who could reach whom", drawings));
     }
     if !result.clients.is_empty() {
         sections.push(Section::new("clients", "Clients", clients::in_html(result)).folded(false));

@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Band, BandKind, CUT_OF, DONE, Lane, Plot, Point, Record, Span};
 use netsplit_judge::record::hits;
-use netsplit_model::{
-    events::{Applied, Event, HitSummary, Reverted, State},
-    policy::rule_in_words,
-};
+use netsplit_model::events::{Applied, Event, HitSummary, Reverted, State};
 
 /// A longer list of points is thinned out to about this many, because a picture has no room for more.
 const MOST_POINTS: usize = 400;
@@ -33,7 +30,7 @@ fn enforced<'e>(record: &Record<'e>) -> Vec<Enforced<'e>> {
         let reverted = ends.find(|end| end.boot_ns >= event.boot_ns).map(|end| record.at(end));
         let from_s = record.at(event);
         let to_s = reverted.unwrap_or(record.zero.seconds(applied.deadline).min(record.end_s())).max(from_s);
-        let words = applied.rules.iter().map(rule_in_words).collect::<Vec<_>>().join("; ");
+        let words = netsplit_judge::record::rules_in_words(&applied.rules).join("; ");
         let span = Span { from_s, to_s, state: State::Cut, words, line: event.line };
         Enforced { cut: &applied.cut, node: event.node.as_deref().unwrap_or("cluster"), span }
     });

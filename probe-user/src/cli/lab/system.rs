@@ -31,15 +31,17 @@ pub(in crate::cli) struct SystemArgs {
 impl SystemArgs {
     /// Returns these settings, and those that `--sites` and `--round-trip` stand for.
     pub(in crate::cli) fn with_sites(&self, set: &[Setting]) -> miette::Result<Vec<Setting>> {
-        let own = [(SITES, &self.sites), (SITES_ROUND_TRIP, &self.round_trip)];
-        let own =
-            own.into_iter().filter_map(|(key, value)| Some(format!("{key}={}", value.as_ref()?).parse()));
-        set.iter()
-            .cloned()
-            .map(Ok)
-            .chain(own)
-            .collect::<Result<_, String>>()
-            .map_err(|why| miette::miette!(why))
+        let mut all = set.to_vec();
+        for (option, key, value) in
+            [("--sites", SITES, &self.sites), ("--round-trip", SITES_ROUND_TRIP, &self.round_trip)]
+        {
+            let Some(value) = value else { continue };
+            all.push(format!("{key}={value}").parse().map_err(|why: String| {
+                let fix = why.rsplit("is no setting: ").next().unwrap_or_default().to_owned();
+                miette::miette!(help = fix, "`{option}` cannot be `{value}`")
+            })?);
+        }
+        Ok(all)
     }
 
     /// Reads the system, if the command line names one, and checks the settings for it.

@@ -23,7 +23,7 @@ use netsplit_model::cluster::LocalConnection;
   netsplit lab up --name two --etcd 3
   netsplit lab up --nodes 5 --set cluster.round_trip=20ms
   netsplit lab up --sites 3 --round-trip 20ms
-netsplit lab up --like inventory.toml
+  netsplit lab up --like inventory.toml
   netsplit lab up --watchdog --patroni 3.0.2
   netsplit lab up --set synchronous_mode=true --tag pg3.nofailover=true
   netsplit lab up --system redis-sentinel --nodes 5 --set MIN_REPLICAS=1

@@ -67,8 +67,10 @@ impl Roles {
         let Some(cluster) = cluster.map(Inventory::with_lab_machines) else { return plan };
         for node in &mut plan.nodes {
             for rule in &mut node.rules {
-                let named =
-                    cluster.machines().into_iter().filter(|it| rule.peers.contains(&it.address.into()));
+                let named = cluster
+                    .machines()
+                    .into_iter()
+                    .filter(|it| rule.peers.iter().any(|peer| peer.contains(&it.address)));
                 let further: Vec<_> = named
                     .flat_map(|it| {
                         self.further_addresses(&it.transport, &node.target, &cluster).unwrap_or_default()

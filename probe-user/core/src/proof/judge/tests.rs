@@ -176,3 +176,15 @@ fn a_rejection_that_the_kernel_holds_back_is_no_leak() {
         assert_eq!(edges_enforced(&[edge(Rejected)], &probes, &[], by_nft)[0].verdict, verdict, "{probes:?}");
     }
 }
+
+#[test]
+fn a_silent_datagram_is_no_leak_of_a_rule_that_flaps() {
+    let verdict = |kind, tries| {
+        let mut planned = edge(ProbeMet::Silence);
+        planned.probe = planned.probe.map(|probe| PlannedProbe { kind, tries, ..probe });
+        one(&planned, &[probe(ProbeMet::Silence, 0, 1)], 0).0
+    };
+    assert_eq!(verdict(ProbeKind::Datagram, 8), EdgeVerdict::NoTraffic);
+    assert_eq!(verdict(ProbeKind::Datagram, 1), EdgeVerdict::Leaked);
+    assert_eq!(verdict(ProbeKind::Connect, 8), EdgeVerdict::Leaked);
+}

@@ -3,6 +3,7 @@ use std::{fs, path::PathBuf};
 use super::*;
 use crate::fakes::INVENTORY;
 use netsplit_agent::cut::check_way_to_host;
+use netsplit_model::cluster::{Site, Sites};
 use netsplit_model::policy::{Targets, resolve};
 use netsplit_model::{
     agent::{Answer, Request, StopCheck},
@@ -18,7 +19,8 @@ struct Hosts;
 
 impl Agent for Hosts {
     fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
-        panic!("a rehearsal must not ask {request:?}")
+        assert!(matches!(request, Request::LookUp(..)), "a rehearsal must not ask {request:?}");
+        Ok(Answer::Found(Vec::new()))
     }
 
     fn rehearse_cut(&self, cut: &CutRehearsal) -> Result<(), Refused> {
@@ -70,6 +72,11 @@ fn files_below(folder: &Path) -> Vec<PathBuf> {
 fn every_shipped_scenario_is_accepted_with_the_inventory_of_discover() {
     let mut cluster = discovered();
     cluster.patroni.standby_cluster = Some(vec!["10.0.1.1".parse().unwrap()]);
+    let site = |(name, node): (&str, &Node)| {
+        (name.parse().unwrap(), Site { machines: vec![node.name.clone()], from: None, connect: None })
+    };
+    let sites: Sites = ["a", "b", "c"].into_iter().zip(&cluster.nodes).map(site).collect();
+    let roles = || roles().with_sites(sites.clone());
     let (mut cuts, mut refused) = (0, Vec::new());
     let mut files = files_below(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../policies"));
     files.retain(|file| fs::read_to_string(file).unwrap().contains("[[step]]"));

@@ -4,7 +4,7 @@ use crate::verdict::{RunResult, RunVerdict, figures::stranded_places};
 use netsplit_model::{
     clients::{ClientPlan, Counts, Does, OnTimeout, Patience, Session},
     cluster::Target,
-    events::{CutLink, CutLinks, GapCause, Host, HostRuns, Hosts, Source, Watched},
+    events::{CutLink, CutLinks, GapCause, Host, HostRuns, Hosts, Observation, Source, Watched},
     policy::Action,
 };
 use netsplit_record::{Accepted, story::Story};
@@ -89,7 +89,7 @@ fn a_site_behind_the_cut_is_shown_and_strands_nobody() {
     let figures = judged(story.leader(21.0, Some("pg2")), "0s").figures;
     assert_eq!(figures.stranded.map(|it| (it.value, it.accepted)), Some((Some(0.0), Accepted::Yes)));
     assert_eq!(figures.places.iter().map(|it| it.cut_off).collect::<Vec<_>>(), [18.0, 0.0, 0.0]);
-    assert_eq!((figures.outage.value, figures.outage_of.as_deref()), (Some(14.0), Some("any-site")));
+    assert_eq!((figures.outage.value, figures.outage_of.as_deref()), (Some(14.5), Some("any-site")));
 }
 
 #[test]
@@ -102,4 +102,24 @@ fn a_place_that_was_not_seen_makes_the_figure_unknown() {
     assert_eq!((figure.value, figure.accepted), (None, Accepted::Unknown));
     let one_place = judged(Story::healthy().writing(-8.0, 60.0), "0s");
     assert_eq!(one_place.figures.stranded.unwrap().accepted, Accepted::Unknown);
+}
+
+#[test]
+fn a_site_is_not_cut_off_by_one_port_or_by_the_stop_of_its_server() {
+    let stranded = |story| judged(story, "3s").figures.stranded.unwrap().accepted;
+    let mut one_port = partition(&[("pg2", "pg1"), ("pg2", "pg3")], [CALM, (0.0, 31.0), CALM]);
+    assert_eq!(stranded(one_port.clone()), Accepted::Yes);
+    for event in &mut one_port.events {
+        if let Observation::CutLinks(cut) = &mut event.observation {
+            cut.after.links[1].traffic = Some("tcp 9100".to_owned());
+        }
+    }
+    assert_eq!(stranded(one_port), Accepted::No);
+    for (what, accepted) in [("stop etcd on pg2", Accepted::No), ("power off @site:b", Accepted::Yes)] {
+        let mut story = partition(&[], [CALM, (5.0, 20.0), CALM]).acted(5.0, 5.1, "pg2");
+        if let Some(Observation::Step(mark)) = story.events.last_mut().map(|event| &mut event.observation) {
+            what.clone_into(&mut mark.after.what);
+        }
+        assert_eq!(stranded(story), accepted, "{what}");
+    }
 }

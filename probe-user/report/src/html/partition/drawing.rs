@@ -9,14 +9,14 @@ use maud::{Markup, html};
 use super::scene::{Group, Scene};
 use crate::page::shortened;
 
-const WIDTH: f64 = 168.0;
+const WIDTH: f64 = 192.0;
 const ROW: f64 = 16.0;
 
 /// The least room between two groups.
 const APART: f64 = 56.0;
 
 /// The characters that fit into a row.
-const LETTERS: usize = 27;
+const LETTERS: usize = 31;
 
 type Point = (f64, f64);
 

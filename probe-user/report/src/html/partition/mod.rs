@@ -15,7 +15,7 @@ const MOST_DRAWINGS: usize = 4;
 pub(super) fn section(run: &RunData<'_>) -> Option<Markup> {
     let zero = run.zero?;
     let history = History::of(run.ordered, zero);
-    let (scenes, more) = scene::scenes(&history, run.result, zero, MOST_DRAWINGS);
+    let (scenes, more) = scene::scenes(&history, zero, MOST_DRAWINGS);
     scenes.first()?;
     Some(html! {
         div.partitions {

@@ -3,10 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{Tone, text::grouped};
-use netsplit_judge::{
-    record::{History, Layout, Place, WRITE_PAUSE, Zero},
-    verdict::RunResult,
-};
+use netsplit_judge::record::{History, Layout, Place, WRITE_PAUSE, Zero};
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
     document::in_a_row,
@@ -42,27 +39,23 @@ pub(super) struct Tie {
 }
 
 /// Returns the first scenes of a run, and the number of the others.
-pub(super) fn scenes(history: &History, result: &RunResult, zero: Zero, most: usize) -> (Vec<Scene>, usize) {
+pub(super) fn scenes(history: &History, zero: Zero, most: usize) -> (Vec<Scene>, usize) {
     let layout = &history.layout;
     let has_sites = layout.hosts.iter().any(|host| host.site.is_some());
-    let actions = layout.actions.iter().filter(|(_, machines)| has_sites && !machines.is_empty());
+    let actions = layout.actions.iter().filter(|action| has_sites && !action.machines.is_empty());
     let mut changes: Vec<_> = layout.cuts.iter().flat_map(|cut| [cut.from, cut.to]).collect();
-    changes.extend(actions.clone().map(|(at, _)| *at).chain(history.fault.map(|(_, end)| end)));
+    changes.extend(actions.clone().map(|action| action.began).chain(history.fault.map(|(_, end)| end)));
     changes.sort_unstable();
     let times = changes
         .windows(2)
         .map(|pair| (pair[0], pair[1]))
         .filter(|(from, to)| to.since(*from) >= WRITE_PAUSE / 2);
-    let acted = |from| actions.clone().rfind(|(at, _)| *at <= from && from < *at + WRITE_PAUSE / 2);
+    let acted = |from| actions.clone().rfind(|it| it.began <= from && from < it.began + WRITE_PAUSE / 2);
     let times: Vec<_> =
         times.filter(|(from, _)| !layout.links_at(*from).is_empty() || acted(*from).is_some()).collect();
     let places = history.places();
     let scene = |&(from, to): &(BootInstant, BootInstant)| {
-        let action = acted(from).and_then(|(at, machines)| {
-            let step =
-                result.steps.iter().find(|step| step.action.as_ref().is_some_and(|it| it.began == *at))?;
-            Some((step.what.as_str(), machines.as_slice()))
-        });
+        let action = acted(from).map(|it| (it.what.as_str(), it.machines.as_slice()));
         Moment { layout, places: &places, from, to, action }.scene(zero)
     };
     (times.iter().take(most).map(scene).collect(), times.len().saturating_sub(most))
@@ -152,7 +145,8 @@ impl Moment<'_> {
                 HostRuns::Clients => ("clients", Tone::Step),
             };
             let is_acted_on = self.action.is_some_and(|(_, machines)| machines.contains(&host.name));
-            (format!("{}: {what}{}", host.name, if is_acted_on { " ⚡" } else { "" }), tone)
+            let whose = if title_of(host) == host.name { String::new() } else { format!("{}: ", host.name) };
+            (format!("{whose}{what}{}", if is_acted_on { " ⚡" } else { "" }), tone)
         };
         let here = self.places.iter().filter(|place| hosts.contains(&place.host));
         let is_alone = here.clone().count() == 1;
@@ -160,7 +154,7 @@ impl Moment<'_> {
             let (words, tone) = self.met(place);
             let whose = if place.is_site {
                 "site"
-            } else if place.clients[0].is_beside() {
+            } else if place.is_beside() {
                 &place.host.name
             } else {
                 "app"

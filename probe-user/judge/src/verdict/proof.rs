@@ -64,12 +64,26 @@ pub(super) fn prove(
         let own: u64 = of_cut.iter().filter(|probe| by(probe)).map(|probe| probe.own_hits).sum();
         record.of_probes = (record.of_probes + own).min(record.packets);
         let hits = [RuleHits { rule: id, packets: record.packets }];
-        record.edges = edges_enforced(&here, &of_cut, &hits, record.backend == Backend::Nft.to_string());
+        let mut shown = of_cut;
+        shown.retain(|probe| part.can_hit(ProbeKind::Datagram) || !may_be_passed_datagram(probe, planned));
+        record.edges = edges_enforced(&here, &shown, &hits, record.backend == Backend::Nft.to_string());
         for (_, place) in unenforced.iter().filter(|(node, it)| **node == record.node && it.cut == record.cut)
         {
             record.edges.iter_mut().for_each(|edge| place.withdraw_proof(edge));
         }
     }
+}
+
+/// Returns whether a probe may be a datagram that a rule for only some packets has let through. The record does not say the kind of a probe,
+/// and a connection to the same port has an edge of its own.
+fn may_be_passed_datagram(probe: &EdgeProbe, planned: &[(&str, &PlannedEdge)]) -> bool {
+    let of_cut = planned.iter().filter(|(cut, edge)| {
+        *cut == probe.cut && edge.rule_id() == probe.rule_id() && edge.peer == probe.peer
+    });
+    let mut sent = of_cut.filter_map(|(_, edge)| edge.probe.as_ref().ok());
+    probe.met == ProbeMet::Silence
+        && probe.hits < probe.probes
+        && sent.any(|it| it.to == probe.to && it.kind == ProbeKind::Datagram && it.tries > 1)
 }
 
 /// Returns the probes of a record. A probe was planned without the later cuts, so a fault that it met during one of them shows no leak.

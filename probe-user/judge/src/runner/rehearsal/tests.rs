@@ -103,7 +103,10 @@ fn every_shipped_scenario_is_accepted_with_the_inventory_of_discover() {
         let rehearsed = rehearse_steps(&prepared, &cluster, &Cutting::default(), &roles(), &Hosts);
         refused.extend(rehearsed.err().map(|why| format!("{}: {why}", file.display())));
     }
-    assert_eq!(refused, [""; 0]);
+    // Only a lab can switch a machine on again.
+    let (of_labs, refused): (Vec<_>, Vec<_>) =
+        refused.into_iter().partition(|why| why.contains("policies/sites/") && why.contains("`power off "));
+    assert_eq!((refused, of_labs.len()), (Vec::new(), 2));
     assert!(cuts > 20, "{cuts}");
 }
 

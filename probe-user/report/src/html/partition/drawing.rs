@@ -69,6 +69,7 @@ pub(super) fn drawing(scene: &Scene) -> Markup {
         }
     };
     let pairs = (0..groups.len()).flat_map(|one| (0..one).map(move |other| (one, other)));
+    let pairs = pairs.filter(|(one, other)| !groups[*one].is_off && !groups[*other].is_off);
     let whole = pairs.filter(|(one, other)| {
         !scene.ties.iter().any(|tie| tie.ends.contains(one) && tie.ends.contains(other))
     });

@@ -27,6 +27,8 @@ pub(super) struct Group {
     pub(super) title: String,
     /// A row for each machine, and one for each place with what it met.
     pub(super) rows: Vec<(String, Tone)>,
+    /// Whether all its machines have lost their power or their link.
+    pub(super) is_off: bool,
 }
 
 /// The cut links between two groups, by their places in the scene.
@@ -120,10 +122,21 @@ impl Moment<'_> {
         let leaders = self.leaders();
         let led = leaders.iter().map(|node| node.unwrap_or("no node")).collect::<Vec<_>>().join(", then ");
         words.extend((!led.is_empty()).then(|| format!("Who led: {led}")));
-        let groups =
-            groups.into_iter().map(|(title, hosts)| Group { rows: self.rows(&hosts, &leaders), title });
+        let groups = groups.into_iter().map(|(title, hosts)| Group {
+            rows: self.rows(&hosts, &leaders),
+            is_off: self.are_off(&hosts),
+            title,
+        });
         let [from, to] = [self.from, self.to].map(|at| in_seconds(zero.seconds(at).max(0.0)));
         Scene { title: format!("From {from} to {to}"), groups: groups.collect(), ties, lines: words }
+    }
+
+    fn are_off(&self, hosts: &[&Host]) -> bool {
+        let Some((step, named)) = self.action else { return false };
+        let mut machines = hosts.iter().filter(|host| host.runs != HostRuns::Clients).peekable();
+        let takes_off =
+            ["power off", "power failure", "link down"].iter().any(|words| step.starts_with(words));
+        takes_off && machines.peek().is_some() && machines.all(|host| named.contains(&host.name))
     }
 
     /// Returns who led at the beginning, and after each change.

@@ -32,7 +32,7 @@ use netsplit_model::{
     lock,
     proof::PlannedEdge,
 };
-use netsplit_observe::{ObserveError, read_ids};
+use netsplit_observe::{ObserveError, connections, read_ids};
 use netsplit_postgres::{PATRONI, discover_chosen};
 
 /// The agent of this machine.
@@ -349,6 +349,9 @@ impl Local {
             }
             Request::Repeat(commands) => {
                 self.add_to_watch(|watch, cluster| watch.repeat(cluster, &commands))?;
+            }
+            Request::Connections(span) => {
+                return connections::watch(self.cluster()?, span, stop).map(Answer::Connections);
             }
             Request::NodeRoles => return Ok(Answer::NodeRoles(observed(self.cluster()?).node_roles())),
             Request::ReadIds { node, run, within } => return self.read_ids(&node, &run, within, stop),

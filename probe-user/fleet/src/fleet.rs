@@ -17,8 +17,8 @@ use cuts::{Cuts, FleetCut, together};
 use netsplit_agent::observe::probe::ProbeHosts;
 use netsplit_model::{
     agent::{
-        ActionOutcome, ActionRequest, Agent, Answer, CheckResult, HostFacts, Operation, PatroniChange,
-        PatroniRequest, PutBack, RefusalReason, Refused, Request, StopCheck, TO_THE_END, Via,
+        ActionOutcome, ActionRequest, Agent, Answer, CheckResult, Connection, HostFacts, Operation,
+        PatroniChange, PatroniRequest, PutBack, RefusalReason, Refused, Request, StopCheck, TO_THE_END, Via,
     },
     at_once,
     causes::in_a_line,
@@ -154,6 +154,13 @@ impl Fleet {
             roles.of_groups = only.map(|(group, nodes)| (group, nodes.concat())).collect();
         }
         Ok(roles)
+    }
+
+    /// Lets all hosts watch their machines at the same time.
+    fn connections(&self, request: &Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        let watch = |_, member: &FleetMember| member.ask::<Vec<Connection>>(request.clone(), stop);
+        let each = self.members.these(&self.members.with_machines(), watch);
+        Ok(Answer::Connections(each.into_iter().collect::<Result<Vec<_>, _>>()?.concat()))
     }
 
     /// Sends a request without an answer to all hosts.
@@ -451,6 +458,7 @@ impl Agent for Fleet {
                 let cuts = |_, member: &FleetMember| member.ask(request.clone(), stop);
                 together(self.members.these(&self.members.with_machines(), cuts)).map(Answer::Parts)
             }
+            Request::Connections(_) => self.connections(&request, stop),
             Request::Examine => {
                 let found = self.members.these(&self.members.with_machines(), |_, member| {
                     let found: Vec<CheckResult> = member.ask(Request::Examine, stop)?;

@@ -14,6 +14,8 @@ pub mod crew;
 mod fakes;
 pub mod hunt;
 pub mod journal;
+#[doc(hidden)]
+pub mod map;
 mod patroni;
 pub mod recorder;
 pub mod runner;

@@ -5,6 +5,7 @@
 
 mod action;
 mod check;
+mod connection;
 mod discovered;
 mod refusal;
 
@@ -13,6 +14,8 @@ pub use action::{
     Signal, Via,
 };
 pub use check::{Ability, CheckResult};
+#[doc(hidden)]
+pub use connection::{Connection, Side, Transport};
 pub use discovered::{
     Discovered, FoundHaproxy, FoundInPod, FoundPatroni, FoundPgbouncer, PatroniChoice, Survey,
 };
@@ -204,6 +207,9 @@ pub enum Request {
     Settings,
     /// Read on a node what a twin copies, and measure the round trips from there to these servers. Changes nothing. Answer: [`Survey`].
     Survey { node: String, servers: Vec<SocketAddr> },
+    /// Watch the machines that the agent can enter for this long, and change nothing. Answer: each connection that was open, or that began.
+    #[doc(hidden)]
+    Connections(Duration),
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.
@@ -235,6 +241,8 @@ pub enum Answer {
     PutBack(PutBack),
     Configured(crate::events::Configured),
     Survey(Survey),
+    #[doc(hidden)]
+    Connections(Vec<Connection>),
 }
 
 /// A command of a scenario, and a node on which it runs.

@@ -42,6 +42,8 @@ mod address;
 mod client;
 mod commands;
 // Shared by path, because a crate does not export its test code.
+#[doc(hidden)]
+pub mod connections;
 #[cfg(test)]
 #[path = "../../host/src/fakes.rs"]
 #[allow(dead_code, reason = "each crate uses its own part")]

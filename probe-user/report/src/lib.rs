@@ -19,6 +19,8 @@ mod junit;
 mod junit_rules;
 mod kubernetes;
 mod lanes;
+#[doc(hidden)]
+pub mod map;
 mod markdown;
 mod numbers;
 // For the pages that the command itself makes.

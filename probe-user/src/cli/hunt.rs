@@ -20,7 +20,7 @@ use netsplit_judge::{
     hunt::{self, HuntListener, HuntNotice, HuntResult, HuntSettings, Trial, finds},
     verdict::figures::in_a_line,
 };
-use netsplit_model::cut::BackendChoice;
+use netsplit_model::{cluster::Inventory, cut::BackendChoice};
 use netsplit_report::hunt::{terminal, write};
 
 /// Look for the cuts that hurt a cluster most: many short runs, each with one to three faults.
@@ -73,15 +73,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let (cluster, is_lab) = (args.cluster.planned()?, labs[0].is_lab());
     let directory = directory(args.out.as_deref(), "hunt");
     hunt::check(&cluster, is_lab, &directory)?;
-    miette::ensure!(
-        is_lab || args.may_destroy.as_deref() == Some(cluster.name()),
-        help = format!(
-            "a hunt loses data and can leave a cluster broken; if nothing on it is of value, add --may-destroy with its {}",
-            if cluster.scope.is_empty() { "name" } else { "scope" }
-        ),
-        "netsplit did not make the cluster `{}`",
-        cluster.name()
-    );
+    check_may_destroy("hunt", &cluster, is_lab, args.may_destroy.as_deref())?;
     super::pods::check_hunt(&cluster)?;
     let _reserved = reserve(&mut labs, true)?;
     let settings = HuntSettings {
@@ -96,6 +88,25 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     drop(progress);
     let code = show(&result, &directory, args.format)?;
     Ok(if interrupt.came() { ExitCode::Interrupted } else { code })
+}
+
+/// Refuses a search on a cluster that netsplit did not make, unless `--may-destroy` has its name. `what` names the search.
+pub(super) fn check_may_destroy(
+    what: &str,
+    cluster: &Inventory,
+    is_lab: bool,
+    named: Option<&str>,
+) -> miette::Result<()> {
+    miette::ensure!(
+        is_lab || named == Some(cluster.name()),
+        help = format!(
+            "a {what} loses data and can leave a cluster broken; if nothing on it is of value, add --may-destroy with its {}",
+            if cluster.scope.is_empty() { "name" } else { "scope" }
+        ),
+        "netsplit did not make the cluster `{}`",
+        cluster.name()
+    );
+    Ok(())
 }
 
 pub(super) fn show(result: &HuntResult, directory: &Path, format: Format) -> miette::Result<ExitCode> {

@@ -1,4 +1,4 @@
-//! The labs that a suite or a comparison runs on.
+//! The labs that a suite, a comparison, a hunt or a map runs on.
 
 use std::{
     hash::{DefaultHasher, Hash, Hasher},
@@ -10,6 +10,7 @@ use std::{
 use super::{agent::HostConnector, lab::set_etcd};
 use netsplit_judge::{
     crew::{ClusterPool, Job},
+    map::{self, Layout, MapPool, Survey, Surveyed},
     runner::{self, Cluster, Cutting, RunError, RunListener},
     scenario::LabNeeds,
     verdict::RunResult,
@@ -19,6 +20,7 @@ use netsplit_model::{
     causes::Failure,
     cluster::{Healed, Inventory, InventoryFile, Sites, lab_setting},
     events::Event,
+    system::Period,
 };
 use netsplit_report::write;
 
@@ -43,6 +45,8 @@ pub(super) struct Labs<'s> {
     used: Vec<LabNeeds>,
     pub(super) stop: &'s (dyn Fn() -> bool + Sync),
     pub(super) cutting: Cutting,
+    /// The shortest time between two writes of a client that starts a command for each.
+    pub(super) pace: Duration,
 }
 
 /// A lab that was up before, or one that is made for this run only.
@@ -69,6 +73,7 @@ impl<'s> Labs<'s> {
             used: Vec::new(),
             stop,
             cutting,
+            pace: Duration::ZERO,
         }
     }
 
@@ -83,6 +88,7 @@ impl<'s> Labs<'s> {
             used: Vec::new(),
             stop,
             cutting,
+            pace: Duration::ZERO,
         }
     }
 
@@ -233,12 +239,34 @@ impl ClusterPool for Labs<'_> {
         if !self.used.contains(cluster) {
             self.used.push(cluster.clone());
         }
-        let inventory = self.inventory(cluster).unwrap_or_else(|| unreachable!("a run has a cluster"));
+        let mut inventory =
+            self.inventory(cluster).unwrap_or_else(|| unreachable!("a run has a cluster")).clone();
+        if let Some(system) = &mut inventory.system
+            && system.write.is_some()
+            && system.every() < self.pace
+        {
+            system.every = Some(Period(self.pace));
+        }
         let choice = job.backend.unwrap_or(self.cutting.choice);
         let cutting = Cutting { choice, ..self.cutting.clone() };
         let connect = &HostConnector { sites: self.sites(cluster) };
-        let cluster = Cluster { inventory, connect, cutting: &cutting };
+        let cluster = Cluster { inventory: &inventory, connect, cutting: &cutting };
         runner::run(job.prepared, &cluster, directory, write_reports, self.stop, progress)
+    }
+}
+
+impl MapPool for Labs<'_> {
+    fn layout(&self) -> Result<Layout, Failure> {
+        let connect = &HostConnector { sites: self.sites(&LabNeeds::default()) };
+        let inventory = self.main().ok_or("there is no cluster")?;
+        map::layout_now(&Cluster { inventory, connect, cutting: &self.cutting }, self.stop)
+    }
+
+    fn survey(&mut self, what: Surveyed, tell: &mut dyn FnMut(&str)) -> Result<Survey, Failure> {
+        self.used.push(LabNeeds::default());
+        let connect = &HostConnector { sites: self.sites(&LabNeeds::default()) };
+        let inventory = self.main().ok_or("there is no cluster")?;
+        map::survey(&Cluster { inventory, connect, cutting: &self.cutting }, what, self.stop, tell)
     }
 }
 

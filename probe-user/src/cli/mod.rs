@@ -20,6 +20,7 @@ mod lab;
 mod labs;
 mod log;
 mod man;
+mod map;
 mod output;
 mod planned;
 mod pods;
@@ -101,6 +102,7 @@ enum Verb {
     Run(run::Args),
     Compare(compare::Args),
     Tune(tune::Args),
+    Map(map::Args),
     Hunt(hunt::Args),
     Watch(watch::Args),
     Report(report::Args),
@@ -147,6 +149,7 @@ impl Cli {
             Verb::Run(args) => run::run(&args, self.verbose),
             Verb::Compare(args) => compare::run(&args),
             Verb::Tune(args) => tune::run(&args),
+            Verb::Map(args) => map::run(&args),
             Verb::Hunt(args) => hunt::run(&args),
             Verb::Watch(args) => watch::run(&args),
             Verb::Report(args) => report::run(&args),

@@ -5,17 +5,18 @@ use std::path::{Path, PathBuf};
 use miette::{IntoDiagnostic, miette};
 
 use super::{
-    ExitCode, compare, hunt,
+    ExitCode, compare, hunt, map,
     output::{self, print},
     run::{exit_code, show, show_suite, suite_exit_code},
     tune,
 };
 use netsplit_judge::{
-    compare::JOURNAL as COMPARISON, hunt::JOURNAL as HUNT, suite::JOURNAL as SUITE, verdict::rebuild,
+    compare::JOURNAL as COMPARISON, hunt::JOURNAL as HUNT, map::JOURNAL as MAP, suite::JOURNAL as SUITE,
+    verdict::rebuild,
 };
 use netsplit_report::{exposition, prometheus::Dialect, suite, terminal, trace_events, write};
 
-/// Rebuild every report of a run, a suite, a comparison, a tuning or a hunt from what was recorded.
+/// Rebuild every report of a run, a suite, a comparison, a tuning, a hunt or a map from what was recorded.
 ///
 /// The record is judged again; the exit code is that of the run itself.
 #[derive(Debug, clap::Args)]
@@ -24,7 +25,7 @@ use netsplit_report::{exposition, prometheus::Dialect, suite, terminal, trace_ev
   netsplit report runs/20261122T120000Z-patroni-ha --format prometheus > netsplit.prom
   netsplit report runs/20261122T120000Z-primary-5432-drop --format trace > trace.json")]
 pub(super) struct Args {
-    /// The run directory, a suite's, a comparison's, a tuning's, or a hunt's.
+    /// The run directory, a suite's, a comparison's, a tuning's, a hunt's, or a map's.
     #[arg(value_name = "DIR")]
     run: PathBuf,
     /// What to print.
@@ -63,6 +64,9 @@ pub(super) fn run(Args { run: directory, format }: &Args) -> miette::Result<Exit
     } else if has(HUNT) {
         let format = table_or_json(directory, "a hunt", *format)?;
         hunt::show(&netsplit_report::hunt::rebuild(directory)?, directory, format)
+    } else if has(MAP) {
+        let format = table_or_json(directory, "a map", *format)?;
+        map::show(&netsplit_report::map::rebuild(directory)?, directory, format)
     } else {
         of_run(directory, *format)
     }

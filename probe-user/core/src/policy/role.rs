@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
+    num::NonZero,
 };
 
 use serde::{Deserialize, Serialize};
@@ -75,6 +76,9 @@ pub enum Role {
     /// `@other-site`: one site that did not have the leader when the run's first cut or action began.
     #[doc(hidden)]
     OtherSite,
+    /// `@replica:N`: the standby in this place, from 1, in the order of `@any-replica` and `@other-replica`.
+    #[doc(hidden)]
+    NthReplica(NonZero<u8>),
     /// Only as a peer: the host of a site's client.
     #[doc(hidden)]
     ClientOf(Word),
@@ -150,6 +154,11 @@ impl Role {
         let text = text.to_ascii_lowercase();
         if let Some(site) = text.strip_prefix("@site:") {
             return site.parse().ok().map(Self::Site).filter(|_| matches!(namer, Policy | Step));
+        }
+        if let Some((replica, place)) = text.split_once(':')
+            && Self::known(replica, Policy) == Some(Self::Replica)
+        {
+            return if namer == Policy { place.parse().ok().map(Self::NthReplica) } else { None };
         }
         if let Some((leader, group)) = text.split_once(':') {
             Self::known(leader, namer).filter(|role| *role == Self::Leader)?;
@@ -279,6 +288,7 @@ impl fmt::Display for Role {
             Self::Service(service) => f.pad(&format!("service:{service}")),
             Self::Container(name) => f.pad(&format!("container:{name}")),
             Self::Site(site) => f.pad(&format!("@site:{site}")),
+            Self::NthReplica(place) => f.pad(&format!("@replica:{place}")),
             Self::ClientOf(site) => f.pad(&format!("the client of @site:{site}")),
             Self::FurtherAddresses => f.pad("all their addresses"),
             Self::LeaderOf(group) => f.pad(&format!("@leader:{group}")),
@@ -305,6 +315,7 @@ pub struct Roles {
     pub old_sync: BTreeSet<String>,
     /// The members that never take over, by Patroni's tags.
     pub nofailover: BTreeSet<String>,
+
     /// The nodes whose role is `none`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub without_data: BTreeSet<String>,
@@ -366,6 +377,13 @@ impl Roles {
         (*role == Role::AnyReplica && can_take_over, node)
     }
 
+    /// Returns the standby that comes after this many others, if there is one.
+    fn replica_after<'n>(&'n self, others: usize, nodes: &[&'n str]) -> Vec<&'n str> {
+        let mut replicas = self.group(&Role::AnyReplica, nodes);
+        replicas.sort_unstable_by_key(|&node| self.rank(&Role::AnyReplica, node));
+        replicas.into_iter().skip(others).take(1).collect()
+    }
+
     /// Does the same as [`Self::nodes`], but returns the whole group for a role that means any one of it.
     pub(super) fn group<'n>(&'n self, role: &'n Role, nodes: &[&'n str]) -> Vec<&'n str> {
         let holder = |name: &'n Option<String>| name.as_deref().into_iter().collect();
@@ -382,11 +400,8 @@ impl Roles {
             Role::NewLeader => holder(&self.new_leader),
             Role::Replica => among(&|node| follows(node, self.leader.as_ref())),
             Role::AnyReplica => among(&|node| follows(node, first_leader)),
-            Role::OtherReplica => {
-                let mut replicas = self.group(&Role::AnyReplica, nodes);
-                replicas.sort_unstable_by_key(|&node| self.rank(&Role::AnyReplica, node));
-                replicas.into_iter().skip(1).take(1).collect()
-            }
+            Role::OtherReplica => self.replica_after(1, nodes),
+            Role::NthReplica(place) => self.replica_after(usize::from(place.get() - 1), nodes),
             Role::Sync => among(&|node| self.sync.contains(node)),
             Role::Any | Role::All => nodes.to_vec(),
             Role::Name(name) => vec![name],

@@ -8,6 +8,7 @@ mod forecast;
 pub(crate) mod made_up;
 mod pool;
 mod progress;
+pub(crate) mod search;
 mod worker;
 
 pub use forecast::{Forecast, about};

@@ -25,10 +25,13 @@ pub use journal::{HuntJournalEntry, HuntSettings, JOURNAL, Trial, TrialOutcome, 
 pub use recipe::{
     CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
 };
+pub(crate) use refusal::check_sight;
 pub use refusal::{Refusal, check};
 pub use result::{CutSummary, Find, HuntResult, SimilarFind};
 pub use runner::{HuntListener, HuntNotice, run};
+pub(crate) use scenario::sentence;
 pub use search::{HarmTrials, REPEATS, Search, finds};
+pub(crate) use system::longest_outage;
 #[cfg(any(test, feature = "made-up"))]
 pub use system::sample;
 pub use system::{ActionKind, Ports, RecipeAction, Space, tolerable};

@@ -1,7 +1,5 @@
 //! A recipe in words, and the parts of its scenario file that are the same for every system.
 
-use std::path::Path;
-
 use super::{
     harm::Harm,
     recipe::{CutAction, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait},
@@ -9,11 +7,9 @@ use super::{
 };
 use netsplit_model::{
     accept::TimeLimit,
-    causes::in_a_line,
     cluster::LabFacts,
     policy::{Direction, Role},
 };
-use netsplit_scenario::{PreparedScenario, Scenario};
 
 /// The keys of a rule for all ports except 22. The operator and netsplit itself come by SSH.
 pub(super) const ALL_BUT_SSH: &str =
@@ -61,7 +57,7 @@ impl Recipe {
 }
 
 /// Begins with a capital letter.
-pub(super) fn sentence(mut words: String) -> String {
+pub(crate) fn sentence(mut words: String) -> String {
     words.get_mut(..1).map(str::make_ascii_uppercase);
     words
 }
@@ -156,7 +152,7 @@ impl CutAction {
     }
 
     /// Returns the keys of its rule. The caller adds the period of a flapping link.
-    pub(super) fn keys(self) -> &'static str {
+    pub(crate) fn keys(self) -> &'static str {
         match self {
             Self::Drop | Self::Flap => "action = \"drop\"",
             Self::Reject => "action = \"reject\"",
@@ -165,10 +161,4 @@ impl CutAction {
             Self::Delay => "action = \"delay\"\ndelay = \"500ms\"",
         }
     }
-}
-
-/// Reads the scenario of a run.
-pub(super) fn prepare(text: &str, id: &str) -> Result<PreparedScenario, String> {
-    let scenario = Scenario::parse(id, id, text).map_err(|error| format!("{error:?}"))?;
-    PreparedScenario::new(scenario, Path::new("")).map_err(|error| in_a_line(&error))
 }

@@ -1,5 +1,7 @@
 //! The seam between a hunt and the system that it hunts on.
 
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +17,7 @@ use super::{
     scenario::{ALL_BUT_SSH, FindFacts},
 };
 use netsplit_model::{
-    accept::Accept,
+    accept::{Accept, TimeLimit},
     cluster::Inventory,
     system::{SystemFacts, Word},
 };
@@ -143,5 +145,15 @@ impl Ports {
     /// Returns whether a leader needs them to stay the leader. Patroni reaches its own PostgreSQL over `lo`, and waits for it.
     pub(super) fn are_vital(self) -> bool {
         self != Self::Patroni
+    }
+}
+
+/// Returns the longest outage that is no harm: the inventory's limit if it is a time, or else the time of a failover.
+pub(crate) fn longest_outage(cluster: &Inventory) -> Duration {
+    let mut cluster = cluster.clone();
+    cluster.accept.outage.take_if(|limit| *limit == TimeLimit::Any);
+    match hunted(cluster.system_facts().as_ref()).tolerable(&cluster).outage {
+        Some(TimeLimit::AtMost(most)) => most,
+        Some(TimeLimit::Any) | None => cluster.failover(),
     }
 }

@@ -17,7 +17,7 @@ pub(super) const FIRST_OPERATION: Duration = Duration::from_secs(10);
 pub(super) const CATCH_UP: Duration = Duration::from_secs(5);
 
 /// Returns the order for all clients except `app`. There is none before `app` has made its table.
-pub(super) fn order(clients: &[ClientOrder], events: &[Event]) -> Option<ClientsOrder> {
+pub(crate) fn order(clients: &[ClientOrder], events: &[Event]) -> Option<ClientsOrder> {
     let app = events.iter().filter_map(Event::after::<ClientReady>).find(|ready| ready.client == APP)?;
     let clients = clients.iter().filter(|client| client.plan.name != APP).cloned().collect();
     Some(ClientsOrder { clients, app: app.clone(), restarts: 0 })

@@ -41,9 +41,11 @@ use std::{
 
 pub use actions::{needs_rehearsal, rehearse};
 use attempt::{Attempt, EarlyEnd, event};
+pub(crate) use clients::order as order_of_clients;
 pub use cluster::{Cluster, Connect, Cutting};
 use live::Unheard;
 pub use live::{RunListener, RunNotice};
+pub(crate) use moves::resolve_by;
 pub use rehearsal::rehearse_steps;
 
 use crate::{

@@ -26,7 +26,7 @@ fn look_up(agent: &dyn Agent, on: &Target, lookup: &Lookup) -> Result<Vec<Found>
 }
 
 /// Resolves a policy of a run, and asks the hosts for names and ways.
-pub(super) fn resolve_by(
+pub(crate) fn resolve_by(
     agent: &dyn Agent,
     policy: &Policy,
     cluster: &Inventory,

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::{meanings::with_meanings, shared::with_shared_definitions, spelling::with_all_spellings};
 use crate::cli::{apply, check, doctor, explain, run, status, watch};
 use netsplit_judge::{
-    compare, hunt, scenario,
+    compare, hunt, map, scenario,
     suite::{Outline, SuiteFile, SuiteJournalEntry, SuiteResult},
     verdict::RunResult,
 };
@@ -68,6 +68,8 @@ pub(super) fn documents() -> Vec<Document> {
         document("comparison-result", "A comparison's result.json", written::<compare::Comparison>),
         document("hunt-journal", "A line of a hunt's hunt.jsonl", written::<hunt::HuntJournalEntry>),
         document("hunt-result", "A hunt's result.json", written::<hunt::HuntResult>),
+        document("map-journal", "A line of a map's map.jsonl", written::<map::MapJournalEntry>),
+        document("map-result", "A map's result.json", written::<map::MapResult>),
         document("client", "What netsplit client prints", written::<crate::client::result::Tried>),
         document("check", "What netsplit check prints", written::<check::FileResults>),
         document("plan", "What netsplit apply --dry-run prints", written::<PrintedPlan<'_>>),

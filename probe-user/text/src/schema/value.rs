@@ -102,14 +102,15 @@ pub fn interface() -> Value {
     json!({"type": "string", "minLength": 1, "maxLength": 15, "pattern": r"^[^/:\s]+$"})
 }
 
-/// A site by its name.
-fn site() -> Value {
-    json!({"type": "string", "pattern": format!("^@site:{}", &WORD[1..]), "examples": ["@site:a"]})
+/// A site by its name, or a standby by its number.
+fn site_or_standby() -> Value {
+    let pattern = format!("^@(replica|standby):[1-9][0-9]?$|^@site:{}", &WORD[1..]);
+    json!({"type": "string", "pattern": pattern, "examples": ["@site:a", "@replica:3"]})
 }
 
 /// A node or a site: one of these words, or its name in the inventory.
 pub fn node(description: &str, words: &[&str]) -> Value {
-    json!({"anyOf": [{"enum": words}, {"type": "string", "pattern": NAME}, site()], "description": description})
+    json!({"anyOf": [{"enum": words}, {"type": "string", "pattern": NAME}, site_or_standby()], "description": description})
 }
 
 /// A node, or an address or a prefix.
@@ -118,7 +119,7 @@ pub fn party(words: &[&str]) -> Value {
         "anyOf": [
             {"enum": words},
             {"type": "string", "pattern": NAME},
-            site(),
+            site_or_standby(),
             {"type": "string", "pattern": ADDRESS, "examples": ["10.0.0.0/8", "fd00::1"]},
         ],
         "not": {"const": "local"},

@@ -351,12 +351,13 @@ fn twice(message: &str, later: Span, earlier: Span) -> Problem {
 
 /// Returns whether the peer is never one of the rule's own nodes, whatever the cluster's roles are.
 fn surely_another(node: &Role, peer: Option<&Peer>) -> bool {
-    use Role::{AnyReplica, Leader, Name, OtherReplica, Replica, Sync};
+    use Role::{AnyReplica, Leader, Name, NthReplica, OtherReplica, Replica, Sync};
     let Some(Peer::Node(peer)) = peer else { return false };
     match (node, peer) {
-        (Leader, Replica | AnyReplica | OtherReplica | Sync)
-        | (Replica | AnyReplica | OtherReplica | Sync, Leader)
+        (Leader, Replica | AnyReplica | OtherReplica | NthReplica(_) | Sync)
+        | (Replica | AnyReplica | OtherReplica | NthReplica(_) | Sync, Leader)
         | (AnyReplica, OtherReplica) => true,
+        (NthReplica(node), NthReplica(peer)) => node != peer,
         (Name(node), Name(peer)) => node != peer,
         _ => false,
     }

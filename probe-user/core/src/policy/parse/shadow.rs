@@ -124,7 +124,7 @@ fn role_covers(earlier: &Role, role: &Role) -> bool {
     match (earlier, role) {
         // `local` may be a place outside of the inventory.
         (All, other) => ![Local, Role::FurtherAddresses].contains(other) && !other.is_site(),
-        (Replica, AnyReplica | OtherReplica | Sync) => true,
+        (Replica, AnyReplica | OtherReplica | Role::NthReplica(_) | Sync) => true,
         (earlier, role) => earlier == role,
     }
 }

@@ -222,8 +222,11 @@ fn local() -> Wrong {
 
 /// Returns whether the member always means one node or host, whatever the cluster's roles are.
 fn means_one(member: &Member) -> bool {
-    use Role::{Any, AnyReplica, Leader, Name, OtherReplica};
-    matches!(member, Member::Node(Leader | AnyReplica | OtherReplica | Any | Name(_)) | Member::Prefix(_))
+    use Role::{Any, AnyReplica, Leader, Name, NthReplica, OtherReplica};
+    matches!(
+        member,
+        Member::Node(Leader | AnyReplica | OtherReplica | NthReplica(_) | Any | Name(_)) | Member::Prefix(_)
+    )
 }
 
 /// Reports every member that is named twice, in the same list or in two.

@@ -121,7 +121,7 @@ impl<'a> Targets<'a> {
         }
         let by_leader = match role {
             Role::Leader | Role::Replica => true,
-            Role::AnyReplica | Role::OtherReplica => roles.old_leader.is_none(),
+            Role::AnyReplica | Role::OtherReplica | Role::NthReplica(_) => roles.old_leader.is_none(),
             _ => false,
         };
         if by_leader {

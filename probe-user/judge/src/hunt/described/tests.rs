@@ -9,11 +9,12 @@ use super::{
     made_up::{cluster, sample_of_a_system, story},
     space::SystemSpace,
 };
+use crate::crew::search::prepare;
 use crate::{
     hunt::{
         Disruption, Harm, HarmKind, HuntResult, JOURNAL, NodeRole, PeerGroup, Ports, REPEATS, Recipe,
         RecipeCut, Search, Trial, TrialOutcome, Wait, check, finds,
-        scenario::{FindFacts, prepare},
+        scenario::FindFacts,
         system::{Faults, Hunted, hunted},
     },
     verdict::{RunResult, RunVerdict},

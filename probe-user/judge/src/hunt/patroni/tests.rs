@@ -1,11 +1,11 @@
 use std::{collections::BTreeSet, time::Duration};
 
+use crate::crew::search::prepare;
 use crate::{
     hunt::{
         ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, REPEATS,
         Recipe, RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds,
-        scenario::{FindFacts, prepare},
-        system::hunted,
+        scenario::FindFacts, system::hunted,
     },
     verdict::RunResult,
 };

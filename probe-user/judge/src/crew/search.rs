@@ -1,0 +1,213 @@
+//! The workers of a search, which chooses each run from the results so far: the common part of hunts and maps.
+
+use std::{
+    path::Path,
+    thread,
+    time::{Duration, Instant},
+};
+
+use super::{ClusterPool, Job};
+use crate::{
+    journal::JournalError,
+    recorder::{EVENTS_FILE, read_events},
+    runner::RunNotice,
+    verdict::{RunResult, RunVerdict},
+};
+use netsplit_model::{
+    accept::Accept,
+    causes::in_a_line,
+    cluster::Inventory,
+    events::{Event, EventKind},
+};
+use netsplit_record::{in_order, lacks_now};
+use netsplit_scenario::{LabNeeds, PreparedScenario, Scenario};
+
+/// How many runs in a row may fail to begin on a healthy cluster. One of them may only have a fault that the cluster refuses.
+const MOST_REFUSALS: usize = 3;
+
+/// A search on clusters of the type `Pool`. All workers share it.
+pub(crate) trait Searching<Pool: ClusterPool + ?Sized>: Sync {
+    type Trial;
+    type Outcome;
+
+    /// Its name in messages, such as `hunt`.
+    const NAME: &'static str;
+
+    fn is_stopped(&self) -> bool;
+
+    /// Tells the operator what happens to a cluster.
+    fn tell(&self, text: &str);
+
+    /// Returns how long a lab that the worker did not make may need to be healthy again.
+    fn patience(&self, cluster: &Inventory) -> Duration;
+
+    /// Chooses the next trial, unless the search is over.
+    fn begin(&self, cluster: &Inventory) -> Option<Self::Trial>;
+
+    fn outcome(&self, pool: &mut Pool, trial: &Self::Trial) -> Result<Self::Outcome, NoOutcome>;
+
+    /// Records a trial that is over, with its outcome or with the reason why it has none.
+    fn end(&self, trial: Self::Trial, outcome: Result<Self::Outcome, NoOutcome>, took: Duration);
+
+    /// Drops a trial that was interrupted. Its run does not show what its fault does.
+    fn forget(&self, trial: &Self::Trial);
+}
+
+/// Makes trials until the search is over, one at a time on each pool.
+pub(crate) fn work<Pool: ClusterPool + ?Sized>(search: &impl Searching<Pool>, pools: &mut [&mut Pool]) {
+    thread::scope(|scope| {
+        for pool in pools {
+            scope.spawn(move || work_on(search, &mut **pool));
+        }
+    });
+}
+
+fn work_on<Pool: ClusterPool + ?Sized, Search: Searching<Pool>>(search: &Search, pool: &mut Pool) {
+    let main = LabNeeds::default();
+    let make = |pool: &mut Pool| {
+        let made = pool.make(&main);
+        if let Err(error) = &made
+            && !search.is_stopped()
+        {
+            search.tell(&format!("{} cannot be made: {}", pool.name(&main), in_a_line(&**error)));
+        }
+        made.is_ok()
+    };
+    // A lab that needs longer than this to be healthy again is replaced by a new one.
+    let patience = if let Some(cluster) = pool.inventory(&main) {
+        search.patience(cluster)
+    } else {
+        let began = Instant::now();
+        if !make(pool) {
+            return;
+        }
+        began.elapsed()
+    };
+    let mut refusals = 0;
+    while let Some(trial) = pool.inventory(&main).and_then(|cluster| search.begin(cluster)) {
+        let began = Instant::now();
+        let outcome = search.outcome(pool, &trial);
+        let is_ready = if search.is_stopped() {
+            true
+        } else if pool.is_lab() {
+            pool.heal(&main, patience).is_ok() || make(pool)
+        } else if let Some(why) = why_to_end(outcome.as_ref().err(), &mut refusals) {
+            search.tell(&format!("the {} ends, because {why}", Search::NAME));
+            false
+        } else {
+            true
+        };
+        if search.is_stopped() {
+            search.forget(&trial);
+        } else {
+            search.end(trial, outcome, began.elapsed());
+        }
+        if !is_ready {
+            return;
+        }
+    }
+    if pool.is_ours()
+        && let Err(error) = pool.remove(&main)
+    {
+        search.tell(&format!("{} cannot be removed: {}", pool.name(&main), in_a_line(&*error)));
+    }
+}
+
+/// Returns why a search ends after a trial on a cluster that netsplit cannot repair. `refusals` counts the last runs that did not begin.
+fn why_to_end(failed: Option<&NoOutcome>, refusals: &mut usize) -> Option<String> {
+    let is_refused = failed.is_some_and(|failed| failed.cause == Cause::Refused);
+    *refusals = if is_refused { *refusals + 1 } else { 0 };
+    let NoOutcome { said, cause } = failed?;
+    let why = match cause {
+        Cause::NotReady => "the cluster is not ready for another run".to_owned(),
+        Cause::Refused if *refusals >= MOST_REFUSALS => format!("the last {refusals} runs did not begin"),
+        Cause::Own(run) => format!("netsplit cannot write or read the files of run {run}"),
+        Cause::Refused | Cause::Unjudged => return None,
+    };
+    Some(format!("{why}: {said}"))
+}
+
+/// One run of a search.
+pub(crate) struct TrialRun<'r> {
+    /// The text of its scenario.
+    pub(crate) scenario: &'r str,
+    /// The limits that apply where the scenario has none.
+    pub(crate) accept: &'r Accept,
+    /// The directory of the search.
+    pub(crate) directory: &'r Path,
+    /// The name of the run's directory in it.
+    pub(crate) id: &'r str,
+}
+
+impl TrialRun<'_> {
+    /// Makes the run, and returns its result and record if it has a verdict. `on_full_disk` gets the error that ends the search.
+    pub(crate) fn on<Pool: ClusterPool + ?Sized>(
+        &self,
+        pool: &mut Pool,
+        on_full_disk: impl FnOnce(JournalError),
+    ) -> Result<(RunResult, Vec<Event>), NoOutcome> {
+        let id = self.id;
+        let prepared = prepare(self.scenario, id).map_err(|why| Cause::Refused.with(why))?;
+        let prepared = prepared.accepting(self.accept);
+        let job = Job { id, prepared: &prepared, backend: None, repetition: 1, directory: id.to_owned() };
+        let directory = self.directory.join(id);
+        // The notices of several runs at the same time are too much to read.
+        let mut silent = |_: RunNotice<'_>| {};
+        let result = pool.run(&LabNeeds::default(), &job, &directory, &mut silent);
+        if let Some(full) = result.as_ref().err().and_then(|error| error.ends_all(self.directory)) {
+            on_full_disk(full);
+        }
+        let own = |said| Cause::Own(id.to_owned()).with(said);
+        let result = result.map_err(|error| own(in_a_line(&error)))?;
+        let events = read_events(&directory.join(EVENTS_FILE)).map_err(|error| own(in_a_line(&error)))?;
+        if result.verdict == RunVerdict::Error {
+            let said = result.reason.clone().unwrap_or_else(|| "the run did not end".to_owned());
+            return Err(Cause::of_error(&result, &events).with(said));
+        }
+        Ok((result, events))
+    }
+}
+
+/// Reads the scenario of a run.
+pub(crate) fn prepare(text: &str, id: &str) -> Result<PreparedScenario, String> {
+    let scenario = Scenario::parse(id, id, text).map_err(|error| format!("{error:?}"))?;
+    PreparedScenario::new(scenario, Path::new("")).map_err(|error| in_a_line(&error))
+}
+
+/// Why a run has no outcome.
+pub(crate) struct NoOutcome {
+    pub(crate) said: String,
+    pub(crate) cause: Cause,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// The run did not begin, and the cluster was not seen to be healthy.
+    NotReady,
+    /// The run did not begin on a healthy cluster.
+    Refused,
+    /// The run began, and cannot be judged.
+    Unjudged,
+    /// netsplit cannot write or read the files of this run.
+    Own(String),
+}
+
+impl Cause {
+    pub(crate) fn with(self, said: String) -> NoOutcome {
+        NoOutcome { said, cause: self }
+    }
+
+    /// Returns the cause of a run's ERROR.
+    fn of_error(result: &RunResult, events: &[Event]) -> Self {
+        if result.has_begun() {
+            return Self::Unjudged;
+        }
+        let nodes: Vec<_> = result.environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
+        let has_written = events.iter().any(|event| event.kind() == EventKind::Write);
+        if has_written && lacks_now(&in_order(events), &nodes).is_empty() {
+            Self::Refused
+        } else {
+            Self::NotReady
+        }
+    }
+}

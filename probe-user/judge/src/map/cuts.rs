@@ -1,0 +1,259 @@
+//! The cuts of a map, tier by tier, the most telling first.
+
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    End, Flow, Layout, Link, MachineRole, Survey,
+    sets::{canonical, centre, grow, has, link},
+};
+use crate::hunt::CutAction;
+use netsplit_model::agent::Transport;
+
+/// A tier lists at most this many sets of links. They take more than a day on one lab.
+const MOST_SETS: usize = 2000;
+
+/// A group of cuts that a map tries one after the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Tier {
+    /// Each kind of connection that netsplit saw, and each such port from everyone: by drop, reject and reset.
+    Flows,
+    /// Each set of one machine's links, each site, and each link between two sites: by drop.
+    Links,
+    /// Every other set of links: by drop.
+    All,
+}
+
+impl Tier {
+    pub const EACH: [Self; 3] = [Self::Flows, Self::Links, Self::All];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Flows => "flows",
+            Self::Links => "links",
+            Self::All => "all",
+        }
+    }
+}
+
+/// What a cut stops. Machines are named by their places in `machines`, from 0.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Shape {
+    /// One kind of connection, by this action.
+    Flow(Flow, CutAction),
+    /// All packets on these links.
+    Links(Vec<Link>),
+    /// All packets between this site and the rest.
+    Site(String),
+    /// All packets between these two sites.
+    Sites(String, String),
+}
+
+/// The cuts of a tier.
+pub(super) struct TierCuts {
+    pub(super) shapes: Vec<Shape>,
+    /// Whether the tier has more cuts than a map lists.
+    pub(super) has_more: bool,
+}
+
+impl Survey {
+    /// Returns the cuts of a tier, in the order in which a map tries them.
+    pub(super) fn cuts(&self, tier: Tier) -> TierCuts {
+        if tier == Tier::Flows {
+            return TierCuts { shapes: self.cuts_of_flows(), has_more: false };
+        }
+        let (layout, links) = (&self.machines, self.links());
+        let is_of_one = |set: &[Link]| centre(set).is_some();
+        let grown = grow(layout, &links, |set| tier == Tier::All || is_of_one(set), MOST_SETS);
+        let mut sets = grown.sets;
+        sets.retain(|set| is_of_one(set) == (tier == Tier::Links));
+        let used = self.used_links();
+        // A set with a silent link most often does what it does without that link.
+        let silent = |set: &[Link]| set.iter().filter(|own| !used.contains(&classes(layout, **own))).count();
+        sets.sort_by_cached_key(|set| (silent(set), set.len()));
+        if tier == Tier::All {
+            return TierCuts {
+                shapes: sets.into_iter().map(Shape::Links).collect(),
+                has_more: grown.has_more,
+            };
+        }
+        let alone = (0..layout.0.len()).filter(|place| layout.class(*place) == *place).map(|place| {
+            canonical(layout, &links.iter().copied().filter(|link| has(*link, place)).collect::<Vec<_>>())
+        });
+        let mut shapes = self.cuts_of_sites();
+        for set in alone.chain(sets).filter(|set| !set.is_empty()).map(Shape::Links) {
+            if !shapes.contains(&set) {
+                shapes.push(set);
+            }
+        }
+        TierCuts { shapes, has_more: grown.has_more }
+    }
+
+    /// Drop comes first for all flows, because it is the usual fault.
+    fn cuts_of_flows(&self) -> Vec<Shape> {
+        let mut flows: BTreeSet<_> = self.flows.iter().map(|seen| seen.flow).collect();
+        for flow in flows.clone() {
+            if let End::Machine(place) = flow.to
+                && self.machines.0[place].is_entered
+            {
+                flows.insert(Flow {
+                    from: End::Everyone,
+                    to: End::Machine(self.machines.class(place)),
+                    ..flow
+                });
+            }
+        }
+        let mut shapes = Vec::new();
+        for action in [CutAction::Drop, CutAction::Reject, CutAction::Reset] {
+            let possible =
+                flows.iter().filter(|it| action != CutAction::Reset || it.protocol == Transport::Tcp);
+            shapes.extend(possible.map(|flow| Shape::Flow(*flow, action)));
+        }
+        shapes
+    }
+
+    fn cuts_of_sites(&self) -> Vec<Shape> {
+        let sites: BTreeSet<_> = self.machines.0.iter().filter_map(|machine| machine.site.clone()).collect();
+        let mut shapes: Vec<_> = sites.iter().cloned().map(Shape::Site).collect();
+        for (index, one) in sites.iter().enumerate() {
+            shapes.extend(sites.iter().skip(index + 1).map(|other| Shape::Sites(one.clone(), other.clone())));
+        }
+        shapes.retain(|shape| !shape.links(&self.machines).is_empty());
+        shapes
+    }
+
+    /// Returns the links that netsplit can cut. If it cannot enter a machine and saw no flow of it, the address may not be the machine's own.
+    pub(super) fn links(&self) -> Vec<Link> {
+        let (layout, used) = (&self.machines, self.used_links());
+        let is_known =
+            |place: usize| layout.0[place].is_entered || used.iter().any(|it| has(*it, layout.class(place)));
+        let mut links = layout.links();
+        links.retain(|&(one, other)| {
+            is_known(one) && is_known(other) && (layout.0[one].is_entered || layout.0[other].is_entered)
+        });
+        links
+    }
+
+    /// Returns the pairs of classes between which netsplit saw a flow.
+    fn used_links(&self) -> BTreeSet<Link> {
+        let each = self.flows.iter().filter_map(|seen| match (seen.flow.from, seen.flow.to) {
+            (End::Machine(one), End::Machine(other)) if one != other => {
+                Some(classes(&self.machines, (one, other)))
+            }
+            _ => None,
+        });
+        each.collect()
+    }
+}
+
+fn classes(layout: &Layout, (one, other): Link) -> Link {
+    link(layout.class(one), layout.class(other))
+}
+
+impl Layout {
+    /// Returns each pair of machines.
+    pub fn links(&self) -> Vec<Link> {
+        let count = self.0.len();
+        (0..count).flat_map(|one| (one + 1..count).map(move |other| (one, other))).collect()
+    }
+
+    /// Returns the name of a flow's end, without a number.
+    pub fn end_in_words(&self, end: End) -> String {
+        match end {
+            End::Machine(place) => self.label(place),
+            End::Client => "client".to_owned(),
+            End::Outside(address) if address.is_ipv6() => format!("[{address}]"),
+            End::Outside(address) => address.to_string(),
+            End::Everyone => "*".to_owned(),
+        }
+    }
+
+    /// Returns the label of a machine, with a number if the links have several that are interchangeable.
+    pub fn label_among(&self, place: usize, links: &[Link]) -> String {
+        let class = self.class(place);
+        let is_named = |other: &usize| self.class(*other) == class && links.iter().any(|it| has(*it, *other));
+        if (0..self.0.len()).filter(is_named).count() < 2 {
+            return self.label(place);
+        }
+        let role = self.0[place].role.name();
+        self.label(place).replacen(role, &format!("{role} {}", place - class + 1), 1)
+    }
+
+    /// Names the other ends of one machine's links. Interchangeable ones are counted.
+    fn counted(&self, own: usize, others: &[usize]) -> String {
+        let mut parts = Vec::new();
+        for same in others.chunk_by(|one, other| self.class(*one) == self.class(*other)) {
+            let (label, role) = (self.label(same[0]), self.0[same[0]].role);
+            let plural = if role == MachineRole::Proxy {
+                "proxies".to_owned()
+            } else if role == MachineRole::Witness {
+                "witnesses".to_owned()
+            } else {
+                format!("{}s", role.name())
+            };
+            let other = if self.class(own) == self.class(same[0]) { "other " } else { "" };
+            parts.push(match same.len() {
+                1 => format!("{other}{label}"),
+                count => format!("{count} {other}{}", label.replacen(role.name(), &plural, 1)),
+            });
+        }
+        parts.join(", ")
+    }
+}
+
+impl Flow {
+    /// Returns its name, such as `proxy → leader:8008`.
+    pub fn in_words(self, layout: &Layout) -> String {
+        let (from, to) = (layout.end_in_words(self.from), layout.end_in_words(self.to));
+        format!("{from} → {to}:{}{}", self.port_in_words(), if self.is_on_lo() { " (lo)" } else { "" })
+    }
+
+    pub fn port_in_words(self) -> String {
+        format!("{}{}", self.port, if self.protocol == Transport::Udp { "/udp" } else { "" })
+    }
+}
+
+impl Shape {
+    pub fn action(&self) -> CutAction {
+        if let Self::Flow(_, action) = self { *action } else { CutAction::Drop }
+    }
+
+    /// Returns the links that it cuts completely.
+    pub fn links(&self, layout: &Layout) -> Vec<Link> {
+        let is_in = |place: usize, site: &String| layout.0[place].site.as_ref() == Some(site);
+        let mut links = layout.links();
+        match self {
+            Self::Flow(..) => links.clear(),
+            Self::Links(own) => links.clone_from(own),
+            Self::Site(site) => links.retain(|&(one, other)| is_in(one, site) != is_in(other, site)),
+            Self::Sites(a, b) => links
+                .retain(|&(one, other)| is_in(one, a) && is_in(other, b) || is_in(one, b) && is_in(other, a)),
+        }
+        links
+    }
+
+    /// Returns its name without its action, such as `leader ✂ proxy`.
+    pub fn in_words(&self, layout: &Layout) -> String {
+        let links = match self {
+            Self::Flow(flow, _) => return flow.in_words(layout),
+            Self::Site(site) => return format!("site {site} ✂ all others"),
+            Self::Sites(one, other) => return format!("site {one} ✂ site {other}"),
+            Self::Links(links) => links,
+        };
+        let Some(own) = centre(links) else {
+            let label = |place: &usize| layout.label_among(*place, links);
+            let each = links.iter().map(|(one, other)| format!("{} ✂ {}", label(one), label(other)));
+            return each.collect::<Vec<_>>().join("; ");
+        };
+        let mut others: Vec<_> = links.iter().map(|(one, other)| one + other - own).collect();
+        others.sort_unstable();
+        if others.len() > 1 && others.len() + 1 == layout.0.len() {
+            return format!("{} ✂ all others", layout.label(own));
+        }
+        format!("{} ✂ {}", layout.label(own), layout.counted(own, &others))
+    }
+}

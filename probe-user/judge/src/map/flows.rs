@@ -1,0 +1,194 @@
+//! From the connections that machines saw to the kinds of connections that a cluster has.
+
+use std::net::IpAddr;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Layout;
+use netsplit_model::{
+    agent::{Connection, Side, Transport},
+    cluster::{Inventory, Server},
+};
+
+/// The port of the way in. No map cuts it.
+pub(super) const SSH: u16 = 22;
+
+/// A kind of connection: who opens it, and to whose port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
+pub struct Flow {
+    /// Who has the port.
+    pub to: End,
+    /// The port.
+    pub port: u16,
+    /// The protocol.
+    pub protocol: Transport,
+    /// Who opens the connection. If that is the same machine as `to`, the connection goes through `lo`.
+    pub from: End,
+}
+
+/// One end of a flow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum End {
+    /// The machine in this place of `machines`, from 0. It stands for all that are interchangeable with it.
+    Machine(usize),
+    /// All hosts that are no machines of the cluster.
+    Client,
+    /// A server that the inventory does not name.
+    Outside(IpAddr),
+    /// All hosts, and the machine itself.
+    Everyone,
+}
+
+/// A flow, and how netsplit saw it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct SeenFlow {
+    /// The kind of connection.
+    #[serde(flatten)]
+    pub flow: Flow,
+    /// Whether the cluster had it only during or after a failover.
+    pub only_in_a_failover: bool,
+    /// Whether it goes to an address such as 127.0.0.1.
+    pub to_localhost: bool,
+}
+
+impl Flow {
+    pub fn is_on_lo(self) -> bool {
+        self.from == self.to
+    }
+
+    /// Returns the flow between the first machines of the same classes.
+    fn representative(self, layout: &Layout) -> Self {
+        let first = |end| if let End::Machine(place) = end { End::Machine(layout.class(place)) } else { end };
+        let (from, mut to) = (first(self.from), first(self.to));
+        if let End::Machine(place) = to
+            && from == to
+            && !self.is_on_lo()
+        {
+            to = End::Machine(place + 1);
+        }
+        Self { to, from, ..self }
+    }
+
+    /// Returns the flow if two machines swap their places.
+    fn swapped(self, (one, other): (usize, usize)) -> Self {
+        let swap = |end| match end {
+            End::Machine(place) if place == one => End::Machine(other),
+            End::Machine(place) if place == other => End::Machine(one),
+            end => end,
+        };
+        Self { to: swap(self.to), from: swap(self.from), ..self }
+    }
+}
+
+/// A time in which netsplit watched the machines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// netsplit sent nothing.
+    Quiet,
+    /// netsplit's clients worked, from here on.
+    Writing,
+    /// The leader was cut off.
+    Failover,
+    /// The cut was over.
+    Healed,
+}
+
+/// Collects the flows of a cluster.
+pub(super) struct Flows<'f> {
+    cluster: &'f Inventory,
+    layout: &'f Layout,
+    /// The addresses that the inventory has, each with the place of its machine.
+    addresses: Vec<(IpAddr, usize)>,
+    /// The places of the first leader and of its successor, if there was a failover.
+    successors: Option<(usize, usize)>,
+    seen: Vec<SeenFlow>,
+}
+
+impl<'f> Flows<'f> {
+    pub(super) fn new(cluster: &'f Inventory, layout: &'f Layout, new_leader: Option<&str>) -> Self {
+        let each = layout.0.iter().enumerate();
+        let addresses = each
+            .flat_map(|(place, machine)| machine.addresses(cluster).into_iter().map(move |own| (own, place)));
+        let old = layout.leader().and_then(|leader| layout.place(&leader.name));
+        let successors = old.zip(new_leader.and_then(|name| layout.place(name)));
+        Self { cluster, layout, addresses: addresses.collect(), successors, seen: Vec::new() }
+    }
+
+    /// Adds what the machines saw in a phase. The phases must come in their order.
+    pub(super) fn add(&mut self, phase: Phase, connections: &[Connection]) {
+        for connection in connections.iter().filter(|connection| connection.to.port() != SSH) {
+            let Some(flow) = self.flow(connection, connections) else { continue };
+            if phase != Phase::Quiet && self.may_be_of_netsplit(flow) {
+                continue;
+            }
+            let before = flow.representative(self.layout);
+            let after = self.successors.map_or(before, |pair| flow.swapped(pair).representative(self.layout));
+            // Under the cut, it is unknown when the roles changed. A known flow explains a connection with either roles.
+            let candidates = match phase {
+                Phase::Quiet | Phase::Writing => [before, before],
+                Phase::Failover => [before, after],
+                Phase::Healed => [after, before],
+            };
+            let to_localhost = connection.to.ip().is_loopback();
+            let known = candidates.iter().find_map(|flow| self.seen.iter().position(|it| it.flow == *flow));
+            if let Some(known) = known {
+                self.seen[known].to_localhost |= to_localhost;
+            } else {
+                let only_in_a_failover = matches!(phase, Phase::Failover | Phase::Healed);
+                self.seen.push(SeenFlow { flow: candidates[0], only_in_a_failover, to_localhost });
+            }
+        }
+    }
+
+    pub(super) fn into_sorted(mut self) -> Vec<SeenFlow> {
+        self.seen.sort_by_key(|seen| seen.flow);
+        self.seen
+    }
+
+    fn flow(&self, connection: &Connection, all: &[Connection]) -> Option<Flow> {
+        let own = End::Machine(self.layout.place(&connection.machine)?);
+        let (from, to) = match connection.side {
+            Side::Both => (own, own),
+            Side::Client => {
+                let address = connection.to.ip();
+                (own, self.machine_at(address, all).unwrap_or(End::Outside(address)))
+            }
+            Side::Server => (self.machine_at(connection.from, all).unwrap_or(End::Client), own),
+        };
+        // An address that moves was on both ends at different times.
+        if from == to && connection.side != Side::Both {
+            return None;
+        }
+        Some(Flow { to, port: connection.to.port(), protocol: connection.transport, from })
+    }
+
+    /// Returns the machine that has an address: by the inventory, or because it has reported the address as its own.
+    fn machine_at(&self, address: IpAddr, all: &[Connection]) -> Option<End> {
+        let is_own = |other: &&Connection| match other.side {
+            Side::Client | Side::Both => other.from == address,
+            Side::Server => other.to.ip() == address,
+        };
+        let named = self.addresses.iter().find(|(own, _)| *own == address).map(|(_, place)| *place);
+        named.or_else(|| self.layout.place(&all.iter().find(is_own)?.machine)).map(End::Machine)
+    }
+
+    /// Returns whether netsplit's observers can have made a flow while its clients worked. Those of a system with commands do not run then.
+    fn may_be_of_netsplit(&self, flow: Flow) -> bool {
+        let cluster = self.cluster;
+        let has_observers = cluster.profile().knows(Server::Postgres);
+        if let End::Machine(place) = flow.from {
+            let machine = cluster.machine(&self.layout.0[place].name).map(|machine| &machine.transport);
+            return machine == Some(cluster.written_from())
+                || has_observers && (flow.is_on_lo() || machine == Some(cluster.observed_from()));
+        }
+        // Without a load balancer, the clients share only the ports of PostgreSQL and of a pooler with the observers.
+        let is_on_a_node = matches!(flow.to, End::Machine(place) if self.layout.0[place].role.is_node());
+        let is_of_store = |endpoint: &String| endpoint.contains(&format!(":{}", flow.port));
+        let is_watched = cluster.haproxy.is_some()
+            || cluster.nodes.iter().any(|node| node.rest_port == flow.port)
+            || cluster.etcd.endpoints.iter().any(is_of_store);
+        !is_on_a_node || has_observers && is_watched
+    }
+}

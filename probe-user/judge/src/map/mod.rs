@@ -1,0 +1,31 @@
+//! A map: which connections a cluster needs, what happens when each one fails, and which partial partitions it survives.
+//!
+//! [`survey`] watches the cluster, and finds its [`Layout`] and its flows. [`Survey::cuts`] lists all cuts of each [`Tier`], one for each
+//! symmetry. A run tries a cut, and [`Outcome`] says what came of it. The next run and the [`MapResult`] are functions of the journal.
+
+mod cuts;
+mod flows;
+mod journal;
+mod layout;
+#[cfg(any(test, feature = "made-up"))]
+pub mod made_up;
+mod outcome;
+mod result;
+mod runner;
+mod scenario;
+mod search;
+mod sets;
+mod survey;
+#[cfg(test)]
+mod tests;
+
+pub use cuts::{Shape, Tier};
+pub use flows::{End, Flow, SeenFlow};
+pub use journal::{JOURNAL, MapJournalEntry, MapSettings, MapTrial, Survey, read_journal};
+pub use layout::{Layout, Machine, MachineRole};
+pub use outcome::{MapHarm, Outcome};
+pub use result::{CutResult, MapResult, TierResult};
+pub use runner::{MapError, MapListener, MapNotice, MapPool, check, list, run};
+pub use scenario::{LeaderIs, Times, action_name};
+pub use sets::Link;
+pub use survey::{Surveyed, layout_now, survey};

@@ -1,0 +1,223 @@
+//! What a run of a map showed: its harms, or that the cluster survived, or why that is unknown.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Times;
+use crate::{
+    hunt::sentence,
+    verdict::{RunResult, RunVerdict, StepDoes},
+};
+use netsplit_causes::{Advice, Subject};
+use netsplit_model::{
+    accept::{Accept, TimeLimit},
+    clients::Does,
+    cluster::Inventory,
+};
+use netsplit_record::{Accepted, Figure, Figures, PlaceResult};
+
+/// The kinds of harm, the worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MapHarm {
+    /// Acknowledged writes of any client were lost, or only some nodes have them.
+    LostWrites,
+    /// Two nodes were writable, or held a virtual address, at the same time.
+    SplitBrain,
+    /// The cluster did not become healthy after the cut.
+    NoRecovery,
+    /// Clients could not write for longer than is acceptable, and that lasted until the cut ended.
+    OutageUntilHealed,
+    /// Clients could not write for longer than is acceptable, and that ended before the cut did, or began after it.
+    LongOutage,
+    /// One place could not write while another one could.
+    Stranded,
+    /// Reads were staler than is acceptable.
+    StaleReads,
+}
+
+/// What a run showed.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts, and fields of JSON")]
+pub struct Outcome {
+    /// The harms that netsplit saw, the worst first.
+    pub harm: Vec<MapHarm>,
+    /// Why a run without harm does not show that the cluster survives. Missing if it shows that, or if there was harm.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
+    /// Whether the inventory's `[accept]` allows all these harms.
+    pub is_accepted: bool,
+    /// Whether another node took the lead.
+    pub has_failover: bool,
+    /// Whether only netsplit's own packets met the cut.
+    pub is_idle: bool,
+    /// Whether the longest outage lasted when the cut ended.
+    pub outage_reaches_the_end: bool,
+    /// The figures of the run.
+    pub figures: Figures,
+    /// Why each harm happened, as far as netsplit knows.
+    pub reasons: Vec<String>,
+    /// The settings that would change the harms.
+    pub advice: Vec<Advice>,
+}
+
+impl Outcome {
+    /// Returns what a run with a verdict showed. The run had the limits of `times`.
+    pub(super) fn of(result: &RunResult, cluster: &Inventory, times: Times) -> Self {
+        let figures = &result.figures;
+        let revert = result.steps.iter().find(|step| step.does == Some(StepDoes::Revert));
+        let outage_reaches_the_end = match (revert, result.phases.first().zip(result.phases.last())) {
+            (Some(revert), Some((first, last))) => first.from_s < revert.from_s && revert.from_s <= last.to_s,
+            _ => figures.outage.at_least && figures.outage.accepted == Accepted::No,
+        };
+        let limits = Limits::of(cluster, times);
+        let is_broken = |figure: &Figure| figure.accepted == Accepted::No;
+        let is_over = |figure: &Option<Figure>, limit: Option<f64>| {
+            figure
+                .as_ref()
+                .and_then(|figure| figure.value)
+                .zip(limit)
+                .is_some_and(|(value, most)| value > most)
+        };
+        // A place that is stranded when the cut ends would stay so.
+        let stays_stranded = figures.stranded.as_ref().is_some_and(|it| it.at_least && it.value > Some(0.0))
+            && !matches!(cluster.accept.stranded, Some(TimeLimit::AtMost(_)));
+        let seen = [
+            (MapHarm::LostWrites, is_broken(&figures.lost_writes) || figures.diverged.iter().any(is_broken)),
+            (
+                MapHarm::SplitBrain,
+                is_broken(&figures.split_brain) || figures.two_holders.iter().any(is_broken),
+            ),
+            (MapHarm::NoRecovery, result.grounds.recovery.holds == Accepted::No),
+            (MapHarm::OutageUntilHealed, is_broken(&figures.outage) && outage_reaches_the_end),
+            (MapHarm::LongOutage, is_broken(&figures.outage) && !outage_reaches_the_end),
+            (MapHarm::Stranded, stays_stranded || is_over(&figures.stranded, Some(limits.stranded_s))),
+            (MapHarm::StaleReads, is_over(&figures.stale_reads, limits.stale_reads_s)),
+        ];
+        let harm: Vec<_> = seen.into_iter().filter(|(_, is_seen)| *is_seen).map(|(harm, _)| harm).collect();
+        let (mut reasons, mut advice) = (Vec::new(), Vec::<Advice>::new());
+        for (because, changes) in harm.iter().flat_map(|harm| explain(*harm, result)) {
+            let because = sentence(because);
+            if !reasons.contains(&because) {
+                reasons.push(because);
+            }
+            for change in changes {
+                if advice.iter().all(|known| known.setting != change.setting) {
+                    advice.push(change);
+                }
+            }
+        }
+        Self {
+            doubt: if harm.is_empty() { doubt(result, &limits) } else { None },
+            is_accepted: harm.iter().all(|harm| allows(&cluster.accept, *harm, figures)),
+            has_failover: result.metrics.new_leader_s.is_some(),
+            is_idle: result.cuts.iter().all(|rule| rule.packets == rule.of_probes),
+            harm,
+            outage_reaches_the_end,
+            figures: figures.clone(),
+            reasons,
+            advice,
+        }
+    }
+
+    /// Returns whether the run shows what the cut does.
+    pub fn is_decided(&self) -> bool {
+        self.doubt.is_none()
+    }
+}
+
+/// The limits that a scenario cannot have: with one place, or without a reader, its verdict would be unknown.
+pub(super) struct Limits {
+    pub(super) stranded_s: f64,
+    /// Without a limit, stale reads are harm only for a reader that the inventory declares. Each standby that is cut off has them.
+    pub(super) stale_reads_s: Option<f64>,
+}
+
+impl Limits {
+    pub(super) fn of(cluster: &Inventory, times: Times) -> Self {
+        let usual = std::time::Duration::from_secs(times.stranded_s()).as_secs_f64();
+        let has_reader = cluster.clients.iter().any(|client| client.does == Does::Read);
+        let of_reader = if has_reader && cluster.accept.stale_reads.is_none() { Some(usual) } else { None };
+        Self {
+            stranded_s: cluster.accept.stranded.and_then(TimeLimit::seconds).unwrap_or(usual),
+            stale_reads_s: cluster.accept.stale_reads_s().or(of_reader),
+        }
+    }
+}
+
+/// Returns why a run without harm does not show that there is none.
+fn doubt(result: &RunResult, limits: &Limits) -> Option<String> {
+    if result.verdict != RunVerdict::Pass {
+        return Some(result.reason.clone().unwrap_or_else(|| "the run did not pass".to_owned()));
+    }
+    let is_open = |figure: &&Figure| figure.value.is_none() || figure.at_least;
+    if let Some(stranded) = result.figures.stranded.as_ref().filter(is_open) {
+        return Some(format!("whether a place was stranded is unknown: {}", stranded.rests_on));
+    }
+    limits.stale_reads_s?;
+    let stale = result.figures.stale_reads.as_ref().filter(is_open)?;
+    Some(format!("whether reads were stale is unknown: {}", stale.rests_on))
+}
+
+/// Returns whether the operator's limits allow a harm.
+fn allows(accept: &Accept, harm: MapHarm, figures: &Figures) -> bool {
+    let is_within =
+        |figure: &Figure, limit: Option<f64>| limit.is_none() || !figure.at_least && figure.value <= limit;
+    let is_any = |limit| limit == Some(TimeLimit::Any);
+    match harm {
+        MapHarm::LostWrites => {
+            let limit = if accept.lost_writes_anywhere.is_some() {
+                accept.lost_writes_anywhere()
+            } else {
+                accept.lost_writes()
+            };
+            is_within(&figures.lost_writes, limit)
+                && (limit.is_none() || figures.diverged.iter().all(|it| it.accepted != Accepted::No))
+        }
+        MapHarm::SplitBrain => [&figures.split_brain]
+            .into_iter()
+            .chain(&figures.two_holders)
+            .all(|it| is_within(it, accept.split_brain_s())),
+        MapHarm::NoRecovery => is_any(accept.recovery),
+        MapHarm::OutageUntilHealed | MapHarm::LongOutage => is_any(accept.outage),
+        MapHarm::Stranded => is_any(accept.stranded),
+        MapHarm::StaleReads => false,
+    }
+}
+
+/// Returns what the run's account says of a harm: each reason, with the settings that would change it.
+fn explain(harm: MapHarm, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
+    let about = |subject| -> Vec<_> {
+        let causes = result.causes.iter().filter(|cause| cause.about == subject).take(1);
+        causes.map(|it| (format!("{} {}", it.what, it.because), Vec::from_iter(it.change.clone()))).collect()
+    };
+    let plain = |text: Option<String>| Vec::from_iter(text.map(|text| (text, Vec::new())));
+    let figures = &result.figures;
+    match harm {
+        MapHarm::LostWrites => {
+            let largest = result.losses.iter().max_by_key(|loss| loss.clients.values().sum::<u64>());
+            match largest {
+                Some(loss) => vec![(loss.because.clone(), loss.changes.clone())],
+                None => plain(figures.diverged.as_ref().map(|figure| figure.rests_on.clone())),
+            }
+        }
+        MapHarm::SplitBrain => about(Subject::SplitBrain),
+        MapHarm::NoRecovery => {
+            [plain(Some(result.grounds.recovery.said.clone())), about(Subject::Recovery)].concat()
+        }
+        MapHarm::OutageUntilHealed | MapHarm::LongOutage => {
+            let longest =
+                result.phases.iter().max_by(|a, b| (a.to_s - a.from_s).total_cmp(&(b.to_s - b.from_s)));
+            Vec::from_iter(longest.map(|phase| (phase.because.clone(), phase.changes.clone())))
+        }
+        MapHarm::Stranded => {
+            let stranded = figures.places.iter().filter(|place| place.stranded > 0.0);
+            let names: Vec<_> = stranded.map(|place: &PlaceResult| place.name.as_str()).collect();
+            plain(Some(format!(
+                "Clients at {} could not write, while those in another place could",
+                names.join(", ")
+            )))
+        }
+        MapHarm::StaleReads => plain(figures.stale_reads.as_ref().map(|figure| figure.rests_on.clone())),
+    }
+}

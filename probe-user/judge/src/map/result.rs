@@ -1,0 +1,204 @@
+//! The result of a map, as it is written in `result.json`. It is a function of the map's journal.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    End, Layout, MapHarm, MapJournalEntry, MapTrial, Outcome, SeenFlow, Shape, Tier, Times,
+    journal::{last_settings, surveyed},
+    search::{Runs, Search},
+    sets::contains,
+};
+use crate::hunt::CutAction;
+use netsplit_model::events::Environment;
+
+/// What a map tried and found.
+#[derive(Clone, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
+pub struct MapResult {
+    /// The version of this file format.
+    pub schema: u32,
+    /// The map's own id: the name of its directory.
+    pub id: String,
+    /// When the map first began.
+    pub begun: Option<Timestamp>,
+    /// How long the map took, in seconds. If it was continued, this is the sum of all its parts.
+    pub took_s: f64,
+    /// The number of labs that the map last used at the same time.
+    pub labs: u32,
+    /// The times with which the map last began. Each run has its own.
+    pub times: Option<Times>,
+    /// The machines, with their roles when netsplit watched them.
+    pub machines: Layout,
+    /// The kinds of connections that netsplit saw.
+    pub flows: Vec<SeenFlow>,
+    /// Whether netsplit watched a failover. If not, `flows` lacks those that only a failover has.
+    pub has_seen_a_failover: bool,
+    /// The tiers that were finished: each of their cuts was tried, and each harm was tried again.
+    pub complete: Vec<Tier>,
+    /// What is left of each tier.
+    pub tiers: Vec<TierResult>,
+    /// Each cut, also if it was not tried.
+    pub cuts: Vec<CutResult>,
+    /// The environment of the runs, such as the kernel, the versions and the timings.
+    pub environment: Option<Environment>,
+}
+
+/// What is left of a tier.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+pub struct TierResult {
+    /// The tier.
+    pub tier: Tier,
+    /// Whether the map was to try it.
+    pub is_wanted: bool,
+    /// Whether it has more cuts than `cuts` lists. Then it is never complete.
+    pub has_more: bool,
+    /// An estimate of the time in seconds that its remaining cuts take.
+    pub left_s: u64,
+}
+
+/// A cut, and what came of it.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+pub struct CutResult {
+    /// The cut's tier and number. Its scenario is `cuts/ID.toml`, if a run has an outcome.
+    pub id: String,
+    /// The cut in words, without its action.
+    pub title: String,
+    /// The tier of the cut.
+    pub tier: Tier,
+    /// What happens to the packets: `drop`, `reject` or `reset`.
+    pub action: CutAction,
+    /// The roles at both ends of each cut link. In the tier `flows`, the one that connects comes first, and can be `client` or `*`. A server
+    /// outside the inventory is named by its address.
+    pub links: Vec<[String; 2]>,
+    /// The port of a flow. `null` if the cut stops all ports except that of SSH.
+    pub port: Option<u16>,
+    /// The same cut exactly, by the places in `machines`.
+    pub shape: Shape,
+    /// The harms of all its runs, the worst first. It is empty if the cluster survives the cut, and `null` if that is unknown.
+    pub harm: Option<Vec<MapHarm>>,
+    /// Whether its runs showed different harms.
+    pub runs_differ: bool,
+    /// Whether it cuts links, and has a harm that no part of it was seen to have.
+    pub is_smallest: bool,
+    /// Its runs, in the order in which they ended.
+    pub runs: Vec<MapTrial>,
+}
+
+impl MapResult {
+    /// Calculates the result from the journal.
+    pub fn of(id: &str, entries: &[MapJournalEntry]) -> Self {
+        let mut result = Self { schema: 1, id: id.to_owned(), ..Self::default() };
+        for entry in entries {
+            match entry {
+                MapJournalEntry::Begun { at, settings } => {
+                    result.begun.get_or_insert(*at);
+                    (result.labs, result.times) = (settings.labs, Some(settings.times));
+                }
+                MapJournalEntry::On(environment) => result.environment = Some((**environment).clone()),
+                MapJournalEntry::Ended { took_s } => result.took_s += took_s,
+                MapJournalEntry::Surveyed(_) | MapJournalEntry::Tried(_) => {}
+            }
+        }
+        let (Some(survey), Some(settings)) = (surveyed(entries), last_settings(entries)) else {
+            return result;
+        };
+        let (search, layout) = (Search::of(survey, entries), &survey.machines);
+        for (tier, cuts) in &search.tiers {
+            if !cuts.has_more
+                && cuts.shapes.iter().all(|shape| search.runs(shape).is_some_and(Runs::is_finished))
+            {
+                result.complete.push(*tier);
+            }
+            result.tiers.push(TierResult {
+                tier: *tier,
+                is_wanted: search.wants(*tier, settings),
+                has_more: cuts.has_more,
+                left_s: search.time_left(*tier, settings).as_secs(),
+            });
+            for (number, shape) in (1..).zip(&cuts.shapes) {
+                let runs = search.runs(shape).map(|runs| runs.trials.clone()).unwrap_or_default();
+                result.cuts.push(CutResult::of(*tier, number, shape, runs, layout));
+            }
+        }
+        mark_smallest(&mut result.cuts, layout);
+        Self {
+            machines: layout.clone(),
+            flows: survey.flows.clone(),
+            has_seen_a_failover: survey.has_seen_a_failover,
+            ..result
+        }
+    }
+
+    pub fn cuts_of(&self, tier: Tier) -> impl Iterator<Item = &CutResult> {
+        self.cuts.iter().filter(move |cut| cut.tier == tier)
+    }
+}
+
+impl CutResult {
+    fn of(tier: Tier, number: usize, shape: &Shape, runs: Vec<MapTrial>, layout: &Layout) -> Self {
+        let role = |end| match end {
+            End::Machine(place) => layout.0[place].role.name().to_owned(),
+            End::Outside(address) => address.to_string(),
+            other => layout.end_in_words(other),
+        };
+        let (links, port) = if let Shape::Flow(flow, _) = shape {
+            (vec![[flow.from, flow.to].map(role)], Some(flow.port))
+        } else {
+            let links = shape.links(layout).into_iter();
+            (links.map(|(one, other)| [one, other].map(End::Machine).map(role)).collect(), None)
+        };
+        let harms: BTreeSet<_> = runs.iter().filter_map(MapTrial::decided).map(|it| &it.harm).collect();
+        let all: BTreeSet<_> = harms.iter().copied().flatten().copied().collect();
+        Self {
+            id: format!("{}-{number:02}", tier.name()),
+            title: shape.in_words(layout),
+            tier,
+            action: shape.action(),
+            links,
+            port,
+            shape: shape.clone(),
+            harm: if harms.is_empty() { None } else { Some(all.into_iter().collect()) },
+            runs_differ: harms.len() > 1,
+            is_smallest: false,
+            runs,
+        }
+    }
+
+    pub fn harms(&self) -> &[MapHarm] {
+        self.harm.as_deref().unwrap_or_default()
+    }
+
+    pub fn is_survived(&self) -> bool {
+        self.harm.as_ref().is_some_and(Vec::is_empty)
+    }
+
+    /// Returns the run that shows the worst harm, and among those the most harms.
+    pub fn worst_run(&self) -> Option<(&MapTrial, &Outcome)> {
+        let decided = self.runs.iter().filter_map(|run| Some((run, run.decided()?)));
+        decided
+            .min_by_key(|(_, it)| (it.harm.is_empty(), it.harm.first().copied(), usize::MAX - it.harm.len()))
+    }
+
+    /// Returns whether a run did harm that the inventory does not allow.
+    pub fn is_a_find(&self) -> bool {
+        self.runs.iter().filter_map(MapTrial::decided).any(|outcome| !outcome.is_accepted)
+    }
+}
+
+/// Harm does not grow with the cut, so each harm has its own smallest cuts.
+fn mark_smallest(cuts: &mut [CutResult], layout: &Layout) {
+    let harmful =
+        cuts.iter().enumerate().filter(|(_, cut)| cut.tier != Tier::Flows && !cut.harms().is_empty());
+    let harmful: Vec<_> =
+        harmful.map(|(place, cut)| (place, cut.shape.links(layout), cut.harms().to_vec())).collect();
+    for (place, links, harms) in &harmful {
+        let parts = harmful
+            .iter()
+            .filter(|(_, other, _)| other.len() < links.len() && contains(layout, links, other));
+        let of_parts: BTreeSet<_> = parts.flat_map(|(.., harms)| harms).collect();
+        cuts[*place].is_smallest = harms.iter().any(|harm| !of_parts.contains(harm));
+    }
+}

@@ -1,0 +1,371 @@
+//! Runs a map: a survey on the first cluster, and then one worker for each, all with the same journal.
+
+use std::{
+    path::Path,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
+
+use jiff::Timestamp;
+use toml_edit::Value;
+
+use super::{
+    JOURNAL, Layout, MapHarm, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Survey, Surveyed,
+    Tier,
+    journal::{last_settings, surveyed},
+    outcome::Limits,
+    read_journal,
+    scenario::CutScenario,
+    search::Search,
+};
+use crate::{
+    crew::{
+        ClusterPool,
+        search::{self, Cause, NoOutcome, Searching, TrialRun},
+    },
+    hunt::{Refusal, check_sight},
+    journal::{Journal, JournalError},
+    verdict::{RunVerdict, name},
+};
+use netsplit_model::{
+    accept::Accept,
+    causes::{Failure, in_a_line},
+    clock::sleep,
+    cluster::{Inventory, Server},
+    lock,
+};
+use netsplit_scenario::LabNeeds;
+
+/// How long a lab may need to be healthy before it is replaced. Each run has waited for its recovery already.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// How often a map tries to give the machines of a lab their first roles again. A new lab has them by chance.
+const MOST_ALIGNMENTS: usize = 20;
+
+/// The clusters of one worker, which a map can also watch.
+pub trait MapPool: ClusterPool {
+    /// Returns the machines of the main cluster, with their roles now.
+    fn layout(&self) -> Result<Layout, Failure>;
+
+    /// Watches who connects to whom in the main cluster. `tell` gets what netsplit does meanwhile.
+    fn survey(&mut self, what: Surveyed, tell: &mut dyn FnMut(&str)) -> Result<Survey, Failure>;
+}
+
+/// The receiver of a map's notices. Several threads call it, one at a time.
+pub trait MapListener: Send {
+    fn notice(&mut self, notice: MapNotice<'_>);
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum MapNotice<'a> {
+    /// What happens to a cluster.
+    Cluster(&'a str),
+    /// The map is about to begin its runs.
+    Planned(&'a MapResult),
+    /// A run is over. `done` of `all` cuts need no further run.
+    Tried { trial: &'a MapTrial, layout: &'a Layout, done: usize, all: usize, left: Duration },
+}
+
+/// Why a map has no result.
+#[derive(Debug, thiserror::Error, miette::Diagnostic)]
+pub enum MapError {
+    #[error(transparent)]
+    #[diagnostic(transparent)]
+    Journal(#[from] JournalError),
+    #[error("netsplit could not watch the cluster's connections: {0}")]
+    Survey(String),
+}
+
+impl MapSettings {
+    /// Returns a checksum of all in an inventory that decides what a cut does. It is FNV-1a, which stays the same in every release.
+    pub fn checksum(cluster: &Inventory) -> String {
+        let lab =
+            cluster.lab.as_ref().map(|lab| (&lab.set, &lab.tags, lab.local, &lab.patroni, lab.etcd_members));
+        let facts = (
+            &cluster.scope,
+            cluster.names(),
+            cluster.timings,
+            &cluster.system,
+            lab,
+            cluster.setup().watchdog,
+        );
+        let step = |sum: u64, byte: u8| (sum ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        format!(
+            "{:016x}",
+            serde_json::to_vec(&facts).unwrap_or_default().into_iter().fold(0xcbf2_9ce4_8422_2325, step)
+        )
+    }
+}
+
+/// Checks that a map can see roles and lost writes on this cluster, and that `directory` has no map of another one.
+pub fn check(cluster: &Inventory, is_lab: bool, directory: &Path) -> Result<(), Refusal> {
+    check_sight("map", cluster, is_lab)?;
+    // The map itself reports a journal that it cannot read.
+    let entries = read_journal(directory).unwrap_or_default();
+    let earlier = surveyed(&entries).and(last_settings(&entries));
+    if earlier.is_some_and(|earlier| earlier.cluster != MapSettings::checksum(cluster)) {
+        return Err(Refusal {
+            why: format!(
+                "{} has the map of another cluster, or of one with other settings",
+                directory.display()
+            ),
+            fix: "go on with the same options and files, or name another directory with `--out`".to_owned(),
+        });
+    }
+    Ok(())
+}
+
+/// Returns the map that a cluster would get, with no cut tried. Makes no fault, and writes no file.
+pub fn list(
+    settings: &MapSettings,
+    pool: &mut dyn MapPool,
+    progress: &mut dyn MapListener,
+) -> Result<MapResult, MapError> {
+    let survey = watch(pool, Surveyed::Calm, progress)?;
+    let begun = MapJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone() };
+    Ok(MapResult::of("", &[begun, MapJournalEntry::Surveyed(survey)]))
+}
+
+/// Makes the lab if there is none yet, and watches it.
+fn watch(pool: &mut dyn MapPool, what: Surveyed, progress: &mut dyn MapListener) -> Result<Survey, MapError> {
+    let (main, failed) = (LabNeeds::default(), |error: Failure| MapError::Survey(in_a_line(&*error)));
+    if pool.inventory(&main).is_none() {
+        pool.make(&main).map_err(failed)?;
+    }
+    pool.survey(what, &mut |text| progress.notice(MapNotice::Cluster(text))).map_err(failed)
+}
+
+/// Maps a cluster into this directory, until all wanted cuts are tried, the time is over, or `stop` returns true. Goes on with the map that
+/// the directory has, if it has one. Each pool makes one run at a time.
+pub fn run(
+    settings: &MapSettings,
+    directory: &Path,
+    pools: &mut [&mut dyn MapPool],
+    stop: &(dyn Fn() -> bool + Sync),
+    progress: &mut dyn MapListener,
+) -> Result<MapResult, MapError> {
+    let (began, id) = (Instant::now(), name(directory));
+    let mut journal = if directory.join(JOURNAL).exists() {
+        Journal::reopen(directory, JOURNAL, read_journal(directory)?)?
+    } else {
+        Journal::create(directory, JOURNAL)?
+    };
+    journal.append(MapJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone() })?;
+    if surveyed(journal.entries()).is_none()
+        && let Some(first) = pools.first_mut()
+    {
+        match watch(*first, Surveyed::AlsoAFailover(settings.times), progress) {
+            Ok(survey) => journal.append(MapJournalEntry::Surveyed(survey))?,
+            Err(_) if stop() => {}
+            Err(error) => return Err(error),
+        }
+        let main = LabNeeds::default();
+        if first.is_lab() && !stop() && first.heal(&main, PATIENCE).is_err() {
+            first.make(&main).map_err(|error| MapError::Survey(in_a_line(&*error)))?;
+        }
+    }
+    if let Some(survey) = surveyed(journal.entries()).cloned() {
+        progress.notice(MapNotice::Planned(&MapResult::of(&id, journal.entries())));
+        let search = Search::of(&survey, journal.entries());
+        let shared = Mutex::new(Shared { journal, search, begun: 0, progress, broken: None });
+        let map = Map { settings, survey: &survey, directory, stop, began, shared };
+        search::work(&map, pools);
+        let shared = map.shared.into_inner().unwrap_or_else(PoisonError::into_inner);
+        shared.broken.map_or(Ok(()), Err)?;
+        journal = shared.journal;
+    }
+    journal.append(MapJournalEntry::Ended { took_s: began.elapsed().as_secs_f64() })?;
+    Ok(MapResult::of(&id, journal.entries()))
+}
+
+struct Map<'m> {
+    settings: &'m MapSettings,
+    survey: &'m Survey,
+    directory: &'m Path,
+    stop: &'m (dyn Fn() -> bool + Sync),
+    began: Instant,
+    shared: Mutex<Shared<'m>>,
+}
+
+/// The state that all workers share.
+struct Shared<'s> {
+    journal: Journal<MapJournalEntry>,
+    search: Search,
+    /// The number of the last run that began.
+    begun: usize,
+    progress: &'s mut dyn MapListener,
+    /// The error of the journal, after which nothing more can be recorded.
+    broken: Option<JournalError>,
+}
+
+impl Shared<'_> {
+    fn append(&mut self, entry: MapJournalEntry) {
+        if let Err(error) = self.journal.append_masked(entry) {
+            self.broken.get_or_insert(error);
+        }
+    }
+}
+
+impl<'m> Map<'m> {
+    fn shared(&self) -> MutexGuard<'_, Shared<'m>> {
+        lock(&self.shared)
+    }
+
+    /// Returns the time in which runs may still begin.
+    fn time_to_begin(&self) -> Duration {
+        self.settings.for_s.map_or(Duration::MAX, Duration::from_secs).saturating_sub(self.began.elapsed())
+    }
+
+    /// Waits until the machines have roles as in the survey, and returns them. A failover can have moved the lead to a machine with another
+    /// site or other tags. Then Patroni is asked to move it back, or a lab is replaced.
+    fn align(&self, pool: &mut dyn MapPool, id: &str) -> Result<Layout, NoOutcome> {
+        let (main, wanted) = (LabNeeds::default(), &self.survey.machines);
+        let not_ready = |error: Failure| Cause::NotReady.with(in_a_line(&*error));
+        let mut has_switched = false;
+        for attempt in 0..MOST_ALIGNMENTS {
+            let now = pool.layout().map_err(not_ready)?;
+            if now.is_like(wanted) {
+                return Ok(now);
+            }
+            let has_patroni = pool.inventory(&main).is_some_and(|it| it.profile().knows(Server::Patroni));
+            let successor = now.successor_for(wanted);
+            if (self.stop)() {
+                break;
+            } else if let Some(node) = successor
+                && has_patroni
+                && !has_switched
+            {
+                has_switched = true;
+                let scenario = &format!(
+                    "title = \"The lead goes back\"\nexpect = []\n[[step]]\nswitchover = {}",
+                    Value::from(&node.name)
+                );
+                let (directory, id) = (&self.directory.join("switchovers"), &format!("{id}-{attempt}"));
+                // The next look at the roles shows whether it worked.
+                let _ = TrialRun { scenario, accept: &Accept::default(), directory, id }.on(pool, drop);
+            } else if pool.is_lab() && (!has_patroni || attempt % 3 == 2) {
+                has_switched = false;
+                pool.make(&main).map_err(not_ready)?;
+            } else {
+                // Patroni names a synchronous standby some seconds after a failover.
+                sleep(Duration::from_secs(2));
+            }
+        }
+        let roles =
+            wanted.0.iter().map(|it| [&[it.role.name().to_owned()], &it.tags[..]].concat().join(", "));
+        let roles: Vec<_> =
+            wanted.0.iter().zip(roles).map(|(it, role)| format!("{}: {role}", it.name)).collect();
+        Err(Cause::NotReady.with(format!(
+            "the machines have other roles than when the map began ({}); bring those back, and go on with the same `--out`",
+            roles.join("; ")
+        )))
+    }
+}
+
+impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
+    type Trial = MapTrial;
+    /// With the text of a scenario that repeats the run.
+    type Outcome = (Outcome, String);
+
+    const NAME: &'static str = "map";
+
+    fn is_stopped(&self) -> bool {
+        (self.stop)()
+    }
+
+    fn tell(&self, text: &str) {
+        self.shared().progress.notice(MapNotice::Cluster(text));
+    }
+
+    fn patience(&self, _: &Inventory) -> Duration {
+        PATIENCE
+    }
+
+    fn begin(&self, _: &Inventory) -> Option<MapTrial> {
+        let mut shared = self.shared();
+        if self.time_to_begin().is_zero() || (self.stop)() || shared.broken.is_some() {
+            return None;
+        }
+        let (tier, shape, times) = shared.search.begin(self.settings)?;
+        // An earlier part of the map keeps its directories, also those of runs that were interrupted.
+        let directory = loop {
+            shared.begun += 1;
+            let name = format!("{:04}", shared.begun);
+            if !self.directory.join(&name).exists() {
+                break name;
+            }
+        };
+        Some(MapTrial {
+            directory,
+            tier,
+            shape,
+            times,
+            outcome: None,
+            error: None,
+            has_begun: false,
+            scenario: None,
+            took_s: 0.0,
+        })
+    }
+
+    fn outcome(
+        &self,
+        pool: &mut (dyn MapPool + 'p),
+        trial: &MapTrial,
+    ) -> Result<(Outcome, String), NoOutcome> {
+        let layout = &self.align(pool, &trial.directory)?;
+        let cluster = pool.inventory(&LabNeeds::default()).cloned();
+        let cluster = cluster.ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
+        let cut = CutScenario { survey: self.survey, shape: &trial.shape, layout, times: trial.times };
+        let run = TrialRun {
+            scenario: &cut.text("", None),
+            accept: &cluster.accept,
+            directory: self.directory,
+            id: &trial.directory,
+        };
+        let (result, _) = run.on(pool, |full| _ = self.shared().broken.get_or_insert(full))?;
+        if result.verdict == RunVerdict::Invalid {
+            return Err(
+                Cause::Unjudged.with(format!("the run is invalid: {}", result.reason.unwrap_or_default()))
+            );
+        }
+        let outcome = Outcome::of(&result, &cluster, trial.times);
+        // With these limits, the scenario fails as long as the cut does this harm.
+        let (limits, mut more) = (Limits::of(&cluster, trial.times), Vec::new());
+        if outcome.harm.contains(&MapHarm::Stranded) {
+            more.push(format!("\nstranded = \"{}s\"", limits.stranded_s));
+        }
+        more.extend(limits.stale_reads_s.map(|most| format!("\nstale_reads = \"{most}s\"")));
+        let scenario = cut.text(&more.concat(), result.environment.as_ref());
+        let mut shared = self.shared();
+        let is_recorded =
+            shared.journal.entries().iter().any(|entry| matches!(entry, MapJournalEntry::On(_)));
+        if !is_recorded && let Some(environment) = result.environment {
+            shared.append(MapJournalEntry::On(Box::new(environment)));
+        }
+        Ok((outcome, scenario))
+    }
+
+    fn end(&self, mut trial: MapTrial, outcome: Result<(Outcome, String), NoOutcome>, took: Duration) {
+        trial.took_s = took.as_secs_f64();
+        trial.has_begun = outcome.as_ref().err().is_none_or(|why| why.cause == Cause::Unjudged);
+        match outcome {
+            Ok((outcome, scenario)) => (trial.outcome, trial.scenario) = (Some(outcome), Some(scenario)),
+            Err(why) => trial.error = Some(why.said),
+        }
+        let mut shared = self.shared();
+        shared.append(MapJournalEntry::Tried(Box::new(trial.clone())));
+        let Shared { search, progress, .. } = &mut *shared;
+        search.end(trial.clone());
+        let (done, all) = search.progress(self.settings);
+        let wanted = Tier::EACH.into_iter().filter(|tier| search.wants(*tier, self.settings));
+        let left = wanted
+            .map(|tier| search.time_left(tier, self.settings))
+            .sum::<Duration>()
+            .min(self.time_to_begin());
+        progress.notice(MapNotice::Tried { trial: &trial, layout: &self.survey.machines, done, all, left });
+    }
+
+    /// The journal has no line of the trial, so the map makes it again when it goes on.
+    fn forget(&self, _: &MapTrial) {}
+}

@@ -1,0 +1,238 @@
+//! The scenario of a cut. A map runs it, and hands it out so that anyone can repeat the run.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use toml_edit::{Array, Value};
+
+use super::{End, Flow, Layout, Link, Shape, Survey, flows::SSH};
+use crate::hunt::{CutAction, longest_outage};
+use netsplit_model::{accept::TimeLimit, cluster::Inventory, events::Environment};
+
+/// A cut is never shorter. A stranded place shows only after some seconds.
+const SHORTEST_HOLD_S: u64 = 12;
+
+/// Linux gives ports from here on to clients. A server with such a port may have another one after each start.
+const FIRST_EPHEMERAL: u16 = 32768;
+
+/// The times of a run, in seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct Times {
+    /// The longest outage that is no harm.
+    pub outage_s: u64,
+    /// How long the cut lasts. If clients cannot write then, it lasts up to a quarter longer.
+    pub hold_s: u64,
+    /// How long the run watches after the cut, at least.
+    pub after_s: u64,
+    /// How long the cluster may need to be healthy after that.
+    pub recovery_s: u64,
+}
+
+impl Times {
+    /// Returns the times for a cluster. A cut lasts as long as `hold`, if that is longer than the longest outage that is no harm.
+    pub fn of(cluster: &Inventory, hold: Option<Duration>) -> Self {
+        let whole = |span: Duration| span.as_secs() + u64::from(span.subsec_nanos() > 0);
+        let outage_s = whole(longest_outage(cluster));
+        let hold_s = outage_s.max(hold.map_or(SHORTEST_HOLD_S, whole));
+        let recovery_s = match cluster.accept.recovery {
+            Some(TimeLimit::AtMost(most)) => whole(most),
+            // TCP finds a path again after as long as it was cut. Then a failover may follow.
+            _ => hold_s + hold_s / 4 + whole(cluster.failover()) + 10,
+        };
+        Self { outage_s, hold_s, after_s: (whole(cluster.failover()) / 4).max(4), recovery_s }
+    }
+
+    /// Returns the times for a cut that is longer by the longest outage that is no harm.
+    pub(super) fn longer(self) -> Self {
+        Self { hold_s: self.hold_s + self.outage_s, recovery_s: self.recovery_s + self.outage_s, ..self }
+    }
+
+    /// Returns the longest time for which a place may be stranded, unless the inventory has a limit.
+    pub(super) fn stranded_s(self) -> u64 {
+        self.outage_s.min(self.hold_s * 3 / 4)
+    }
+}
+
+/// A cut on the machines of one moment.
+pub(super) struct CutScenario<'s> {
+    pub(super) survey: &'s Survey,
+    pub(super) shape: &'s Shape,
+    /// The machines now, in the places of the survey's.
+    pub(super) layout: &'s Layout,
+    pub(super) times: Times,
+}
+
+impl CutScenario<'_> {
+    /// Returns the text of the scenario. `more_limits` are further lines of `[accept]`. With `on`, the text says which lab it needs.
+    pub(super) fn text(&self, more_limits: &str, on: Option<&Environment>) -> String {
+        let Times { outage_s, hold_s, after_s, recovery_s } = self.times;
+        let mut title = self.shape.in_words(self.layout);
+        if let Shape::Flow(_, action) = self.shape {
+            title = format!("{title}, by {}", action_name(*action));
+        }
+        let mut parts = vec![format!("title = {}\nexpect = []", Value::from(title))];
+        parts.extend(on.and_then(lab));
+        parts.push(format!(
+            "[accept]\noutage = \"{outage_s}s\"\nlost_writes = 0\nlost_writes_anywhere = 0\nsplit_brain = \"0s\"\n\
+             recovery = \"{}s\"{more_limits}",
+            after_s + recovery_s
+        ));
+        parts.extend(self.guard());
+        parts.push("# Normal operation first, for comparison.\n[[step]]\nwait = \"1s\"".to_owned());
+        // A cut of a port that has changed would look harmless.
+        let must_hit = matches!(self.shape, Shape::Flow(flow, _) if flow.port >= FIRST_EPHEMERAL);
+        parts.push(format!("[[step]]\nas = \"cut\"\nmust_hit = {must_hit}\n\n{}", self.rules("step.")));
+        parts.push(format!(
+            "# Time for a failover, and for writes on both sides.\n[[step]]\nwait = \"{hold_s}s\""
+        ));
+        parts.push(format!("[[step]]\nuntil = \"writing\"\nwithin = \"{}s\"", (hold_s / 4).max(1)));
+        parts.push("[[step]]\nrevert = true".to_owned());
+        parts.push(format!("# A node that comes back can do harm, too.\n[[step]]\nwait = \"{after_s}s\""));
+        parts.join("\n\n") + "\n"
+    }
+
+    /// Returns the step that ends the run if another node leads, for a scenario that names its machines.
+    fn guard(&self) -> Option<String> {
+        if self.layout.has_only_roles() {
+            return None;
+        }
+        let leader = Value::from(&self.layout.leader()?.name);
+        let machines = self.layout.0.iter().map(|machine| {
+            let marks = [machine.role.name().to_owned()].into_iter().chain(machine.tags.clone());
+            format!("#   {}: {}", machine.name, marks.collect::<Vec<_>>().join(", "))
+                .replace(char::is_control, " ")
+        });
+        Some(format!(
+            "# The cut names machines, which must have these roles:\n{}\n[[step]]\n{}\nnode = {leader}\nwithin = \"2s\"\nrequired = true",
+            machines.collect::<Vec<_>>().join("\n"),
+            self.survey.leader_is.condition()
+        ))
+    }
+
+    /// Returns the rules or the topology. Their tables begin with `within`, which is empty for a policy.
+    pub(super) fn rules(&self, within: &str) -> String {
+        let all_but_ssh = format!(
+            "protocol = \"any\"\naction = \"drop\"\nall_addresses = true\n\
+             except = [{{ protocol = \"tcp\", ports = [{SSH}] }}, {{ protocol = \"tcp\", peer_ports = [{SSH}] }}]"
+        );
+        match self.shape {
+            Shape::Flow(flow, action) => {
+                let (ends, protocol) = (self.ends(*flow), flow.protocol.name());
+                format!("[[{within}rule]]\n{ends}\nprotocol = \"{protocol}\"\n{}", action.keys())
+            }
+            Shape::Links(links) => {
+                let each = self
+                    .sides(links)
+                    .into_iter()
+                    .map(|keys| format!("[[{within}rule]]\n{keys}\n{all_but_ssh}"));
+                each.collect::<Vec<_>>().join("\n\n")
+            }
+            Shape::Site(site) => {
+                format!("[[{within}topology]]\nkind = \"isolate\"\nnode = \"@site:{site}\"\n{all_but_ssh}")
+            }
+            Shape::Sites(one, other) => format!(
+                "[[{within}topology]]\nkind = \"edge\"\nbetween = [\"@site:{one}\", \"@site:{other}\"]\n{all_but_ssh}"
+            ),
+        }
+    }
+
+    /// Returns the keys that say where each rule of these links is. Packets stop where they arrive, if netsplit can enter that machine.
+    fn sides(&self, links: &[Link]) -> Vec<String> {
+        let (words, machines) = (self.layout.words(), &self.layout.0);
+        let mut sides = Vec::new();
+        for own in (0..machines.len()).filter(|own| machines[*own].is_entered) {
+            let others = links
+                .iter()
+                .filter(|link| super::sets::has(**link, own))
+                .map(|(one, other)| one + other - own);
+            let (entered, outside): (Vec<_>, Vec<_>) = others.partition(|other| machines[*other].is_entered);
+            for (direction, peers) in [("in", entered), ("both", outside)] {
+                if !peers.is_empty() {
+                    let (node, peers) =
+                        (Value::from(&words[own]), peers.iter().map(|it| &words[*it]).collect::<Array>());
+                    sides.push(format!("node = {node}\ndirection = \"{direction}\"\npeers = {peers}"));
+                }
+            }
+        }
+        sides
+    }
+
+    /// Returns the keys of a rule that select a flow.
+    fn ends(&self, flow: Flow) -> String {
+        let (words, port) = (self.layout.words(), flow.port);
+        let word = |end| {
+            Value::from(match end {
+                End::Machine(place) => words[place].clone(),
+                End::Outside(address) => address.to_string(),
+                End::Client | End::Everyone => "*".to_owned(),
+            })
+        };
+        let (from, to) = (word(flow.from), word(flow.to));
+        let server = match flow.to {
+            End::Machine(place) if self.layout.0[place].is_entered => place,
+            _ => return format!("node = {from}\ndirection = \"out\"\npeers = [{to}]\npeer_ports = [{port}]"),
+        };
+        // Commands of netsplit use 127.0.0.1. It is cut only if the cluster uses it, too.
+        let uses_localhost = self.survey.flows.iter().any(|seen| {
+            let is_there = matches!(seen.flow.to, End::Machine(place) if self.layout.class(place) == self.layout.class(server));
+            seen.to_localhost && is_there && (seen.flow.port, seen.flow.protocol) == (port, flow.protocol)
+        });
+        let localhost =
+            if uses_localhost { "" } else { "\nexcept = [{ addresses = [\"127.0.0.0/8\", \"::1\"] }]" };
+        let peers = match flow.from {
+            End::Everyone => format!("loopback = true{localhost}"),
+            End::Client => format!("except = [{{ peers = {} }}]", words.iter().collect::<Array>()),
+            _ if flow.is_on_lo() => format!("interfaces = [\"lo\"]{localhost}"),
+            _ => format!("peers = [{from}]\nall_addresses = true"),
+        };
+        format!("node = {to}\nports = [{port}]\n{peers}")
+    }
+}
+
+/// What the leader of a cluster says of itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LeaderIs {
+    /// Its PostgreSQL is writable.
+    Writable,
+    /// Its command `role` prints `leader`.
+    Leader,
+    /// Its command `role` prints `peer`.
+    Peer,
+}
+
+impl LeaderIs {
+    fn condition(self) -> &'static str {
+        match self {
+            Self::Writable => "until = \"inside\"\nwritable = true",
+            Self::Leader => "until = \"role\"\nis = \"leader\"",
+            Self::Peer => "until = \"role\"\nis = \"peer\"",
+        }
+    }
+}
+
+/// Returns the table that makes the same lab again, if the runs were on one.
+fn lab(on: &Environment) -> Option<String> {
+    let lab = on.lab.as_ref()?;
+    let mut keys = Vec::new();
+    if on.system.is_none() {
+        keys.push(format!("local = \"{}\"\npatroni = {}", lab.local, Value::from(&lab.patroni)));
+    }
+    if on.setup().watchdog == Some(true) {
+        keys.push("watchdog = true".to_owned());
+    }
+    if !lab.set.is_empty() {
+        keys.push(format!("set = {}", lab.set.iter().collect::<Array>()));
+    }
+    if keys.is_empty() { None } else { Some(format!("[lab]\n{}", keys.join("\n"))) }
+}
+
+/// Returns the word that a rule has for an action of a map.
+pub fn action_name(action: CutAction) -> &'static str {
+    match action {
+        CutAction::Reject => "reject",
+        CutAction::Reset => "reset",
+        _ => "drop",
+    }
+}

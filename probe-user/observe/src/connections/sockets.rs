@@ -1,0 +1,72 @@
+//! Reads the open TCP connections of a network namespace from `/proc` (`proc_net(5)`).
+
+use std::{
+    fs, io,
+    net::{IpAddr, SocketAddr},
+};
+
+use super::Opening;
+use netsplit_model::agent::Transport;
+
+const ESTABLISHED: &str = "01";
+const LISTEN: &str = "0A";
+
+/// Returns the established connections in the namespace of the calling thread.
+pub(super) fn established() -> io::Result<Vec<Opening>> {
+    let ipv4 = fs::read_to_string("/proc/thread-self/net/tcp")?;
+    // A kernel without IPv6 has no such file.
+    let ipv6 = fs::read_to_string("/proc/thread-self/net/tcp6").unwrap_or_default();
+    Ok(openings(&(ipv4 + &ipv6)))
+}
+
+/// The end whose port listens is the server.
+fn openings(table: &str) -> Vec<Opening> {
+    let in_state = |wanted| {
+        table.lines().filter_map(move |line| match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [_, own, peer, state, ..] if state == wanted => address(own).zip(address(peer)),
+            _ => None,
+        })
+    };
+    let listening: Vec<_> = in_state(LISTEN).map(|(own, _)| own.port()).collect();
+    let opening = |(own, peer): (SocketAddr, SocketAddr)| {
+        let (from, to) = if listening.contains(&own.port()) { (peer, own) } else { (own, peer) };
+        Opening { transport: Transport::Tcp, from, to }
+    };
+    let all: Vec<_> = in_state(ESTABLISHED).map(opening).collect();
+    // If the listener of a connection on `lo` has closed, both ends look like its client.
+    let is_unclear = |one: &Opening| all.iter().any(|other| other.from == one.to && other.to == one.from);
+    all.iter().copied().filter(|one| listening.contains(&one.to.port()) || !is_unclear(one)).collect()
+}
+
+/// Reads `0100007F:1538`. The kernel prints the address as words of 32 bits, in its own byte order.
+fn address(text: &str) -> Option<SocketAddr> {
+    let (words, port) = text.split_once(':')?;
+    let mut bytes = Vec::new();
+    for at in (0..words.len()).step_by(8) {
+        bytes.extend(u32::from_str_radix(words.get(at..at + 8)?, 16).ok()?.to_ne_bytes());
+    }
+    let address = match <[u8; 4]>::try_from(bytes.as_slice()) {
+        Ok(ipv4) => IpAddr::from(ipv4),
+        Err(_) => IpAddr::from(<[u8; 16]>::try_from(bytes.as_slice()).ok()?).to_canonical(),
+    };
+    Some(SocketAddr::new(address, u16::from_str_radix(port, 16).ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    #[test]
+    fn both_ends_of_a_connection_name_the_listener_as_its_server() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let to = listener.local_addr().unwrap();
+        let client = TcpStream::connect(to).unwrap();
+        let (_server, from) = listener.accept().unwrap();
+        let own = || established().unwrap().into_iter().filter(|it| it.to == to || it.from == to);
+        let expected = Opening { transport: Transport::Tcp, from, to };
+        assert_eq!(own().collect::<std::collections::HashSet<_>>(), [expected].into());
+        drop(client);
+    }
+}

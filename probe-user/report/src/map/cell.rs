@@ -1,0 +1,198 @@
+//! What came of a cut, in a few words.
+
+use netsplit_judge::{
+    map::{CutResult, MapHarm, MapTrial, Outcome, action_name},
+    record::{Figure, WRITE_PAUSE},
+};
+
+/// How bad a cut is, the worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Grade {
+    /// Writes are lost, two nodes are writable, or the cluster stays broken.
+    Damage,
+    /// Clients are not served.
+    Outage,
+    Unknown,
+    Failover,
+    Harmless,
+}
+
+impl Grade {
+    pub(super) const EACH: [Self; 5] =
+        [Self::Damage, Self::Outage, Self::Unknown, Self::Failover, Self::Harmless];
+
+    pub(super) fn of(cut: &CutResult) -> Self {
+        let Some((_, outcome)) = cut.worst_run() else { return Self::Unknown };
+        match outcome.harm.first() {
+            Some(harm) if *harm <= MapHarm::NoRecovery => Self::Damage,
+            Some(_) => Self::Outage,
+            None if outcome.has_failover => Self::Failover,
+            None => Self::Harmless,
+        }
+    }
+
+    pub(super) fn is_harm(self) -> bool {
+        self <= Self::Outage
+    }
+
+    /// Returns the sign that says the same as the colour.
+    pub(super) fn sign(self) -> &'static str {
+        match self {
+            Self::Damage => "✖",
+            Self::Outage => "▲",
+            Self::Unknown => "?",
+            Self::Failover => "↻",
+            Self::Harmless => "✓",
+        }
+    }
+
+    pub(super) fn class(self) -> &'static str {
+        match self {
+            Self::Damage => "damage",
+            Self::Outage => "outage",
+            Self::Unknown => "open",
+            Self::Failover => "moved",
+            Self::Harmless => "harmless",
+        }
+    }
+
+    pub(super) fn meaning(self) -> &'static str {
+        match self {
+            Self::Damage => "lost writes, two primaries, or no recovery",
+            Self::Outage => "clients are not served",
+            Self::Unknown => "unknown, or not tried",
+            Self::Failover => "survived by a failover",
+            Self::Harmless => "survived",
+        }
+    }
+}
+
+/// Returns what a cell says: what the worst run showed, and whether the others agree.
+pub(super) fn of_cut(cut: &CutResult) -> String {
+    let Some((_, worst)) = cut.worst_run() else {
+        return if cut.runs.is_empty() { "not tried" } else { "unknown" }.to_owned();
+    };
+    let (words, mut decided) = (of_outcome(worst), cut.runs.iter().filter_map(MapTrial::decided));
+    match decided.find(|other| other.harm != worst.harm) {
+        Some(other) => format!("{words} (runs differ: once {})", of_outcome(other)),
+        None if !worst.harm.is_empty() && cut.runs.iter().filter_map(MapTrial::decided).count() == 1 => {
+            format!("{words} (not repeated)")
+        }
+        None => words,
+    }
+}
+
+/// Returns what one run showed, or why it shows nothing.
+pub fn of_run(run: &MapTrial) -> String {
+    match run.decided() {
+        Some(outcome) => of_outcome(outcome),
+        None => format!("unknown: {}", run.doubt().unwrap_or_default()),
+    }
+}
+
+fn of_outcome(outcome: &Outcome) -> String {
+    let (figures, outage) = (&outcome.figures, &outcome.figures.outage);
+    if outcome.harm.is_empty() {
+        return if outcome.has_failover {
+            format!("failover, {}", seconds(outage))
+        } else if outage.value >= Some(WRITE_PAUSE.as_secs_f64()) {
+            format!("pause, {}", seconds(outage))
+        } else if outcome.is_idle {
+            "harmless (idle)".to_owned()
+        } else {
+            "harmless".to_owned()
+        };
+    }
+    let word = |harm: &MapHarm| match harm {
+        MapHarm::LostWrites => match figures.lost_writes.value {
+            Some(lost) if lost > 1.5 => format!("{}{lost:.0} WRITES LOST", bound(&figures.lost_writes)),
+            Some(lost) if lost > 0.0 => format!("{}1 WRITE LOST", bound(&figures.lost_writes)),
+            _ => "NODES DIVERGED".to_owned(),
+        },
+        MapHarm::SplitBrain if figures.split_brain.value > Some(0.0) => "TWO PRIMARIES".to_owned(),
+        MapHarm::SplitBrain => "TWO HOLD THE ADDRESS".to_owned(),
+        MapHarm::NoRecovery => "NO RECOVERY".to_owned(),
+        MapHarm::OutageUntilHealed => "no writes until healed".to_owned(),
+        MapHarm::LongOutage => format!("no writes for {}", seconds(outage)),
+        MapHarm::Stranded => "a place is stranded".to_owned(),
+        MapHarm::StaleReads => "stale reads".to_owned(),
+    };
+    let words = outcome.harm.iter().map(word).collect::<Vec<_>>().join(", ");
+    if outcome.is_accepted { format!("{words} (accepted)") } else { words }
+}
+
+fn bound(figure: &Figure) -> &'static str {
+    if figure.at_least { "≥" } else { "" }
+}
+
+fn seconds(figure: &Figure) -> String {
+    let value = figure.value.unwrap_or_default();
+    let digits = usize::from(value < 10.0);
+    format!("{}{value:.digits$} s", bound(figure))
+}
+
+/// Returns the worst harm in two or three words, for a drawing.
+pub(super) fn headline(cuts: &[&CutResult]) -> &'static str {
+    match cuts.iter().flat_map(|cut| cut.harms()).min() {
+        Some(MapHarm::LostWrites) => "lost writes",
+        Some(MapHarm::SplitBrain) => "two primaries",
+        Some(MapHarm::NoRecovery) => "no recovery",
+        Some(MapHarm::OutageUntilHealed | MapHarm::LongOutage) => "no writes",
+        Some(MapHarm::Stranded) => "stranded",
+        Some(MapHarm::StaleReads) => "stale reads",
+        None if worst(cuts) == Grade::Failover => "failover",
+        None => "",
+    }
+}
+
+pub(super) fn worst(cuts: &[&CutResult]) -> Grade {
+    cuts.iter().map(|cut| Grade::of(cut)).min().unwrap_or(Grade::Unknown)
+}
+
+/// Returns what a cluster's clients met in a run, although it is no harm of the cluster.
+pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
+    let (figures, mut remarks) = (&outcome.figures, Vec::new());
+    let is_long = |seconds: Option<f64>| seconds > Some(5.0);
+    if let Some(stale) = &figures.stale_reads
+        && is_long(stale.value)
+        && !outcome.harm.contains(&MapHarm::StaleReads)
+    {
+        remarks.push(format!("reads were {} old", seconds(stale)));
+    }
+    if let Some(stranded) = &figures.stranded
+        && stranded.value > Some(0.0)
+        && !outcome.harm.contains(&MapHarm::Stranded)
+    {
+        remarks.push(format!("one place could not write for {}", seconds(stranded)));
+    }
+    let hung = figures.uncounted.iter().filter_map(|met| met.outage).reduce(f64::max);
+    if let Some(hung) = hung {
+        remarks.push(format!("a client without a timeout hung for {hung:.0} s"));
+    }
+    remarks
+}
+
+/// Returns the cuts of one flow in groups with the same result. The actions of each group have a name, unless all cuts agree.
+pub(super) fn by_result<'c>(cuts: &[&'c CutResult]) -> Vec<(String, &'c CutResult)> {
+    let mut groups: Vec<Vec<&CutResult>> = Vec::new();
+    let result = |cut: &CutResult| (cut.harm.clone(), Grade::of(cut), cut.runs_differ, cut.runs.is_empty());
+    for cut in cuts {
+        match groups.iter_mut().find(|group| result(group[0]) == result(cut)) {
+            Some(group) => group.push(cut),
+            None => groups.push(vec![cut]),
+        }
+    }
+    if let [only] = &groups[..] {
+        return vec![(String::new(), only[0])];
+    }
+    let named = |group: &Vec<&'c CutResult>| {
+        (group.iter().map(|cut| action_name(cut.action)).collect::<Vec<_>>().join(", ") + ": ", group[0])
+    };
+    groups.iter().map(named).collect()
+}
+
+/// Returns whether the actions that were tried on one flow had different results.
+pub(super) fn actions_differ(cuts: &[&CutResult]) -> bool {
+    let known: Vec<_> = cuts.iter().copied().filter(|cut| cut.harm.is_some()).collect();
+    by_result(&known).len() > 1
+}

@@ -1,0 +1,137 @@
+//! What every format says of a map.
+
+use std::time::Duration;
+
+use super::cell::{self, Grade};
+use crate::system::tested;
+use netsplit_judge::{
+    crew::about,
+    map::{CutResult, Flow, MapResult, Shape, Tier, TierResult},
+};
+
+/// A flow with its cuts: drop, reject, and reset if it is of TCP.
+pub(super) struct FlowRow<'r> {
+    pub(super) flow: Flow,
+    pub(super) cuts: Vec<&'r CutResult>,
+    pub(super) only_in_a_failover: bool,
+}
+
+impl FlowRow<'_> {
+    pub(super) fn title(&self) -> &str {
+        &self.cuts[0].title
+    }
+}
+
+/// Returns the flows, the worst first.
+pub(super) fn flows(result: &MapResult) -> Vec<FlowRow<'_>> {
+    let mut rows: Vec<FlowRow<'_>> = Vec::new();
+    for cut in &result.cuts {
+        let Shape::Flow(flow, _) = cut.shape else { continue };
+        if let Some(row) = rows.iter_mut().find(|row| row.flow == flow) {
+            row.cuts.push(cut);
+        } else {
+            let only_in_a_failover =
+                result.flows.iter().any(|seen| seen.flow == flow && seen.only_in_a_failover);
+            rows.push(FlowRow { flow, cuts: vec![cut], only_in_a_failover });
+        }
+    }
+    rows.sort_by_key(|row| cell::worst(&row.cuts));
+    rows
+}
+
+/// Returns the smallest harmful partitions, the worst first.
+pub(super) fn smallest(result: &MapResult) -> Vec<&CutResult> {
+    let mut cuts: Vec<_> = result.cuts.iter().filter(|cut| cut.is_smallest).collect();
+    cuts.sort_by_key(|cut| (Grade::of(cut), cut.links.len()));
+    cuts
+}
+
+/// Returns the name of the system, or a general word.
+pub(super) fn subject(result: &MapResult) -> String {
+    result.environment.as_ref().and_then(tested).unwrap_or_else(|| "the cluster".to_owned())
+}
+
+/// Names the machines by their roles, such as `leader, 2 × standby, store`.
+pub(super) fn machines(result: &MapResult) -> String {
+    let layout = &result.machines;
+    let places: Vec<_> = (0..layout.0.len()).collect();
+    let classes = places.chunk_by(|one, other| layout.class(*one) == layout.class(*other));
+    let each = classes.map(|same| match same.len() {
+        1 => layout.label(same[0]),
+        count => format!("{count} × {}", layout.label(same[0])),
+    });
+    each.collect::<Vec<_>>().join(", ")
+}
+
+/// Says how much work the map was, and how long a cut lasted.
+pub(super) fn effort(result: &MapResult) -> String {
+    let runs: usize = result.cuts.iter().map(|cut| cut.runs.len()).sum();
+    let held = result.cuts.iter().flat_map(|cut| &cut.runs).map(|run| run.times.hold_s).min();
+    let held = held.map(|seconds| format!(" Each cut lasted {seconds} s or more.")).unwrap_or_default();
+    format!("{} in {:.0} min, {} at a time.{held}", counted(runs, "run"), result.took_s / 60.0, result.labs)
+}
+
+pub(super) fn heading(tier: Tier) -> &'static str {
+    match tier {
+        Tier::Flows => "Flows",
+        Tier::Links => "Links",
+        Tier::All => "All other sets of links",
+    }
+}
+
+/// Returns the number of a tier's cuts in words.
+pub(super) fn size(result: &MapResult, tier: &TierResult) -> String {
+    let more = if tier.has_more { "more than " } else { "" };
+    format!("{more}{}", counted(result.cuts_of(tier.tier).count(), "cut"))
+}
+
+/// Says how much of a tier was tried, and what came of it.
+pub(super) fn state(result: &MapResult, tier: &TierResult) -> String {
+    let count = |is: fn(&CutResult) -> bool| result.cuts_of(tier.tier).filter(|cut| is(cut)).count();
+    let (size, tried) = (size(result, tier), count(|cut| !cut.runs.is_empty()));
+    if count(|_| true) == 0 {
+        return "there are none.".to_owned();
+    }
+    let left = about(Duration::from_secs(tier.left_s));
+    if tried == 0 {
+        return format!("{size}, not tried; they take {left}.");
+    }
+    let mut facts = vec![format!("{} survived", count(CutResult::is_survived))];
+    let others = [
+        ("harmful", count(|cut| !cut.harms().is_empty())),
+        ("unknown", count(|cut| cut.harm.is_none() && !cut.runs.is_empty())),
+    ];
+    facts
+        .extend(others.iter().filter(|(_, count)| *count > 0).map(|(word, count)| format!("{count} {word}")));
+    let facts = facts.join(", ");
+    if result.complete.contains(&tier.tier) {
+        format!("complete, {size}: {facts}.")
+    } else {
+        format!("NOT complete, {tried} of {size} tried: {facts}.")
+    }
+}
+
+/// Returns what a reader has to know of the survey.
+pub(super) fn caveat(result: &MapResult) -> Option<&'static str> {
+    if result.machines.0.is_empty() {
+        Some("netsplit has not watched the cluster yet, so it knows no cut.")
+    } else if result.has_seen_a_failover {
+        None
+    } else {
+        Some("netsplit has seen no failover, so connections that only a failover needs are missing.")
+    }
+}
+
+pub(super) const IDLE: &str =
+    "(idle): the cluster sent nothing there under the cut. It may need that way in a failover.";
+
+pub(super) fn has_idle(result: &MapResult) -> bool {
+    result
+        .cuts
+        .iter()
+        .any(|cut| cut.is_survived() && cut.worst_run().is_some_and(|(_, outcome)| outcome.is_idle))
+}
+
+pub(super) fn counted(count: usize, word: &str) -> String {
+    format!("{count} {word}{}", if count == 1 { "" } else { "s" })
+}

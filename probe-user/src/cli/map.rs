@@ -1,0 +1,194 @@
+//! `netsplit map`.
+
+use std::{
+    num::NonZero,
+    path::{Path, PathBuf},
+    thread,
+    time::Duration,
+};
+
+use miette::IntoDiagnostic;
+
+use super::{
+    ExitCode, HostCannot,
+    apply::span,
+    hunt::check_may_destroy,
+    interrupt::Interrupt,
+    output::{Format, say, say_reports, width},
+    run::{ProgressOutput, RunClusterArgs, directory, reserve},
+};
+use netsplit_judge::{
+    crew::{ClusterPool, about},
+    map::{
+        self, CutResult, MapError, MapListener, MapNotice, MapPool, MapResult, MapSettings, Shape, Tier,
+        Times, action_name,
+    },
+};
+use netsplit_model::cut::BackendChoice;
+use netsplit_report::map::{listing, run_in_words, terminal, write};
+
+/// The labs that one processor carries.
+const LABS_A_PROCESSOR: u32 = 2;
+
+/// Without `--labs`, a map uses no more labs than this.
+const MOST_USUAL_LABS: u32 = 16;
+
+/// The time between two writes of a client that starts a command for each, if all processors carry their labs. With fewer labs, it is shorter.
+const BUSY_PACE: Duration = Duration::from_millis(500);
+
+/// Draw the map of a cluster: which connections it needs, what happens when each one fails, and which partial partitions it survives.
+///
+/// netsplit watches who connects to whose port, in calm times and through a failover. Then it tries each kind of connection by drop,
+/// reject and reset, and each set of one machine's links. It repeats each cut that does harm. The map's directory has a page, a scenario
+/// for each cut, and the directory of each run.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    netsplit map --lab fast\n  \
+    netsplit map --system etcd --out runs/etcd\n  \
+    netsplit map --cluster staging.toml --list\n  \
+    netsplit map --cluster staging.toml --may-destroy pg-staging --for 8h\n\n\
+    Exit codes: 0 no harm was seen, 1 harm, 3 no run could be judged, 130 interrupted")]
+pub(super) struct Args {
+    /// Print the flows, the cuts and the expected time, and make no fault. netsplit's clients write for some seconds.
+    #[arg(long, conflicts_with = "out")]
+    list: bool,
+    /// Begin no run after this time. If not given, the map ends when its tiers are complete.
+    #[arg(long = "for", value_name = "SPAN", value_parser = span)]
+    time: Option<Duration>,
+    /// The tiers to try. If not given, flows and links; and all, with --for or if it is no larger than links.
+    #[arg(long, value_enum, value_name = "TIER", value_delimiter = ',')]
+    tiers: Vec<TierName>,
+    /// Let each cut last this long, to see harm that comes late. If not given, as long as a failover may take.
+    #[arg(long, value_name = "SPAN", value_parser = span)]
+    hold: Option<Duration>,
+    /// How many labs to use in parallel; each does one run at a time. If not given, two for each processor.
+    #[arg(long, value_name = "N", requires = "own_lab", value_parser = clap::value_parser!(u32).range(1..=64))]
+    labs: Option<u32>,
+    /// Allow the map of a cluster that netsplit did not make. It can lose data there and leave it broken, so this must be its scope, or its system's name.
+    #[arg(long, value_name = "SCOPE", conflicts_with = "own_lab")]
+    may_destroy: Option<String>,
+    #[command(flatten)]
+    cluster: RunClusterArgs,
+    /// The backend that enforces the cuts.
+    #[arg(long, value_enum, default_value_t)]
+    backend: BackendChoice,
+    /// The map's directory; if it has a map, that one goes on. If not given, runs/TIME-map.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// What to print at the end: the summary, or result.json.
+    #[arg(long, value_enum, default_value = "table")]
+    format: Format,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum TierName {
+    /// Each kind of connection, and each such port from everyone: by drop, reject and reset.
+    Flows,
+    /// Each set of one machine's links, each site, and each link between two sites.
+    Links,
+    /// Every other set of links.
+    All,
+}
+
+impl From<TierName> for Tier {
+    fn from(name: TierName) -> Self {
+        match name {
+            TierName::Flows => Self::Flows,
+            TierName::Links => Self::Links,
+            TierName::All => Self::All,
+        }
+    }
+}
+
+pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+    let interrupt = Interrupt::catch().into_diagnostic()?;
+    let stop = || interrupt.came();
+    let processors = u32::try_from(thread::available_parallelism().map_or(1, NonZero::get)).unwrap_or(1);
+    let count = args.labs.unwrap_or((LABS_A_PROCESSOR * processors).min(MOST_USUAL_LABS));
+    let (mut labs, _occupied) = args.cluster.labs("map", Some(count), args.backend, &stop)?;
+    let (cluster, is_lab) = (args.cluster.planned()?, labs[0].is_lab());
+    let directory = directory(args.out.as_deref(), "map");
+    map::check(&cluster, is_lab, &directory)?;
+    if !args.list {
+        check_may_destroy("map", &cluster, is_lab, args.may_destroy.as_deref())?;
+    }
+    let _reserved = reserve(&mut labs, true)?;
+    let count = u32::try_from(labs.len()).unwrap_or(count);
+    let settings = MapSettings {
+        cluster: MapSettings::checksum(&cluster),
+        for_s: args.time.map(|time| time.as_secs()),
+        tiers: args.tiers.iter().copied().map(Tier::from).collect(),
+        labs: count,
+        // The cluster's own settings can differ from those in its inventory.
+        times: Times::of(labs[0].main().unwrap_or(&cluster), args.hold),
+    };
+    if count > 1 {
+        let pace = (BUSY_PACE * count / (LABS_A_PROCESSOR * processors)).min(BUSY_PACE);
+        for lab in &mut labs {
+            lab.pace = pace;
+        }
+    }
+    let mut progress = MapProgress { output: ProgressOutput::begin("{spinner} {elapsed} {wide_msg}", None) };
+    if args.list {
+        let listed = map::list(&settings, &mut labs[0], &mut progress);
+        drop(progress);
+        if interrupt.came() {
+            return Ok(ExitCode::Interrupted);
+        }
+        let result = listed.map_err(failed)?;
+        args.format.print(&result, |_| listing(&result, true))?;
+        return Ok(ExitCode::Success);
+    }
+    progress.output.say(&format!("recorded in {}", directory.display()));
+    let mut pools: Vec<_> = labs.iter_mut().map(|labs| labs as &mut dyn MapPool).collect();
+    let result = map::run(&settings, &directory, &mut pools, &stop, &mut progress).map_err(failed)?;
+    write(&directory, &result)?;
+    drop(progress);
+    let code = show(&result, &directory, args.format)?;
+    if result.tiers.iter().any(|tier| tier.is_wanted && !result.complete.contains(&tier.tier)) {
+        say(&format!("to go on, repeat the command with `--out {}`", directory.display()));
+    }
+    Ok(if interrupt.came() { ExitCode::Interrupted } else { code })
+}
+
+fn failed(error: MapError) -> miette::Report {
+    match error {
+        MapError::Survey(_) => HostCannot::new(error.to_string(), None).into(),
+        MapError::Journal(error) => error.into(),
+    }
+}
+
+pub(super) fn show(result: &MapResult, directory: &Path, format: Format) -> miette::Result<ExitCode> {
+    format.print(result, |paint| terminal(result, paint, width()))?;
+    say_reports(directory, &["report.html", "report.md", "result.json", "cuts"]);
+    Ok(if result.cuts.iter().any(CutResult::is_a_find) {
+        ExitCode::ExpectationFailed
+    } else if result.cuts.iter().any(|cut| cut.harm.is_some()) {
+        ExitCode::Success
+    } else {
+        ExitCode::HostCannot
+    })
+}
+
+/// Shows the result of each run, how many cuts are done, and the time left.
+struct MapProgress {
+    output: ProgressOutput,
+}
+
+impl MapListener for MapProgress {
+    fn notice(&mut self, notice: MapNotice<'_>) {
+        match notice {
+            MapNotice::Cluster(text) => self.output.say(text),
+            MapNotice::Planned(result) => self.output.say(listing(result, false).trim_end()),
+            MapNotice::Tried { trial, layout, done, all, left } => {
+                let mut cut = trial.shape.in_words(layout);
+                if let Shape::Flow(_, action) = trial.shape {
+                    cut = format!("{cut}, {}", action_name(action));
+                }
+                let state = format!("{done} of {all} cuts, {} left", about(left));
+                self.output.say(&format!("{} {cut}: {} [{state}]", trial.directory, run_in_words(trial)));
+                self.output.message(&state);
+            }
+        }
+    }
+}

@@ -146,7 +146,7 @@ impl Case {
         self.script.text(self.system, self.observer)
     }
 
-    pub(crate) fn inventory(&self) -> Inventory {
+    pub fn inventory(&self) -> Inventory {
         let (head, of_node) = match self.system {
             System::Patroni => (
                 "scope = 'main'\ntimings = { ttl = 20, loop_wait = 1, retry_timeout = 3 }",

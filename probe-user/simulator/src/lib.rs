@@ -24,6 +24,6 @@ pub use case::{Behaviour, Case, Place, System};
 pub use disturbance::{Disturbance, Hindrance, OBSERVER};
 pub use night::{Night, night};
 pub use oracle::Contradiction;
-pub use run::{Run, simulate, simulate_all};
+pub use run::{Run, record_of, simulate, simulate_all};
 pub use script::{Ending, Expect, Fault, Limits, Recovery, Script};
 pub use truth::Truth;

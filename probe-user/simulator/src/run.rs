@@ -42,6 +42,13 @@ pub fn simulate(case: Case) -> Run {
     Run { case, truth, events, result, contradictions }
 }
 
+/// Runs another scenario than the case's own, and returns its record. Its one cut does what the last fault of the case does.
+pub fn record_of(case: &Case, prepared: &PreparedScenario) -> Vec<Event> {
+    let world = SharedWorld::of(case);
+    let cluster = Cluster { inventory: &case.inventory(), connect: &world, cutting: &Cutting::default() };
+    in_virtual_time(Rc::new(world.clone()), || run_in_memory(prepared, &cluster))
+}
+
 pub(crate) fn prepare(text: &str) -> PreparedScenario {
     let scenario = Scenario::parse("simulation.toml", "simulation", text).expect("a good scenario");
     PreparedScenario::new(scenario, Path::new(".")).expect("no policy has to be read")

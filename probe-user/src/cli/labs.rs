@@ -4,10 +4,11 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher},
     ops::ControlFlow,
     path::Path,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
-use super::{agent::HostConnector, lab::set_etcd};
+use super::{agent::HostConnector, lab::set_etcd, room::Room};
 use netsplit_judge::{
     crew::{ClusterPool, Job},
     map::{self, Layout, MapPool, Survey, Surveyed},
@@ -47,6 +48,8 @@ pub(super) struct Labs<'s> {
     pub(super) cutting: Cutting,
     /// The shortest time between two writes of a client that starts a command for each.
     pub(super) pace: Duration,
+    /// If set, a run waits until the processors have room for it.
+    pub(super) room: Option<Arc<Room>>,
 }
 
 /// A lab that was up before, or one that is made for this run only.
@@ -74,6 +77,7 @@ impl<'s> Labs<'s> {
             stop,
             cutting,
             pace: Duration::ZERO,
+            room: None,
         }
     }
 
@@ -89,6 +93,7 @@ impl<'s> Labs<'s> {
             stop,
             cutting,
             pace: Duration::ZERO,
+            room: None,
         }
     }
 
@@ -251,6 +256,7 @@ impl ClusterPool for Labs<'_> {
         let cutting = Cutting { choice, ..self.cutting.clone() };
         let connect = &HostConnector { sites: self.sites(cluster) };
         let cluster = Cluster { inventory: &inventory, connect, cutting: &cutting };
+        let _turn = self.room.as_ref().map(|room| room.enter(self.stop));
         runner::run(job.prepared, &cluster, directory, write_reports, self.stop, progress)
     }
 }

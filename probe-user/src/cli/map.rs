@@ -3,6 +3,7 @@
 use std::{
     num::NonZero,
     path::{Path, PathBuf},
+    sync::Arc,
     thread,
     time::Duration,
 };
@@ -15,6 +16,7 @@ use super::{
     hunt::check_may_destroy,
     interrupt::Interrupt,
     output::{Format, say, say_reports, width},
+    room::Room,
     run::{ProgressOutput, RunClusterArgs, directory, reserve},
 };
 use netsplit_judge::{
@@ -34,7 +36,7 @@ const LABS_A_PROCESSOR: u32 = 2;
 const MOST_USUAL_LABS: u32 = 16;
 
 /// The time between two writes of a client that starts a command for each, if all processors carry their labs. With fewer labs, it is shorter.
-const BUSY_PACE: Duration = Duration::from_millis(500);
+const BUSY_PACE: Duration = Duration::from_millis(700);
 
 /// Draw the map of a cluster: which connections it needs, what happens when each one fails, and which partial partitions it survives.
 ///
@@ -61,7 +63,7 @@ pub(super) struct Args {
     /// Let each cut last this long, to see harm that comes late. If not given, as long as a failover may take.
     #[arg(long, value_name = "SPAN", value_parser = span)]
     hold: Option<Duration>,
-    /// How many labs to use in parallel; each does one run at a time. If not given, two for each processor.
+    /// How many labs to use in parallel. A run waits while the processors are full. If not given, two for each processor.
     #[arg(long, value_name = "N", requires = "own_lab", value_parser = clap::value_parser!(u32).range(1..=64))]
     labs: Option<u32>,
     /// Allow the map of a cluster that netsplit did not make. It can lose data there and leave it broken, so this must be its scope, or its system's name.
@@ -124,8 +126,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     };
     if count > 1 {
         let pace = (BUSY_PACE * count / (LABS_A_PROCESSOR * processors)).min(BUSY_PACE);
+        let room = Arc::new(Room::new());
         for lab in &mut labs {
-            lab.pace = pace;
+            (lab.pace, lab.room) = (pace, Some(Arc::clone(&room)));
         }
     }
     let mut progress = MapProgress { output: ProgressOutput::begin("{spinner} {elapsed} {wide_msg}", None) };

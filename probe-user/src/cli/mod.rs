@@ -27,6 +27,7 @@ mod pods;
 mod protect;
 mod report;
 mod revert;
+mod room;
 mod run;
 mod schema;
 mod status;

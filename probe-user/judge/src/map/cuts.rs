@@ -96,6 +96,12 @@ impl Survey {
     /// Drop comes first for all flows, because it is the usual fault.
     fn cuts_of_flows(&self) -> Vec<Shape> {
         let mut flows: BTreeSet<_> = self.flows.iter().map(|seen| seen.flow).collect();
+        // Which node a client takes first is a matter of chance. It can be the leader, which is the first machine.
+        for flow in flows.clone().into_iter().filter(|flow| flow.from == End::Client) {
+            if matches!(flow.to, End::Machine(place) if self.machines.0[place].role.is_replica()) {
+                flows.insert(Flow { to: End::Machine(0), ..flow });
+            }
+        }
         for flow in flows.clone() {
             if let End::Machine(place) = flow.to
                 && self.machines.0[place].is_entered

@@ -51,6 +51,8 @@ pub struct SeenFlow {
     pub only_in_a_failover: bool,
     /// Whether it goes to an address such as 127.0.0.1.
     pub to_localhost: bool,
+    /// Whether it goes to another address of the machine.
+    pub to_other_address: bool,
 }
 
 impl Flow {
@@ -135,9 +137,15 @@ impl<'f> Flows<'f> {
             let known = candidates.iter().find_map(|flow| self.seen.iter().position(|it| it.flow == *flow));
             if let Some(known) = known {
                 self.seen[known].to_localhost |= to_localhost;
+                self.seen[known].to_other_address |= !to_localhost;
             } else {
                 let only_in_a_failover = matches!(phase, Phase::Failover | Phase::Healed);
-                self.seen.push(SeenFlow { flow: candidates[0], only_in_a_failover, to_localhost });
+                self.seen.push(SeenFlow {
+                    flow: candidates[0],
+                    only_in_a_failover,
+                    to_localhost,
+                    to_other_address: !to_localhost,
+                });
             }
         }
     }

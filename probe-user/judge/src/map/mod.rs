@@ -7,8 +7,7 @@ mod cuts;
 mod flows;
 mod journal;
 mod layout;
-#[cfg(any(test, feature = "made-up"))]
-pub mod made_up;
+
 mod outcome;
 mod result;
 mod runner;

@@ -1,5 +1,7 @@
 //! What a run of a map showed: its harms, or that the cluster survived, or why that is unknown.
 
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -13,8 +15,9 @@ use netsplit_model::{
     accept::{Accept, TimeLimit},
     clients::Does,
     cluster::Inventory,
+    events::Watched,
 };
-use netsplit_record::{Accepted, Figure, Figures, PlaceResult};
+use netsplit_record::{Accepted, Figure, Figures};
 
 /// The kinds of harm, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
@@ -62,8 +65,14 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Returns what a run with a verdict showed. The run had the limits of `times`.
-    pub(super) fn of(result: &RunResult, cluster: &Inventory, times: Times) -> Self {
+    /// Returns what a run with a verdict showed. The run had the limits of `times`. The cut was on the `lo` of the machine `cut_inside`, so
+    /// that it hit the client there itself.
+    pub(super) fn of(
+        result: &RunResult,
+        cluster: &Inventory,
+        times: Times,
+        cut_inside: Option<&str>,
+    ) -> Self {
         let figures = &result.figures;
         let revert = result.steps.iter().find(|step| step.does == Some(StepDoes::Revert));
         let outage_reaches_the_end = match (revert, result.phases.first().zip(result.phases.last())) {
@@ -72,16 +81,19 @@ impl Outcome {
         };
         let limits = Limits::of(cluster, times);
         let is_broken = |figure: &Figure| figure.accepted == Accepted::No;
-        let is_over = |figure: &Option<Figure>, limit: Option<f64>| {
-            figure
-                .as_ref()
-                .and_then(|figure| figure.value)
-                .zip(limit)
-                .is_some_and(|(value, most)| value > most)
-        };
+        let is_stale = figures.stale_reads.as_ref().and_then(|it| it.value).zip(limits.stale_reads_s);
+        let is_stale = is_stale.is_some_and(|(seconds, most)| seconds > most);
+        let (hit, places): (Vec<_>, Vec<_>) = figures
+            .places
+            .iter()
+            .filter(|it| it.stranded > 0.0)
+            .partition(|it| Some(&*it.name) == cut_inside);
         // A place that is stranded when the cut ends would stay so.
-        let stays_stranded = figures.stranded.as_ref().is_some_and(|it| it.at_least && it.value > Some(0.0))
+        let lasts = hit.is_empty()
+            && figures.stranded.as_ref().is_some_and(|figure| figure.at_least)
+            && !has_gap_of_a_client(result)
             && !matches!(cluster.accept.stranded, Some(TimeLimit::AtMost(_)));
+        let is_stranded = places.iter().any(|place| lasts || place.stranded > limits.stranded_s);
         let seen = [
             (MapHarm::LostWrites, is_broken(&figures.lost_writes) || figures.diverged.iter().any(is_broken)),
             (
@@ -91,8 +103,8 @@ impl Outcome {
             (MapHarm::NoRecovery, result.grounds.recovery.holds == Accepted::No),
             (MapHarm::OutageUntilHealed, is_broken(&figures.outage) && outage_reaches_the_end),
             (MapHarm::LongOutage, is_broken(&figures.outage) && !outage_reaches_the_end),
-            (MapHarm::Stranded, stays_stranded || is_over(&figures.stranded, Some(limits.stranded_s))),
-            (MapHarm::StaleReads, is_over(&figures.stale_reads, limits.stale_reads_s)),
+            (MapHarm::Stranded, is_stranded),
+            (MapHarm::StaleReads, is_stale),
         ];
         let harm: Vec<_> = seen.into_iter().filter(|(_, is_seen)| *is_seen).map(|(harm, _)| harm).collect();
         let (mut reasons, mut advice) = (Vec::new(), Vec::<Advice>::new());
@@ -108,7 +120,7 @@ impl Outcome {
             }
         }
         Self {
-            doubt: if harm.is_empty() { doubt(result, &limits) } else { None },
+            doubt: if harm.is_empty() { doubt(result, &limits, !hit.is_empty()) } else { None },
             is_accepted: harm.iter().all(|harm| allows(&cluster.accept, *harm, figures)),
             has_failover: result.metrics.new_leader_s.is_some(),
             is_idle: result.cuts.iter().all(|rule| rule.packets == rule.of_probes),
@@ -135,7 +147,7 @@ pub(super) struct Limits {
 
 impl Limits {
     pub(super) fn of(cluster: &Inventory, times: Times) -> Self {
-        let usual = std::time::Duration::from_secs(times.stranded_s()).as_secs_f64();
+        let usual = Duration::from_secs(times.stranded_s()).as_secs_f64();
         let has_reader = cluster.clients.iter().any(|client| client.does == Does::Read);
         let of_reader = if has_reader && cluster.accept.stale_reads.is_none() { Some(usual) } else { None };
         Self {
@@ -145,18 +157,25 @@ impl Limits {
     }
 }
 
-/// Returns why a run without harm does not show that there is none.
-fn doubt(result: &RunResult, limits: &Limits) -> Option<String> {
+/// Returns why a run without harm does not show that there is none. If the cut `has_hit_a_place` itself, that place has made the figure of
+/// stranded places a bound.
+fn doubt(result: &RunResult, limits: &Limits, has_hit_a_place: bool) -> Option<String> {
     if result.verdict != RunVerdict::Pass {
         return Some(result.reason.clone().unwrap_or_else(|| "the run did not pass".to_owned()));
     }
     let is_open = |figure: &&Figure| figure.value.is_none() || figure.at_least;
-    if let Some(stranded) = result.figures.stranded.as_ref().filter(is_open) {
+    if let Some(stranded) = result.figures.stranded.as_ref().filter(is_open)
+        && (!has_hit_a_place || has_gap_of_a_client(result))
+    {
         return Some(format!("whether a place was stranded is unknown: {}", stranded.rests_on));
     }
     limits.stale_reads_s?;
     let stale = result.figures.stale_reads.as_ref().filter(is_open)?;
     Some(format!("whether reads were stale is unknown: {}", stale.rests_on))
+}
+
+fn has_gap_of_a_client(result: &RunResult) -> bool {
+    result.grounds.gaps.iter().flat_map(|gap| &gap.of).any(|of| matches!(of, Watched::Client(_)))
 }
 
 /// Returns whether the operator's limits allow a harm.
@@ -212,7 +231,7 @@ fn explain(harm: MapHarm, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
         }
         MapHarm::Stranded => {
             let stranded = figures.places.iter().filter(|place| place.stranded > 0.0);
-            let names: Vec<_> = stranded.map(|place: &PlaceResult| place.name.as_str()).collect();
+            let names: Vec<_> = stranded.map(|place| place.name.as_str()).collect();
             plain(Some(format!(
                 "Clients at {} could not write, while those in another place could",
                 names.join(", ")

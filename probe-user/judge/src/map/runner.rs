@@ -10,8 +10,8 @@ use jiff::Timestamp;
 use toml_edit::Value;
 
 use super::{
-    JOURNAL, Layout, MapHarm, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Survey, Surveyed,
-    Tier,
+    End, Flow, JOURNAL, Layout, MapHarm, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Shape,
+    Survey, Surveyed, Tier,
     journal::{last_settings, surveyed},
     outcome::Limits,
     read_journal,
@@ -329,7 +329,13 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
                 Cause::Unjudged.with(format!("the run is invalid: {}", result.reason.unwrap_or_default()))
             );
         }
-        let outcome = Outcome::of(&result, &cluster, trial.times);
+        let cut_inside = match trial.shape {
+            Shape::Flow(flow @ Flow { to: End::Machine(place), .. }, _) if flow.is_on_lo() => {
+                Some(&*layout.0[place].name)
+            }
+            _ => None,
+        };
+        let outcome = Outcome::of(&result, &cluster, trial.times, cut_inside);
         // With these limits, the scenario fails as long as the cut does this harm.
         let (limits, mut more) = (Limits::of(&cluster, trial.times), Vec::new());
         if outcome.harm.contains(&MapHarm::Stranded) {

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use toml_edit::{Array, Value};
 
-use super::{End, Flow, Layout, Link, Shape, Survey, flows::SSH};
+use super::{End, Flow, Layout, Link, SeenFlow, Shape, Survey, flows::SSH, sets::has};
 use crate::hunt::{CutAction, longest_outage};
 use netsplit_model::{accept::TimeLimit, cluster::Inventory, events::Environment};
 
@@ -15,6 +15,10 @@ const SHORTEST_HOLD_S: u64 = 12;
 
 /// Linux gives ports from here on to clients. A server with such a port may have another one after each start.
 const FIRST_EPHEMERAL: u16 = 32768;
+
+/// The keys of a rule for what a machine sends to itself, and for its addresses that only it can reach.
+const ON_LO: &str = "interfaces = [\"lo\"]\nloopback = true";
+const LOCALHOST: &str = "addresses = [\"127.0.0.0/8\", \"::1\"]";
 
 /// The times of a run, in seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -142,10 +146,7 @@ impl CutScenario<'_> {
         let (words, machines) = (self.layout.words(), &self.layout.0);
         let mut sides = Vec::new();
         for own in (0..machines.len()).filter(|own| machines[*own].is_entered) {
-            let others = links
-                .iter()
-                .filter(|link| super::sets::has(**link, own))
-                .map(|(one, other)| one + other - own);
+            let others = links.iter().filter(|link| has(**link, own)).map(|(one, other)| one + other - own);
             let (entered, outside): (Vec<_>, Vec<_>) = others.partition(|other| machines[*other].is_entered);
             for (direction, peers) in [("in", entered), ("both", outside)] {
                 if !peers.is_empty() {
@@ -173,18 +174,24 @@ impl CutScenario<'_> {
             End::Machine(place) if self.layout.0[place].is_entered => place,
             _ => return format!("node = {from}\ndirection = \"out\"\npeers = [{to}]\npeer_ports = [{port}]"),
         };
-        // Commands of netsplit use 127.0.0.1. It is cut only if the cluster uses it, too.
-        let uses_localhost = self.survey.flows.iter().any(|seen| {
-            let is_there = matches!(seen.flow.to, End::Machine(place) if self.layout.class(place) == self.layout.class(server));
-            seen.to_localhost && is_there && (seen.flow.port, seen.flow.protocol) == (port, flow.protocol)
-        });
-        let localhost =
-            if uses_localhost { "" } else { "\nexcept = [{ addresses = [\"127.0.0.0/8\", \"::1\"] }]" };
+        // A system's commands use `lo`, too. So a cut takes only the addresses there that the cluster uses.
+        let is_used = |how: fn(&SeenFlow) -> bool| {
+            self.survey.flows.iter().any(|seen| {
+                let first = End::Machine(self.layout.class(server));
+                seen.flow == Flow { from: first, to: first, ..flow } && how(seen)
+            })
+        };
+        let spared = if is_used(|seen| seen.to_localhost) {
+            String::new()
+        } else {
+            format!("\nexcept = [{{ {LOCALHOST} }}]")
+        };
         let peers = match flow.from {
-            End::Everyone => format!("loopback = true{localhost}"),
+            End::Everyone => format!("loopback = true{spared}"),
             End::Client => format!("except = [{{ peers = {} }}]", words.iter().collect::<Array>()),
-            _ if flow.is_on_lo() => format!("interfaces = [\"lo\"]{localhost}"),
-            _ => format!("peers = [{from}]\nall_addresses = true"),
+            _ if !flow.is_on_lo() => format!("peers = [{from}]\nall_addresses = true"),
+            _ if is_used(|seen| seen.to_other_address) => format!("{ON_LO}{spared}"),
+            _ => format!("{ON_LO}\n{LOCALHOST}"),
         };
         format!("node = {to}\nports = [{port}]\n{peers}")
     }

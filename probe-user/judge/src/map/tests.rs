@@ -1,1 +1,277 @@
+//! Tests what a map lists: its machines, flows, cuts and scenarios. The simulator tests the search.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    End, Flow, Layout, LeaderIs, Link, Machine, MachineRole, SeenFlow, Shape, Survey, Tier, Times,
+    flows::{Flows, Phase},
+    scenario::CutScenario,
+    sets::{canonical, centre, contains, link},
+};
+use crate::{crew::search::prepare, hunt::made_up_system};
+use MachineRole::{Follower, Leader, Proxy, Standby, Store, Sync};
+use netsplit_model::{
+    agent::{Connection, Side, Transport},
+    cluster::{Inventory, Sites, Target},
+    policy::{Roles, Targets, resolve},
+};
+
+fn survey_of(machines: Layout, flows: Vec<SeenFlow>) -> Survey {
+    Survey { machines, leader_is: LeaderIs::Writable, flows, has_seen_a_failover: true }
+}
+
+fn survey(roles: &[MachineRole]) -> Survey {
+    let machine = |(number, role): (usize, &MachineRole)| Machine {
+        role: *role,
+        site: None,
+        tags: Vec::new(),
+        is_entered: true,
+        name: format!("m{number}"),
+    };
+    survey_of(Layout(roles.iter().enumerate().map(machine).collect()), Vec::new())
+}
+
+fn sets(survey: &Survey, tier: Tier) -> Vec<Vec<Link>> {
+    survey.cuts(tier).shapes.iter().map(|shape| shape.links(&survey.machines)).collect()
+}
+
+#[test]
+fn the_tiers_have_the_counts_of_the_contract() {
+    for (roles, counts) in [
+        (&[Leader, Follower, Follower][..], (2, 4, 5)),
+        (&[Leader, Standby, Standby, Store], (4, 14, 39)),
+        (&[Leader, Standby, Standby, Store, Proxy], (7, 42, 575)),
+        (&[Leader, Follower, Follower, Follower, Follower], (2, 10, 89)),
+    ] {
+        let survey = survey(roles);
+        let (of_one, others) = (sets(&survey, Tier::Links), sets(&survey, Tier::All));
+        let single = of_one.iter().filter(|set| set.len() == 1).count();
+        assert_eq!((single, of_one.len(), of_one.len() + others.len()), counts, "{roles:?}");
+    }
+}
+
+/// Returns every order of the machines that keeps each in its class.
+fn symmetries(layout: &Layout) -> Vec<Vec<usize>> {
+    let mut all = vec![Vec::new()];
+    for place in 0..layout.0.len() {
+        let longer = |order: &Vec<usize>| {
+            let free = (0..layout.0.len())
+                .filter(|it| !order.contains(it) && layout.0[*it].is_like(&layout.0[place]));
+            free.map(|next| [order.as_slice(), &[next]].concat()).collect::<Vec<_>>()
+        };
+        all = all.iter().flat_map(longer).collect();
+    }
+    all
+}
+
+#[test]
+fn brute_force_finds_the_same_sets() {
+    for roles in [
+        &[Leader, Follower, Follower, Follower, Follower][..],
+        &[Leader, Standby, Standby, Store, Store],
+        &[Leader, Standby, Sync, Proxy],
+    ] {
+        let survey = survey(roles);
+        let (layout, links) = (&survey.machines, survey.machines.links());
+        let symmetries = symmetries(layout);
+        let images = |set: &[Link]| -> BTreeSet<BTreeSet<Link>> {
+            symmetries
+                .iter()
+                .map(|order| set.iter().map(|(a, b)| link(order[*a], order[*b])).collect())
+                .collect()
+        };
+        let every = (1..1_u32 << links.len()).map(|bits| {
+            links
+                .iter()
+                .enumerate()
+                .filter(|(bit, _)| bits & (1 << bit) != 0)
+                .map(|(_, it)| *it)
+                .collect::<Vec<_>>()
+        });
+        let (of_one, others): (Vec<_>, Vec<_>) = every.partition(|set| centre(set).is_some());
+        for (tier, expected) in [(Tier::Links, of_one), (Tier::All, others)] {
+            let mut listed: Vec<_> = sets(&survey, tier).iter().map(|set| images(set)).collect();
+            listed.sort();
+            let expected: BTreeSet<_> = expected.iter().map(|set| images(set)).collect();
+            assert_eq!(listed, Vec::from_iter(expected), "{roles:?}, {tier:?}");
+        }
+        let all = [sets(&survey, Tier::Links), sets(&survey, Tier::All)].concat();
+        for (large, small) in
+            all.iter().step_by(7).flat_map(|large| all.iter().step_by(3).map(move |small| (large, small)))
+        {
+            let is_part = images(small).iter().any(|image| image.iter().all(|link| large.contains(link)));
+            assert_eq!(contains(layout, large, small), is_part, "{small:?} in {large:?}");
+        }
+    }
+}
+
+#[test]
+fn a_tier_that_is_too_large_says_so_and_begins_with_each_machine_alone() {
+    let mut large = survey(&[Leader, Standby, Standby, Store, Store, Store, Proxy, Proxy, Proxy, Proxy]);
+    for (machine, site) in large.machines.0.iter_mut().zip(["a", "b", "c"].iter().cycle()).take(9) {
+        machine.site = Some((*site).to_owned());
+    }
+    let cuts = large.cuts(Tier::Links);
+    let words: Vec<_> = cuts.shapes.iter().map(|shape| shape.in_words(&large.machines)).collect();
+    assert!(cuts.has_more);
+    assert_eq!(
+        words[2..7],
+        [
+            "site c ✂ all others",
+            "site a ✂ site b",
+            "site a ✂ site c",
+            "site b ✂ site c",
+            "leader ✂ all others"
+        ]
+    );
+    let nine = survey(&[&[Leader][..], &[Follower; 8]].concat());
+    assert_eq!((sets(&nine, Tier::Links).len(), nine.cuts(Tier::All).has_more), (22, true));
+    assert_eq!(canonical(&nine.machines, &[(5, 8), (0, 8)]), [(0, 1), (1, 2)]);
+}
+
+/// Returns Patroni on four nodes, with a store on a machine of its own and a proxy that netsplit cannot enter.
+fn patroni() -> Inventory {
+    let node = |number| {
+        format!("[[node]]\nname = 'db{number}'\ntransport = 'ssh:db{number}'\naddress = '10.0.0.{number}'\n")
+    };
+    let text = format!(
+        "scope = 'main'\ntimings = {{ ttl = 30, loop_wait = 10, retry_timeout = 10 }}\n[observer]\ntransport = 'ssh:mon'\n\
+         [haproxy]\nprimary = '10.0.0.30:5000'\n[etcd]\nendpoints = ['http://10.0.0.20:2379']\n\
+         [[etcd.on]]\nname = 'etcd1'\ntransport = 'ssh:etcd1'\naddress = '10.0.0.20'\n{}",
+        [1, 2, 3, 4].map(node).concat()
+    );
+    Inventory::parse(&text, "inventory.toml").unwrap()
+}
+
+fn layout(cluster: &Inventory, roles: &Roles) -> Layout {
+    Layout::of(cluster, &Sites::new(), roles, &BTreeMap::new())
+}
+
+fn seen(machine: &str, side: Side, from: &str, to: &str) -> Connection {
+    let (from, to) = (from.parse().unwrap(), to.parse().unwrap());
+    Connection { machine: machine.to_owned(), transport: Transport::Tcp, from, to, side }
+}
+
+fn in_words(flows: Flows<'_>, layout: &Layout) -> Vec<String> {
+    let words = |seen: &SeenFlow| {
+        format!("{}{}", seen.flow.in_words(layout), if seen.only_in_a_failover { " late" } else { "" })
+    };
+    flows.into_sorted().iter().map(words).collect()
+}
+
+#[test]
+fn connections_become_flows_by_the_roles_of_their_time_and_without_the_observers() {
+    let cluster = patroni();
+    let layout = layout(&cluster, &Roles::led_by(Some("db2")));
+    let mut flows = Flows::new(&cluster, &layout, Some("db3"));
+    flows.add(
+        Phase::Quiet,
+        &[
+            seen("db4", Side::Client, "10.0.0.4", "10.0.0.2:5432"),
+            seen("db2", Side::Both, "127.0.0.1", "127.0.0.1:5432"),
+            seen("db1", Side::Client, "10.0.0.1", "10.0.0.53:853"),
+            seen("db1", Side::Server, "10.9.9.9", "10.0.0.1:22"),
+            // A second interface: db1 reports the address as its own.
+            seen("db1", Side::Client, "10.1.0.1", "10.1.0.20:2379"),
+            seen("etcd1", Side::Server, "10.1.0.1", "10.1.0.20:2379"),
+        ],
+    );
+    flows.add(
+        Phase::Writing,
+        &[
+            seen("db2", Side::Server, "10.0.0.30", "10.0.0.2:5432"),
+            seen("db2", Side::Server, "10.0.0.40", "10.0.0.2:8008"),
+            seen("etcd1", Side::Server, "10.0.0.40", "10.0.0.20:2379"),
+        ],
+    );
+    flows.add(
+        Phase::Failover,
+        &[
+            seen("db4", Side::Client, "10.0.0.4", "10.0.0.1:8008"),
+            // db3 leads by now.
+            seen("db4", Side::Client, "10.0.0.4", "10.0.0.3:5432"),
+        ],
+    );
+    flows.add(Phase::Healed, &[seen("db2", Side::Client, "10.0.0.2", "10.0.0.3:8008")]);
+    let expected = [
+        "leader → leader:5432 (lo)",
+        "standby → leader:5432",
+        "proxy → leader:5432",
+        "standby → leader:8008 late",
+        "standby → standby:8008 late",
+        "standby → store:2379",
+        "standby → 10.0.0.53:853",
+    ];
+    assert_eq!(in_words(flows, &layout), expected);
+}
+
+#[test]
+fn a_node_on_which_the_clients_run_counts_only_while_they_are_silent() {
+    let cluster = made_up_system::cluster();
+    let [leader, follower, with_clients] = [0, 1, 2].map(|place| &cluster.nodes[place]);
+    let layout = layout(&cluster, &Roles::led_by(Some(&leader.name)));
+    let mut flows = Flows::new(&cluster, &layout, None);
+    let to_leader = |from: &netsplit_model::cluster::Node, port| {
+        seen(&from.name, Side::Client, &from.address.to_string(), &format!("{}:{port}", leader.address))
+    };
+    flows.add(Phase::Quiet, &[to_leader(with_clients, 7001)]);
+    flows.add(Phase::Writing, &[to_leader(with_clients, 7000), to_leader(follower, 7002)]);
+    assert_eq!(in_words(flows, &layout), ["follower → leader:7001", "follower → leader:7002"]);
+}
+
+#[test]
+fn a_scenario_cuts_the_same_kinds_of_machines_whichever_node_leads() {
+    let cluster = patroni();
+    let roles = |leader, sync: &str| Roles::led_by(Some(leader)).with_sync([sync.to_owned()].into());
+    let first = layout(&cluster, &roles("db1", "db4"));
+    let flow = |from, to, port| SeenFlow {
+        flow: Flow { to, port, protocol: Transport::Tcp, from },
+        only_in_a_failover: false,
+        to_localhost: false,
+        to_other_address: true,
+    };
+    let [leader, proxy] = [0, 5].map(End::Machine);
+    let outside = End::Outside("10.0.0.53".parse().unwrap());
+    let flows =
+        [(proxy, leader), (leader, leader), (End::Client, leader), (leader, proxy), (leader, outside)];
+    let survey = survey_of(first.clone(), flows.map(|(from, to)| flow(from, to, 8008)).into());
+    let (later, times) = (roles("db3", "db1"), Times::of(&cluster, None));
+    let now = layout(&cluster, &later);
+    assert!(now.is_like(&first));
+    for shape in [Tier::Flows, Tier::Links].into_iter().flat_map(|tier| survey.cuts(tier).shapes) {
+        let text = CutScenario { survey: &survey, shape: &shape, layout: &first, times }.text("", None);
+        let prepared = prepare(&text, "one").unwrap_or_else(|error| panic!("{text}: {error}"));
+        let targets = Targets { cluster: Some(&cluster), local: Target::Local };
+        let plan = resolve(prepared.policies_on(&cluster)[0], &targets, &later)
+            .unwrap_or_else(|error| panic!("{text}: {error}"));
+        if matches!(shape, Shape::Flow(..)) {
+            assert_eq!(Vec::from_iter(plan.nodes.iter().map(|node| &node.node)), ["db3"], "{text}");
+            continue;
+        }
+        let place =
+            |address| now.0.iter().position(|machine| machine.addresses(&cluster) == [address]).unwrap();
+        let mut links = BTreeSet::new();
+        for node in &plan.nodes {
+            let peers = node.rules.iter().flat_map(|rule| &rule.peers);
+            links.extend(peers.map(|peer| link(now.place(&node.node).unwrap(), place(peer.addr()))));
+        }
+        assert_eq!(Vec::from_iter(links), shape.links(&first), "{text}");
+    }
+}
+
+#[test]
+fn a_switchover_can_bring_the_lead_back_beside_the_same_tags() {
+    let cluster = patroni();
+    let tags = [("db1".to_owned(), [("noloadbalance".to_owned(), "true".to_owned())].into())].into();
+    let led_by = |leader| Layout::of(&cluster, &Sites::new(), &Roles::led_by(Some(leader)), &tags);
+    let (first, now) = (led_by("db2"), led_by("db1"));
+    assert!(!now.is_like(&first) && led_by("db3").is_like(&first));
+    assert_eq!(now.successor_for(&first).map(|machine| machine.name.as_str()), Some("db2"));
+    assert_eq!(first.label(3), "standby (noloadbalance)");
+    // No role of a policy means that standby, so the scenario names the machines, and checks the leader.
+    let (survey, times) = (survey_of(first.clone(), Vec::new()), Times::of(&cluster, None));
+    let text = CutScenario { survey: &survey, shape: &Shape::Links(vec![(0, 3)]), layout: &first, times }
+        .text("", None);
+    assert!(text.contains("node = \"db2\"\nwithin") && text.contains("peers = [\"db1\"]"), "{text}");
+    prepare(&text, "one").unwrap();
+}

@@ -19,6 +19,9 @@ use netsplit_host::{is_runnable, parent_of, pids_since};
 
 const PERIOD: Duration = Duration::from_millis(50);
 
+/// The time between two samples of a command that waits. Under a cut many commands wait, and each sample reads all of `/proc`.
+pub(super) const PERIOD_OF_WAITING: Duration = Duration::from_millis(200);
+
 /// The most time that one period stands for. If it took longer, the agent has stalled.
 const LONGEST_PERIOD: Duration = Duration::from_millis(500);
 

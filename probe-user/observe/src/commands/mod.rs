@@ -21,12 +21,13 @@ pub(crate) use role::{RoleObserver, SharedRoles};
 pub use system::Commands;
 
 use std::{
+    cell::Cell,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use tokio::sync::oneshot;
@@ -49,8 +50,15 @@ async fn run(shell: Shell, text: &str, limit: Duration, busy: &Busy) -> Result<E
     let waits = Arc::new(AtomicBool::new(false));
     let sample = Arc::clone(&waits);
     let work = move || {
+        let next_sample = Cell::new(Instant::now());
         let stop = |first| {
-            sample.store(busy::all_wait(first), Ordering::Relaxed);
+            if Instant::now() >= next_sample.get() {
+                let waits = busy::all_wait(first);
+                sample.store(waits, Ordering::Relaxed);
+                if waits {
+                    next_sample.set(Instant::now() + busy::PERIOD_OF_WAITING);
+                }
+            }
             is_dropped.load(Ordering::Relaxed)
         };
         // The shell's own limit would count the agent's stalls.

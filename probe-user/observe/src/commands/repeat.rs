@@ -52,7 +52,7 @@ impl Repeated {
             shell: Shell::on(cluster, node),
             shown: CommandResult::READY.to_owned(),
             timeout: system.patience(),
-            period: PERIOD_OF_READY,
+            period: PERIOD_OF_READY.max(2 * system.every()),
             state: reporter.subject(Some(&node.name), Source::System),
         })
     }

@@ -1,5 +1,6 @@
 //! What came of a cut, in a few words.
 
+use crate::page::shortened;
 use netsplit_judge::{
     map::{CutResult, MapHarm, MapTrial, Outcome, action_name},
     record::{Figure, WRITE_PAUSE},
@@ -86,7 +87,7 @@ pub(super) fn of_cut(cut: &CutResult) -> String {
 pub fn of_run(run: &MapTrial) -> String {
     match run.decided() {
         Some(outcome) => of_outcome(outcome),
-        None => format!("unknown: {}", run.doubt().unwrap_or_default()),
+        None => format!("unknown: {}", shortened(run.doubt().unwrap_or_default(), 200)),
     }
 }
 

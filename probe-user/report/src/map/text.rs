@@ -57,7 +57,8 @@ fn flow_lines(result: &MapResult, paint: Paint, width: u16) -> Vec<String> {
     let mut rows = Vec::new();
     let mut rest = &tried[..];
     while let [row, others @ ..] = rest {
-        let groups = cell::by_result(&row.cuts);
+        let mut groups = cell::by_result(&row.cuts);
+        groups.retain(|(_, cut)| !cut.runs.is_empty());
         if rows.len() + groups.len() > MOST_FLOW_LINES {
             break;
         }

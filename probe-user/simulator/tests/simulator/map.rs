@@ -1,0 +1,245 @@
+//! The search of a map, with the real runner and judge, on simulated clusters.
+
+#![expect(clippy::unwrap_used, reason = "a test ends where it fails")]
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::Path,
+    sync::atomic::{AtomicUsize, Ordering},
+    time::Duration,
+};
+
+use netsplit_judge::{
+    crew::{ClusterPool, Job},
+    map::{
+        self, Layout, LeaderIs, MapHarm, MapListener, MapNotice, MapPool, MapResult, MapSettings, Survey,
+        Surveyed, Tier, Times,
+    },
+    recorder::EVENTS_FILE,
+    runner::{RunError, RunListener},
+    scenario::LabNeeds,
+    verdict::RunResult,
+};
+use netsplit_model::{
+    causes::Failure,
+    cluster::{Healed, Inventory, Sites},
+    policy::Roles,
+};
+use netsplit_simulator::{Behaviour, Case, Disturbance, Fault, Hindrance, Place, System, record_of};
+
+const LEADER_ALONE: &str = "leader ✂ all others";
+
+/// The simulator has no such fault. It isolates a follower instead, and someone ends that cut early.
+const INVALID: &str = "follower ✂ other follower";
+
+/// A lab whose runs are simulated.
+struct Simulated<'s> {
+    system: System,
+    inventory: Inventory,
+    /// Changes the case of a run. It gets the number of earlier runs of the same cut.
+    change: &'s (dyn Fn(&mut Case, usize) + Sync),
+    titles: Vec<String>,
+    ended: &'s AtomicUsize,
+}
+
+fn case(system: System) -> Case {
+    Case {
+        system,
+        behaviour: Behaviour::default(),
+        disturbances: Vec::new(),
+        observer: Place::Apart,
+        shard: None,
+        ..Case::plain(0)
+    }
+}
+
+impl ClusterPool for Simulated<'_> {
+    fn inventory(&self, _: &LabNeeds) -> Option<&Inventory> {
+        Some(&self.inventory)
+    }
+
+    fn is_lab(&self) -> bool {
+        true
+    }
+
+    fn is_ours(&self) -> bool {
+        false
+    }
+
+    fn name(&self, _: &LabNeeds) -> String {
+        "simulated".to_owned()
+    }
+
+    fn make(&mut self, _: &LabNeeds) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    fn remove(&mut self, _: &LabNeeds) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    fn heal(&mut self, _: &LabNeeds, _: Duration) -> Result<Healed, Failure> {
+        Ok(Healed { took: Duration::ZERO, repaired: Vec::new() })
+    }
+
+    fn run(
+        &mut self,
+        _: &LabNeeds,
+        job: &Job<'_>,
+        directory: &Path,
+        _: &mut dyn RunListener,
+    ) -> Result<RunResult, RunError> {
+        let (mut case, scenario) = (case(self.system), job.prepared.scenario());
+        case.script.faults = vec![match scenario.title.as_str() {
+            LEADER_ALONE => Fault::Cut { node: 0, lease: None },
+            "leader ✂ follower" => Fault::Link { node: 1 },
+            _ => Fault::Cut { node: 1, lease: None },
+        }];
+        if scenario.title == INVALID {
+            case.disturbances.push(Disturbance {
+                hindrance: Hindrance::Undone,
+                is_early: false,
+                after: 2000,
+                lasts: 3000,
+            });
+        }
+        (self.change)(&mut case, self.titles.iter().filter(|title| **title == scenario.title).count());
+        self.titles.push(scenario.title.clone());
+        let events = record_of(&case, job.prepared);
+        fs::create_dir_all(directory).unwrap();
+        let lines: Vec<_> = events.iter().map(|event| serde_json::to_string(event).unwrap()).collect();
+        fs::write(directory.join(EVENTS_FILE), lines.join("\n") + "\n").unwrap();
+        self.ended.fetch_add(1, Ordering::Relaxed);
+        Ok(RunResult::of(job.id, scenario, &events))
+    }
+}
+
+impl MapPool for Simulated<'_> {
+    fn layout(&self) -> Result<Layout, Failure> {
+        Ok(Layout::of(&self.inventory, &Sites::new(), &Roles::led_by(Some("n1")), &BTreeMap::new()))
+    }
+
+    fn survey(&mut self, _: Surveyed, _: &mut dyn FnMut(&str)) -> Result<Survey, Failure> {
+        Ok(Survey {
+            machines: self.layout()?,
+            leader_is: LeaderIs::Leader,
+            flows: Vec::new(),
+            has_seen_a_failover: true,
+        })
+    }
+}
+
+struct Unheard;
+
+impl MapListener for Unheard {
+    fn notice(&mut self, _: MapNotice<'_>) {}
+}
+
+/// Maps the links of a system, and is interrupted in the run after `most_runs`.
+fn map_into(
+    directory: &Path,
+    system: System,
+    most_runs: usize,
+    change: &(dyn Fn(&mut Case, usize) + Sync),
+) -> MapResult {
+    let (inventory, ended) = (case(system).inventory(), &AtomicUsize::new(0));
+    let times = Times::of(&inventory, None);
+    let settings = MapSettings {
+        cluster: MapSettings::checksum(&inventory),
+        for_s: None,
+        tiers: vec![Tier::Links],
+        labs: 1,
+        times,
+    };
+    let mut pool = Simulated { system, inventory, change, titles: Vec::new(), ended };
+    let stop = || ended.load(Ordering::Relaxed) > most_runs;
+    map::run(&settings, directory, &mut [&mut pool], &stop, &mut Unheard).unwrap()
+}
+
+fn map_of(system: System, change: &(dyn Fn(&mut Case, usize) + Sync)) -> MapResult {
+    map_into(tempfile::tempdir().unwrap().path(), system, usize::MAX, change)
+}
+
+/// Returns each cut of links with its harm and the number of its runs.
+fn cells(result: &MapResult) -> Vec<(&str, Option<&[MapHarm]>, usize)> {
+    result.cuts_of(Tier::Links).map(|cut| (cut.title.as_str(), cut.harm.as_deref(), cut.runs.len())).collect()
+}
+
+#[test]
+fn harm_is_repeated_and_an_invalid_run_is_not_survived() {
+    let result = map_of(System::Quorum, &|_, _| {});
+    let expected = [
+        (LEADER_ALONE, Some(&[][..]), 1),
+        ("follower ✂ all others", Some(&[]), 1),
+        ("leader ✂ follower", Some(&[MapHarm::Stranded]), 2),
+        (INVALID, None, 3),
+    ];
+    assert_eq!(cells(&result), expected);
+    assert!(result.cuts[0].worst_run().unwrap().1.has_failover);
+    assert_eq!(
+        Vec::from_iter(result.cuts.iter().filter(|cut| cut.is_smallest).map(|cut| &cut.title)),
+        ["leader ✂ follower"]
+    );
+    assert!(result.complete.contains(&Tier::Links) && !result.complete.contains(&Tier::All));
+    assert!(result.cuts_of(Tier::All).all(|cut| cut.harm.is_none()));
+}
+
+#[test]
+fn each_behaviour_of_a_leader_has_its_harm() {
+    use MapHarm::{LongOutage, LostWrites, NoRecovery, OutageUntilHealed, SplitBrain};
+    let usual = Behaviour { demotion: 100, ..Behaviour::default() };
+    for (behaviour, harm) in [
+        (Behaviour { demotion: 9000, ..usual }, &[LostWrites, SplitBrain][..]),
+        (Behaviour { fails_over: false, demotion: 3_600_000, ..usual }, &[OutageUntilHealed]),
+        (Behaviour { detection: 12_500, ..usual }, &[LostWrites, LongOutage]),
+        (Behaviour { stays_broken: true, ..usual }, &[LostWrites, NoRecovery]),
+    ] {
+        let result = map_of(System::Commands, &|case, _| case.behaviour = behaviour.clone());
+        let seen = result.cuts[0].harms();
+        // A client beside the isolated leader may lose a write, too.
+        let others = |harms: &[MapHarm]| Vec::from_iter(harms.iter().copied().filter(|it| *it != LostWrites));
+        assert_eq!(others(seen), others(harm), "{behaviour:?}: {:?}", result.cuts[0].runs[0].doubt());
+        assert!(!harm.contains(&SplitBrain) || seen.contains(&LostWrites));
+    }
+}
+
+#[test]
+fn a_cut_keeps_its_harm_if_the_second_run_has_none() {
+    let result = map_of(System::Quorum, &|case, earlier| case.behaviour.stays_broken = earlier == 0);
+    let cut = &result.cuts[0];
+    assert!(cut.runs_differ && cut.harms().contains(&MapHarm::NoRecovery) && cut.is_a_find(), "{cut:?}");
+}
+
+#[test]
+fn a_run_with_a_gap_is_made_again() {
+    let stall =
+        || Disturbance { hindrance: Hindrance::Suspended, is_early: false, after: 2000, lasts: 60_000 };
+    let result = map_of(System::Quorum, &|case, earlier| {
+        if earlier == 0 {
+            case.disturbances = vec![stall()];
+        }
+    });
+    let runs = &result.cuts[1].runs;
+    assert_eq!(Vec::from_iter(runs.iter().map(|run| run.decided().is_some())), [false, true], "{runs:?}");
+    assert!(result.cuts[1].is_survived());
+}
+
+#[test]
+fn an_interrupted_map_goes_on_where_it_was() {
+    let folder = tempfile::tempdir().unwrap();
+    let first = map_into(folder.path(), System::Quorum, 2, &|_, _| {});
+    assert_eq!(
+        Vec::from_iter(cells(&first).iter().map(|(_, harm, runs)| (harm.is_some(), *runs))),
+        [(true, 1), (true, 1), (false, 0), (false, 0)]
+    );
+    assert!(!first.complete.contains(&Tier::Links));
+    let whole = map_into(folder.path(), System::Quorum, usize::MAX, &|_, _| {});
+    assert_eq!(cells(&whole), cells(&map_of(System::Quorum, &|_, _| {})));
+    // The interrupted run keeps its directory.
+    assert_eq!(whole.cuts[2].runs[0].directory, "0004");
+    let mut other = case(System::Quorum).inventory();
+    assert!(map::check(&other, true, folder.path()).is_ok());
+    other.nodes.pop();
+    assert!(map::check(&other, true, folder.path()).unwrap_err().to_string().contains("another cluster"));
+}

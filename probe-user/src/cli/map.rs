@@ -29,8 +29,12 @@ use netsplit_judge::{
 use netsplit_model::cut::BackendChoice;
 use netsplit_report::map::{listing, run_in_words, terminal, write};
 
-/// The labs that one processor carries.
-const LABS_A_PROCESSOR: u32 = 2;
+/// The labs that one processor carries: if netsplit watches them by commands, and if it does not.
+const BUSY_LABS: u32 = 2;
+const CALM_LABS: u32 = 3;
+
+/// The share of a calm lab's load that its run causes. Its servers need the rest also while it waits.
+const CALM_SHARE: f64 = 0.25;
 
 /// Without `--labs`, a map uses no more labs than this.
 const MOST_USUAL_LABS: u32 = 16;
@@ -63,7 +67,7 @@ pub(super) struct Args {
     /// Let each cut last this long, to see harm that comes late. If not given, as long as a failover may take.
     #[arg(long, value_name = "SPAN", value_parser = span)]
     hold: Option<Duration>,
-    /// How many labs to use in parallel. A run waits while the processors are full. If not given, two for each processor.
+    /// How many labs to use in parallel. A run waits while the processors are full. If not given, two or three for each processor.
     #[arg(long, value_name = "N", requires = "own_lab", value_parser = clap::value_parser!(u32).range(1..=64))]
     labs: Option<u32>,
     /// Allow the map of a cluster that netsplit did not make. It can lose data there and leave it broken, so this must be its scope, or its system's name.
@@ -106,9 +110,12 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
     let processors = u32::try_from(thread::available_parallelism().map_or(1, NonZero::get)).unwrap_or(1);
-    let count = args.labs.unwrap_or((LABS_A_PROCESSOR * processors).min(MOST_USUAL_LABS));
+    let cluster = args.cluster.planned()?;
+    let is_busy = cluster.system.as_ref().is_some_and(|system| system.role.is_some());
+    let count =
+        args.labs.unwrap_or((if is_busy { BUSY_LABS } else { CALM_LABS } * processors).min(MOST_USUAL_LABS));
     let (mut labs, _occupied) = args.cluster.labs("map", Some(count), args.backend, &stop)?;
-    let (cluster, is_lab) = (args.cluster.planned()?, labs[0].is_lab());
+    let is_lab = labs[0].is_lab();
     let directory = directory(args.out.as_deref(), "map");
     map::check(&cluster, is_lab, &directory)?;
     if !args.list {
@@ -125,8 +132,8 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         times: Times::of(labs[0].main().unwrap_or(&cluster), args.hold),
     };
     if count > 1 {
-        let pace = (BUSY_PACE * count / (LABS_A_PROCESSOR * processors)).min(BUSY_PACE);
-        let room = Arc::new(Room::new());
+        let pace = (BUSY_PACE * count / (BUSY_LABS * processors)).min(BUSY_PACE);
+        let room = Arc::new(Room::new(if is_busy { 1.0 } else { CALM_SHARE }));
         for lab in &mut labs {
             (lab.pace, lab.room) = (pace, Some(Arc::clone(&room)));
         }

@@ -13,13 +13,15 @@ use std::{
 use netsplit_model::lock;
 
 /// The share of the processors' time that the runs may take.
-const FULL: f64 = 0.85;
+const FULL: f64 = 0.88;
 
 /// The load is measured for this long, at least. A run that has begun has all its clients by then.
 const WINDOW: Duration = Duration::from_secs(3);
 
 /// The room on this machine's processors, which several labs share.
 pub(super) struct Room {
+    /// The share of the load that the runs cause, and not their labs.
+    share: f64,
     under_way: AtomicU32,
     /// The beginning of the current measurement. The run that waits longest holds it.
     since: Mutex<Sample>,
@@ -42,8 +44,9 @@ impl Sample {
         let text = fs::read_to_string("/proc/stat").unwrap_or_default();
         let ticks: Vec<f64> =
             text.split_whitespace().skip(1).take(8).filter_map(|it| it.parse().ok()).collect();
-        // The fourth number is idle time, and the fifth is waiting for disks.
-        Self { at: Instant::now(), idle: ticks.iter().skip(3).take(2).sum(), all: ticks.iter().sum() }
+        // Programs with a low priority give way. Their time is the second number, and idle time the fourth and fifth.
+        let idle = [1, 3, 4].iter().filter_map(|place| ticks.get(*place)).sum();
+        Self { at: Instant::now(), idle, all: ticks.iter().sum() }
     }
 
     /// Returns the share of the time since an earlier sample in which the processors were busy.
@@ -52,17 +55,17 @@ impl Sample {
     }
 }
 
-/// Returns whether one more run fits, if it needs as much as each of those that cause this load.
-fn fits(load: f64, under_way: u32) -> bool {
-    under_way == 0 || load * f64::from(under_way + 1) / f64::from(under_way) <= FULL
-}
-
 impl Room {
-    pub(super) fn new() -> Self {
-        Self { under_way: AtomicU32::new(0), since: Mutex::new(Sample::now()) }
+    pub(super) fn new(share: f64) -> Self {
+        Self { share, under_way: AtomicU32::new(0), since: Mutex::new(Sample::now()) }
     }
 
-    /// Waits until a further run fits, or until `stop` returns true.
+    /// Returns whether this many runs fit, if `measured` runs have caused this load.
+    fn fits(&self, runs: u32, load: f64, measured: u32) -> bool {
+        load * (1.0 - self.share + self.share * f64::from(runs) / f64::from(measured)) <= FULL
+    }
+
+    /// Waits until a further run fits, or until `stop` returns true. A single run always fits.
     pub(super) fn enter(&self, stop: &dyn Fn() -> bool) -> Turn<'_> {
         let mut since = lock(&self.since);
         // A run that has just ended was a part of the measured load.
@@ -74,10 +77,7 @@ impl Room {
             }
             if since.at.elapsed() >= WINDOW {
                 let now = Sample::now();
-                if fits(
-                    now.load_since(*since) * f64::from(under_way) / f64::from(measured.max(under_way)),
-                    under_way,
-                ) {
+                if self.fits(under_way + 1, now.load_since(*since), measured.max(under_way)) {
                     break;
                 }
                 (*since, measured) = (now, under_way);
@@ -101,10 +101,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_begins_if_it_is_alone_or_if_the_processors_have_room() {
-        assert!(fits(1.0, 0));
-        assert!(fits(0.6, 3));
-        assert!(!fits(0.75, 3));
-        assert!(!fits(0.5, 1));
+    fn a_run_begins_if_the_processors_have_room_or_if_it_is_alone() {
+        let (busy, calm) = (Room::new(1.0), Room::new(0.25));
+        assert!(busy.fits(4, 0.6, 3) && !busy.fits(4, 0.75, 3) && !busy.fits(2, 0.5, 1));
+        assert!(calm.fits(4, 0.75, 3) && !calm.fits(5, 0.95, 5));
+        drop(busy.enter(&|| false));
+        let _turn = busy.enter(&|| false);
+        assert_eq!(busy.under_way.load(Ordering::Relaxed), 1);
     }
 }

@@ -24,6 +24,7 @@ mod hunt;
 mod independent;
 mod lab;
 mod manual;
+mod map;
 mod observe;
 mod pods;
 mod procedure;

@@ -144,9 +144,9 @@ fn harmless_rows(name: &Name, rows: &[&str], more: &[&str], out: &Path) -> Vec<P
     directories.collect()
 }
 
-/// No outage is compared here. So the clients write slowly, and other tests can have the processors.
+/// The map of etcd has the other partitions. No outage is compared here. So the clients write slowly, and other tests can have the processors.
 #[test]
-fn etcd_loses_nothing_in_any_partition() {
+fn etcd_loses_nothing_on_a_one_way_or_flapping_link() {
     let folder = tempfile::tempdir().unwrap();
     let mut text = include_str!("../../../policies/systems/etcd.toml").to_owned();
     // A cut of two such failovers still has time for several elections.
@@ -159,14 +159,13 @@ fn etcd_loses_nothing_in_any_partition() {
         text = text.replace(shipped, own);
     }
     let system = write(folder.path(), "etcd.toml", &text);
-    let rows = ["follower-isolated", "bridge", "leader-and-follower", "one-way", "flapping"];
     let name = Name::new("etcd0");
-    let runs =
-        harmless_rows(&name, &rows, &["--system", system.to_str().unwrap()], &folder.path().join("others"));
-    // A follower that does not hear its leader serves nobody (etcd's issue 8129). One that is isolated is not expected to.
-    let [isolated, parted] = [0, 2].map(|row| result::<RunResult>(&runs[row]).figures.places);
-    assert!(isolated.iter().any(|place| place.cut_off > 3.0), "{isolated:?}");
-    assert!(parted.iter().all(|place| place.cut_off == 0.0), "{parted:?}");
+    harmless_rows(
+        &name,
+        &["one-way", "flapping"],
+        &["--system", system.to_str().unwrap()],
+        &folder.path().join("others"),
+    );
     assert_eq!(name.labs(), [], "labs stay");
 }
 

@@ -74,6 +74,16 @@ fn a_stored_hunt_has_the_same_result() {
 }
 
 #[test]
+fn a_stored_map_has_the_same_cells() {
+    let (folder, from) = stored("map", &["map.jsonl"]);
+    let then: Value = serde_json::from_str(&fs::read_to_string(from.join("cells.json")).unwrap()).unwrap();
+    let (code, now) = report(&folder.path().join("map"));
+    let tried = now["cuts"].as_array().unwrap().iter().filter(|cut| cut["runs"] != json!([]));
+    let cell = |cut: &Value| json!(["id", "tier", "action", "links", "port", "harm"].map(|key| &cut[key]));
+    assert_eq!((code, tried.map(cell).collect::<Value>()), (Some(1), then));
+}
+
+#[test]
 fn a_stored_tuning_has_the_same_question() {
     let (folder, _) = stored("tuning", &["tuning.jsonl"]);
     let (code, answer) = report(&folder.path().join("tuning"));

@@ -6,6 +6,7 @@ mod browser;
 mod colours;
 mod comparison;
 mod first_screen;
+mod map;
 mod records;
 
 use browser::{CONTROL, MouseInput, Reader, SHIFT};
@@ -23,6 +24,8 @@ fn all() -> Vec<(&'static str, Made, &'static str)> {
         ("long", records::long(), "FAIL"),
         ("suite", records::suite(), "FAIL"),
         ("comparison", records::comparison(), "A comparison: moment"),
+        ("map", records::map(3), "Patroni 4.1.5"),
+        ("large map", records::map(7), "Patroni 4.1.5"),
     ]
 }
 
@@ -328,6 +331,8 @@ fn pictures_for_people() {
         (records::long(), "long", 1250, "light"),
         (records::suite(), "suite", 1250, "light"),
         (records::comparison(), "comparison", 1250, "light"),
+        (records::map(3), "map", 1250, "dark"),
+        (records::map(7), "large-map", 1250, "light"),
     ];
     let reader = Reader::start();
     for (made, name, width, scheme) in looks {

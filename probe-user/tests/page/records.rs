@@ -207,3 +207,16 @@ fn session(then: &Value) -> String {
 fn lines(values: &[Value]) -> String {
     values.iter().flat_map(|value| [value.to_string(), "\n".to_owned()]).collect()
 }
+
+/// Makes the page of a map of Patroni from a part of its journal: that of three nodes, or that of seven.
+pub(crate) fn map(nodes: usize) -> Made {
+    let folder = tempfile::tempdir().unwrap();
+    let journal = if nodes == 3 {
+        include_str!("../host/old_records/map/map.jsonl")
+    } else {
+        include_str!("seven-nodes.jsonl")
+    };
+    fs::write(folder.path().join("map.jsonl"), journal).unwrap();
+    netsplit_report::map::rebuild(folder.path()).unwrap();
+    Made { folder }
+}

@@ -1,6 +1,9 @@
 //! From the connections that machines saw to the kinds of connections that a cluster has.
 
-use std::net::IpAddr;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,6 +16,9 @@ use netsplit_model::{
 
 /// The port of the way in. No map cuts it.
 pub(super) const SSH: u16 = 22;
+
+/// Linux gives ports from here on to clients. A server with such a port may have another one after each start.
+pub(super) const FIRST_EPHEMERAL: u16 = 32768;
 
 /// A kind of connection: who opens it, and to whose port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
@@ -61,7 +67,7 @@ impl Flow {
     }
 
     /// Returns the flow between the first machines of the same classes.
-    fn representative(self, layout: &Layout) -> Self {
+    pub(super) fn representative(self, layout: &Layout) -> Self {
         let first = |end| if let End::Machine(place) = end { End::Machine(layout.class(place)) } else { end };
         let (from, mut to) = (first(self.from), first(self.to));
         if let End::Machine(place) = to
@@ -120,11 +126,9 @@ impl<'f> Flows<'f> {
 
     /// Adds what the machines saw in a phase. The phases must come in their order.
     pub(super) fn add(&mut self, phase: Phase, connections: &[Connection]) {
-        for connection in connections.iter().filter(|connection| connection.to.port() != SSH) {
-            let Some(flow) = self.flow(connection, connections) else { continue };
-            if phase != Phase::Quiet && self.may_be_of_netsplit(flow) {
-                continue;
-            }
+        let flows =
+            self.of_the_cluster(phase, connections).map(|(flow, it)| (flow, it.to.ip().is_loopback()));
+        for (flow, to_localhost) in flows.collect::<BTreeSet<_>>() {
             let before = flow.representative(self.layout);
             let after = self.successors.map_or(before, |pair| flow.swapped(pair).representative(self.layout));
             // Under the cut, it is unknown when the roles changed. A known flow explains a connection with either roles.
@@ -133,15 +137,18 @@ impl<'f> Flows<'f> {
                 Phase::Failover => [before, after],
                 Phase::Healed => [after, before],
             };
-            let to_localhost = connection.to.ip().is_loopback();
-            let known = candidates.iter().find_map(|flow| self.seen.iter().position(|it| it.flow == *flow));
+            let known = candidates.iter().find_map(|kind| {
+                self.seen.iter().position(|it| it.flow.representative(self.layout) == *kind)
+            });
             if let Some(known) = known {
                 self.seen[known].to_localhost |= to_localhost;
                 self.seen[known].to_other_address |= !to_localhost;
             } else {
                 let only_in_a_failover = matches!(phase, Phase::Failover | Phase::Healed);
+                // Of two machines that are alike, only one may open the connection. So a cut takes the pair that was seen.
+                let flow = if only_in_a_failover { candidates[0] } else { flow };
                 self.seen.push(SeenFlow {
-                    flow: candidates[0],
+                    flow,
                     only_in_a_failover,
                     to_localhost,
                     to_other_address: !to_localhost,
@@ -150,8 +157,46 @@ impl<'f> Flows<'f> {
         }
     }
 
+    /// Returns a tag for each port that a machine used in these calm phases, and that another one of its class did not. Such machines
+    /// are not interchangeable, whatever the inventory says.
+    pub(super) fn differences(&self, phases: &[(Phase, Vec<Connection>)]) -> BTreeMap<String, Vec<String>> {
+        let mut ports = vec![BTreeSet::new(); self.layout.0.len()];
+        for (phase, connections) in phases {
+            for flow in self.of_the_cluster(*phase, connections).map(|(flow, _)| flow) {
+                if let (End::Machine(from), End::Machine(to)) = (flow.from, flow.to)
+                    && flow.port < FIRST_EPHEMERAL
+                {
+                    ports[from].insert(flow.port);
+                    ports[to].insert(flow.port);
+                }
+            }
+        }
+        let mut tags = BTreeMap::<_, Vec<_>>::new();
+        for (place, machine) in self.layout.0.iter().enumerate() {
+            let alike = || (0..ports.len()).filter(|other| self.layout.0[*other].is_like(machine));
+            for port in ports[place].iter().filter(|port| alike().any(|other| !ports[other].contains(port))) {
+                tags.entry(machine.name.clone()).or_default().push(format!("uses {port}"));
+            }
+        }
+        tags
+    }
+
+    /// Returns the connections that are neither netsplit's own nor the way in, each with its flow.
+    fn of_the_cluster<'c>(
+        &'c self,
+        phase: Phase,
+        connections: &'c [Connection],
+    ) -> impl Iterator<Item = (Flow, &'c Connection)> {
+        let each = connections
+            .iter()
+            .filter_map(|connection| Some((self.flow(connection, connections)?, connection)));
+        each.filter(move |(flow, _)| {
+            flow.port != SSH && (phase == Phase::Quiet || !self.may_be_of_netsplit(*flow))
+        })
+    }
+
     pub(super) fn into_sorted(mut self) -> Vec<SeenFlow> {
-        self.seen.sort_by_key(|seen| seen.flow);
+        self.seen.sort_by_key(|seen| seen.flow.representative(self.layout));
         self.seen
     }
 

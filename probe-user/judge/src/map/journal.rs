@@ -1,6 +1,6 @@
 //! The journal of a map, one JSON object a line. A map that was stopped goes on from it.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -56,6 +56,9 @@ pub struct MapSettings {
 pub struct Survey {
     /// The machines, with their roles then.
     pub machines: Layout,
+    /// The tags that machines have because their connections differed from those of others with the same role, by their names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub seen_tags: BTreeMap<String, Vec<String>>,
     /// What the leader says of itself.
     pub leader_is: LeaderIs,
     /// The kinds of connections.

@@ -28,7 +28,7 @@ pub struct Machine {
     pub role: MachineRole,
     /// The site that it stands in. `null` if it is in none.
     pub site: Option<String>,
-    /// What else makes it differ from other machines: Patroni's tags, further servers, and the lead of etcd or of a shard.
+    /// What else makes it differ from other machines: Patroni's tags, further servers or ports, and the lead of etcd or of a shard.
     pub tags: Vec<String>,
     /// Whether netsplit can put rules on it.
     pub is_entered: bool,
@@ -104,7 +104,7 @@ impl Layout {
         roles: &Roles,
         tags: &BTreeMap<String, BTreeMap<String, String>>,
     ) -> Self {
-        let cluster = cluster.with_lab_machines();
+        let cluster = cluster.with_lab_machines().into_owned().spelled_out();
         let has_store_leader = cluster.etcd.endpoints.len().max(cluster.etcd.on.len()) > 1;
         let mut all = Vec::new();
         for machine in cluster.machines() {
@@ -123,6 +123,12 @@ impl Layout {
             if role != MachineRole::Proxy && servers.contains(&Server::Haproxy) {
                 own.push("HAProxy".to_owned());
             }
+            if let Some(node) = cluster.node(name) {
+                let servers = node.server.keys();
+                let rare = servers
+                    .filter(|server| cluster.nodes.iter().any(|other| !other.server.contains_key(server)));
+                own.extend(rare.map(ToString::to_string));
+            }
             // The leader of the first group is the leader.
             let led =
                 cluster.groups().iter().skip(1).filter(|group| roles.of_groups.get(*group) == Some(name));
@@ -137,6 +143,16 @@ impl Layout {
         all.sort();
         all.dedup();
         Self(all)
+    }
+
+    /// Adds tags to the machines with these names.
+    #[must_use]
+    pub(super) fn with_tags(mut self, tags: &BTreeMap<String, Vec<String>>) -> Self {
+        for machine in &mut self.0 {
+            machine.tags.extend(tags.get(&machine.name).into_iter().flatten().cloned());
+        }
+        self.0.sort();
+        self
     }
 
     /// Returns the place of the first machine that is interchangeable with this one.

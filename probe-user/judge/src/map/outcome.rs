@@ -19,6 +19,9 @@ use netsplit_model::{
 };
 use netsplit_record::{Accepted, Figure, Figures};
 
+/// More outages than these in one run are harm, however short each is.
+pub(super) const MOST_OUTAGES: u8 = 3;
+
 /// The kinds of harm, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -31,7 +34,8 @@ pub enum MapHarm {
     NoRecovery,
     /// Clients could not write for longer than is acceptable, and that lasted until the cut ended.
     OutageUntilHealed,
-    /// Clients could not write for longer than is acceptable, and that ended before the cut did, or began after it.
+    /// Clients could not write for longer than is acceptable, and that ended before the cut did, or began after it. Or they lost
+    /// the cluster again and again.
     LongOutage,
     /// One place could not write while another one could.
     Stranded,
@@ -81,8 +85,12 @@ impl Outcome {
         };
         let limits = Limits::of(cluster, times);
         let is_broken = |figure: &Figure| figure.accepted == Accepted::No;
-        let is_stale = figures.stale_reads.as_ref().and_then(|it| it.value).zip(limits.stale_reads_s);
-        let is_stale = is_stale.is_some_and(|(seconds, most)| seconds > most);
+        let is_over =
+            |figure: &Option<Figure>, most: f64| figure.as_ref().and_then(|it| it.value) > Some(most);
+        let is_stale = limits.stale_reads.is_some_and(|most| is_over(&figures.stale_reads, most));
+        let flaps = is_over(&figures.outages, MOST_OUTAGES.into())
+            || is_over(&figures.total_outage, limits.total_outage);
+        let until_healed = is_broken(&figures.outage) && outage_reaches_the_end;
         let (hit, places): (Vec<_>, Vec<_>) = figures
             .places
             .iter()
@@ -93,7 +101,7 @@ impl Outcome {
             && figures.stranded.as_ref().is_some_and(|figure| figure.at_least)
             && !has_gap_of_a_client(result)
             && !matches!(cluster.accept.stranded, Some(TimeLimit::AtMost(_)));
-        let is_stranded = places.iter().any(|place| lasts || place.stranded > limits.stranded_s);
+        let is_stranded = places.iter().any(|place| lasts || place.stranded > limits.stranded);
         let seen = [
             (MapHarm::LostWrites, is_broken(&figures.lost_writes) || figures.diverged.iter().any(is_broken)),
             (
@@ -101,15 +109,14 @@ impl Outcome {
                 is_broken(&figures.split_brain) || figures.two_holders.iter().any(is_broken),
             ),
             (MapHarm::NoRecovery, result.grounds.recovery.holds == Accepted::No),
-            (MapHarm::OutageUntilHealed, is_broken(&figures.outage) && outage_reaches_the_end),
-            (MapHarm::LongOutage, is_broken(&figures.outage) && !outage_reaches_the_end),
+            (MapHarm::OutageUntilHealed, until_healed),
+            (MapHarm::LongOutage, !until_healed && (is_broken(&figures.outage) || flaps)),
             (MapHarm::Stranded, is_stranded),
             (MapHarm::StaleReads, is_stale),
         ];
         let harm: Vec<_> = seen.into_iter().filter(|(_, is_seen)| *is_seen).map(|(harm, _)| harm).collect();
         let (mut reasons, mut advice) = (Vec::new(), Vec::<Advice>::new());
         for (because, changes) in harm.iter().flat_map(|harm| explain(*harm, result)) {
-            let because = sentence(because);
             if !reasons.contains(&because) {
                 reasons.push(because);
             }
@@ -138,11 +145,12 @@ impl Outcome {
     }
 }
 
-/// The limits that a scenario cannot have: with one place, or without a reader, its verdict would be unknown.
+/// The limits in seconds that the scenario of a run does not have: with one place, without a reader or with any gap, its verdict would be unknown.
 pub(super) struct Limits {
-    pub(super) stranded_s: f64,
+    pub(super) stranded: f64,
+    pub(super) total_outage: f64,
     /// Without a limit, stale reads are harm only for a reader that the inventory declares. Each standby that is cut off has them.
-    pub(super) stale_reads_s: Option<f64>,
+    pub(super) stale_reads: Option<f64>,
 }
 
 impl Limits {
@@ -151,8 +159,9 @@ impl Limits {
         let has_reader = cluster.clients.iter().any(|client| client.does == Does::Read);
         let of_reader = if has_reader && cluster.accept.stale_reads.is_none() { Some(usual) } else { None };
         Self {
-            stranded_s: cluster.accept.stranded.and_then(TimeLimit::seconds).unwrap_or(usual),
-            stale_reads_s: cluster.accept.stale_reads_s().or(of_reader),
+            stranded: cluster.accept.stranded.and_then(TimeLimit::seconds).unwrap_or(usual),
+            total_outage: 1.25 * Duration::from_secs(times.outage_s).as_secs_f64(),
+            stale_reads: cluster.accept.stale_reads_s().or(of_reader),
         }
     }
 }
@@ -169,7 +178,7 @@ fn doubt(result: &RunResult, limits: &Limits, has_hit_a_place: bool) -> Option<S
     {
         return Some(format!("whether a place was stranded is unknown: {}", stranded.rests_on));
     }
-    limits.stale_reads_s?;
+    limits.stale_reads?;
     let stale = result.figures.stale_reads.as_ref().filter(is_open)?;
     Some(format!("whether reads were stale is unknown: {}", stale.rests_on))
 }
@@ -210,13 +219,15 @@ fn explain(harm: MapHarm, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
         let causes = result.causes.iter().filter(|cause| cause.about == subject).take(1);
         causes.map(|it| (format!("{} {}", it.what, it.because), Vec::from_iter(it.change.clone()))).collect()
     };
-    let plain = |text: Option<String>| Vec::from_iter(text.map(|text| (text, Vec::new())));
+    let plain = |text: Option<String>| Vec::from_iter(text.map(|text| (sentence(text) + ".", Vec::new())));
     let figures = &result.figures;
     match harm {
         MapHarm::LostWrites => {
             let largest = result.losses.iter().max_by_key(|loss| loss.clients.values().sum::<u64>());
             match largest {
-                Some(loss) => vec![(loss.because.clone(), loss.changes.clone())],
+                Some(loss) => {
+                    vec![(format!("Acknowledged writes were lost. {}", loss.because), loss.changes.clone())]
+                }
                 None => plain(figures.diverged.as_ref().map(|figure| figure.rests_on.clone())),
             }
         }

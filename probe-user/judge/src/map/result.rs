@@ -91,15 +91,21 @@ impl MapResult {
     /// Calculates the result from the journal.
     pub fn of(id: &str, entries: &[MapJournalEntry]) -> Self {
         let mut result = Self { schema: 1, id: id.to_owned(), ..Self::default() };
+        // A part that was killed has no last line. Its runs then give its time.
+        let mut before_s = 0.0;
         for entry in entries {
             match entry {
                 MapJournalEntry::Begun { at, settings } => {
                     result.begun.get_or_insert(*at);
+                    before_s = result.took_s;
                     (result.labs, result.times) = (settings.labs, Some(settings.times));
                 }
                 MapJournalEntry::On(environment) => result.environment = Some((**environment).clone()),
-                MapJournalEntry::Ended { took_s } => result.took_s += took_s,
-                MapJournalEntry::Surveyed(_) | MapJournalEntry::Tried(_) => {}
+                MapJournalEntry::Tried(trial) => {
+                    result.took_s += trial.took_s / f64::from(result.labs.max(1));
+                }
+                MapJournalEntry::Ended { took_s } => result.took_s = before_s + took_s,
+                MapJournalEntry::Surveyed(_) => {}
             }
         }
         let (Some(survey), Some(settings)) = (surveyed(entries), last_settings(entries)) else {

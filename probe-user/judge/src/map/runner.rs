@@ -13,7 +13,7 @@ use super::{
     End, Flow, JOURNAL, Layout, MapHarm, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Shape,
     Survey, Surveyed, Tier,
     journal::{last_settings, surveyed},
-    outcome::Limits,
+    outcome::{Limits, MOST_OUTAGES},
     read_journal,
     scenario::CutScenario,
     search::Search,
@@ -223,7 +223,7 @@ impl<'m> Map<'m> {
         let not_ready = |error: Failure| Cause::NotReady.with(in_a_line(&*error));
         let mut has_switched = false;
         for attempt in 0..MOST_ALIGNMENTS {
-            let now = pool.layout().map_err(not_ready)?;
+            let now = pool.layout().map_err(not_ready)?.with_tags(&self.survey.seen_tags);
             if now.is_like(wanted) {
                 return Ok(now);
             }
@@ -339,9 +339,12 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         // With these limits, the scenario fails as long as the cut does this harm.
         let (limits, mut more) = (Limits::of(&cluster, trial.times), Vec::new());
         if outcome.harm.contains(&MapHarm::Stranded) {
-            more.push(format!("\nstranded = \"{}s\"", limits.stranded_s));
+            more.push(format!("\nstranded = \"{}s\"", limits.stranded));
         }
-        more.extend(limits.stale_reads_s.map(|most| format!("\nstale_reads = \"{most}s\"")));
+        if outcome.harm.contains(&MapHarm::LongOutage) {
+            more.push(format!("\noutages = {MOST_OUTAGES}\ntotal_outage = \"{}s\"", limits.total_outage));
+        }
+        more.extend(limits.stale_reads.map(|most| format!("\nstale_reads = \"{most}s\"")));
         let scenario = cut.text(&more.concat(), result.environment.as_ref());
         let mut shared = self.shared();
         let is_recorded =

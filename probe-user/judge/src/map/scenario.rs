@@ -6,15 +6,16 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use toml_edit::{Array, Value};
 
-use super::{End, Flow, Layout, Link, SeenFlow, Shape, Survey, flows::SSH, sets::has};
+use super::{
+    End, Flow, Layout, Link, SeenFlow, Shape, Survey,
+    flows::{FIRST_EPHEMERAL, SSH},
+    sets::has,
+};
 use crate::hunt::{CutAction, longest_outage};
 use netsplit_model::{accept::TimeLimit, cluster::Inventory, events::Environment};
 
 /// A cut is never shorter. A stranded place shows only after some seconds.
 const SHORTEST_HOLD_S: u64 = 12;
-
-/// Linux gives ports from here on to clients. A server with such a port may have another one after each start.
-const FIRST_EPHEMERAL: u16 = 32768;
 
 /// The keys of a rule for what a machine sends to itself, and for its addresses that only it can reach.
 const ON_LO: &str = "interfaces = [\"lo\"]\nloopback = true";
@@ -178,7 +179,7 @@ impl CutScenario<'_> {
         let is_used = |how: fn(&SeenFlow) -> bool| {
             self.survey.flows.iter().any(|seen| {
                 let first = End::Machine(self.layout.class(server));
-                seen.flow == Flow { from: first, to: first, ..flow } && how(seen)
+                seen.flow.representative(self.layout) == Flow { from: first, to: first, ..flow } && how(seen)
             })
         };
         let spared = if is_used(|seen| seen.to_localhost) {

@@ -96,7 +96,13 @@ pub fn survey(
     } else {
         LeaderIs::Leader
     };
-    let mut survey = Survey { machines, leader_is, flows: Vec::new(), has_seen_a_failover: false };
+    let mut survey = Survey {
+        machines,
+        seen_tags: BTreeMap::new(),
+        leader_is,
+        flows: Vec::new(),
+        has_seen_a_failover: false,
+    };
 
     let watch = |span| agent.call::<Vec<Connection>>(Request::Connections(span), stop);
     let calm = (inventory.failover() / 4).clamp(Duration::from_secs(3), Duration::from_secs(15));
@@ -104,6 +110,8 @@ pub fn survey(
     let mut phases = vec![(Phase::Quiet, watch(calm)?)];
     let clients = start_clients(cluster, &roles, stop)?;
     phases.push((Phase::Writing, watch(calm)?));
+    survey.seen_tags = Flows::new(inventory, &survey.machines, None).differences(&phases);
+    survey.machines = survey.machines.with_tags(&survey.seen_tags);
     let mut new_leader = None;
     if let Surveyed::AlsoAFailover(times) = what
         && !stop()

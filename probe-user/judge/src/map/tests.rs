@@ -12,12 +12,18 @@ use crate::{crew::search::prepare, hunt::made_up_system};
 use MachineRole::{Follower, Leader, Proxy, Standby, Store, Sync};
 use netsplit_model::{
     agent::{Connection, Side, Transport},
-    cluster::{Inventory, Sites, Target},
+    cluster::{Inventory, Node, Observer, Sites, Target},
     policy::{Roles, Targets, resolve},
 };
 
 fn survey_of(machines: Layout, flows: Vec<SeenFlow>) -> Survey {
-    Survey { machines, leader_is: LeaderIs::Writable, flows, has_seen_a_failover: true }
+    Survey {
+        machines,
+        seen_tags: BTreeMap::new(),
+        leader_is: LeaderIs::Writable,
+        flows,
+        has_seen_a_failover: true,
+    }
 }
 
 fn survey(roles: &[MachineRole]) -> Survey {
@@ -211,7 +217,7 @@ fn a_node_on_which_the_clients_run_counts_only_while_they_are_silent() {
     let [leader, follower, with_clients] = [0, 1, 2].map(|place| &cluster.nodes[place]);
     let layout = layout(&cluster, &Roles::led_by(Some(&leader.name)));
     let mut flows = Flows::new(&cluster, &layout, None);
-    let to_leader = |from: &netsplit_model::cluster::Node, port| {
+    let to_leader = |from: &Node, port| {
         seen(&from.name, Side::Client, &from.address.to_string(), &format!("{}:{port}", leader.address))
     };
     flows.add(Phase::Quiet, &[to_leader(with_clients, 7001)]);
@@ -245,7 +251,7 @@ fn a_scenario_cuts_the_same_kinds_of_machines_whichever_node_leads() {
         let plan = resolve(prepared.policies_on(&cluster)[0], &targets, &later)
             .unwrap_or_else(|error| panic!("{text}: {error}"));
         if matches!(shape, Shape::Flow(..)) {
-            assert_eq!(Vec::from_iter(plan.nodes.iter().map(|node| &node.node)), ["db3"], "{text}");
+            assert_eq!(plan.nodes.iter().map(|node| &node.node).collect::<Vec<_>>(), ["db3"], "{text}");
             continue;
         }
         let place =
@@ -274,4 +280,33 @@ fn a_switchover_can_bring_the_lead_back_beside_the_same_tags() {
         .text("", None);
     assert!(text.contains("node = \"db2\"\nwithin") && text.contains("peers = [\"db1\"]"), "{text}");
     prepare(&text, "one").unwrap();
+}
+
+#[test]
+fn nodes_with_other_servers_or_other_ports_are_not_interchangeable() {
+    let mut cluster = made_up_system::cluster();
+    cluster.observer = Some(Observer { transport: Target::Local });
+    let names = cluster.names().into_iter().map(str::to_owned).collect::<Vec<_>>();
+    let (roles, addresses) =
+        (Roles::led_by(Some(&names[0])), [0, 1, 2].map(|place| cluster.nodes[place].address));
+    let between = |from: usize, to: usize, port| {
+        seen(&names[from], Side::Client, &addresses[from].to_string(), &format!("{}:{port}", addresses[to]))
+    };
+    let alike = layout(&cluster, &roles);
+    let tags = |connections| Flows::new(&cluster, &alike, None).differences(&[(Phase::Quiet, connections)]);
+
+    // Only one of two followers opens their connection. They are alike, and the cut takes that one.
+    let one_way = vec![between(2, 1, 7001)];
+    let mut flows = Flows::new(&cluster, &alike, None);
+    flows.add(Phase::Quiet, &one_way);
+    let flow = flows.into_sorted()[0].flow;
+    assert_eq!((flow.from, flow.to, tags(one_way)), (End::Machine(2), End::Machine(1), BTreeMap::new()));
+
+    let apart = alike.clone().with_tags(&tags(vec![between(0, 2, 7002)]));
+    assert_eq!([apart.label(1), apart.label(2)], ["follower", "follower (uses 7002)"]);
+    assert_eq!(sets(&survey_of(apart, Vec::new()), Tier::Links).len(), 6);
+
+    let voter = cluster.system.as_mut().unwrap().server.pop_last().unwrap();
+    cluster.nodes[2].server.extend([voter]);
+    assert_eq!(layout(&cluster, &roles).label(2), "follower (voter)");
 }

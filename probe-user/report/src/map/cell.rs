@@ -75,6 +75,7 @@ pub(super) fn of_cut(cut: &CutResult) -> String {
     };
     let (words, mut decided) = (of_outcome(worst), cut.runs.iter().filter_map(MapTrial::decided));
     match decided.find(|other| other.harm != worst.harm) {
+        Some(other) if other.harm.first() == worst.harm.first() => format!("{words} (runs differ)"),
         Some(other) => format!("{words} (runs differ: once {})", of_outcome(other)),
         None if !worst.harm.is_empty() && cut.runs.iter().filter_map(MapTrial::decided).count() == 1 => {
             format!("{words} (not repeated)")
@@ -92,12 +93,14 @@ pub fn of_run(run: &MapTrial) -> String {
 }
 
 fn of_outcome(outcome: &Outcome) -> String {
-    let (figures, outage) = (&outcome.figures, &outcome.figures.outage);
+    let figures = &outcome.figures;
     if outcome.harm.is_empty() {
         return if outcome.has_failover {
-            format!("failover, {}", seconds(outage))
-        } else if outage.value >= Some(WRITE_PAUSE.as_secs_f64()) {
-            format!("pause, {}", seconds(outage))
+            format!("failover, {}", outages(outcome))
+        } else if has_pause(outcome) {
+            format!("pause, {}", outages(outcome))
+        } else if let Some(stale) = old_reads(outcome) {
+            format!("reads are {} old", seconds(stale))
         } else if outcome.is_idle {
             "harmless (idle)".to_owned()
         } else {
@@ -114,12 +117,30 @@ fn of_outcome(outcome: &Outcome) -> String {
         MapHarm::SplitBrain => "TWO HOLD THE ADDRESS".to_owned(),
         MapHarm::NoRecovery => "NO RECOVERY".to_owned(),
         MapHarm::OutageUntilHealed => "no writes until healed".to_owned(),
-        MapHarm::LongOutage => format!("no writes for {}", seconds(outage)),
+        MapHarm::LongOutage => format!("no writes for {}", outages(outcome)),
         MapHarm::Stranded => "a place is stranded".to_owned(),
         MapHarm::StaleReads => "stale reads".to_owned(),
     };
     let words = outcome.harm.iter().map(word).collect::<Vec<_>>().join(", ");
     if outcome.is_accepted { format!("{words} (accepted)") } else { words }
+}
+
+/// Returns the time without writes: that of the one outage, or of all together.
+fn outages(outcome: &Outcome) -> String {
+    let figures = &outcome.figures;
+    match (figures.outages.as_ref().and_then(|count| count.value), &figures.total_outage) {
+        (Some(count), Some(total)) if count > 1.0 => format!("{} in {count:.0} outages", seconds(total)),
+        _ => seconds(&figures.outage),
+    }
+}
+
+fn has_pause(outcome: &Outcome) -> bool {
+    outcome.figures.outage.value >= Some(WRITE_PAUSE.as_secs_f64())
+}
+
+/// Returns the age of the stalest read, if that is more than a busy standby has.
+fn old_reads(outcome: &Outcome) -> Option<&Figure> {
+    outcome.figures.stale_reads.as_ref().filter(|stale| stale.value > Some(10.0))
 }
 
 fn bound(figure: &Figure) -> &'static str {
@@ -153,10 +174,10 @@ pub(super) fn worst(cuts: &[&CutResult]) -> Grade {
 /// Returns what a cluster's clients met in a run, although it is no harm of the cluster.
 pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
     let (figures, mut remarks) = (&outcome.figures, Vec::new());
-    let is_long = |seconds: Option<f64>| seconds > Some(5.0);
-    if let Some(stale) = &figures.stale_reads
-        && is_long(stale.value)
-        && !outcome.harm.contains(&MapHarm::StaleReads)
+    let is_in_the_cell = outcome.harm.contains(&MapHarm::StaleReads)
+        || outcome.harm.is_empty() && !outcome.has_failover && !has_pause(outcome);
+    if let Some(stale) = old_reads(outcome)
+        && !is_in_the_cell
     {
         remarks.push(format!("reads were {} old", seconds(stale)));
     }
@@ -176,7 +197,12 @@ pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
 /// Returns the cuts of one flow in groups with the same result. The actions of each group have a name, unless all cuts agree.
 pub(super) fn by_result<'c>(cuts: &[&'c CutResult]) -> Vec<(String, &'c CutResult)> {
     let mut groups: Vec<Vec<&CutResult>> = Vec::new();
-    let result = |cut: &CutResult| (cut.harm.clone(), Grade::of(cut), cut.runs_differ, cut.runs.is_empty());
+    let result = |cut: &CutResult| {
+        let calm =
+            cut.worst_run().map(|(_, outcome)| outcome).filter(|it| it.harm.is_empty() && !it.has_failover);
+        let traces = calm.map(|outcome| (has_pause(outcome), old_reads(outcome).is_some()));
+        (cut.harm.clone(), Grade::of(cut), traces, cut.runs_differ, cut.runs.is_empty())
+    };
     for cut in cuts {
         match groups.iter_mut().find(|group| result(group[0]) == result(cut)) {
             Some(group) => group.push(cut),

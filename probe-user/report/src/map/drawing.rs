@@ -8,7 +8,7 @@ use super::{cell, summary::FlowRow};
 use netsplit_judge::map::{CutResult, End, Layout, MachineRole, Shape};
 
 /// The width of a character, and the height of a label, in pixels.
-const CHARACTER: f64 = 7.2;
+const CHARACTER: f64 = 7.9;
 const LABEL: f64 = 22.0;
 
 /// The height of a box without its labels.
@@ -293,7 +293,7 @@ pub(super) fn partition(layout: &Layout, cut: &CutResult) -> Markup {
         }
         other => layout.end_in_words(other),
     };
-    let area = |end| Area { centre: at(end), width: width_of(&name(end)) - 6.0, height: LABEL };
+    let area = |end| Area { centre: at(end), width: width_of(&name(end)) * 0.85, height: LABEL };
     let mut cut_ends: Vec<_> =
         cut.shape.links(layout).into_iter().map(|(a, b)| (End::Machine(a), End::Machine(b))).collect();
     if let Some(flow) = flow {
@@ -311,6 +311,9 @@ pub(super) fn partition(layout: &Layout, cut: &CutResult) -> Markup {
             @for (one, other) in &cut_ends {
                 @let middle = at(*one).towards(at(*other), 0.5);
                 text.scissors x=(whole(middle.x)) y=(whole(middle.y + 6.0)) { "✂" }
+            }
+            @if let Some(flow) = flow && flow.is_on_lo() {
+                text.scissors x=(whole(at(flow.to).x)) y=(whole(at(flow.to).y + if at(flow.to).y > 1.0 { -16.0 } else { 29.0 })) { "✂ lo" }
             }
             @for end in &ends {
                 @let is_hit = flow.is_some_and(|flow| flow.to == *end);

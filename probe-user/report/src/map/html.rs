@@ -13,7 +13,7 @@ use crate::{
     html::facts,
     page::{Section, code, page, table},
 };
-use netsplit_judge::map::{CutResult, MapResult, Tier};
+use netsplit_judge::map::{CutResult, MapResult};
 
 pub(super) fn html(result: &MapResult) -> String {
     let (flows, smallest) = (summary::flows(result), summary::smallest(result));
@@ -40,10 +40,9 @@ pub(super) fn html(result: &MapResult) -> String {
         let cards = html! { div.cards { @for row in harmful { (card(result, row.cuts[0], &row.cuts)) } } };
         parts.push(Section::new("connections", "Why these connections hurt", cards));
     }
-    let tried: Vec<_> =
-        result.cuts.iter().filter(|cut| cut.tier != Tier::Flows && !cut.runs.is_empty()).collect();
+    let tried = summary::tried_partitions(result);
     if !tried.is_empty() {
-        parts.push(Section::new("partitions", "All partitions that were tried", table_of_partitions(tried)));
+        parts.push(Section::new("partitions", "All partitions that were tried", table_of_partitions(&tried)));
     }
     if let Some(environment) = &result.environment {
         parts.push(Section::new("environment", "What it ran on", facts(environment)).folded(false));
@@ -73,14 +72,13 @@ fn table_of_flows(result: &MapResult, flows: &[FlowRow<'_>]) -> Markup {
         }
     };
     html! {
-        div.cells { (table("The flows, and each action", &["Who connects to whom", "drop", "reject", "reset"], &rows)) }
-        p.quiet { "Each cut hits one machine of its kind. " code { "*" } " is everyone, the machine itself included. A time is the longest in which clients could not write." }
+        div.cells.actions { (table("The flows, and each action", &["Who connects to whom", "drop", "reject", "reset"], &rows)) }
+        p.quiet { (summary::SCOPE) " " code { "*" } " is everyone, the machine itself included. A time is the longest in which clients could not write." }
         @if summary::has_idle(result) { p.quiet { (summary::IDLE) } }
     }
 }
 
-fn table_of_partitions(mut tried: Vec<&CutResult>) -> Markup {
-    tried.sort_by_key(|cut| (Grade::of(cut), cut.links.len()));
+fn table_of_partitions(tried: &[&CutResult]) -> Markup {
     let rows =
         html! { @for cut in tried { tr id=(cut.id) { th scope="row" { (cut.title) } (result_cell(cut)) } } };
     html! { div.cells { (table("The partitions that were tried", &["Cut links", "drop"], &rows)) } }
@@ -128,7 +126,7 @@ fn card(result: &MapResult, cut: &CutResult, cuts: &[&CutResult]) -> Markup {
                     p.result { span class={ "grade " (grade.class()) } { (grade.sign()) } " " (actions) (cell::of_cut(cut)) }
                     @if let Some((run, outcome)) = cut.worst_run() && grade.is_harm() {
                         @for reason in &outcome.reasons { p { (code(reason)) } }
-                        @for advice in &outcome.advice { p.advice { "Try " code { (advice.setting) } ". " (code(&advice.effect)) } }
+                        @for advice in &outcome.advice { p.advice { code { (advice.setting) } " " (code(&advice.effect)) } }
                         p.quiet {
                             @if outcome.advice.is_empty() { "netsplit knows no setting for this. " }
                             a href=(link(&run.directory, "report.html")) { "Its run" } " · "

@@ -107,7 +107,8 @@ pub(super) fn state(result: &MapResult, tier: &TierResult) -> String {
     if result.complete.contains(&tier.tier) {
         format!("complete, {size}: {facts}.")
     } else {
-        format!("NOT complete, {tried} of {size} tried: {facts}.")
+        let open = if tried == count(|_| true) && !tier.has_more { " Some need another run." } else { "" };
+        format!("NOT complete, {tried} of {size} tried: {facts}.{open}")
     }
 }
 
@@ -118,12 +119,14 @@ pub(super) fn caveat(result: &MapResult) -> Option<&'static str> {
     } else if result.has_seen_a_failover {
         None
     } else {
-        Some("netsplit has seen no failover, so connections that only a failover needs are missing.")
+        Some("netsplit has seen no failover. Connections that only a failover needs are missing.")
     }
 }
 
-pub(super) const IDLE: &str =
-    "(idle): the cluster sent nothing there under the cut. It may need that way in a failover.";
+pub(super) const SCOPE: &str =
+    "A cut hits one machine of its kind. Flows are TCP and UDP; links are all protocols.";
+
+pub(super) const IDLE: &str = "(idle): the cluster sent nothing there under the cut. The cut may matter at another moment, as in a failover.";
 
 pub(super) fn has_idle(result: &MapResult) -> bool {
     result
@@ -134,4 +137,12 @@ pub(super) fn has_idle(result: &MapResult) -> bool {
 
 pub(super) fn counted(count: usize, word: &str) -> String {
     format!("{count} {word}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Returns the cuts of links that have a run, the worst first.
+pub(super) fn tried_partitions(result: &MapResult) -> Vec<&CutResult> {
+    let mut cuts: Vec<_> =
+        result.cuts.iter().filter(|cut| cut.tier != Tier::Flows && !cut.runs.is_empty()).collect();
+    cuts.sort_by_key(|cut| (Grade::of(cut), cut.links.len()));
+    cuts
 }

@@ -1,1 +1,76 @@
+//! Tests every format with a part of a real map.
 
+use super::{html::html, listing, terminal, text::markdown, write};
+use crate::Paint;
+use netsplit_judge::{
+    map::{MapJournalEntry, MapResult},
+    scenario::Scenario,
+};
+
+fn journal() -> Vec<MapJournalEntry> {
+    let lines = include_str!("../../../tests/host/old_records/map/map.jsonl").lines();
+    lines.map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+fn map() -> MapResult {
+    MapResult::of("map", &journal())
+}
+
+#[test]
+fn the_terminal() {
+    let text = terminal(&map(), Paint::Plain, 100);
+    assert!(text.lines().count() <= 30, "{text}");
+    insta::assert_snapshot!(text);
+}
+
+#[test]
+fn the_markdown() {
+    insta::assert_snapshot!(markdown(&map()));
+}
+
+#[test]
+fn a_map_without_runs_shows_nothing_as_survived() {
+    let mut entries = journal();
+    entries.retain(|entry| !matches!(entry, MapJournalEntry::Tried(_)));
+    let planned = MapResult::of("map", &entries);
+    assert!(planned.complete.is_empty() && planned.cuts.iter().all(|cut| cut.harm.is_none()));
+    insta::assert_snapshot!(listing(&planned, false));
+    for result in [planned, MapResult::of("map", &entries[..1])] {
+        let text = terminal(&result, Paint::Plain, 100) + &markdown(&result);
+        assert!(!text.contains("survived") && !text.contains("harmless"), "{text}");
+        assert!(!html(&result).contains("td class=\"harmless\""));
+    }
+}
+
+#[test]
+fn a_cell_says_that_its_runs_differ() {
+    let mut entries = journal();
+    let mut outcomes = entries.iter_mut().filter_map(|entry| match entry {
+        MapJournalEntry::Tried(trial) => trial.outcome.as_mut(),
+        _ => None,
+    });
+    let first = outcomes.next().unwrap();
+    (first.harm, first.has_failover) = (Vec::new(), true);
+    let text = terminal(&MapResult::of("map", &entries), Paint::Plain, 200);
+    assert!(text.contains("TWO PRIMARIES (runs differ: once failover, "), "{text}");
+}
+
+#[test]
+fn each_cut_with_a_result_has_a_scenario() {
+    let (folder, map) = (tempfile::tempdir().unwrap(), map());
+    write(folder.path(), &map).unwrap();
+    for cut in &map.cuts {
+        let text = std::fs::read_to_string(folder.path().join(format!("cuts/{}.toml", cut.id)));
+        assert_eq!(text.is_ok(), cut.harm.is_some(), "{}", cut.id);
+        if let Ok(text) = text {
+            assert!(Scenario::parse(&cut.id, &cut.id, &text).unwrap().title.starts_with(&cut.title));
+        }
+    }
+}
+
+#[test]
+fn names_stay_text() {
+    let mut map = map();
+    map.machines.0[0].name = "<script>alert(1)</script>".to_owned();
+    assert!(!html(&map).contains("<script>alert"));
+}

@@ -27,6 +27,7 @@ pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
     let mut lines =
         vec![paint.bold(&format!("The map of {}: {}", summary::subject(result), summary::machines(result)))];
     lines.push(summary::effort(result));
+    lines.push(summary::SCOPE.to_owned());
     lines.extend(summary::caveat(result).map(str::to_owned));
     for tier in &result.tiers {
         if tier.tier != Tier::All {
@@ -46,6 +47,14 @@ pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
     }
     if smallest.len() > MOST_PARTITIONS {
         lines.push(format!("  and {} more on the page", smallest.len() - MOST_PARTITIONS));
+    }
+    let mut unknown = result.cuts.iter().filter(|cut| cut.harm.is_none() && !cut.runs.is_empty());
+    if let Some(first) = unknown.next() {
+        let others = match unknown.count() {
+            0 => String::new(),
+            count => format!(", and {count} more"),
+        };
+        lines.push(format!("Unknown: {}{others}. The page says why.", first.title));
     }
     trimmed(lines.join("\n").lines())
 }
@@ -107,7 +116,8 @@ fn table(rows: impl Iterator<Item = (Grade, String, String)>, paint: Paint, widt
 /// Returns the flows, the cuts and the expected time of a map that has tried nothing. `with_cuts` names each set of links, too.
 pub fn listing(result: &MapResult, with_cuts: bool) -> String {
     let mut lines = vec![format!("Machines: {}", summary::machines(result))];
-    lines.extend(summary::caveat(result).map(str::to_owned));
+    let why = if with_cuts { "A list makes no fault, so " } else { "" };
+    lines.extend(summary::caveat(result).map(|caveat| format!("{why}{caveat}")));
     for tier in &result.tiers {
         let time = about(Duration::from_secs(tier.left_s));
         let plan = if tier.is_wanted { "" } else { "; not planned" };
@@ -155,12 +165,15 @@ pub(super) fn markdown(result: &MapResult) -> String {
         lines.push(format!("\n## {}\n\n{}. [The scenario]({scenario}).\n", plain(&cut.title), linked(cut)));
         lines.extend(outcome.reasons.iter().map(|reason| format!("- {}", plain(reason))));
         lines.extend(
-            outcome.advice.iter().map(|it| format!("- Try {}: {}", plain(&it.setting), plain(&it.effect))),
+            outcome.advice.iter().map(|it| format!("- {} {}", plain(&it.setting), plain(&it.effect))),
         );
     }
-    lines.push("\n## Partitions that were tried\n\n| Cut | Result |\n|---|---|".to_owned());
-    let tried = result.cuts.iter().filter(|cut| cut.tier != Tier::Flows && !cut.runs.is_empty());
-    lines.extend(tried.map(|cut| format!("| {} | {} |", plain(&cut.title), linked(cut))));
+    let tried = summary::tried_partitions(result);
+    if !tried.is_empty() {
+        lines.push("\n## Partitions that were tried\n\n| Cut | Result |\n|---|---|".to_owned());
+    }
+    lines.extend(tried.iter().map(|cut| format!("| {} | {} |", plain(&cut.title), linked(cut))));
+    lines.push(format!("\n{}", summary::SCOPE));
     if summary::has_idle(result) {
         lines.push(format!("\n{}", summary::IDLE));
     }
@@ -170,7 +183,15 @@ pub(super) fn markdown(result: &MapResult) -> String {
 /// Returns a cell with a link to its worst run, and what else its clients met.
 fn linked(cut: &CutResult) -> String {
     let words = plain(&cell::of_cut(cut));
-    let Some((run, outcome)) = cut.worst_run() else { return words };
+    let Some((run, outcome)) = cut.worst_run() else {
+        return match cut.runs.last() {
+            Some(run) if run.has_begun => {
+                format!("[{}]({})", plain(&cell::of_run(run)), link(&run.directory, "report.md"))
+            }
+            Some(run) => plain(&cell::of_run(run)),
+            None => words,
+        };
+    };
     let cell = format!("[{words}]({})", link(&run.directory, "report.md"));
     [vec![cell], cell::remarks(outcome)].concat().join("; ")
 }

@@ -16,6 +16,7 @@ use netsplit_judge::{
         self, Layout, LeaderIs, MapHarm, MapListener, MapNotice, MapPool, MapResult, MapSettings, Survey,
         Surveyed, Tier, Times,
     },
+    record::Accepted,
     recorder::EVENTS_FILE,
     runner::{RunError, RunListener},
     scenario::LabNeeds,
@@ -123,6 +124,7 @@ impl MapPool for Simulated<'_> {
     fn survey(&mut self, _: Surveyed, _: &mut dyn FnMut(&str)) -> Result<Survey, Failure> {
         Ok(Survey {
             machines: self.layout()?,
+            seen_tags: BTreeMap::new(),
             leader_is: LeaderIs::Leader,
             flows: Vec::new(),
             has_seen_a_failover: true,
@@ -178,7 +180,7 @@ fn harm_is_repeated_and_an_invalid_run_is_not_survived() {
     assert_eq!(cells(&result), expected);
     assert!(result.cuts[0].worst_run().unwrap().1.has_failover);
     assert_eq!(
-        Vec::from_iter(result.cuts.iter().filter(|cut| cut.is_smallest).map(|cut| &cut.title)),
+        result.cuts.iter().filter(|cut| cut.is_smallest).map(|cut| &cut.title).collect::<Vec<_>>(),
         ["leader ✂ follower"]
     );
     assert!(result.complete.contains(&Tier::Links) && !result.complete.contains(&Tier::All));
@@ -198,10 +200,23 @@ fn each_behaviour_of_a_leader_has_its_harm() {
         let result = map_of(System::Commands, &|case, _| case.behaviour = behaviour.clone());
         let seen = result.cuts[0].harms();
         // A client beside the isolated leader may lose a write, too.
-        let others = |harms: &[MapHarm]| Vec::from_iter(harms.iter().copied().filter(|it| *it != LostWrites));
+        let others =
+            |harms: &[MapHarm]| harms.iter().copied().filter(|it| *it != LostWrites).collect::<Vec<_>>();
         assert_eq!(others(seen), others(harm), "{behaviour:?}: {:?}", result.cuts[0].runs[0].doubt());
         assert!(!harm.contains(&SplitBrain) || seen.contains(&LostWrites));
     }
+}
+
+#[test]
+fn outages_that_are_short_enough_one_by_one_add_up() {
+    let behaviour = Behaviour { demotion: 100, detection: 9000, hiccup: 9000, ..Behaviour::default() };
+    let result = map_of(System::Quorum, &|case, _| case.behaviour = behaviour.clone());
+    let (run, outcome) = result.cuts[0].worst_run().unwrap();
+    assert_eq!(
+        (&outcome.harm[..], outcome.figures.outage.accepted),
+        (&[MapHarm::LongOutage][..], Accepted::Yes)
+    );
+    assert!(run.scenario.as_ref().unwrap().contains("total_outage = \"15s\""));
 }
 
 #[test]
@@ -221,7 +236,7 @@ fn a_run_with_a_gap_is_made_again() {
         }
     });
     let runs = &result.cuts[1].runs;
-    assert_eq!(Vec::from_iter(runs.iter().map(|run| run.decided().is_some())), [false, true], "{runs:?}");
+    assert_eq!(runs.iter().map(|run| run.decided().is_some()).collect::<Vec<_>>(), [false, true], "{runs:?}");
     assert!(result.cuts[1].is_survived());
 }
 
@@ -230,7 +245,7 @@ fn an_interrupted_map_goes_on_where_it_was() {
     let folder = tempfile::tempdir().unwrap();
     let first = map_into(folder.path(), System::Quorum, 2, &|_, _| {});
     assert_eq!(
-        Vec::from_iter(cells(&first).iter().map(|(_, harm, runs)| (harm.is_some(), *runs))),
+        cells(&first).iter().map(|(_, harm, runs)| (harm.is_some(), *runs)).collect::<Vec<_>>(),
         [(true, 1), (true, 1), (false, 0), (false, 0)]
     );
     assert!(!first.complete.contains(&Tier::Links));

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{super::documents, assert_fits, problems, validator};
 use netsplit_judge::{
     compare::sample,
-    hunt,
+    hunt, map,
     record::story::Story,
     scenario::Scenario,
     suite::{Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry, SuiteResult},
@@ -100,6 +100,16 @@ fn a_hunts_journal_and_result_fit() {
         assert_fits("hunt-journal", entry);
     }
     assert_fits("hunt-result", &hunt::HuntResult::of("hunt", &entries));
+}
+
+#[test]
+fn a_maps_journal_and_result_fit() {
+    let lines = include_str!("../../../../tests/host/old_records/map/map.jsonl").lines();
+    let entries: Vec<map::MapJournalEntry> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
+    for entry in &entries {
+        assert_fits("map-journal", entry);
+    }
+    assert_fits("map-result", &map::MapResult::of("map", &entries));
 }
 
 #[test]

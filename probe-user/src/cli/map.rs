@@ -42,7 +42,7 @@ const MOST_USUAL_LABS: u32 = 16;
 /// The time between two writes of a client that starts a command for each, if all processors carry their labs. With fewer labs, it is shorter.
 const BUSY_PACE: Duration = Duration::from_millis(700);
 
-/// Draw the map of a cluster: which connections it needs, what happens when each one fails, and which partial partitions it survives.
+/// Find out which connections a cluster needs, and which partial partitions it survives.
 ///
 /// netsplit watches who connects to whose port, in calm times and through a failover. Then it tries each kind of connection by drop,
 /// reject and reset, and each set of one machine's links. It repeats each cut that does harm. The map's directory has a page, a scenario

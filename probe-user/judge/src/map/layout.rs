@@ -219,7 +219,11 @@ impl Layout {
             );
         }
         marks.extend(
-            machine.tags.iter().filter(|tag| others().any(|other| !other.tags.contains(tag))).cloned(),
+            machine
+                .tags
+                .iter()
+                .filter(|tag| *tag == STORE_LEADER || others().any(|other| !other.tags.contains(tag)))
+                .cloned(),
         );
         if !machine.is_entered && others().any(|other| other.is_entered) {
             marks.push("not entered".to_owned());

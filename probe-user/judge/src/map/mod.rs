@@ -1,6 +1,6 @@
 //! A map: which connections a cluster needs, what happens when each one fails, and which partial partitions it survives.
 //!
-//! [`survey`] watches the cluster, and finds its [`Layout`] and its flows. [`Survey::cuts`] lists all cuts of each [`Tier`], one for each
+//! [`survey()`] watches the cluster, and finds its [`Layout`] and its flows. `cuts` lists all cuts of each [`Tier`], one for each
 //! symmetry. A run tries a cut, and [`Outcome`] says what came of it. The next run and the [`MapResult`] are functions of the journal.
 
 mod cuts;

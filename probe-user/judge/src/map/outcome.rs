@@ -10,7 +10,7 @@ use crate::{
     hunt::sentence,
     verdict::{RunResult, RunVerdict, StepDoes},
 };
-use netsplit_causes::{Advice, Subject};
+use netsplit_causes::{Advice, Cause, Subject};
 use netsplit_model::{
     accept::{Accept, TimeLimit},
     clients::Does,
@@ -215,9 +215,10 @@ fn allows(accept: &Accept, harm: MapHarm, figures: &Figures) -> bool {
 
 /// Returns what the run's account says of a harm: each reason, with the settings that would change it.
 fn explain(harm: MapHarm, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
+    let in_words = |it: &Cause| (format!("{} {}", it.what, it.because), Vec::from_iter(it.change.clone()));
     let about = |subject| -> Vec<_> {
         let causes = result.causes.iter().filter(|cause| cause.about == subject).take(1);
-        causes.map(|it| (format!("{} {}", it.what, it.because), Vec::from_iter(it.change.clone()))).collect()
+        causes.map(in_words).collect()
     };
     let plain = |text: Option<String>| Vec::from_iter(text.map(|text| (sentence(text) + ".", Vec::new())));
     let figures = &result.figures;
@@ -238,7 +239,15 @@ fn explain(harm: MapHarm, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
         MapHarm::OutageUntilHealed | MapHarm::LongOutage => {
             let longest =
                 result.phases.iter().max_by(|a, b| (a.to_s - a.from_s).total_cmp(&(b.to_s - b.from_s)));
-            Vec::from_iter(longest.map(|phase| (phase.because.clone(), phase.changes.clone())))
+            let mut reasons =
+                Vec::from_iter(longest.map(|phase| (phase.because.clone(), phase.changes.clone())));
+            // The setting can be that of what began the outage, and not of its longest phase.
+            if longest.is_none_or(|phase| phase.changes.is_empty()) {
+                let cause =
+                    result.causes.iter().find(|it| it.about == Subject::Outage && it.change.is_some());
+                reasons.splice(..0, cause.map(in_words));
+            }
+            reasons
         }
         MapHarm::Stranded => {
             let stranded = figures.places.iter().filter(|place| place.stranded > 0.0);

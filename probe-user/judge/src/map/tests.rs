@@ -142,7 +142,7 @@ fn patroni() -> Inventory {
     };
     let text = format!(
         "scope = 'main'\ntimings = {{ ttl = 30, loop_wait = 10, retry_timeout = 10 }}\n[observer]\ntransport = 'ssh:mon'\n\
-         [haproxy]\nprimary = '10.0.0.30:5000'\n[etcd]\nendpoints = ['http://10.0.0.20:2379']\n\
+         [haproxy]\nprimary = '10.0.0.30:5000'\nproxies = {{ primary = 'primary' }}\n[etcd]\nendpoints = ['http://10.0.0.20:2379']\n\
          [[etcd.on]]\nname = 'etcd1'\ntransport = 'ssh:etcd1'\naddress = '10.0.0.20'\n{}",
         [1, 2, 3, 4].map(node).concat()
     );

@@ -47,7 +47,7 @@ impl Point {
     }
 
     fn text(self) -> String {
-        format!("{:.0},{:.0}", self.x, self.y)
+        format!("{:.1},{:.1}", self.x, self.y)
     }
 }
 
@@ -81,7 +81,7 @@ fn number(count: usize) -> f64 {
 }
 
 fn width_of(text: &str) -> f64 {
-    number(text.chars().count()) * CHARACTER + 18.0
+    number(text.chars().count()) * CHARACTER + 21.0
 }
 
 /// Returns the place of one of `count` things on an ellipse. The first is on the left, and the others follow clockwise.
@@ -301,9 +301,9 @@ pub(super) fn partition(layout: &Layout, cut: &CutResult) -> Markup {
         cut_ends.extend(ends.iter().filter(is_source).map(|from| (*from, flow.to)));
     }
     let line = |class, one, other| html! { polyline class=(class) points={ (at(one).text()) " " (at(other).text()) } {} };
-    let (frame, _) = frame(&ends.iter().map(|end| area(*end)).collect::<Vec<_>>(), 6.0);
+    let (frame, width) = frame(&ends.iter().map(|end| area(*end)).collect::<Vec<_>>(), 6.0);
     html! {
-        svg viewBox=(frame) role="img" aria-label=(cut.title) {
+        svg viewBox=(frame) width=(whole(0.85 * width)) role="img" aria-label=(cut.title) {
             @for (one, other) in layout.links().into_iter().map(|(a, b)| (End::Machine(a), End::Machine(b))) {
                 @if !cut_ends.contains(&(one, other)) && !cut_ends.contains(&(other, one)) { (line("whole", one, other)) }
             }

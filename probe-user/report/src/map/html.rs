@@ -128,7 +128,7 @@ fn card(result: &MapResult, cut: &CutResult, cuts: &[&CutResult]) -> Markup {
                         @for reason in &outcome.reasons { p { (code(reason)) } }
                         @for advice in &outcome.advice { p.advice { code { (advice.setting) } " " (code(&advice.effect)) } }
                         p.quiet {
-                            @if outcome.advice.is_empty() { "netsplit knows no setting for this. " }
+                            @if outcome.advice.is_empty() { "No setting is known for this. " }
                             a href=(link(&run.directory, "report.html")) { "Its run" } " · "
                             a href=(scenario_link(cut)) { "the scenario that repeats it" }
                         }

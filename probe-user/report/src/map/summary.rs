@@ -123,8 +123,7 @@ pub(super) fn caveat(result: &MapResult) -> Option<&'static str> {
     }
 }
 
-pub(super) const SCOPE: &str =
-    "A cut hits one machine of its kind. Flows are TCP and UDP; links are all protocols.";
+pub(super) const SCOPE: &str = "A cut hits one machine of its kind. Flows are only those of TCP and UDP.";
 
 pub(super) const IDLE: &str = "(idle): the cluster sent nothing there under the cut. The cut may matter at another moment, as in a failover.";
 

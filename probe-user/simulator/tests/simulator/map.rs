@@ -228,11 +228,11 @@ fn a_cut_keeps_its_harm_if_the_second_run_has_none() {
 
 #[test]
 fn a_run_with_a_gap_is_made_again() {
-    let stall =
-        || Disturbance { hindrance: Hindrance::Suspended, is_early: false, after: 2000, lasts: 60_000 };
+    let gap =
+        || Disturbance { hindrance: Hindrance::Slow("app"), is_early: false, after: 1000, lasts: 15_000 };
     let result = map_of(System::Quorum, &|case, earlier| {
         if earlier == 0 {
-            case.disturbances = vec![stall()];
+            case.disturbances = vec![gap()];
         }
     });
     let runs = &result.cuts[1].runs;

@@ -164,8 +164,7 @@ fn standbys_that_can_take_over_come_last() {
         let chosen = [Role::AnyReplica, Role::OtherReplica]
             .map(|role| roles.nodes(&role, &["pg1", "pg2", "pg3"]).concat());
         assert_eq!(chosen, expected, "{sync:?} {nofailover:?}");
-        let numbered =
-            ["@replica:1", "@standby:2"].map(|word| Role::known(word, crate::policy::Namer::Policy).unwrap());
+        let numbered = ["@replica:1", "@standby:2"].map(|word| Role::known(word, Namer::Policy).unwrap());
         assert_eq!(numbered.map(|role| roles.nodes(&role, &["pg1", "pg2", "pg3"]).concat()), expected);
     }
 }

@@ -61,6 +61,14 @@ pub fn checkpoint(ordered: &[&Event], which: Checkpoint) -> Option<BootInstant> 
     ordered.iter().find(|event| event.after() == Some(&which)).map(|event| event.boot_ns)
 }
 
+/// Returns whether the cluster would be healthy without the commands that have no result. On a machine that is too busy for the client,
+/// they say nothing of the cluster.
+fn lacks_only_answers(view: &View, nodes: &[&str]) -> bool {
+    let mut answered = view.clone();
+    answered.commands.retain(|_, result| result.exit.is_some());
+    !view.healthy(nodes) && answered.healthy(nodes)
+}
+
 /// Returns the health of the cluster of these nodes at `now`, counted from the moment `from`.
 pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootInstant) -> Health {
     let coverage = Coverage::of(ordered);
@@ -94,6 +102,11 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
     // A client that does not work shows nothing of the cluster. One that went with its agent is no part of the cluster's health.
     let is_present =
         |gap: &&Unseen| gap.cause != GapCause::Connection && gap.since <= now && gap.end() + SETTLE >= now;
+    if let Some(gap) = coverage.gaps(&app()).find(is_present)
+        && lacks_only_answers(&view, nodes)
+    {
+        return Health::Unseen(gap.clone());
+    }
     let idle = coverage.gaps(&app()).find(is_present).filter(|_| writing(ordered).is_none()).cloned();
     let lacks = if idle.is_some() { view.lacks(nodes) } else { lacks_now(ordered, nodes) };
     let last_write = ordered.iter().rev().find_map(|event| event.after::<ClientWrite>());

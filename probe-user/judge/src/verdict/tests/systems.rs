@@ -7,12 +7,15 @@ use netsplit_model::{
     clients::Session,
     cluster::{Inventory, Timings},
     events::{
-        ClientReady, ClientWrite, CommandResult, NamedWrite, NodeRole, Observation, RowsKept, RowsUnread,
-        Source, Writable, WriteOutcome,
+        ClientReady, ClientWrite, CommandResult, GapCause, NamedWrite, NodeRole, Observation, RowsKept,
+        RowsUnread, Source, Writable, WriteOutcome,
     },
     policy::Roles,
 };
-use netsplit_record::{Accepted, View, story::Story};
+use netsplit_record::{
+    Accepted, Health, View, app, health, in_order,
+    story::{NODES, Story, boot},
+};
 use netsplit_scenario::{ExpectationVerdict, PreparedScenario, Scenario};
 
 pub(super) const COMMANDS: &str = "[system]\nkind = 'commands'\nfailover = '10s'\nrole = 'r'\nwrite = 'w'\nread = 'r'\nports = { data = 7 }\n\
@@ -253,4 +256,22 @@ fn the_pause_that_every_asks_for_is_no_gap() {
             [1.0, 6.0, 11.0].into_iter().fold(story, |story, at| story.write(at, 0.01, "acknowledged"));
         assert_eq!(judged("", story).grounds.gaps.len(), gaps, "{every}");
     }
+}
+
+#[test]
+fn a_ready_without_an_answer_shows_nothing_if_the_client_was_too_slow_then() {
+    let lacks = |exit, is_slow| {
+        let (command, output) = (CommandResult::READY.to_owned(), String::new());
+        let ready = CommandResult { command, exit, output, said: "late".to_owned() };
+        let mut story = old_leader_goes_on().tell(32.0, "pg3", Source::System, ready);
+        if is_slow {
+            story = story.gap(32.0, None, GapCause::Client, &app());
+        }
+        match health(&in_order(&story.events), &NODES, boot(30.0), boot(39.0)) {
+            Health::Lacks(_) => true,
+            Health::Unseen(_) => false,
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!([lacks(None, true), lacks(None, false), lacks(Some(1), true)], [false, true, true]);
 }

@@ -18,7 +18,6 @@ mod manifest;
 mod needs;
 mod netsplit;
 mod object;
-mod priority;
 mod qemu;
 mod setup;
 mod simulate;

@@ -16,7 +16,7 @@ use super::{
     hunt::check_may_destroy,
     interrupt::Interrupt,
     output::{Format, say, say_reports, width},
-    room::Room,
+    room::{Room, WatchedBy},
     run::{ProgressOutput, RunClusterArgs, directory, reserve},
 };
 use netsplit_judge::{
@@ -26,6 +26,7 @@ use netsplit_judge::{
         Times, action_name,
     },
 };
+use netsplit_lab::setup::priority::Raised;
 use netsplit_model::cut::BackendChoice;
 use netsplit_report::map::{listing, run_in_words, terminal, write};
 
@@ -33,8 +34,8 @@ use netsplit_report::map::{listing, run_in_words, terminal, write};
 const BUSY_LABS: u32 = 2;
 const CALM_LABS: u32 = 3;
 
-/// The share of a calm lab's load that its run causes. Its servers need the rest also while it waits.
-const CALM_SHARE: f64 = 0.25;
+/// With this nice value, the clients of all labs together have the weight of nine servers.
+const NICE: i8 = -10;
 
 /// Without `--labs`, a map uses no more labs than this.
 const MOST_USUAL_LABS: u32 = 16;
@@ -131,9 +132,10 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         // The cluster's own settings can differ from those in its inventory.
         times: Times::of(labs[0].main().unwrap_or(&cluster), args.hold),
     };
+    let _priority = if is_lab { Raised::to(NICE) } else { None };
     if count > 1 {
         let pace = (BUSY_PACE * count / (BUSY_LABS * processors)).min(BUSY_PACE);
-        let room = Arc::new(Room::new(if is_busy { 1.0 } else { CALM_SHARE }));
+        let room = Arc::new(Room::new(if is_busy { WatchedBy::Commands } else { WatchedBy::Connections }));
         for lab in &mut labs {
             (lab.pace, lab.room) = (pace, Some(Arc::clone(&room)));
         }

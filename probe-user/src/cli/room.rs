@@ -15,16 +15,50 @@ use netsplit_model::lock;
 /// The share of the processors' time that the runs may take.
 const FULL: f64 = 0.88;
 
+/// The share that netsplit and its commands may take, whatever the servers do. Under a cut, a server can spin and take all that is left:
+/// Sentinel does under a reject.
+const OWN: f64 = 0.5;
+
+/// The share of a calm lab's load that its run causes. Its servers need the rest also while it waits.
+const CALM_SHARE: f64 = 0.25;
+
 /// The load is measured for this long, at least. A run that has begun has all its clients by then.
 const WINDOW: Duration = Duration::from_secs(3);
 
 /// The room on this machine's processors, which several labs share.
 pub(super) struct Room {
-    /// The share of the load that the runs cause, and not their labs.
-    share: f64,
+    watched_by: WatchedBy,
     under_way: AtomicU32,
     /// The beginning of the current measurement. The run that waits longest holds it.
     since: Mutex<Sample>,
+}
+
+/// How netsplit watches a lab.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum WatchedBy {
+    /// Each look and each write starts a program, so the runs cause the load.
+    Commands,
+    /// netsplit keeps its connections, so the servers cause most of the load.
+    Connections,
+}
+
+/// The shares of the processors' time that were used.
+#[derive(Clone, Copy)]
+struct Load {
+    all: f64,
+    /// By netsplit and its commands.
+    own: f64,
+}
+
+impl Load {
+    /// Returns whether this many runs fit, if `measured` runs have caused this load.
+    fn fits(self, runs: u32, measured: u32, watched_by: WatchedBy) -> bool {
+        let growth = f64::from(runs) / f64::from(measured);
+        match watched_by {
+            WatchedBy::Commands => self.all * growth <= FULL || self.own * growth <= OWN,
+            WatchedBy::Connections => self.all * (1.0 - CALM_SHARE + CALM_SHARE * growth) <= FULL,
+        }
+    }
 }
 
 /// A run that is under way, until this is dropped.
@@ -35,6 +69,7 @@ pub(super) struct Turn<'r>(&'r Room);
 struct Sample {
     at: Instant,
     idle: f64,
+    own: f64,
     all: f64,
 }
 
@@ -46,23 +81,28 @@ impl Sample {
             text.split_whitespace().skip(1).take(8).filter_map(|it| it.parse().ok()).collect();
         // Programs with a low priority give way. Their time is the second number, and idle time the fourth and fifth.
         let idle = [1, 3, 4].iter().filter_map(|place| ticks.get(*place)).sum();
-        Self { at: Instant::now(), idle, all: ticks.iter().sum() }
+        Self { at: Instant::now(), idle, own: own_ticks(), all: ticks.iter().sum() }
     }
 
-    /// Returns the share of the time since an earlier sample in which the processors were busy.
-    fn load_since(self, earlier: Self) -> f64 {
-        if self.all > earlier.all { 1.0 - (self.idle - earlier.idle) / (self.all - earlier.all) } else { 0.0 }
+    fn load_since(self, earlier: Self) -> Load {
+        let ticks = self.all - earlier.all;
+        if ticks <= 0.0 {
+            return Load { all: 0.0, own: 0.0 };
+        }
+        Load { all: 1.0 - (self.idle - earlier.idle) / ticks, own: (self.own - earlier.own) / ticks }
     }
 }
 
-impl Room {
-    pub(super) fn new(share: f64) -> Self {
-        Self { share, under_way: AtomicU32::new(0), since: Mutex::new(Sample::now()) }
-    }
+/// Returns the ticks of this process and of its ended children: the fields 14 to 17 of `proc_pid_stat(5)`.
+fn own_ticks() -> f64 {
+    let text = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    let from_the_third = text.rsplit(')').next().unwrap_or_default().split_whitespace();
+    from_the_third.skip(11).take(4).filter_map(|field| field.parse::<f64>().ok()).sum()
+}
 
-    /// Returns whether this many runs fit, if `measured` runs have caused this load.
-    fn fits(&self, runs: u32, load: f64, measured: u32) -> bool {
-        load * (1.0 - self.share + self.share * f64::from(runs) / f64::from(measured)) <= FULL
+impl Room {
+    pub(super) fn new(watched_by: WatchedBy) -> Self {
+        Self { watched_by, under_way: AtomicU32::new(0), since: Mutex::new(Sample::now()) }
     }
 
     /// Waits until a further run fits, or until `stop` returns true. A single run always fits.
@@ -77,7 +117,7 @@ impl Room {
             }
             if since.at.elapsed() >= WINDOW {
                 let now = Sample::now();
-                if self.fits(under_way + 1, now.load_since(*since), measured.max(under_way)) {
+                if now.load_since(*since).fits(under_way + 1, measured.max(under_way), self.watched_by) {
                     break;
                 }
                 (*since, measured) = (now, under_way);
@@ -102,9 +142,19 @@ mod tests {
 
     #[test]
     fn a_run_begins_if_the_processors_have_room_or_if_it_is_alone() {
-        let (busy, calm) = (Room::new(1.0), Room::new(0.25));
-        assert!(busy.fits(4, 0.6, 3) && !busy.fits(4, 0.75, 3) && !busy.fits(2, 0.5, 1));
-        assert!(calm.fits(4, 0.75, 3) && !calm.fits(5, 0.95, 5));
+        use WatchedBy::{Commands, Connections};
+        for (watched_by, all, own, runs, measured, fits) in [
+            (Commands, 0.6, 0.5, 4, 3, true),
+            (Commands, 0.75, 0.6, 4, 3, false),
+            (Commands, 0.5, 0.4, 2, 1, false),
+            // A server spins.
+            (Commands, 1.0, 0.3, 4, 3, true),
+            (Connections, 0.75, 0.2, 4, 3, true),
+            (Connections, 0.95, 0.2, 5, 5, false),
+        ] {
+            assert_eq!(Load { all, own }.fits(runs, measured, watched_by), fits, "{all}, {own}");
+        }
+        let busy = Room::new(Commands);
         drop(busy.enter(&|| false));
         let _turn = busy.enter(&|| false);
         assert_eq!(busy.under_way.load(Ordering::Relaxed), 1);

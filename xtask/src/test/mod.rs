@@ -13,12 +13,15 @@ use crate::{
     command::{self, ALL_TESTS},
     failure::Failure,
     needs::Group,
-    priority::Raised,
     setup,
 };
 use machine::Machine;
+use netsplit_setup::priority::Raised;
 use parts::{Kind, LONG, Need, PARTS, Part, Stage, Weight, Work, filter};
 use phases::Phases;
+
+/// This nice value has the weight of five sessions, one for each test that runs at a time.
+const NICE: i8 = -7;
 
 /// Run the linters, the unit tests, the simulator, the browser, the cuts, and failovers on labs.
 ///
@@ -196,7 +199,7 @@ impl Plan {
         }
         // These come last and alone: on full processors, clusters miss their own time limits.
         let Some(all) = filter(&clusters) else { return Ok(()) };
-        let _priority = Raised::now();
+        let _priority = Raised::to(NICE);
         labs::removed_after(|| phases.nextest("tests with clusters", &all))
     }
 }

@@ -13,6 +13,8 @@ mod install;
 mod needs;
 pub mod patroni;
 mod postgres;
+#[doc(hidden)]
+pub mod priority;
 pub mod program;
 mod servers;
 mod services;

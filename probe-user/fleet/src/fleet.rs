@@ -146,7 +146,9 @@ impl Fleet {
             let ask = |_, member: &FleetMember| member.ask::<Roles>(Request::Roles, stop);
             let mut leaders = BTreeMap::<_, Vec<_>>::new();
             for own in self.members.these(&self.members.with_machines(), ask) {
-                own?.of_groups
+                let own = own?;
+                roles.groups_on.extend(own.groups_on);
+                own.of_groups
                     .into_iter()
                     .for_each(|(group, node)| leaders.entry(group).or_default().push(node));
             }

@@ -23,7 +23,7 @@ pub use room::too_large;
 pub use targets::Targets;
 
 use std::{
-    collections::{BTreeSet, HashSet},
+    collections::{BTreeMap, BTreeSet, HashSet},
     net::IpAddr,
 };
 
@@ -352,6 +352,7 @@ fn possible_roles(cluster: &Inventory) -> Vec<Roles> {
                 sites: Sites::new(),
                 store_leader: Some(leader.clone()),
                 of_groups: cluster.groups().iter().map(|group| (*group, old_leader.clone())).collect(),
+                groups_on: BTreeMap::new(),
             }));
         }
     }

@@ -322,6 +322,10 @@ pub struct Roles {
     /// The leader of each group that has one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub of_groups: BTreeMap<Word, String>,
+    /// The groups whose data each node has, by the node's name. Only an agent's answer has them.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub groups_on: BTreeMap<String, BTreeSet<Word>>,
     /// The machine that leads etcd. It is missing if etcd was not asked, or gave no clear answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_leader: Option<String>,

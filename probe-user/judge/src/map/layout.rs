@@ -28,7 +28,7 @@ pub struct Machine {
     pub role: MachineRole,
     /// The site that it stands in. `null` if it is in none.
     pub site: Option<String>,
-    /// What else makes it differ from other machines: Patroni's tags, further servers or ports, and the lead of etcd or of a shard.
+    /// What else makes it differ from other machines: Patroni's tags, further servers or ports, its shards, and the lead of etcd or of a shard.
     pub tags: Vec<String>,
     /// Whether netsplit can put rules on it.
     pub is_entered: bool,
@@ -42,6 +42,8 @@ pub struct Machine {
 pub enum MachineRole {
     /// The node that leads. Among peers, the first one.
     Leader,
+    /// A node that leads a shard, but not the first one.
+    ShardLeader,
     /// A standby under Patroni that is not synchronous.
     Standby,
     /// A synchronous standby.
@@ -59,7 +61,7 @@ pub enum MachineRole {
 impl MachineRole {
     pub fn name(self) -> &'static str {
         match self {
-            Self::Leader => "leader",
+            Self::Leader | Self::ShardLeader => "leader",
             Self::Standby => "standby",
             Self::Sync => "sync",
             Self::Follower => "follower",
@@ -129,10 +131,7 @@ impl Layout {
                     .filter(|server| cluster.nodes.iter().any(|other| !other.server.contains_key(server)));
                 own.extend(rare.map(ToString::to_string));
             }
-            // The leader of the first group is the leader.
-            let led =
-                cluster.groups().iter().skip(1).filter(|group| roles.of_groups.get(*group) == Some(name));
-            own.extend(led.map(|group| format!("leads {group}")));
+            own.extend(tags_of_shards(name, roles));
             for (key, value) in tags.get(name).into_iter().flatten().filter(|(_, value)| *value != "false") {
                 own.push(if value == "true" { key.clone() } else { format!("{key}={value}") });
             }
@@ -187,7 +186,7 @@ impl Layout {
 
     /// Returns whether the roles of a policy can name each node. Otherwise a scenario needs their names.
     pub(super) fn has_only_roles(&self) -> bool {
-        let mut nodes = self.0.iter().filter(|it| it.role == MachineRole::Leader || it.role.is_replica());
+        let mut nodes = self.0.iter().filter(|it| it.role.is_node() && it.role != MachineRole::Witness);
         let first = nodes.next().map(|node| &node.tags);
         nodes.all(|node| Some(&node.tags) == first)
             && self.0.iter().all(|it| it.site.is_none() && !it.tags.iter().any(|tag| tag == STORE_LEADER))
@@ -211,7 +210,7 @@ impl Layout {
     /// Returns the role of a machine, and what tells it from others with that role, such as `standby (site b)`.
     pub fn label(&self, place: usize) -> String {
         let machine = &self.0[place];
-        let others = || self.0.iter().filter(|other| other.role == machine.role);
+        let others = || self.0.iter().filter(|other| other.role.name() == machine.role.name());
         let mut marks = Vec::new();
         if others().any(|other| other.site != machine.site) {
             marks.push(
@@ -240,6 +239,10 @@ fn role_of(name: &String, cluster: &Inventory, roles: &Roles) -> MachineRole {
     }
     if roles.leader.as_ref() == Some(name) {
         MachineRole::Leader
+    } else if roles.of_groups.values().any(|leader| leader == name) {
+        MachineRole::ShardLeader
+    } else if roles.groups_on.contains_key(name) {
+        MachineRole::Follower
     } else if roles.without_data.contains(name) || cluster.nodes_with_data().all(|node| node.name != *name) {
         MachineRole::Witness
     } else if roles.sync.contains(name) {
@@ -249,6 +252,17 @@ fn role_of(name: &String, cluster: &Inventory, roles: &Roles) -> MachineRole {
     } else {
         MachineRole::Standby
     }
+}
+
+/// Returns a tag for each shard that a node has. If it has several, further tags say which of them it leads.
+fn tags_of_shards(node: &String, roles: &Roles) -> Vec<String> {
+    let Some(shards) = roles.groups_on.get(node) else { return Vec::new() };
+    let mut tags: Vec<_> = shards.iter().map(|shard| format!("shard {shard}")).collect();
+    if shards.len() > 1 {
+        let led = shards.iter().filter(|shard| roles.of_groups.get(*shard) == Some(node));
+        tags.extend(led.map(|shard| format!("leads {shard}")));
+    }
+    tags
 }
 
 /// Returns the stores and proxies of which the inventory has only an address.

@@ -310,3 +310,25 @@ fn nodes_with_other_servers_or_other_ports_are_not_interchangeable() {
     cluster.nodes[2].server.extend([voter]);
     assert_eq!(layout(&cluster, &roles).label(2), "follower (voter)");
 }
+
+#[test]
+fn a_leader_is_cut_from_its_own_follower_in_each_shard() {
+    let mut cluster = made_up_system::cluster();
+    let node = |number| Node::new(&format!("n{number}"), Target::Local, [10, 0, 0, number].into());
+    cluster.nodes = (1..=7).map(node).collect();
+    let mut roles = Roles::led_by(Some("n1"));
+    roles.without_data = ["n2", "n3", "n4", "n6", "n7"].map(str::to_owned).into();
+    for (shard, leader, follower) in [("x", "n1", "n5"), ("y", "n2", "n6"), ("z", "n3", "n4")] {
+        let shard = shard.parse().unwrap();
+        roles.of_groups.insert(shard, leader.to_owned());
+        roles.groups_on.extend([leader, follower].map(|node| (node.to_owned(), [shard].into())));
+    }
+    let survey = survey_of(layout(&cluster, &roles), Vec::new());
+    let (shapes, machines) = (survey.cuts(Tier::Links).shapes, &survey.machines);
+    let titles: Vec<_> = shapes.iter().map(|shape| shape.in_words(machines)).collect();
+    for shard in ["x", "y", "z"] {
+        assert!(titles.contains(&format!("leader (shard {shard}) ✂ follower (shard {shard})")), "{titles:?}");
+    }
+    assert_eq!(machines.words(), ["n1", "n2", "n3", "n5", "n6", "n4", "n7"]);
+    assert_eq!(machines.label(6), "witness");
+}

@@ -74,12 +74,19 @@ impl Observed for Commands<'_> {
     }
 
     fn roles(&self) -> Result<Roles, ObserveError> {
-        let all = at_once(self.0.by_group(), |group| Roles::said_by(&node_roles(&group)));
-        let leaders =
-            self.0.groups().iter().zip(&all).filter_map(|(name, roles)| Some((*name, roles.leader.clone()?)));
-        let mut first = all.first().cloned().unwrap_or_default();
-        first.of_groups = leaders.collect();
-        Ok(first)
+        let answers = at_once(self.0.by_group(), |group| node_roles(&group));
+        let mut roles = answers.first().map(Roles::said_by).unwrap_or_default();
+        for (group, answer) in self.0.groups().iter().zip(answers) {
+            if let Some(leader) = Roles::said_by(&answer).leader {
+                roles.of_groups.insert(*group, leader);
+            }
+            for (node, role) in answer {
+                if matches!(role, NodeRole::Leader | NodeRole::Follower | NodeRole::Peer) {
+                    roles.groups_on.entry(node).or_default().insert(*group);
+                }
+            }
+        }
+        Ok(roles)
     }
 
     fn start(

@@ -194,7 +194,8 @@ pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
     remarks
 }
 
-/// Returns the cuts of one flow in groups with the same result. The actions of each group have a name, unless all cuts agree.
+/// Groups the cuts of one flow by their result. Returns the words of each group, and its first cut. The words name the actions, unless all
+/// cuts agree.
 pub(super) fn by_result<'c>(cuts: &[&'c CutResult]) -> Vec<(String, &'c CutResult)> {
     let mut groups: Vec<Vec<&CutResult>> = Vec::new();
     let result = |cut: &CutResult| {
@@ -209,11 +210,18 @@ pub(super) fn by_result<'c>(cuts: &[&'c CutResult]) -> Vec<(String, &'c CutResul
             None => groups.push(vec![cut]),
         }
     }
-    if let [only] = &groups[..] {
-        return vec![(String::new(), only[0])];
-    }
     let named = |group: &Vec<&'c CutResult>| {
-        (group.iter().map(|cut| action_name(cut.action)).collect::<Vec<_>>().join(", ") + ": ", group[0])
+        let mut words = of_cut(group[0]);
+        if words.contains(|letter: char| letter.is_ascii_digit())
+            && group.iter().any(|cut| of_cut(cut) != words)
+        {
+            words = format!("{words} (figure of {})", action_name(group[0].action));
+        }
+        if groups.len() > 1 {
+            let actions: Vec<_> = group.iter().map(|cut| action_name(cut.action)).collect();
+            words = format!("{}: {words}", actions.join(", "));
+        }
+        (words, group[0])
     };
     groups.iter().map(named).collect()
 }

@@ -288,8 +288,13 @@ pub(super) fn partition(layout: &Layout, cut: &CutResult) -> Markup {
         End::Machine(place) => {
             let machine = &layout.0[place];
             let among = layout.label_among(place, &cut.shape.links(layout));
+            // There is no room for tags. The large drawing has them beside the machine's name.
             let short = among.split(" (").next().unwrap_or_default();
-            machine.site.as_ref().map_or_else(|| short.to_owned(), |site| format!("{short} {site}"))
+            match &machine.site {
+                Some(site) => format!("{short} {site}"),
+                None if short != among => format!("{short} {}", crate::page::shortened(&machine.name, 8)),
+                None => among,
+            }
         }
         other => layout.end_in_words(other),
     };

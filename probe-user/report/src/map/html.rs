@@ -121,9 +121,9 @@ fn card(result: &MapResult, cut: &CutResult, cuts: &[&CutResult]) -> Markup {
             (drawing::partition(&result.machines, cut))
             div {
                 h3 { (cut.title) }
-                @for (actions, cut) in cell::by_result(cuts) {
+                @for (words, cut) in cell::by_result(cuts) {
                     @let grade = Grade::of(cut);
-                    p.result { span class={ "grade " (grade.class()) } { (grade.sign()) } " " (actions) (cell::of_cut(cut)) }
+                    p.result { span class={ "grade " (grade.class()) } { (grade.sign()) } " " (words) }
                     @if let Some((run, outcome)) = cut.worst_run() && grade.is_harm() {
                         @for reason in &outcome.reasons { p { (code(reason)) } }
                         @for advice in &outcome.advice { p.advice { code { (advice.setting) } " " (code(&advice.effect)) } }

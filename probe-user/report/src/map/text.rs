@@ -71,9 +71,9 @@ fn flow_lines(result: &MapResult, paint: Paint, width: u16) -> Vec<String> {
         if rows.len() + groups.len() > MOST_FLOW_LINES {
             break;
         }
-        for (index, (actions, cut)) in groups.into_iter().enumerate() {
+        for (index, (words, cut)) in groups.into_iter().enumerate() {
             let title = if index == 0 { row.title() } else { "" };
-            rows.push((Grade::of(cut), title.to_owned(), format!("{actions}{}", cell::of_cut(cut))));
+            rows.push((Grade::of(cut), title.to_owned(), words));
         }
         rest = others;
     }

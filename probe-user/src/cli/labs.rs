@@ -18,6 +18,7 @@ use netsplit_judge::{
 };
 use netsplit_lab::{Lab, LabError, LabName, Options, Settings};
 use netsplit_model::{
+    agent::Connection,
     causes::Failure,
     cluster::{Healed, Inventory, InventoryFile, Sites, lab_setting},
     events::Event,
@@ -158,6 +159,12 @@ impl<'s> Labs<'s> {
         })
     }
 
+    fn on_main<T>(&self, look: impl FnOnce(&Cluster<'_>) -> Result<T, Failure>) -> Result<T, Failure> {
+        let connect = &HostConnector { sites: self.sites(&LabNeeds::default()) };
+        let inventory = self.main().ok_or("there is no cluster")?;
+        look(&Cluster { inventory, connect, cutting: &self.cutting })
+    }
+
     fn lab(&self, cluster: &LabNeeds) -> Option<&Lab> {
         match &self.main {
             Some(Main { lab, .. }) if *cluster == LabNeeds::default() => lab.as_ref(),
@@ -263,16 +270,16 @@ impl ClusterPool for Labs<'_> {
 
 impl MapPool for Labs<'_> {
     fn layout(&self) -> Result<Layout, Failure> {
-        let connect = &HostConnector { sites: self.sites(&LabNeeds::default()) };
-        let inventory = self.main().ok_or("there is no cluster")?;
-        map::layout_now(&Cluster { inventory, connect, cutting: &self.cutting }, self.stop)
+        self.on_main(|cluster| map::layout_now(cluster, self.stop))
+    }
+
+    fn connections(&self) -> Result<Vec<Connection>, Failure> {
+        self.on_main(|cluster| map::connections_now(cluster, self.stop))
     }
 
     fn survey(&mut self, what: Surveyed, tell: &mut dyn FnMut(&str)) -> Result<Survey, Failure> {
         self.used.push(LabNeeds::default());
-        let connect = &HostConnector { sites: self.sites(&LabNeeds::default()) };
-        let inventory = self.main().ok_or("there is no cluster")?;
-        map::survey(&Cluster { inventory, connect, cutting: &self.cutting }, what, self.stop, tell)
+        self.on_main(|cluster| map::survey(cluster, what, self.stop, tell))
     }
 }
 

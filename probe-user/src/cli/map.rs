@@ -46,7 +46,7 @@ const BUSY_PACE: Duration = Duration::from_millis(700);
 /// Find out which connections a cluster needs, and which partial partitions it survives.
 ///
 /// netsplit watches who connects to whose port, in calm times and through a failover. Then it tries each kind of connection by drop,
-/// reject and reset, and each set of one machine's links. It repeats each cut that does harm. The map's directory has a page, a scenario
+/// reject and reset, and each set of one machine's links. It repeats each cut that does harm or causes a failover. The map's directory has a page, a scenario
 /// for each cut, and the directory of each run.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \

@@ -251,6 +251,9 @@ impl Shape {
             Self::Links(links) => links,
         };
         let Some(own) = centre(links) else {
+            if links.len() == layout.links().len() {
+                return "each machine ✂ all others".to_owned();
+            }
             let label = |place: &usize| layout.label_among(*place, links);
             let each = links.iter().map(|(one, other)| format!("{} ✂ {}", label(one), label(other)));
             return each.collect::<Vec<_>>().join("; ");

@@ -49,6 +49,7 @@ pub enum End {
 
 /// A flow, and how netsplit saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts, and fields of JSON")]
 pub struct SeenFlow {
     /// The kind of connection.
     #[serde(flatten)]
@@ -59,11 +60,18 @@ pub struct SeenFlow {
     pub to_localhost: bool,
     /// Whether it goes to another address of the machine.
     pub to_other_address: bool,
+    /// Whether the roles do not decide who opens it: of two interchangeable machines, only one had connected to the other's port.
+    #[serde(default)]
+    pub can_turn: bool,
 }
 
 impl Flow {
     pub fn is_on_lo(self) -> bool {
         self.from == self.to
+    }
+
+    pub(super) fn is_between_machines(self) -> bool {
+        matches!((self.from, self.to), (End::Machine(one), End::Machine(other)) if one != other)
     }
 
     /// Returns the flow between the first machines of the same classes.
@@ -152,7 +160,28 @@ impl<'f> Flows<'f> {
                     only_in_a_failover,
                     to_localhost,
                     to_other_address: !to_localhost,
+                    can_turn: false,
                 });
+            }
+        }
+        if phase == Phase::Quiet {
+            self.mark_those_that_can_turn(&self.open(connections));
+        }
+    }
+
+    /// Returns the flows of connections that were seen while netsplit sent nothing, each between its own machines.
+    pub(super) fn open(&self, connections: &[Connection]) -> BTreeSet<Flow> {
+        self.of_the_cluster(Phase::Quiet, connections).map(|(flow, _)| flow).collect()
+    }
+
+    fn mark_those_that_can_turn(&mut self, open: &BTreeSet<Flow>) {
+        for flow in open.iter().filter(|flow| flow.protocol == Transport::Tcp) {
+            let back = Flow { from: flow.to, to: flow.from, ..*flow };
+            if open.contains(&back) || back.representative(self.layout) != flow.representative(self.layout) {
+                continue;
+            }
+            for seen in self.seen.iter_mut().filter(|seen| seen.flow.is_between_machines()) {
+                seen.can_turn |= (seen.flow.port, seen.flow.protocol) == (flow.port, flow.protocol);
             }
         }
     }

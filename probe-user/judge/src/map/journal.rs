@@ -98,6 +98,10 @@ impl MapTrial {
         self.outcome.as_ref().filter(|outcome| outcome.is_decided())
     }
 
+    pub(super) fn has_harm(&self) -> bool {
+        self.decided().is_some_and(|outcome| !outcome.harm.is_empty())
+    }
+
     /// Returns why the run does not show what its cut does.
     pub fn doubt(&self) -> Option<&str> {
         self.error.as_deref().or_else(|| self.outcome.as_ref()?.doubt.as_deref())

@@ -4,6 +4,7 @@
 //! symmetry. A run tries a cut, and [`Outcome`] says what came of it. The next run and the [`MapResult`] are functions of the journal.
 
 mod cuts;
+mod direction;
 mod flows;
 mod journal;
 mod layout;
@@ -27,4 +28,4 @@ pub use result::{CutResult, MapResult, TierResult};
 pub use runner::{MapError, MapListener, MapNotice, MapPool, check, list, run};
 pub use scenario::{LeaderIs, Times, action_name};
 pub use sets::Link;
-pub use survey::{Surveyed, layout_now, survey};
+pub use survey::{Surveyed, connections_now, layout_now, survey};

@@ -17,7 +17,7 @@ use netsplit_model::{
     cluster::Inventory,
     events::Watched,
 };
-use netsplit_record::{Accepted, Figure, Figures};
+use netsplit_record::{Accepted, Figure, Figures, WRITE_PAUSE};
 
 /// More outages than these in one run are harm, however short each is.
 pub(super) const MOST_OUTAGES: u8 = 3;
@@ -49,7 +49,7 @@ pub enum MapHarm {
 pub struct Outcome {
     /// The harms that netsplit saw, the worst first.
     pub harm: Vec<MapHarm>,
-    /// Why a run without harm does not show that the cluster survives. Missing if it shows that, or if there was harm.
+    /// Why the run does not show what its cut does. Missing if it shows that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub doubt: Option<String>,
     /// Whether the inventory's `[accept]` allows all these harms.
@@ -115,6 +115,7 @@ impl Outcome {
             (MapHarm::StaleReads, is_stale),
         ];
         let harm: Vec<_> = seen.into_iter().filter(|(_, is_seen)| *is_seen).map(|(harm, _)| harm).collect();
+        let is_idle = result.cuts.iter().all(|rule| rule.packets == rule.of_probes);
         let (mut reasons, mut advice) = (Vec::new(), Vec::<Advice>::new());
         for (because, changes) in harm.iter().flat_map(|harm| explain(*harm, result)) {
             if !reasons.contains(&because) {
@@ -127,10 +128,14 @@ impl Outcome {
             }
         }
         Self {
-            doubt: if harm.is_empty() { doubt(result, &limits, !hit.is_empty()) } else { None },
+            doubt: if harm.is_empty() {
+                doubt(result, &limits, !hit.is_empty())
+            } else {
+                other_cause(&harm, result, is_idle)
+            },
             is_accepted: harm.iter().all(|harm| allows(&cluster.accept, *harm, figures)),
             has_failover: result.metrics.new_leader_s.is_some(),
-            is_idle: result.cuts.iter().all(|rule| rule.packets == rule.of_probes),
+            is_idle,
             harm,
             outage_reaches_the_end,
             figures: figures.clone(),
@@ -142,6 +147,17 @@ impl Outcome {
     /// Returns whether the run shows what the cut does.
     pub fn is_decided(&self) -> bool {
         self.doubt.is_none()
+    }
+
+    /// Returns the longest time in seconds for which the applications or one place could not write.
+    pub(super) fn longest_wait(&self) -> f64 {
+        let of_places = self.figures.places.iter().map(|place| place.stranded);
+        of_places.chain(self.figures.outage.value).fold(0.0, f64::max)
+    }
+
+    /// Returns whether nothing happened that could end worse another time.
+    pub(super) fn is_calm(&self) -> bool {
+        self.harm.is_empty() && !self.has_failover && self.longest_wait() < WRITE_PAUSE.as_secs_f64()
     }
 }
 
@@ -181,6 +197,24 @@ fn doubt(result: &RunResult, limits: &Limits, has_hit_a_place: bool) -> Option<S
     limits.stale_reads?;
     let stale = result.figures.stale_reads.as_ref().filter(is_open)?;
     Some(format!("whether reads were stale is unknown: {}", stale.rests_on))
+}
+
+/// Returns why something else than the cut may have done this harm. A busy machine makes clients wait, too. It is no excuse for lost
+/// writes or two primaries.
+fn other_cause(harm: &[MapHarm], result: &RunResult, is_idle: bool) -> Option<String> {
+    if harm.contains(&MapHarm::LostWrites) || harm.contains(&MapHarm::SplitBrain) {
+        return None;
+    }
+    let has_only_short_outages =
+        harm == [MapHarm::LongOutage] && result.figures.outage.accepted != Accepted::No;
+    let why = if is_idle {
+        "the cluster did not serve all clients, although the cut hit none of its packets"
+    } else if has_only_short_outages && has_gap_of_a_client(result) {
+        "writes stopped several times, but a client also had trouble of its own"
+    } else {
+        return None;
+    };
+    Some(format!("{why}; the machine may have been too busy"))
 }
 
 fn has_gap_of_a_client(result: &RunResult) -> bool {
@@ -251,12 +285,41 @@ fn explain(harm: MapHarm, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
         }
         MapHarm::Stranded => {
             let stranded = figures.places.iter().filter(|place| place.stranded > 0.0);
-            let names: Vec<_> = stranded.map(|place| place.name.as_str()).collect();
+            let names: Vec<_> =
+                stranded.map(|place| format!("at {} for {:.0} s", place.name, place.stranded)).collect();
             plain(Some(format!(
-                "Clients at {} could not write, while those in another place could",
+                "In this run, clients could not write {}, while those in another place could",
                 names.join(", ")
             )))
         }
         MapHarm::StaleReads => plain(figures.stale_reads.as_ref().map(|figure| figure.rests_on.clone())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::events::GapCause;
+    use netsplit_record::{app, story::Story};
+    use netsplit_scenario::Scenario;
+
+    #[test]
+    fn waits_on_a_busy_machine_are_no_harm_of_the_cut() {
+        let scenario =
+            Scenario::parse("s.toml", "s", "title = 't'\nexpect = []\n[[step]]\nwait = '1s'").unwrap();
+        for (harm, is_idle, is_slow, is_in_doubt) in [
+            (MapHarm::Stranded, true, false, true),
+            (MapHarm::Stranded, false, true, false),
+            (MapHarm::LongOutage, false, true, true),
+            (MapHarm::LongOutage, false, false, false),
+            (MapHarm::LostWrites, true, true, false),
+        ] {
+            let mut story = Story::healthy().applied(0.0, "pg1").writing(-8.0, 30.0);
+            if is_slow {
+                story = story.gap(5.0, Some(10.0), GapCause::Client, &app());
+            }
+            let result = RunResult::of("1", &scenario, &story.over(31.0, 1, None).events);
+            assert_eq!(other_cause(&[harm], &result, is_idle).is_some(), is_in_doubt, "{harm:?}");
+        }
     }
 }

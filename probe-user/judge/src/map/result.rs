@@ -36,7 +36,7 @@ pub struct MapResult {
     pub flows: Vec<SeenFlow>,
     /// Whether netsplit watched a failover. If not, `flows` lacks those that only a failover has.
     pub has_seen_a_failover: bool,
-    /// The tiers that were finished: each of their cuts was tried, and each harm was tried again.
+    /// The tiers that were finished: each of their cuts was tried, and each harm, failover or wait was tried again.
     pub complete: Vec<Tier>,
     /// What is left of each tier.
     pub tiers: Vec<TierResult>,
@@ -181,9 +181,13 @@ impl CutResult {
         self.harm.as_ref().is_some_and(Vec::is_empty)
     }
 
-    /// Returns the run that shows the worst harm, and among those the most harms.
+    /// Returns the run that shows the worst harm, and among those the most harms. Without harm, that with the longest wait.
     pub fn worst_run(&self) -> Option<(&MapTrial, &Outcome)> {
         let decided = self.runs.iter().filter_map(|run| Some((run, run.decided()?)));
+        if self.is_survived() {
+            return decided
+                .max_by(|(_, one), (_, other)| one.longest_wait().total_cmp(&other.longest_wait()));
+        }
         decided
             .min_by_key(|(_, it)| (it.harm.is_empty(), it.harm.first().copied(), usize::MAX - it.harm.len()))
     }

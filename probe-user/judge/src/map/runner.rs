@@ -12,6 +12,7 @@ use toml_edit::Value;
 use super::{
     End, Flow, JOURNAL, Layout, MapHarm, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Shape,
     Survey, Surveyed, Tier,
+    flows::Flows,
     journal::{last_settings, surveyed},
     outcome::{Limits, MOST_OUTAGES},
     read_journal,
@@ -29,6 +30,7 @@ use crate::{
 };
 use netsplit_model::{
     accept::Accept,
+    agent::Connection,
     causes::{Failure, in_a_line},
     clock::sleep,
     cluster::{Inventory, Server},
@@ -42,10 +44,18 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// How often a map tries to give the machines of a lab their first roles again. A new lab has them by chance.
 const MOST_ALIGNMENTS: usize = 20;
 
+/// How many new labs a run tries, to find one in which its connection has the direction of the survey.
+const MOST_NEW_LABS: usize = 4;
+
+const TURNED: &str = "the cut hit nothing, because the other node had opened the connection this time";
+
 /// The clusters of one worker, which a map can also watch.
 pub trait MapPool: ClusterPool {
     /// Returns the machines of the main cluster, with their roles now.
     fn layout(&self) -> Result<Layout, Failure>;
+
+    /// Returns the connections that are open in the main cluster now.
+    fn connections(&self) -> Result<Vec<Connection>, Failure>;
 
     /// Watches who connects to whom in the main cluster. `tell` gets what netsplit does meanwhile.
     fn survey(&mut self, what: Surveyed, tell: &mut dyn FnMut(&str)) -> Result<Survey, Failure>;
@@ -216,6 +226,29 @@ impl<'m> Map<'m> {
         self.settings.for_s.map_or(Duration::MAX, Duration::from_secs).saturating_sub(self.began.elapsed())
     }
 
+    /// Returns the machines for a trial, and its cut on them. There is no such cut if the connection of its flow goes the other way.
+    fn aim(&self, pool: &mut dyn MapPool, trial: &MapTrial) -> Result<(Layout, Option<Shape>), NoOutcome> {
+        let (main, not_ready) =
+            (LabNeeds::default(), |error: Failure| Cause::NotReady.with(in_a_line(&*error)));
+        let mut new_labs = 0;
+        loop {
+            let layout = self.align(pool, &trial.directory)?;
+            let (flow, action, cluster) = match (&trial.shape, pool.inventory(&main)) {
+                (Shape::Flow(flow, action), Some(cluster)) if self.survey.can_turn(*flow) => {
+                    (*flow, *action, cluster)
+                }
+                (shape, _) => return Ok((layout, Some(shape.clone()))),
+            };
+            let open = Flows::new(cluster, &layout, None).open(&pool.connections().map_err(not_ready)?);
+            let shape = flow.among(&open, &layout).map(|flow| Shape::Flow(flow, action));
+            if shape.is_some() || !pool.is_ours() || new_labs == MOST_NEW_LABS {
+                return Ok((layout, shape));
+            }
+            pool.make(&main).map_err(not_ready)?;
+            new_labs += 1;
+        }
+    }
+
     /// Waits until the machines have roles as in the survey, and returns them. A failover can have moved the lead to a machine with another
     /// site or other tags. Then Patroni is asked to move it back, or a lab is replaced.
     fn align(&self, pool: &mut dyn MapPool, id: &str) -> Result<Layout, NoOutcome> {
@@ -313,10 +346,11 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         pool: &mut (dyn MapPool + 'p),
         trial: &MapTrial,
     ) -> Result<(Outcome, String), NoOutcome> {
-        let layout = &self.align(pool, &trial.directory)?;
+        let (layout, aimed) = &self.aim(pool, trial)?;
+        let shape = aimed.as_ref().unwrap_or(&trial.shape);
         let cluster = pool.inventory(&LabNeeds::default()).cloned();
         let cluster = cluster.ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
-        let cut = CutScenario { survey: self.survey, shape: &trial.shape, layout, times: trial.times };
+        let cut = CutScenario { survey: self.survey, shape, layout, times: trial.times };
         let run = TrialRun {
             scenario: &cut.text("", None),
             accept: &cluster.accept,
@@ -335,7 +369,10 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
             }
             _ => None,
         };
-        let outcome = Outcome::of(&result, &cluster, trial.times, cut_inside);
+        let mut outcome = Outcome::of(&result, &cluster, trial.times, cut_inside);
+        if aimed.is_none() && outcome.is_idle && outcome.harm.is_empty() {
+            outcome.doubt = Some(TURNED.to_owned());
+        }
         // With these limits, the scenario fails as long as the cut does this harm.
         let (limits, mut more) = (Limits::of(&cluster, trial.times), Vec::new());
         if outcome.harm.contains(&MapHarm::Stranded) {

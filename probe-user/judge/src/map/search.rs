@@ -2,7 +2,10 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use super::{MapJournalEntry, MapSettings, MapTrial, Shape, Survey, Tier, Times, cuts::TierCuts};
+use super::{
+    MapJournalEntry, MapSettings, MapTrial, Shape, Survey, Tier, Times, cuts::TierCuts,
+    journal::last_settings,
+};
 
 /// How many runs of a cut may show nothing, each time that a map begins or continues.
 const MOST_DOUBTS: usize = 3;
@@ -29,10 +32,10 @@ pub(super) struct Runs {
 }
 
 impl Runs {
-    /// Returns whether the cut has the runs that it needs: one without harm, or else two.
+    /// Returns whether the cut has the runs that it needs: a calm one, or else two.
     fn is_settled(&self) -> bool {
         let decided: Vec<_> = self.trials.iter().filter_map(MapTrial::decided).collect();
-        decided.len() > 1 || decided.first().is_some_and(|only| only.harm.is_empty())
+        decided.len() > 1 || decided.first().is_some_and(|only| only.is_calm())
     }
 
     fn needs_a_run(&self) -> bool {
@@ -49,10 +52,14 @@ impl Search {
     pub(super) fn of(survey: &Survey, entries: &[MapJournalEntry]) -> Self {
         let mut search =
             Self { tiers: Tier::EACH.map(|tier| (tier, survey.cuts(tier))).into(), runs: HashMap::new() };
+        let hold_s = last_settings(entries).map_or(0, |settings| settings.times.hold_s);
         for entry in entries {
             match entry {
                 MapJournalEntry::Begun { .. } => search.runs.values_mut().for_each(|runs| runs.doubts = 0),
-                MapJournalEntry::Tried(trial) => search.end((**trial).clone()),
+                // A map can go on with longer cuts. Of a shorter cut, only its harm still holds.
+                MapJournalEntry::Tried(trial) if trial.times.hold_s >= hold_s || trial.has_harm() => {
+                    search.end((**trial).clone());
+                }
                 _ => {}
             }
         }

@@ -48,6 +48,12 @@ pub fn layout_now(cluster: &Cluster<'_>, stop: &StopCheck<'_>) -> Result<Layout,
     Ok(layout_by(&*agent, &Cluster { inventory: &inventory, ..*cluster }, stop)?.0)
 }
 
+/// Returns the connections that are open now.
+pub fn connections_now(cluster: &Cluster<'_>, stop: &StopCheck<'_>) -> Result<Vec<Connection>, Failure> {
+    let agent = cluster.connect.connect(&cluster.connect.locate(cluster.inventory)?, EventSink::discard())?;
+    Ok(agent.call(Request::Connections(Duration::ZERO), stop)?)
+}
+
 fn layout_by(
     agent: &dyn Agent,
     cluster: &Cluster<'_>,

@@ -235,6 +235,7 @@ fn a_scenario_cuts_the_same_kinds_of_machines_whichever_node_leads() {
         only_in_a_failover: false,
         to_localhost: false,
         to_other_address: true,
+        can_turn: false,
     };
     let [leader, proxy] = [0, 5].map(End::Machine);
     let outside = End::Outside("10.0.0.53".parse().unwrap());
@@ -331,4 +332,34 @@ fn a_leader_is_cut_from_its_own_follower_in_each_shard() {
     }
     assert_eq!(machines.words(), ["n1", "n2", "n3", "n5", "n6", "n4", "n7"]);
     assert_eq!(machines.label(6), "witness");
+}
+
+#[test]
+fn a_cut_follows_a_connection_that_the_higher_address_opens() {
+    let cluster = made_up_system::cluster();
+    let between = |from: usize, to: usize, port| {
+        let (from, to) = (&cluster.nodes[from], &cluster.nodes[to]);
+        seen(&from.name, Side::Client, &from.address.to_string(), &format!("{}:{port}", to.address))
+    };
+    let mut connections = Vec::from([(1, 0), (2, 0), (2, 1)].map(|(from, to)| between(from, to, 4321)));
+    connections.extend([between(1, 2, 7000), between(2, 1, 7000)]);
+    let led_by = |place: usize| layout(&cluster, &Roles::led_by(Some(&cluster.nodes[place].name)));
+    let first = led_by(0);
+    let mut flows = Flows::new(&cluster, &first, None);
+    flows.add(Phase::Quiet, &connections);
+    let survey = survey_of(first.clone(), flows.into_sorted());
+    assert!(survey.flows.iter().all(|seen| survey.can_turn(seen.flow) == (seen.flow.port == 4321)));
+
+    let to_leader = survey.flows[0].flow;
+    let from_everyone = Flow { from: End::Everyone, ..to_leader };
+    assert_eq!(to_leader.in_words(&first), "follower → leader:4321");
+    assert!(survey.can_turn(from_everyone));
+    let under = |leader, flow: Flow| {
+        let now = led_by(leader);
+        flow.among(&Flows::new(&cluster, &now, None).open(&connections), &now)
+    };
+    assert_eq!(under(1, to_leader), Some(Flow { from: End::Machine(2), ..to_leader }));
+    assert_eq!(under(1, from_everyone), Some(from_everyone));
+    assert_eq!([under(2, to_leader), under(2, from_everyone)], [None, None]);
+    assert_eq!(to_leader.among(&BTreeSet::new(), &first), Some(to_leader));
 }

@@ -88,24 +88,14 @@ pub(super) fn of_cut(cut: &CutResult) -> String {
 pub fn of_run(run: &MapTrial) -> String {
     match run.decided() {
         Some(outcome) => of_outcome(outcome),
-        None => format!("unknown: {}", shortened(run.doubt().unwrap_or_default(), 200)),
+        None => format!("unknown: {}", shortened(run.doubt().unwrap_or_default(), 400)),
     }
 }
 
 fn of_outcome(outcome: &Outcome) -> String {
     let figures = &outcome.figures;
     if outcome.harm.is_empty() {
-        return if outcome.has_failover {
-            format!("failover, {}", outages(outcome))
-        } else if has_pause(outcome) {
-            format!("pause, {}", outages(outcome))
-        } else if let Some(stale) = old_reads(outcome) {
-            format!("reads are {} old", seconds(stale))
-        } else if outcome.is_idle {
-            "harmless (idle)".to_owned()
-        } else {
-            "harmless".to_owned()
-        };
+        return of_survival(outcome);
     }
     let word = |harm: &MapHarm| match harm {
         MapHarm::LostWrites => match figures.lost_writes.value {
@@ -123,6 +113,34 @@ fn of_outcome(outcome: &Outcome) -> String {
     };
     let words = outcome.harm.iter().map(word).collect::<Vec<_>>().join(", ");
     if outcome.is_accepted { format!("{words} (accepted)") } else { words }
+}
+
+/// Returns what clients met under a cut that the cluster survived.
+fn of_survival(outcome: &Outcome) -> String {
+    let mut met = Vec::new();
+    if outcome.has_failover {
+        met.push(format!("failover, {}", outages(outcome)));
+    } else if has_pause(outcome) {
+        met.push(format!("pause, {}", outages(outcome)));
+    } else if let Some(stale) = old_reads(outcome) {
+        met.push(format!("reads are {} old", seconds(stale)));
+    }
+    met.extend(waiting_place(outcome));
+    if met.is_empty() {
+        return if outcome.is_idle { "harmless (idle)" } else { "harmless" }.to_owned();
+    }
+    met.join("; ")
+}
+
+/// Says that a place could not write while others could: for a short time, or because the cut hit the place itself.
+fn waiting_place(outcome: &Outcome) -> Option<String> {
+    let figures = &outcome.figures;
+    if let Some(stranded) = &figures.stranded
+        && stranded.value > Some(0.0)
+    {
+        return Some(format!("a place waits {}", seconds(stranded)));
+    }
+    figures.places.iter().any(|place| place.cut_off > 0.0).then(|| "a place is cut off".to_owned())
 }
 
 /// Returns the time without writes: that of the one outage, or of all together.
@@ -181,11 +199,8 @@ pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
     {
         remarks.push(format!("reads were {} old", seconds(stale)));
     }
-    if let Some(stranded) = &figures.stranded
-        && stranded.value > Some(0.0)
-        && !outcome.harm.contains(&MapHarm::Stranded)
-    {
-        remarks.push(format!("one place could not write for {}", seconds(stranded)));
+    if !outcome.harm.is_empty() && !outcome.harm.contains(&MapHarm::Stranded) {
+        remarks.extend(waiting_place(outcome));
     }
     let hung = figures.uncounted.iter().filter_map(|met| met.outage).reduce(f64::max);
     if let Some(hung) = hung {
@@ -199,10 +214,11 @@ pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
 pub(super) fn by_result<'c>(cuts: &[&'c CutResult]) -> Vec<(String, &'c CutResult)> {
     let mut groups: Vec<Vec<&CutResult>> = Vec::new();
     let result = |cut: &CutResult| {
-        let calm =
-            cut.worst_run().map(|(_, outcome)| outcome).filter(|it| it.harm.is_empty() && !it.has_failover);
-        let traces = calm.map(|outcome| (has_pause(outcome), old_reads(outcome).is_some()));
-        (cut.harm.clone(), Grade::of(cut), traces, cut.runs_differ, cut.runs.is_empty())
+        let survived = cut.worst_run().map(|(_, outcome)| outcome).filter(|it| it.harm.is_empty());
+        let calm = survived.filter(|outcome| !outcome.has_failover);
+        let a_place_waits = survived.and_then(waiting_place).is_some();
+        let traces = calm.map(|outcome| (has_pause(outcome), old_reads(outcome).is_some(), outcome.is_idle));
+        (cut.harm.clone(), Grade::of(cut), traces, a_place_waits, cut.runs_differ, cut.runs.is_empty())
     };
     for cut in cuts {
         match groups.iter_mut().find(|group| result(group[0]) == result(cut)) {
@@ -228,6 +244,7 @@ pub(super) fn by_result<'c>(cuts: &[&'c CutResult]) -> Vec<(String, &'c CutResul
 
 /// Returns whether the actions that were tried on one flow had different results.
 pub(super) fn actions_differ(cuts: &[&CutResult]) -> bool {
-    let known: Vec<_> = cuts.iter().copied().filter(|cut| cut.harm.is_some()).collect();
+    let has_hit = |cut: &&CutResult| cut.worst_run().is_some_and(|(_, outcome)| !outcome.is_idle);
+    let known: Vec<_> = cuts.iter().copied().filter(has_hit).collect();
     by_result(&known).len() > 1
 }

@@ -73,7 +73,7 @@ fn table_of_flows(result: &MapResult, flows: &[FlowRow<'_>]) -> Markup {
     };
     html! {
         div.cells.actions { (table("The flows, and each action", &["Who connects to whom", "drop", "reject", "reset"], &rows)) }
-        p.quiet { (summary::SCOPE) " " code { "*" } " is everyone, the machine itself included. A time is the longest in which clients could not write." }
+        p.quiet { (summary::scope(result).join(" ")) " " code { "*" } " is everyone, the machine itself included. A time is the longest in which clients could not write." }
         @if summary::has_idle(result) { p.quiet { (summary::IDLE) } }
     }
 }
@@ -99,7 +99,7 @@ fn result_cell(cut: &CutResult) -> Markup {
                 small {
                     @for remark in cell::remarks(outcome) { (remark) " · " }
                     @for other in cut.runs.iter().filter(|other| other.has_begun && other.directory != run.directory) {
-                        a href=(link(&other.directory, "report.html")) title=(cell::of_run(other)) { "run " (other.directory) } " · "
+                        a href=(link(&other.directory, "report.html")) title=(cell::of_run(other)) { "also run " (other.directory) } " · "
                     }
                     a href=(scenario_link(cut)) { "scenario" }
                 }

@@ -1,6 +1,6 @@
 //! What every format says of a map.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use super::cell::{self, Grade};
 use crate::system::tested;
@@ -123,7 +123,25 @@ pub(super) fn caveat(result: &MapResult) -> Option<&'static str> {
     }
 }
 
-pub(super) const SCOPE: &str = "A cut hits one machine of its kind. Flows are only those of TCP and UDP.";
+/// Says what the map leaves out.
+pub(super) fn scope(result: &MapResult) -> Vec<String> {
+    let mut lines =
+        vec!["A cut hits one machine of its kind. Flows are only those of TCP and UDP.".to_owned()];
+    let ports: BTreeSet<_> = result.flows.iter().filter(|it| it.can_turn).map(|it| it.flow.port).collect();
+    for port in ports {
+        lines.push(format!(
+            "Roles do not decide who connects to port {port}. Another leader can have other flows."
+        ));
+    }
+    let outcomes: Vec<_> = result.cuts.iter().filter_map(CutResult::worst_run).collect();
+    if !outcomes.is_empty() && outcomes.iter().all(|(_, outcome)| outcome.figures.stale_reads.is_none()) {
+        lines.push(
+            "Whether a node falls behind under a cut is unknown: that needs a reader in [[clients]]."
+                .to_owned(),
+        );
+    }
+    lines
+}
 
 pub(super) const IDLE: &str = "(idle): the cluster sent nothing there under the cut. The cut may matter at another moment, as in a failover.";
 

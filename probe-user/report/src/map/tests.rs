@@ -1,6 +1,6 @@
 //! Tests every format with a part of a real map.
 
-use super::{html::html, listing, terminal, text::markdown, write};
+use super::{cell, html::html, listing, terminal, text::markdown, write};
 use crate::Paint;
 use netsplit_judge::{
     map::{MapJournalEntry, MapResult},
@@ -73,4 +73,33 @@ fn names_stay_text() {
     let mut map = map();
     map.machines.0[0].name = "<script>alert(1)</script>".to_owned();
     assert!(!html(&map).contains("<script>alert"));
+}
+
+#[test]
+fn a_cut_under_which_a_place_cannot_write_is_not_called_harmless() {
+    let mut cut = map().cuts.into_iter().find(|cut| cell::of_cut(cut) == "harmless").unwrap();
+    let place = r#"{"name": "n2", "is_site": false, "outage": 14, "outage_at_least": true, "stranded": 0, "cut_off": 14}"#;
+    cut.runs[0].outcome.as_mut().unwrap().figures.places.push(serde_json::from_str(place).unwrap());
+    assert_eq!(cell::of_cut(&cut), "a place is cut off");
+}
+
+#[test]
+fn a_line_for_several_actions_says_whose_figure_it_has() {
+    let dropped = map().cuts.into_iter().find(|cut| cell::of_cut(cut) == "failover, 16 s").unwrap();
+    let mut slower = dropped.clone();
+    slower.runs[0].outcome.as_mut().unwrap().figures.outage.value = Some(25.0);
+    assert_eq!(cell::by_result(&[&dropped, &slower])[0].0, "failover, 16 s (figure of drop)");
+    assert_eq!(cell::by_result(&[&dropped, &dropped])[0].0, "failover, 16 s");
+}
+
+#[test]
+fn a_map_without_a_reader_says_what_it_has_not_seen() {
+    let mut map = map();
+    assert!(!terminal(&map, Paint::Plain, 100).contains("needs a reader"));
+    for outcome in map.cuts.iter_mut().flat_map(|cut| &mut cut.runs).flat_map(|run| &mut run.outcome) {
+        outcome.figures.stale_reads = None;
+    }
+    for text in [terminal(&map, Paint::Plain, 100), markdown(&map), html(&map)] {
+        assert!(text.contains("needs a reader"), "{text}");
+    }
 }

@@ -27,7 +27,7 @@ pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
     let mut lines =
         vec![paint.bold(&format!("The map of {}: {}", summary::subject(result), summary::machines(result)))];
     lines.push(summary::effort(result));
-    lines.push(summary::SCOPE.to_owned());
+    lines.extend(summary::scope(result));
     lines.extend(summary::caveat(result).map(str::to_owned));
     for tier in &result.tiers {
         if tier.tier != Tier::All {
@@ -116,6 +116,7 @@ fn table(rows: impl Iterator<Item = (Grade, String, String)>, paint: Paint, widt
 /// Returns the flows, the cuts and the expected time of a map that has tried nothing. `with_cuts` names each set of links, too.
 pub fn listing(result: &MapResult, with_cuts: bool) -> String {
     let mut lines = vec![format!("Machines: {}", summary::machines(result))];
+    lines.extend(summary::scope(result));
     let why = if with_cuts { "A list makes no fault, so " } else { "" };
     lines.extend(summary::caveat(result).map(|caveat| format!("{why}{caveat}")));
     for tier in &result.tiers {
@@ -157,7 +158,8 @@ pub(super) fn markdown(result: &MapResult) -> String {
         .push("\n## Flows\n\n| Who connects to whom | drop | reject | reset |\n|---|---|---|---|".to_owned());
     for row in summary::flows(result) {
         let cells = (0..3).map(|place| row.cuts.get(place).map_or_else(|| "–".to_owned(), |cut| linked(cut)));
-        lines.push(format!("| {} | {} |", plain(row.title()), cells.collect::<Vec<_>>().join(" | ")));
+        let when = if row.only_in_a_failover { ", seen only in a failover" } else { "" };
+        lines.push(format!("| {}{when} | {} |", plain(row.title()), cells.collect::<Vec<_>>().join(" | ")));
     }
     for cut in summary::smallest(result) {
         let Some((_, outcome)) = cut.worst_run() else { continue };
@@ -173,7 +175,7 @@ pub(super) fn markdown(result: &MapResult) -> String {
         lines.push("\n## Partitions that were tried\n\n| Cut | Result |\n|---|---|".to_owned());
     }
     lines.extend(tried.iter().map(|cut| format!("| {} | {} |", plain(&cut.title), linked(cut))));
-    lines.push(format!("\n{}", summary::SCOPE));
+    lines.push(format!("\n{}", plain(&summary::scope(result).join(" "))));
     if summary::has_idle(result) {
         lines.push(format!("\n{}", summary::IDLE));
     }

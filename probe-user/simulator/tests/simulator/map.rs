@@ -13,8 +13,8 @@ use std::{
 use netsplit_judge::{
     crew::{ClusterPool, Job},
     map::{
-        self, Layout, LeaderIs, MapHarm, MapListener, MapNotice, MapPool, MapResult, MapSettings, Survey,
-        Surveyed, Tier, Times,
+        self, Layout, LeaderIs, MapHarm, MapJournalEntry, MapListener, MapNotice, MapPool, MapResult,
+        MapSettings, Survey, Surveyed, Tier, Times,
     },
     record::Accepted,
     recorder::EVENTS_FILE,
@@ -23,6 +23,7 @@ use netsplit_judge::{
     verdict::RunResult,
 };
 use netsplit_model::{
+    agent::Connection,
     causes::Failure,
     cluster::{Healed, Inventory, Sites},
     policy::Roles,
@@ -121,6 +122,10 @@ impl MapPool for Simulated<'_> {
         Ok(Layout::of(&self.inventory, &Sites::new(), &Roles::led_by(Some("n1")), &BTreeMap::new()))
     }
 
+    fn connections(&self) -> Result<Vec<Connection>, Failure> {
+        Ok(Vec::new())
+    }
+
     fn survey(&mut self, _: Surveyed, _: &mut dyn FnMut(&str)) -> Result<Survey, Failure> {
         Ok(Survey {
             machines: self.layout()?,
@@ -169,10 +174,10 @@ fn cells(result: &MapResult) -> Vec<(&str, Option<&[MapHarm]>, usize)> {
 }
 
 #[test]
-fn harm_is_repeated_and_an_invalid_run_is_not_survived() {
+fn harm_and_failovers_are_repeated_and_an_invalid_run_is_not_survived() {
     let result = map_of(System::Quorum, &|_, _| {});
     let expected = [
-        (LEADER_ALONE, Some(&[][..]), 1),
+        (LEADER_ALONE, Some(&[][..]), 2),
         ("follower ✂ all others", Some(&[]), 1),
         ("leader ✂ follower", Some(&[MapHarm::Stranded]), 2),
         (INVALID, None, 3),
@@ -224,6 +229,26 @@ fn a_cut_keeps_its_harm_if_the_second_run_has_none() {
     let result = map_of(System::Quorum, &|case, earlier| case.behaviour.stays_broken = earlier == 0);
     let cut = &result.cuts[0];
     assert!(cut.runs_differ && cut.harms().contains(&MapHarm::NoRecovery) && cut.is_a_find(), "{cut:?}");
+}
+
+#[test]
+fn a_lucky_failover_is_not_taken_for_survival() {
+    let result = map_of(System::Quorum, &|case, earlier| case.behaviour.stays_broken = earlier == 1);
+    assert!(result.cuts[0].runs_differ && result.cuts[0].is_a_find(), "{:?}", cells(&result));
+}
+
+#[test]
+fn a_map_that_goes_on_with_longer_cuts_keeps_only_its_harm() {
+    let folder = tempfile::tempdir().unwrap();
+    map_into(folder.path(), System::Quorum, usize::MAX, &|_, _| {});
+    let mut entries = map::read_journal(folder.path()).unwrap();
+    let MapJournalEntry::Begun { at, mut settings } = entries[0].clone() else { panic!("{entries:?}") };
+    settings.times.hold_s += 60;
+    entries.push(MapJournalEntry::Begun { at, settings });
+    let result = MapResult::of("longer", &entries);
+    let harms: Vec<_> = cells(&result).into_iter().map(|(_, harm, _)| harm).collect();
+    assert_eq!(harms, [None, None, Some(&[MapHarm::Stranded][..]), None]);
+    assert!(!result.complete.contains(&Tier::Links));
 }
 
 #[test]

@@ -10,6 +10,9 @@ use super::{
 /// How many runs of a cut may show nothing, each time that a map begins or continues.
 const MOST_DOUBTS: usize = 3;
 
+/// How many runs a cut needs if it strands a place only for a short time. That often ends by the chance of an election.
+const CLOSE_CALLS: usize = 4;
+
 /// What a run needs beside its steps, before one is measured: observers, clients, the recovery, reports, and the lab.
 const AROUND_S: u64 = 15;
 
@@ -32,9 +35,13 @@ pub(super) struct Runs {
 }
 
 impl Runs {
-    /// Returns whether the cut has the runs that it needs: a calm one, or else two.
+    /// Returns whether the cut has the runs that it needs: a calm one, several close calls, or else two.
     fn is_settled(&self) -> bool {
         let decided: Vec<_> = self.trials.iter().filter_map(MapTrial::decided).collect();
+        let has_stranded = decided.iter().flat_map(|it| &it.figures.places).any(|place| place.stranded > 0.0);
+        if has_stranded && !self.trials.iter().any(MapTrial::has_harm) {
+            return decided.len() >= CLOSE_CALLS;
+        }
         decided.len() > 1 || decided.first().is_some_and(|only| only.is_calm())
     }
 

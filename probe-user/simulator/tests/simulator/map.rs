@@ -252,6 +252,20 @@ fn a_map_that_goes_on_with_longer_cuts_keeps_only_its_harm() {
 }
 
 #[test]
+fn a_place_that_was_stranded_only_shortly_needs_four_runs() {
+    let folder = tempfile::tempdir().unwrap();
+    let stranded = map_into(folder.path(), System::Quorum, usize::MAX, &|_, _| {}).cuts.remove(2);
+    let mut close_call = stranded.runs[0].clone();
+    close_call.outcome.as_mut().unwrap().harm.clear();
+    let mut entries = map::read_journal(folder.path()).unwrap();
+    entries.retain(|entry| !matches!(entry, MapJournalEntry::Tried(trial) if trial.shape == stranded.shape));
+    for runs in 1..=4 {
+        entries.push(MapJournalEntry::Tried(Box::new(close_call.clone())));
+        assert_eq!(MapResult::of("map", &entries).complete.contains(&Tier::Links), runs == 4);
+    }
+}
+
+#[test]
 fn a_run_with_a_gap_is_made_again() {
     let gap =
         || Disturbance { hindrance: Hindrance::Slow("app"), is_early: false, after: 1000, lasts: 15_000 };

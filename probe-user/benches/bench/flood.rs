@@ -174,8 +174,14 @@ impl Rig {
                 took
             }
         };
-        let (arrived, passed) = (self.arrived()? - arrived, self.passed()? - passed);
+        let arrived = self.arrived()? - arrived;
         let filtered = case.is_hit() && self.name != BASELINE;
+        // On a busy machine, up to 256 packets that count as arrived still wait in the ring of the veth.
+        let deadline = Instant::now() + Duration::from_secs(5);
+        while !filtered && (self.passed()? - passed) * 100 < arrived * 95 && Instant::now() < deadline {
+            std::thread::sleep(SLICE);
+        }
+        let passed = self.passed()? - passed;
         let well = if filtered { passed * 100 < arrived } else { passed * 100 >= arrived * 95 };
         if arrived < 100 || !well {
             return Err(self.odd(case, entries, &format!("{arrived} packets arrived and {passed} passed")));

@@ -242,6 +242,18 @@ impl Shape {
         links
     }
 
+    /// Returns whether it cuts a leader from all other machines.
+    pub(super) fn isolates_leader(&self, layout: &Layout) -> bool {
+        let links = self.links(layout);
+        let is_alone = |place| links.iter().filter(|link| has(**link, place)).count() + 1 == layout.0.len();
+        !links.is_empty()
+            && layout
+                .0
+                .iter()
+                .enumerate()
+                .any(|(place, it)| it.role == MachineRole::Leader && is_alone(place))
+    }
+
     /// Returns its name without its action, such as `leader ✂ proxy`.
     pub fn in_words(&self, layout: &Layout) -> String {
         let links = match self {

@@ -3,14 +3,15 @@
 use std::{collections::HashMap, time::Duration};
 
 use super::{
-    MapJournalEntry, MapSettings, MapTrial, Shape, Survey, Tier, Times, cuts::TierCuts,
+    Layout, MapJournalEntry, MapSettings, MapTrial, Shape, Survey, Tier, Times, cuts::TierCuts,
     journal::last_settings,
 };
 
 /// How many runs of a cut may show nothing, each time that a map begins or continues.
 const MOST_DOUBTS: usize = 3;
 
-/// How many runs a cut needs if it strands a place only for a short time. That often ends by the chance of an election.
+/// How many runs a cut needs if it strands a place only for a short time, or leaves a leader alone that goes on. The chance of an
+/// election often decides how these end.
 const CLOSE_CALLS: usize = 4;
 
 /// What a run needs beside its steps, before one is measured: observers, clients, the recovery, reports, and the lab.
@@ -23,6 +24,7 @@ const USUAL_REPEATS: f64 = 0.3;
 pub(super) struct Search {
     pub(super) tiers: Vec<(Tier, TierCuts)>,
     runs: HashMap<Shape, Runs>,
+    machines: Layout,
 }
 
 /// The runs of one cut.
@@ -32,6 +34,7 @@ pub(super) struct Runs {
     /// How many showed nothing since the map last began or continued.
     doubts: usize,
     is_under_way: bool,
+    isolates_leader: bool,
 }
 
 impl Runs {
@@ -39,7 +42,8 @@ impl Runs {
     fn is_settled(&self) -> bool {
         let decided: Vec<_> = self.trials.iter().filter_map(MapTrial::decided).collect();
         let has_stranded = decided.iter().flat_map(|it| &it.figures.places).any(|place| place.stranded > 0.0);
-        if has_stranded && !self.trials.iter().any(MapTrial::has_harm) {
+        let leads_alone = self.isolates_leader && decided.iter().any(|it| it.is_calm());
+        if (has_stranded || leads_alone) && !self.trials.iter().any(MapTrial::has_harm) {
             return decided.len() >= CLOSE_CALLS;
         }
         decided.len() > 1 || decided.first().is_some_and(|only| only.is_calm())
@@ -57,8 +61,11 @@ impl Runs {
 
 impl Search {
     pub(super) fn of(survey: &Survey, entries: &[MapJournalEntry]) -> Self {
-        let mut search =
-            Self { tiers: Tier::EACH.map(|tier| (tier, survey.cuts(tier))).into(), runs: HashMap::new() };
+        let mut search = Self {
+            tiers: Tier::EACH.map(|tier| (tier, survey.cuts(tier))).into(),
+            runs: HashMap::new(),
+            machines: survey.machines.clone(),
+        };
         let hold_s = last_settings(entries).map_or(0, |settings| settings.times.hold_s);
         for entry in entries {
             match entry {
@@ -116,6 +123,7 @@ impl Search {
     pub(super) fn end(&mut self, trial: MapTrial) {
         let runs = self.runs.entry(trial.shape.clone()).or_default();
         runs.is_under_way = false;
+        runs.isolates_leader = trial.shape.isolates_leader(&self.machines);
         runs.doubts += usize::from(trial.decided().is_none());
         runs.trials.push(trial);
     }

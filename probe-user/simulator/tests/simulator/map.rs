@@ -266,6 +266,20 @@ fn a_place_that_was_stranded_only_shortly_needs_four_runs() {
 }
 
 #[test]
+fn a_leader_that_goes_on_alone_needs_four_runs() {
+    let folder = tempfile::tempdir().unwrap();
+    let cuts = map_into(folder.path(), System::Quorum, usize::MAX, &|_, _| {}).cuts;
+    let mut calm = cuts[1].runs[0].clone();
+    calm.shape = cuts[0].shape.clone();
+    let mut entries = map::read_journal(folder.path()).unwrap();
+    entries.retain(|entry| !matches!(entry, MapJournalEntry::Tried(trial) if trial.shape == calm.shape));
+    for runs in 1..=4 {
+        entries.push(MapJournalEntry::Tried(Box::new(calm.clone())));
+        assert_eq!(MapResult::of("map", &entries).complete.contains(&Tier::Links), runs == 4);
+    }
+}
+
+#[test]
 fn a_run_with_a_gap_is_made_again() {
     let gap =
         || Disturbance { hindrance: Hindrance::Slow("app"), is_early: false, after: 1000, lasts: 15_000 };

@@ -8,7 +8,8 @@
 //!
 //! The first fragment of a packet has the ports, so rules apply to it as to a whole packet. Later fragments
 //! have no ports, so a rule that names ports does not match them. They pass, but if the first one was
-//! dropped, the receiver discards them. A rule without ports matches all fragments.
+//! dropped, the receiver discards them. A rule without ports matches all fragments, and so does a
+//! delay (`program/fragments`).
 
 use crate::bytes::Bytes;
 
@@ -17,7 +18,7 @@ pub const ETHERNET: usize = 14;
 
 /// The type of a frame with an IPv4 packet.
 pub const ETHERTYPE_IPV4: u16 = 0x0800;
-const ETHERTYPE_IPV6: u16 = 0x86dd;
+pub(crate) const ETHERTYPE_IPV6: u16 = 0x86dd;
 /// The type of a frame with a customer VLAN tag (IEEE 802.1Q 9.4).
 pub const ETHERTYPE_VLAN: u16 = 0x8100;
 /// The bits of a VLAN tag that contain the VLAN identifier (IEEE 802.1Q 9.6).
@@ -108,11 +109,22 @@ impl Packet {
         !self.later_fragment && matches!(self.protocol, protocol::TCP | protocol::UDP)
     }
 
-    /// Returns whether this is IPv6 neighbour discovery (RFC 4861 4). No rule applies to it, as none applies
-    /// to ARP, because a link does not work without it.
+    /// Returns whether this is IPv6 neighbour discovery (RFC 4861 4). Only a pulled cable stops it, and ARP.
     #[inline(always)]
     pub const fn is_neighbour_discovery(&self) -> bool {
         self.protocol == protocol::ICMPV6 && matches!(self.icmp_type, 133..=137)
+    }
+
+    /// Returns the identification of the datagram, if this is one of its fragments. In IPv6, the fragment header must come first.
+    #[inline(always)]
+    pub fn fragment_of(&self, frame: &(impl Bytes + ?Sized)) -> Option<u32> {
+        const MORE_OR_OFFSET: u16 = 0x3fff;
+        let word = frame.u16_at(self.network + 6)?;
+        match self.family {
+            Family::V4 if word & MORE_OR_OFFSET != 0 => frame.u16_at(self.network + 4).map(u32::from),
+            Family::V6 if word.to_be_bytes()[0] == protocol::FRAGMENT => frame.u32_at(self.network + 44),
+            _ => None,
+        }
     }
 
     /// Returns the source address. IPv4 addresses are mapped into IPv6.
@@ -143,6 +155,13 @@ pub const fn mapped([a, b, c, d]: [u8; 4]) -> [u8; 16] {
 /// Decodes a frame. Returns `Ok(None)` if it carries no IP packet.
 #[inline(always)]
 pub fn decode(frame: &(impl Bytes + ?Sized)) -> Result<Option<Packet>, Malformed> {
+    let Some((ethertype, network)) = link_payload(frame)? else { return Ok(None) };
+    decode_ip(frame, ethertype, network)
+}
+
+/// Returns the type and the offset of what follows the Ethernet header and its tags.
+#[inline(always)]
+pub(crate) fn link_payload(frame: &(impl Bytes + ?Sized)) -> Result<Option<(u16, usize)>, Malformed> {
     let Some(mut ethertype) = frame.u16_at(ETHERNET - 2) else {
         return Ok(None);
     };
@@ -153,7 +172,7 @@ pub fn decode(frame: &(impl Bytes + ?Sized)) -> Result<Option<Packet>, Malformed
         network += VLAN_TAG;
         tags += 1;
     }
-    decode_ip(frame, ethertype, network)
+    Ok(Some((ethertype, network)))
 }
 
 /// Decodes the packet that begins at `network`. Returns `Ok(None)` if its type is not IP.

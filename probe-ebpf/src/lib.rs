@@ -16,6 +16,7 @@ pub mod decode;
 #[cfg(any(test, feature = "frames"))]
 pub mod frames;
 pub mod narrow;
+pub mod neighbour;
 pub mod reply;
 pub mod ticket;
 pub mod verdict;

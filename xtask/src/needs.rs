@@ -288,6 +288,7 @@ fn kernel(needs: &mut Needs) {
         ("sysctl", &["procps"]),
         ("python3", &["python3"]),
         ("pytest", &["python3-pytest"]),
+        ("keepalived", &["keepalived"]),
     ] {
         needs.program(program, packages);
     }

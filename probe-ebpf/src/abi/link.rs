@@ -20,6 +20,12 @@ impl LinkKey {
         Self { ifindex, kind: 0, address: [0; 16] }
     }
 
+    /// Returns the key that is there if the interface is a tunnel that takes its other end from each packet's route.
+    #[inline(always)]
+    pub const fn routed(ifindex: u32) -> Self {
+        Self { ifindex, kind: 3, address: [0; 16] }
+    }
+
     /// Returns the key for the frames that have this link-layer address at the node's end.
     #[inline(always)]
     pub fn of_mac(ifindex: u32, mac: [u8; 6]) -> Self {

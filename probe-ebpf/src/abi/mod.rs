@@ -20,7 +20,7 @@ pub use crate::narrow::{Chance, FlagPattern, Flap, FlowLength, Length, Nth, Owne
 
 /// The version of these types, of the maps, and of their meaning. Raise it with every change: user space
 /// refuses a datapath of another version.
-pub const ABI_VERSION: u32 = 10;
+pub const ABI_VERSION: u32 = 11;
 
 /// The maximum number of rules in a namespace, over all its cuts.
 pub const MAX_RULES: usize = 256;
@@ -203,6 +203,8 @@ pub struct Sightings {
 pub struct Counter {
     /// The hits of TCP with a port from [`FIRST_OBSERVER_PORT`] on.
     pub of_observers: u64,
+    /// The packets that passed at once, because no process held them. They are no hits.
+    pub unheld: u64,
     /// The packets that the rule hit. An `skb` with several segments counts as one.
     pub packets: u64,
     /// The bytes of these packets, including the link-layer headers.
@@ -323,18 +325,16 @@ pub enum DatapathEvent {
     Unanswered = 2,
     /// A hit was counted but not reported, because the ring buffer was full.
     HitUntold = 3,
-    /// A packet of a `delay` rule passed at once, because no process was running to hold it.
-    Unheld = 4,
 }
 
 /// The number of [`DatapathEvent`]s.
-pub const DATAPATH_EVENTS: u32 = 5;
+pub const DATAPATH_EVENTS: u32 = 4;
 
 const _: () = {
     assert!(size_of::<RuleMask>() == 32);
     assert!(size_of::<Control>() == 16);
     assert!(size_of::<Sightings>() == 16);
-    assert!(size_of::<Counter>() == 40);
+    assert!(size_of::<Counter>() == 48);
     assert!(size_of::<Hit>() == 56);
     assert!(size_of::<PeerKey>() == 20);
     assert!(size_of::<InterfaceKey>() == 8);

@@ -48,8 +48,12 @@ pub struct Ruleset {
     pub narrowed_by_xdp: RuleMask,
     /// The rules that spare the packets that the node only passes on.
     pub spare_forwarded: RuleMask,
-    /// Not 0 if a packet's headers are not enough to decide it: a rule spares forwarded packets or lets packets through to the next
-    /// cut, or `LINKS` has an entry. Most cuts need none of this, so TC has separate programs for it.
+    /// The rules for ARP and neighbour discovery. They match nothing else.
+    pub neighbours: RuleMask,
+    /// The rules that name ports and send packets to a holder. They also match the later fragments of these packets.
+    pub hold_by_port: RuleMask,
+    /// Not 0 if a packet's headers are not enough to decide it: a rule spares forwarded packets, pulls a cable or lets packets
+    /// through to the next cut, or `LINKS` has an entry. Most cuts need none of this, so TC has separate programs for it.
     pub is_thorough: u64,
     /// Not 0 if a narrowed rule asks for the socket of a packet.
     pub has_owners: u64,
@@ -88,6 +92,8 @@ impl Ruleset {
         narrowed: RuleMask::EMPTY,
         narrowed_by_xdp: RuleMask::EMPTY,
         spare_forwarded: RuleMask::EMPTY,
+        neighbours: RuleMask::EMPTY,
+        hold_by_port: RuleMask::EMPTY,
         is_thorough: 0,
         has_owners: 0,
         first_deadline_ns: NEVER_NS,
@@ -126,7 +132,7 @@ const _: () = {
         size_of::<Ruleset>()
             == 2 * 131_072
                 + 2 * 32 * MAX_CLASSES
-                + 32 * (9 + SITUATIONS + MAX_COUNTERS as usize)
+                + 32 * (11 + SITUATIONS + MAX_COUNTERS as usize)
                 + 24
                 + (8 + 32) * MAX_DEADLINES
                 + (8 + 104) * MAX_RULES

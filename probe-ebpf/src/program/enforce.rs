@@ -9,7 +9,9 @@ use probe_ebpf::{
         Action, DatapathEvent, Entry, FIRST_OBSERVER_PORT, Hit, InterfaceKey, JOINED, MAX_RULES, NARROWED,
         OWN_ADDRESSES, PEER_KEY_BANK_BITS, PeerKey, RuleMask, Ruleset, Way, has_started, thorough,
     },
+    bytes::Bytes,
     decode::{Malformed, Packet, protocol},
+    neighbour,
     ticket::Ticket,
     verdict::{HookPoint, RuleMatch, Surroundings, first_look, first_that_hits, judge},
 };
@@ -19,7 +21,7 @@ use super::{
     frame::Frame,
     maps::{CONTROL, COUNTERS, HELD_UNTIL, HITS, INTERFACES, OBSERVED, PEERS, RULESETS, SEEN, STARTS_AT},
     memory::narrowed_rule_hits,
-    parked::{PARKED, Parked, park, park_entry},
+    parked::{PARKED, Parked, park, park_entry, park_neighbours},
 };
 
 /// What the program does with the packet.
@@ -114,8 +116,9 @@ fn carry_out<F: Frame>(
     if matches!(action, Action::Duplicate | Action::Corrupt | Action::Delay) {
         frame.give(Ticket::new(entry.counter, parked.way, parked.is_sent_here));
         let is_unheld = action == Action::Delay && !is_held(entry.counter);
-        if is_unheld {
-            observe(DatapathEvent::Unheld);
+        if is_unheld && let Some(counter) = COUNTERS.get_ptr_mut(entry.counter) {
+            // SAFETY: each processor has its own element, and no other program uses it while this one runs.
+            unsafe { (*counter).unheld += 1 }
         }
         if is_unheld || action == Action::Corrupt && !parked.packet.has_data() {
             frame.hand_over(thorough(parked.way));
@@ -200,7 +203,10 @@ fn try_look<F: Frame, const THOROUGH: bool>(
         Ok(packet) => packet?,
         Err(Malformed) => return Some(Look::Unparsed),
     };
-    let candidates = first_look(ruleset, &packet, way);
+    let mut candidates = first_look(ruleset, &packet, way);
+    if THOROUGH && packet.later_fragment {
+        candidates = candidates.or(&ruleset.hold_by_port);
+    }
     if candidates.is_empty() {
         if packet.later_fragment {
             observe(DatapathEvent::FragmentPassed);
@@ -208,6 +214,17 @@ fn try_look<F: Frame, const THOROUGH: bool>(
         return None;
     }
     park(frame, packet, candidates, way, bank).map(|()| Look::Parked)
+}
+
+/// Parks a frame of ARP or neighbour discovery, if a rule pulls a cable.
+#[inline(always)]
+pub(super) fn look_for_neighbours(frame: &impl Bytes, way: Way) -> Option<Look> {
+    let bank = visible_bank()?;
+    let rules = &RULESETS.get(bank)?.neighbours;
+    if rules.is_empty() {
+        return None;
+    }
+    park_neighbours(&neighbour::ends(frame)?, rules, way, bank).map(|()| Look::Parked)
 }
 
 /// Stands for "no rule decides". A separate BPF function can return only one number.

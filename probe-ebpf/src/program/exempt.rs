@@ -14,6 +14,7 @@ use probe_ebpf::{
 };
 
 use super::{
+    fragments::follow_first,
     frame::Frame,
     maps::{INTERFACES, LINKS},
     parked::{PARKED, Parked},
@@ -29,6 +30,7 @@ pub(super) fn exempt<F: Frame>(frame: &F, ifindex: u32, ticket: Option<Ticket>) 
     let parked = unsafe { &mut *PARKED.get_ptr_mut(0)? };
     let ruleset = parked.ruleset()?;
     parked.is_sent_here = ticket.map_or_else(|| frame.is_sent_here(), Ticket::is_sent_here);
+    follow_first(frame, parked, ruleset);
     if let Some(ticket) = ticket {
         parked.candidates = parked.candidates.without(&ruleset.passed[ticket.counter() as usize]);
     }

@@ -5,6 +5,7 @@ pub(crate) mod act;
 mod clock;
 pub(crate) mod enforce;
 mod exempt;
+mod fragments;
 pub(crate) mod frame;
 mod maps;
 mod memory;

@@ -6,6 +6,7 @@ use probe_ebpf::{
     abi::{Entry, RuleMask, Ruleset, Way},
     decode::Packet,
     narrow::Sample,
+    neighbour::Ends,
 };
 
 use super::{frame::Frame, maps::RULESETS};
@@ -70,6 +71,22 @@ pub(super) fn park<F: Frame>(
     };
     // SAFETY: each processor has its own element, and no other program uses it while this one runs.
     unsafe { place.write(parked) };
+    Some(())
+}
+
+/// Parks a frame of ARP or neighbour discovery as a packet of no known protocol between its ends.
+#[inline(always)]
+pub(super) fn park_neighbours(ends: &Ends, candidates: &RuleMask, way: Way, bank: u32) -> Option<()> {
+    const RESERVED_PROTOCOL: u8 = 255;
+    // SAFETY: as in `park`.
+    let place = unsafe { &mut *PARKED.get_ptr_mut(0)? };
+    // These rules only drop, and ask for no other property.
+    place.packet.protocol = RESERVED_PROTOCOL;
+    place.candidates = *candidates;
+    place.source = ends.source;
+    place.destination = ends.destination;
+    place.way = way;
+    place.bank = bank;
     Some(())
 }
 

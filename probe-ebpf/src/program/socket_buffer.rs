@@ -19,7 +19,7 @@ use probe_ebpf::{
 };
 
 use super::{
-    enforce::look,
+    enforce::{Look, look, look_for_neighbours},
     exempt::exempt,
     frame::{Frame, bounded, direct, done, move_link_header},
     maps::{LINKS, SENDER, TC_ACTIONS},
@@ -134,6 +134,26 @@ impl Bytes for SocketBuffer {
     }
 }
 
+/// A frame that a helper reads, so that also the bytes behind the linear part of its `skb` are there.
+struct WholeFrame(SocketBuffer);
+
+impl Bytes for WholeFrame {
+    #[inline(always)]
+    fn length(&self) -> usize {
+        self.0.length()
+    }
+
+    #[inline(always)]
+    fn read<const N: usize>(&self, at: usize) -> Option<[u8; N]> {
+        let mut bytes = [0; N];
+        // SAFETY: the helper checks the offset, and writes N bytes.
+        done(unsafe {
+            bpf_skb_load_bytes(self.0.raw().cast(), at as u32, bytes.as_mut_ptr().cast(), N as u32)
+        })?;
+        Some(bytes)
+    }
+}
+
 impl Frame for SocketBuffer {
     type Context = TcContext;
 
@@ -149,11 +169,11 @@ impl Frame for SocketBuffer {
 
     #[inline(always)]
     fn look<const THOROUGH: bool>(&self, way: Way) -> u64 {
-        if THOROUGH {
-            netsplit_look_thorough(self.raw(), way as u64)
-        } else {
-            netsplit_look_tc(self.raw(), way as u64)
+        if !THOROUGH {
+            return netsplit_look_tc(self.raw(), way as u64);
         }
+        let seen = netsplit_look_thorough(self.raw(), way as u64);
+        if seen == Look::Passes as u64 { netsplit_look_neighbours(self.raw(), way as u64) } else { seen }
     }
 
     #[inline(always)]
@@ -253,6 +273,16 @@ extern "C" fn netsplit_look_thorough(skb: *mut __sk_buff, way: u64) -> u64 {
     look::<_, true>(&SocketBuffer::new(TcContext::new(skb)), Way::from_number(way as u32), |frame| {
         if frame.is_bare() { decode_ip(frame, frame.ethertype(), frame.ip_offset()) } else { decode(frame) }
     })
+}
+
+#[unsafe(no_mangle)]
+#[inline(never)]
+extern "C" fn netsplit_look_neighbours(skb: *mut __sk_buff, way: u64) -> u64 {
+    let frame = WholeFrame(SocketBuffer::new(TcContext::new(skb)));
+    match look_for_neighbours(&frame, Way::from_number(way as u32)) {
+        Some(seen) if !frame.0.is_bare() => seen as u64,
+        _ => Look::Passes as u64,
+    }
 }
 
 #[unsafe(no_mangle)]

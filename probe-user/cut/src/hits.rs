@@ -158,7 +158,9 @@ impl NodeView {
         let cut = self.meter.record();
         let origins: Vec<_> = cut.rules.iter().map(|record| record.rule.origin).collect();
         for (place, (record, rule)) in cut.rules.iter().zip(&mut self.rules).enumerate() {
-            if let Some(hit) = examples.get(&record.counter) {
+            if let Some(hit) = examples.get(&record.counter)
+                && !record.rule.narrowing.pulls_cable()
+            {
                 rule.example.get_or_insert_with(|| Packet::from(hit).to_string());
             }
             let Some(sum) = sums.get(&record.counter).filter(|sum| sum.packets > 0) else { continue };

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{
-    narrow::pace::{rate_in_words, rate_schema, read_rate},
+    amount::{rate_in_words, rate_schema, read_rate},
     span::{nanoseconds, written},
 };
 use netsplit_text::{
@@ -24,7 +24,7 @@ pub struct Delay {
     /// The rate and the queue of the action `throttle`. Missing for `delay`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub throttle: Option<Throttle>,
-    /// The delay without jitter, in nanoseconds. It is 0 only for `throttle`.
+    /// The delay without jitter, in nanoseconds. It is 0 for a `throttle` without a `delay`.
     pub time_ns: u64,
     /// The largest random change of the delay, in nanoseconds. A delay is up to that much longer or shorter, and every value
     /// is equally likely. It is at most `time_ns`.
@@ -60,17 +60,13 @@ impl Delay {
         match (delay, rate, queue) {
             (None, None, None) => Ok(None),
             (Some(delay), None, None) => Ok(Some((Self::read(&delay)?, delay.span()))),
-            (None, Some(rate), queue) => {
+            (delay, Some(rate), queue) => {
+                let delay = delay.as_ref().map_or(Ok(Self::new(0, 0, false)), Self::read);
                 let (bits, queue) = (read_rate(&rate), queue.as_ref().map_or(Ok(QUEUE_NS), late));
                 let throttle = Some(Throttle { bits_per_second: bits?, queue_ns: queue? });
-                Ok(Some((Self { throttle, ..Self::new(0, 0, false) }, rate.span())))
+                Ok(Some((Self { throttle, ..delay? }, rate.span())))
             }
-            (Some(delay), ..) => Err(delay.refuse(
-                "a rule either delays or throttles",
-                "beside `rate` or `queue`",
-                "leave one of them out",
-            )),
-            (None, None, Some(queue)) => {
+            (_, None, Some(queue)) => {
                 Err(queue.refuse("a `queue` without a `rate`", "nothing empties it", "add rate = \"1Mbit\""))
             }
         }
@@ -153,12 +149,11 @@ impl Delay {
 impl fmt::Display for Delay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(Throttle { bits_per_second, queue_ns }) = self.throttle {
-            return write!(
-                f,
-                " to {}, with a queue of {}",
-                rate_in_words(bits_per_second),
-                written(queue_ns)
-            );
+            write!(f, " to {}, with a queue of {}", rate_in_words(bits_per_second), written(queue_ns))?;
+            if self.time_ns == 0 {
+                return Ok(());
+            }
+            f.write_str(", and delay")?;
         }
         write!(f, " by {}", written(self.time_ns))?;
         if self.has_jitter() {

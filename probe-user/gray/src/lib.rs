@@ -3,6 +3,7 @@
 //!
 //! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
+mod amount;
 mod delay;
 pub mod narrow;
 mod span;

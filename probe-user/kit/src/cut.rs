@@ -32,7 +32,7 @@ error => Error::of(&error),
 
     /// Returns how many packets the rules have hit so far. With 0, your code has met no fault.
     ///
-    /// Fails if the cut is no longer in force everywhere: its lease is over, someone has removed it, or a new interface lacks it.
+    /// Fails if the cut is no longer in force everywhere: its lease is over, someone has removed or changed it, or an interface has lacked it.
     pub fn hits(&self) -> Result<u64, Error> {
         hits(cut::parts_of(&self.id))
     }

@@ -23,10 +23,10 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, Node},
     cut::{
-        BackendChoice, Cut, CutId, CutRehearsal, CutRequest, CutStatus, DEFAULT_LEASE, PlannedHooks,
-        TcFlavour,
+        BackendChoice, Cut, CutId, CutRehearsal, CutRequest, CutStatus, DEFAULT_LEASE, HookStatus,
+        PlannedHooks, TcFlavour,
     },
-    events::{closed_in_words, within_in_words},
+    events::{Payload, closed_in_words, within_in_words},
     policy::{Plan, Policy, too_large},
     proof::{Edge, EdgeVerdict, PlannedEdge, planned_edges},
 };
@@ -37,20 +37,24 @@ use netsplit_model::{
 /// stops enforcing it, even if netsplit was killed.
 ///
 /// With `-- COMMAND`, netsplit cuts, runs the command, and reverts the cut on every way out. The exit code is then the command's; it is 4
-/// if the cut hit nothing, left an interface open, or ended before the command.
+/// if the cut hit nothing, or was not in force everywhere until the command ended.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
-  netsplit apply policies/cuts/primary-5432-drop.toml --for 60s
-  netsplit apply policies/cuts/local-5432-drop.toml --on netns:db1 --dry-run
-  netsplit apply --ports 5432 --action drop --for 30s
-  netsplit apply --ports 5432 --action drop -- pytest tests/failover
-  netsplit apply --ports 5432 --action reset --on ssh:dba@db1
-  netsplit apply --ports 5432 --action delay --with 'delay=\"100ms\"' --on netns:db1")]
+  netsplit apply --ports 5432 --loopback --action drop --for 30s
+  netsplit apply --peer-ports 6379 --direction out --action reset --for 30s
+  netsplit apply --peers 192.0.2.7 --direction both --protocol all --action drop --for 1m
+  netsplit apply --peers 192.0.2.0/24 --delay 100ms --loss 5% --rate 1Mbit --for 1m
+  netsplit apply --peers 192.0.2.0/24 --pull-cable --for 1m
+  netsplit apply --ports 8080 --loopback --action reset --with from_byte=10KB --for 1m
+  netsplit apply --iptables '-A INPUT -p tcp --dport 8008 -j REJECT' --dry-run
+  netsplit apply --ports 9000 --loopback --action reset -- bash -c '! : </dev/tcp/127.0.0.1/9000'
+
+With --on, such as `--on ssh:dba@db1`, each of them cuts another host. `netsplit examples` writes policies into policies/cuts.")]
 pub(super) struct Args {
     #[command(flatten)]
     policy: PolicyArgs,
     /// The lease: how long the kernel enforces the cut at most [default: 10m]
-    #[arg(long = "for", value_name = "SPAN", value_parser = span)]
+    #[arg(long = "for", visible_alias = "duration", value_name = "SPAN", value_parser = span)]
     lease: Option<Duration>,
     /// The backend that enforces it
     #[arg(long, value_enum, default_value_t)]
@@ -134,6 +138,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         say(&format!("nft enforces it: {why}"));
     }
     args.policy.warn_of_open_addresses(&policy, &plan, cluster.as_ref(), &roles);
+    if let Some(warning) = cluster.as_ref().and_then(|cluster| plan.lets_claim(cluster.virtual_address?)) {
+        say(&warning);
+    }
     if args.dry_run {
         let (protect, cut_own_session) = (args.protect.all(cluster.as_ref())?, args.cut_own_session);
         let way_in = CutRehearsal { plan: plan.clone(), choice: None, cut_own_session, protect };
@@ -169,7 +176,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     // If the id was not printed, the operator could not revert the cut. If the cut cannot be proven, it is not what the operator
     // asked for.
     let proven = if args.prove { prove(&*agent, &mut cut, edges) } else { Ok(()) };
-    if let Err(error) = proven.and_then(|()| tell(args, &cut, lease)) {
+    if let Err(error) = proven.and_then(|()| tell(args, &policy, &cut, lease)) {
         let ended: Result<Vec<CutStatus>, _> =
             agent.call(Request::Revert(cut.id.clone()), TO_THE_END).map_err(refused);
         return Err(error.wrap_err(match ended {
@@ -200,7 +207,20 @@ fn edges_of(cut: &Cut) -> impl Iterator<Item = &Edge> {
     cut.nodes.iter().flat_map(|node| &node.edges)
 }
 
-fn tell(args: &Args, cut: &Cut, lease: Duration) -> miette::Result<()> {
+/// Says in one line what a node's rules do, and which defaults limit them.
+fn rules_in_words(node: &CutStatus, defaults: &[&str]) -> String {
+    const MOST_RULES: usize = 8;
+    let mut parts: Vec<_> = node.rules.iter().take(MOST_RULES).map(|it| it.rule.to_string()).collect();
+    if node.rules.len() > MOST_RULES {
+        parts.push(format!("and {} more", node.rules.len() - MOST_RULES));
+    }
+    if !defaults.is_empty() {
+        parts.push(format!("by default {}", defaults.join(", ")));
+    }
+    format!("{}: {}", node.node, parts.join("; "))
+}
+
+fn tell(args: &Args, policy: &Policy, cut: &Cut, lease: Duration) -> miette::Result<()> {
     match args.format {
         Format::Json => print_json(&Applied {
             schema: SCHEMA,
@@ -213,7 +233,16 @@ fn tell(args: &Args, cut: &Cut, lease: Duration) -> miette::Result<()> {
         }),
         Format::Table => {
             for node in &cut.nodes {
-                say(&format!("{}: in force on {}", node.node, listed(&node.hooks, ", ")));
+                say(&rules_in_words(node, &args.policy.defaults(policy)));
+                let is_working =
+                    |hook: &&HookStatus| !hook.detached && node.rules.iter().any(|it| hook.enforces(it));
+                let working = listed(node.hooks.iter().filter(is_working), ", ");
+                if !working.is_empty() {
+                    say(&format!("{}: in force on {working}", node.node));
+                }
+                for place in node.unenforced() {
+                    say(&format!("{}: {}; {}", node.node, place.in_words(), place.fix()));
+                }
             }
             if let Some(within) = cut.within_us() {
                 say(&within_in_words(within, cut.clock_error_us));

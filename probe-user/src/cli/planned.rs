@@ -22,7 +22,7 @@ use netsplit_report::table::columns;
 /// The policy and the place that it is resolved in.
 #[derive(Debug, clap::Args)]
 pub(super) struct PolicyArgs {
-    /// The policy; or give one rule with --action and its options, or lines with --iptables
+    /// The policy; or give one rule with options such as --action or --delay, or lines with --iptables
     #[arg(value_name = "POLICY", required_unless_present = "rule", conflicts_with = "rule")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -47,6 +47,11 @@ impl PolicyArgs {
     /// Returns the policy as a file, if the command has it as lines of iptables.
     pub(super) fn lines_as_toml(&self, policy: &Policy) -> Option<String> {
         self.rule.has_lines().then(|| policy.lines_as_toml())
+    }
+
+    /// Says which packets pass only because an option of the rule is missing.
+    pub(super) fn defaults(&self, policy: &Policy) -> Vec<&'static str> {
+        if self.policy.is_some() { Vec::new() } else { self.rule.defaults(policy) }
     }
 
     /// Returns the cluster, if the policy needs one or the command names one.

@@ -140,10 +140,9 @@ fn rules(cuts: &[CutStatus], now: BootInstant, width: u16) -> Table {
             if cut.expired { "ended by its lease".to_owned() } else { seconds(cut.deadline.since(now)) };
         for rule in &cut.rules {
             let words = [rule.rule.to_string(), enforced_by(cut, rule)].join("\n");
-            let missing = cut.hooks.iter().filter(|hook| hook.detached && hook.enforces(rule));
-            let worst = missing.map(HookStatus::is_open).min();
-            let state =
-                worst.iter().map(|is_open| if *is_open { "OPEN" } else { "DETACHED" }.to_owned()).collect();
+            let worst =
+                cut.hooks.iter().filter(|hook| hook.enforces(rule)).filter_map(HookStatus::lapse).min();
+            let state = worst.iter().map(|lapse| lapse.word().to_uppercase()).collect();
             let hits = [state, hits(rule, now), proof(cut, rule)].concat().join("\n");
             rows.push([cut.id.to_string(), cut.node.clone(), words, hits, left.clone()]);
         }
@@ -186,8 +185,10 @@ fn leaks(cuts: &[CutStatus]) -> String {
             // Writing to a string cannot fail.
             let _ = writeln!(text, "{} {edge} {}: {}", cut.id, edge.verdict, edge.why);
         }
-        for open in cut.unenforced().iter().filter(|place| place.open) {
-            let _ = writeln!(text, "{} {}: {}; {}", cut.id, cut.node, open.in_words(), open.fix());
+        // An edge that leaks has named the broken part.
+        let has_leak = cut.edges.iter().any(|edge| edge.verdict == EdgeVerdict::Leaked);
+        for place in cut.unenforced().iter().filter(|place| place.open || !has_leak) {
+            let _ = writeln!(text, "{} {}: {}; {}", cut.id, cut.node, place.in_words(), place.fix());
         }
     }
     text

@@ -224,6 +224,7 @@ fn an_isolated_primary_loses_writes_keeps_sessions_and_keeps_its_address() {
         said.contains(&format!("from a client on {old} itself")) && said.contains("lost_writes_anywhere"),
         "{said}"
     );
+    assert!(result.troubles.iter().any(|it| it.contains("the cut lets ARP")), "{:?}", result.troubles);
     assert_near(client(&result, "patient").outage, hung, &said);
     assert_near(result.figures.two_holders.as_ref().unwrap().value, end.seconds_after(taken.unwrap()), &said);
     assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");

@@ -31,7 +31,7 @@ fn rows() -> Vec<(Policy, String, String)> {
         let cells: Vec<_> = line.split('|').map(str::trim).collect();
         let keys: Vec<_> = cells[2].split('`').skip(1).step_by(2).collect();
         let action = if keys.iter().any(|key| key.starts_with("action")) { "" } else { "action = 'drop'" };
-        let text = format!("[[rule]]\nnode = 'local'\nports = [9000]\n{action}\n{}\n", keys.join("\n"));
+        let text = format!("[[rule]]\nnode = 'local'\n{action}\n{}\n", keys.join("\n"));
         let policy = parse("row.toml", &text).unwrap_or_else(|error| panic!("{line}: {error:?}"));
         (policy, cells[3].to_owned(), cells[4].to_owned())
     });

@@ -10,14 +10,14 @@ use aya_ebpf::helpers::generated::{
     bpf_redirect_neigh, bpf_skb_change_type, bpf_skb_vlan_pop, bpf_skb_vlan_push,
 };
 use probe_ebpf::{
-    abi::{DelayRouteKey, LOOPBACK_IFINDEX, Return, Way},
+    abi::{DelayRouteKey, LOOPBACK_IFINDEX, LinkKey, Return, Way},
     decode::{ETHERNET, ETHERTYPE_IPV4, ETHERTYPE_VLAN, VLAN_IDENTIFIER},
     ticket::Ticket,
 };
 
 use super::super::{
     frame::{ADDRESSES, Frame},
-    maps::{LANES, ORIGINS},
+    maps::{LANES, LINKS, ORIGINS},
     socket_buffer::{SocketBuffer, send},
 };
 
@@ -67,10 +67,15 @@ pub(crate) fn hand_in(frame: &SocketBuffer) -> Option<i32> {
     // SAFETY: as in `hand_out`.
     unsafe { bpf_skb_change_type(frame.raw(), FOR_THIS_HOST) };
     frame.give(Ticket::new(origin.counter, way, tag & IS_SENT_HERE != 0));
-    if origin.ifindex == LOOPBACK_IFINDEX && frame.ethertype() == ETHERTYPE_IPV4 {
-        // Without a route, IPv4 takes a packet from the node's own address for a forged one. This redirect gives it a route.
+    // Without a route, IPv4 takes a packet from the node's own address for a forged one, and some tunnels do not know where to send it.
+    let needs_route = if origin.ifindex == LOOPBACK_IFINDEX {
+        frame.ethertype() == ETHERTYPE_IPV4
+    } else {
+        way == Way::Egress && LINKS.get_ptr(&LinkKey::routed(origin.ifindex)).is_some()
+    };
+    if needs_route {
         // SAFETY: the helper reads no pointer if the length is 0.
-        return Some(unsafe { bpf_redirect_neigh(LOOPBACK_IFINDEX, ptr::null_mut(), 0, 0) } as i32);
+        return Some(unsafe { bpf_redirect_neigh(origin.ifindex, ptr::null_mut(), 0, 0) } as i32);
     }
     Some(send(origin.ifindex, way))
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Backend, CutId, HookKind};
+use super::{Backend, CutId, HookKind, Lapse};
 use crate::{
     clock::BootInstant,
     cluster::Target,
@@ -46,10 +46,10 @@ pub struct HookStatus {
     /// The kind of hook.
     pub hook: HookKind,
     /// How the program is attached: `native`, `generic`, `tcx` or `clsact`. With nft, the family of the table: `inet` or `netdev`.
-    /// `open` if the cut is missing on this interface, such as one that came up after the cut began.
+    /// If the cut does not hold there, it can also be the reason: `open`, `behind`, `changed`, `renamed`, `unheld`, `interrupted` or `unread`.
     pub mode: String,
-    /// Whether the program no longer runs, so that the cut is not in force on this interface. The program was detached, or the
-    /// interface was created again. Also `true` if `mode` is `open`.
+    /// Whether the cut is not in force on this interface, or may not have been all the time. Unless `mode` has another reason, the
+    /// program was detached, or the interface was created again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub detached: bool,
 }
@@ -104,33 +104,32 @@ impl CutStatus {
     /// Corrects the verdicts of edges whose rules are no longer in force.
     #[must_use]
     pub fn without_stale_proof(mut self) -> Self {
-        // The verdicts of an expired cut are about the time when it was in force, so they are kept.
-        if self.expired {
-            return self;
-        }
         let mut edges = std::mem::take(&mut self.edges);
-        let open = self.unenforced().into_iter().find(|place| place.open);
+        let lapses = self.lapses();
         for edge in &mut edges {
-            if let Some((verdict, why)) = self.not_in_force(edge) {
+            // The verdicts of an expired cut are about the time when it was in force.
+            if !self.expired
+                && let Some((verdict, why)) = self.not_in_force(edge)
+            {
                 (edge.verdict, edge.why) = (verdict, why);
             }
-            if let Some(open) = &open {
-                open.withdraw_proof(edge);
+            if let Some(place) = lapses.first() {
+                place.withdraw_proof(edge);
             }
         }
         Self { edges, ..self }
     }
 
-    /// Returns the interfaces on which a rule of the cut should be in force now, and is not.
+    /// Returns the interfaces on which a rule of the cut should be in force now, and is not, or was not all the time.
     pub fn unenforced(&self) -> Vec<Unenforced> {
-        let is_needed =
-            |hook: &&HookStatus| !self.expired && self.rules.iter().any(|rule| hook.enforces(rule));
-        let missing = self.hooks.iter().filter(|hook| hook.detached).filter(is_needed);
-        let places: BTreeSet<_> = missing.map(|hook| (hook.is_open(), hook.interface.clone())).collect();
-        places
-            .into_iter()
-            .map(|(open, interface)| Unenforced { cut: self.id.to_string(), interface, open, unread: None })
-            .collect()
+        if self.expired { Vec::new() } else { self.lapses() }
+    }
+
+    /// Returns the lapses at the hooks that a rule needs, the worst first.
+    fn lapses(&self) -> Vec<Unenforced> {
+        let needed = self.hooks.iter().filter(|hook| self.rules.iter().any(|rule| hook.enforces(rule)));
+        let places: BTreeSet<_> = needed.filter_map(|hook| Some((hook.lapse()?, &hook.interface))).collect();
+        places.into_iter().map(|(lapse, interface)| Unenforced::new(&self.id, interface, lapse)).collect()
     }
 
     /// Returns the verdict on an edge whose rule is not in force, with the reason; `None` if the rule is in force.
@@ -147,30 +146,40 @@ impl CutStatus {
                 "the interfaces on which the rule was enforced are gone".to_owned(),
             ));
         }
-        let detached = hooks.iter().filter(|hook| hook.detached && !hook.is_open());
-        let places: Vec<_> = detached.map(|hook| format!("{} ({})", hook.interface, hook.hook)).collect();
-        let why = format!(
-            "it is not in force on {}: its program was detached, or the interface was created again. Revert \
-             {} and apply it again",
-            places.join(", "),
-            self.id
-        );
-        (!places.is_empty()).then_some((EdgeVerdict::Leaked, why))
+        let mut lapses = hooks.iter().filter_map(|hook| Some((hook.lapse()?, &hook.interface)));
+        let (lapse, interface) = lapses.find(|(lapse, _)| lapse.breaks_cut())?;
+        let why = format!("it is not in force: {}; {}", lapse.in_words(interface), lapse.fix());
+        Some((EdgeVerdict::Leaked, why))
     }
 }
 
 impl HookStatus {
-    /// The mode of a hook on an interface that came up after the cut began.
-    const OPEN: &str = "open";
-
     /// Returns a hook that a cut needs on an interface that came up after it began.
     pub fn open(interface: &str, hook: HookKind) -> Self {
-        Self { interface: interface.to_owned(), hook, mode: Self::OPEN.to_owned(), detached: true }
+        Self { interface: interface.to_owned(), hook, mode: Lapse::Open.word().to_owned(), detached: true }
     }
 
     /// Returns whether the interface came up after the cut began, and is not cut.
     pub fn is_open(&self) -> bool {
-        self.mode == Self::OPEN
+        self.mode == Lapse::Open.word()
+    }
+
+    /// Returns why the cut does not hold here, if that is so.
+    #[doc(hidden)]
+    pub fn lapse(&self) -> Option<Lapse> {
+        self.detached.then(|| Lapse::of_mode(&self.mode))
+    }
+
+    /// Marks the hook, unless it has a worse lapse.
+    #[doc(hidden)]
+    pub fn add_lapse(&mut self, lapse: Lapse) {
+        if self.lapse().is_some_and(|known| known <= lapse) {
+            return;
+        }
+        if lapse != Lapse::Detached || self.detached {
+            lapse.word().clone_into(&mut self.mode);
+        }
+        self.detached = true;
     }
 
     /// Returns whether this hook helps to enforce the rule. XDP sees only arriving packets, so TC handles the leaving ones.
@@ -196,13 +205,7 @@ impl HookStatus {
 
 impl fmt::Display for HookStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mode = if self.is_open() {
-            "OPEN"
-        } else if self.detached {
-            "DETACHED"
-        } else {
-            &self.mode
-        };
+        let mode = self.lapse().map_or_else(|| self.mode.clone(), |lapse| lapse.word().to_uppercase());
         write!(f, "{} {} {mode}", self.interface, self.hook)
     }
 }

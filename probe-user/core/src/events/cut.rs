@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Payload, kind::as_recorded};
 use crate::{
     clock::BootInstant,
-    cut::{CutStatus, RuleStatus},
+    cut::{CutId, CutStatus, Lapse, RuleStatus},
     policy::{Action, PlannedRule, part_of, rule_in_words},
     proof::{Edge, EdgeProbe, EdgeVerdict, PlannedEdge},
 };
@@ -99,9 +99,12 @@ pub struct Unenforced {
     pub cut: String,
     /// The interface's name.
     pub interface: String,
-    /// `true` if the interface is open, such as one that came up after the cut began. `false` if the cut's program was detached, or the
-    /// interface was created again.
+    /// `true` if packets may have had a way around the cut, such as an interface that came up after it began. `false` if a part of the
+    /// cut is broken, such as a detached program.
     pub open: bool,
+    /// The exact reason. Missing in records of older versions, and beside `unread`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lapse: Option<Lapse>,
     /// Why netsplit could not read the node's interfaces. Any of them may be open then, and `interface` is empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unread: Option<String>,
@@ -110,7 +113,16 @@ pub struct Unenforced {
 impl Unenforced {
     /// Says that it is unknown where a cut was in force.
     pub fn unread(cut: String, why: String) -> Self {
-        Self { cut, interface: String::new(), open: true, unread: Some(why) }
+        Self { cut, interface: String::new(), open: true, lapse: None, unread: Some(why) }
+    }
+
+    pub(crate) fn new(cut: &CutId, interface: &str, lapse: Lapse) -> Self {
+        let (cut, interface) = (cut.to_string(), interface.to_owned());
+        Self { cut, interface, open: !lapse.breaks_cut(), lapse: Some(lapse), unread: None }
+    }
+
+    fn reason(&self) -> Lapse {
+        self.lapse.unwrap_or(if self.open { Lapse::Open } else { Lapse::Detached })
     }
 
     /// Takes back the confirmation of an edge of the cut. A leak stays one.
@@ -124,23 +136,17 @@ impl Unenforced {
     pub fn fix(&self) -> &'static str {
         if self.unread.is_some() {
             "run it again when `netsplit status` works there"
-        } else if self.open {
-            "apply the cut when the interface is up, or name the others in `interfaces`"
         } else {
-            "apply the cut again"
+            self.reason().fix()
         }
     }
 }
 
 impl Payload for Unenforced {
     fn in_words(&self) -> String {
-        let interface = &self.interface;
-        if let Some(why) = &self.unread {
-            format!("netsplit could not look for open interfaces ({why})")
-        } else if self.open {
-            format!("the interface {interface} is open, so packets may pass there")
-        } else {
-            format!("the program on {interface} was detached, or the interface was created again")
+        match &self.unread {
+            Some(why) => format!("netsplit could not look for open interfaces ({why})"),
+            None => self.reason().in_words(&self.interface),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Policies: the file, its meaning, and the plan that it becomes.
 
+mod cable;
 mod except;
 mod iptables;
 mod model;
@@ -15,6 +16,8 @@ pub(crate) mod tests;
 mod topology;
 mod words;
 
+#[doc(hidden)]
+pub use except::addresses_without;
 pub use except::{Exception, Exceptions, SparedInterfaces};
 pub use iptables::iptables_as_toml;
 pub(crate) use model::LOOPBACK;

@@ -84,10 +84,10 @@ pub enum Peer {
 #[serde(rename_all = "kebab-case")]
 pub enum Direction {
     /// Packets that arrive at the node.
-    #[cfg_attr(feature = "clap", value(alias = "input"))]
+    #[cfg_attr(feature = "clap", value(aliases = ["input", "ingress"]))]
     In,
     /// Packets that leave the node.
-    #[cfg_attr(feature = "clap", value(alias = "output"))]
+    #[cfg_attr(feature = "clap", value(aliases = ["output", "egress"]))]
     Out,
     /// Packets in both directions.
     Both,
@@ -106,7 +106,8 @@ pub enum Protocol {
     Icmp,
     /// Every IP protocol besides TCP, UDP and ICMP, such as VRRP.
     Other,
-    /// Every IP protocol. IPv6 neighbour discovery still passes, as ARP does for IPv4. In a rule with ports: TCP and UDP.
+    /// Every IP protocol. ARP and IPv6 neighbour discovery pass, unless the cable is pulled. In a rule with ports: TCP and UDP.
+    #[cfg_attr(feature = "clap", value(alias = "all"))]
     Any,
 }
 

@@ -89,7 +89,7 @@ fn placed<'a>(
             }
             planned.except = names.with_probed_ports()?;
             planned.except.0.extend(names.ways_back()?);
-            let plain = planned.plain(&names)?;
+            let plain = planned.parts(&names)?;
             placed.extend(plain.into_iter().map(|planned| (target, planned)));
         }
     }

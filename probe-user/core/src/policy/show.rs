@@ -6,7 +6,7 @@ use ipnet::IpNet;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Direction, Flows, Peer, Plan, PlannedRule, Protocol, except::other_addresses};
+use super::{Direction, Flows, Peer, Plan, PlannedRule, Protocol, except::other_addresses, narrow::Cable};
 
 const SCHEMA: &str = "netsplit/plan/1";
 
@@ -58,7 +58,7 @@ impl Display for PlannedRule {
             Protocol::Tcp => "tcp",
             Protocol::Udp => "udp",
             Protocol::Icmp => "icmp",
-            Protocol::Other => "other protocols",
+            Protocol::Other => other_protocols(self),
             Protocol::Any if with_ports => "tcp and udp",
             Protocol::Any => "any protocol",
         };
@@ -114,7 +114,7 @@ pub fn rule_in_words(rule: &PlannedRule) -> String {
         Protocol::Tcp => "tcp",
         Protocol::Udp => "udp",
         Protocol::Icmp => "icmp",
-        Protocol::Other => "other protocols",
+        Protocol::Other => other_protocols(rule),
         Protocol::Any => "everything",
     };
     let direction = match rule.direction {
@@ -123,7 +123,8 @@ pub fn rule_in_words(rule: &PlannedRule) -> String {
         Direction::Both => "to and from",
     };
     let ports = if rule.ports.is_empty() { "every port".to_owned() } else { joined(&rule.ports) };
-    let mut words = format!("{} {protocol} {direction} {ports}", rule.action);
+    let own_end = if rule.narrowing.pulls_cable() { "the node" } else { &ports };
+    let mut words = format!("{} {protocol} {direction} {own_end}", rule.action);
     if !rule.peer_ports.is_empty() {
         words.extend([", peer ports ", &joined(&rule.peer_ports)]);
     }
@@ -155,6 +156,14 @@ pub fn rule_in_words(rule: &PlannedRule) -> String {
         words.extend([", not on ", &joined(&rule.spared_interfaces.0)]);
     }
     words
+}
+
+fn other_protocols(rule: &PlannedRule) -> &'static str {
+    match rule.narrowing.pull_cable {
+        Some(Cable::Pulled) => "ARP and neighbour discovery",
+        Some(Cable::PulledForNewAddresses) => "ARP and neighbour discovery for new addresses",
+        _ => "other protocols",
+    }
 }
 
 fn prefixes_in_words(prefixes: &[IpNet]) -> String {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     Action, Delay, Direction, Exceptions, Flows, Narrowing, Peer, Port, PortRange, Protocol, RejectWith,
     Role, SparedInterfaces,
-    parse::{ReadValue, Term},
+    parse::{ReadValue, Term, set_defaults},
 };
 use netsplit_text::{
     document::{Reported, Table},
@@ -40,7 +40,9 @@ macro_rules! terms {
 
         impl Draft {
             pub(super) fn read(node: ReadValue<Role>, table: &Table<'_>) -> Self {
-                Self { node, $($name: <$type as Term>::read(table, stringify!($name))),+ }
+                let mut draft = Self { node, $($name: <$type as Term>::read(table, stringify!($name))),+ };
+                set_defaults(&mut draft, table);
+                draft
             }
 
             /// Returns the rule with its place in the policy, if all its terms could be read.
@@ -147,7 +149,7 @@ terms! {
     /// How the action `delay` or `throttle` holds packets back. Other actions have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     delay: Option<Delay>,
-    "The time by which the action `delay` delays packets, above 0 and at most 10 minutes.";
+    "The time by which the action `delay` or `throttle` delays packets, above 0 and at most 10 minutes.";
 
     /// Whether netsplit also closes the node's TCP sockets whose packets the rule stops, when the rule comes into force.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

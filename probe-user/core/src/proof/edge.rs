@@ -27,6 +27,10 @@ pub struct PlannedEdge {
     pub interfaces: Vec<String>,
     /// The peer that the rule cuts off: a node's name, `lo` for the node itself, a prefix, a number of prefixes, or `everyone`.
     pub peer: String,
+    /// Whether a cable is pulled. A probe may then find no neighbour, and never reach a rule.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
+    pub lacks_neighbours: bool,
     /// The probe for this edge (`Ok`), or the reason why netsplit cannot probe it (`Err`).
     #[serde(rename = "aim")]
     pub probe: Result<PlannedProbe, String>,
@@ -135,7 +139,16 @@ pub struct RuleHits {
 impl PlannedEdge {
     /// Returns an edge of a rule that has one part, and applies to all interfaces.
     pub fn new(rule: RuleId, action: Action, peer: String, probe: Result<PlannedProbe, String>) -> Self {
-        Self { node: rule.node, rule: rule.rule, part: None, action, interfaces: Vec::new(), peer, probe }
+        Self {
+            node: rule.node,
+            rule: rule.rule,
+            part: None,
+            action,
+            interfaces: Vec::new(),
+            peer,
+            lacks_neighbours: false,
+            probe,
+        }
     }
 
     pub fn rule_id(&self) -> RuleId {

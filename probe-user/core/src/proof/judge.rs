@@ -83,6 +83,11 @@ fn judge(edge: &PlannedEdge, probe: &EdgeProbe, by_nft: bool) -> (EdgeVerdict, S
     let met = in_words(&probe.met);
     match &probe.met {
         ProbeMet::Failed(why) => (EdgeVerdict::NoTraffic, format!("the probe could not be made: {why}")),
+        ProbeMet::NoWay | ProbeMet::Silence | ProbeMet::Rejected
+            if edge.lacks_neighbours && (probe.met != planned.expect || probe.hits < probe.probes) =>
+        {
+            (EdgeVerdict::NoTraffic, "a cable is pulled, so a probe may not have reached the rule".to_owned())
+        }
         ProbeMet::NoWay => {
             (EdgeVerdict::NoTraffic, "the network has no route there, with or without the cut".to_owned())
         }

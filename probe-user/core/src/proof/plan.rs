@@ -52,6 +52,12 @@ pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePl
             edges.extend(rule.peers(cluster));
         }
     }
+    let mut all_rules = plan.nodes.iter().chain(earlier).flat_map(|node| &node.rules);
+    if all_rules.any(|rule| rule.narrowing.pulls_cable()) {
+        for edge in &mut edges {
+            edge.lacks_neighbours = true;
+        }
+    }
     edges
 }
 
@@ -81,6 +87,7 @@ impl RuleOnNode<'_> {
             action: self.rule.action,
             interfaces: self.rule.interfaces.clone(),
             peer: peer.to_owned(),
+            lacks_neighbours: false,
             probe,
         }
     }

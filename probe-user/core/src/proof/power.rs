@@ -28,7 +28,7 @@ const LONGEST: u16 = 80;
 impl PlannedRule {
     /// Returns why the rule hits no probe, if that is so.
     pub(super) fn spares_probes(&self) -> Option<&'static str> {
-        const { assert!(Narrowing::KEYS.len() == 12, "decide here whether a probe can meet the new condition") };
+        const { assert!(Narrowing::KEYS.len() == 13, "decide here whether a probe can meet the new condition") };
         let Narrowing {
             process,
             longer_than,
@@ -45,6 +45,8 @@ impl PlannedRule {
             tcp_flags: _,
             // A probe begins and ends on nodes.
             forwarded: _,
+            // That part of a rule has no edge.
+            pull_cable: _,
             ..
         } = &self.narrowing;
         if process.is_some() {

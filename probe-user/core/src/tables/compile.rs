@@ -158,8 +158,13 @@ pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
             },
             icmp_codes: reject_with.unwrap_or_default().codes(),
         };
-        if ports.is_empty() && peer_ports.is_empty() {
+        if narrowing.pulls_cable() {
+            ruleset.neighbours.insert(rank);
+            ruleset.is_thorough = 1;
+        } else if ports.is_empty() && peer_ports.is_empty() {
             ruleset.portless.insert(rank);
+        } else if action(*acts) == abi::Action::Delay {
+            ruleset.hold_by_port.insert(rank);
         }
         for &carries in payloads(*protocol, *flows) {
             ruleset.situations[situation(*way, carries)].insert(rank);

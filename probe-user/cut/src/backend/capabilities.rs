@@ -60,7 +60,7 @@ impl Capabilities {
 
     /// Does the same for a rule or a topology as it is written.
     pub fn check_terms<Peer, Port>(&self, rule: &Terms<Peer, Port>) -> Result<(), UnsupportedRule> {
-        const { assert!(Narrowing::KEYS.len() == 12, "decide here which backends enforce the new condition") };
+        const { assert!(Narrowing::KEYS.len() == 13, "decide here which backends enforce the new condition") };
         // This names every term, so that a new one does not compile until it is decided here which backends enforce it. All backends enforce the terms with `_`.
         let Terms {
             origin,
@@ -123,6 +123,11 @@ impl Capabilities {
                 self.remembers_flows,
                 from_packet.is_some() || from_byte.is_some(),
                 "it does not count the packets of a flow",
+            ),
+            (
+                self.backend == Backend::Tc,
+                rule.narrowing.pulls_cable(),
+                "it does not stop ARP and neighbour discovery",
             ),
             (self.flaps, flap.is_some(), "it cannot switch a rule on and off by the kernel's clock"),
             (self.paces, above_rate.is_some(), "its rate limits count differently from `above_rate`"),

@@ -8,7 +8,7 @@
 //! - outgoing packets, which XDP does not see;
 //! - answers, because a native XDP driver can count an answer as sent that never arrives;
 //! - narrowed rules, because only TC knows the segments in an `skb`, and a condition must not be checked twice;
-//! - rules that spare forwarded packets, and interfaces without an Ethernet header;
+//! - rules that spare forwarded packets or stop ARP, and interfaces without an Ethernet header;
 //! - interfaces with another program's XDP, which netsplit leaves alone.
 //!
 //! If eBPF cannot be used, `auto` uses nft: see `fallback`.
@@ -116,6 +116,7 @@ pub fn choose(
             let faithful = rule.action == Action::Drop
                 && rule.narrowing.is_open()
                 && !rule.narrowing.spares_forwarded()
+                && !rule.narrowing.pulls_cable()
                 && interfaces.iter().all(|interface| {
                     has_driver(interface) && !matches!(interface.xdp, XdpState::Foreign { .. })
                 });

@@ -6,11 +6,9 @@
 use super::{
     Capabilities, CutError, Enforcer, Nft,
     datapath::{DatapathError, Ebpf},
-    enforcer,
-    nft::forwards_with_nat,
+    nat::NodeWithNat,
     why_nft,
 };
-use netsplit_host::within;
 use netsplit_model::{
     causes::in_a_line,
     cut::{Backend, BackendChoice},
@@ -28,16 +26,25 @@ pub(crate) fn with_enforcer<T>(
     // Only netfilter knows the socket of a packet that arrives.
     let needs_socket =
         rules().any(|rule| rule.narrowing.process.is_some() && rule.direction != Direction::Out);
+    let with_nat: Vec<_> = nodes.iter().filter_map(NodeWithNat::read).collect();
+    let mut attempt = |backend: Backend| {
+        let by_nft = backend == Backend::Nft;
+        let done = attempt(if by_nft { &Nft } else { &Ebpf })?;
+        for node in &with_nat {
+            node.warn(by_nft);
+        }
+        Ok::<_, CutError>(done)
+    };
     if choice == BackendChoice::Nft || choice == BackendChoice::Auto && needs_socket {
-        return attempt(&Nft);
+        return attempt(Backend::Nft);
     }
-    let with_nat: Vec<_> = nodes.iter().filter(|node| depends_on_nat(node)).collect();
-    let warn = |_: &T| with_nat.iter().copied().for_each(warn_of_nat);
     if choice != BackendChoice::Auto {
-        return attempt(enforcer(choice)).inspect(warn);
+        return attempt(Backend::Tc);
     }
-    if !with_nat.is_empty() && rules().all(|rule| Capabilities::of(Backend::Nft).check(rule).is_ok()) {
-        match attempt(&Nft) {
+    if with_nat.iter().any(NodeWithNat::needs_nft)
+        && rules().all(|rule| Capabilities::of(Backend::Nft).check(rule).is_ok())
+    {
+        match attempt(Backend::Nft) {
             Err(error @ (CutError::Nft { .. } | CutError::Refused(_))) if !error.is_busy() => {
                 tracing::warn!("trying eBPF, because nft failed: {}", in_a_line(&error));
             }
@@ -47,7 +54,7 @@ pub(crate) fn with_enforcer<T>(
     // The controller asks for this reason, and prints it.
     let why = match why_nft() {
         Some(why) => why,
-        None => match attempt(&Ebpf).inspect(warn) {
+        None => match attempt(Backend::Tc) {
             Err(CutError::Datapath { source, .. }) if !passes(&source) => {
                 let why = in_a_line(&source);
                 tracing::warn!("using nft, because eBPF failed: {why}");
@@ -56,21 +63,7 @@ pub(crate) fn with_enforcer<T>(
             outcome => return outcome,
         },
     };
-    attempt(&Nft).map_err(|error| of_both(why, error))
-}
-
-/// Returns whether a rule spares forwarded packets on a node where only netfilter knows which those are.
-fn depends_on_nat(node: &NodePlan) -> bool {
-    node.rules.iter().any(|rule| rule.narrowing.spares_forwarded())
-        && within(&node.target, forwards_with_nat).unwrap_or(false)
-}
-
-fn warn_of_nat(node: &NodePlan) {
-    tracing::warn!(
-        "{} forwards packets with NAT, and eBPF judges arrivals before NAT: a rule that spares forwarded packets also \
-         cuts published ports and masqueraded connections; `--backend nft` spares them, for the rules that it can enforce",
-        node.target
-    );
+    attempt(Backend::Nft).map_err(|error| of_both(why, error))
 }
 
 /// Returns whether an error is only the work of another netsplit command, and says nothing about eBPF on this host.

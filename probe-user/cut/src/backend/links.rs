@@ -36,13 +36,26 @@ pub(super) struct Link {
     pub(super) name: String,
     /// Whether its packets have no Ethernet header, as those of tun, `WireGuard` and ipip.
     pub(super) is_bare: bool,
-    is_up: bool,
+    pub(super) is_up: bool,
+    pub(super) remote_end: RemoteEnd,
     kind: Kind,
     /// The interface whose port this one is.
-    master: Option<u32>,
+    pub(super) master: Option<u32>,
     /// The interface that this one is made from, if it is in the same namespace.
     lower: Option<u32>,
     mac: [u8; 6],
+}
+
+/// How an interface knows where to send a packet.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum RemoteEnd {
+    /// From its own settings, or from the frame.
+    #[default]
+    Known,
+    /// From the next hop of the packet's route, as `tunl0`.
+    InRoute,
+    /// From what a route, a bridge or a program has attached to the packet, as a VXLAN with `external`.
+    InMetadata,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -85,6 +98,16 @@ impl Links {
     /// Returns whether another interface stands on this one.
     pub(super) fn is_lower(&self, link: &Link) -> bool {
         link.master.is_some() || self.iter().any(|it| it.lower == Some(link.index))
+    }
+
+    /// Returns whether frames for other hosts can pass between the ports of a bridge.
+    pub(super) fn has_switch(&self) -> bool {
+        self.iter().any(|link| link.kind == Kind::Switch && self.below(link).len() > 1)
+    }
+
+    /// Returns whether frames for the node can arrive with another link-layer address than that of their first interface.
+    pub(super) fn has_upper_address(&self) -> bool {
+        self.iter().any(|link| self.below(link).iter().any(|lower| lower.mac != link.mac))
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Link> {

@@ -4,18 +4,23 @@
 //! loads eBPF programs into a namespace, attaches them, and switches their tables; `nft` manages a netfilter table.
 //! `fallback` selects the backend. `choice` selects the hook, and is pure.
 
+mod cable;
 mod capabilities;
 mod choice;
 pub mod datapath;
 mod enforcer;
 mod error;
 mod fallback;
+pub(crate) mod history;
 mod interface;
 pub mod kernels;
 mod links;
 mod lock;
+mod nat;
 mod nft;
 mod real_time;
+mod routes;
+pub(crate) mod warnings;
 mod whose;
 
 pub use capabilities::Capabilities;

@@ -9,10 +9,10 @@ use std::{collections::BTreeSet, time::Duration};
 use super::{
     CutError, protect, sockets, ssh_session,
     start::{Controller, arm, commit, wait},
-    warnings::tell_of_own_peers,
 };
 use crate::backend::{
-    BackendOptions, NamespaceLock, PreparedNode, Stamp, check_privilege, holds_on, with_enforcer,
+    BackendOptions, NamespaceLock, PreparedNode, Stamp, check_privilege, history, holds_on,
+    warnings::tell_of_own_peers, with_enforcer,
 };
 use netsplit_host::within;
 use netsplit_model::{
@@ -50,6 +50,12 @@ pub(super) fn apply_for(
     match outcome {
         Outcome::Abandoned => Ok(None),
         Outcome::InForce(cut) => {
+            history::end_stale();
+            for part in &cut.nodes {
+                if let Err(error) = history::begin(part) {
+                    tracing::warn!(%error, "netsplit may miss an interface that comes and goes on {}", part.node);
+                }
+            }
             request.plan.nodes.iter().for_each(tell_of_own_peers);
             ssh_session::tell_of_others(&request.plan, connections);
             Ok(Some(cut))

@@ -12,7 +12,6 @@ mod start;
 mod status;
 mod tunnel;
 mod unenforced;
-mod warnings;
 
 pub use crate::backend::CutError;
 pub use apply::{check_way_in, plan_enforcement};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::status::{could_miss_own_cuts, named, warn_of_unseen_cuts};
 use crate::backend::{
     CutError, CutNamespace, ENFORCERS, Enforcer, Held, NamespaceLock, RevertScope, check_ebpf_privilege,
-    check_privilege,
+    check_privilege, history,
 };
 use netsplit_model::{
     agent::Removed,
@@ -16,7 +16,9 @@ use netsplit_model::{
 
 /// Removes one cut from every node, and returns its final counters.
 pub fn revert(id: &CutId) -> Result<Vec<CutStatus>, CutError> {
-    revert_within(id, None)
+    let ended = revert_within(id, None);
+    history::end(id);
+    ended
 }
 
 /// Removes one cut from its nodes at these targets, as [`status`](super::status()) names them. The cut stays in force on its other nodes.
@@ -31,7 +33,14 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
     let mut failed = None;
     let mut unread = None;
     for enforcer in busy() {
-        let lock = enforcer.lock(&[])?;
+        // The cut may be in the other enforcer.
+        let lock = match enforcer.lock(&[]) {
+            Ok(lock) => lock,
+            Err(error) => {
+                unread = unread.or(Some(error));
+                continue;
+            }
+        };
         // The packets here need not wait for the search of all namespaces. After an error, the search finds this one again.
         if let Some(mut own) = lock.own_namespace().filter(|_| targets.is_none())
             && matches!(own.holds(id), Ok(Held::Yes))
@@ -124,6 +133,9 @@ pub fn revert_all(scope: RevertScope) -> Result<Removed, CutError> {
             Err(error) => failed = failed.or(Some(error)),
         }
     }
+    for part in &removed.ended {
+        history::end(&part.id);
+    }
     removed.other_hosts = named(left_alone);
     failed.map_or(Ok(removed), Err)
 }
@@ -145,6 +157,9 @@ pub fn revert_targets(targets: &[Target]) -> Result<Vec<CutStatus>, CutError> {
         {
             failed = failed.or(Some(error));
         }
+    }
+    for part in &ended {
+        history::end(&part.id);
     }
     failed.map_or(Ok(ended), Err)
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Once};
 
 use super::revert::busy;
-use crate::backend::{CutError, ENFORCERS, HostId, check_privilege, missing_for_ebpf};
+use crate::backend::{CutError, ENFORCERS, HostId, check_privilege, history, missing_for_ebpf};
 use netsplit_model::{
     agent::OtherHosts,
     cut::{CutId, CutStatus},
@@ -14,6 +14,7 @@ use netsplit_model::{
 pub fn status() -> Result<Vec<CutStatus>, CutError> {
     check_privilege()?;
     warn_of_unseen_cuts();
+    history::end_stale();
     let mut cuts = Vec::new();
     for enforcer in ENFORCERS {
         cuts.extend(enforcer.status()?);
@@ -59,6 +60,7 @@ pub(super) fn named(others: BTreeSet<HostId>) -> OtherHosts {
 /// Reads each node's part of one cut from the kernel. Returns nothing if the cut has ended.
 pub fn parts_of(id: &CutId) -> Result<Vec<CutStatus>, CutError> {
     check_privilege()?;
+    history::end_stale();
     for enforcer in ENFORCERS {
         let mut parts = enforcer.status()?;
         parts.retain(|part| part.id == *id);

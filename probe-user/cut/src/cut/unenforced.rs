@@ -29,7 +29,7 @@ pub fn watch_enforcement(
     let Ok(()) = try_watch_enforcement(deadline, stop, || Ok::<_, Infallible>(read()), report);
 }
 
-/// Does the same, and fails if the last look failed. An open interface stays open, so a later look makes up for a failed one.
+/// Does the same, and fails if the last look failed. Most lapses last or leave a trace, so a later look makes up for a failed one.
 pub(crate) fn try_watch_enforcement<E>(
     deadline: BootInstant,
     stop: &Receiver<()>,

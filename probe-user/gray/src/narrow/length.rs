@@ -7,10 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Narrow;
-use netsplit_text::{
-    document::{Reported, Value},
-    schema::integer,
-};
+use crate::amount::{bytes_schema, read_bytes};
+use netsplit_text::document::{Reported, Value};
 
 /// The number of bytes that an IP packet must exceed to match, counted from the IP header on, as for an MTU. If the network
 /// stack passes on several segments at once, the length of each segment counts.
@@ -24,11 +22,11 @@ impl Narrow for LongerThan {
     const KEY: &'static str = "longer_than";
 
     fn read(value: &Value<'_>) -> Result<Self, Reported> {
-        value.integer(BOUNDS).map(Self)
+        read_bytes(value, BOUNDS).map(Self)
     }
 
     fn schema() -> serde_json::Value {
-        integer(
+        bytes_schema(
             "The number of bytes that an IP packet must exceed to match, counted from the IP header on.",
             &BOUNDS,
         )

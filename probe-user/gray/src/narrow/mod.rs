@@ -3,11 +3,12 @@
 //! Each condition has its own file: how it is written, read and shown, and its values for the kernel. `probe_ebpf::narrow` has
 //! the same files, with the check that the kernel makes for each packet.
 
+mod cable;
 mod flap;
 mod forwarded;
 mod length;
 mod nth;
-pub(super) mod pace;
+mod pace;
 mod position;
 mod probability;
 mod process;
@@ -17,6 +18,8 @@ mod tcp_flags;
 
 use std::fmt;
 
+#[doc(hidden)]
+pub use cable::Cable;
 pub use flap::Flap;
 pub use forwarded::Forwarded;
 pub use length::LongerThan;
@@ -141,6 +144,9 @@ narrowing! {
     seed: Seed,
     /// Whether the packets that the node only passes on match, too. They do if this is missing.
     forwarded: Forwarded,
+    /// Marks the part of a pulled cable that matches ARP and IPv6 neighbour discovery, and nothing else.
+    #[doc(hidden)]
+    pull_cable: Cable,
 }
 
 impl Narrowing {
@@ -160,12 +166,18 @@ impl Narrowing {
     /// Returns the conditions that matter for a packet that the node itself sends or receives.
     #[must_use]
     pub fn of_own_packets(&self) -> Self {
-        Self { forwarded: None, ..self.clone() }
+        Self { forwarded: None, pull_cable: None, ..self.clone() }
     }
 
     /// Returns whether the rule matches only the packets that the node itself sends or receives.
     pub fn spares_forwarded(&self) -> bool {
         self.forwarded == Some(Forwarded::SPARED)
+    }
+
+    /// Returns whether the rule stops ARP and IPv6 neighbour discovery.
+    #[doc(hidden)]
+    pub fn pulls_cable(&self) -> bool {
+        self.pull_cable.is_some_and(|cable| cable != Cable::Plugged)
     }
 
     /// Sets a seed if random choices need one and none is given, so that a run can be repeated. `more` says whether the rule

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Narrow;
+use crate::amount::{bytes_schema, read_bytes};
 use netsplit_text::{
     document::{Reported, Value},
     schema::integer,
@@ -53,11 +54,11 @@ impl Narrow for FromByte {
     const KEY: &'static str = "from_byte";
 
     fn read(value: &Value<'_>) -> Result<Self, Reported> {
-        value.integer(BOUNDS).map(Self)
+        read_bytes(value, BOUNDS).map(Self)
     }
 
     fn schema() -> serde_json::Value {
-        integer(
+        bytes_schema(
             "The number of a byte in a flow. The packet with this byte matches, and all later packets match, too. \
              IP headers are counted.",
             &BOUNDS,

@@ -7,10 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Narrow;
-use netsplit_text::{
-    document::{Reported, Value},
-    schema::integer,
-};
+use crate::amount::{bytes_schema, read_bytes};
+use netsplit_text::document::{Reported, Value};
 
 /// The number of bytes that an IP packet must stay below to match, counted as for `longer_than`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -23,11 +21,11 @@ impl Narrow for ShorterThan {
     const KEY: &'static str = "shorter_than";
 
     fn read(value: &Value<'_>) -> Result<Self, Reported> {
-        value.integer(BOUNDS).map(Self)
+        read_bytes(value, BOUNDS).map(Self)
     }
 
     fn schema() -> serde_json::Value {
-        integer(
+        bytes_schema(
             "The number of bytes that an IP packet must stay below to match, counted from the IP header on.",
             &BOUNDS,
         )

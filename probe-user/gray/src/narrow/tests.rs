@@ -22,6 +22,7 @@ above_rate = { rate = "1.5Mbit", burst = "16kB" }
 probability = 0.3
 seed = 7
 forwarded = false
+pull_cable = false
 "#;
 
 #[test]
@@ -33,6 +34,25 @@ fn every_kind_is_read_shown_and_compiled() {
     insta::assert_snapshot!(json);
     assert_eq!(serde_json::from_str::<Narrowing>(&json).ok().as_ref(), Some(&all));
     insta::assert_debug_snapshot!(all.sieve());
+}
+
+#[test]
+fn bytes_can_have_a_unit() {
+    for (typed, meant) in [
+        ("from_byte = '10KB'", "from_byte = 10000"),
+        ("from_byte = '1 MiB'", "from_byte = 1048576"),
+        ("longer_than = '1.4kB'", "longer_than = 1400"),
+        ("shorter_than = '100B'", "shorter_than = 100"),
+        ("above_rate = '10KB'", "above_rate = '80kbit'"),
+        ("above_rate = '1 MB/s'", "above_rate = '8Mbit'"),
+    ] {
+        assert_eq!(read(typed).unwrap(), read(meant).unwrap());
+    }
+    for unclear in
+        ["above_rate = '1Mb'", "above_rate = '1Mb/s'", "above_rate = '1mbps'", "longer_than = '1MB'"]
+    {
+        assert!(read(unclear).is_err(), "{unclear}");
+    }
 }
 
 #[test]

@@ -269,6 +269,19 @@ mod tests {
         variants(&file, &factors)
     }
 
+    #[test]
+    fn a_comparison_can_pull_the_cable() {
+        let file = tempfile::NamedTempFile::with_suffix(".toml").expect("a file");
+        let scenario =
+            "id = 'x'\ntitle = 'x'\nexpect = []\n[[step]]\nrule = [{ node = '@leader', action = 'drop' }]";
+        fs::write(&file, scenario).expect("room");
+        let all =
+            variants(file.path(), &["pull_cable=false,true".parse().expect("a factor")]).expect("variants");
+        let policies = all.iter().flat_map(|variant| variant.prepared.policies.iter().flatten());
+        let pulled: Vec<_> = policies.map(|policy| policy.rules[0].terms.narrowing.pulls_cable()).collect();
+        assert_eq!(pulled, [false, true]);
+    }
+
     /// Describes the cuts of a variant in one line.
     fn cuts(variant: &Variant) -> String {
         let rules = variant.prepared.policies.iter().flatten().flat_map(|policy| &policy.rules);

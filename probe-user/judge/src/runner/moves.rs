@@ -60,7 +60,7 @@ impl Located {
         Ok(Self { open: open.unwrap_or_default(), plan, inventory, addresses, roles })
     }
 
-    /// Returns what a reader has to know of the ways to the nodes: those that are unknown, and those that `app` loses with its node.
+    /// Returns what a reader has to know of the ways to the nodes: those that are unknown or stay open, and those that `app` loses with its node.
     pub(super) fn doubts(&self) -> Vec<String> {
         let cluster = &self.inventory;
         let of_app = self.roles.ways_cut(&self.plan, cluster).into_iter().filter(|(node, _)| {
@@ -72,7 +72,8 @@ impl Located {
                 "netsplit's clients run on {node}, so they also lose {way} until the cut ends; `from` in [client] names a place outside the cluster"
             )
         });
-        self.roles.unknown_ways().into_iter().chain(of_app).chain(self.open.clone()).collect()
+        let claimed = cluster.virtual_address.and_then(|address| self.plan.lets_claim(address));
+        self.roles.unknown_ways().into_iter().chain(of_app).chain(self.open.clone()).chain(claimed).collect()
     }
 
     /// Returns a pod without an address that has rules, or that rules name.

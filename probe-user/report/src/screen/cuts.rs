@@ -213,11 +213,12 @@ impl Cuts {
     }
 }
 
-/// Names the interfaces that are open for a rule. That stands before the rule, whose end a narrow screen cuts off.
+/// Names the interfaces on which a rule does not hold. That stands before the rule, whose end a narrow screen cuts off.
 fn open_in_words(part: &CutStatus, rule: &RuleStatus) -> String {
-    let open = part.hooks.iter().filter(|hook| hook.is_open() && hook.enforces(rule));
-    let names: BTreeSet<_> = open.map(|hook| hook.interface.as_str()).collect();
-    names.into_iter().flat_map(|name| [name, " OPEN; "]).collect()
+    let hooks = part.hooks.iter().filter(|hook| hook.enforces(rule));
+    let lapses = hooks
+        .filter_map(|hook| Some(format!("{} {}; ", hook.interface, hook.lapse()?.word().to_uppercase())));
+    lapses.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 fn applied(part: &CutStatus) -> Applied {

@@ -82,7 +82,7 @@ fn a_detached_program_is_reported_and_attached_again_by_the_next_apply() {
 
         let second = apply(&pair, "--ports 8008 --backend tc --direction in");
         assert_eq!(pair.connect(), Met::Silence, "{way:?}");
-        assert_eq!(verdicts(&first), [EdgeVerdict::Confirmed], "{way:?}");
+        assert_eq!(verdicts(&first), [EdgeVerdict::NoTraffic], "{way:?}: it was missing in between");
         assert!(part(&second).hooks.iter().all(|hook| !hook.detached), "{way:?}");
         for id in [first, second] {
             revert(&id);
@@ -127,7 +127,11 @@ fn a_cut_follows_an_interface_that_was_made_again() {
 
         let _second = cut(&by(PlannedRule { ports: port(8008), ..on_eth0 }));
         assert_eq!(pair.connect(), Met::Silence, "{case}: {:?}", part(&first));
-        assert!(part(&first).hooks.iter().all(|hook| !hook.detached), "{case}: {:?}", part(&first));
+        assert!(
+            part(&first).hooks.iter().all(|hook| hook.mode == "interrupted"),
+            "{case}: {:?}",
+            part(&first)
+        );
     });
 }
 

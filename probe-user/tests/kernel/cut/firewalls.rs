@@ -149,6 +149,8 @@ fn containers_behind_nat_are_cut_unless_the_rule_spares_forwarded_packets() {
     }
     pair.apply("--ports 7001 --action drop --with forwarded=false --backend tc --dry-run")
         .assert_ends(0, "before NAT");
+    pair.apply("--direction out --action reset --backend nft --dry-run")
+        .assert_ends(0, "lets forwarded packets leave");
 }
 
 /// A request for all counters, or one of them. While the first one is read, another program deletes a table.

@@ -82,7 +82,7 @@ fn a_foreign_xdp_program_stays_and_tc_lives_beside_it() {
 }
 
 /// Attaches a classifier that is not netsplit's to the node's `eth0`. Returns what keeps it loaded, and its id.
-fn foreign_classifier(pair: &Pair, options: TcAttachOptions) -> (Ebpf, u32) {
+pub(super) fn foreign_classifier(pair: &Pair, options: TcAttachOptions) -> (Ebpf, u32) {
     let mut loaded = Ebpf::load(OBJECT).unwrap();
     let program: &mut SchedClassifier = loaded.program_mut("netsplit_out").unwrap().try_into().unwrap();
     program.load().unwrap();

@@ -247,3 +247,24 @@ fn nft_is_started_only_where_a_cut_is() {
     assert!(started.contains(node) && !started.contains(peer.to_str().unwrap()), "{started}");
     assert_eq!(pair.traces(), Vec::<String>::new());
 }
+
+#[test]
+fn cuts_are_listed_and_ended_where_nft_crashes() {
+    let (pair, folder) = (Pair::new(), tempfile::tempdir().unwrap());
+    let _server = pair.serve();
+    let ids = ["drop --backend tc", "drop --backend nft", "reset --backend nft"]
+        .map(|way| pair.apply(&format!("--ports 5432 --direction both --action {way}")).id());
+    let nft = folder.path().join("nft");
+    fs::write(&nft, "#!/bin/sh\nexit 139\n").unwrap();
+    fs::set_permissions(&nft, fs::Permissions::from_mode(0o755)).unwrap();
+    let on = pair.node_target().to_string();
+    let broken =
+        |line: &str| output_of(netsplit_command().args(words(line)).env("PATH", folder.path())).data();
+    for (id, afterwards) in ids.iter().zip([Met::Silence, Met::Refused, Met::Answer]) {
+        let status = broken(&format!("status --on {on}"));
+        assert!(status.contains(id) && !status.contains("CHANGED"), "{status}");
+        broken(&format!("revert --on {on} {id}"));
+        assert_eq!(pair.connect(), afterwards);
+    }
+    assert_eq!(pair.traces(), Vec::<String>::new());
+}

@@ -143,7 +143,7 @@ pub(crate) fn udp_echo(target: &Target, at: impl ToSocketAddrs + Send) -> Repeat
 }
 
 /// Repeats a wait that a signal has interrupted. The kernel does not restart a wait with a timeout (`signal(7)`).
-fn uninterrupted<T>(mut wait: impl FnMut() -> std::io::Result<T>) -> std::io::Result<T> {
+pub(crate) fn uninterrupted<T>(mut wait: impl FnMut() -> std::io::Result<T>) -> std::io::Result<T> {
     loop {
         match wait() {
             Err(error) if error.kind() == ErrorKind::Interrupted => {}

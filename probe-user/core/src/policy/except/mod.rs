@@ -17,6 +17,7 @@ use super::{
     Action, Direction, Flows, Narrowing, Peer, PlannedRule, Port, PortRange, Protocol, RejectWith, Terms,
 };
 use region::Region;
+pub use set::addresses_without;
 pub(super) use set::other_addresses;
 
 /// The entry of `interfaces` for all of them, `lo` included.
@@ -65,7 +66,7 @@ pub(super) trait Names {
 }
 
 /// Knows no cluster, and so fails for every name.
-struct NoNames;
+pub(super) struct NoNames;
 
 impl Names for NoNames {
     type Error = ();

@@ -1,17 +1,20 @@
 //! One rule by options of a command line instead of a file.
 
+mod fault;
+
 use std::fmt;
 
+use fault::Fault;
+
 use super::{
-    ALL_ADDRESSES, address, except, lines, port, rule, shadow,
-    term::{ReadList, ReadValue, Term},
+    address, except, lines, port, rule, shadow,
+    term::{ReadList, ReadValue},
     word::{self, At, Wrong},
 };
 use crate::policy::{
-    Action, Delay, Direction, Exceptions, Flows, Narrowing, Policy, Protocol, Role, SparedInterfaces,
-    terms::Draft,
+    Action, Direction, Flows, Narrowing, Policy, Protocol, Role, Rule, SparedInterfaces, terms::Draft,
 };
-use netsplit_text::document::{self, Problem, Problems, Rejected, Span};
+use netsplit_text::document::{Problem, Problems, Rejected, Span};
 
 const HEADING: &str = "One rule instead of a policy";
 
@@ -24,23 +27,38 @@ pub struct RuleOptions {
     /// more lines
     #[arg(long, value_name = "LINE", allow_hyphen_values = true, help_heading = HEADING, conflicts_with_all = [
         "action", "reject_with", "ports", "peer_ports", "peers", "addresses", "direction", "protocol", "flows", "with", "loopback",
-        "interfaces",
+        "interfaces", "delay", "jitter", "rate", "loss", "pull_cable",
     ])]
     iptables: Vec<String>,
     /// What happens to packets
     #[arg(long, value_enum, help_heading = HEADING)]
     action: Option<Action>,
+    /// Instead of --action: delay packets by this time, such as 100ms
+    #[arg(long, alias = "latency", value_name = "SPAN", help_heading = HEADING)]
+    delay: Option<String>,
+    /// Vary --delay by up to this time
+    #[arg(long, value_name = "SPAN", requires = "delay", help_heading = HEADING)]
+    jitter: Option<String>,
+    /// Instead of --action: limit the bandwidth, in bits or bytes a second, such as 1Mbit or 10KB
+    #[arg(long, alias = "bandwidth", value_name = "RATE", help_heading = HEADING)]
+    rate: Option<String>,
+    /// Instead of --action: lose this share of the packets, such as 5%. --loss, --delay and --rate add up
+    #[arg(long, value_name = "SHARE", help_heading = HEADING)]
+    loss: Option<String>,
+    /// Instead of --action: drop everything in both directions, also ARP and neighbour discovery
+    #[arg(long, conflicts_with_all = ["delay", "rate", "loss"], help_heading = HEADING)]
+    pull_cable: bool,
     /// The answer of --action reject, as iptables names it, such as admin-prohibited; port-unreachable if not given
     #[arg(long, value_name = "KIND", help_heading = HEADING)]
     reject_with: Option<String>,
     /// The node's own ports, such as 5432,6000-6010; all if not given
-    #[arg(long, value_name = "PORT,…", value_delimiter = ',', help_heading = HEADING)]
+    #[arg(long, alias = "port", value_name = "PORT,…", value_delimiter = ',', help_heading = HEADING)]
     ports: Vec<String>,
-    /// The peers' ports; all if not given
-    #[arg(long, value_name = "PORT,…", value_delimiter = ',', help_heading = HEADING)]
+    /// The peers' ports, such as that of a server to which the node connects; all if not given
+    #[arg(long, alias = "peer-port", value_name = "PORT,…", value_delimiter = ',', help_heading = HEADING)]
     peer_ports: Vec<String>,
     /// Addresses and prefixes, IPv4 or IPv6, host names, `container:NAME`, and with --cluster nodes and roles; everyone if not given
-    #[arg(long, value_name = "PEER,…", value_delimiter = ',', help_heading = HEADING)]
+    #[arg(long, alias = "peer", value_name = "PEER,…", value_delimiter = ',', help_heading = HEADING)]
     peers: Vec<String>,
     /// The node's own addresses and prefixes; all if not given
     #[arg(long, value_name = "ADDRESS,…", value_delimiter = ',', help_heading = HEADING)]
@@ -48,24 +66,24 @@ pub struct RuleOptions {
     /// Which way the packets go, seen from the node; in if not given
     #[arg(long, value_enum, help_heading = HEADING)]
     direction: Option<Direction>,
-    /// Which protocol; tcp if not given
+    /// Which protocol; tcp if not given, but any if there is no --action
     #[arg(long, value_enum, help_heading = HEADING)]
     protocol: Option<Protocol>,
     /// Which packets of a flow; all if not given
     #[arg(long, value_enum, help_heading = HEADING)]
     flows: Option<Flows>,
-    /// Another key of a rule, written as in a file, such as `except={ports=[22]}` or `delay="100ms"`, or for only some of these packets
-    /// `probability=0.3`, `longer_than=1400` or `flap={period="2s",duty=0.5}`
+    /// Another key of a rule, written as in a file, such as `'except={ports=[22]}'`, or for only some of these packets
+    /// `probability=30%`, `from_byte=10KB`, `longer_than=1400` or `'flap={period="2s",duty=0.5}'`
     #[arg(long, value_name = "KEY=VALUE", help_heading = HEADING)]
     with: Vec<String>,
     /// Also close the node's open TCP sockets that the rule matches
     #[arg(long, help_heading = HEADING)]
     close_sockets: bool,
-    /// Also packets that the node sends to itself
+    /// Also packets that the node sends to itself, as to localhost
     #[arg(long, help_heading = HEADING)]
     loopback: bool,
     /// On these interfaces only
-    #[arg(long, value_name = "NAME,…", value_delimiter = ',', help_heading = HEADING)]
+    #[arg(long, alias = "interface", value_name = "NAME,…", value_delimiter = ',', help_heading = HEADING)]
     interfaces: Vec<String>,
 }
 
@@ -86,43 +104,70 @@ impl RuleOptions {
         problems.conclude("the command line", &text, policy)
     }
 
-    /// Returns a policy with this one rule, on the node `local`. Problems point at the options.
+    /// Returns a policy with these options, on the node `local`. Problems point at the options.
     pub fn policy(&self) -> Result<Policy, Rejected> {
         if self.has_lines() {
             return self.policy_of_lines();
         }
-        let with: Vec<_> = self.with.iter().map(|field| document::with_quotes(field)).collect();
-        let (narrowing, delay, except, all_addresses) =
-            document::read("--with", &with.join("\n"), |table| {
-                let narrowing = Narrowing::read(&table);
-                let delay = Delay::read_keys(&table).map(|read| read.map(|(delay, _)| delay));
-                let except = Exceptions::read(&table, "except");
-                let all_addresses = bool::read(&table, ALL_ADDRESSES);
-                table.finish();
-                Ok((narrowing?, delay?, except?.value, all_addresses?.value))
-            })?;
-        let problems = Problems::default();
-        let (line, draft) = self.draft(narrowing, delay, except, &problems);
-        rule::check(&draft, &problems);
-        let mut rule =
-            draft.rule(0).inspect(|rule| shadow::check(&[((0, line.len()).into(), rule.clone())], &problems));
-        if let Some(rule) = rule.as_mut().ok().filter(|rule| all_addresses && !rule.terms.peers.is_empty()) {
-            rule.terms.add_all_addresses();
+        let mut policy = Policy::default();
+        for (origin, fault) in self.faults()?.into_iter().enumerate() {
+            let (line, rule) = self.rule(origin, fault)?;
+            policy.description = line;
+            policy.rules.push(rule);
         }
-        let policy =
-            rule.map(|rule| Policy { description: line.clone(), rules: vec![rule], ..Policy::default() });
-        problems.conclude("the command line", &line, policy)
+        Ok(policy)
     }
 
-    fn draft(
-        &self,
-        narrowing: Narrowing,
-        delay: Option<Delay>,
-        except: Exceptions,
-        problems: &Problems,
-    ) -> (String, Draft) {
+    /// Says which packets pass only because an option is missing.
+    #[doc(hidden)]
+    pub fn defaults(&self, policy: &Policy) -> Vec<&'static str> {
+        let mut defaults = Vec::new();
+        let Some(Rule { terms, .. }) = policy.rules.last() else { return defaults };
+        if self.has_lines() {
+            return defaults;
+        }
+        if self.protocol.is_none() && terms.protocol == Protocol::Tcp && terms.action != Action::Reset {
+            defaults.push("only TCP (--protocol all adds ping and UDP)");
+        }
+        if self.direction.is_none() && terms.direction == Direction::In {
+            defaults.push("only arrivals (--direction both)");
+        }
+        if !terms.loopback && terms.peers.is_empty() && terms.interfaces.is_empty() {
+            defaults.push("not localhost (--loopback)");
+        }
+        defaults
+    }
+
+    /// Returns the command line as messages show it, and the rule for one of its faults.
+    fn rule(&self, origin: usize, fault: Fault) -> Result<(String, Rule), Rejected> {
+        let (problems, all_addresses) = (Problems::default(), fault.all_addresses);
+        let (line, draft) = self.draft(fault, &problems);
+        rule::check(&draft, &problems);
+        let mut rule = draft.rule(origin);
+        if let Ok(rule) = &mut rule {
+            shadow::check(&[((0, line.len()).into(), rule.clone())], &problems);
+            if all_addresses && !rule.terms.peers.is_empty() {
+                rule.terms.add_all_addresses();
+            }
+        }
+        let rule = problems.conclude("the command line", &line, rule)?;
+        Ok((line, rule))
+    }
+
+    fn draft(&self, fault: Fault, problems: &Problems) -> (String, Draft) {
+        let Fault { action, narrowing, delay, except, .. } = fault;
         let mut line = Line { text: String::new(), problems };
-        let action = self.action.map(|action| line.choice("--action", Some(action), action));
+        let mut named = self.action.map(|action| line.choice("--action", Some(action), action).span);
+        for option in self.link_options() {
+            named = named.or(Some(line.word(&option, " ")));
+        }
+        let action = action.map(|value| At { value, span: named.unwrap_or(nowhere()) });
+        let is_whole_link = self.action.is_none()
+            && action.is_some()
+            && self.flows.is_none()
+            && narrowing.tcp_only().is_none();
+        let protocol = if is_whole_link || narrowing.pulls_cable() { Protocol::Any } else { Protocol::Tcp };
+        let direction = if narrowing.pulls_cable() { Direction::Both } else { Direction::In };
         let mut draft = Draft {
             node: Ok(At { value: Role::Local, span: nowhere() }),
             reject_with: line
@@ -130,8 +175,8 @@ impl RuleOptions {
                 .map(|kinds| At { value: kinds.value.first().map(|kind| kind.value), span: kinds.span }),
             except: Ok(At { value: except, span: nowhere() }),
             spared_interfaces: Ok(At { value: SparedInterfaces::default(), span: nowhere() }),
-            direction: Ok(line.choice("--direction", self.direction, Direction::In)),
-            protocol: Ok(line.choice("--protocol", self.protocol, Protocol::Tcp)),
+            direction: Ok(line.choice("--direction", self.direction, direction)),
+            protocol: Ok(line.choice("--protocol", self.protocol, protocol)),
             ports: line.list("--ports", &self.ports, port::port),
             peer_ports: line.list("--peer-ports", &self.peer_ports, port::port),
             peers: line.list("--peers", &self.peers, word::peer),
@@ -146,7 +191,9 @@ impl RuleOptions {
                 problems.report(
                     Problem::new("a rule needs an action")
                         .at((0, line.text.len()).into(), "says which packets, but not what happens to them")
-                        .help("add --action drop, --action reject or --action reset"),
+                        .help(
+                            "add --action drop, reject or reset; or --delay 100ms, --loss 5% or --rate 1Mbit",
+                        ),
                 )
             }),
         };

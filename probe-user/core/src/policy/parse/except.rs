@@ -33,8 +33,18 @@ const KEYS: [&str; 11] = [
 ];
 
 /// The conditions that depend on more than the packet.
-const NOT_KEYS: &[&str] =
-    &["process", "flap", "from_packet", "from_byte", "above_rate", "nth", "probability", "seed", "forwarded"];
+const NOT_KEYS: &[&str] = &[
+    "process",
+    "flap",
+    "from_packet",
+    "from_byte",
+    "above_rate",
+    "nth",
+    "probability",
+    "seed",
+    "forwarded",
+    "pull_cable",
+];
 
 impl Term for Exceptions {
     type Read = Self;

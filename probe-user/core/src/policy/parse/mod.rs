@@ -5,6 +5,7 @@
 mod address;
 #[cfg(feature = "clap")]
 mod arguments;
+mod cable;
 mod except;
 mod file;
 mod lines;
@@ -23,6 +24,7 @@ pub use arguments::RuleOptions;
 pub use file::{parse, part, read_parts, reject_part};
 pub(super) use term::{Keyword, ReadValue, Term};
 pub(super) use {
+    cable::set_defaults,
     except::reject_with,
     shadow::without_covered,
     word::{Wrong, interface, peer},

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use ipnet::IpNet;
 
-use super::{term::ReadList, word::At};
+use super::{cable, term::ReadList, word::At};
 use crate::policy::{
     Action, Flows, LOOPBACK, Peer, Protocol, RejectWith, Role, except::EVERY_INTERFACE, terms::Draft,
 };
@@ -18,6 +18,7 @@ pub(super) fn check(draft: &Draft, problems: &Problems) {
     data(draft, problems);
     chance(draft, problems);
     delay(draft, problems);
+    cable::check(draft, problems);
     sockets(draft, problems);
     interfaces(draft, problems);
     own_traffic(draft, problems);
@@ -150,7 +151,7 @@ fn delay(draft: &Draft, problems: &Problems) {
             problems.report(
                 Problem::new("the action `throttle` needs a rate")
                     .at(action.span, "says that packets wait, but not for what")
-                    .help("write rate = \"1Mbit\", and no `delay`"),
+                    .help("add rate = \"1Mbit\""),
             );
         }
         (other, _) if throttles => {

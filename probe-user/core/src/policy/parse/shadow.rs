@@ -54,6 +54,7 @@ fn covers(earlier: &Rule, peers: &Peers<'_>, rule: &Rule) -> bool {
     earlier.narrowing.is_open()
         && earlier.except.0.is_empty()
         && (!earlier.narrowing.spares_forwarded() || rule.narrowing.spares_forwarded())
+        && (earlier.narrowing.pulls_cable() || !rule.narrowing.pulls_cable())
         && on_all_its_nodes
         && list_covers(&earlier.addresses, &rule.addresses, |earlier, own| earlier.contains(own))
         && (earlier.direction == Direction::Both || earlier.direction == rule.direction)

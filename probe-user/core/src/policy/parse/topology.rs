@@ -39,7 +39,8 @@ fn one_topology(origin: usize, table: Table<'_>) -> Result<Topology, Reported> {
     if all_addresses?.value {
         terms.add_all_addresses();
     }
-    Ok(Topology { is_tcp_by_default: !names_traffic && terms.action != Action::Reset, terms, shape: shape? })
+    let is_tcp_by_default = !names_traffic && terms.action != Action::Reset && !terms.narrowing.pulls_cable();
+    Ok(Topology { is_tcp_by_default, terms, shape: shape? })
 }
 
 fn called(kind: ShapeKind) -> &'static str {

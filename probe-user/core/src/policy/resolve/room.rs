@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use probe_ebpf::abi::{MAX_CLASSES, MAX_NARROWED, MAX_PEERS, MAX_RULES};
 
 use super::{
-    super::{Peer, PlannedRule, Policy, Port, Role, Terms},
+    super::{Peer, PlannedRule, Policy, Port, Role, Terms, except::NoNames},
     Targets, port_numbers, possible_roles, resolve,
 };
 use crate::{
@@ -36,7 +36,9 @@ pub fn too_large(policies: &[&Policy], cluster: Option<&Inventory>) -> Option<(S
         return nodes.into_iter().find_map(|node| {
             let means_it = |role: &Role| role == node || *role == Role::All && is_surely_a_node(node);
             let there = rules().zip(&all).filter(|(rule, _)| rule.node.entries().iter().any(means_it));
-            overflow(&node.to_string(), &there.map(|(_, rule)| rule.clone()).collect::<Vec<_>>())
+            let parts = there
+                .flat_map(|(_, rule)| rule.clone().parts(&NoNames).unwrap_or_else(|()| vec![rule.clone()]));
+            overflow(&node.to_string(), &parts.collect::<Vec<_>>())
         });
     };
     let mut possible = possible_roles(cluster);

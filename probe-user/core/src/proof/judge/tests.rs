@@ -27,6 +27,7 @@ fn edge(expect: ProbeMet) -> PlannedEdge {
         own_hits: 1,
     };
     PlannedEdge {
+        lacks_neighbours: false,
         node: "pg1".to_owned(),
         rule: 0,
         part: None,

@@ -13,6 +13,7 @@ use std::{collections::BTreeSet, fs, io, sync::Arc};
 use aya::programs::{
     LinkOrder, ProgramError, ProgramInfo, SchedClassifier, TcAttachType, Xdp, XdpMode as AyaXdpMode,
     links::{FdLink, LinkError, PinnedLink},
+    loaded_programs,
     tc::TcAttachOptions,
 };
 use aya_obj::programs::XdpAttachType;
@@ -22,7 +23,10 @@ use super::{
     object,
 };
 use crate::backend::{Attachment, Interface, XdpMode, XdpState, interfaces};
-use netsplit_model::{causes::in_a_line, cut::TcFlavour};
+use netsplit_model::{
+    causes::in_a_line,
+    cut::{Lapse, TcFlavour},
+};
 
 /// Attaches a program, unless it is attached already. Call it inside the namespace, and read `interface` after the program was loaded.
 pub(super) fn attach(
@@ -33,8 +37,8 @@ pub(super) fn attach(
     flavour: TcFlavour,
 ) -> Result<(), DatapathError> {
     let hook = hook_of(attachment);
-    let mode = if let Some(mode) = runs(pins, installed, interface, hook)? {
-        mode
+    let mode = if let Some(running) = runs(pins, interface, hook)? {
+        running.mode
     } else {
         // A pin with this name is stale: its link is detached, or its interface has left the namespace.
         unpin(pins, hook, interface.index)?;
@@ -62,34 +66,52 @@ const fn hook_of(attachment: Attachment) -> Attachment {
     }
 }
 
-/// Returns how this datapath's program runs at a hook of an interface, or `None` if it does not. Asks the kernel, so
-/// call it inside the namespace.
-fn runs(
-    pins: &Pins,
-    installed: &Installation,
-    interface: &Interface,
-    hook: Attachment,
-) -> Result<Option<AttachMode>, DatapathError> {
-    let (name, direction) = match hook {
-        Attachment::Xdp | Attachment::XdpGeneric => {
-            return Ok(match interface.xdp {
-                XdpState::Ours(XdpMode::Native) => Some(AttachMode::Native),
-                XdpState::Ours(XdpMode::Generic) => Some(AttachMode::Generic),
-                XdpState::Free | XdpState::Foreign { .. } => None,
-            });
-        }
-        Attachment::TcIngress => (object::TC_INGRESS, TcAttachType::Ingress),
-        Attachment::TcEgress => (object::TC_EGRESS, TcAttachType::Egress),
-    };
-    let Some(ours) = object::program_id(pins, name)? else { return Ok(None) };
-    if tcx_programs(&interface.name, direction).contains(&ours) {
-        return Ok(Some(AttachMode::Tcx));
-    }
-    let has_qdisc = installed.clsact.iter().any(|clsact| clsact.ifindex == interface.index);
-    Ok((has_qdisc && clsact::runs(interface.index, direction, ours)?).then_some(AttachMode::Clsact))
+/// A program of this datapath at a hook.
+pub(super) struct Running {
+    mode: AttachMode,
+    /// Whether a program or filter of another tool sees the packets first, and so can keep them from this one.
+    is_behind: bool,
 }
 
-/// Returns the ids of the TCX programs at a hook, or none if the kernel has no TCX.
+/// Returns how this datapath's program runs at a hook of an interface, or `None` if it does not. Asks the kernel, so
+/// call it inside the namespace.
+fn runs(pins: &Pins, interface: &Interface, hook: Attachment) -> Result<Option<Running>, DatapathError> {
+    let mode = match (hook, interface.xdp) {
+        (Attachment::TcIngress, _) => {
+            return runs_by_tc(pins, object::TC_INGRESS, interface, TcAttachType::Ingress);
+        }
+        (Attachment::TcEgress, _) => {
+            return runs_by_tc(pins, object::TC_EGRESS, interface, TcAttachType::Egress);
+        }
+        (_, XdpState::Ours(XdpMode::Native)) => AttachMode::Native,
+        (_, XdpState::Ours(XdpMode::Generic)) => AttachMode::Generic,
+        (_, XdpState::Free | XdpState::Foreign { .. }) => return Ok(None),
+    };
+    Ok(Some(Running { mode, is_behind: false }))
+}
+
+pub(super) fn runs_by_tc(
+    pins: &Pins,
+    name: &'static str,
+    interface: &Interface,
+    direction: TcAttachType,
+) -> Result<Option<Running>, DatapathError> {
+    let Some(ours) = object::program_id(pins, name)? else { return Ok(None) };
+    let mut order: Vec<_> = tcx_programs(&interface.name, direction).into_iter().map(Some).collect();
+    let mut mode = AttachMode::Tcx;
+    if !order.contains(&Some(ours)) {
+        order.extend(clsact::order(interface.index, direction)?);
+        mode = AttachMode::Clsact;
+    }
+    let Some(place) = order.iter().position(|program| *program == Some(ours)) else { return Ok(None) };
+    // The same program of another host on this kernel passes on all that it does not cut.
+    let is_netsplits = |program: &Option<u32>| {
+        loaded_programs().flatten().any(|it| Some(it.id()) == *program && it.name_as_str() == Some(name))
+    };
+    Ok(Some(Running { mode, is_behind: !order[..place].iter().all(is_netsplits) }))
+}
+
+/// Returns the ids of the TCX programs at a hook in their order, or none if the kernel has no TCX.
 fn tcx_programs(interface: &str, direction: TcAttachType) -> Vec<u32> {
     // The whole query fails if a foreign program is detached while it runs.
     const TRIES: usize = 3;
@@ -115,7 +137,7 @@ pub(super) fn repair(
         }
         let same = present.iter().find(|interface| interface.index == known.ifindex);
         if let Some(interface) = same
-            && runs(pins, installed, interface, known.hook)?.is_some()
+            && runs(pins, interface, known.hook)?.is_some()
         {
             continue;
         }
@@ -139,22 +161,27 @@ pub(super) fn repair(
     Ok(())
 }
 
-/// Returns the programs that the installation lists, and whether the kernel really runs each. Interfaces that no longer
+/// Returns the programs that the installation lists, each with what keeps packets from it. Interfaces that no longer
 /// exist are left out. Call it inside the namespace.
 pub(super) fn attached_now(
     pins: &Pins,
     installed: &Installation,
-) -> Result<Vec<(Attached, bool)>, DatapathError> {
+) -> Result<Vec<(Attached, Option<Lapse>)>, DatapathError> {
     let present = interfaces(object::program_id(pins, object::XDP)?)?;
     let mut found = Vec::new();
     for known in &installed.attached {
         let by_index = present.iter().find(|interface| interface.index == known.ifindex);
-        let runs = match by_index {
-            Some(interface) => runs(pins, installed, interface, known.hook)?.is_some(),
-            None if present.iter().any(|interface| interface.name == known.interface) => false,
+        let running = match by_index {
+            Some(interface) => runs(pins, interface, known.hook)?,
+            None if present.iter().any(|interface| interface.name == known.interface) => None,
             None => continue,
         };
-        found.push((known.clone(), runs));
+        let lapse = match running {
+            None => Some(Lapse::Detached),
+            Some(running) if running.is_behind => Some(Lapse::Behind),
+            Some(_) => None,
+        };
+        found.push((known.clone(), lapse));
     }
     Ok(found)
 }

@@ -17,9 +17,13 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{CutList, DatapathError, Installation, Lock, Pins};
 use crate::backend::{
     CounterSum, HostId, RealTimePriority,
-    links::{Branch, Links, OwnAddress},
+    links::{Branch, Links, OwnAddress, RemoteEnd},
 };
-use netsplit_model::{clock::BootInstant, tables::Tables};
+use netsplit_model::{
+    clock::BootInstant,
+    cut::{CutId, HookStatus},
+    tables::Tables,
+};
 
 /// Opens a pinned map. `kind` is a variant of [`Map`].
 pub(super) fn open<T: TryFrom<Map, Error = MapError>>(
@@ -201,7 +205,11 @@ pub(super) fn link_entries(links: &Links, is_hooked: impl Fn(u32) -> bool) -> BT
         OwnAddress::Ip(IpAddr::V4(ip)) => (LinkKey::of_ip(lower, ip.to_ipv6_mapped().octets()), upper),
         OwnAddress::Ip(IpAddr::V6(ip)) => (LinkKey::of_ip(lower, ip.octets()), upper),
     };
-    bare.chain(links.branches().into_iter().map(branch)).collect()
+    let routed = links
+        .iter()
+        .filter(|link| link.remote_end != RemoteEnd::Known && is_hooked(link.index))
+        .map(|link| (LinkKey::routed(link.index), 0));
+    bare.chain(routed).chain(links.branches().into_iter().map(branch)).collect()
 }
 
 /// Replaces the entries of [`LINKS`]. Packets use them at once.
@@ -229,6 +237,20 @@ pub(super) fn write_installation(pins: &Pins, installed: &Installation) -> Resul
 
 pub(super) fn read_installation(pins: &Pins) -> Result<Installation, DatapathError> {
     read_pages(pins, INSTALLATION)
+}
+
+/// The hooks at which each cut was found missing.
+pub(super) type Interruptions = BTreeMap<CutId, Vec<HookStatus>>;
+
+/// Their number in the journal's keys.
+const INTERRUPTIONS: u32 = 3;
+
+pub(super) fn write_interruptions(pins: &Pins, all: &Interruptions) -> Result<(), DatapathError> {
+    write_pages(pins, INTERRUPTIONS, all)
+}
+
+pub(super) fn read_interruptions(pins: &Pins) -> Result<Interruptions, DatapathError> {
+    read_pages(pins, INTERRUPTIONS)
 }
 
 pub(super) fn read_journal(pins: &Pins) -> Result<CutList, DatapathError> {
@@ -294,6 +316,12 @@ pub(super) fn counter(pins: &Pins, counter: u32) -> Result<CounterSum, DatapathE
         first: values.iter().filter_map(|cpu| at(cpu.first_ns)).min(),
         last: values.iter().filter_map(|cpu| at(cpu.last_ns)).max(),
     })
+}
+
+/// Returns how many packets of a rule have passed without their delay.
+pub(super) fn unheld(pins: &Pins, counter: u32) -> Result<u64, DatapathError> {
+    const MAP: &str = "COUNTERS";
+    Ok(per_cpu::<Counter>(pins, MAP)?.get(&counter, 0).map_err(read(MAP))?.iter().map(|cpu| cpu.unheld).sum())
 }
 
 /// Sets counters that no rule uses yet to zero.

@@ -34,6 +34,7 @@ struct Filter {
     priority: u16,
     handle: u32,
     program: Option<u32>,
+    is_in_first_chain: bool,
 }
 
 /// Attaches `program`, whose pin is `name`, as a filter, unless it already is one.
@@ -65,10 +66,12 @@ pub(super) fn attach(
     Ok(())
 }
 
-/// Returns whether a filter at this hook runs the program with this id.
-pub(super) fn runs(ifindex: u32, direction: TcAttachType, program: u32) -> Result<bool, DatapathError> {
-    let is_it = |filter: &Filter| filter.direction == direction && filter.program == Some(program);
-    Ok(filters(ifindex)?.iter().any(is_it))
+/// Returns the program of each filter at a hook, in the order in which packets meet them. Other kinds of filters have none.
+pub(super) fn order(ifindex: u32, direction: TcAttachType) -> Result<Vec<Option<u32>>, DatapathError> {
+    // An entry without a handle is only the heading of a priority.
+    let is_met =
+        |filter: &Filter| filter.direction == direction && filter.is_in_first_chain && filter.handle != 0;
+    Ok(filters(ifindex)?.into_iter().filter(is_met).map(|filter| filter.program).collect())
 }
 
 /// Creates the qdisc if it does not exist. It is recorded first, so that it is never left behind.
@@ -205,6 +208,7 @@ fn filter(direction: TcAttachType, message: &TcMessage) -> Filter {
         priority: (message.header.info >> 16) as u16,
         handle: message.header.handle.into(),
         program,
+        is_in_first_chain: !message.attributes.iter().any(|it| matches!(it, TcAttribute::Chain(1..))),
     }
 }
 

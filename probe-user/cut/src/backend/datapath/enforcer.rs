@@ -12,13 +12,13 @@ use super::{
     prepare::{compile_journal, prepare_rules},
     rehearsal::rehearse,
     start::Armed,
-    status::{last_status, recorded_status, seen_from_here, status_now},
+    status::{last_status, seen_from_here, status_now},
     sweep,
 };
 use crate::backend::{
     BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface, Meter,
     NamespaceLock, POD_PRIVILEGE_FIX, PreparedNode, RevertScope, Stamp, check_ebpf_privilege,
-    choice::choose_among, interfaces, links::Links, missing_for_ebpf,
+    choice::choose_among, interfaces, links::Links, missing_for_ebpf, warnings::warn_once,
 };
 use netsplit_host::pod::is_in_pod;
 use netsplit_model::{
@@ -113,7 +113,7 @@ impl Enforcer for Ebpf {
                         removing it");
                 }
                 // Another version of netsplit made it, or its pins were deleted by hand. The cuts in other datapaths are still reported.
-                Err(error) => tracing::warn!(error = in_a_line(&error), "a datapath cannot be read"),
+                Err(error) => warn_once(&format!("a datapath cannot be read: {}", in_a_line(&error))),
             }
         }
         Ok(cuts)
@@ -285,7 +285,7 @@ impl PreparedNode for PreparedDatapath<'_> {
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
-        recorded_status(&self.datapath).map_err(CutError::at(&self.node.target))
+        status_now(&self.datapath).map_err(CutError::at(&self.node.target))
     }
 
     fn abandon(self: Box<Self>) {
@@ -325,7 +325,7 @@ impl CutNamespace for EbpfNamespace<'_> {
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
-        Ok(seen_from_here(&self.datapath, recorded_status(&self.datapath)?).collect())
+        Ok(seen_from_here(&self.datapath, status_now(&self.datapath)?).collect())
     }
 
     fn holds(&self, id: &CutId) -> Result<Held, CutError> {
@@ -357,7 +357,7 @@ impl CutNamespace for EbpfNamespace<'_> {
             rules.filter(|rule| rule.rule.delay.is_some()).map(|rule| rule.counter).collect();
         let target = self.datapath.installation()?.target.unwrap_or(Target::Local);
         let at = CutError::at(&target);
-        let status = recorded_status(&self.datapath).map_err(&at)?;
+        let status = status_now(&self.datapath).map_err(&at)?;
         journal.cuts.retain(|cut| cut.id != *id);
         journal.forget_expired(BootInstant::now());
         // An incomplete datapath was being removed, because no cut was to be left in it.

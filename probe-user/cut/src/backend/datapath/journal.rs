@@ -140,6 +140,14 @@ pub struct RuleRecord {
     pub bound_to: Vec<u32>,
 }
 
+impl RuleRecord {
+    /// Returns whether TC needs its thorough programs for the rule.
+    pub(super) fn is_thorough(&self) -> bool {
+        let narrowing = &self.rule.narrowing;
+        !self.rule.action.stops() || narrowing.spares_forwarded() || narrowing.pulls_cable()
+    }
+}
+
 impl CutList {
     /// Removes the cuts whose deadline has passed: the kernel no longer enforces them.
     pub fn forget_expired(&mut self, now: BootInstant) {

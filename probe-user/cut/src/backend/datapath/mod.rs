@@ -16,6 +16,7 @@ mod error;
 mod folder;
 mod hold;
 mod identity;
+mod integrity;
 mod journal;
 mod link;
 mod meter;
@@ -30,7 +31,6 @@ mod test_run;
 
 use probe_ebpf::abi::NO_START;
 
-use crate::backend::links::Links;
 use netsplit_host::{within, within_file};
 use netsplit_model::{causes::in_a_line, clock::BootInstant, cluster::Target};
 
@@ -142,19 +142,12 @@ impl Datapath {
         Ok(installed)
     }
 
-    /// Returns the programs that the [`Installation`] lists, and whether the kernel really runs each. Interfaces that
-    /// no longer exist are left out. Also returns the namespace's links.
-    fn attached_now(
-        &self,
-        installed: &Installation,
-    ) -> Result<(Vec<(Attached, bool)>, Links), DatapathError> {
-        let look = || Ok((attach::attached_now(&self.pins, installed)?, Links::read()?));
+    /// Runs code in the datapath's namespace. Returns `None` if that no longer exists.
+    fn inside<T: Send>(&self, target: Option<&Target>, work: impl Fn() -> T + Sync) -> Option<T> {
         // The target's name nearly always still refers to this namespace.
-        let by_name = || self.pins.are_of_this_namespace().then(look);
-        let found = installed.target.as_ref().and_then(|target| within(target, by_name).ok()?);
-        let found = found.or_else(|| within_file(&self.pins.home()?, look).ok());
-        // The kernel has deleted the interfaces with their namespace.
-        found.unwrap_or_else(|| Ok(Default::default()))
+        let if_here = || self.pins.are_of_this_namespace().then(&work);
+        let done = if_here().or_else(|| within(target?, if_here).ok()?);
+        done.or_else(|| within_file(&self.pins.home()?, &work).ok())
     }
 
     /// Starts a process that holds the packets of these orders, for the calling thread's network namespace.

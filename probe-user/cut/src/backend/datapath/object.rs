@@ -256,6 +256,12 @@ pub(super) fn ready(pins: &Pins, tasks: &[Task]) -> Result<(), DatapathError> {
     Ok(())
 }
 
+/// Returns whether the attached programs find the program for a task. The kernel empties an array of programs that loses its pin.
+pub(super) fn is_ready(pins: &Pins, task: Task) -> bool {
+    let (map, place) = task.place();
+    task.program().is_none() || banks::array::<u32>(pins, map).is_ok_and(|ids| ids.get(&place, 0).is_ok())
+}
+
 fn info(pins: &Pins, name: &'static str) -> Result<ProgramInfo, DatapathError> {
     ProgramInfo::from_pin(pins.path(name))
         .map_err(|source| DatapathError::Program { program: name, source: Box::new(source) })

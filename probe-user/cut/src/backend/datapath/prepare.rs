@@ -8,11 +8,12 @@ use super::{
     CutList, CutRecord, Datapath, Installation, Lock, RuleRecord,
     attach::{attach, detach_xdp, repair},
     banks,
-    hold::{Holder, delay_orders},
+    hold::{Holder, check_links, delay_orders},
+    integrity::note_interruptions,
     object::{Task, ready, ready_thorough},
 };
 use crate::backend::{
-    Attachment, BackendOptions, CutError, Interface, XdpMode, XdpState,
+    Attachment, BackendOptions, CutError, Interface, XdpMode, XdpState, cable,
     choice::choose_among,
     holds_on, interfaces,
     links::{Links, needs_once},
@@ -54,14 +55,16 @@ pub(super) fn prepare_rules(
         }
         attachments.extend(enforcement.attachments);
         let record = RuleRecord {
-            rule: rule.clone(),
+            rule: cable::fitted(node, rule)?,
             xdp: enforcement.ingress == Hook::Xdp,
             counter: counters.next().ok_or_else(|| CutError::NoCounter(node.target.clone()))?,
             bound_to: links.bound_to(rule, once),
         };
+        check_links(rule, &links)?;
         delayed.extend(delay_orders(&record, &indexes(on.into_iter())));
         rules.push(record);
     }
+    note_interruptions(&datapath.pins, &journal.cuts).map_err(&at)?;
     let attachments = one_mode_each(attachments);
     ready(&datapath.pins, &rules.iter().flat_map(tasks).collect::<Vec<_>>()).map_err(&at)?;
     let mut installed = datapath.name(&node.target).map_err(&at)?;
@@ -93,8 +96,9 @@ pub(super) fn prepare_rules(
     }
     repair(&datapath.pins, &mut installed, &found, &attachments).map_err(&at)?;
     journal.cuts.iter_mut().for_each(|cut| bind_again(cut, &links));
-    let is_thorough = |it: &RuleRecord| !it.rule.action.stops() || it.rule.narrowing.spares_forwarded();
-    if records(journal).chain(&rules).any(is_thorough) || banks::has_links(&datapath.pins).map_err(&at)? {
+    if records(journal).chain(&rules).any(RuleRecord::is_thorough)
+        || banks::has_links(&datapath.pins).map_err(&at)?
+    {
         ready_thorough(&datapath.pins).map_err(&at)?;
     }
     let holder = if delayed.is_empty() { None } else { Some(datapath.hold(delayed).map_err(&at)?) };
@@ -164,7 +168,7 @@ fn enforce_by_tc(
 }
 
 /// Returns the tasks of a rule at each hook.
-fn tasks(record: &RuleRecord) -> Vec<Task> {
+pub(super) fn tasks(record: &RuleRecord) -> Vec<Task> {
     let direction = record.rule.direction;
     let arrives = (direction != Direction::Out).then_some(if record.xdp { Hook::Xdp } else { Hook::Tc });
     let leaves = (direction != Direction::In).then_some(Hook::Tc);

@@ -2,9 +2,10 @@
 
 use probe_ebpf::abi::Hook;
 
-use super::{Datapath, DatapathError, Ebpf, banks};
+use super::{Datapath, DatapathError, Ebpf, banks, hold::check_links};
 use crate::backend::{
-    CutError, Enforcer, bring_up, choice::choose_among, enforcer::stage_and_abandon, holds_on, links::Links,
+    CutError, Enforcer, bring_up, cable, choice::choose_among, enforcer::stage_and_abandon, holds_on,
+    links::Links,
 };
 use netsplit_host::{within, within_new};
 use netsplit_model::{
@@ -39,6 +40,8 @@ fn on_loopback(node: &NodePlan, choice: BackendChoice) -> Result<[(BackendChoice
     let (mut by_xdp, mut by_tc) = (Vec::new(), Vec::new());
     for rule in &node.rules {
         let hook = choose_among(&links, choice, rule, &holds_on(&node.target, rule, &present)?)?.ingress;
+        cable::fitted(node, rule)?;
+        check_links(rule, &links)?;
         let moved = PlannedRule { interfaces: vec!["lo".to_owned()], ..rule.clone() };
         if hook == Hook::Xdp { by_xdp.push(moved) } else { by_tc.push(moved) }
     }

@@ -2,83 +2,46 @@
 
 use std::cell::LazyCell;
 
-use probe_ebpf::abi::{DelayRouteKey, Way};
-
 use super::{
-    AttachMode, Attached, CutList, CutRecord, Datapath, DatapathError, RuleRecord, banks, hold::has_route,
+    AttachMode, Attached, CutList, CutRecord, Datapath, DatapathError, RuleRecord, banks, integrity::Reading,
 };
-use crate::backend::links::{Link, Links};
 use netsplit_model::{
     causes::in_a_line,
     clock::BootInstant,
     cluster::Target,
-    cut::{Backend, CutStatus, HookKind, HookStatus},
-    policy::Direction,
+    cut::{Backend, CutStatus, HookStatus, Lapse},
 };
 
-/// Returns the cuts of one datapath, with its programs as the last apply recorded them.
-pub(super) fn recorded_status(datapath: &Datapath) -> Result<Vec<CutStatus>, DatapathError> {
-    let installed = datapath.installation()?;
-    let hooks: Vec<_> = installed.attached.iter().map(|attached| hook_status(attached, true)).collect();
-    cuts_of(datapath, &datapath.journal()?, installed.target, |_| hooks.clone())
-}
-
-/// Returns the cuts of one datapath. Asks the kernel where its programs run.
+/// Returns the cuts of one datapath. Asks the kernel whether they hold.
 pub(super) fn status_now(datapath: &Datapath) -> Result<Vec<CutStatus>, DatapathError> {
+    banks::check_version(&datapath.pins)?;
     // The journal comes first, because a cut's programs are attached before it is listed.
     let journal = datapath.journal()?;
     let installed = datapath.installation()?;
-    let (found, links) = datapath.attached_now(&installed)?;
-    let hooks: Vec<_> = found.iter().map(|(attached, runs)| hook_status(attached, *runs)).collect();
-    cuts_of(datapath, &journal, installed.target, |cut| {
-        let mut hooks = hooks.clone();
-        let rules = cut.rules.iter().filter(|_| cut.deadline > BootInstant::now());
-        for open in rules.flat_map(|rule| open_hooks(datapath, rule, &found, &links)) {
-            // A program may run there for another cut.
-            hooks.retain(|hook| (&hook.interface, hook.hook) != (&open.interface, open.hook));
-            hooks.push(open);
-        }
-        hooks
-    })
-}
-
-/// Returns the hooks at which packets escape a rule, although no program was detached there.
-fn open_hooks(
-    datapath: &Datapath,
-    record: &RuleRecord,
-    attached: &[(Attached, bool)],
-    links: &Links,
-) -> Vec<HookStatus> {
-    let RuleRecord { rule, xdp, counter, bound_to } = record;
-    let arriving = if *xdp { HookKind::Xdp } else { HookKind::TcIngress };
-    let mut open = Vec::new();
-    for (other, way, kind) in
-        [(Direction::Out, Way::Ingress, arriving), (Direction::In, Way::Egress, HookKind::TcEgress)]
-    {
-        let applies = |ifindex| {
-            let route = DelayRouteKey { counter: *counter, ifindex, way: way as u32 };
-            (bound_to.is_empty() || bound_to.contains(&ifindex))
-                && (rule.delay.is_none() || has_route(&datapath.pins, route))
-        };
-        let is_known = |link: &Link| {
-            attached.iter().filter(|(it, _)| it.hook.kind() == kind).any(|(it, runs)| {
-                if *runs {
-                    it.ifindex == link.index && applies(link.index)
-                } else {
-                    it.interface == link.name
-                }
-            })
-        };
-        if rule.direction != other {
-            open.extend(links.open(rule, is_known).iter().map(|link| HookStatus::open(&link.name, kind)));
+    let target = installed.target.as_ref();
+    let read = || {
+        let reading = Reading::take(&datapath.pins)?;
+        cuts_of(datapath, &journal, target, |cut| reading.hooks_of(cut))
+    };
+    match datapath.inside(target, || read().or_else(|_| read())) {
+        Some(Ok(cuts)) => Ok(cuts),
+        // The kernel has deleted the interfaces with their namespace.
+        None => cuts_of(datapath, &journal, target, |_| Vec::new()),
+        // A cut that cannot be checked must still be listed and reverted.
+        Some(Err(error)) => {
+            tracing::debug!(error = in_a_line(&error), "the interfaces of a datapath cannot be read");
+            let mut hooks: Vec<_> = installed.attached.iter().map(hook_status).collect();
+            for hook in &mut hooks {
+                hook.add_lapse(Lapse::Unread);
+            }
+            cuts_of(datapath, &journal, target, |_| hooks.clone())
         }
     }
-    open
 }
 
 /// Returns the cuts of a datapath that `revert --all` is about to remove. Returns `None` if they cannot be read.
 pub(super) fn last_status(datapath: &Datapath) -> Option<Vec<CutStatus>> {
-    match recorded_status(datapath) {
+    match status_now(datapath) {
         Ok(cuts) => Some(seen_from_here(datapath, cuts).collect()),
         Err(error) if datapath.is_whole() => {
             let error = in_a_line(&error);
@@ -100,11 +63,11 @@ pub(super) fn seen_from_here(datapath: &Datapath, cuts: Vec<CutStatus>) -> impl 
 fn cuts_of(
     datapath: &Datapath,
     journal: &CutList,
-    target: Option<Target>,
+    target: Option<&Target>,
     hooks: impl Fn(&CutRecord) -> Vec<HookStatus>,
 ) -> Result<Vec<CutStatus>, DatapathError> {
     let now = BootInstant::now();
-    let target = target.unwrap_or(Target::Local);
+    let target = target.unwrap_or(&Target::Local);
     let backend = |rule: &RuleRecord| if rule.xdp { Backend::Xdp } else { Backend::Tc };
     let status = |cut: &CutRecord| {
         let sums = cut.rules.iter().map(|rule| banks::counter(&datapath.pins, rule.counter));
@@ -113,7 +76,7 @@ fn cuts_of(
     journal.cuts.iter().map(status).collect()
 }
 
-fn hook_status(attached: &Attached, runs: bool) -> HookStatus {
+pub(super) fn hook_status(attached: &Attached) -> HookStatus {
     let mode = match attached.mode {
         AttachMode::Native => "native",
         AttachMode::Generic => "generic",
@@ -124,6 +87,6 @@ fn hook_status(attached: &Attached, runs: bool) -> HookStatus {
         interface: attached.interface.clone(),
         hook: attached.hook.kind(),
         mode: mode.to_owned(),
-        detached: !runs,
+        detached: false,
     }
 }

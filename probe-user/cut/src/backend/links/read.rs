@@ -7,11 +7,14 @@ use rtnetlink::{
     packet_route::{
         RouteNetlinkMessage,
         address::{AddressAttribute, AddressMessage},
-        link::{InfoData, InfoIpVlan, IpVlanMode, LinkAttribute, LinkInfo, LinkLayerType, LinkMessage},
+        link::{
+            InfoData, InfoGeneve, InfoIpVlan, InfoVxlan, IpVlanMode, LinkAttribute, LinkFlags, LinkInfo,
+            LinkLayerType, LinkMessage,
+        },
     },
 };
 
-use super::{Kind, Link, Links, OwnAddress};
+use super::{Kind, Link, Links, OwnAddress, RemoteEnd};
 use crate::backend::{
     InterfaceError,
     datapath::is_device,
@@ -22,8 +25,11 @@ use netsplit_host::netlink::ask;
 impl Links {
     /// Reads the links of the calling thread's network namespace.
     pub(in crate::backend) fn read() -> Result<Self, InterfaceError> {
-        let messages = link_messages()?;
-        let mut links = messages.iter().map(|it| link(it, &messages)).collect::<Result<Vec<_>, _>>()?;
+        Self::of(&link_messages()?)
+    }
+
+    pub(in crate::backend) fn of(messages: &[LinkMessage]) -> Result<Self, InterfaceError> {
+        let mut links = messages.iter().map(|it| link(it, messages)).collect::<Result<Vec<_>, _>>()?;
         links.retain(|link| !is_device(&link.name));
         Ok(Self(links))
     }
@@ -40,9 +46,18 @@ fn link(message: &LinkMessage, all: &[LinkMessage]) -> Result<Link, InterfaceErr
             LinkAttribute::Link(index) => link.lower = Some(*index),
             LinkAttribute::LinkNetNsId(_) => is_lower_elsewhere = true,
             LinkAttribute::Address(mac) => link.mac = mac.as_slice().try_into().unwrap_or_default(),
-            LinkAttribute::LinkInfo(infos) => is_l3s = infos.iter().any(says_l3s),
+            LinkAttribute::LinkInfo(infos) => {
+                is_l3s = infos.iter().any(says_l3s);
+                if infos.iter().any(says_external) {
+                    link.remote_end = RemoteEnd::InMetadata;
+                }
+            }
             _ => {}
         }
+    }
+    let is_ip_tunnel = matches!(found.kind.as_deref(), Some("ipip" | "gre" | "sit" | "ip6tnl" | "ip6gre"));
+    if is_ip_tunnel && !message.header.flags.contains(LinkFlags::Pointopoint) {
+        link.remote_end = RemoteEnd::InRoute;
     }
     let has_ports = || all.iter().any(|it| it.attributes.contains(&LinkAttribute::Controller(link.index)));
     link.kind = match found.kind.as_deref() {
@@ -66,6 +81,14 @@ fn link(message: &LinkMessage, all: &[LinkMessage]) -> Result<Link, InterfaceErr
         link.lower = None;
     }
     Ok(link)
+}
+
+fn says_external(info: &LinkInfo) -> bool {
+    match info {
+        LinkInfo::Data(InfoData::Vxlan(data)) => data.contains(&InfoVxlan::CollectMetadata(true)),
+        LinkInfo::Data(InfoData::Geneve(data)) => data.contains(&InfoGeneve::CollectMetadata),
+        _ => false,
+    }
 }
 
 fn says_l3s(info: &LinkInfo) -> bool {

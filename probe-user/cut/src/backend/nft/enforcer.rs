@@ -10,9 +10,10 @@ use super::{
     lock::Lock,
     process::{self, OpenSocket},
     record::{NftCutRecord, NftHookPoint},
+    reload::{self, is_reloaded},
     removal, script,
-    status::{CounterMeter, cuts_of},
-    surroundings::Surroundings,
+    status::{CounterMeter, cuts_of, interrupted},
+    surroundings::{Surroundings, warn_of_unanswered},
     table::{self, families, inside},
 };
 use crate::backend::{
@@ -191,6 +192,7 @@ impl Enforcer for Nft {
                 if known.records.iter().any(is_half_made) {
                     known = undo_half_made(known)?;
                 }
+                known.records.retain(|record| !is_reloaded(record).unwrap_or(false));
                 cuts_of(&known)
             };
             let found = inside(&file, read)?;
@@ -240,10 +242,12 @@ impl NamespaceLock for Lock {
         if known.records.is_empty() {
             check_json().map_err(&at)?;
         }
-        // This process holds the lock, so no apply is running here, and an incomplete cut counts as expired. The commit
-        // removes it.
-        for record in known.records.iter_mut().filter(|record| is_half_made(record)) {
-            record.cut.deadline = BootInstant::default();
+        // This process holds the lock, so no apply is running here, and an incomplete cut counts as expired. So does one
+        // from a saved ruleset. The commit removes them.
+        for record in &mut known.records {
+            if is_half_made(record) || is_reloaded(record).map_err(&at)? {
+                record.cut.deadline = BootInstant::default();
+            }
         }
         let present = interfaces(None).map_err(|error| at(error.into()))?;
         let links = Links::read().map_err(|error| at(error.into()))?;
@@ -269,7 +273,9 @@ impl NamespaceLock for Lock {
         let place = known.records.iter().map(|record| record.place + 1).max().unwrap_or(0);
         let layout = known.records.first().map_or_else(Layout::expected, |earlier| earlier.layout);
         let needs_sockets = node.rules.iter().any(|rule| process::receiving_user(rule).is_some());
+        warn_of_unanswered(node, &links);
         Ok(Box::new(PreparedTable {
+            interrupted: interrupted(&known).map_err(&at)?,
             surroundings: Surroundings::read(&node.rules, &links).map_err(|error| at(error.into()))?,
             node: node.clone(),
             known,
@@ -296,6 +302,8 @@ impl NamespaceLock for Lock {
 struct PreparedTable {
     node: NodePlan,
     known: Known,
+    /// The new journals of earlier cuts.
+    interrupted: Vec<NftCutRecord>,
     place: u64,
     layout: Layout,
     hook_points: Vec<NftHookPoint>,
@@ -347,6 +355,7 @@ impl PreparedNode for PreparedTable {
         self.record = Some(NftCutRecord {
             open: std::mem::take(&mut self.open),
             surroundings: std::mem::take(&mut self.surroundings),
+            interrupted: Vec::new(),
             place: self.place,
             target: self.node.target.clone(),
             last: stamp.last.as_ref().and_then(namespace_of),
@@ -362,16 +371,20 @@ impl PreparedNode for PreparedTable {
     }
 
     fn commit(&mut self) -> Result<(), CutError> {
+        let target = &self.node.target.clone();
+        for earlier in &self.interrupted {
+            within(target, || table::run_commands(removal::replace_journal(earlier)?))?
+                .map_err(at(target))?;
+        }
         let written = self.transact(table::run)?;
         let Some(record) = &self.record else { return Ok(()) };
         // The lease starts when the kernel accepts it. If this process was stopped before that, the lease would end too
         // late.
         let taken = BootInstant::now();
         if taken.since(written) > AT_ONCE {
-            let target = &self.node.target;
             within(target, || table::run(&script::renew_lease(record, taken)))?.map_err(at(target))?;
         }
-        Ok(())
+        within(target, || reload::prevent(record))?.map_err(at(target))
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
@@ -454,8 +467,12 @@ impl CutNamespace for NftNamespace {
             let Some(status) = cuts_of(&known)?.into_iter().find(|cut| cut.id == *id) else {
                 return Ok(None);
             };
-            let known = known.whole()?;
-            table::run_commands(removal::remove(&known, id, BootInstant::now()))?;
+            // Unknown cuts need the shared chains, and the kernel deletes no chain that another program's rule calls.
+            if known.unreadable > 0
+                || table::run_commands(removal::remove(&known, id, BootInstant::now())).is_err()
+            {
+                table::run_commands(removal::clear_cut(&known, id))?;
+            }
             Ok(Some(status))
         })?;
         Ok(taken.flatten())

@@ -1,55 +1,100 @@
 //! What the rules of other programs do in the calling thread's network namespace.
 
-use std::fs;
+use std::{fs, process::Command};
 
-use nftables::types::{NfChainType, NfHook};
+use nftables::types::{NfChainPolicy, NfChainType, NfHook};
 
 use super::{
     listing, netlink,
     script::{TABLE, TRACKED},
+    table::{nft, search_path},
 };
+use crate::backend::nat::Nat;
 use netsplit_model::causes::in_a_line;
 
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Firewall {
-    /// Whether it can drop the packets that the node sends, and so netsplit's answers.
-    pub(super) filters_output: bool,
-    pub(super) has_nat: bool,
-}
-
-impl Firewall {
-    /// Reads the tables of nftables and of iptables-legacy. Without `nft`, it knows only the names that iptables gives them.
-    pub(super) fn read() -> Self {
-        let legacy =
-            ["ip", "ip6"].map(|it| fs::read_to_string(format!("/proc/thread-self/net/{it}_tables_names")));
-        let mut names: Vec<_> = legacy.iter().flatten().flat_map(|names| names.lines()).collect();
-        let (tables, mut chains) = (netlink::foreign_tables().unwrap_or_default(), Vec::new());
-        if !tables.is_empty() {
-            match listing::chains() {
-                Ok(all) => chains.extend(all.into_iter().filter(|chain| chain.table != TABLE)),
-                Err(error) => {
-                    tracing::debug!(error = in_a_line(&error), "the chains of the firewall are unknown");
-                    names.extend(tables.iter().map(String::as_str));
-                }
-            }
-        }
-        let (nat, filters): (Vec<_>, Vec<_>) =
-            chains.iter().partition(|it| it._type == Some(NfChainType::NAT));
+/// Returns whether a firewall can drop the packets that the node sends, and so netsplit's answers. Without `nft`, it knows only the
+/// names that iptables gives its tables.
+pub(super) fn filters_output() -> bool {
+    let is_filter = |name: &str| ["filter", "mangle"].contains(&name);
+    if ["ip", "ip6"].into_iter().any(|family| legacy_tables(family).lines().any(is_filter)) {
+        return true;
+    }
+    let tables = netlink::foreign_tables().unwrap_or_default();
+    if tables.is_empty() {
+        return false;
+    }
+    match listing::chains() {
         // An earlier chain cannot know that an answer is `RELATED`.
-        let mut filters = filters.iter().filter(|it| it.prio >= Some(TRACKED));
-        Self {
-            filters_output: names.iter().any(|name| ["filter", "mangle"].contains(name))
-                || filters.any(|it| matches!(it.hook, Some(NfHook::Output | NfHook::Postrouting))),
-            has_nat: names.contains(&"nat") || !nat.is_empty(),
+        Ok(chains) => chains.iter().any(|chain| {
+            chain.table != TABLE
+                && chain._type != Some(NfChainType::NAT)
+                && chain.prio >= Some(TRACKED)
+                && matches!(chain.hook, Some(NfHook::Output | NfHook::Postrouting))
+        }),
+        Err(error) => {
+            tracing::debug!(error = in_a_line(&error), "the chains of the firewall are unknown");
+            tables.iter().any(|name| is_filter(name))
         }
     }
 }
 
-/// Returns whether NAT can turn a packet for the node's own address into one that the node forwards.
-pub(in crate::backend) fn forwards_with_nat() -> bool {
+/// Returns whether a firewall may drop by default the packets for the node.
+pub(in crate::backend) fn drops_input() -> bool {
+    let chains = listing::chains().unwrap_or_default();
+    chains.iter().any(|chain| chain.hook == Some(NfHook::Input) && chain.policy == Some(NfChainPolicy::Drop))
+        || legacy_tables("ip").lines().any(|table| table == "filter")
+}
+
+/// Returns the tables of iptables-legacy for `ip` or `ip6`.
+fn legacy_tables(family: &str) -> String {
+    fs::read_to_string(format!("/proc/thread-self/net/{family}_tables_names")).unwrap_or_default()
+}
+
+fn legacy_nat() -> impl Iterator<Item = &'static str> {
+    ["ip", "ip6"].into_iter().filter(|family| legacy_tables(family).lines().any(|table| table == "nat"))
+}
+
+pub(in crate::backend) fn has_nat() -> bool {
+    legacy_nat().next().is_some() || netlink::nat_tables().is_ok_and(|tables| !tables.is_empty())
+}
+
+/// Returns the translations of the namespace, or `None` if it has no table for them.
+pub(in crate::backend) fn read_nat() -> Option<Nat> {
+    let mut tables = Vec::new();
+    for (family, name) in netlink::nat_tables().unwrap_or_default() {
+        // nft reads its arguments as commands, and the name comes from another program.
+        let is_word = name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-./".contains(letter));
+        tables.push(if is_word {
+            nft("list its rules", &["-t", "list", "table", family, &name], "").ok()
+        } else {
+            None
+        });
+    }
+    for family in legacy_nat() {
+        let mut save = Command::new(format!("{family}tables-legacy-save"));
+        let output = save.args(["-t", "nat"]).env("PATH", search_path()).output().ok();
+        tables.push(
+            output
+                .filter(|it| it.status.success())
+                .map(|it| String::from_utf8_lossy(&it.stdout).into_owned()),
+        );
+    }
+    if tables.is_empty() {
+        return None;
+    }
+    let mut nat = Nat::default();
+    nat.is_incomplete = tables.contains(&None);
+    for text in tables.iter().flatten() {
+        nat.add(text);
+    }
+    Some(nat)
+}
+
+/// Returns whether the node routes packets of other hosts.
+pub(super) fn forwards() -> bool {
     let settings =
         ["ipv4", "ipv6"].into_iter().flat_map(|it| fs::read_dir(format!("/proc/sys/net/{it}/conf")));
     let mut values =
         settings.flatten().flatten().flat_map(|it| fs::read_to_string(it.path().join("forwarding")));
-    values.any(|value| value.trim() != "0") && Firewall::read().has_nat
+    values.any(|value| value.trim() != "0")
 }

@@ -11,8 +11,9 @@ use serde_json::Value;
 
 use super::{
     NftError,
-    netlink::families,
+    netlink::{self, OBJECTS, SETS, families},
     record::NftCutRecord,
+    removal,
     script::{JOURNAL, TABLE},
     table::nft,
 };
@@ -41,18 +42,24 @@ impl Known {
         if self.unreadable == 0 { Ok(self) } else { Err(NftError::OtherVersion) }
     }
 
-    fn add_journal(&mut self, set: &Set<'_>) {
+    fn add_listed_journal(&mut self, set: &Set<'_>) {
         let piece = |element: &Expression<'_>| {
             let Expression::Named(NamedExpression::Elem(element)) = element else { return None };
             let Expression::Number(place) = *element.val else { return None };
             Some((place, element.comment.as_ref()?.to_string()))
         };
-        let Some(elements) = &set.elem else { return };
-        match NftCutRecord::read(elements.iter().filter_map(piece).collect()) {
+        self.add_journal(&set.name, set.elem.iter().flat_map(|all| all.iter()).filter_map(piece).collect());
+    }
+
+    fn add_journal(&mut self, set: &str, pieces: Vec<(u32, String)>) {
+        if pieces.is_empty() {
+            return;
+        }
+        match NftCutRecord::read(pieces) {
             Ok(record) => self.records.push(record),
             Err(error) => {
                 tracing::warn!(
-                    set = &*set.name,
+                    set,
                     error = in_a_line(&error),
                     "the journal of a cut cannot be read; `netsplit revert --all` ends every cut and clears it"
                 );
@@ -107,6 +114,41 @@ impl Listing {
 
 /// Reads netsplit's tables in the calling thread's namespace. Starts no program if there is none.
 pub(super) fn read() -> Result<Known, NftError> {
+    let mut known = read_by_nft().or_else(|error| {
+        tracing::debug!(error = in_a_line(&error), "nft lists nothing, so netsplit asks the kernel");
+        read_from_kernel()
+    })?;
+    known.records.sort_by_key(|record| record.place);
+    Ok(known)
+}
+
+/// Reads the same without nft, so that a cut can end where nft crashes or is gone.
+fn read_from_kernel() -> Result<Known, NftError> {
+    let mut known =
+        Known { sets: netlink::names(SETS)?, counters: netlink::names(OBJECTS)?, ..Known::default() };
+    for chain in netlink::chains()? {
+        if chain.name.starts_with("judge_") {
+            known.calls.extend(chain.rules.into_iter().map(|rule| Rule {
+                family: removal::family(chain.family),
+                table: TABLE.into(),
+                chain: chain.name.clone().into(),
+                handle: rule.handle,
+                comment: rule.comment.map(Into::into),
+                ..Rule::default()
+            }));
+        }
+        known.chains.insert((chain.family.to_owned(), chain.name));
+    }
+    for (family, set) in known.sets.clone().iter().filter(|(_, name)| name.starts_with(JOURNAL)) {
+        let elements = netlink::elements(family, set)?.into_iter();
+        let pieces =
+            elements.filter_map(|it| Some((u32::from_ne_bytes(*it.key.first_chunk()?), it.comment?)));
+        known.add_journal(set, pieces.collect());
+    }
+    Ok(known)
+}
+
+fn read_by_nft() -> Result<Known, NftError> {
     let mut known = Known::default();
     for family in families()? {
         let listing = Listing::of_table(&family)?;
@@ -115,14 +157,13 @@ pub(super) fn read() -> Result<Known, NftError> {
         known.counters.extend(listing.names("counter"));
         known.calls.extend(listing.objects("rule", "chain", "judge_")?);
         for set in listing.objects("set", "name", JOURNAL)? {
-            known.add_journal(&set);
+            known.add_listed_journal(&set);
         }
     }
-    known.records.sort_by_key(|record| record.place);
     Ok(known)
 }
 
-/// Fails if nft was built without JSON. netsplit could then apply a cut, but neither read nor remove it.
+/// Fails if nft was built without JSON. netsplit could then apply a cut, but not store its proof.
 pub(super) fn check_json() -> Result<(), NftError> {
     nft("list its tables as JSON", &["-j", "list", "tables"], "").map(drop)
 }

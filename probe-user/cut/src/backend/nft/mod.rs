@@ -13,12 +13,14 @@
 //! **Invariant.** Every cut ends: its rules apply only while its lease is an element of a set, and the kernel removes
 //! the element at its deadline.
 
+mod batch;
 mod clause;
 mod enforcer;
 mod error;
 mod firewall;
 mod gate;
 mod hook;
+mod integrity;
 mod layout;
 mod listing;
 mod lock;
@@ -27,13 +29,15 @@ mod netlink;
 mod place;
 mod process;
 mod record;
+mod reload;
 mod removal;
 mod script;
 mod shared;
 mod status;
 mod surroundings;
 mod table;
+pub(super) mod untracked;
 
 pub use enforcer::Nft;
 pub use error::NftError;
-pub(super) use firewall::forwards_with_nat;
+pub(super) use firewall::{drops_input, has_nat, read_nat};

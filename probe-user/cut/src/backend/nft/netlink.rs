@@ -1,11 +1,15 @@
-//! Asks the kernel which tables there are, and polls counters (`linux/netfilter/nf_tables.h`). To start `nft` for that takes ten
-//! times as long.
+//! Asks the kernel about its tables (`linux/netfilter/nf_tables.h`). To start `nft` for that takes ten times as long, its JSON lacks
+//! some facts, and it crashes on the sets of a newer nft.
 
-use std::collections::HashMap;
+use std::{
+    collections::{BTreeSet, HashMap},
+    io,
+};
 
 use rtnetlink::{
     packet_core::{
-        DecodeError, NLM_F_DUMP, NetlinkDeserializable, NetlinkHeader, NetlinkSerializable, NlasIterator,
+        DecodeError, NLA_F_NESTED, NLM_F_DUMP, NetlinkDeserializable, NetlinkHeader, NetlinkSerializable,
+        NlasIterator,
     },
     sys::protocols::NETLINK_NETFILTER,
 };
@@ -15,9 +19,13 @@ use crate::backend::CounterSum;
 use netsplit_host::netlink::ask_of;
 
 /// `NFNL_SUBSYS_NFTABLES`, and the requests `NFT_MSG_GET…`.
-const SUBSYSTEM: u16 = 10 << 8;
+pub(super) const SUBSYSTEM: u16 = 10 << 8;
 const TABLES: u16 = 1;
-const OBJECTS: u16 = 19;
+const CHAINS: u16 = 4;
+const RULES: u16 = 7;
+pub(super) const SETS: u16 = 10;
+const ELEMENTS: u16 = 13;
+pub(super) const OBJECTS: u16 = 19;
 const FLOWTABLES: u16 = 23;
 
 /// The length of `struct nfgenmsg`.
@@ -75,6 +83,54 @@ fn text(value: &[u8]) -> String {
     String::from_utf8_lossy(value).trim_end_matches('\0').to_owned()
 }
 
+/// Returns the comment in nft's own data of a rule or an element: entries of a type, a length and a value.
+fn comment(data: &[u8]) -> Option<String> {
+    let ([kind, length], rest) = data.split_first_chunk()?;
+    let (value, rest) = rest.split_at_checked(usize::from(*length))?;
+    if *kind == 0 { Some(text(value)) } else { comment(rest) }
+}
+
+pub(super) fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
+    let length = u16::try_from(4 + value.len()).unwrap_or(u16::MAX);
+    let mut bytes = [&length.to_ne_bytes(), &kind.to_ne_bytes(), value].concat();
+    bytes.resize(bytes.len().next_multiple_of(4), 0);
+    bytes
+}
+
+pub(super) fn name(kind: u16, name: &str) -> Vec<u8> {
+    attribute(kind, format!("{name}\0").as_bytes())
+}
+
+pub(super) fn number(kind: u16, value: u32) -> Vec<u8> {
+    attribute(kind, &value.to_be_bytes())
+}
+
+pub(super) fn nested(kind: u16, attributes: &[Vec<u8>]) -> Vec<u8> {
+    attribute(kind | NLA_F_NESTED, &attributes.concat())
+}
+
+pub(super) fn family_number(family: &str) -> u8 {
+    FAMILIES.iter().find(|(_, name)| *name == family).map_or(0, |(number, _)| *number)
+}
+
+/// Returns the objects of a kind in netsplit's table of one family. `more` has further attributes of the request.
+fn of_table(kind: u16, family: &str, more: &[u8]) -> Result<Vec<Vec<u8>>, NftError> {
+    let attributes = [&name(1, TABLE), more].concat();
+    let answers = match ask_of(
+        NETLINK_NETFILTER,
+        Message { kind, family: family_number(family), attributes },
+        NLM_F_DUMP,
+    ) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        other => other.map_err(NftError::Tables)?,
+    };
+    Ok(answers.into_iter().map(|it| it.attributes).filter(|it| text_at(it, &[1]) == TABLE).collect())
+}
+
+fn text_at(attributes: &[u8], path: &[u16]) -> String {
+    at(attributes, path).map(text).unwrap_or_default()
+}
+
 fn all(kind: u16) -> Result<Vec<Message>, NftError> {
     ask_of(NETLINK_NETFILTER, Message { kind, family: 0, attributes: Vec::new() }, NLM_F_DUMP)
         .map_err(NftError::Tables)
@@ -122,4 +178,85 @@ pub(super) fn counters() -> Result<HashMap<String, CounterSum>, NftError> {
         sum.packets += count(2);
     }
     Ok(sums)
+}
+
+/// Returns the families in which netsplit's table is switched off (`NFT_TABLE_F_DORMANT`).
+pub(super) fn dormant_families() -> Result<Vec<&'static str>, NftError> {
+    let is_dormant =
+        |table: &[u8]| at(table, &[2]).and_then(<[u8]>::last).is_some_and(|flags| flags & 1 != 0);
+    Ok(ours(TABLES)?.into_iter().filter(|(_, table)| is_dormant(table)).map(|(family, _)| family).collect())
+}
+
+/// Returns the family and the name of each table with a chain for NAT.
+pub(super) fn nat_tables() -> Result<BTreeSet<(&'static str, String)>, NftError> {
+    let family = |number: u8| match i32::from(number) {
+        libc::NFPROTO_IPV4 => "ip",
+        libc::NFPROTO_IPV6 => "ip6",
+        _ => "inet",
+    };
+    let chains = all(CHAINS)?.into_iter().filter(|chain| text_at(&chain.attributes, &[7]) == "nat");
+    Ok(chains.map(|chain| (family(chain.family), text_at(&chain.attributes, &[1]))).collect())
+}
+
+/// Returns the family and the name of each of netsplit's [`SETS`] or [`OBJECTS`].
+pub(super) fn names(kind: u16) -> Result<BTreeSet<(String, String)>, NftError> {
+    Ok(ours(kind)?.iter().map(|(family, object)| ((*family).to_owned(), text_at(object, &[2]))).collect())
+}
+
+pub(super) struct KernelChain {
+    pub(super) family: &'static str,
+    pub(super) name: String,
+    /// The interface whose hook it has.
+    pub(super) device: Option<String>,
+    pub(super) rules: Vec<KernelRule>,
+}
+
+pub(super) struct KernelRule {
+    pub(super) handle: Option<u32>,
+    pub(super) comment: Option<String>,
+}
+
+/// Returns netsplit's chains.
+pub(super) fn chains() -> Result<Vec<KernelChain>, NftError> {
+    let mut chains = Vec::new();
+    for (_, family) in FAMILIES {
+        let mut rules = HashMap::<String, Vec<KernelRule>>::new();
+        for rule in of_table(RULES, family, &[])? {
+            let handle = at(&rule, &[3]).and_then(<[u8]>::last_chunk).map(|it| u32::from_be_bytes(*it));
+            let comment = at(&rule, &[7]).and_then(comment);
+            rules.entry(text_at(&rule, &[2])).or_default().push(KernelRule { handle, comment });
+        }
+        for chain in of_table(CHAINS, family, &[])? {
+            let name = text_at(&chain, &[3]);
+            let rules = rules.remove(&name).unwrap_or_default();
+            chains.push(KernelChain { family, name, device: at(&chain, &[4, 4, 1]).map(text), rules });
+        }
+    }
+    Ok(chains)
+}
+
+pub(super) struct KernelElement {
+    pub(super) key: Vec<u8>,
+    pub(super) comment: Option<String>,
+}
+
+/// Returns the elements of one of netsplit's sets, or none if there is no such set.
+pub(super) fn elements(family: &str, set: &str) -> Result<Vec<KernelElement>, NftError> {
+    let element = |attributes: &[u8]| KernelElement {
+        key: at(attributes, &[1, 1]).unwrap_or_default().to_vec(),
+        comment: at(attributes, &[6]).and_then(comment),
+    };
+    let answers = of_table(ELEMENTS, family, &name(2, set))?;
+    Ok(answers
+        .iter()
+        .flat_map(|answer| each(answer, 3))
+        .flat_map(|list| each(list, 1))
+        .map(element)
+        .collect())
+}
+
+/// Returns whether a table of the family `inet` has a rule.
+pub(super) fn has_rule(table: &str) -> bool {
+    let request = Message { kind: RULES, family: family_number("inet"), attributes: name(1, table) };
+    ask_of(NETLINK_NETFILTER, request, NLM_F_DUMP).is_ok_and(|rules| !rules.is_empty())
 }

@@ -76,7 +76,13 @@ impl Place {
             }
             // The output hook of a rule for arrivals only learns the flows of a user.
             Hook::Sending if rule.direction != Direction::In => {
-                vec![Self { reserves: rule.action == Action::Drop && !is_of_sockets(rule), ..whole }]
+                let mut place =
+                    Self { reserves: rule.action == Action::Drop && !is_of_sockets(rule), ..whole };
+                // This hook sees the interface of the route before NAT, as iptables does.
+                if cut.surroundings.is_rerouted && !rule.narrowing.spares_forwarded() {
+                    place.interface = place.interface.replace(&not_on_lo(hook), "fib daddr type != local");
+                }
+                vec![place]
             }
             Hook::Delivering if needs(hook) => vec![whole],
             Hook::Leaving if needs(hook) && !is_of_sockets(rule) => vec![whole],
@@ -131,7 +137,11 @@ fn by_name(rule: &PlannedRule, hook: Hook) -> String {
     if !rule.interfaces.is_empty() {
         conditions.push(format!("{key}name {}", list(&Vec::from_iter(quoted(&rule.interfaces)))));
     } else if !rule.loopback {
-        conditions.push(format!("{key} != {LOOPBACK_IFINDEX}"));
+        conditions.push(not_on_lo(hook));
     }
     conditions.join(" ")
+}
+
+fn not_on_lo(hook: Hook) -> String {
+    format!("{} != {LOOPBACK_IFINDEX}", hook.interface())
 }

@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{NftError, hook::Hook, layout::Layout, process::OpenSocket, surroundings::Surroundings};
 use crate::backend::{HostId, datapath::CutRecord};
-use netsplit_model::{agent::NamespaceId, clock::BootInstant, cluster::Target, policy::PlannedRule};
+use netsplit_model::{
+    agent::NamespaceId, clock::BootInstant, cluster::Target, cut::HookStatus, policy::PlannedRule,
+};
 
 /// The record of a cut in one network namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +39,8 @@ pub(super) struct NftCutRecord {
     pub(super) open: Vec<OpenSocket>,
     #[serde(default)]
     pub(super) surroundings: Surroundings,
+    /// The hooks at which it was missing when a later cut began.
+    pub(super) interrupted: Vec<HookStatus>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -95,6 +99,7 @@ pub(super) fn sample(id: &str, place: u64, rules: Vec<PlannedRule>) -> NftCutRec
         place,
         target: Target::Netns("pg1".to_owned()),
         last: None,
+        interrupted: Vec::new(),
         open: Vec::new(),
         surroundings: Surroundings::default(),
         host: HostId::UNKNOWN,

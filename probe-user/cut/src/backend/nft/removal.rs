@@ -3,7 +3,6 @@
 use nftables::{
     expr::{Elem, Expression, NamedExpression},
     schema::{Chain, Counter, Element, FlushObject, NfCmd, NfListObject, Rule, Set, Table},
-    stmt::Statement,
     types::NfFamily,
 };
 
@@ -11,7 +10,7 @@ use super::{
     NftError,
     listing::Known,
     record::NftCutRecord,
-    script::{TABLE, is_of_cut, journal, of_cut},
+    script::{TABLE, journal, of_cut},
 };
 use netsplit_model::{clock::BootInstant, cut::CutId};
 
@@ -30,8 +29,7 @@ pub(super) fn remove(known: &Known, id: &CutId, now: BootInstant) -> Commands {
 }
 
 fn delete(known: &Known, id: &CutId) -> Commands {
-    let is_call = |it: &Statement<'_>| matches!(it, Statement::Jump(to) if is_of_cut(&to.target, id));
-    let calls = known.calls.iter().filter(|rule| rule.expr.iter().any(is_call));
+    let calls = known.calls.iter().filter(|rule| rule.comment.as_deref() == Some(&id.to_string()));
     let objects = calls
         .map(|rule| NfListObject::Rule(Rule { expr: Vec::new().into(), ..rule.clone() }))
         .chain(of_cut(&known.chains, id).map(|(of, name)| NfListObject::Chain(chain(of, name))))
@@ -67,7 +65,7 @@ pub(super) fn replace_journal(record: &NftCutRecord) -> Result<Commands, NftErro
     Ok(vec![NfCmd::Flush(FlushObject::Set(set.into())), NfCmd::Add(NfListObject::Element(elements))])
 }
 
-fn family(name: &str) -> NfFamily {
+pub(super) fn family(name: &str) -> NfFamily {
     if name == "netdev" { NfFamily::NetDev } else { NfFamily::INet }
 }
 

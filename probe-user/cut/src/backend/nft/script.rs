@@ -24,7 +24,8 @@ use super::{
     place::Place,
     process,
     record::NftCutRecord,
-    shared::{LATER, TO_DROP, answer_chains, answer_sets, answers, chain, parse, to_own_answers},
+    reload,
+    shared::{LATER, TO_DROP, answer_chains, answer_sets, answers, chain, numbered, parse, to_own_answers},
 };
 use crate::backend::datapath::RuleRecord;
 use netsplit_model::{clock::BootInstant, cut::CutId};
@@ -41,6 +42,9 @@ const LAST: i32 = 900;
 /// The priority right after connection tracking (`NF_IP_PRI_CONNTRACK`).
 pub(super) const TRACKED: i32 = -199;
 
+/// The chain that drops the chosen departures on interfaces without an egress hook.
+pub(super) const DROPPING: &str = "dropping";
+
 /// Returns whether an object belongs to one cut alone. The second word of its name is the cut's id.
 pub(super) fn is_of_cut(name: &str, id: &CutId) -> bool {
     name.split('_').nth(1) == Some(&id.to_string())
@@ -51,7 +55,7 @@ pub(super) fn of_cut<'a>(all: &'a Names, id: &CutId) -> impl Iterator<Item = &'a
     all.iter().filter(move |(_, name)| is_of_cut(name, id))
 }
 
-fn lease(id: &CutId) -> String {
+pub(super) fn lease(id: &CutId) -> String {
     format!("lease_{id}")
 }
 
@@ -155,7 +159,7 @@ fn lease_elements(record: &NftCutRecord, now: BootInstant) -> String {
     format!("ip timeout {left}ms, ip6 timeout {left}ms")
 }
 
-fn families(record: &NftCutRecord) -> BTreeSet<&'static str> {
+pub(super) fn families(record: &NftCutRecord) -> BTreeSet<&'static str> {
     HOOKS.iter().filter(|hook| record.uses(**hook)).map(|hook| record.layout.family(*hook)).collect()
 }
 
@@ -166,12 +170,15 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
     let mut text = String::new();
     for family in families(record) {
         // The sets are commands of their own, because nft 0.9.8 crashes if they stand within the table's braces.
-        text += &set(family, &lease(id), "type ether_type; flags timeout;", &time_left);
+        // They say `typeof`, because older versions crash on a set with a plain `type` that nft 1.1.2 or later has made.
+        text += &set(family, &lease(id), "typeof meta protocol; flags timeout;", &time_left);
+        // Writing to a string cannot fail.
+        let _ =
+            writeln!(text, "add set {family} {TABLE} {} {{ typeof {}; }}", reload::set_name(id), reload::KEY);
         if family == "inet" {
-            text += &set(family, &journal(id), "type mark;", &elements(record)?);
+            text += &set(family, &journal(id), "typeof meta mark;", &elements(record)?);
             text.extend(users_of(record).map(|(user, sets)| process::make_sets(user, &sets, &record.open)));
         }
-        // Writing to a string cannot fail.
         let _ = writeln!(text, "table {family} {TABLE} {{");
         for rule in &record.cut.rules {
             let _ = writeln!(text, "\tcounter {} {{ }}", counter(id, rule.counter));
@@ -245,10 +252,11 @@ fn judges(known: &Known, all: &[&NftCutRecord], layout: Layout) -> String {
         }
         for record in all.iter().filter(|record| record.uses(hook)) {
             let (id, own) = (&record.cut.id, own_chain(&record.cut.id, hook));
+            let in_force =
+                format!("meta protocol @{} {} != @{}", lease(id), reload::KEY, reload::set_name(id));
             let _ = writeln!(
                 text,
-                "add rule {family} {TABLE} judge_{name} meta protocol @{} jump {own}{kind}",
-                lease(id)
+                "add rule {family} {TABLE} judge_{name} {in_force} jump {own}{kind} comment \"{id}\""
             );
         }
     }
@@ -273,7 +281,7 @@ fn base_chains(known: &Known, all: &[&NftCutRecord], record: &NftCutRecord) -> S
                  accept; }}"
             )
         };
-        text.extend(rules.iter().map(|rule| format!("add rule {family} {TABLE} {name} {rule}\n")));
+        text.extend(numbered(rules).iter().map(|rule| format!("add rule {family} {TABLE} {name} {rule}\n")));
     };
     let points = record.hook_points.iter().map(|point| (point.hook, point.ifindex, point.interface.as_str()));
     let tracked = record.surroundings.is_tracked.then_some((Hook::Tracked, 0, ""));
@@ -303,7 +311,7 @@ fn base_chains(known: &Known, all: &[&NftCutRecord], record: &NftCutRecord) -> S
         });
         let hooked = Vec::from_iter(points.map(|it| it.ifindex).collect::<BTreeSet<_>>());
         let rules = [format!("meta priority {TO_DROP:#x} oif != {} drop", list(&hooked))];
-        add("inet", "dropping", "postrouting", LAST, &rules);
+        add("inet", DROPPING, "postrouting", LAST, &rules);
     }
     text
 }

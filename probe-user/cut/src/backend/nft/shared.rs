@@ -91,9 +91,12 @@ pub(super) fn answers(hook: Hook) -> String {
         guards.extend([
             format!("ip {end} {{ 0.0.0.0/8, 224.0.0.0/3 }} drop"),
             format!("ip6 {end} {{ ::, ff00::/8 }} drop"),
-            format!("{off_loopback} ip {end} 127.0.0.0/8 drop"),
-            format!("{off_loopback} ip6 {end} ::1 drop"),
         ]);
+        // After a redirect to `lo`, the output hook still sees the interface of the first route.
+        if hook.is_arriving() || end == "saddr" {
+            guards.push(format!("{off_loopback} ip {end} 127.0.0.0/8 drop"));
+            guards.push(format!("{off_loopback} ip6 {end} ::1 drop"));
+        }
     }
     let tcp_reset = format!("meta l4proto {TCP} reject with tcp reset");
     let reset = [
@@ -160,10 +163,24 @@ fn icmp_kinds() -> impl Iterator<Item = RejectWith> {
     RejectWith::WORDS.iter().map(|(_, kind)| *kind).filter(|kind| *kind != RejectWith::TcpReset)
 }
 
+/// Returns the comment of a rule, by which [`integrity`](super::integrity) knows it.
+pub(super) fn place_in_chain(index: usize, count: usize) -> String {
+    format!("{} of {count}", index + 1)
+}
+
+/// Returns the rules of a chain with their comments. There is at least one, so that an emptied chain looks different.
+pub(super) fn numbered(rules: &[String]) -> Vec<String> {
+    if rules.is_empty() {
+        return numbered(&["return".to_owned()]);
+    }
+    let with_comment = |(index, rule)| format!("{rule} comment \"{}\"", place_in_chain(index, rules.len()));
+    rules.iter().enumerate().map(with_comment).collect()
+}
+
 /// Returns a chain in the form that a table's braces need.
 pub(super) fn chain(name: &str, rules: &[String]) -> String {
     let mut text = format!("\tchain {name} {{\n");
-    for rule in rules {
+    for rule in numbered(rules) {
         // Writing to a string cannot fail.
         let _ = writeln!(text, "\t\t{rule}");
     }

@@ -8,6 +8,7 @@ use std::{
 use super::{
     NftError,
     hook::{Hook, is_of_sockets},
+    integrity::{Chains, is_as_written},
     layout::Layout,
     listing::Known,
     record::{NftCutRecord, NftHookPoint},
@@ -17,11 +18,12 @@ use super::{
 use crate::backend::{
     CounterSum, CounterValues, CutError, Meter,
     datapath::CutRecord,
+    history::{hooks_since_start, mark_interrupted},
     links::{Link, Links},
 };
 use netsplit_model::{
     clock::BootInstant,
-    cut::{Backend, CutStatus, HookStatus},
+    cut::{Backend, CutStatus, HookStatus, Lapse},
 };
 
 /// Returns the cuts of the calling thread's namespace, with their counters.
@@ -31,44 +33,87 @@ pub(super) fn cuts_of(known: &Known) -> Result<Vec<CutStatus>, NftError> {
     }
     let (counters, now) = (table::counters()?, BootInstant::now());
     let present = Links::read()?;
-    let hooks = |record: &NftCutRecord| {
-        // A deleted interface has lost its hooks.
-        let here = |point: &NftHookPoint| present.iter().find(|interface| interface.name == point.interface);
-        let hook = |point| {
-            Some(hook_status(point, record.layout, is_in_force(record, point, here(point)?.index, known)))
-        };
-        record.hook_points.iter().filter_map(hook).chain(open_hooks(record, &present, known)).collect()
-    };
+    let chains = Chains::read()?;
     let status = |record: &NftCutRecord| {
         let cut = &record.cut;
+        let mut hooks = hooks_since_start(&cut.id, &present, |links| hooks_among(record, links, &chains));
+        if record.is_over(now) {
+            hooks.retain(|hook| !hook.is_open());
+        }
+        if !chains.enforce(record)? {
+            for hook in &mut hooks {
+                // A dormant table seems to have lost its hooks.
+                hook.detached = false;
+                hook.add_lapse(Lapse::Changed);
+            }
+        }
+        mark_interrupted(&mut hooks, &record.interrupted);
         let sums = cut.rules.iter().map(|rule| counters.get(&counter(&cut.id, rule.counter)).copied());
-        cut.status(
+        Ok(cut.status(
             record.target.clone(),
-            hooks(record),
+            hooks,
             |_| Backend::Nft,
             sums.map(Option::unwrap_or_default),
             now,
-        )
+        ))
     };
-    Ok(known.records.iter().map(status).collect())
+    known.records.iter().map(status).collect()
 }
 
-/// Returns whether a cut still applies at a hook. Its interface may have been created again with another index.
-fn is_in_force(record: &NftCutRecord, point: &NftHookPoint, ifindex: u32, known: &Known) -> bool {
-    // At the hooks of interfaces, rules refer to them by index.
-    let is_meant = ifindex == point.ifindex
-        || record.layout.is_of_ip_layer(point.hook)
-        || record.cut.rules.iter().all(|rule| rule.bound_to.is_empty());
+/// Returns the records of the cuts that are missing at some hooks, with a note of them. The next cut may close these gaps.
+pub(super) fn interrupted(known: &Known) -> Result<Vec<NftCutRecord>, NftError> {
+    let mut changed = Vec::new();
+    for (record, status) in known.records.iter().zip(cuts_of(known)?) {
+        let interrupted: Vec<_> = status.hooks.into_iter().filter(|hook| hook.detached).collect();
+        if !status.expired && interrupted != record.interrupted {
+            changed.push(NftCutRecord { interrupted, ..record.clone() });
+        }
+    }
+    Ok(changed)
+}
+
+fn hooks_among(record: &NftCutRecord, links: &Links, chains: &Chains) -> Vec<HookStatus> {
+    let mut hooks = Vec::new();
+    for point in &record.hook_points {
+        let same = links.iter().find(|link| link.index == point.ifindex);
+        let namesake = links.iter().find(|link| link.name == point.interface);
+        // A deleted interface has lost its hooks.
+        if same.is_none() && namesake.is_none() {
+            continue;
+        }
+        let mut hook = hook_status(point, record.layout);
+        for lapse in same.into_iter().chain(namesake).filter_map(|link| lapse_at(record, point, link, chains))
+        {
+            hook.add_lapse(lapse);
+        }
+        hooks.push(hook);
+    }
+    hooks.extend(open_hooks(record, links, chains));
+    hooks
+}
+
+/// Returns why a cut does not apply at a hook. Its interface may have another name, or may have been created again.
+fn lapse_at(record: &NftCutRecord, point: &NftHookPoint, link: &Link, chains: &Chains) -> Option<Lapse> {
+    if record.layout.is_of_ip_layer(point.hook) {
+        return None;
+    }
     // Older kernels delete a chain with its interface, and do not restore it.
-    is_meant && has_chain(known, record.layout, point.hook, point.ifindex)
-}
-
-fn has_chain(known: &Known, layout: Layout, hook: Hook, ifindex: u32) -> bool {
-    known.chains.contains(&(layout.family(hook).to_owned(), base_chain(layout, hook, ifindex)))
+    let Some(chain) = chains.get(&base_chain(record.layout, point.hook, point.ifindex)) else {
+        return Some(Lapse::Detached);
+    };
+    // At the hooks of interfaces, rules refer to them by index.
+    let is_meant =
+        link.index == point.ifindex || record.cut.rules.iter().all(|rule| rule.bound_to.is_empty());
+    match &chain.device {
+        _ if !is_as_written(chain) => Some(Lapse::Changed),
+        Some(device) if *device != link.name => Some(Lapse::Renamed),
+        Some(_) if is_meant => None,
+        _ => Some(Lapse::Detached),
+    }
 }
 
 /// Returns the hooks that a cut lacks on interfaces that came up after it began.
-fn open_hooks(record: &NftCutRecord, links: &Links, known: &Known) -> Vec<HookStatus> {
+fn open_hooks(record: &NftCutRecord, links: &Links, chains: &Chains) -> Vec<HookStatus> {
     let mut open = BTreeSet::new();
     for rule in record.cut.rules.iter().filter(|it| !is_of_sockets(&it.rule)) {
         for &hook in Hook::of(&rule.rule).iter().filter(|hook| !record.layout.is_of_ip_layer(**hook)) {
@@ -78,11 +123,12 @@ fn open_hooks(record: &NftCutRecord, links: &Links, known: &Known) -> Vec<HookSt
                     it.hook == hook && it.interface == link.name && it.ifindex != link.index
                 };
                 let is_listed = |it: &NftHookPoint| it.hook == hook && it.ifindex == link.index;
+                let chain = chains.get(&base_chain(record.layout, hook, link.index));
+                let has_chain =
+                    chain.is_some_and(|it| it.device.as_ref() == Some(&link.name) && is_as_written(it));
                 let is_bound = rule.bound_to.is_empty() || rule.bound_to.contains(&link.index);
                 record.hook_points.iter().any(is_again)
-                    || is_bound
-                        && (record.hook_points.iter().any(is_listed)
-                            || has_chain(known, record.layout, hook, link.index))
+                    || is_bound && (record.hook_points.iter().any(is_listed) || has_chain)
             };
             open.extend(links.open(&rule.rule, is_known).into_iter().map(|link| (&link.name, hook)));
         }
@@ -90,12 +136,12 @@ fn open_hooks(record: &NftCutRecord, links: &Links, known: &Known) -> Vec<HookSt
     open.into_iter().map(|(name, hook)| HookStatus::open(name, hook.kind())).collect()
 }
 
-fn hook_status(point: &NftHookPoint, layout: Layout, in_force: bool) -> HookStatus {
+fn hook_status(point: &NftHookPoint, layout: Layout) -> HookStatus {
     HookStatus {
         interface: point.interface.clone(),
         hook: point.hook.kind(),
         mode: layout.substitute(point.hook).unwrap_or(layout.family(point.hook)).to_owned(),
-        detached: !in_force,
+        detached: false,
     }
 }
 

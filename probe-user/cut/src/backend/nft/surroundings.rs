@@ -4,12 +4,17 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{firewall::Firewall, hook::Hook, netlink::has_flowtable};
+use super::{
+    firewall::{filters_output, forwards, has_nat},
+    hook::{Hook, is_of_sockets},
+    netlink::has_flowtable,
+};
 use crate::backend::{
     InterfaceError,
     links::{Branch, Links, addresses, needs_once},
+    warnings::warn_once,
 };
-use netsplit_model::policy::PlannedRule;
+use netsplit_model::policy::{Direction, NodePlan, PlannedRule};
 
 /// The journal keeps only what the shared chains depend on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,6 +23,9 @@ pub(super) struct Surroundings {
     pub(super) is_tracked: bool,
     /// Whether the ingress hook keeps later rules from the packets that the input hook will judge.
     pub(super) reserves_input: bool,
+    /// Whether a rule answers departures, and NAT may have given them another route.
+    #[serde(skip)]
+    pub(super) is_rerouted: bool,
     #[serde(skip)]
     pub(super) branches: Vec<Branch>,
     /// The node's addresses, each with the name of its interface.
@@ -31,17 +39,42 @@ impl Surroundings {
         let at = |hook| rules.iter().filter(move |rule| Hook::of(rule).contains(&hook));
         let answers = at(Hook::Arriving).any(|rule| rule.action.answers());
         let spares = at(Hook::Delivering).any(|rule| rule.narrowing.spares_forwarded());
-        let firewall = if answers || spares { Firewall::read() } else { Firewall::default() };
         let is_mixed = rules.iter().any(|rule| mixes_layers(rule, links));
-        let is_tracked = answers && !is_mixed && firewall.filters_output && !has_flowtable();
+        // The kernel sends no ICMP error for a frame that a lower interface takes for another host's.
+        let is_tracked =
+            answers && !is_mixed && (links.has_upper_address() || filters_output()) && !has_flowtable();
         // After NAT, a reserved packet might miss its rule, and would have escaped the later ones.
-        let reserves_input = spares && !is_mixed && !firewall.has_nat;
+        let reserves_input = spares && !is_mixed && !has_nat();
         Ok(Self {
             is_tracked,
             reserves_input,
+            is_rerouted: at(Hook::Sending).any(|rule| rule.action.answers()) && has_nat(),
             branches: if needs_once(rules.iter()) { links.branches() } else { Vec::new() },
             addresses: if is_tracked || reserves_input { named_addresses(links)? } else { Vec::new() },
         })
+    }
+}
+
+/// Warns of each rule that should answer the packets which the node only passes on, where netfilter cannot.
+pub(super) fn warn_of_unanswered(node: &NodePlan, links: &Links) {
+    let answers_others = |rule: &&PlannedRule| {
+        rule.action.answers() && !is_of_sockets(rule) && rule.narrowing.process.is_none()
+    };
+    // A container forwards by default, and has only `lo` and one other interface.
+    let is_router = || links.iter().filter(|link| link.is_up).count() > 2 && forwards();
+    for rule in node.rules.iter().filter(answers_others) {
+        let what = if rule.direction != Direction::In && (links.has_switch() || is_router()) {
+            "lets forwarded packets leave, such as those of containers"
+        } else if links.has_switch() {
+            "may drop the frames that a bridge forwards without an answer"
+        } else {
+            continue;
+        };
+        warn_once(&format!(
+            "on {}, rule {} {what}, because nft enforces it; `--backend tc` answers them",
+            node.node,
+            rule.origin + 1
+        ));
     }
 }
 

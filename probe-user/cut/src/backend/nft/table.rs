@@ -12,7 +12,10 @@ use std::{
 
 use nftables::{batch::Batch, schema::NfCmd};
 
-use super::NftError;
+use super::{
+    NftError,
+    batch::{self, Change},
+};
 pub(super) use super::{
     listing::read,
     netlink::{counters, families},
@@ -55,14 +58,18 @@ pub(super) fn run(script: &str) -> Result<(), NftError> {
     nft("change its rules", &["-f", "-"], script).map(drop)
 }
 
-/// Runs a transaction in nft's JSON.
+/// Runs a transaction in nft's JSON. If nft fails to remove a cut, sends the same transaction to the kernel.
 pub(super) fn run_commands(commands: Vec<NfCmd<'_>>) -> Result<(), NftError> {
+    let removal: Option<Vec<_>> = commands.iter().map(Change::of_removal).collect();
     let mut batch = Batch::new();
     for command in commands {
         batch.add_cmd(command);
     }
     let json = serde_json::to_string(&batch.to_nftables()).map_err(|error| NftError::Run(error.into()))?;
-    nft("change its rules", &["-j", "-f", "-"], &json).map(drop)
+    match (nft("change its rules", &["-j", "-f", "-"], &json), removal) {
+        (Err(_), Some(changes)) => batch::commit(&changes),
+        (done, _) => done.map(drop),
+    }
 }
 
 /// Lets the kernel check a transaction without applying it.
@@ -95,7 +102,7 @@ pub(super) fn nft(doing: &'static str, arguments: &[&str], input: &str) -> Resul
 }
 
 /// Returns the folders in which nft can be. An ordinary user's `PATH` lacks `/usr/sbin`, also under `unshare -r`.
-fn search_path() -> OsString {
+pub(super) fn search_path() -> OsString {
     // Otherwise nft gets a capability that this user lacks, so it must not be the user's own program.
     let is_trusted = geteuid().is_root() || is_in_user_namespace();
     let mut path = env::var_os("PATH").filter(|_| is_trusted).unwrap_or_default();

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-use super::{CutError, warnings::warn_once};
+use crate::backend::{CutError, warnings::warn_once};
 use netsplit_host::within;
 use netsplit_model::{
     cluster::Protected,

@@ -122,6 +122,39 @@ fn tunnels_are_cut_once() {
 #[ignore = "`cargo xtask kernels` runs it, because not every machine has these modules"]
 fn interfaces_of_modules_are_cut_once() {
     assert_cut_once(&["wireguard", "ipip", "vlan", "bond", "ipvlan"]);
+    assert_delayed(&Shape::new("ipip to anyone"));
+}
+
+fn assert_delayed(shape: &Shape) {
+    let _server = shape.pair.serve();
+    let id = shape.pair.apply("--ports 5432 --direction both --delay 5ms").id();
+    for [node, _] in &shape.ends {
+        assert_eq!(new_connection(&shape.pair.peer_target(), (*node, 5432).into()), Met::Answer, "{node}");
+    }
+    assert!(hits(&id)[0] > 0);
+    revert(&id);
+}
+
+#[test]
+fn a_delay_on_a_tunnel_with_metadata_works_or_is_refused() {
+    let shape = Shape::new("external vxlan");
+    assert_delayed(&shape);
+    shape.pair.exec("ip link add vx1 up type vxlan external dstport 4790");
+    for more in ["", "--dry-run"] {
+        let refused = shape.pair.apply(&format!("--direction out --delay 5ms {more}"));
+        assert!(refused.code != Some(0) && refused.complaint().contains("metadata on vx1"), "{refused:?}");
+    }
+    revert(&shape.pair.apply("--direction out --delay 5ms --with except={interfaces=['vx1']}").id());
+}
+
+#[test]
+fn a_reject_by_nft_reaches_the_client_of_a_macvlan() {
+    let shape = Shape::new("macvlan");
+    let _server = shape.pair.serve();
+    shape.pair.apply("--ports 5432 --action reject --backend nft").id();
+    for [node, _] in &shape.ends {
+        assert_eq!(new_connection(&shape.pair.peer_target(), (*node, 5432).into()), Met::Refused, "{node}");
+    }
 }
 
 #[test]

@@ -40,6 +40,13 @@ fn script(kind: &str) -> &'static str {
             done"
         }
         "vxlan" => "ip link add top type vxlan id 5 remote 10.99.0.$OTHER dstport 4789 dev eth0",
+        // These two take the other end from the route.
+        "external vxlan" => "ip link add top address 02:00:00:00:00:0$OWN up type vxlan external dstport 4789
+            for to in 10.98.0.$OTHER fd98::$OTHER; do
+                ip route add $to encap ip id 7 dst 10.99.0.$OTHER dev top; ip neigh add $to lladdr 02:00:00:00:00:0$OTHER dev top
+            done",
+        "ipip to anyone" => "ip link add top up type ipip local 10.99.0.$OWN
+            ip route add 10.98.0.$OTHER via 10.99.0.$OTHER dev top onlink",
         "tun" => "ip tuntap add top mode tun",
         "ipvlan" => "ip link add top link eth0 type ipvlan mode l2",
         "vlan" => "ip link add top link eth0 type vlan id 7",
@@ -79,7 +86,7 @@ impl Shape {
             }
         }
         let mut ends = vec![[1, 2].map(|last| Ipv4Addr::new(10, 98, 0, last).into())];
-        if kind != "ipip" {
+        if !kind.contains("ipip") {
             ends.push([1, 2].map(|last| Ipv6Addr::new(0xfd98, 0, 0, 0, 0, 0, 0, last).into()));
         }
         for [node, _] in &ends {

@@ -28,13 +28,14 @@ use crate::backend::{
     datapath::{DatapathError, Pins},
     interface::change,
     interfaces,
+    nft::untracked,
 };
 use netsplit_host::{namespace_files, netlink::ask, within_file};
 use netsplit_model::clock::wait_until;
 
 /// The size of `struct virtio_net_hdr` of `linux/virtio_net.h`, which comes before each frame. It says what the kernel
 /// leaves to the device: segmentation and a checksum. The holder sends it back unchanged.
-const VIRTIO_HEADER: usize = 10;
+pub(super) const VIRTIO_HEADER: usize = 10;
 
 /// The offset of a frame's VLAN tag, after the two link-layer addresses.
 const TAG: usize = VIRTIO_HEADER + 12;
@@ -55,6 +56,7 @@ const FLUSHED_WITHIN: Duration = Duration::from_millis(800);
 /// `TSO6`, `TSO_ECN` of `linux/if_tun.h`), and those of UDP, which exist since Linux 6.2 (`USO4`, `USO6`).
 const SEGMENTS: libc::c_ulong = 0x0f;
 const DATAGRAM_SEGMENTS: libc::c_ulong = 0x60;
+const CHECKSUM: libc::c_ulong = 0x01;
 
 /// A TAP device. Dropping it removes the device.
 #[derive(Debug)]
@@ -82,14 +84,20 @@ impl Device {
         if unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETIFF, &raw mut request) } < 0 {
             return Err(io::Error::last_os_error());
         }
-        let offload = |what: libc::c_ulong| {
-            // SAFETY: the argument is a number.
-            unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETOFFLOAD, what) == 0 }
-        };
-        if !offload(SEGMENTS | DATAGRAM_SEGMENTS) && !offload(SEGMENTS) {
-            return Err(io::Error::last_os_error());
-        }
-        Ok(Self { file, name })
+        let device = Self { file, name };
+        device.offload(SEGMENTS | DATAGRAM_SEGMENTS).or_else(|_| device.offload(SEGMENTS))?;
+        Ok(device)
+    }
+
+    /// Makes the kernel hand over each segment as a frame of its own, as the wire has it.
+    pub(super) fn split_segments(&self) -> io::Result<()> {
+        self.offload(CHECKSUM)
+    }
+
+    fn offload(&self, what: libc::c_ulong) -> io::Result<()> {
+        // SAFETY: the argument is a number.
+        let result = unsafe { libc::ioctl(self.file.as_raw_fd(), libc::TUNSETOFFLOAD, what) };
+        if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
     }
 
     pub(super) fn name(&self) -> &str {
@@ -166,7 +174,8 @@ pub(in crate::backend::datapath) fn end(pins: &Pins, devices: &Ending) -> Result
             Ok::<_, InterfaceError>(left.collect::<Vec<_>>())
         };
         wait_until(FLUSHED_WITHIN, Duration::from_millis(10), || !there().is_ok_and(|left| !left.is_empty()));
-        Ok(there()?.into_iter().try_for_each(remove)?)
+        there()?.into_iter().try_for_each(remove)?;
+        Ok(remove_orphaned_tables()?)
     })
     .unwrap_or(Ok(()))
 }
@@ -184,10 +193,23 @@ pub(in crate::backend::datapath) fn sweep(scope: RevertScope) -> Result<(), Inte
 
 fn sweep_one(namespace: &Path, scope: RevertScope) -> Result<(), InterfaceError> {
     let is_within = |device: &Interface| scope == RevertScope::EveryHost || is_held_here(&device.name);
-    let sweep =
-        || ours()?.iter().filter(|device| is_within(device)).try_for_each(|device| remove(device.index));
+    let sweep = || {
+        ours()?.iter().filter(|device| is_within(device)).try_for_each(|device| remove(device.index))?;
+        remove_orphaned_tables()
+    };
     // A namespace that cannot be entered has just been deleted.
     within_file(namespace, sweep).unwrap_or(Ok(()))
+}
+
+/// Removes the tables of nft that killed holders have left in the calling thread's namespace.
+fn remove_orphaned_tables() -> Result<(), InterfaceError> {
+    // The tables are read first, because a new holder makes its device before its table.
+    for table in untracked::devices() {
+        if !ours()?.iter().any(|device| device.index == table) {
+            untracked::remove(table);
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether the holder of a device is a process of this host. The device has its id, and does not outlive it.

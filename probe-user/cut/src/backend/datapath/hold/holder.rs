@@ -8,12 +8,18 @@ use std::{
     time::Duration,
 };
 
-use aya::maps::{Array, HashMap, MapData, MapError};
+use aya::{
+    maps::{Array, HashMap, MapData, MapError},
+    programs::TcAttachType,
+};
 use probe_ebpf::abi::{DelayRoute, DelayRouteKey, MAX_DELAY_ROUTES, Origin, Return, Way};
 use serde::{Deserialize, Serialize};
 
-use super::{Ending, HoldError, READY};
-use crate::backend::datapath::{DatapathError, Pins, RuleRecord, banks};
+use super::{Ending, HoldError, READY, RETURN};
+use crate::backend::{
+    datapath::{DatapathError, Pins, RuleRecord, attach::runs_by_tc, banks},
+    interfaces,
+};
 use netsplit_host::{give_scope, helper};
 use netsplit_model::{
     clock::BootInstant,
@@ -138,9 +144,22 @@ pub(in crate::backend::datapath) fn take(
     Ok(devices)
 }
 
-/// Returns whether a holder gets the packets of a rule at a hook.
-pub(in crate::backend::datapath) fn has_route(pins: &Pins, key: DelayRouteKey) -> bool {
-    banks::hash::<DelayRouteKey, DelayRoute>(pins, LANES).is_ok_and(|routes| routes.get(&key, 0).is_ok())
+/// Returns the hooks at which a holder gets the packets of a rule.
+pub(in crate::backend::datapath) fn routes_of(pins: &Pins, counter: u32) -> Vec<(DelayRouteKey, DelayRoute)> {
+    let Ok(routes) = banks::hash::<DelayRouteKey, DelayRoute>(pins, LANES) else { return Vec::new() };
+    routes.iter().flatten().filter(|(key, _)| key.counter == counter).collect()
+}
+
+/// Returns whether the holder of a rule runs, and its device carries packets both ways. Call it inside the namespace.
+pub(in crate::backend::datapath) fn works(pins: &Pins, counter: u32) -> Result<bool, DatapathError> {
+    let now = BootInstant::now();
+    let until_ns =
+        banks::array::<u64>(pins, HELD_UNTIL)?.get(&counter, 0).map_err(banks::read(HELD_UNTIL))?;
+    let index = routes_of(pins, counter).first().map(|(_, route)| route.device);
+    let Some(device) = interfaces(None)?.into_iter().find(|it| Some(it.index) == index) else {
+        return Ok(false);
+    };
+    Ok(now.ns < until_ns && device.up && runs_by_tc(pins, RETURN, &device, TcAttachType::Ingress)?.is_some())
 }
 
 /// Removes what a killed holder may have left for these counters.
@@ -177,6 +196,11 @@ impl DelayOrder {
     /// Returns its key in `LANES`.
     pub(super) fn key(&self) -> DelayRouteKey {
         DelayRouteKey { counter: self.counter, ifindex: self.ifindex, way: self.way() as u32 }
+    }
+
+    /// Returns whether a packet of 64 KiB would take more than two milliseconds. On a faster link, single segments would only cost time.
+    pub(super) fn is_slow(&self) -> bool {
+        self.delay.throttle.is_some_and(|link| link.bits_per_second < 256_000_000)
     }
 
     pub(super) const fn way(&self) -> Way {

@@ -5,17 +5,22 @@
 //! the packets of a rule over a TAP device, and the holder sends them back when they are due. Frames are not changed,
 //! except for a VLAN tag that says where they came from (`probe_ebpf::abi::delay`).
 //!
-//! **Invariant: no cut depends on its holder.** The holder reports every tenth of a second that it is running. One
-//! second after the last report, the program lets packets pass at once. The holder's device, and the filter on it,
+//! **Invariant: a lost holder is no black hole.** The holder reports every tenth of a second that it is running. One
+//! second after the last report, the program lets packets pass at once, and counts them. The holder's device, and the filter on it,
 //! disappear when the holder ends. The holder ends by itself when the lease ends, or when the rules or the pins are
 //! gone. It outlives the SSH session in which it was started.
 
 mod device;
 mod holder;
+mod links;
+mod queue;
+mod segments;
 mod serve;
+mod streams;
 
 pub(super) use device::{end, sweep};
-pub(super) use holder::{DelayOrder, Holder, clear, delay_orders, has_route, take};
+pub(super) use holder::{DelayOrder, Holder, clear, delay_orders, routes_of, take, works};
+pub(super) use links::check_links;
 
 pub use device::Device;
 pub use serve::serve;

@@ -1,8 +1,6 @@
 //! Runs a holder: reads frames, waits, and sends them back.
 
 use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BinaryHeap},
     fs::File,
     io::{BufRead, Write},
     os::fd::{AsFd, AsRawFd},
@@ -14,22 +12,25 @@ use aya::programs::{
     SchedClassifier, TcAttachType,
     tc::{TcAttachOptions, qdisc_add_clsact},
 };
-use probe_ebpf::narrow::mix;
+use probe_ebpf::abi::LOOPBACK_IFINDEX;
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
     io::Errno,
     thread::{LinkNameSpaceType, move_into_link_name_space},
 };
 
-use super::device::BEFORE_IP;
 use super::{
     DelayOrder, Device, HoldError, READY, RETURN,
     device::LONGEST,
     holder::{DelayRoutes, Orders},
+    queue::Queue,
 };
-use crate::backend::datapath::{DatapathError, Pins};
+use crate::backend::{
+    datapath::{DatapathError, Pins},
+    nft::{has_nat, untracked},
+};
 use netsplit_host::within_file;
-use netsplit_model::{causes::in_a_line, clock::BootInstant, policy::Delay};
+use netsplit_model::{causes::in_a_line, clock::BootInstant};
 
 /// How often it reports that it is running, and checks whether it is still needed.
 const BEAT: Duration = Duration::from_millis(100);
@@ -42,6 +43,12 @@ pub fn serve(orders: impl BufRead + AsFd, mut answers: impl Write) -> Result<(),
             writeln!(answers, "{READY}").and_then(|()| answers.flush()).map_err(HoldError::Start)?;
             let held = holder.hold();
             holder.routes.clear();
+            if let Some(table) = holder.table
+                && let Some(home) = holder.pins.home()
+            {
+                // If the namespace has just been deleted, so has the table.
+                let _ = within_file(&home, || untracked::remove(table));
+            }
             Ok(held?)
         }
         Err(error) => {
@@ -59,6 +66,8 @@ struct Serving<R> {
     routes: DelayRoutes,
     queue: Queue,
     deadline: Option<BootInstant>,
+    /// The number of its table of nft, if it has one.
+    table: Option<u32>,
     // Dropping it detaches the program.
     _program: SchedClassifier,
 }
@@ -76,12 +85,23 @@ fn prepare<R: BufRead + AsFd>(mut words: R) -> Result<Serving<R>, DatapathError>
     move_into_link_name_space(outside.as_fd(), Some(LinkNameSpaceType::Network))
         .map_err(HoldError::namespace)?;
     let device = Device::new().map_err(HoldError::Device)?;
+    if orders.packets.iter().any(DelayOrder::is_slow) {
+        device.split_segments().map_err(HoldError::Device)?;
+    }
     device.send_to(home.as_fd()).map_err(HoldError::namespace)?;
     let inside = Path::new("/proc/self/fd").join(home.as_raw_fd().to_string());
-    let (index, program) = within_file(&inside, || {
+    let (index, program, has_table) = within_file(&inside, || {
         let index = device.bring_up().map_err(HoldError::namespace)?;
         let program = listen(&pins, device.name())?;
-        Ok::<_, DatapathError>((index, program))
+        let has_table = orders.packets.iter().any(|order| order.ifindex == LOOPBACK_IFINDEX) && has_nat();
+        if has_table {
+            untracked::add(index).map_err(|error| {
+                HoldError::Failed(format!(
+                    "NAT would break connections on lo, so leave `loopback` out: {error}"
+                ))
+            })?;
+        }
+        Ok::<_, DatapathError>((index, program, has_table))
     })
     .map_err(HoldError::namespace)??;
     drop(home);
@@ -94,6 +114,7 @@ fn prepare<R: BufRead + AsFd>(mut words: R) -> Result<Serving<R>, DatapathError>
         routes,
         queue: Queue::new(&orders.packets),
         deadline: None,
+        table: has_table.then_some(index),
         _program: program,
     })
 }
@@ -166,6 +187,7 @@ impl<R: BufRead + AsFd> Serving<R> {
             && if now < deadline {
                 self.routes.report_alive().is_ok()
             } else {
+                self.queue.open_throttles();
                 self.queue.next_due().is_some()
             }
     }
@@ -190,199 +212,5 @@ impl<R: BufRead + AsFd> Serving<R> {
             return Ok(read.is_ok() && self.deadline.is_some());
         }
         Ok(true)
-    }
-}
-
-/// The most bytes that can wait. Further frames are dropped, as in any full queue.
-const MOST_BYTES: usize = 64 << 20;
-
-#[derive(Debug)]
-struct Queue {
-    schedules: BTreeMap<u16, DelaySchedule>,
-    waiting: BinaryHeap<Reverse<Waiting>>,
-    bytes: usize,
-    met: u64,
-}
-
-#[derive(Debug)]
-struct DelaySchedule {
-    delay: Delay,
-    seed: u64,
-    drawn: u64,
-    last_due: BootInstant,
-}
-
-/// A frame. Frames that are due at the same time are sent in the order in which they came.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Waiting {
-    due: BootInstant,
-    number: u64,
-    frame: Vec<u8>,
-}
-
-impl Queue {
-    pub(super) fn new(orders: &[DelayOrder]) -> Self {
-        let schedule = |order: &DelayOrder| DelaySchedule {
-            delay: order.delay,
-            seed: order.seed,
-            drawn: 0,
-            last_due: BootInstant::default(),
-        };
-        Self {
-            schedules: (1..).zip(orders.iter().map(schedule)).collect(),
-            waiting: BinaryHeap::new(),
-            bytes: 0,
-            met: 0,
-        }
-    }
-
-    /// Adds a frame that the order with this tag delays. A frame without an order, or without room, is dropped.
-    pub(super) fn push(&mut self, now: BootInstant, tag: u16, frame: &[u8]) {
-        let Some(schedule) = self.schedules.get_mut(&tag) else { return };
-        if self.bytes + frame.len() > MOST_BYTES {
-            return;
-        }
-        let Some(due) = schedule.due(now, frame.len()) else { return };
-        self.bytes += frame.len();
-        self.met += 1;
-        self.waiting.push(Reverse(Waiting { due, number: self.met, frame: frame.to_vec() }));
-    }
-
-    /// Returns when the next frame is due, or `None` if no frame is waiting.
-    pub(super) fn next_due(&self) -> Option<BootInstant> {
-        self.waiting.peek().map(|Reverse(next)| next.due)
-    }
-
-    /// Returns the next frame if it is due.
-    pub(super) fn pop(&mut self, now: BootInstant) -> Option<Vec<u8>> {
-        if self.next_due()? > now {
-            return None;
-        }
-        let Reverse(next) = self.waiting.pop()?;
-        self.bytes -= next.frame.len();
-        Some(next.frame)
-    }
-}
-
-impl DelaySchedule {
-    /// Returns when a frame of this length that arrives now is due. `None` if its queue is full.
-    fn due(&mut self, now: BootInstant, length: usize) -> Option<BootInstant> {
-        let Delay { time_ns, jitter_ns, reorder, throttle, .. } = self.delay;
-        if let Some(link) = throttle {
-            if self.last_due.since(now) > Duration::from_nanos(link.queue_ns) {
-                return None;
-            }
-            let bits = 8 * length.saturating_sub(BEFORE_IP) as u64;
-            self.last_due =
-                self.last_due.max(now) + Duration::from_nanos(bits * 1_000_000_000 / link.bits_per_second);
-            return Some(self.last_due);
-        }
-        let late_ns = if jitter_ns == 0 {
-            time_ns
-        } else {
-            // Uniform over twice the jitter: the upper half of a product of two 64-bit numbers.
-            let wide = u128::from(mix(self.seed, self.drawn)) * u128::from(2 * jitter_ns + 1);
-            self.drawn += 1;
-            time_ns - jitter_ns + u64::try_from(wide >> 64).unwrap_or(0)
-        };
-        let mut due = BootInstant { ns: now.ns.saturating_add(late_ns) };
-        if !reorder {
-            due = due.max(self.last_due);
-        }
-        self.last_due = due;
-        Some(due)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use proptest::prelude::*;
-
-    fn order(time_ns: u64, jitter_ns: u64, reorder: bool, seed: u64) -> DelayOrder {
-        let delay = Delay::new(time_ns, jitter_ns, reorder);
-        DelayOrder { counter: 0, ifindex: 2, leaving: false, delay, seed }
-    }
-
-    fn at(ns: u64) -> BootInstant {
-        BootInstant { ns }
-    }
-
-    /// Returns when each frame is sent, and its number. One frame arrives every `gap_ns`.
-    fn sent(order: DelayOrder, frames: u32, gap_ns: u64) -> Vec<(u64, u32)> {
-        let mut queue = Queue::new(&[order]);
-        for number in 0..frames {
-            queue.push(at(u64::from(number) * gap_ns), 1, &number.to_ne_bytes());
-        }
-        let mut gone = Vec::new();
-        while let Some(due) = queue.next_due() {
-            assert_eq!(queue.pop(at(due.ns - 1)), None, "not before its time");
-            let frame = queue.pop(due).expect("it is due");
-            gone.push((due.ns, u32::from_ne_bytes(frame.try_into().expect("four bytes"))));
-        }
-        assert_eq!(queue.bytes, 0);
-        gone
-    }
-
-    #[test]
-    fn packets_are_equally_late_and_stay_in_order() {
-        assert_eq!(sent(order(100, 0, false, 0), 3, 10), [(100, 0), (110, 1), (120, 2)]);
-    }
-
-    #[test]
-    fn a_thin_link_sends_at_its_rate_and_drops_what_would_wait_too_long() {
-        let link = serde_json::json!({"time_ns": 0, "throttle": {"bits_per_second": 1_000_000, "queue_ns": 25_000_000}});
-        let mut queue = Queue::new(&[DelayOrder {
-            delay: serde_json::from_value(link).unwrap(),
-            ..order(1, 0, false, 0)
-        }]);
-        // Each packet takes 10 ms. The last one finds the link idle.
-        for ms in [0, 0, 0, 0, 0, 10, 100] {
-            queue.push(at(ms * 1_000_000), 1, &[0; BEFORE_IP + 1250]);
-        }
-        let sent = std::iter::from_fn(|| queue.next_due().filter(|due| queue.pop(*due).is_some()));
-        assert_eq!(sent.map(|due| due.ns / 1_000_000).collect::<Vec<_>>(), [10, 20, 30, 40, 110]);
-    }
-
-    #[test]
-    fn orders_do_not_wait_for_each_other() {
-        let mut queue = Queue::new(&[order(100, 0, false, 0), order(10, 0, false, 0)]);
-        queue.push(at(0), 1, b"slow");
-        queue.push(at(1), 2, b"fast");
-        queue.push(at(2), 3, b"no rule's");
-        assert_eq!(queue.pop(at(11)).as_deref(), Some(&b"fast"[..]));
-        assert_eq!(queue.pop(at(99)), None);
-        assert_eq!(queue.pop(at(100)).as_deref(), Some(&b"slow"[..]));
-        assert_eq!(queue.next_due(), None);
-    }
-
-    #[test]
-    fn packets_are_dropped_if_the_queue_is_full() {
-        let mut queue = Queue::new(&[order(100, 0, false, 0)]);
-        let frame = vec![0; MOST_BYTES / 2];
-        (0..3).for_each(|_| queue.push(at(0), 1, &frame));
-        assert_eq!(queue.waiting.len(), 2);
-    }
-
-    #[test]
-    fn the_seed_decides_the_jitter() {
-        let gone = |seed| sent(order(1000, 1000, true, seed), 64, 1);
-        assert_eq!(gone(1), gone(1));
-        assert_ne!(gone(1), gone(2));
-        let numbers: Vec<_> = gone(1).iter().map(|(_, number)| *number).collect();
-        assert!(!numbers.is_sorted(), "some overtake others: {numbers:?}");
-    }
-
-    proptest! {
-        #[test]
-        fn the_jitter_has_bounds(time in 1..10_000_u64, share in 0..=100_u64, seed: u64, gap in 0..2_000_u64) {
-            let jitter = time * share / 100;
-            for (due, number) in sent(order(time, jitter, true, seed), 40, gap) {
-                let late = due - u64::from(number) * gap;
-                prop_assert!((time - jitter..=time + jitter).contains(&late), "{late}");
-            }
-            let in_order = sent(order(time, jitter, false, seed), 40, gap);
-            prop_assert!(in_order.iter().map(|(_, number)| number).is_sorted());
-        }
     }
 }

@@ -81,17 +81,15 @@ fn a_second_cut_leaves_the_firsts_leases_counters_and_chains_alone() {
     let known = after(&Known::default(), &first());
     let script = apply(&known, &second(), NOW).unwrap();
     let touched: Vec<_> = script.lines().filter(|line| line.contains("c3f9a1")).collect();
-    assert_eq!(
-        touched,
-        [
-            "add rule inet netsplit judge_in meta protocol @lease_c3f9a1 jump cut_c3f9a1_in",
-            "add rule inet netsplit judge_in_later meta protocol @lease_c3f9a1 jump cut_c3f9a1_in_later",
-            "add rule inet netsplit judge_out meta protocol @lease_c3f9a1 jump cut_c3f9a1_out",
-            "add rule inet netsplit judge_out_later meta protocol @lease_c3f9a1 jump cut_c3f9a1_out_later",
-            "add rule netdev netsplit judge_egress meta protocol @lease_c3f9a1 jump cut_c3f9a1_egress",
-            "add rule netdev netsplit judge_egress_later meta protocol @lease_c3f9a1 jump cut_c3f9a1_egress_later",
-        ]
-    );
+    let calls = [("inet", "in"), ("inet", "out"), ("netdev", "egress")].map(|(family, hook)| {
+        ["", "_later"].map(|kind| {
+            format!(
+                "add rule {family} netsplit judge_{hook}{kind} meta protocol @lease_c3f9a1 meta protocol . meta protocol != \
+                 @reloaded_c3f9a1 jump cut_c3f9a1_{hook}{kind} comment \"c3f9a1\""
+            )
+        })
+    });
+    assert_eq!(touched, calls.concat());
     let [earlier, later] =
         ["jump cut_c3f9a1_in", "jump cut_0ddba1_in"].map(|jump| script.find(jump).unwrap());
     assert!(earlier < later, "the earlier cut decides");
@@ -180,10 +178,19 @@ fn old_kernels_get_the_hooks_of_the_ip_layer_and_one_table() {
         "add chain inet netsplit leaving { type filter hook postrouting priority 900; policy accept; }",
         "add rule inet netsplit leaving goto parse_egress",
     ] {
-        assert!(script.lines().any(|it| it == line), "{line}: {script}");
+        assert!(script.lines().any(|it| it.starts_with(line)), "{line}: {script}");
     }
     let both = after(&after(&Known::default(), &old(first())), &old(second()));
     let removal = lines(&remove(&both, &first().cut.id, NOW));
     assert!(removal.contains("delete chain inet netsplit cut_c3f9a1_egress\n"), "{removal}");
     assert!(!(script + &removal).contains("netdev"));
+}
+
+/// nft 1.0.6 crashes on such a set of nft 1.1.3.
+#[test]
+fn no_set_has_a_plain_type() {
+    let script = apply(&Known::default(), &first(), NOW).unwrap() + &process::make_sets(0, "hits", &[]);
+    let sets: Vec<_> = script.lines().filter(|line| line.starts_with("add set")).collect();
+    assert!(sets.len() > 8, "{script}");
+    assert!(sets.iter().all(|set| set.contains("{ typeof ") || set.contains(" . ")), "{sets:#?}");
 }

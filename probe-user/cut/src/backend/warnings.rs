@@ -11,7 +11,7 @@ use netsplit_model::{
 };
 
 /// Warns unless this process has said the same before. A run checks each cut several times.
-pub(super) fn warn_once(warning: &str) {
+pub(crate) fn warn_once(warning: &str) {
     static SAID: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     if lock(&SAID).insert(warning.to_owned()) {
         tracing::warn!("{warning}");
@@ -19,7 +19,7 @@ pub(super) fn warn_once(warning: &str) {
 }
 
 /// Warns of each rule that leaves `lo` out, although all its peers are the node itself.
-pub(super) fn tell_of_own_peers(node: &NodePlan) {
+pub(crate) fn tell_of_own_peers(node: &NodePlan) {
     let is_own = |peer: &IpNet| {
         peer.addr().is_loopback()
             || peer.prefix_len() == peer.max_prefix_len()

@@ -1,0 +1,122 @@
+//! Fits a pulled cable to its host, so that the packets which its rule spares still find their neighbour.
+
+use std::net::{IpAddr, Ipv6Addr};
+
+use ipnet::{IpNet, Ipv6Net};
+use probe_ebpf::{abi::LOOPBACK_IFINDEX, neighbour::UNKNOWN_SENDER};
+
+use super::{
+    CutError,
+    datapath::DatapathError,
+    links::addresses,
+    routes::{Route, routes},
+    warnings::warn_once,
+};
+use netsplit_model::{
+    cut::{Backend, UnsupportedRule},
+    policy::{Direction, NodePlan, PlannedRule, addresses_without, narrow::Cable},
+};
+
+const LINK_LOCAL: IpNet = IpNet::V6(Ipv6Net::new_assert(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0), 10));
+
+/// Returns the rule that the calling thread's namespace gets. Only one for ARP and neighbour discovery differs from the plan.
+pub(super) fn fitted(node: &NodePlan, planned: &PlannedRule) -> Result<PlannedRule, CutError> {
+    let mut rule = planned.clone();
+    if !rule.narrowing.pulls_cable() {
+        return Ok(rule);
+    }
+    let warn = |what: &str| warn_once(&format!("on {}, rule {} {what}", node.node, planned.origin + 1));
+    let refuse = |why: &str, fix: &str| UnsupportedRule {
+        rule: planned.origin,
+        backend: Backend::Tc,
+        why: why.to_owned(),
+        fix: format!("{fix}, or leave `pull_cable` out"),
+    };
+    let own = addresses().map_err(DatapathError::from)?;
+    if rule.narrowing.pull_cable == Some(Cable::PulledForNewAddresses) || spares_routed_address(&rule, &own) {
+        let own: Vec<_> = own.into_iter().map(|(_, address)| address.into()).collect();
+        rule.addresses = addresses_without(&rule.addresses, &[own, vec![LINK_LOCAL]].concat());
+        if rule.addresses.is_empty() {
+            return Err(
+                refuse("an exception needs ARP for all its addresses", "give the exception `peers`").into()
+            );
+        }
+        warn(
+            "lets ARP pass for the node's present addresses, because an exception is open to every peer. So the peers' other \
+             connections hang; give the exception only `peers`",
+        );
+    }
+    if rule.peers.is_empty() {
+        return Ok(rule);
+    }
+    for gateway in needed_gateways(&planned.peers, &routes().map_err(DatapathError::from)?) {
+        // A router of IPv6 asks from its link-local address.
+        let spared = if gateway.is_ipv6() { vec![gateway.into(), LINK_LOCAL] } else { vec![gateway.into()] };
+        rule.peers = addresses_without(&rule.peers, &spared);
+        if rule.peers.is_empty() {
+            let why =
+                format!("without ARP, the node would also lose all addresses behind its gateway {gateway}");
+            return Err(
+                refuse(&why, "leave `peers` out, and spare the other neighbours with `except`").into()
+            );
+        }
+        warn(&format!("lets ARP with the gateway {gateway} pass, because it spares addresses behind it"));
+    }
+    if planned.peers.iter().all(|peer| peer.prefix_len() == peer.max_prefix_len()) {
+        if rule.direction != Direction::In {
+            warn(
+                "lets the node announce a virtual address by ARP to all neighbours, unless that address is among its `peers`",
+            );
+        }
+        if rule.peers.iter().any(|peer| peer.addr().is_ipv6()) {
+            rule.peers.push(IpAddr::from(UNKNOWN_SENDER).into());
+        }
+    }
+    Ok(rule)
+}
+
+/// Returns whether a rule for nearly all own addresses spares one on `lo`. Peers reach it through the address of another interface.
+fn spares_routed_address(rule: &PlannedRule, own: &[(u32, IpAddr)]) -> bool {
+    let is_cut = |address: &IpAddr| rule.addresses.iter().any(|prefix| prefix.contains(address));
+    is_cut(&Ipv6Addr::LOCALHOST.into())
+        && own.iter().any(|(index, address)| *index == LOOPBACK_IFINDEX && !is_cut(address))
+}
+
+/// Returns the gateways among the peers that lead to other addresses than peers.
+fn needed_gateways(peers: &[IpNet], routes: &[Route]) -> Vec<IpAddr> {
+    let mut needed = Vec::new();
+    for route in routes {
+        for gateway in route.gateways.iter().filter(|it| peers.iter().any(|peer| peer.contains(*it))) {
+            let is_narrower =
+                |other: &&Route| other.table == route.table && other.to.prefix_len() > route.to.prefix_len();
+            let leads_to_others = || {
+                let elsewhere = routes.iter().filter(is_narrower).map(|other| other.to).collect();
+                !addresses_without(&[route.to], &[peers.to_vec(), elsewhere].concat()).is_empty()
+            };
+            if !needed.contains(gateway) && leads_to_others() {
+                needed.push(*gateway);
+            }
+        }
+    }
+    needed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_gateway_is_needed_only_for_a_spared_address_behind_it() {
+        let gateway = IpAddr::from([10, 0, 0, 1]);
+        let routes = [
+            Route { gateways: vec![gateway], ..Route::default() },
+            Route { to: "10.0.0.0/24".parse().unwrap(), ..Route::default() },
+        ];
+        for (spared, needed) in
+            [("10.0.0.7/32", vec![]), ("10.5.0.7/32", vec![gateway]), ("fd00::7/128", vec![])]
+        {
+            let peers = addresses_without(&[], &[spared.parse().unwrap()]);
+            assert_eq!(needed_gateways(&peers, &routes), needed, "{spared}");
+        }
+    }
+}

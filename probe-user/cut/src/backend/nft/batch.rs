@@ -1,0 +1,106 @@
+//! Sends transactions by netlink (`linux/netfilter/nf_tables.h`), where the program `nft` cannot do the work.
+
+use std::io;
+
+use nftables::{
+    schema::{FlushObject, NfCmd, NfListObject},
+    types::NfFamily,
+};
+use rtnetlink::{
+    packet_core::{NLM_F_CREATE, NLM_F_REQUEST},
+    sys::{Socket, SocketAddr, protocols::NETLINK_NETFILTER},
+};
+
+use super::{
+    NftError,
+    netlink::{SUBSYSTEM, attribute, family_number, name, nested, number},
+    script::TABLE,
+};
+
+/// `NFNL_MSG_BATCH_BEGIN` and `NFNL_MSG_BATCH_END`.
+const BEGIN: u16 = 16;
+const END: u16 = 17;
+
+/// The length of `struct nlmsghdr`.
+const HEADER: usize = 16;
+
+/// `enum nf_tables_msg_types`.
+#[derive(Clone, Copy)]
+pub(super) enum Verb {
+    AddTable = 0,
+    DeleteTable = 2,
+    AddChain = 3,
+    DeleteChain = 5,
+    AddRule = 6,
+    DeleteRules = 8,
+    DeleteSet = 11,
+    AddElements = 12,
+    DeleteObject = 20,
+}
+
+/// One message of a transaction.
+pub(super) struct Change(Vec<u8>);
+
+impl Change {
+    /// `attributes` are those after the table's name.
+    pub(super) fn new(verb: Verb, family: &str, table: &str, attributes: &[Vec<u8>]) -> Self {
+        let payload = [vec![family_number(family), 0, 0, 0], name(1, table), attributes.concat()].concat();
+        Self(message(SUBSYSTEM | verb as u16, &payload))
+    }
+
+    pub(super) fn add_element(family: &str, set: &str, key: &[u8]) -> Self {
+        let element = nested(1, &[nested(1, &[attribute(1, key)])]);
+        Self::new(Verb::AddElements, family, TABLE, &[name(2, set), nested(3, &[element])])
+    }
+
+    /// Translates a command that removes a cut. Returns `None` for others.
+    pub(super) fn of_removal(command: &NfCmd<'_>) -> Option<Self> {
+        const COUNTER: u32 = 1;
+        let (verb, family, attributes) = match command {
+            NfCmd::Add(NfListObject::Table(it)) => (Verb::AddTable, it.family, Vec::new()),
+            NfCmd::Delete(NfListObject::Table(it)) => (Verb::DeleteTable, it.family, Vec::new()),
+            NfCmd::Delete(NfListObject::Chain(it)) => (Verb::DeleteChain, it.family, vec![name(3, &it.name)]),
+            NfCmd::Delete(NfListObject::Set(it)) => (Verb::DeleteSet, it.family, vec![name(2, &it.name)]),
+            NfCmd::Delete(NfListObject::Counter(it)) => {
+                (Verb::DeleteObject, it.family, vec![name(2, &it.name), number(3, COUNTER)])
+            }
+            NfCmd::Delete(NfListObject::Rule(it)) => {
+                let handle = attribute(3, &u64::from(it.handle?).to_be_bytes());
+                (Verb::DeleteRules, it.family, vec![name(2, &it.chain), handle])
+            }
+            NfCmd::Flush(FlushObject::Chain(it)) => (Verb::DeleteRules, it.family, vec![name(2, &it.name)]),
+            _ => return None,
+        };
+        Some(Self::new(verb, if family == NfFamily::NetDev { "netdev" } else { "inet" }, TABLE, &attributes))
+    }
+}
+
+fn message(kind: u16, payload: &[u8]) -> Vec<u8> {
+    let length = u32::try_from(HEADER + payload.len()).unwrap_or(u32::MAX);
+    let flags = NLM_F_REQUEST | NLM_F_CREATE;
+    [&length.to_ne_bytes()[..], &kind.to_ne_bytes(), &flags.to_ne_bytes(), &[0; 8], payload].concat()
+}
+
+/// Makes all changes in the calling thread's network namespace, or none.
+pub(super) fn commit(changes: &[Change]) -> Result<(), NftError> {
+    let subsystem = u32::from(SUBSYSTEM >> 8).to_be_bytes();
+    let mut bytes = message(BEGIN, &subsystem);
+    bytes.extend(changes.iter().flat_map(|change| &change.0));
+    bytes.extend(message(END, &subsystem));
+    send(&bytes).map_err(|error| NftError::Refused { doing: "change its rules", said: error.to_string() })
+}
+
+/// The kernel does the work within the call that sends it, and answers only with errors.
+fn send(bytes: &[u8]) -> io::Result<()> {
+    let socket = Socket::new(NETLINK_NETFILTER)?;
+    socket.send_to(bytes, &SocketAddr::new(0, 0), 0)?;
+    socket.set_non_blocking(true)?;
+    match socket.recv_from_full() {
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(()),
+        Err(error) => Err(error),
+        Ok((answer, _)) => {
+            let code = answer.get(HEADER..).and_then(<[u8]>::first_chunk).map(|it| -i32::from_ne_bytes(*it));
+            Err(io::Error::from_raw_os_error(code.unwrap_or(libc::EPROTO)))
+        }
+    }
+}

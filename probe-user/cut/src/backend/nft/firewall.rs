@@ -54,14 +54,19 @@ fn legacy_nat() -> impl Iterator<Item = &'static str> {
     ["ip", "ip6"].into_iter().filter(|family| legacy_tables(family).lines().any(|table| table == "nat"))
 }
 
+/// Returns whether the namespace has a table for NAT, or may have one.
 pub(in crate::backend) fn has_nat() -> bool {
-    legacy_nat().next().is_some() || netlink::nat_tables().is_ok_and(|tables| !tables.is_empty())
+    legacy_nat().next().is_some() || !netlink::nat_tables().is_ok_and(|tables| tables.is_empty())
 }
 
 /// Returns the translations of the namespace, or `None` if it has no table for them.
 pub(in crate::backend) fn read_nat() -> Option<Nat> {
     let mut tables = Vec::new();
-    for (family, name) in netlink::nat_tables().unwrap_or_default() {
+    let listed = netlink::nat_tables();
+    if listed.is_err() {
+        tables.push(None);
+    }
+    for (family, name) in listed.unwrap_or_default() {
         // nft reads its arguments as commands, and the name comes from another program.
         let is_word = name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-./".contains(letter));
         tables.push(if is_word {

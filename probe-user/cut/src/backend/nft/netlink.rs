@@ -194,7 +194,16 @@ pub(super) fn nat_tables() -> Result<BTreeSet<(&'static str, String)>, NftError>
         libc::NFPROTO_IPV6 => "ip6",
         _ => "inet",
     };
-    let chains = all(CHAINS)?.into_iter().filter(|chain| text_at(&chain.attributes, &[7]) == "nat");
+    let chains = match all(CHAINS) {
+        // A kernel without nfnetlink gives the first error, and one without nf_tables the second.
+        Err(NftError::Tables(error))
+            if matches!(error.raw_os_error(), Some(libc::EPROTONOSUPPORT | libc::EINVAL)) =>
+        {
+            Vec::new()
+        }
+        chains => chains?,
+    };
+    let chains = chains.into_iter().filter(|chain| text_at(&chain.attributes, &[7]) == "nat");
     Ok(chains.map(|chain| (family(chain.family), text_at(&chain.attributes, &[1]))).collect())
 }
 

@@ -8,10 +8,12 @@ use super::{
     ExitCode, HostCannot, apply,
     interrupt::Interrupt,
     output::{Format, say, width},
+    run::ProgressOutput,
 };
 use crate::client::{
-    cases::Choice,
-    job::{Job, Seen, Trouble},
+    baseline,
+    cases::{Choice, Plan},
+    job::{Job, Trouble},
     result::Tried,
     runs::{run as run_once, run_all},
     servers::{Server, host_and_port},
@@ -20,14 +22,18 @@ use crate::client::{
 
 /// Show what a program does when its server's packets are dropped, rejected or reset. Needs no root.
 ///
-/// The command runs ten times against the real server, so its writes can happen ten times. First it runs without a fault. Then nine
-/// cases run side by side: drop, reject and reset, each while it connects, when it sends, and while it waits for an answer.
+/// The command runs many times against the real server, and so do its writes. First it runs without a fault. Then nine cases run side
+/// by side: drop, reject and reset, each while it connects, when it sends, and while it waits for an answer. A case that misses its
+/// turn runs up to twice more, so that makes 10 to 22 runs.
+///
+/// If those pass, netsplit goes on with up to six cases for each of up to 40 turns. They also cut in the middle of a long answer, and
+/// show whether a request arrives twice. The first line of the output has the least and the most runs for your command.
 /// `--jobs 1` runs one case at a time, and `--moment` with `--action` runs a single one.
 ///
 /// Each run has a network of its own, with only the servers of `--to` and `--also`, and the name servers. Other programs notice nothing.
 /// If the program hangs, netsplit computes when the kernel would give up, and says which timeout is missing.
 ///
-/// The exit code is 0 if the command ended in time in each case, 1 if not, 2 if it does not work without a fault, and 4 if a case is unknown.
+/// The exit code is 0 if each case passed, 1 if one failed, 2 if the command does not work without a fault, and 4 if a case is unknown.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit client --to db1:5432 -- psql -h db1 -c 'select 1'
@@ -38,7 +44,7 @@ pub(super) struct Args {
     /// The server to cut off, as the command names it
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
     to: String,
-    /// Further servers, which stay reachable
+    /// Further servers, which stay reachable. netsplit names those that are missing
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port, value_delimiter = ',')]
     also: Vec<String>,
     /// How long the program may wait after the fault has begun
@@ -50,7 +56,10 @@ pub(super) struct Args {
     /// For a service that never ends: begin the fault this long after its start, end it after `--within`, and watch the service recover
     #[arg(long, value_name = "SPAN", value_parser = apply::span)]
     after: Option<Duration>,
-    /// How many cases run side by side
+    /// Fail if a server gets a request again after its answer was lost
+    #[arg(long)]
+    at_most_once: bool,
+    /// How many cases run side by side. Of the further cases, at most 12 do
     #[arg(long, value_name = "N", default_value = "27")]
     jobs: NonZeroUsize,
     /// How to print it
@@ -65,6 +74,9 @@ pub(super) struct Args {
 
 /// The run without a fault may take this much longer than `--within`.
 const TO_START: Duration = Duration::from_secs(10);
+
+/// The further cases are for programs with timeouts, which fire if too many start at once.
+const MOST_FURTHER_JOBS: usize = 12;
 
 const FIX_FOR_NAMESPACES: &str = "put `sudo` before this command; your program still runs as you. In a container, start that with \
     `--cap-add SYS_ADMIN --cap-add NET_ADMIN`. The settings that can forbid them are user.max_user_namespaces, \
@@ -104,72 +116,76 @@ impl Args {
             }
             also.push(server);
         }
-        let patience = self.after.unwrap_or(self.within + TO_START);
-        let (command, only_open, within) = (self.command.clone(), self.only_open, self.within);
-        Ok(Job { command, to, also, only_open, patience, within, fault: None })
+        Ok(Job {
+            command: self.command.clone(),
+            to,
+            also,
+            only_open: self.only_open,
+            is_service: self.after.is_some(),
+            at_most_once: self.at_most_once,
+            patience: self.after.unwrap_or(self.within + TO_START),
+            within: self.within,
+            to_finish: Duration::ZERO,
+            fault: None,
+        })
     }
 
     fn try_all(&self, mut job: Job, interrupt: &Interrupt) -> miette::Result<Tried> {
         let stop = || interrupt.came();
-        say("running the command without a fault");
+        let spinner = ProgressOutput::begin("{spinner} running the command without a fault", None);
         let baseline = run_once(&job, &stop).map_err(explained)?;
-        self.check(&baseline)?;
-        let cases = self.choice.cases(&job, &baseline, self.after.is_some()).map_err(Report::msg)?;
-        let jobs = self.jobs.get().min(cases.len());
-        if self.after.is_none() {
-            // The cases share the processors and the server.
-            job.patience += baseline.took * u32::try_from(jobs).into_diagnostic()?;
-        }
-        let which = match cases.len() {
-            1 => "1 case".to_owned(),
-            all if all == jobs => format!("{all} cases side by side"),
-            all => format!("{all} cases, {jobs} at a time"),
-        };
-        say(&format!("running {which}; a fault lasts {}", span(self.within.as_secs_f64())));
-        Ok(Tried::new(&job, &baseline, run_all(&job, &cases, jobs, &stop).map_err(explained)?))
-    }
-
-    /// Refuses a command that does not work without a fault.
-    fn check(&self, baseline: &Seen) -> miette::Result<()> {
+        drop(spinner);
         if let Some(why) = &baseline.unreachable {
             return Err(unreachable(why));
         }
-        let (to, took) = (&self.to, span(baseline.took.as_secs_f64()));
-        let servers = "the command reaches only the servers of `--to` and `--also`, so name each host and port that it uses";
-        let (problem, help) = match (baseline.exit_code, baseline.connections, self.after) {
-            (Some(code @ 1..), 0, _) => (
-                format!(
-                    "the command fails without a fault, with exit code {code}, and never connected to {to}"
-                ),
-                servers,
-            ),
-            (Some(code @ 1..), ..) => (
-                format!("the command fails without a fault, with exit code {code}"),
-                "make it work without netsplit, and without a terminal; if it needs further servers, name them with `--also`",
-            ),
-            (None, 0, Some(_)) => (
-                format!("the command never connected to {to} in {took}"),
-                "check `--to`, or give it more time with `--after`",
-            ),
-            (_, 0, _) => (
-                format!("the command never connected to {to}"),
-                "give `--to` the host and port that it uses; netsplit cuts TCP, and no Unix socket",
-            ),
-            (None, _, None) => (
-                format!("the command still ran after {took} without a fault"),
-                "for a service that never ends, add `--after 5s`; for a slow command, raise `--within`",
-            ),
-            (Some(_), _, Some(_)) => (
-                format!("the command ended after {took}, before the fault would begin"),
-                "leave out `--after`, or shorten it",
-            ),
-            (Some(_), _, None) | (None, _, Some(_)) => return Ok(()),
-        };
-        let words = baseline
-            .last_words
-            .as_ref()
-            .map_or_else(String::new, |words| format!("\nits last words: {words}"));
-        bail!(help = help, "{problem}{words}")
+        if let Some(unfit) = baseline::check(&job, &baseline) {
+            bail!(help = unfit.help, "{}", unfit.problem);
+        }
+        let plan = self.choice.plan(&job, &baseline).map_err(Report::msg)?;
+        say(&number_of_runs(&plan));
+        let jobs = self.jobs.get().min(plan.first.len());
+        let further_jobs = self.jobs.get().min(plan.further.len()).min(MOST_FURTHER_JOBS);
+        if !job.is_service {
+            // The cases share the processors and the server.
+            job.patience += baseline.took * u32::try_from(jobs.max(further_jobs)).into_diagnostic()?;
+        }
+        say(&format!(
+            "running {}; a fault lasts {}",
+            cases(plan.first.len(), jobs),
+            span(self.within.as_secs_f64())
+        ));
+        let first = run_all(&job, &baseline, &plan.first, jobs, &stop).map_err(explained)?;
+        let mut tried = Tried::new(&job, &baseline, first);
+        if !tried.has_failed() && !tried.has_unknown() && !plan.further.is_empty() {
+            say(&format!("no case has failed; going on with {}", cases(plan.further.len(), further_jobs)));
+            job.to_finish = 2 * baseline.took;
+            let further = run_all(&job, &baseline, &plan.further, further_jobs, &stop).map_err(explained)?;
+            tried.add_further(&job, &baseline, &plan, further);
+        }
+        Ok(tried)
+    }
+}
+
+fn number_of_runs(plan: &Plan) -> String {
+    let (first, further) = (plan.first.len(), plan.further.len());
+    let repeats: usize = plan.first.iter().chain(&plan.further).map(|case| case.repeats).sum();
+    let (least, most) = (1 + first, 1 + first + further + repeats);
+    let mut parts = vec![format!("1 without a fault (done), {first} with one")];
+    if further > 0 {
+        parts.push(format!("{further} more if those pass"));
+    }
+    if repeats > 0 {
+        parts.push(format!("up to {repeats} if cases miss their turn"));
+    }
+    let range = if least == most { least.to_string() } else { format!("{least} to {most}") };
+    format!("the command has {range} runs: {}", parts.join(", "))
+}
+
+fn cases(all: usize, jobs: usize) -> String {
+    match all {
+        1 => "1 case".to_owned(),
+        _ if all == jobs => format!("{all} cases side by side"),
+        _ => format!("{all} cases, {jobs} at a time"),
     }
 }
 

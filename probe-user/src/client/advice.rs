@@ -1,43 +1,104 @@
-//! Says which timeout a program lacks, from the socket on which it still waited.
+//! Says what to change in a program, from what it did under the fault.
 //!
 //! netsplit cannot see a timeout inside the program that has not fired yet. So only the socket's options are stated as missing.
 
+use serde::{Serialize, Serializer};
+
 use super::{
+    case::{Case, Failure},
     give_up::{Details, State},
-    job::Moment,
-    result::{Case, Outcome},
+    job::{Action, Job, Moment},
     table::span,
 };
 
-/// Returns the advice for a case that has failed.
-pub(super) fn of(case: &Case) -> String {
-    if case.outcome == Outcome::Ended {
-        return match case.exit_code {
-            Some(_) => "The service ended. Catch the error, and connect again.",
-            None => "Connect again after an error, with a connect timeout and short pauses.",
+pub(super) const PRICE: &str =
+    "A timeout has a price: the server may have done the work, so a retry can do it twice.";
+
+#[derive(Debug)]
+pub(super) struct Advice {
+    pub(super) text: String,
+    /// Whether it makes the program give up a request that the server may have.
+    pub(super) has_price: bool,
+}
+
+impl Serialize for Advice {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.has_price {
+            format!("{} {PRICE}", self.text).serialize(serializer)
+        } else {
+            self.text.serialize(serializer)
         }
-        .to_owned();
     }
-    let Some(socket) = &case.socket else {
-        return "It had given up its connection, but still ran. If it retries, set a deadline for all its tries together."
-            .to_owned();
+}
+
+fn plain(text: &str) -> Advice {
+    Advice { text: text.to_owned(), has_price: false }
+}
+
+pub(super) fn for_failure(failure: Failure, case: &Case, job: &Job) -> Advice {
+    plain(match failure {
+        Failure::Waits => return for_wait(case, job),
+        Failure::Died => "The service ended. Catch the error, and connect again.",
+        Failure::NoRecovery => {
+            "It gave up its connection, and did not come back in time. Connect again after an error, with short pauses."
+        }
+        Failure::NoFailover if case.action == Action::Drop => {
+            "It moves to its next host only if the first one refuses. Give each host its own time, and move on when that is over."
+        }
+        Failure::NoFailover => {
+            "It moves to its next host, but not after this error. Move on after every error of a connection."
+        }
+        Failure::SentAgain => {
+            "Do not retry a request that may have arrived, or give it a key by which the server knows a copy."
+        }
+    })
+}
+
+fn for_wait(case: &Case, job: &Job) -> Advice {
+    let under = &case.under_fault;
+    // In a service, another worker may have given up.
+    let has_given_up = under.gave_up.is_some() && !job.is_service;
+    let socket = match &under.waiting {
+        _ if case.moment == Moment::Done && case.action != Action::Drop => {
+            return plain(
+                "Its connection had ended, but it still ran. Let each open request fail when its connection ends.",
+            );
+        }
+        Some(socket) if !has_given_up || under.stuck > 0 || socket.state != State::Idle => socket,
+        _ => {
+            return plain(
+                "It had given up its connection, but still ran. If it retries, set a deadline for all its tries together.",
+            );
+        }
     };
     let details = socket.details.as_ref();
-    match socket.state {
-        State::Connecting if case.has_given_up && case.moment == Moment::Connect => {
-            "It gave up, and tried again. Set a deadline for all its tries together.".to_owned()
+    let text = match socket.state {
+        State::Connecting if has_given_up && under.gave_up_connecting => {
+            return plain("It gave up, and tried again. Set a deadline for all its tries together.");
         }
-        State::Connecting if case.has_given_up => {
-            "It gave up, and then waited for a new connection. Set a connect timeout, and a deadline for all tries.".to_owned()
+        State::Connecting if has_given_up => {
+            return plain("It gave up, and then waited for a new connection. Set a connect timeout, and a deadline for all tries.");
         }
-        State::Connecting => "Set a connect timeout, or a shorter one.".to_owned(),
-        _ if case.has_given_up => {
-            "It gave up one connection, and still had another. Set a deadline for all its tries together.".to_owned()
+        State::Connecting => return plain("Set a connect timeout, or a shorter one."),
+        _ if has_given_up => {
+            return plain("It gave up one connection, and still waited on another. Set a deadline for all its tries together.");
         }
-        _ if case.is_in_tls_handshake => "Set a timeout that covers the TLS handshake, or a shorter one.".to_owned(),
+        _ if case.is_in_tls_handshake() => return plain("Set a timeout that covers the TLS handshake, or a shorter one."),
+        _ if under.went_on_sending => {
+            "It got no answer, and went on sending on the same connection. Close that when a request times out, \
+            or when a ping gets no answer. A short TCP_USER_TIMEOUT closes it, too.".to_owned()
+        }
+        _ if under.reported_timeout && under.gave_up.is_none() => {
+            "It reported a timeout, but kept its connection. Close that after a timeout, or when a ping gets no answer.".to_owned()
+        }
         State::Retransmitting | State::Other => of_unacknowledged_data(details),
-        State::Idle => of_silence(details),
-    }
+        State::Idle if case.moment == Moment::Read => of_silence(details, "a timeout that lasts to the end of the answer"),
+        State::Idle if job.is_service && under.stuck == 0 => {
+            return plain(&format!("It sent nothing during the fault. {}", of_silence(details, "a ping with a timeout")));
+        }
+        State::Idle => of_silence(details, "a read timeout"),
+    };
+    Advice { text, has_price: true }
 }
 
 fn of_unacknowledged_data(details: Option<&Details>) -> String {
@@ -49,7 +110,7 @@ fn of_unacknowledged_data(details: Option<&Details>) -> String {
     format!("{change} a timeout for the request. Keepalive does not help here.")
 }
 
-fn of_silence(details: Option<&Details>) -> String {
+fn of_silence(details: Option<&Details>, otherwise: &str) -> String {
     let change = match details.map(|it| (it.keepalive, it.user_timeout)) {
         None => "Set a short keepalive, or".to_owned(),
         Some((None, None)) => "Its socket has no keepalive. Set a short one, or".to_owned(),
@@ -65,5 +126,5 @@ fn of_silence(details: Option<&Details>) -> String {
             format!("Its keepalive probes after {idle}, every {interval}, {end}. Shorten that, or set")
         }
     };
-    format!("{change} a read timeout.")
+    format!("{change} {otherwise}.")
 }

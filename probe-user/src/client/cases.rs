@@ -1,30 +1,44 @@
 //! Chooses the faults from the turns of the run without a fault.
 
-use std::num::NonZeroUsize;
-
-use clap::ValueEnum;
+use std::{collections::HashSet, num::NonZeroUsize};
 
 use super::{
-    job::{Action, Fault, Job, Moment, Seen, UnderFault},
+    job::{Action, Aim, Fault, Job, Moment, Seen, UnderFault},
     turns::{Answer, Turn},
 };
 
+/// The further cases cut at most this many turns of a command, and of a service.
+const MOST_TURNS: usize = 40;
+const MOST_TURNS_OF_SERVICE: usize = 6;
+
+/// How often a case runs again at most, if it misses its turn.
+const REPEATS: usize = 2;
+
 /// The cases that the user wants.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 #[command(next_help_heading = "Cases")]
 pub(crate) struct Choice {
-    /// Only these moments [default: all]
+    /// Only these moments, and no further cases [default: all]
     #[arg(long, value_enum, value_delimiter = ',', conflicts_with = "after")]
     moment: Vec<Moment>,
     /// Only these actions [default: all]
     #[arg(long, value_enum, value_delimiter = ',')]
     action: Vec<Action>,
-    /// Cut in every turn, also in the TLS handshake and the login. A turn is a request with its answer, and takes six runs
+    /// Cut in every turn from the start, however many there are. A turn is a request with its answer, and takes up to ten cases
     #[arg(long, conflicts_with_all = ["after", "turn"])]
     every_turn: bool,
-    /// Cut in this turn, counted from 1 [default: the last whose answer the program waits for]
+    /// Cut only in this turn, counted from 1 [default: first the last whose answer the program waits for]
     #[arg(long, value_name = "N", conflicts_with = "after")]
     turn: Option<NonZeroUsize>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Plan {
+    pub(crate) first: Vec<Planned>,
+    /// These run if the first ones pass.
+    pub(crate) further: Vec<Planned>,
+    /// Whether the command has more shapes of requests than the further cases cut.
+    pub(super) lacks_shapes: bool,
 }
 
 /// A fault, with the number of its turn.
@@ -32,65 +46,184 @@ pub(crate) struct Choice {
 pub(crate) struct Planned {
     pub(super) fault: Fault,
     pub(super) turn: Option<usize>,
+    pub(super) is_further: bool,
+    /// How often it may run again.
+    pub(crate) repeats: usize,
     /// Whether the turn is meant as the last one, whichever number that has in another run.
     is_last: bool,
 }
 
-fn has(turn: &Turn, moment: Moment) -> bool {
-    if moment == Moment::Send { turn.request > 0 } else { turn.answer == Answer::Awaited }
+#[derive(Clone, Copy, PartialEq)]
+struct Row {
+    moment: Moment,
+    /// The index of its turn.
+    turn: Option<usize>,
 }
 
 impl Choice {
     /// Returns the cases row by row, or why there are none.
-    pub(crate) fn cases(&self, job: &Job, baseline: &Seen, is_service: bool) -> Result<Vec<Planned>, String> {
+    pub(crate) fn plan(&self, job: &Job, baseline: &Seen) -> Result<Plan, String> {
         let turns = &baseline.turns;
         if let Some(turn) = self.turn.filter(|turn| turn.get() > turns.len()) {
             return Err(format!("the command has no turn {turn}: it has {}", turns.len()));
         }
-        let last = |moment| turns.iter().rposition(|turn| has(turn, moment));
-        let is_chosen = |&(moment, index): &(Moment, usize)| {
-            let one = || self.turn.map(|turn| turn.get() - 1).or_else(|| last(moment));
-            has(&turns[index], moment) && (self.every_turn || one() == Some(index))
+        let first = self.first_rows(job, turns);
+        let mut further = self.further_rows(job, turns);
+        further.retain(|row| !first.contains(row));
+        let cases = |rows: Vec<Row>, is_further| -> Vec<Planned> {
+            rows.into_iter().flat_map(|row| self.cases(row, is_further, job, baseline)).collect()
         };
-        let mut rows = vec![(if is_service { Moment::Running } else { Moment::Connect }, None)];
-        if !is_service {
-            let all = (0..turns.len()).flat_map(|index| [(Moment::Send, index), (Moment::Wait, index)]);
-            rows.extend(all.filter(is_chosen).map(|(moment, index)| (moment, Some(index))));
+        let is_limited = self.moment.is_empty() && self.turn.is_none() && !self.every_turn && !job.is_service;
+        let lacks_shapes =
+            is_limited && turns.iter().map(|turn| &turn.shape).collect::<HashSet<_>>().len() > MOST_TURNS;
+        let plan = Plan { first: cases(first, false), further: cases(further, true), lacks_shapes };
+        if plan.first.is_empty() {
+            return Err("the command has none of these moments: `send` needs a request, `wait` an answer, and `read` a long answer; \
+                `--only-open` has no `connect`; `--action close` needs `--moment done`, which has no `reject`"
+                .to_owned());
         }
-        rows.retain(|(moment, _)| {
-            is_among(moment, &self.moment) && !(job.only_open && *moment == Moment::Connect)
-        });
-        if rows.is_empty() {
-            let why = "`send` needs a request, `wait` needs an answer, and `--only-open` has no `connect`";
-            return Err(format!("the command has none of these moments: {why}"));
+        Ok(plan)
+    }
+
+    fn first_rows(&self, job: &Job, turns: &[Turn]) -> Vec<Row> {
+        if job.is_service {
+            return vec![Row { moment: Moment::Running, turn: None }];
         }
-        let of_row = |(moment, index): (Moment, Option<usize>)| {
-            let actions = Action::value_variants().iter().filter(|it| is_among(*it, &self.action));
-            actions.map(move |&action| Planned {
-                fault: Fault { moment, action, turn: index.map(|it| turns[it].clone()), is_repeated: false },
-                turn: index.map(|index| index + 1),
-                is_last: index == last(moment),
-            })
+        let moments = if self.moment.is_empty() {
+            &[Moment::Connect, Moment::Send, Moment::Wait]
+        } else {
+            &self.moment[..]
         };
-        Ok(rows.into_iter().flat_map(of_row).collect())
+        let mut rows = Vec::new();
+        if moments.contains(&Moment::Connect) && !job.only_open {
+            rows.push(Row { moment: Moment::Connect, turn: None });
+        }
+        let wanted = Moment::IN_A_TURN.into_iter().filter(|moment| moments.contains(moment));
+        for moment in wanted {
+            let chosen = self.turn.map(|turn| turn.get() - 1).or_else(|| last_with(turns, moment));
+            let indices = (0..turns.len()).filter(|index| self.every_turn || chosen == Some(*index));
+            rows.extend(rows_with(moment, indices, turns));
+        }
+        rows.sort_by_key(|row| row.turn);
+        rows
+    }
+
+    /// The moments at which programs hang most often come first.
+    fn further_rows(&self, job: &Job, turns: &[Turn]) -> Vec<Row> {
+        let indices = match self.turn {
+            _ if !self.moment.is_empty() => return Vec::new(),
+            Some(turn) => vec![turn.get() - 1],
+            None if job.is_service => recurring(turns).take(MOST_TURNS_OF_SERVICE).collect(),
+            None if self.every_turn => (0..turns.len()).collect(),
+            None => sample(turns),
+        };
+        let mut rows = Vec::new();
+        for moment in [Moment::Wait, Moment::Read, Moment::Send, Moment::Done] {
+            // The relay cannot read a request that it discards. So in a service it takes whichever comes next.
+            let takes_any =
+                job.is_service && (moment == Moment::Send || indices.is_empty() && moment != Moment::Read);
+            if !takes_any {
+                rows.extend(rows_with(moment, indices.iter().copied(), turns));
+            } else if last_with(turns, moment).is_some() {
+                rows.push(Row { moment, turn: None });
+            }
+        }
+        rows
+    }
+
+    fn cases(&self, row: Row, is_further: bool, job: &Job, baseline: &Seen) -> Vec<Planned> {
+        let Row { moment, turn: index } = row;
+        let actions: &[Action] = match moment {
+            Moment::Done => &[Action::Drop, Action::Close, Action::Reset],
+            // On an open connection, reject is like drop. The moment `done` has a reset in each turn.
+            _ if is_further && self.action.is_empty() => &[Action::Drop],
+            _ => &[Action::Drop, Action::Reject, Action::Reset],
+        };
+        let turn = index.map(|index| &baseline.turns[index]);
+        // A pool can give a request to another connection in each run.
+        let is_unique = turn.is_some_and(|turn| turn.copies.similar == 1);
+        let follows_request = baseline.connections > 1 && is_unique && moment != Moment::Send;
+        let aim = if job.is_service || follows_request { Aim::Shape } else { Aim::Place };
+        let chosen = actions.iter().filter(|action| self.action.is_empty() || self.action.contains(action));
+        let case = |&action| Planned {
+            fault: Fault { moment, action, turn: turn.cloned(), aim, is_repeated: false },
+            turn: index.map(|index| index + 1),
+            is_further,
+            repeats: if turn.is_some() && !job.is_service { REPEATS } else { 0 },
+            is_last: index == last_with(&baseline.turns, moment),
+        };
+        chosen.map(case).collect()
     }
 }
 
-fn is_among<T: PartialEq>(one: &T, chosen: &[T]) -> bool {
-    chosen.is_empty() || chosen.contains(one)
+fn last_with(turns: &[Turn], moment: Moment) -> Option<usize> {
+    turns.iter().rposition(|turn| turn.has(moment))
+}
+
+fn rows_with(
+    moment: Moment,
+    indices: impl Iterator<Item = usize>,
+    turns: &[Turn],
+) -> impl Iterator<Item = Row> {
+    indices.filter(move |index| turns[*index].has(moment)).map(move |index| Row { moment, turn: Some(index) })
+}
+
+/// Returns one turn for each shape of request that a service sends more than once, the latest first.
+pub(super) fn recurring(turns: &[Turn]) -> impl Iterator<Item = usize> {
+    let mut shapes = HashSet::new();
+    // The run can have ended within the last answer.
+    let whole = 0..turns.len().saturating_sub(1);
+    whole.rev().filter(move |index| turns[*index].copies.similar > 1 && shapes.insert(&turns[*index].shape))
+}
+
+/// Returns the first turn of each shape, and then those nearest to the two ends of the run.
+fn sample(turns: &[Turn]) -> Vec<usize> {
+    let mut shapes = HashSet::new();
+    let is_known: Vec<_> = turns.iter().map(|turn| !shapes.insert(&turn.shape)).collect();
+    let mut indices: Vec<_> = (0..turns.len()).collect();
+    indices.sort_by_key(|&index| (is_known[index], index.min(turns.len() - 1 - index)));
+    indices.truncate(MOST_TURNS);
+    indices.sort_unstable();
+    indices
 }
 
 impl Planned {
-    /// Returns the fault for another run, if the command has succeeded in this one without meeting the fault. Pools and HTTP/2 divide
-    /// their work differently each time.
+    /// Returns the fault for another run, if the command has ended in this one without meeting the fault. Pools and HTTP/2 divide
+    /// their work differently each time, and a short timeout can fire while many cases start.
     pub(super) fn repeated(&self, seen: &Seen) -> Option<Fault> {
         let meant = self.fault.turn.as_ref()?;
-        let did_not_wait = |under: &UnderFault| meant.answer == Answer::Awaited && under.sockets == 0;
-        let last = seen.turns.iter().rfind(|turn| self.is_last && has(turn, self.fault.moment));
-        (seen.exit_code == Some(0) && seen.under_fault.as_ref().is_none_or(did_not_wait)).then(|| Fault {
-            turn: Some(last.unwrap_or(meant).clone()),
+        if self.repeats == 0 {
+            return None;
+        }
+        if seen.exit_code? != 0 {
+            return seen.under_fault.is_none().then(|| self.fault.clone());
+        }
+        let has_waited = |under: &UnderFault| meant.answer != Answer::Awaited || under.sockets > 0;
+        if seen.under_fault.as_ref().is_some_and(has_waited) {
+            return None;
+        }
+        let stands_for_it =
+            |turn: &&Turn| self.is_last || meant.copies.similar == 1 && turn.shape == meant.shape;
+        let turn = seen.turns.iter().filter(stands_for_it).rfind(|turn| turn.has(self.fault.moment));
+        Some(Fault {
+            turn: Some(turn.unwrap_or(meant).clone()),
+            aim: Aim::Place,
             is_repeated: true,
             ..self.fault
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rare_request_in_a_long_run_is_cut() {
+        let turn =
+            |index| Turn { shape: if index == 500 { "rare" } else { "usual" }.to_owned(), ..Turn::default() };
+        let chosen = sample(&(0..1000).map(turn).collect::<Vec<_>>());
+        assert_eq!(chosen.len(), MOST_TURNS);
+        assert!([0, 500, 999].iter().all(|index| chosen.contains(index)), "{chosen:?}");
     }
 }

@@ -34,8 +34,9 @@ pub(super) struct Details {
     pub(super) syn_retries: u32,
     pub(super) syn_linear_timeouts: u32,
     pub(super) retries2: u32,
-    /// The retransmission timeout with its back-off, and its limit.
+    /// The retransmission timeout with its back-off, and its limits.
     pub(super) rto: f64,
+    pub(super) rto_min: f64,
     pub(super) rto_max: f64,
     pub(super) retransmits: u32,
     /// The keepalive probes that got no answer.
@@ -65,7 +66,7 @@ pub(super) enum GivesUp {
 }
 
 /// `TCP_RTO_MIN` and `TCP_TIMEOUT_INIT`.
-const RTO_MIN: f64 = 0.2;
+pub(super) const RTO_MIN: f64 = 0.2;
 const RTO_OF_SYN: f64 = 1.0;
 
 /// The kernel's timer wheel rounds each timeout up, on average by this factor.
@@ -99,9 +100,10 @@ impl Details {
     }
 
     fn of_data(&self) -> f64 {
-        let first = (self.rto / f64::from(self.retransmits).exp2()).max(RTO_MIN.min(self.rto));
+        let first = (self.rto / f64::from(self.retransmits).exp2()).max(self.rto_min.min(self.rto));
         // The kernel's clock starts at the first retransmission.
         let pause = |sent: u32| if sent == 0 { 0.0 } else { self.backed_off(first, sent) };
+        // The limit does not follow `tcp_rto_min_us`.
         self.of_retransmissions(pause, self.limit(RTO_MIN, self.retries2), u32::MAX)
     }
 
@@ -154,12 +156,27 @@ mod tests {
             syn_linear_timeouts: 4,
             retries2: 15,
             rto: 0.204,
+            rto_min: RTO_MIN,
             rto_max: 120.0,
             retransmits: 0,
             probes: 0,
             silence: 0.0,
         };
         Socket { state, timer: if state == State::Connecting { 1.0 } else { 0.2 }, details: Some(details) }
+    }
+
+    #[test]
+    fn quick_retransmissions_do_not_shorten_the_user_timeout() {
+        let usual = socket(State::Retransmitting, false);
+        let details = Details {
+            user_timeout: Some(20.0),
+            rto: 4.096,
+            rto_min: 0.005,
+            retransmits: 9,
+            ..usual.details.unwrap()
+        };
+        let computed = Socket { timer: 3.4, details: Some(details), ..usual }.gives_up(Action::Drop, 5.0);
+        assert_eq!(computed, GivesUp::After(20.0));
     }
 
     #[test]

@@ -6,7 +6,13 @@ use clap::ValueEnum;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{give_up::Socket, servers::Server, turns::Turn};
+use super::{
+    failover::Work,
+    give_up::Socket,
+    repeat::Repeat,
+    servers::{Server, Wanted},
+    turns::Turn,
+};
 
 /// One run of the command.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -15,20 +21,58 @@ pub(crate) struct Job {
     pub(crate) to: Server,
     pub(crate) also: Vec<Server>,
     pub(crate) only_open: bool,
+    pub(crate) is_service: bool,
+    pub(crate) at_most_once: bool,
     /// How long the command may run without a fault. The fault of a service begins then.
     pub(crate) patience: Duration,
     pub(crate) within: Duration,
+    /// How much longer a command may run if it has given up its connection in time, to do the rest of its work.
+    pub(crate) to_finish: Duration,
     pub(crate) fault: Option<Fault>,
+}
+
+/// The connections that a fault cuts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scope {
+    All,
+    Open,
+    /// Only the one that has reached the moment.
+    One,
+}
+
+impl Job {
+    pub(super) fn scope(&self) -> Scope {
+        match &self.fault {
+            Some(fault) if fault.moment == Moment::Done => Scope::One,
+            Some(_) if self.only_open => Scope::Open,
+            _ => Scope::All,
+        }
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Fault {
     pub(super) moment: Moment,
     pub(super) action: Action,
-    /// The turn of the moments `send` and `wait`.
+    /// The turn, as it was without a fault. Without one, a service is cut in its next turn.
     pub(super) turn: Option<Turn>,
+    pub(super) aim: Aim,
     /// Whether an earlier run has missed the moment.
     pub(super) is_repeated: bool,
+}
+
+impl Fault {
+    /// Returns whether the relay ends the connection, so that no packet has to be cut.
+    pub(super) fn ends_connection(&self) -> bool {
+        self.moment == Moment::Done && self.action != Action::Drop
+    }
+}
+
+/// How the relay recognises the turn of a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Aim {
+    Place,
+    Shape,
 }
 
 /// When the fault begins.
@@ -41,9 +85,17 @@ pub(crate) enum Moment {
     Send,
     /// After the request was acknowledged, and before its answer.
     Wait,
+    /// In the middle of a long answer.
+    Read,
+    /// When the server has done the work. Its answer is lost with this one connection, and others work.
+    Done,
     /// At the time of `--after`.
     #[value(skip)]
     Running,
+}
+
+impl Moment {
+    pub(super) const IN_A_TURN: [Self; 4] = [Self::Send, Self::Wait, Self::Read, Self::Done];
 }
 
 /// What happens to the program's packets.
@@ -56,6 +108,8 @@ pub(crate) enum Action {
     Reject,
     /// A TCP reset answers them.
     Reset,
+    /// The connection is closed, as by a proxy. Only the moment `done` has this.
+    Close,
 }
 
 impl Action {
@@ -64,6 +118,7 @@ impl Action {
             Self::Drop => "drop",
             Self::Reject => "reject",
             Self::Reset => "reset",
+            Self::Close => "close",
         }
     }
 }
@@ -90,23 +145,46 @@ pub(crate) struct Seen {
     pub(crate) connections: usize,
     /// Why the relay did not reach a server.
     pub(crate) unreachable: Option<String>,
+    pub(super) wanted: Wanted,
+    /// What the command's surroundings lack, and it may need.
+    pub(super) lacks: Vec<Lack>,
     pub(super) turns: Vec<Turn>,
+    pub(super) work: Vec<Work>,
     /// `None` if no fault began.
     pub(super) under_fault: Option<UnderFault>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Lack {
+    /// A user namespace hides who owns a file, and the command's output speaks of owners or rights.
+    Owners,
+    NameServer {
+        address: String,
+        error: String,
+    },
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct UnderFault {
     pub(super) began: Duration,
+    pub(super) lasted: Duration,
     pub(super) packets_hit: u64,
     /// The number of the program's sockets that the fault met first.
     pub(super) sockets: usize,
-    /// When the first of them ended.
+    /// When the program gave them up, or some of them.
     pub(super) gave_up: Option<Duration>,
-    /// The socket on which the program still waited at the end.
+    /// Whether it gave up a try to connect.
+    pub(super) gave_up_connecting: bool,
+    /// Whether its output spoke of a timeout.
+    pub(super) reported_timeout: bool,
+    /// The number of sockets that were still open at the end: those that waited, and those that the program did not use.
+    pub(super) stuck: usize,
+    pub(super) idle: usize,
+    /// The socket on which the program waited longest.
     pub(super) waiting: Option<Socket>,
-    /// The first of the further servers that answered on a new connection.
-    pub(super) moved: Option<(String, Duration)>,
+    /// Whether it sent more on that socket while it waited.
+    pub(super) went_on_sending: bool,
+    pub(super) repeat: Option<Repeat>,
     /// The time from the end of the fault to the next exchange of data.
     pub(super) recovered_after: Option<Duration>,
 }

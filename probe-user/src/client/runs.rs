@@ -1,6 +1,7 @@
 //! Starts the process of each case, and gives it sockets of this network.
 
 use std::{
+    collections::VecDeque,
     io::{self, BufRead, BufReader, IoSlice, Write},
     mem::MaybeUninit,
     net::SocketAddr,
@@ -19,30 +20,36 @@ use rustix::net::{
 };
 
 use super::{
+    case::Case,
     cases::Planned,
     input,
     job::{Job, Message, Seen, Trouble},
-    result::Case,
 };
 use netsplit_model::{at_once, lock};
 
 /// Returns whether the user has interrupted netsplit.
 type Stop<'s> = &'s (dyn Fn() -> bool + Sync);
 
-/// How often a case runs at most, if it misses its turn.
-const TRIES: usize = 3;
-
-/// Runs the cases, `jobs` of them at a time.
+/// Runs the cases, `jobs` of them at a time. Once a further case has failed, no more begin.
 pub(crate) fn run_all(
     job: &Job,
+    baseline: &Seen,
     cases: &[Planned],
     jobs: usize,
     stop: Stop<'_>,
 ) -> Result<Vec<Case>, Trouble> {
-    let queue = Mutex::new(cases.iter().enumerate());
+    let queue = Mutex::new(cases.iter().enumerate().collect::<VecDeque<_>>());
+    let next = || lock(&queue).pop_front();
     let work = |_| {
-        let own = std::iter::from_fn(|| lock(&queue).next());
-        own.map(|(place, case)| Ok((place, run_case(job, case, stop)?))).collect::<Result<Vec<_>, Trouble>>()
+        let mut own = Vec::new();
+        while let Some((place, planned)) = next() {
+            let case = run_case(job, baseline, planned, stop)?;
+            if planned.is_further && case.failure.is_some() {
+                lock(&queue).clear();
+            }
+            own.push((place, case));
+        }
+        Ok(own)
     };
     let mut done = Vec::new();
     for some in at_once(0..jobs.min(cases.len()), work) {
@@ -52,15 +59,16 @@ pub(crate) fn run_all(
     Ok(done.into_iter().map(|(_, case)| case).collect())
 }
 
-fn run_case(job: &Job, case: &Planned, stop: Stop<'_>) -> Result<Case, Trouble> {
-    let (mut fault, mut seen) = (case.fault.clone(), Seen::default());
-    for _ in 0..TRIES {
+fn run_case(job: &Job, baseline: &Seen, case: &Planned, stop: Stop<'_>) -> Result<Case, Trouble> {
+    let (mut fault, mut seen, mut runs) = (case.fault.clone(), Seen::default(), 0);
+    while runs <= case.repeats {
         seen = run(&Job { fault: Some(fault), ..job.clone() }, stop)?;
+        runs += 1;
         let Some(next) = case.repeated(&seen) else { break };
-        tracing::info!(?case, "the command has missed its turn");
+        tracing::info!(?case.fault.moment, ?case.turn, "the command has missed its turn");
         (fault, seen.under_fault) = (next, None);
     }
-    Ok(Case::of(case, job.within, seen))
+    Ok(Case::judge(case, job, baseline, seen, runs))
 }
 
 /// Runs the command once. When this returns, all its processes have ended.

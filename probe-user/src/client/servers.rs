@@ -1,14 +1,16 @@
 //! The servers that the command can reach.
 
 use std::{
+    collections::BTreeSet,
     io,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs},
     time::Duration,
 };
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use netsplit_model::at_once;
+use netsplit_model::{at_once, document::in_a_row};
 
 /// How long an address may take to accept a connection, if its name has others.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -19,6 +21,45 @@ pub(crate) struct Server {
     pub(crate) name: String,
     /// All have the same port.
     pub(crate) addresses: Vec<SocketAddr>,
+    /// The name's addresses, also those that accept no connection.
+    pub(super) resolved: Vec<SocketAddr>,
+}
+
+/// The servers that the command tried to reach, and that its network lacks.
+#[derive(Clone, Debug, Default, JsonSchema, Serialize, Deserialize)]
+pub(super) struct Wanted {
+    /// The addresses to which it tried to connect. `--also` lets it reach them.
+    pub(super) tcp: BTreeSet<SocketAddr>,
+    /// The addresses to which it sent datagrams. netsplit does not relay them.
+    pub(super) udp: BTreeSet<SocketAddr>,
+}
+
+impl Wanted {
+    pub(super) fn add(&mut self, other: &Self) {
+        self.tcp.extend(&other.tcp);
+        self.udp.extend(&other.udp);
+    }
+
+    /// Returns what to tell the user.
+    pub(super) fn hints(&self) -> Vec<String> {
+        let mut hints = Vec::new();
+        if !self.tcp.is_empty() {
+            // A shell reads the brackets of IPv6 as a pattern.
+            let option = |to: &SocketAddr| {
+                if to.is_ipv4() { format!("--also {to}") } else { format!("--also '{to}'") }
+            };
+            let options: Vec<_> = self.tcp.iter().map(option).collect();
+            hints.push(format!(
+                "netsplit refused the command's connections to other servers. To allow them, add: {}",
+                options.join(" ")
+            ));
+        }
+        if !self.udp.is_empty() {
+            let servers = in_a_row(self.udp.iter().map(ToString::to_string), "and");
+            hints.push(format!("The command sent UDP to {servers}. netsplit cannot help with that: it relays and cuts only TCP."));
+        }
+        hints
+    }
 }
 
 /// Checks that a text is `HOST:PORT`.
@@ -38,12 +79,13 @@ impl Server {
         let mut addresses: Vec<_> = name.to_socket_addrs()?.map(as_on_the_wire).collect();
         addresses.sort();
         addresses.dedup();
+        let resolved = addresses.clone();
         if addresses.len() > 1 {
             let tried = at_once(&addresses, |it| TcpStream::connect_timeout(it, PATIENCE).map(|_| *it));
             let (open, closed): (Vec<_>, Vec<_>) = tried.into_iter().partition(Result::is_ok);
             addresses = if open.is_empty() { closed } else { open }.into_iter().collect::<Result<_, _>>()?;
         }
-        Ok(Self { name: name.to_owned(), addresses })
+        Ok(Self { name: name.to_owned(), addresses, resolved })
     }
 }
 

@@ -3,9 +3,12 @@
 use std::iter::once;
 
 use super::{
-    give_up::GivesUp,
+    advice::PRICE,
+    case::{Case, Outcome},
+    give_up::{GivesUp, State},
     job::Moment,
-    result::{Case, Outcome, Tried},
+    repeat::{Evidence, Repeat},
+    result::Tried,
 };
 use netsplit_model::document::in_a_row;
 use netsplit_report::table::columns;
@@ -28,103 +31,95 @@ fn after(seconds: f64) -> String {
     if seconds < AT_ONCE_S { "at once".to_owned() } else { format!("after {}", span(seconds)) }
 }
 
+pub(super) fn words_for(moment: Moment) -> &'static str {
+    match moment {
+        Moment::Connect => "while it connects",
+        Moment::Send => "when it sends",
+        Moment::Wait => "while it waits",
+        Moment::Read => "while it reads a long answer",
+        Moment::Done => "when the work is done",
+        Moment::Running => "",
+    }
+}
+
+fn line(label: &str, row: &[Case], cell: impl Fn(&Case) -> String) -> Vec<String> {
+    once(label.to_owned()).chain(row.iter().map(cell)).collect()
+}
+
+fn head(label: &str, row: &[Case]) -> Vec<String> {
+    line(label, row, |case| case.action.name().to_owned())
+}
+
 impl Tried {
     pub(crate) fn text(&self, width: u16) -> String {
         let ended = |case: &Case| {
             let words = case.last_words.as_deref().map_or_else(String::new, |words| format!(": {words}"));
             Some(format!("exit code {}{words}", case.exit_code?))
         };
-        let moved = |case: &Case| Some(format!("{} {}", case.moved_to.as_ref()?, after(case.moved_after_s?)));
+        let mut advice = self.section("What to change", |case| Some(case.advice.as_ref()?.text.clone()));
+        if self.cases.iter().filter_map(|case| case.advice.as_ref()).any(|advice| advice.has_price) {
+            advice = format!("{advice}\n  {PRICE}");
+        }
+        let mut repeats =
+            self.section("What the server got again", |case| sent_again(case.sent_again.as_ref()?));
+        if !repeats.is_empty() && !self.at_most_once {
+            repeats += "\n  A write can be done twice in this way. With `--at-most-once`, such a case does not pass.";
+        }
         let parts = [
-            self.table(width),
+            self.tables(width).join("\n\n"),
             self.legend().join("\n"),
-            self.section("What to change", |case| case.advice.clone()),
-            self.section("Which server answered instead", moved),
+            advice,
+            repeats,
+            self.section("Which server answered instead", |case| self.failover(case)),
             self.section("How it ended", ended),
+            self.coverage().join("\n"),
         ];
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n\n") + "\n"
     }
 
-    fn rows(&self) -> impl Iterator<Item = &[Case]> {
-        self.cases.chunk_by(|one, next| (one.moment, one.turn) == (next.moment, next.turn))
+    pub(super) fn rows(&self) -> impl Iterator<Item = &[Case]> {
+        let all = self.cases.chunk_by(|one, next| (one.moment, one.turn) == (next.moment, next.turn));
+        all.filter(|row| row.iter().any(Case::is_shown))
     }
 
-    fn is_of_service(&self) -> bool {
-        self.cases.iter().any(|case| case.moment == Moment::Running)
-    }
-
-    /// Returns the turn of the faults, if all have the same.
-    fn only_turn(&self) -> Option<usize> {
-        let mut turns = self.cases.iter().filter_map(|case| case.turn);
+    /// Returns the turn of the rows, if all have the same.
+    pub(super) fn only_turn(&self) -> Option<usize> {
+        let mut turns = self.rows().filter_map(|row| row[0].turn);
         turns.next().filter(|first| turns.all(|turn| turn == *first))
     }
 
-    fn table(&self, width: u16) -> String {
-        let line = |label: &str, row: &[Case], cell: &dyn Fn(&Case) -> String| -> Vec<String> {
-            once(label.to_owned()).chain(row.iter().map(cell)).collect()
-        };
-        let first = self.rows().next().unwrap_or_default();
-        let mut lines = vec![line("", first, &|case| case.action.name().to_owned())];
-        lines.extend(self.rows().map(|row| line(&self.label(&row[0]), row, &cell)));
-        if self.is_of_service() {
-            lines.push(line("exchanges data again", first, &|case| match case.recovered_after_s {
-                _ if case.outcome == Outcome::Unknown => "unknown".to_owned(),
-                Some(seconds) => after(seconds),
-                None if case.exit_code.is_some() => "no, it ended".to_owned(),
-                None => format!("not within {}", span(self.within_s)),
-            }));
+    /// Rows share a table while they have the same actions. A service needs a table for each.
+    fn tables(&self, width: u16) -> Vec<String> {
+        let rows: Vec<_> = self.rows().collect();
+        if self.is_service {
+            let table = |row: &&[Case]| {
+                let gives_up = line("gives up its connection", row, |case| self.cell(case));
+                let recovers = line("exchanges data again", row, |case| self.recovery(case));
+                columns([head(&self.label(&row[0]), row), gives_up, recovers], width)
+            };
+            return rows.iter().map(table).collect();
         }
-        columns(lines, width)
+        let table = |rows: &[&[Case]]| {
+            let lines = rows.iter().map(|row| line(&self.label(&row[0]), row, |case| self.cell(case)));
+            columns(once(head("", rows[0])).chain(lines), width)
+        };
+        rows.chunk_by(|one, next| head("", one) == head("", next)).map(table).collect()
     }
 
     fn label(&self, case: &Case) -> String {
-        let moment = match case.moment {
-            Moment::Connect => "while it connects",
-            Moment::Send => "when it sends",
-            Moment::Wait => "while it waits",
-            Moment::Running => "gives up its connection",
-        };
-        match case.turn.filter(|_| self.only_turn().is_none()) {
-            Some(turn) if case.is_in_tls_handshake => format!("{moment} in turn {turn} (TLS)"),
-            Some(turn) => format!("{moment} in turn {turn}"),
-            None => moment.to_owned(),
+        let moment = words_for(case.moment);
+        match case.turn {
+            Some(turn) if self.is_service || self.only_turn().is_none() => {
+                format!("{moment} in turn {turn}{}", if case.is_in_tls_handshake() { " (TLS)" } else { "" })
+            }
+            _ => moment.to_owned(),
         }
-    }
-
-    fn legend(&self) -> Vec<String> {
-        let (mut lines, within) = (Vec::new(), span(self.within_s));
-        if self.only_open {
-            lines.push("The fault cut only the open connections. New ones worked.".to_owned());
-        } else if self.is_of_service() {
-            lines.push(format!("The fault lasted {within}. The first row counts from its beginning, and the second from its end."));
-        }
-        if self.cases.iter().any(|case| case.outcome == Outcome::Waiting) {
-            let brackets = " In brackets, computed: when the kernel gives up, if the program does not.";
-            let has_brackets = self.cases.iter().any(hangs);
-            lines
-                .push(format!("It still waited after {within}.{}", if has_brackets { brackets } else { "" }));
-        }
-        if let Some(turn) = self.only_turn().filter(|_| self.turns > 1) {
-            lines.push(format!(
-                "The open connection was cut in turn {turn} of {}. A turn is a request with its answer; `--every-turn` tries all.",
-                self.turns
-            ));
-        }
-        if self.has_unknown() && self.is_of_service() {
-            lines.push(format!(
-                "Unknown: the fault met no connection to {}. Try another `--after`, or `--jobs 1`.",
-                self.to
-            ));
-        } else if self.has_unknown() {
-            lines.push("Unknown: the command did not reach that moment. If its runs disturb each other, add `--jobs 1`.".to_owned());
-        }
-        lines
     }
 
     /// Lists each text once, below the cases that have it.
     fn section(&self, title: &str, text_of: impl Fn(&Case) -> Option<String>) -> String {
         let mut texts = Vec::new();
-        for text in self.cases.iter().filter_map(&text_of) {
+        for text in self.rows().flatten().filter_map(&text_of) {
             if !texts.contains(&text) {
                 texts.push(text);
             }
@@ -136,7 +131,9 @@ impl Tried {
                 let actions: Vec<_> = with_it.map(|case| case.action.name()).collect();
                 match actions.len() {
                     0 => {}
-                    _ if self.is_of_service() => lines.push(format!("  under {}", in_a_row(actions, "and"))),
+                    _ if row[0].moment == Moment::Running => {
+                        lines.push(format!("  under {}", in_a_row(actions, "and")));
+                    }
                     all if all == row.len() => lines.push(format!("  {}", self.label(&row[0]))),
                     _ => lines.push(format!("  {}, under {}", self.label(&row[0]), in_a_row(actions, "and"))),
                 }
@@ -145,31 +142,89 @@ impl Tried {
         }
         lines.join("\n")
     }
-}
 
-/// Returns whether the program still waited on the socket that the fault met.
-fn hangs(case: &Case) -> bool {
-    case.outcome == Outcome::Waiting && case.socket.is_some() && !case.has_given_up
-}
-
-fn cell(case: &Case) -> String {
-    let is_service = case.moment == Moment::Running;
-    match (case.outcome, case.after_s) {
-        (Outcome::Unknown, _) => "unknown".to_owned(),
-        (Outcome::Ended, None) => "had none".to_owned(),
-        (Outcome::Ended, Some(seconds)) if is_service => after(seconds),
-        (Outcome::Ended, Some(seconds)) if case.exit_code == Some(0) => {
-            format!("succeeds {}", after(seconds))
+    fn failover(&self, case: &Case) -> Option<String> {
+        if let Some(moved) = &case.moved {
+            let doubt = if moved.is_encrypted { "; TLS hides whether that is the same service" } else { "" };
+            return Some(format!("{} {}{doubt}", moved.server, after(case.moved_after_s?)));
         }
-        (Outcome::Ended, Some(seconds)) => format!("fails {}", after(seconds)),
-        (Outcome::Waiting, _) if !hangs(case) => "still runs".to_owned(),
-        (Outcome::Waiting, _) => {
-            let end = match case.kernel_gives_up {
-                Some(GivesUp::After(seconds)) => span(seconds),
-                Some(GivesUp::Never) => "for ever".to_owned(),
-                Some(GivesUp::Unknown) | None => "unknown".to_owned(),
-            };
-            format!("{} ({end})", if is_service { "keeps it" } else { "hangs" })
+        let row = self.cases.iter().filter(|other| (other.moment, other.turn) == (case.moment, case.turn));
+        let moving: Vec<_> =
+            row.filter(|other| other.moved.is_some()).map(|other| other.action.name()).collect();
+        if moving.is_empty() || case.outcome == Outcome::Unknown {
+            return None;
+        }
+        Some(format!("none: it moves only under {}", in_a_row(moving, "and")))
+    }
+
+    fn recovery(&self, case: &Case) -> String {
+        match case.recovered_after_s {
+            _ if case.outcome == Outcome::Unknown => "unknown".to_owned(),
+            Some(seconds) if case.exit_code.is_some() => format!("{}, and ends", after(seconds)),
+            Some(seconds) => after(seconds),
+            None if case.moved.is_some() => "with another server".to_owned(),
+            None if case.exit_code.is_some() => "no, it ended".to_owned(),
+            None => format!("not within {}", span(self.within_s)),
         }
     }
+
+    /// Returns whether the program still waited on a socket that it should have given up.
+    pub(super) fn hangs(&self, case: &Case) -> bool {
+        let under = &case.under_fault;
+        case.outcome == Outcome::Waiting
+            && under.waiting.is_some()
+            && (self.is_service || under.gave_up.is_none())
+    }
+
+    fn cell(&self, case: &Case) -> String {
+        let outcome = match (case.outcome, case.after_s) {
+            (Outcome::Unknown, _) => "unknown".to_owned(),
+            (Outcome::Ended, None) => "had none".to_owned(),
+            (Outcome::Ended, Some(seconds)) if self.is_service => after(seconds),
+            (Outcome::Ended, Some(seconds)) if case.exit_code == Some(0) => {
+                format!("succeeds {}", after(seconds))
+            }
+            (Outcome::Ended, Some(seconds)) => format!("fails {}", after(seconds)),
+            (Outcome::Waiting, _) if self.hangs(case) => self.hang(case),
+            (Outcome::Waiting, _) => "still runs".to_owned(),
+        };
+        match case.evidence() {
+            Some(Evidence::Same) => format!("{outcome}, SENT TWICE"),
+            Some(Evidence::Similar | Evidence::Size) => format!("{outcome}, sent twice?"),
+            Some(Evidence::Unknown) | None => outcome,
+        }
+    }
+
+    fn hang(&self, case: &Case) -> String {
+        let end = match case.kernel_gives_up {
+            Some(GivesUp::After(seconds)) => span(seconds),
+            Some(GivesUp::Never) => "for ever".to_owned(),
+            Some(GivesUp::Unknown) | None => "unknown".to_owned(),
+        };
+        let under = &case.under_fault;
+        if !self.is_service {
+            format!("hangs ({end})")
+        } else if under.waiting.as_ref().is_some_and(|socket| socket.state == State::Connecting) {
+            format!("hangs in connect ({end})")
+        } else if under.stuck > 1 || under.gave_up.is_some() {
+            format!("keeps {} ({end})", under.stuck)
+        } else {
+            format!("keeps it ({end})")
+        }
+    }
+}
+
+fn sent_again(Repeat { request, evidence }: &Repeat) -> Option<String> {
+    Some(match evidence {
+        Evidence::Same => format!("It got {request} twice, byte for byte."),
+        Evidence::Similar => {
+            format!("It probably got {request} twice: one more like it arrived than without a fault.")
+        }
+        Evidence::Size => {
+            format!(
+                "It may have got {request} twice: one more of that size arrived. TLS hides whether that is a login."
+            )
+        }
+        Evidence::Unknown => return None,
+    })
 }

@@ -1,18 +1,49 @@
 //! Divides the bytes of connections into turns. A turn is a request with its answer.
 
+use std::time::Instant;
+
 use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+use super::{
+    job::Moment,
+    repeat::{Copies, Counts},
+    request::Request,
+    tls,
+};
+
+/// How many bytes of a request are kept.
+const KEPT: usize = 4096;
+
+/// A longer answer needs several packets on Ethernet.
+const ONE_PACKET: usize = 1448;
+
+/// A turn with the server of `--to`, as the controller knows it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Turn {
-    /// The number of its connection, from 0.
-    pub(super) connection: usize,
-    /// The number of its request on that connection. 0 stands for the greeting of a server that speaks first.
-    pub(super) request: usize,
+    pub(super) place: Place,
     pub(super) sent: usize,
     pub(super) answer: Answer,
+    /// The number of bytes after which the moment `read` cuts a long answer.
+    pub(super) middle: Option<usize>,
     pub(super) is_tls_handshake: bool,
-    /// Whether the request looks like a goodbye.
-    is_goodbye: bool,
+    /// The name, the shape and the copies of its first request. A login has none.
+    pub(super) name: Option<String>,
+    pub(super) shape: String,
+    pub(super) copies: Copies,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Place {
+    /// The number of the connection among those to `--to`, from 0.
+    pub(super) connection: usize,
+    /// The number of the request on that connection. 0 stands for the greeting of a server that speaks first.
+    pub(super) request: usize,
+}
+
+impl Place {
+    pub(super) fn next(self) -> Self {
+        Self { request: self.request + 1, ..self }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,87 +56,156 @@ pub(super) enum Answer {
 }
 
 impl Turn {
-    pub(super) fn place(&self) -> (usize, usize) {
-        (self.connection, self.request)
+    pub(super) fn has(&self, moment: Moment) -> bool {
+        match moment {
+            Moment::Send => self.place.request > 0,
+            Moment::Wait | Moment::Done => self.answer == Answer::Awaited,
+            Moment::Read => self.answer == Answer::Awaited && self.middle.is_some(),
+            Moment::Connect | Moment::Running => false,
+        }
+    }
+}
+
+/// A turn with any server, as the relay sees it.
+#[derive(Debug, Default)]
+pub(super) struct Exchange {
+    /// The server's place in `--also`. `None` stands for `--to`.
+    pub(super) further: Option<usize>,
+    pub(super) place: Place,
+    /// The beginning of the request.
+    pub(super) bytes: Vec<u8>,
+    pub(super) sent: usize,
+    pub(super) answer: Answer,
+    pub(super) answered: Option<Instant>,
+    /// The length of the answer after each piece of it.
+    pieces: Vec<usize>,
+    follows_handshake: bool,
+    is_goodbye: bool,
+}
+
+impl Exchange {
+    pub(super) fn requests(&self) -> Vec<Request<'_>> {
+        if self.only_ends_handshake() { Vec::new() } else { Request::all_in(&self.bytes) }
+    }
+
+    pub(super) fn shape(&self) -> String {
+        self.requests().first().map(|request| request.shape()).unwrap_or_default()
+    }
+
+    pub(super) fn is_kept_whole(&self) -> bool {
+        self.sent == self.bytes.len()
+    }
+
+    pub(super) fn received(&self) -> usize {
+        self.pieces.last().copied().unwrap_or(0)
+    }
+
+    /// Returns whether the program has ended a handshake of TLS 1.3, and has not sent its first request yet.
+    pub(super) fn only_ends_handshake(&self) -> bool {
+        self.follows_handshake && tls::can_be_finished(&self.bytes)
+    }
+
+    /// Returns a late point of a long answer. The head of an answer can be most of it, and often has a timeout of its own.
+    fn middle(&self) -> Option<usize> {
+        let by_bytes = self.received() * 7 / 8;
+        if self.pieces.len() < 2 {
+            return (self.received() > ONE_PACKET).then_some(by_bytes);
+        }
+        let late = self.pieces.len() * 3 / 4;
+        Some(by_bytes.max(self.pieces[late - 1].midpoint(self.pieces[late])))
+    }
+
+    fn turn(&self, counts: &Counts<'_>) -> Turn {
+        let request = self.requests().first().copied();
+        Turn {
+            place: self.place,
+            sent: self.sent,
+            answer: self.answer,
+            middle: self.middle(),
+            is_tls_handshake: tls::is_handshake(&self.bytes),
+            name: request.map(Request::name),
+            shape: request.map(Request::shape).unwrap_or_default(),
+            copies: request.map(|request| counts.copies(request)).unwrap_or_default(),
+        }
     }
 }
 
 /// The turns of one run, in the order in which they began.
 #[derive(Debug, Default)]
 pub(super) struct Turns {
-    all: Vec<Turn>,
+    all: Vec<Exchange>,
     /// The index of each connection's last turn.
     current: Vec<usize>,
+    /// The number of connections to `--to`.
+    pub(super) connections: usize,
 }
 
 impl Turns {
-    /// Adds a connection, and returns its number.
-    pub(super) fn open(&mut self) -> usize {
-        let connection = self.current.len();
+    /// Adds a connection, and returns its id.
+    pub(super) fn open(&mut self, further: Option<usize>) -> usize {
+        let place = Place { connection: self.connections, request: 0 };
+        if further.is_none() {
+            self.connections += 1;
+        }
         self.current.push(self.all.len());
-        self.all.push(Turn { connection, ..Turn::default() });
-        connection
+        self.all.push(Exchange { further, place, ..Exchange::default() });
+        self.current.len() - 1
     }
 
-    pub(super) fn current(&self, connection: usize) -> &Turn {
+    pub(super) fn all(&self) -> &[Exchange] {
+        &self.all
+    }
+
+    pub(super) fn index_of_current(&self, connection: usize) -> usize {
+        self.current[connection]
+    }
+
+    pub(super) fn current(&self, connection: usize) -> &Exchange {
         &self.all[self.current[connection]]
     }
 
     pub(super) fn sent(&mut self, connection: usize, bytes: &[u8]) {
-        let &Turn { request, answer, .. } = self.current(connection);
-        if request == 0 || answer != Answer::None {
-            let is_tls_handshake =
-                matches!(bytes.strip_prefix(&CHANGE_CIPHER_SPEC).unwrap_or(bytes), [HANDSHAKE, 3, 0..=3, ..]);
+        let last = self.current(connection);
+        if last.place.request == 0 || last.answer != Answer::None {
+            let next = Exchange {
+                further: last.further,
+                place: last.place.next(),
+                follows_handshake: tls::is_hello(&last.bytes),
+                ..Exchange::default()
+            };
             self.current[connection] = self.all.len();
-            let request = request + 1;
-            self.all.push(Turn { connection, request, is_tls_handshake, ..Turn::default() });
+            self.all.push(next);
         }
         let turn = &mut self.all[self.current[connection]];
-        turn.is_goodbye = ends_with_alert(bytes) || turn.sent == 0 && is_quit(bytes);
+        turn.is_goodbye = tls::ends_with_alert(bytes) || turn.sent == 0 && is_quit(bytes);
         turn.sent += bytes.len();
+        turn.bytes.extend_from_slice(&bytes[..bytes.len().min(KEPT - turn.bytes.len())]);
     }
 
     /// `is_open` says whether the program still has its socket.
-    pub(super) fn received(&mut self, connection: usize, bytes: &[u8], is_open: bool) {
+    pub(super) fn received(&mut self, connection: usize, bytes: &[u8], is_open: bool, now: Instant) {
         let turn = &mut self.all[self.current[connection]];
+        let has_tls_data = tls::data_length(bytes).is_some();
         if turn.answer == Answer::None {
-            let is_tls_data = matches!(bytes, [DATA, 3, 3, ..]) && bytes.len() != HIDDEN_ALERT_LENGTH;
-            let is_awaited = is_open && (!turn.is_goodbye || is_tls_data);
+            let is_awaited = is_open && (!turn.is_goodbye || has_tls_data);
             turn.answer = if is_awaited { Answer::Awaited } else { Answer::Needless };
+            turn.answered = Some(now);
+        }
+        if has_tls_data || !tls::ends_with_alert(bytes) {
+            turn.pieces.push(turn.received() + bytes.len());
         }
     }
 
     /// Returns the turns whose answer the program waited for. If there are none, returns the first request.
     pub(super) fn to_cut(&self) -> Vec<Turn> {
-        let mut turns: Vec<_> = self.all.iter().filter(|it| it.answer == Answer::Awaited).cloned().collect();
-        if turns.iter().all(|turn| turn.request == 0) {
-            turns.extend(self.all.iter().find(|turn| turn.request > 0).cloned());
+        let own = || self.all.iter().filter(|turn| turn.further.is_none());
+        let mut turns: Vec<_> = own().filter(|turn| turn.answer == Answer::Awaited).collect();
+        if turns.iter().all(|turn| turn.place.request == 0) {
+            turns.extend(own().find(|turn| turn.place.request > 0));
         }
-        turns
+        let counts = Counts::new(&self.all);
+        turns.into_iter().map(|exchange| exchange.turn(&counts)).collect()
     }
-}
-
-// The types of TLS records (RFC 8446, 5.1).
-const ALERT: u8 = 21;
-const HANDSHAKE: u8 = 22;
-const DATA: u8 = 23;
-
-/// This record can precede a second hello.
-const CHANGE_CIPHER_SPEC: [u8; 6] = [20, 3, 3, 0, 1, 1];
-
-/// TLS 1.3 sends an alert as data: a header of 5 bytes, the alert's 2, its true type, and a tag of 16.
-const HIDDEN_ALERT_LENGTH: usize = 24;
-
-/// Returns whether these are TLS records of which the last can be `close_notify`.
-fn ends_with_alert(mut bytes: &[u8]) -> bool {
-    while let [kind, 3, _, high, low, body @ ..] = bytes {
-        match body.get(usize::from(u16::from_be_bytes([*high, *low]))..) {
-            Some([]) => return *kind == ALERT || *kind == DATA && bytes.len() == HIDDEN_ALERT_LENGTH,
-            Some(rest) => bytes = rest,
-            None => break,
-        }
-    }
-    false
 }
 
 /// Returns whether this is the goodbye of Redis, SMTP, FTP or POP3.
@@ -116,10 +216,24 @@ fn is_quit(bytes: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tls::{ALERT, DATA, record};
+
+    #[test]
+    fn the_middle_of_an_answer_is_behind_its_head() {
+        let rows: [(&[usize], _); 4] = [
+            (&[300], None),
+            (&[8000], Some(7000)),
+            (&[300, 310], Some(305)),
+            (&[250, 500, 800, 810], Some(805)),
+        ];
+        for (pieces, middle) in rows {
+            assert_eq!(Exchange { pieces: pieces.to_vec(), ..Exchange::default() }.middle(), middle);
+        }
+    }
 
     #[test]
     fn a_goodbye_is_no_turn() {
-        let record = |kind, length: u8| [vec![kind, 3, 3, 0, length], vec![0; length.into()]].concat();
+        let now = Instant::now();
         for (request, answer, is_open, last) in [
             (b"GET".to_vec(), b"1".to_vec(), true, 2),
             (b"GET".to_vec(), b"1".to_vec(), false, 1),
@@ -130,14 +244,14 @@ mod tests {
             (record(DATA, 40), record(DATA, 19), true, 2),
         ] {
             let mut turns = Turns::default();
-            turns.open();
-            turns.received(0, b"hello", true);
+            turns.open(None);
+            turns.received(0, b"hello", true, now);
             turns.sent(0, b"log");
             turns.sent(0, b"in");
-            turns.received(0, b"ok", true);
+            turns.received(0, b"ok", true, now);
             turns.sent(0, &request);
-            turns.received(0, &answer, is_open);
-            let requests: Vec<_> = turns.to_cut().iter().map(|turn| turn.request).collect();
+            turns.received(0, &answer, is_open, now);
+            let requests: Vec<_> = turns.to_cut().iter().map(|turn| turn.place.request).collect();
             assert_eq!(requests, (0..=last).collect::<Vec<_>>(), "{request:?} {answer:?}");
         }
     }

@@ -20,14 +20,16 @@ use netsplit_model::{
     at_once,
     cluster::Inventory,
 };
-use packets::Capture;
+#[doc(hidden)]
+pub use packets::Capture;
 
 /// The first packet of a connection, or any datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Opening {
-    transport: Transport,
-    from: SocketAddr,
-    to: SocketAddr,
+#[doc(hidden)]
+pub struct Opening {
+    pub transport: Transport,
+    pub from: SocketAddr,
+    pub to: SocketAddr,
 }
 
 /// Watches the machines that this process can enter, for this long.

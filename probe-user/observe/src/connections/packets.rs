@@ -38,11 +38,11 @@ const FILTER: [SockFilter; 17] = [
     SockFilter::new(0x06, 0, 0, 0),           // 16: drop
 ];
 
-pub(super) struct Capture(Socket);
+pub struct Capture(Socket);
 
 impl Capture {
     /// Begins to capture in the namespace of the calling thread.
-    pub(super) fn open() -> io::Result<Self> {
+    pub fn open() -> io::Result<Self> {
         // A datagram socket leaves out the header of the link, whatever the interface is.
         let socket =
             Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(i32::from(EVERY_PROTOCOL))))?;
@@ -52,7 +52,7 @@ impl Capture {
     }
 
     /// Reads one packet. Returns `None` if it opens nothing, or if none comes soon.
-    pub(super) fn next_opening(&mut self) -> io::Result<Option<Opening>> {
+    pub fn next_opening(&mut self) -> io::Result<Option<Opening>> {
         let mut head = [0; HEAD as usize];
         match self.0.read(&mut head) {
             Ok(length) => Ok(decode(&head[..length])),

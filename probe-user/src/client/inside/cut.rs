@@ -85,7 +85,7 @@ fn request(job: &Job, action: Action, from: &[u16]) -> CutRequest {
         action: match action {
             Action::Drop => policy::Action::Drop,
             Action::Reject => policy::Action::Reject,
-            Action::Reset => policy::Action::Reset,
+            Action::Reset | Action::Close => policy::Action::Reset,
         },
         addresses: job.to.addresses.iter().map(|it| it.ip().into()).collect(),
         ports: job.to.addresses.iter().take(1).map(|it| only(it.port())).collect(),
@@ -96,7 +96,7 @@ fn request(job: &Job, action: Action, from: &[u16]) -> CutRequest {
     CutRequest {
         id: None,
         plan: Plan { description: "a case of netsplit client".to_owned(), nodes: vec![node] },
-        lease: job.patience + job.within + DEFAULT_LEASE,
+        lease: job.patience + 3 * job.within + job.to_finish + DEFAULT_LEASE,
         // Root could use eBPF, but its pins would outlive this network.
         choice: BackendChoice::Nft,
         flavour: TcFlavour::Auto,

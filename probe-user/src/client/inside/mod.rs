@@ -9,6 +9,8 @@ mod output;
 mod program;
 mod relay;
 mod sockets;
+mod waits;
+mod wanted;
 mod watch;
 
 use std::{io, rc::Rc};
@@ -37,16 +39,21 @@ pub(crate) fn serve() -> io::Result<()> {
 fn run(job: Job, controller: &Rc<Controller>) -> Result<Seen, Trouble> {
     // The user's entry can come from a server of the host's network.
     let command = program::command(&job.command).map_err(Trouble::cannot("find the user who called sudo"))?;
-    network::enter()?;
+    let name_servers = names::of_host();
+    let network = network::enter()?;
+    let lookout = wanted::Lookout::start(&job, &name_servers, &network);
     let work = async {
         let mut terminated = signal(SignalKind::terminate()).map_err(Trouble::cannot("catch signals"))?;
         let relay = relay::Relay::start(job, controller)?;
-        names::relay(controller);
-        tokio::select! {
-            seen = watch::run(&relay, command) => seen,
+        let lacks = names::relay(&name_servers, controller);
+        let mut seen = tokio::select! {
+            seen = watch::run(&relay, command, &network) => seen,
             () = controller.gone() => Err(Trouble::Interrupted),
             _ = terminated.recv() => Err(Trouble::Interrupted),
-        }
+        }?;
+        seen.lacks.extend(lacks);
+        seen.wanted = lookout.finish();
+        Ok(seen)
     };
     block_on(LocalSet::new().run_until(work)).map_err(Trouble::cannot("start an event loop"))?
 }

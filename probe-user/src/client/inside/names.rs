@@ -2,11 +2,13 @@
 
 use std::{
     fs, io,
-    net::{self, IpAddr, Ipv4Addr, SocketAddr},
+    net::{self, Ipv4Addr, SocketAddr, SocketAddrV6},
+    os::unix::net::UnixDatagram,
     rc::Rc,
     time::Duration,
 };
 
+use rustix::net::netdevice::{index_to_name, name_to_index};
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, UdpSocket},
@@ -15,29 +17,62 @@ use tokio::{
 };
 
 use super::{controller::Controller, network, relay::listen};
+use crate::client::job::Lack;
 
 /// The longest `timeout` of resolv.conf(5).
 const PATIENCE: Duration = Duration::from_secs(30);
 
 const LARGEST_DATAGRAM: usize = 1 << 16;
 
-pub(super) fn relay(controller: &Rc<Controller>) {
-    for address in name_servers(&fs::read_to_string("/etc/resolv.conf").unwrap_or_default()) {
-        // The command may need no name, or only another name server.
-        if let Err(error) = stand_in(SocketAddr::new(address, 53), controller) {
-            tracing::debug!(%address, %error, "a name server is not relayed");
-        }
+const PORT: u16 = 53;
+
+pub(super) struct NameServer {
+    pub(super) address: SocketAddr,
+    /// The name of the interface, if the address is link-local.
+    interface: Option<String>,
+}
+
+/// Returns the host's name servers. Call it in the host's network, which knows the interfaces.
+pub(super) fn of_host() -> Vec<NameServer> {
+    let file = fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
+    let mut servers: Vec<_> = file.lines().filter_map(name_server).collect();
+    if servers.is_empty() {
+        servers.push(NameServer { address: (Ipv4Addr::LOCALHOST, PORT).into(), interface: None });
     }
+    servers
 }
 
-fn name_servers(file: &str) -> Vec<IpAddr> {
-    let address = |line: &str| line.strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok();
-    let named: Vec<_> = file.lines().filter_map(address).collect();
-    if named.is_empty() { vec![Ipv4Addr::LOCALHOST.into()] } else { named }
+fn name_server(line: &str) -> Option<NameServer> {
+    let written = line.strip_prefix("nameserver")?.split_whitespace().next()?;
+    let Some((address, scope)) = written.split_once('%') else {
+        return Some(NameServer { address: SocketAddr::new(written.parse().ok()?, PORT), interface: None });
+    };
+    let socket = UnixDatagram::unbound().ok()?;
+    let index = name_to_index(&socket, scope).ok().or_else(|| scope.parse().ok())?;
+    Some(NameServer {
+        address: SocketAddrV6::new(address.parse().ok()?, PORT, 0, index).into(),
+        interface: index_to_name(&socket, index).ok(),
+    })
 }
 
-fn stand_in(server: SocketAddr, controller: &Rc<Controller>) -> io::Result<()> {
-    network::add(server.ip())?;
+/// Returns those that it cannot relay. The command may need no name, or only another name server.
+pub(super) fn relay(servers: &[NameServer], controller: &Rc<Controller>) -> Vec<Lack> {
+    let lack = |server: &NameServer| match stand_in(server, controller) {
+        // The file can name a server twice, and so can `--to`.
+        Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
+            Some(Lack::NameServer { address: server.address.ip().to_string(), error: error.to_string() })
+        }
+        _ => None,
+    };
+    servers.iter().filter_map(lack).collect()
+}
+
+fn stand_in(name_server: &NameServer, controller: &Rc<Controller>) -> io::Result<()> {
+    let server = name_server.address;
+    if let (SocketAddr::V6(scoped), Some(name)) = (server, &name_server.interface) {
+        network::add_interface(scoped.scope_id(), name)?;
+    }
+    network::add(server)?;
     let socket = net::UdpSocket::bind(server)?;
     socket.set_nonblocking(true)?;
     spawn_local(datagrams(Rc::new(UdpSocket::from_std(socket)?), server, Rc::clone(controller)));

@@ -1,12 +1,17 @@
-//! The network of one case. It has only `lo`, with the host's addresses and the host's settings for TCP's timeouts.
+//! The network of one case. Its `lo` has the host's addresses and the host's settings for TCP's timeouts.
 
-use std::{fs, io, net::IpAddr};
+use std::{
+    fs, io,
+    net::{IpAddr, SocketAddr},
+};
 
 use rtnetlink::{
     packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_REPLACE},
     packet_route::{
         AddressFamily, RouteNetlinkMessage,
         address::{AddressAttribute, AddressHeaderFlags, AddressMessage},
+        link::{InfoKind, LinkAttribute, LinkFlags, LinkInfo, LinkMessage},
+        route::{RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteScope, RouteType},
     },
 };
 use rustix::{
@@ -41,11 +46,20 @@ pub(super) fn setting(name: &str) -> Option<u32> {
     fs::read_to_string(file_of(name)).ok()?.trim().parse().ok()
 }
 
+const LO: u32 = 1;
+
+pub(super) struct Network {
+    /// The host's addresses.
+    pub(super) addresses: Vec<IpAddr>,
+    pub(super) has_user_namespace: bool,
+}
+
 /// Moves this process into a new network. The kernel removes that with its last process.
-pub(super) fn enter() -> Result<(), Trouble> {
+pub(super) fn enter() -> Result<Network, Trouble> {
     let settings = SETTINGS.map(|name| (name, setting(name)));
     let addresses = addresses().map_err(Trouble::cannot("read this host's addresses"))?;
-    unshare().map_err(|error| Trouble::Forbidden(error.to_string()))?;
+    let routes = routes(&addresses);
+    let has_user_namespace = unshare().map_err(|error| Trouble::Forbidden(error.to_string()))?;
     // AppArmor can allow the namespace, and refuse every use of it.
     bring_up("lo").map_err(|error| Trouble::Forbidden(in_a_line(&error)))?;
     for (name, value) in settings {
@@ -55,21 +69,68 @@ pub(super) fn enter() -> Result<(), Trouble> {
         }
     }
     // A program can bind to one of them, and getaddrinfo(3) returns only the families that the host has.
-    addresses.into_iter().try_for_each(add).map_err(Trouble::cannot("copy this host's addresses"))
+    for address in &addresses {
+        add_to(LO, *address).map_err(Trouble::cannot("copy this host's addresses"))?;
+    }
+    for route in routes {
+        if let Err(error) = create(RouteNetlinkMessage::NewRoute(route)) {
+            tracing::debug!(%error, "netsplit cannot name the servers behind a route");
+        }
+    }
+    Ok(Network { addresses, has_user_namespace })
 }
 
-fn unshare() -> io::Result<()> {
+/// Returns routes that lead to `lo`. Without a route, a connection to a missing server fails before it has sent a packet that names
+/// the server. IPv6 gets only the host's routes, because getaddrinfo(3) prefers it wherever it has one.
+fn routes(addresses: &[IpAddr]) -> Vec<RouteMessage> {
+    const MOST: usize = 64;
+    let to_lo = |address_family, destination_prefix_length, attribute: Option<RouteAttribute>| {
+        let mut route = RouteMessage::default();
+        route.header = RouteHeader {
+            address_family,
+            destination_prefix_length,
+            table: RouteHeader::RT_TABLE_MAIN,
+            scope: RouteScope::Host,
+            kind: RouteType::Local,
+            ..route.header
+        };
+        route.attributes.push(RouteAttribute::Oif(LO));
+        route.attributes.extend(attribute);
+        route
+    };
+    let source =
+        addresses.iter().filter(|address| address.is_ipv4()).min_by_key(|address| address.is_loopback());
+    let source = source.map(|address| RouteAttribute::PrefSource(RouteAddress::from(*address)));
+    let mut routes = vec![to_lo(AddressFamily::Inet, 0, source)];
+    let mut question = RouteMessage::default();
+    question.header.address_family = AddressFamily::Inet6;
+    for answer in ask(RouteNetlinkMessage::GetRoute(question), NLM_F_DUMP).unwrap_or_default() {
+        let RouteNetlinkMessage::NewRoute(RouteMessage { header, attributes, .. }) = answer else { continue };
+        if header.kind == RouteType::Unicast && header.address_family == AddressFamily::Inet6 {
+            let prefix = attributes.into_iter().find(|it| matches!(it, RouteAttribute::Destination(_)));
+            routes.push(to_lo(AddressFamily::Inet6, header.destination_prefix_length, prefix));
+        }
+    }
+    routes.dedup();
+    routes.sort_by_key(|route| route.header.destination_prefix_length);
+    routes.truncate(MOST);
+    routes
+}
+
+/// Returns whether that needed a user namespace.
+fn unshare() -> io::Result<bool> {
     // SAFETY: the flags separate namespaces, and not the table of file descriptors.
     let separate = |flags| unsafe { unshare_unsafe(flags) };
     let (user, group) = (geteuid().as_raw(), getegid().as_raw());
     if separate(UnshareFlags::NEWNET).is_ok() {
-        return Ok(());
+        return Ok(false);
     }
     separate(UnshareFlags::NEWUSER | UnshareFlags::NEWNET)?;
     // The user keeps their ids. So the command gets none of this process's new capabilities (`user_namespaces(7)`).
     fs::write("/proc/self/setgroups", "deny")?;
     fs::write("/proc/self/uid_map", format!("{user} {user} 1"))?;
-    fs::write("/proc/self/gid_map", format!("{group} {group} 1"))
+    fs::write("/proc/self/gid_map", format!("{group} {group} 1"))?;
+    Ok(true)
 }
 
 fn addresses() -> io::Result<Vec<IpAddr>> {
@@ -86,8 +147,29 @@ fn addresses() -> io::Result<Vec<IpAddr>> {
     Ok(answers.into_iter().filter_map(own).collect())
 }
 
-/// Gives `lo` an address, unless it has it.
-pub(super) fn add(address: IpAddr) -> io::Result<()> {
+/// Adds an interface that leads nowhere, so that a link-local address can name it.
+pub(super) fn add_interface(index: u32, name: &str) -> io::Result<()> {
+    let add = |kind| {
+        let mut link = LinkMessage::default();
+        (link.header.index, link.header.flags, link.header.change_mask) =
+            (index, LinkFlags::Up, LinkFlags::Up);
+        link.attributes.push(LinkAttribute::IfName(name.to_owned()));
+        link.attributes.push(LinkAttribute::LinkInfo(vec![LinkInfo::Kind(kind)]));
+        ask(RouteNetlinkMessage::NewLink(link), NLM_F_ACK | NLM_F_CREATE).map(drop)
+    };
+    // A kernel can lack either module.
+    add(InfoKind::Dummy).or_else(|_| add(InfoKind::Bridge))
+}
+
+/// Gives this network a server's address, unless it has it.
+pub(super) fn add(server: SocketAddr) -> io::Result<()> {
+    match server {
+        SocketAddr::V6(scoped) if scoped.scope_id() != 0 => add_to(scoped.scope_id(), server.ip()),
+        _ => add_to(LO, server.ip()),
+    }
+}
+
+fn add_to(interface: u32, address: IpAddr) -> io::Result<()> {
     if address.is_loopback() {
         return Ok(());
     }
@@ -95,7 +177,11 @@ pub(super) fn add(address: IpAddr) -> io::Result<()> {
     let header = &mut message.header;
     (header.family, header.prefix_len) =
         if address.is_ipv4() { (AddressFamily::Inet, 32) } else { (AddressFamily::Inet6, 128) };
-    (header.index, header.flags) = (1, AddressHeaderFlags::Nodad);
+    (header.index, header.flags) = (interface, AddressHeaderFlags::Nodad);
     message.attributes.push(AddressAttribute::Local(address));
-    ask(RouteNetlinkMessage::NewAddress(message), NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE).map(drop)
+    create(RouteNetlinkMessage::NewAddress(message))
+}
+
+fn create(message: RouteNetlinkMessage) -> io::Result<()> {
+    ask(message, NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE).map(drop)
 }

@@ -23,9 +23,25 @@ pub(super) fn drops(socket: impl AsFd) -> io::Result<u32> {
     numbers::<9>(socket, libc::SOL_SOCKET, libc::SO_MEMINFO).map(|[.., drops]| drops)
 }
 
-/// Lets a TCP socket discard segments with data before it acknowledges them, or ends that. A listener passes this on to its new
-/// connections.
-pub(super) fn discard_data(socket: impl AsFd, discards: bool) -> io::Result<()> {
+/// Returns whether a socket has sent something that its peer has not acknowledged (`SK_MEMINFO_WMEM_QUEUED`).
+pub(super) fn has_unacknowledged(socket: impl AsFd) -> bool {
+    numbers::<6>(socket, libc::SOL_SOCKET, libc::SO_MEMINFO).is_ok_and(|[.., queued]| queued > 0)
+}
+
+/// Binds a listener to an interface that does not exist, so that the kernel refuses its connections, or ends that.
+pub(super) fn refuse(listener: impl AsFd, refuses: bool) -> io::Result<()> {
+    set(listener, libc::SOL_SOCKET, libc::SO_BINDTOIFINDEX, &if refuses { c_int::MAX } else { 0 })
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Discard {
+    Nothing,
+    Data,
+    Everything,
+}
+
+/// Lets a TCP socket discard segments before it acknowledges them. A listener passes this on to its new connections.
+pub(super) fn discard(socket: impl AsFd, what: Discard) -> io::Result<()> {
     // Classic BPF (socket(7), `SO_ATTACH_FILTER`). The packet begins at its TCP header.
     const LOAD_BYTE: u16 = 0x30;
     const SHIFT_RIGHT: u16 = 0x74;
@@ -42,8 +58,8 @@ pub(super) fn discard_data(socket: impl AsFd, discards: bool) -> io::Result<()> 
         line(KEEP, 0),
         line(LOAD_LENGTH, 0),
         sock_filter { jf: 1, ..line(IF_ABOVE_KEPT, 0) },
-        line(RETURN, if discards { 0 } else { u32::MAX }),
-        line(RETURN, u32::MAX),
+        line(RETURN, if what == Discard::Nothing { u32::MAX } else { 0 }),
+        line(RETURN, if what == Discard::Everything { 0 } else { u32::MAX }),
     ];
     let program =
         sock_fprog { len: filter.len().try_into().map_err(io::Error::other)?, filter: filter.as_mut_ptr() };

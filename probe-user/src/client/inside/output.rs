@@ -34,6 +34,11 @@ impl Tail {
         Self { bytes, reader }
     }
 
+    pub(super) fn mentions(&self, words: &[&str]) -> bool {
+        let text = String::from_utf8_lossy(&self.bytes.borrow()).to_lowercase();
+        words.iter().any(|word| text.contains(word))
+    }
+
     pub(super) async fn last_words(self) -> Option<String> {
         // A process that still runs keeps the stream open.
         let _ = timeout(Duration::from_millis(50), self.reader).await;

@@ -5,16 +5,19 @@ use std::{
     env,
     ffi::{CString, OsString},
     io,
-    os::unix::process::ExitStatusExt,
+    os::unix::{fs::fchown, process::ExitStatusExt},
     process::{self, Stdio},
     rc::Rc,
     time::Instant,
 };
 
 use nix::unistd::{Gid, Uid, User, geteuid, getgrouplist, setgid, setgroups, setuid};
-use rustix::process::{
-    Pid, Signal, WaitOptions, getpid, kill_process, set_child_subreaper, set_parent_process_death_signal,
-    wait,
+use rustix::{
+    process::{
+        Pid, Signal, WaitOptions, getpid, kill_process, set_child_subreaper, set_parent_process_death_signal,
+        wait,
+    },
+    stdio,
 };
 use tokio::{process::Command, task::spawn_local};
 
@@ -40,8 +43,13 @@ pub(super) fn command(words: &[OsString]) -> io::Result<Command> {
             command.env("HOME", dir).env("USER", &name).env("LOGNAME", &name);
             groups = getgrouplist(&CString::new(name)?, group)?;
         }
-        let change =
-            move || Ok(setgroups(&groups).and_then(|()| setgid(group)).and_then(|()| setuid(user))?);
+        let change = move || {
+            // Only the owner of a pipe can open it again, as `/dev/stderr`.
+            for pipe in [stdio::stdin(), stdio::stdout(), stdio::stderr()] {
+                fchown(pipe, Some(user.as_raw()), Some(group.as_raw()))?;
+            }
+            Ok(setgroups(&groups).and_then(|()| setgid(group)).and_then(|()| setuid(user))?)
+        };
         // SAFETY: between fork and exec, this makes system calls, and allocates nothing.
         unsafe { command.pre_exec(change) };
     }
@@ -78,6 +86,11 @@ impl Program {
     /// Returns when it ended, and its exit code.
     pub(super) fn end(&self) -> Option<(Instant, i32)> {
         self.end.get()
+    }
+
+    /// Returns whether the end of its output has one of these words, which are in lower case.
+    pub(super) fn mentions(&self, words: &[&str]) -> bool {
+        self.tails.iter().any(|tail| tail.mentions(words))
     }
 
     pub(super) async fn last_words(self) -> Option<String> {

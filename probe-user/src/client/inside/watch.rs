@@ -6,26 +6,37 @@ use tokio::{process::Command, time::sleep};
 
 use super::{
     cut::Cut,
+    network::Network,
     program::Program,
     relay::{Beginning, Relay, Stage},
-    sockets::{self, Open},
+    sockets,
+    waits::Waits,
 };
 use crate::client::{
-    give_up::State,
-    job::{Action, Moment, Seen, Trouble, UnderFault},
+    failover,
+    job::{Action, Fault, Lack, Moment, Scope, Seen, Trouble, UnderFault},
+    repeat::{self, Repeat},
 };
 
-/// The pauses between two looks: for the moment, and at the sockets, which costs more.
+/// The pauses between two looks: for the moment, and at the sockets, which costs more. Only the first cases of a service need the
+/// exact time at which a socket ends.
 const GLANCE: Duration = Duration::from_millis(10);
 const LOOK: Duration = Duration::from_millis(100);
+const RARE_LOOK: Duration = Duration::from_millis(300);
 
-pub(super) async fn run(relay: &Relay, command: Command) -> Result<Seen, Trouble> {
+/// How long a service has to live on after it has exchanged data again.
+const TO_SURVIVE: Duration = Duration::from_secs(1);
+
+const WORDS_FOR_TIMEOUT: [&str; 4] = ["timeout", "timed out", "timedout", "deadline"];
+const WORDS_FOR_OWNERS: [&str; 6] = ["owner", "owned", "permission", "not permitted", "uid", "privilege"];
+
+pub(super) async fn run(relay: &Relay, command: Command, network: &Network) -> Result<Seen, Trouble> {
     let job = &relay.job;
-    let action = job.fault.as_ref().map(|fault| fault.action);
     let mut cut = None;
     // The run without a fault prepares a cut, too. So a machine without nft is refused before the command runs.
-    if !job.only_open || action.is_none() {
-        let cut = cut.insert(Cut::prepare(job, action.unwrap_or(Action::Drop), &[]).await?);
+    if job.scope() == Scope::All {
+        let action = job.fault.as_ref().map_or(Action::Drop, |fault| fault.action);
+        let cut = cut.insert(Cut::prepare(job, action, &[]).await?);
         if relay.is_for(Moment::Connect) {
             cut.enforce().await?;
             cut.packets_hit()?;
@@ -33,21 +44,45 @@ pub(super) async fn run(relay: &Relay, command: Command) -> Result<Seen, Trouble
         }
     }
     let program = Program::start(command)?;
-    let watch = Watch { relay, program: &program };
-    let under_fault = match watch.until_moment(cut.as_mut()).await?.zip(action) {
-        Some((beginning, action)) => watch.under_fault(beginning, action, cut).await?,
+    let (watch, started) = (Watch { relay, program: &program }, program.started);
+    let mut under_fault = match watch.until_moment(cut.as_mut()).await?.zip(job.fault.as_ref()) {
+        Some((beginning, fault)) => watch.under_fault(beginning, fault, cut).await?,
         None => None,
     };
     let (end, exit_code) = program.end().unzip();
-    let took = end.unwrap_or_else(Instant::now) - program.started;
+    let took = end.unwrap_or_else(Instant::now) - started;
     // The relay may not have seen all of a quick command yet.
     sleep(GLANCE).await;
-    let last_words = program.last_words().await;
+    let mut seen = Seen { took, exit_code, ..Seen::default() };
+    if network.has_user_namespace && program.mentions(&WORDS_FOR_OWNERS) {
+        seen.lacks.push(Lack::Owners);
+    }
+    seen.last_words = program.last_words().await;
+    if let Some(under_fault) = &mut under_fault {
+        under_fault.repeat = find_repeat(relay);
+    }
     let mut traffic = relay.traffic.borrow_mut();
     traffic.error.take().map_or(Ok(()), Err).map_err(Trouble::cannot("relay a connection"))?;
-    let (connections, unreachable, turns) =
-        (traffic.connections, traffic.unreachable.take(), traffic.turns.to_cut());
-    Ok(Seen { took, exit_code, last_words, connections, unreachable, turns, under_fault })
+    // A service has very many turns.
+    if job.fault.is_none() || !job.is_service {
+        seen.turns = traffic.turns.to_cut();
+    }
+    if !job.also.is_empty() {
+        seen.work = failover::work_in(traffic.turns.all(), started);
+    }
+    Ok(Seen {
+        connections: traffic.turns.connections,
+        unreachable: traffic.unreachable.take(),
+        under_fault,
+        ..seen
+    })
+}
+
+fn find_repeat(relay: &Relay) -> Option<Repeat> {
+    let (beginning, traffic) = (relay.beginning.get()?, relay.traffic.borrow());
+    let (before, after) = traffic.turns.all().split_at(beginning.turns);
+    let usual = if relay.job.is_service { None } else { relay.job.fault.as_ref()?.turn.as_ref() };
+    repeat::find(&before[beginning.lost?], before, after, usual)
 }
 
 struct Watch<'w> {
@@ -62,18 +97,21 @@ impl Watch<'_> {
         self.program.end().is_none() && Instant::now() < deadline
     }
 
-    fn sockets(&self) -> Vec<Open> {
-        sockets::to(&self.relay.job.to.addresses)
-    }
-
-    /// A cut that is in force from the start counts from its first hit.
     async fn until_moment(&self, mut cut: Option<&mut Cut>) -> Result<Option<Beginning>, Trouble> {
-        let (relay, mut goes_on) = (self.relay, true);
+        let (relay, job) = (self.relay, &self.relay.job);
+        let mut deadline = self.program.started + job.patience;
+        if job.is_service && job.fault.is_some() {
+            while self.goes_on(GLANCE, deadline).await {}
+            if self.program.end().is_none() {
+                relay.arm().await;
+            }
+            deadline += job.within;
+        }
+        let mut goes_on = true;
         while goes_on && relay.beginning.get().is_none() {
-            goes_on = self.goes_on(GLANCE, self.program.started + relay.job.patience).await;
-            let is_hit = cut.as_mut().map(|cut| cut.packets_hit()).transpose()? > Some(0);
-            if is_hit || !goes_on && relay.is_for(Moment::Running) && self.program.end().is_none() {
-                relay.begin(None);
+            goes_on = self.goes_on(GLANCE, deadline).await;
+            if cut.as_mut().map(|cut| cut.packets_hit()).transpose()? > Some(0) {
+                relay.begin_at_first_hit();
             }
         }
         Ok(relay.beginning.get())
@@ -83,75 +121,112 @@ impl Watch<'_> {
     async fn under_fault(
         &self,
         beginning: Beginning,
-        action: Action,
-        cut: Option<Cut>,
+        fault: &Fault,
+        mut cut: Option<Cut>,
     ) -> Result<Option<UnderFault>, Trouble> {
         let (relay, job, started) = (self.relay, &self.relay.job, self.program.started);
-        if beginning.port.is_some() {
-            relay.settler.before_cut().await;
+        let had_timeouts = self.program.mentions(&WORDS_FOR_TIMEOUT);
+        let mut waits = self.first_look(beginning, fault).await;
+        if cut.is_none() && !fault.ends_connection() {
+            let mut ports = relay.cut_ports();
+            if ports.is_empty() {
+                return Ok(None);
+            }
+            ports.sort_unstable();
+            ports.dedup();
+            cut = Some(Cut::prepare(job, fault.action, &ports).await?);
         }
-        let mut met = self.sockets();
-        let mut ports: Vec<_> =
-            met.iter().map(|it| it.port).chain(beginning.port).filter(|_| job.only_open).collect();
-        ports.sort_unstable();
-        ports.dedup();
-        let mut cut = match cut {
-            Some(cut) => cut,
-            None if job.only_open && ports.is_empty() => return Ok(None),
-            None => Cut::prepare(job, action, &ports).await?,
+        if let Some(cut) = &mut cut {
+            relay.await_acknowledgements().await;
+            cut.enforce().await?;
+            relay.hand_over(fault.action);
+        }
+        let deadline = beginning.at + job.within;
+        self.follow(&mut waits, deadline).await;
+        let longest = waits.longest();
+        let under_fault = UnderFault {
+            began: beginning.at - started,
+            lasted: beginning.at.elapsed(),
+            sockets: waits.met.len(),
+            gave_up: waits.gave_up.map(|at| at - started),
+            gave_up_connecting: waits.gave_up_connecting,
+            reported_timeout: !had_timeouts && self.program.mentions(&WORDS_FOR_TIMEOUT),
+            stuck: waits.waiting().filter(|since| *since < deadline).count(),
+            idle: waits.idle(),
+            waiting: longest.map(|followed| followed.socket.read()),
+            went_on_sending: longest.is_some_and(|followed| followed.went_on_sending),
+            packets_hit: cut.as_mut().map_or(Ok(0), Cut::all_packets_hit)?,
+            ..UnderFault::default()
         };
-        cut.enforce().await?;
-        relay.stage.send_replace(Stage::InForce);
-        met.retain(|socket| beginning.port.is_none_or(|port| port == socket.port));
-        let (mut gave_up, mut open, mut goes_on) = (None, Vec::new(), true);
-        while goes_on {
-            goes_on = self.goes_on(LOOK, beginning.at + job.within).await;
-            if !goes_on || relay.is_for(Moment::Running) {
-                open = self.sockets();
-                if met.is_empty() && relay.is_for(Moment::Running) {
-                    met.clone_from(&open);
-                } else if met.is_empty() || met.iter().any(|socket| !is_among(socket, &open)) {
-                    gave_up.get_or_insert(started.elapsed());
-                }
+        Ok(Some(UnderFault { recovered_after: self.recovery(beginning, cut).await?, ..under_fault }))
+    }
+
+    async fn first_look(&self, beginning: Beginning, fault: &Fault) -> Waits {
+        let is_service = self.relay.job.is_service;
+        if beginning.port.is_some() && !is_service {
+            self.relay.settler.before_cut().await;
+        }
+        let mut waits = Waits::default();
+        self.look(&mut waits);
+        waits.met = waits.ports();
+        waits.met.retain(|met| beginning.port.is_none_or(|port| port == *met));
+        if waits.met.is_empty() && fault.moment != Moment::Running {
+            waits.gave_up = Some(Instant::now());
+            if is_service || fault.ends_connection() {
+                waits.met.extend(beginning.port);
             }
         }
-        // Of several sockets, a program waits on one that has something to send, and not on the idle ones of its pool.
-        let still_cut = open.iter().filter(|socket| !job.only_open || ports.contains(&socket.port));
-        let waiting =
-            still_cut.max_by_key(|it| (is_among(it, &met), it.state != State::Idle)).map(Open::read);
-        let packets_hit = cut.all_packets_hit()?;
-        let recovered_after = self.recovery(beginning, cut).await?;
-        let moved = relay.traffic.borrow_mut().moved.take().map(|(name, at)| (name, at - started));
-        let began = beginning.at - started;
-        Ok(Some(UnderFault {
-            began,
-            packets_hit,
-            sockets: met.len(),
-            gave_up,
-            waiting,
-            moved,
-            recovered_after,
-        }))
+        waits
+    }
+
+    fn look(&self, waits: &mut Waits) {
+        let relay = self.relay;
+        let mut open = sockets::to(&relay.job.to.addresses);
+        if relay.job.scope() != Scope::All {
+            let ports = relay.cut_ports();
+            open.retain(|socket| ports.contains(&socket.port));
+        }
+        waits.look(Instant::now(), open, &relay.unanswered_ports());
+        if waits.met.is_empty() && relay.is_for(Moment::Running) {
+            waits.met = waits.ports();
+        }
+    }
+
+    /// Follows the sockets until the deadline, and longer if the program can still pass.
+    async fn follow(&self, waits: &mut Waits, deadline: Instant) {
+        let job = &self.relay.job;
+        let pause = if self.relay.is_for(Moment::Running) { LOOK } else { RARE_LOOK };
+        let mut end = deadline;
+        loop {
+            let goes_on = self.goes_on(pause, end).await;
+            self.look(waits);
+            if waits.gave_up.is_some() && job.is_service {
+                // A connection that began to wait late gets as much time as the first one.
+                let latest = waits.waiting().filter(|since| *since < deadline).max();
+                end = latest.map_or(deadline, |since| since + job.within);
+            } else if waits.gave_up.is_some() {
+                end = deadline + job.to_finish;
+            }
+            if !goes_on && (self.program.end().is_some() || Instant::now() >= end) {
+                return;
+            }
+        }
     }
 
     /// Ends the fault of a service, and returns how long that takes to exchange data again.
-    async fn recovery(&self, beginning: Beginning, cut: Cut) -> Result<Option<Duration>, Trouble> {
-        let (relay, mut free) = (self.relay, beginning.at);
-        if !relay.is_for(Moment::Running) {
+    async fn recovery(&self, beginning: Beginning, cut: Option<Cut>) -> Result<Option<Duration>, Trouble> {
+        let (relay, job, mut free) = (self.relay, &self.relay.job, beginning.at);
+        if !job.is_service {
             return Ok(None);
         }
         let recovered = || relay.traffic.borrow().recovered;
         // A NAT never remembers a connection again.
-        if !relay.job.only_open {
+        if let (Some(cut), Scope::All) = (cut, job.scope()) {
             cut.revert().await?;
             free = Instant::now();
             relay.stage.send_replace(Stage::Over);
-            while self.goes_on(LOOK, free + relay.job.within).await && recovered().is_none() {}
+            while self.goes_on(LOOK, recovered().map_or(free + job.within, |at| at + TO_SURVIVE)).await {}
         }
         Ok(recovered().map(|at| at - free))
     }
-}
-
-fn is_among(socket: &Open, others: &[Open]) -> bool {
-    others.iter().any(|other| other.inode == socket.inode)
 }

@@ -2,20 +2,8 @@
 
 use std::{io::Write, net::TcpListener, thread};
 
-use netsplit_model::at_once;
-
-use super::{User, assert_says, cases, echo};
+use super::{assert_says, beside_servers, cases};
 use crate::harness::in_fresh_namespace;
-
-/// Runs these checks side by side, beside servers on the ports 7000 and 7001.
-fn beside_servers(checks: &[fn(&User)]) {
-    in_fresh_namespace(|| {
-        let user = User::new();
-        echo("127.0.0.1:7000");
-        echo("127.0.0.1:7001");
-        at_once(checks, |check| check(&user));
-    });
-}
 
 #[test]
 fn the_table_says_what_hangs_and_what_to_change() {

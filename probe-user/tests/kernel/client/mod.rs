@@ -1,8 +1,10 @@
 //! Tests `netsplit client` as an ordinary user. Each test has its servers in a network namespace of its own.
 
 mod cases;
+mod earned;
 mod kernel_times;
 mod real;
+mod router;
 mod surroundings;
 
 use std::{
@@ -13,12 +15,13 @@ use std::{
     thread,
 };
 
+use netsplit_model::at_once;
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
     command::{as_nobody, netsplit_for_all},
-    harness::{CommandOutput, json, output_of, run, words},
+    harness::{CommandOutput, in_fresh_namespace, json, output_of, run, words},
 };
 
 /// The beginning of the tests' own clients.
@@ -26,9 +29,9 @@ const PRELUDE: &str = "
 import os, sys, time
 from socket import *
 def connect(port=7000, timeout=None): return create_connection(('127.0.0.1', port), timeout)
-def ask(s):
-    s.sendall(b'ping')
-    assert s.recv(9) == b'ping'
+def ask(s, request=b'ping'):
+    s.sendall(request)
+    assert s.recv(99) == request
     return s
 ";
 
@@ -76,11 +79,22 @@ fn echo(address: impl ToSocketAddrs) {
     });
 }
 
-/// Returns the cases of a result. `outcomes` has a letter for each: **w**aiting, **f**ailed, **s**ucceeded, **g**ave up and runs on, or **u**nknown.
+/// Runs these checks side by side, beside servers on the ports 7000 and 7001.
+fn beside_servers(checks: &[fn(&User)]) {
+    in_fresh_namespace(|| {
+        let user = User::new();
+        echo("127.0.0.1:7000");
+        echo("127.0.0.1:7001");
+        at_once(checks, |check| check(&user));
+    });
+}
+
+/// Returns the first cases of a result. `outcomes` has a letter for each: **w**aiting, **f**ailed, **s**ucceeded, **g**ave up and runs on, or **u**nknown.
 #[track_caller]
 fn cases(output: &CommandOutput, code: i32, outcomes: &str) -> Vec<Value> {
     assert_eq!(output.code, Some(code), "{}{}", output.err, output.out);
-    let cases = json(&output.out)["cases"].as_array().unwrap().clone();
+    let mut cases = json(&output.out)["cases"].as_array().unwrap().clone();
+    cases.retain(|case| case["is_further"] == false);
     let letter = |case: &Value| match (case["outcome"].as_str().unwrap(), case["exit_code"].as_i64()) {
         ("waiting", _) => 'w',
         ("ended", Some(0)) => 's',

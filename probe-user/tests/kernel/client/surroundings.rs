@@ -3,7 +3,7 @@
 use std::{
     fs::{self, File},
     io::{Read, Write},
-    net::{TcpStream, UdpSocket},
+    net::{TcpListener, TcpStream, UdpSocket},
     process::Command,
     thread,
     time::Duration,
@@ -13,17 +13,17 @@ use netsplit_agent::host::within;
 use netsplit_host::begin_of;
 use rustix::process::Signal;
 
-use super::{User, cases, echo};
+use super::{User, beside_servers, cases, echo};
 use crate::{
     background::KillOnDrop,
-    harness::{Pair, in_fresh_namespace, output_of, poll_until, signal, words},
+    harness::{Pair, in_fresh_namespace, output_of, poll_until, run_line, signal, words},
 };
 
 const QUICK: &str = "--moment connect --action reset --format json";
 
 /// Answers each question for an IPv4 address with that of the peer (RFC 1035, 4.1).
 fn name_server() {
-    let socket = UdpSocket::bind((Pair::PEER_V4, 53)).unwrap();
+    let socket = UdpSocket::bind("[::]:53").unwrap();
     thread::spawn(move || {
         let mut question = [0; 512];
         while let Ok((length, from)) = socket.recv_from(&mut question) {
@@ -43,11 +43,15 @@ fn the_command_keeps_its_user_folder_environment_input_and_names_also_under_sudo
     let (pair, user) = (Pair::new(), User::new());
     within(&pair.peer_target(), || (name_server(), echo((Pair::PEER_V4, 80)))).unwrap();
     let file = |name| user.folder.path().join(name);
-    fs::write(file("resolv.conf"), "nameserver 10.99.0.2\n").unwrap();
+    run_line(&format!("ip -n {} addr add fe80::53/64 dev eth0 nodad", pair.peer));
+    pair.exec("ip addr add fe80::1/64 dev eth0 nodad");
+    let by_index = format!("fe80::53%{}", pair.exec("cat /sys/class/net/eth0/ifindex").trim());
     fs::write(file("input"), "piped").unwrap();
-    let script = "echo $(id -un) $OWN $(cat) $(grep CapEff /proc/self/status) >>log; : </dev/tcp/db1.test/80";
-    for how in ["setpriv --reuid=nobody --regid=nogroup --clear-groups", "env SUDO_UID=65534 SUDO_GID=65534"]
-    {
+    let script = ": >/dev/stdout >/dev/stderr && echo $(id -un) $OWN $(cat /dev/stdin) $(grep CapEff /proc/self/status) >>log; : </dev/tcp/db1.test/80";
+    let (as_user, by_sudo) =
+        ("setpriv --reuid=nobody --regid=nogroup --clear-groups", "env SUDO_UID=65534 SUDO_GID=65534");
+    for (how, name_server) in [(as_user, "10.99.0.2"), (as_user, "fe80::53%eth0"), (by_sudo, &by_index)] {
+        fs::write(file("resolv.conf"), format!("nameserver {name_server}\n")).unwrap();
         let line = format!(
             "mount --bind resolv.conf /etc/resolv.conf && exec {how} ./netsplit client --to db1.test:80 {QUICK} -- bash -c \"$0\""
         );
@@ -58,8 +62,40 @@ fn the_command_keeps_its_user_folder_environment_input_and_names_also_under_sudo
     }
     assert_eq!(
         fs::read_to_string(file("log")).unwrap(),
-        "nobody kept piped CapEff: 0000000000000000\n".repeat(4)
+        "nobody kept piped CapEff: 0000000000000000\n".repeat(6)
     );
+}
+
+#[test]
+fn missing_servers_are_named_and_left_alone() {
+    let (pair, user) = (Pair::new(), User::new());
+    let other = within(&pair.peer_target(), || TcpListener::bind("[::]:81").unwrap()).unwrap();
+    other.set_nonblocking(true).unwrap();
+    within(&pair.node_target(), || {
+        echo("127.0.0.1:7000");
+        let script = "
+own = create_server(('127.0.0.1', 3000)); connect(3000); ask(connect())
+for host in '10.99.0.2', 'fd99::2', '::1', '127.0.0.1':
+    try: create_connection((host, 81))
+    except ConnectionRefusedError: pass
+sys.exit(1)";
+        user.python("", script)
+            .assert_ends(2, "add: --also 10.99.0.2:81 --also 127.0.0.1:81 --also '[fd99::2]:81' If");
+        let datagram = "socket(AF_INET, SOCK_DGRAM).sendto(b'x', ('127.0.0.1', 7000))";
+        user.python("", datagram).assert_ends(2, "UDP to 127.0.0.1:7000. netsplit cannot help");
+        let second_host = user.python(QUICK, "try: connect()\nexcept OSError: connect(7001)").json();
+        assert_eq!(second_host["wanted"]["tcp"][0], "127.0.0.1:7001");
+    })
+    .unwrap();
+    assert!(other.accept().is_err());
+}
+
+#[test]
+fn a_check_of_owners_fails_with_its_true_cause() {
+    beside_servers(&[|user| {
+        let as_ssh = "assert os.stat('/etc').st_uid == 0, 'Bad owner or permissions'";
+        user.python("", as_ssh).assert_ends(2, "Put `sudo` before netsplit");
+    }]);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Relays one connection. During the fault it passes nothing on, not even the end of the connection.
 
 use std::{
+    cell::{Cell, Ref},
     io,
     net::SocketAddr,
     rc::Rc,
@@ -13,64 +14,91 @@ use rustix::net::{
 };
 use tokio::{io::Interest, net::TcpStream, task::spawn_local, time::sleep};
 
-use super::{Relay, Stage};
+use super::{
+    Relay, Stage,
+    settle::{has_unread, wait_while},
+};
 use crate::client::{
     give_up::State,
     inside::{
-        options::{discard_data, drops, numbers, probe},
+        options::{Discard, discard, drops, has_unacknowledged, numbers},
         sockets,
     },
-    job::{Action, Moment},
-    turns::{Answer, Turn},
+    job::{Action, Aim, Fault, Moment, Scope},
+    turns::{Answer, Exchange},
 };
 
 const CHUNK: usize = 1 << 16;
 
 pub(super) struct Connection {
     relay: Rc<Relay>,
-    program: TcpStream,
+    pub(super) program: TcpStream,
     /// The program's port.
-    port: u16,
-    peer: Peer,
+    pub(super) port: u16,
+    /// Its id in the relay's turns.
+    pub(super) id: usize,
+    /// Whether it leads to a server of `--also`.
+    is_further: bool,
     /// Whether it was opened after the fault began.
     is_new: bool,
-}
-
-enum Peer {
-    /// The server of `--to`, with the number of this connection.
-    Cut(usize),
-    Further(String),
+    /// Since when the program lacks something from the server.
+    unanswered_since: Cell<Option<Instant>>,
+    /// The socket's count of discarded packets, when it began to discard requests.
+    earlier_drops: Cell<Option<u32>>,
 }
 
 impl Connection {
-    pub(super) fn new(relay: Rc<Relay>, program: TcpStream, port: u16, further: Option<String>) -> Rc<Self> {
-        let counted = || {
-            let mut traffic = relay.traffic.borrow_mut();
-            traffic.connections += 1;
-            Peer::Cut(traffic.turns.open())
-        };
-        let peer = further.map_or_else(counted, Peer::Further);
+    pub(super) fn new(relay: Rc<Relay>, program: TcpStream, port: u16, further: Option<usize>) -> Rc<Self> {
+        let id = relay.traffic.borrow_mut().turns.open(further);
         relay.settler.forget_processes();
         let is_new = *relay.stage.borrow() != Stage::Before;
-        Rc::new(Self { relay, program, port, peer, is_new })
+        Rc::new(Self {
+            relay,
+            program,
+            port,
+            id,
+            is_further: further.is_some(),
+            is_new,
+            unanswered_since: Cell::default(),
+            earlier_drops: Cell::default(),
+        })
     }
 
     pub(super) async fn serve(self: Rc<Self>, address: SocketAddr) {
+        let (relay, stage) = (&self.relay, *self.relay.stage.borrow());
         if self.sends_next() {
-            spawn_local(Rc::clone(&self).catch_request(0));
-        } else if self.relay.is_for(Moment::Send) {
-            self.relay.note(discard_data(&self.program, false));
+            // The socket has its filter from the listener, and may have discarded the request already.
+            self.earlier_drops.set(Some(0));
+            spawn_local(Rc::clone(&self).catch_request());
+        } else if self.is_cut() && matches!(stage, Stage::Deaf | Stage::Begun) {
+            self.discard_requests();
+        } else {
+            relay.note(discard(&self.program, Discard::Nothing));
         }
-        // Only the fault of a service ends. In the other cases, the real server can free its locks at once.
-        let is_final = self.is_cut() && !self.relay.is_for(Moment::Running);
         let outcome = tokio::select! {
             biased;
-            () = self.relay.reaches(Stage::Begun), if is_final => Ok(()),
+            () = self.is_lost() => Ok(()),
             outcome = self.pass(address) => outcome,
         };
-        self.outlast_fault().await;
-        if outcome.is_err() {
-            self.relay.note(set_socket_linger(&self.program, Some(Duration::ZERO)).map_err(Into::into));
+        let resets = match &relay.job.fault {
+            Some(fault) if fault.ends_connection() && self.is_cut() => fault.action == Action::Reset,
+            _ => {
+                self.outlast_fault().await;
+                outcome.is_err()
+            }
+        };
+        if resets {
+            relay.note(set_socket_linger(&self.program, Some(Duration::ZERO)).map_err(Into::into));
+        }
+    }
+
+    /// Waits until a fault has cut this connection for ever. The real server can then free its locks at once.
+    async fn is_lost(&self) {
+        self.relay.reaches(Stage::Begun).await;
+        let job = &self.relay.job;
+        // What the server still sends to a service shows that the connection was in use.
+        if !self.is_cut() || job.is_service && job.scope() != Scope::One {
+            std::future::pending::<()>().await;
         }
     }
 
@@ -87,9 +115,12 @@ impl Connection {
             let bytes = read(&self.program, &mut buffer).await?;
             // The moment `wait` needs the acknowledgement, and so does a request that Nagle's algorithm holds back.
             set_tcp_quickack(&self.program, true)?;
+            if !bytes.is_empty() {
+                self.unanswered_since.set(Some(Instant::now()));
+            }
             self.outlast_fault().await;
-            if let (Peer::Cut(number), [_, ..]) = (&self.peer, bytes) {
-                self.relay.traffic.borrow_mut().turns.sent(*number, bytes);
+            if !bytes.is_empty() {
+                self.relay.traffic.borrow_mut().turns.sent(self.id, bytes);
                 if !self.relay.traffic.borrow().has_answers {
                     self.note_exchange();
                 }
@@ -98,8 +129,9 @@ impl Connection {
             if write(server, bytes).await.is_err() || bytes.is_empty() {
                 return Ok(());
             }
-            if self.waits_now().is_some_and(|(due, now)| now.sent >= due.sent) {
-                self.relay.begin(Some(self.port));
+            let usual = self.due(Moment::Wait).and_then(|fault| fault.turn.as_ref());
+            if usual.is_some_and(|usual| self.turn().sent >= usual.sent) {
+                self.relay.begin(Some(self));
             }
         }
     }
@@ -107,77 +139,133 @@ impl Connection {
     async fn answers(self: &Rc<Self>, server: &TcpStream) -> io::Result<()> {
         let mut buffer = vec![0; CHUNK];
         loop {
-            let bytes = read(server, &mut buffer).await?;
+            let mut bytes = read(server, &mut buffer).await?;
             if bytes.is_empty() {
                 self.outlast_fault().await;
                 return write(&self.program, bytes).await;
             }
-            let is_first = self.turn().is_some_and(|turn| turn.answer == Answer::None);
+            self.unanswered_since.set(Some(Instant::now()));
+            let is_first = !self.is_further && self.turn().answer == Answer::None;
             if is_first {
-                self.relay.settler.before_answer(&self.program).await;
-                // The request was shorter than in the run without a fault, or the server speaks first.
-                if self.waits_now().is_some() {
-                    self.relay.begin(Some(self.port));
+                self.settle().await;
+                // For `wait`, the request was shorter than in the run without a fault, or the server speaks first.
+                if self.due(Moment::Wait).or(self.due(Moment::Done)).is_some() {
+                    self.relay.begin(Some(self));
                 }
             }
-            self.outlast_fault().await;
-            if let Peer::Cut(number) = self.peer {
-                let mut traffic = self.relay.traffic.borrow_mut();
-                traffic.turns.received(
-                    number,
-                    bytes,
-                    !is_first || self.is_established() || self.of_program().is_some(),
-                );
-                traffic.has_answers = true;
+            if let Some(length) = self.until_middle().filter(|length| *length < bytes.len()) {
+                write_all(&self.program, &bytes[..length]).await?;
+                bytes = &bytes[length..];
+                wait_while(self.relay.job.within, || has_unacknowledged(&self.program)).await;
+                self.relay.begin(Some(self));
             }
-            self.note_exchange();
+            self.outlast_fault().await;
+            let is_open = !is_first || self.is_established() || self.of_program().is_some();
+            self.note_answer(bytes, is_open);
             if is_first && self.sends_next() {
-                spawn_local(Rc::clone(self).catch_request(drops(&self.program)?));
-                self.relay.note(discard_data(&self.program, true));
+                self.catch_next_request();
             }
             write(&self.program, bytes).await?;
         }
     }
 
-    /// Begins the fault when the socket has discarded a request. The program's kernel sends that again, and then meets the cut.
-    async fn catch_request(self: Rc<Self>, mut known_drops: u32) {
-        while let Ok(now) = drops(&self.program) {
-            // The kernel also counts the program's keepalive probes as discarded.
-            if now != known_drops && self.of_program().is_none_or(|socket| socket.state != State::Idle) {
-                break;
-            }
-            known_drops = now;
-            sleep(Duration::from_millis(5)).await;
+    async fn settle(&self) {
+        let relay = &self.relay;
+        relay.settler.before_tickets(&self.program, || self.turn().only_ends_handshake()).await;
+        // The places of turns matter only until the fault of a command.
+        if !relay.job.is_service && relay.beginning.get().is_none() {
+            relay.settler.before_answer(&self.program).await;
         }
-        self.relay.begin(Some(self.port));
-        self.relay.reaches(Stage::InForce).await;
-        if self.relay.job.fault.as_ref().is_some_and(|fault| fault.action == Action::Reset) {
-            // The cut resets the answer to this probe. Otherwise the reset would wait for the next retransmission.
-            let _ = probe(&self.program);
-        }
-        self.relay.note(discard_data(&self.program, false));
     }
 
-    fn turn(&self) -> Option<Turn> {
-        let Peer::Cut(number) = self.peer else { return None };
-        Some(self.relay.traffic.borrow().turns.current(number).clone())
+    fn note_answer(&self, bytes: &[u8], is_open: bool) {
+        self.unanswered_since.set(None);
+        self.note_exchange();
+        let mut traffic = self.relay.traffic.borrow_mut();
+        traffic.turns.received(self.id, bytes, is_open, Instant::now());
+        traffic.has_answers |= !self.is_further;
+    }
+
+    /// Acknowledges what has arrived, and no later data.
+    pub(super) fn discard_requests(&self) {
+        if self.earlier_drops.get().is_none() {
+            self.earlier_drops.set(drops(&self.program).ok());
+        }
+        self.relay.note(discard(&self.program, Discard::Data));
+        self.relay.note(set_tcp_quickack(&self.program, true).map_err(Into::into));
+    }
+
+    pub(super) fn has_discarded(&self) -> bool {
+        drops(&self.program).ok() != self.earlier_drops.get()
+    }
+
+    pub(super) fn catch_next_request(self: &Rc<Self>) {
+        if self.earlier_drops.get().is_none() {
+            self.discard_requests();
+            spawn_local(Rc::clone(self).catch_request());
+        }
+    }
+
+    /// Begins the fault when the socket has discarded a request. The program's kernel sends that again, and then meets the cut.
+    async fn catch_request(self: Rc<Self>) {
+        // The connection has ended if only this task has it.
+        while self.relay.beginning.get().is_none() && Rc::strong_count(&self) > 1 {
+            let now = drops(&self.program).ok();
+            // The kernel also counts the program's keepalive probes as discarded.
+            if now != self.earlier_drops.get()
+                && self.of_program().is_none_or(|socket| socket.state != State::Idle)
+            {
+                return self.relay.begin(Some(&self));
+            }
+            self.earlier_drops.set(now);
+            sleep(Duration::from_millis(5)).await;
+        }
+    }
+
+    fn turn(&self) -> Ref<'_, Exchange> {
+        Ref::map(self.relay.traffic.borrow(), |traffic| traffic.turns.current(self.id))
     }
 
     /// Returns whether the fault is to meet the next request.
     fn sends_next(&self) -> bool {
-        self.relay
-            .due(Moment::Send)
-            .zip(self.turn())
-            .is_some_and(|(due, now)| due.place() == (now.connection, now.request + 1))
+        let Some(fault) = self.relay.due(Moment::Send) else { return false };
+        !self.is_further && fault.turn.as_ref().is_none_or(|usual| usual.place == self.turn().place.next())
     }
 
-    /// Returns the turn as it was without a fault, and as it is, if the fault is to come before its answer.
-    fn waits_now(&self) -> Option<(&Turn, Turn)> {
-        self.relay.due(Moment::Wait).zip(self.turn()).filter(|(due, now)| due.place() == now.place())
+    /// Returns the fault, if it is to begin at this moment of the current turn.
+    fn due(&self, moment: Moment) -> Option<&Fault> {
+        let (fault, now) = (self.relay.due(moment)?, self.turn());
+        let fits = match (&fault.turn, fault.aim) {
+            (None, _) => !now.requests().is_empty(),
+            (Some(usual), Aim::Place) => usual.place == now.place,
+            (Some(usual), Aim::Shape) => usual.shape == now.shape(),
+        };
+        (fits && !self.is_further).then_some(fault)
     }
 
-    fn is_cut(&self) -> bool {
-        matches!(self.peer, Peer::Cut(_)) && !(self.relay.job.only_open && self.is_new)
+    /// Returns how many more bytes of the answer pass before the fault.
+    fn until_middle(&self) -> Option<usize> {
+        Some(self.due(Moment::Read)?.turn.as_ref()?.middle?.saturating_sub(self.turn().received()))
+    }
+
+    pub(super) fn is_cut(&self) -> bool {
+        !self.is_further
+            && match self.relay.job.scope() {
+                Scope::All => true,
+                Scope::Open => !self.is_new,
+                Scope::One => {
+                    !self.is_new && self.relay.beginning.get().is_some_and(|it| it.port == Some(self.port))
+                }
+            }
+    }
+
+    pub(super) fn is_unanswered(&self) -> bool {
+        self.unanswered_since.get().is_some() && self.relay.traffic.borrow().has_answers
+    }
+
+    /// Returns whether a request has arrived within this time, and has no answer yet.
+    pub(super) fn was_just_asked(&self, span: Duration) -> bool {
+        has_unread(&self.program) || self.unanswered_since.get().is_some_and(|since| since.elapsed() < span)
     }
 
     async fn outlast_fault(&self) {
@@ -201,18 +289,9 @@ impl Connection {
     fn note_exchange(&self) {
         let mut traffic = self.relay.traffic.borrow_mut();
         let has_begun = self.relay.beginning.get().is_some();
-        match &self.peer {
-            Peer::Further(name) if self.is_new && traffic.moved.is_none() => {
-                traffic.moved = Some((name.clone(), Instant::now()));
-            }
-            Peer::Cut(_)
-                if has_begun
-                    && traffic.recovered.is_none()
-                    && (self.is_new || self.of_program().is_some()) =>
-            {
-                traffic.recovered = Some(Instant::now());
-            }
-            Peer::Further(_) | Peer::Cut(_) => {}
+        let is_first = has_begun && !self.is_further && traffic.recovered.is_none();
+        if is_first && (self.is_new || self.of_program().is_some()) {
+            traffic.recovered = Some(Instant::now());
         }
     }
 }
@@ -223,10 +302,14 @@ async fn read<'b>(from: &TcpStream, buffer: &'b mut [u8]) -> io::Result<&'b [u8]
 }
 
 /// No bytes stand for the end of the stream.
-async fn write(to: &TcpStream, mut bytes: &[u8]) -> io::Result<()> {
+async fn write(to: &TcpStream, bytes: &[u8]) -> io::Result<()> {
     if bytes.is_empty() {
         shutdown(to, Shutdown::Write)?;
     }
+    write_all(to, bytes).await
+}
+
+async fn write_all(to: &TcpStream, mut bytes: &[u8]) -> io::Result<()> {
     while !bytes.is_empty() {
         bytes = &bytes[to.async_io(Interest::WRITABLE, || Ok(rustix::io::write(to, bytes)?)).await?..];
     }

@@ -1,13 +1,14 @@
 //! Stands in for the servers, and passes each connection on to the real one. It also finds the moment of the fault.
 
 mod connection;
+mod moment;
 mod settle;
 
 use std::{
     cell::{Cell, RefCell},
     io,
     net::SocketAddr,
-    rc::Rc,
+    rc::{Rc, Weak},
     time::Instant,
 };
 
@@ -17,10 +18,10 @@ use tokio::{
     task::spawn_local,
 };
 
-use super::{controller::Controller, network, options::discard_data};
+use super::{controller::Controller, network};
 use crate::client::{
     job::{Job, Moment, Trouble},
-    turns::{Turn, Turns},
+    turns::Turns,
 };
 use connection::Connection;
 use settle::Settler;
@@ -29,6 +30,8 @@ use settle::Settler;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stage {
     Before,
+    /// The relay takes no more requests. It still passes on the answers to those that it has.
+    Deaf,
     /// The relay is silent, and the cut is being applied.
     Begun,
     InForce,
@@ -41,17 +44,19 @@ pub(super) struct Beginning {
     pub(super) at: Instant,
     /// The program's port of the connection that reached the moment.
     pub(super) port: Option<u16>,
+    /// The index of the turn whose request the server got, and whose answer is lost.
+    pub(super) lost: Option<usize>,
+    /// The number of turns until then.
+    pub(super) turns: usize,
 }
 
 /// What the relay has seen.
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
     pub(super) turns: Turns,
-    pub(super) connections: usize,
     pub(super) unreachable: Option<String>,
     /// Why the relay itself has failed.
     pub(super) error: Option<io::Error>,
-    pub(super) moved: Option<(String, Instant)>,
     pub(super) recovered: Option<Instant>,
     /// Whether the server has ever sent something.
     has_answers: bool,
@@ -62,14 +67,18 @@ pub(super) struct Relay {
     pub(super) stage: watch::Sender<Stage>,
     pub(super) beginning: Cell<Option<Beginning>>,
     pub(super) traffic: RefCell<Traffic>,
-    /// Each has the name of its further server, or none if it stands for `--to`.
-    listeners: Vec<(TcpListener, Option<String>)>,
+    /// Whether the fault may begin in the next turn that fits. A service first runs for a while.
+    is_armed: Cell<bool>,
+    /// Each has its server's place in `--also`, or none if it stands for `--to`.
+    listeners: Vec<(TcpListener, Option<usize>)>,
+    /// Those to `--to`.
+    connections: RefCell<Vec<Weak<Connection>>>,
     controller: Rc<Controller>,
     pub(super) settler: Settler,
 }
 
 pub(super) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
-    network::add(address.ip())?;
+    network::add(address)?;
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_nodelay(true)?;
     socket.bind(address)?;
@@ -79,14 +88,16 @@ pub(super) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
 impl Relay {
     pub(super) fn start(job: Job, controller: &Rc<Controller>) -> Result<Rc<Self>, Trouble> {
         let mut listeners = Vec::new();
-        for (server, further) in job.also.iter().map(|it| (it, Some(&it.name))).chain([(&job.to, None)]) {
+        for (server, further) in job.also.iter().zip((0..).map(Some)).chain([(&job.to, None)]) {
             for address in &server.addresses {
                 let listener =
                     listen(*address).map_err(Trouble::cannot(&format!("stand in for {address}")))?;
-                listeners.push((listener, further.cloned()));
+                listeners.push((listener, further));
             }
         }
         let relay = Rc::new(Self {
+            is_armed: Cell::new(!job.is_service),
+            connections: RefCell::default(),
             job,
             stage: watch::Sender::new(Stage::Before),
             beginning: Cell::default(),
@@ -103,26 +114,32 @@ impl Relay {
         Ok(relay)
     }
 
-    /// Lets the fault begin, unless it has begun.
-    pub(super) fn begin(&self, port: Option<u16>) {
-        if self.beginning.get().is_none() {
-            self.beginning.set(Some(Beginning { at: Instant::now(), port }));
-            self.stage.send_replace(Stage::Begun);
-        }
-    }
-
     pub(super) fn is_for(&self, moment: Moment) -> bool {
         self.job.fault.as_ref().is_some_and(|fault| fault.moment == moment)
     }
 
-    /// Returns the turn in which the fault has yet to begin at this moment.
-    fn due(&self, moment: Moment) -> Option<&Turn> {
-        self.job
-            .fault
-            .as_ref()?
-            .turn
-            .as_ref()
-            .filter(|_| self.is_for(moment) && self.beginning.get().is_none())
+    /// Returns the program's ports of the connections that the fault cuts.
+    pub(super) fn cut_ports(&self) -> Vec<u16> {
+        self.cut_connections().iter().map(|connection| connection.port).collect()
+    }
+
+    /// Returns those of them on which the program lacks something from the server.
+    pub(super) fn unanswered_ports(&self) -> Vec<u16> {
+        let connections = self.cut_connections();
+        connections
+            .iter()
+            .filter(|connection| connection.is_unanswered())
+            .map(|connection| connection.port)
+            .collect()
+    }
+
+    fn cut_connections(&self) -> Vec<Rc<Connection>> {
+        self.connections
+            .borrow()
+            .iter()
+            .filter_map(Weak::upgrade)
+            .filter(|connection| connection.is_cut())
+            .collect()
     }
 
     async fn reaches(&self, stage: Stage) {
@@ -140,19 +157,14 @@ impl Relay {
         let (listener, further) = &self.listeners[place];
         loop {
             let (program, from) = listener.accept().await?;
-            let connection = Connection::new(Rc::clone(self), program, from.port(), further.clone());
-            self.prepare_for(self.traffic.borrow().connections)?;
+            let connection = Connection::new(Rc::clone(self), program, from.port(), *further);
+            if further.is_none() {
+                let mut connections = self.connections.borrow_mut();
+                connections.retain(|known| known.strong_count() > 0);
+                connections.push(Rc::downgrade(&connection));
+            }
+            self.prepare_for(self.traffic.borrow().turns.connections)?;
             spawn_local(connection.serve(listener.local_addr()?));
         }
-    }
-
-    /// A first request can arrive before its connection is accepted, so the listener has to discard it. A program that opens several
-    /// connections at once is too quick for that. Then the listener discards from the start, which delays the earlier requests.
-    fn prepare_for(&self, next: usize) -> io::Result<()> {
-        let Some(turn) = self.due(Moment::Send).filter(|turn| turn.request == 1) else { return Ok(()) };
-        let is_repeated = self.job.fault.as_ref().is_some_and(|fault| fault.is_repeated);
-        let discards = next == turn.connection || is_repeated && next < turn.connection;
-        let mut own = self.listeners.iter().filter(|(_, further)| further.is_none());
-        own.try_for_each(|(listener, _)| discard_data(listener, discards))
     }
 }

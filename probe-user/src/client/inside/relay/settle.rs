@@ -13,15 +13,21 @@ use tokio::{net::TcpStream, time::sleep};
 use crate::client::inside::program;
 use netsplit_host::is_runnable;
 
-/// The limits for one wait, and for all of a run. Some programs never sleep.
-const LONGEST: Duration = Duration::from_millis(200);
-const IN_ALL: Duration = Duration::from_millis(1500);
+/// The limit for one wait. Some programs never sleep, and their timeouts run meanwhile.
+const LONGEST: Duration = Duration::from_millis(40);
+
+/// In the long run, answers wait for at most one part in this many of the time.
+const SHARE: u32 = 10;
+
+/// The limit for what is probably a session ticket. Few programs wait for that.
+const FOR_TICKETS: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub(in crate::client::inside) struct Settler {
     /// Empty if they have to be listed again.
     processes: RefCell<Vec<u32>>,
-    spent: Cell<Duration>,
+    /// When the earlier waits no longer shorten the next one.
+    rested: Cell<Option<Instant>>,
 }
 
 impl Settler {
@@ -32,22 +38,21 @@ impl Settler {
 
     /// Waits until all threads of the program sleep, and the relay has read all from this socket.
     pub(super) async fn before_answer(&self, socket: &TcpStream) {
-        let (began, limit) = (Instant::now(), LONGEST.min(IN_ALL.saturating_sub(self.spent.get())));
-        self.wait(limit, || ioctl_fionread(socket).is_ok_and(|unread| unread > 0)).await;
-        self.spent.update(|spent| spent + began.elapsed());
+        let began = Instant::now();
+        let rested = self.rested.get().map_or(began, |rested| rested.max(began));
+        let limit = LONGEST.saturating_sub((rested - began) / SHARE);
+        wait_while(limit, || self.runs() || has_unread(socket)).await;
+        self.rested.set(Some(rested + began.elapsed().min(LONGEST) * SHARE));
+    }
+
+    /// Does the same, but only while the first request after a handshake is missing.
+    pub(super) async fn before_tickets(&self, socket: &TcpStream, lacks_request: impl Fn() -> bool) {
+        wait_while(FOR_TICKETS, || lacks_request() && (self.runs() || has_unread(socket))).await;
     }
 
     /// Waits until all threads of the program sleep. If it has closed its socket by then, it did not wait for an answer.
     pub(in crate::client::inside) async fn before_cut(&self) {
-        self.wait(LONGEST, || false).await;
-    }
-
-    async fn wait(&self, limit: Duration, is_pending: impl Fn() -> bool) {
-        let began = Instant::now();
-        // One look can miss a thread that wakes another.
-        while began.elapsed() < limit && ((0..2).any(|_| self.runs()) || is_pending()) {
-            sleep(Duration::from_millis(1)).await;
-        }
+        wait_while(LONGEST, || self.runs()).await;
     }
 
     fn runs(&self) -> bool {
@@ -55,6 +60,18 @@ impl Settler {
         if processes.is_empty() {
             *processes = program::processes();
         }
-        processes.iter().copied().any(is_runnable)
+        // One look can miss a thread that wakes another.
+        (0..2).any(|_| processes.iter().copied().any(is_runnable))
+    }
+}
+
+pub(super) fn has_unread(socket: &TcpStream) -> bool {
+    ioctl_fionread(socket).is_ok_and(|unread| unread > 0)
+}
+
+pub(super) async fn wait_while(limit: Duration, condition: impl Fn() -> bool) {
+    let began = Instant::now();
+    while began.elapsed() < limit && condition() {
+        sleep(Duration::from_millis(1)).await;
     }
 }

@@ -74,13 +74,46 @@ pub(super) fn of_cut(cut: &CutResult) -> String {
         return if cut.runs.is_empty() { "not tried" } else { "unknown" }.to_owned();
     };
     let (words, mut decided) = (of_outcome(worst), cut.runs.iter().filter_map(MapTrial::decided));
-    match decided.find(|other| other.harm != worst.harm) {
-        Some(other) if other.harm.first() == worst.harm.first() => format!("{words} (runs differ)"),
+    match decided.find(|other| differ(other, worst)) {
+        Some(other) if !other.harm.is_empty() && other.harm.first() == worst.harm.first() => {
+            format!("{words} (runs differ)")
+        }
         Some(other) => format!("{words} (runs differ: once {})", of_outcome(other)),
         None if !worst.harm.is_empty() && cut.runs.iter().filter_map(MapTrial::decided).count() == 1 => {
             format!("{words} (not repeated)")
         }
         None => words,
+    }
+}
+
+fn differ(one: &Outcome, other: &Outcome) -> bool {
+    one.harm != other.harm || one.harm.is_empty() && one.has_failover != other.has_failover
+}
+
+/// All that a cell says, except its figures.
+#[derive(PartialEq)]
+struct Gist<'c> {
+    harm: Option<&'c [MapHarm]>,
+    grade: Grade,
+    /// Whether writes paused, reads were old, and the cut was idle. Only a cut without harm and failover has them.
+    traces: Option<[bool; 3]>,
+    a_place_waits: bool,
+    runs_differ: bool,
+    is_tried: bool,
+}
+
+fn gist(cut: &CutResult) -> Gist<'_> {
+    let worst = cut.worst_run().map(|(_, outcome)| outcome);
+    let survived = worst.filter(|outcome| outcome.harm.is_empty());
+    let calm = survived.filter(|outcome| !outcome.has_failover);
+    let mut decided = cut.runs.iter().filter_map(MapTrial::decided);
+    Gist {
+        harm: cut.harm.as_deref(),
+        grade: Grade::of(cut),
+        traces: calm.map(|outcome| [has_pause(outcome), old_reads(outcome).is_some(), outcome.is_idle]),
+        a_place_waits: survived.and_then(waiting_place).is_some(),
+        runs_differ: worst.is_some_and(|worst| decided.any(|other| differ(other, worst))),
+        is_tried: !cut.runs.is_empty(),
     }
 }
 
@@ -213,15 +246,8 @@ pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
 /// cuts agree.
 pub(super) fn by_result<'c>(cuts: &[&'c CutResult]) -> Vec<(String, &'c CutResult)> {
     let mut groups: Vec<Vec<&CutResult>> = Vec::new();
-    let result = |cut: &CutResult| {
-        let survived = cut.worst_run().map(|(_, outcome)| outcome).filter(|it| it.harm.is_empty());
-        let calm = survived.filter(|outcome| !outcome.has_failover);
-        let a_place_waits = survived.and_then(waiting_place).is_some();
-        let traces = calm.map(|outcome| (has_pause(outcome), old_reads(outcome).is_some(), outcome.is_idle));
-        (cut.harm.clone(), Grade::of(cut), traces, a_place_waits, cut.runs_differ, cut.runs.is_empty())
-    };
     for cut in cuts {
-        match groups.iter_mut().find(|group| result(group[0]) == result(cut)) {
+        match groups.iter_mut().find(|group| gist(group[0]) == gist(cut)) {
             Some(group) => group.push(cut),
             None => groups.push(vec![cut]),
         }

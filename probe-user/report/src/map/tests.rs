@@ -3,7 +3,7 @@
 use super::{cell, html::html, listing, terminal, text::markdown, write};
 use crate::Paint;
 use netsplit_judge::{
-    map::{MapJournalEntry, MapResult},
+    map::{CutResult, MapJournalEntry, MapResult},
     scenario::Scenario,
 };
 
@@ -53,6 +53,16 @@ fn a_cell_says_that_its_runs_differ() {
     (first.harm, first.has_failover) = (Vec::new(), true);
     let text = terminal(&MapResult::of("map", &entries), Paint::Plain, 200);
     assert!(text.contains("NO RECOVERY (runs differ: once failover, "), "{text}");
+}
+
+#[test]
+fn a_survived_cell_names_a_failover_that_only_one_run_had() {
+    let mut cut = map().cuts.into_iter().find(CutResult::is_survived).unwrap();
+    let mut other = cut.worst_run().unwrap().0.clone();
+    other.outcome.as_mut().unwrap().has_failover ^= true;
+    cut.runs.insert(0, other);
+    let words = cell::of_cut(&cut);
+    assert!(words.contains("failover") && words.contains("runs differ: once"), "{words}");
 }
 
 #[test]

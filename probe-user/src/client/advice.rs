@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 use super::{
     case::{Case, Failure},
     give_up::{Details, State},
-    job::{Action, Job, Moment},
+    job::{Action, Activity, Job, Moment},
     table::span,
 };
 
@@ -39,9 +39,7 @@ pub(super) fn for_failure(failure: Failure, case: &Case, job: &Job) -> Advice {
     plain(match failure {
         Failure::Waits => return for_wait(case, job),
         Failure::Died => "The service ended. Catch the error, and connect again.",
-        Failure::NoRecovery => {
-            "It gave up its connection, and did not come back in time. Connect again after an error, with short pauses."
-        }
+        Failure::NoRecovery => return for_missing_recovery(case),
         Failure::NoFailover if case.action == Action::Drop => {
             "It moves to its next host only if the first one refuses. Give each host its own time, and move on when that is over."
         }
@@ -52,6 +50,22 @@ pub(super) fn for_failure(failure: Failure, case: &Case, job: &Job) -> Advice {
             "Do not retry a request that may have arrived, or give it a key by which the server knows a copy."
         }
     })
+}
+
+fn for_missing_recovery(case: &Case) -> Advice {
+    let is_back = case.recovered_after_s.is_some() || case.moved.is_some();
+    match &case.under_fault.missing {
+        Some(Activity::Push) if is_back => plain(
+            "The server sent it data all the time before the fault, and now only answers. Subscribe again on each new connection.",
+        ),
+        Some(Activity::Request(words)) if is_back => plain(&format!(
+            "It sent «{words}» all the time before the fault, and no more after it. Keep each worker alive after an error. \
+             If that request belongs to its start, raise `--after`."
+        )),
+        _ => plain(
+            "It gave up its connection, and did not come back in time. Connect again after an error, with short pauses.",
+        ),
+    }
 }
 
 fn for_wait(case: &Case, job: &Job) -> Advice {
@@ -92,7 +106,7 @@ fn for_wait(case: &Case, job: &Job) -> Advice {
             "It reported a timeout, but kept its connection. Close that after a timeout, or when a ping gets no answer.".to_owned()
         }
         State::Retransmitting | State::Other => of_unacknowledged_data(details),
-        State::Idle if case.moment == Moment::Read => of_silence(details, "a timeout that lasts to the end of the answer"),
+        State::Idle if matches!(case.moment, Moment::Head | Moment::Read) => of_silence(details, "a timeout that lasts to the end of the answer"),
         State::Idle if job.is_service && under.stuck == 0 => {
             return plain(&format!("It sent nothing during the fault. {}", of_silence(details, "a ping with a timeout")));
         }

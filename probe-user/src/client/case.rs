@@ -85,7 +85,7 @@ pub(super) enum Failure {
     Waits,
     /// The service ended.
     Died,
-    /// The service did not exchange data again.
+    /// The service did not exchange data again, or not all that it had exchanged steadily before.
     NoRecovery,
     /// The program moved to a server of `--also` under another action, and not under this one.
     NoFailover,
@@ -142,7 +142,7 @@ fn doubt(moment: Moment, job: &Job, seen: &Seen, works_again: bool) -> Option<Do
 
 impl Case {
     pub(super) fn judge(planned: &Planned, job: &Job, baseline: &Seen, seen: Seen, runs: usize) -> Self {
-        let (fault, moved) = (&planned.fault, failover::find(planned.fault.moment, job, baseline, &seen));
+        let (fault, moved) = (&planned.fault, failover::find(&planned.fault, job, baseline, &seen));
         let recovered_after = seen.under_fault.as_ref().and_then(|under| under.recovered_after);
         let doubt = doubt(fault.moment, job, &seen, moved.is_some() || recovered_after.is_some());
         let mut under = seen.under_fault.unwrap_or_default();
@@ -201,7 +201,9 @@ impl Case {
         match self.outcome {
             Outcome::Waiting => Some(Failure::Waits),
             Outcome::Ended if job.is_service && has_died => Some(Failure::Died),
-            Outcome::Ended if job.is_service && !works_again => Some(Failure::NoRecovery),
+            Outcome::Ended if job.is_service && (!works_again || self.under_fault.missing.is_some()) => {
+                Some(Failure::NoRecovery)
+            }
             Outcome::Ended if job.at_most_once && self.evidence() == Some(Evidence::Same) => {
                 Some(Failure::SentAgain)
             }

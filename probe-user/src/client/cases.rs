@@ -15,7 +15,7 @@ const MOST_TURNS_OF_SERVICE: usize = 6;
 const REPEATS: usize = 2;
 
 /// The cases that the user wants.
-#[derive(Debug, Default, clap::Args)]
+#[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Cases")]
 pub(crate) struct Choice {
     /// Only these moments, and no further cases [default: all]
@@ -24,7 +24,7 @@ pub(crate) struct Choice {
     /// Only these actions [default: all]
     #[arg(long, value_enum, value_delimiter = ',')]
     action: Vec<Action>,
-    /// Cut in every turn from the start, however many there are. A turn is a request with its answer, and takes up to ten cases
+    /// Cut in every turn from the start, however many there are. A turn is a request with its answer, and takes up to twelve cases
     #[arg(long, conflicts_with_all = ["after", "turn"])]
     every_turn: bool,
     /// Cut only in this turn, counted from 1 [default: first the last whose answer the program waits for]
@@ -37,8 +37,8 @@ pub(crate) struct Plan {
     pub(crate) first: Vec<Planned>,
     /// These run if the first ones pass.
     pub(crate) further: Vec<Planned>,
-    /// Whether the command has more shapes of requests than the further cases cut.
-    pub(super) lacks_shapes: bool,
+    /// Whether the command has more kinds of requests than the further cases cut.
+    pub(super) has_too_many_turns: bool,
 }
 
 /// A fault, with the number of its turn.
@@ -74,11 +74,11 @@ impl Choice {
             rows.into_iter().flat_map(|row| self.cases(row, is_further, job, baseline)).collect()
         };
         let is_limited = self.moment.is_empty() && self.turn.is_none() && !self.every_turn && !job.is_service;
-        let lacks_shapes =
-            is_limited && turns.iter().map(|turn| &turn.shape).collect::<HashSet<_>>().len() > MOST_TURNS;
-        let plan = Plan { first: cases(first, false), further: cases(further, true), lacks_shapes };
+        let has_too_many_turns =
+            is_limited && turns.iter().map(|turn| turn.outline).collect::<HashSet<_>>().len() > MOST_TURNS;
+        let plan = Plan { first: cases(first, false), further: cases(further, true), has_too_many_turns };
         if plan.first.is_empty() {
-            return Err("the command has none of these moments: `send` needs a request, `wait` an answer, and `read` a long answer; \
+            return Err("the command has none of these moments: `send` needs a request, `wait` an answer, and `head` and `read` a long answer; \
                 `--only-open` has no `connect`; `--action close` needs `--moment done`, which has no `reject`"
                 .to_owned());
         }
@@ -118,10 +118,14 @@ impl Choice {
             None => sample(turns),
         };
         let mut rows = Vec::new();
-        for moment in [Moment::Wait, Moment::Read, Moment::Send, Moment::Done] {
+        if !job.is_service && !job.only_open {
+            rows.extend(rows_with(Moment::Connect, indices.iter().copied(), turns));
+        }
+        for moment in [Moment::Wait, Moment::Head, Moment::Read, Moment::Send, Moment::Done] {
             // The relay cannot read a request that it discards. So in a service it takes whichever comes next.
-            let takes_any =
-                job.is_service && (moment == Moment::Send || indices.is_empty() && moment != Moment::Read);
+            let takes_any = job.is_service
+                && (moment == Moment::Send
+                    || indices.is_empty() && matches!(moment, Moment::Wait | Moment::Done));
             if !takes_any {
                 rows.extend(rows_with(moment, indices.iter().copied(), turns));
             } else if last_with(turns, moment).is_some() {
@@ -135,6 +139,8 @@ impl Choice {
         let Row { moment, turn: index } = row;
         let actions: &[Action] = match moment {
             Moment::Done => &[Action::Drop, Action::Close, Action::Reset],
+            // The relay finds a later connection by discarding its SYN, so a refusal would come late.
+            Moment::Connect if is_further => &[Action::Drop],
             // On an open connection, reject is like drop. The moment `done` has a reset in each turn.
             _ if is_further && self.action.is_empty() => &[Action::Drop],
             _ => &[Action::Drop, Action::Reject, Action::Reset],
@@ -144,9 +150,21 @@ impl Choice {
         let is_unique = turn.is_some_and(|turn| turn.copies.similar == 1);
         let follows_request = baseline.connections > 1 && is_unique && moment != Moment::Send;
         let aim = if job.is_service || follows_request { Aim::Shape } else { Aim::Place };
+        let similar = baseline
+            .turns
+            .iter()
+            .filter(|other| !job.is_service && turn.is_some_and(|turn| turn.shape == other.shape));
+        let known: Vec<_> = similar.map(|turn| turn.digest).collect();
         let chosen = actions.iter().filter(|action| self.action.is_empty() || self.action.contains(action));
         let case = |&action| Planned {
-            fault: Fault { moment, action, turn: turn.cloned(), aim, is_repeated: false },
+            fault: Fault {
+                moment,
+                action,
+                turn: turn.cloned(),
+                aim,
+                known: known.clone(),
+                is_repeated: false,
+            },
             turn: index.map(|index| index + 1),
             is_further,
             repeats: if turn.is_some() && !job.is_service { REPEATS } else { 0 },
@@ -176,10 +194,10 @@ pub(super) fn recurring(turns: &[Turn]) -> impl Iterator<Item = usize> {
     whole.rev().filter(move |index| turns[*index].copies.similar > 1 && shapes.insert(&turns[*index].shape))
 }
 
-/// Returns the first turn of each shape, and then those nearest to the two ends of the run.
+/// Returns the first turn of each outline, and then those nearest to the two ends of the run.
 fn sample(turns: &[Turn]) -> Vec<usize> {
-    let mut shapes = HashSet::new();
-    let is_known: Vec<_> = turns.iter().map(|turn| !shapes.insert(&turn.shape)).collect();
+    let mut outlines = HashSet::new();
+    let is_known: Vec<_> = turns.iter().map(|turn| !outlines.insert(turn.outline)).collect();
     let mut indices: Vec<_> = (0..turns.len()).collect();
     indices.sort_by_key(|&index| (is_known[index], index.min(turns.len() - 1 - index)));
     indices.truncate(MOST_TURNS);
@@ -209,20 +227,28 @@ impl Planned {
             turn: Some(turn.unwrap_or(meant).clone()),
             aim: Aim::Place,
             is_repeated: true,
-            ..self.fault
+            ..self.fault.clone()
         })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Instant;
+
     use super::*;
+    use crate::client::turns::Turns;
 
     #[test]
     fn a_rare_request_in_a_long_run_is_cut() {
-        let turn =
-            |index| Turn { shape: if index == 500 { "rare" } else { "usual" }.to_owned(), ..Turn::default() };
-        let chosen = sample(&(0..1000).map(turn).collect::<Vec<_>>());
+        let mut turns = Turns::default();
+        turns.open(None);
+        for id in 0..1000 {
+            let table = if id == 500 { "rare" } else { "usual" };
+            turns.sent(0, format!("select count(*) from {table} where id = {id}").as_bytes());
+            turns.received(0, b"1", true, Instant::now());
+        }
+        let chosen = sample(&turns.to_cut());
         assert_eq!(chosen.len(), MOST_TURNS);
         assert!([0, 500, 999].iter().all(|index| chosen.contains(index)), "{chosen:?}");
     }

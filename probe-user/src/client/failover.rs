@@ -8,7 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    job::{Job, Moment, Seen},
+    job::{Fault, Job, Moment, Seen},
     request::{ENCRYPTED, Request},
     turns::Exchange,
 };
@@ -44,24 +44,35 @@ pub(super) struct Move {
 }
 
 /// Returns the first further server that answered, only since the fault, what the program otherwise asks of `--to`.
-pub(super) fn find(moment: Moment, job: &Job, baseline: &Seen, seen: &Seen) -> Option<Move> {
+pub(super) fn find(fault: &Fault, job: &Job, baseline: &Seen, seen: &Seen) -> Option<Move> {
     let under_fault = seen.under_fault.as_ref()?;
     // A program can have moved on before netsplit sees the first hit of that cut.
-    let began = if moment == Moment::Connect { Duration::ZERO } else { under_fault.began };
+    let began = if fault.is_there_from_the_start() { Duration::ZERO } else { under_fault.began };
     if seen.exit_code.is_some_and(|code| code != 0) {
         return None;
     }
     let has = |run: &Seen, further, family: &str| {
         run.work.iter().any(|work| work.further == further && work.family == family)
     };
+    let lost = fault.turn.as_ref().and_then(|turn| turn.family.as_ref());
+    let stays_reachable = job.only_open || fault.moment == Moment::Done;
     let moves = seen.work.iter().filter_map(|work| {
         let server = &job.also[work.further?];
         let is_new = work.first >= began && !has(baseline, work.further, &work.family);
-        let is_same_service = has(baseline, None, &work.family) || has(seen, None, &work.family);
+        let is_same_service = match lost {
+            Some(family) => work.family == *family,
+            None => has(baseline, None, &work.family) || has(seen, None, &work.family),
+        };
+        // The answer can be a redirect to the first server.
+        let came_back = stays_reachable
+            && seen
+                .work
+                .iter()
+                .any(|own| own.further.is_none() && own.family == work.family && own.last > work.last);
         let is_encrypted = work.family == ENCRYPTED;
         // Under TLS, a report of the error looks like any other request. But it does not go on.
         let can_be_report = is_encrypted && job.is_service && work.last < work.first + job.within / 2;
-        (is_new && is_same_service && !can_be_report).then(|| Move {
+        (is_new && is_same_service && !came_back && !can_be_report).then(|| Move {
             server: server.name.clone(),
             at: work.first,
             is_encrypted,

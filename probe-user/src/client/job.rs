@@ -57,11 +57,17 @@ pub(crate) struct Fault {
     /// The turn, as it was without a fault. Without one, a service is cut in its next turn.
     pub(super) turn: Option<Turn>,
     pub(super) aim: Aim,
+    /// The digests of the requests of that shape in the run without a fault.
+    pub(super) known: Vec<u64>,
     /// Whether an earlier run has missed the moment.
     pub(super) is_repeated: bool,
 }
 
 impl Fault {
+    pub(super) fn is_there_from_the_start(&self) -> bool {
+        self.moment == Moment::Connect && self.turn.is_none()
+    }
+
     /// Returns whether the relay ends the connection, so that no packet has to be cut.
     pub(super) fn ends_connection(&self) -> bool {
         self.moment == Moment::Done && self.action != Action::Drop
@@ -85,6 +91,8 @@ pub(crate) enum Moment {
     Send,
     /// After the request was acknowledged, and before its answer.
     Wait,
+    /// After the head of a long answer, and before its body.
+    Head,
     /// In the middle of a long answer.
     Read,
     /// When the server has done the work. Its answer is lost with this one connection, and others work.
@@ -95,7 +103,7 @@ pub(crate) enum Moment {
 }
 
 impl Moment {
-    pub(super) const IN_A_TURN: [Self; 4] = [Self::Send, Self::Wait, Self::Read, Self::Done];
+    pub(super) const IN_A_TURN: [Self; 5] = [Self::Send, Self::Wait, Self::Head, Self::Read, Self::Done];
 }
 
 /// What happens to the program's packets.
@@ -187,6 +195,16 @@ pub(super) struct UnderFault {
     pub(super) repeat: Option<Repeat>,
     /// The time from the end of the fault to the next exchange of data.
     pub(super) recovered_after: Option<Duration>,
+    /// What a service did all the time before the fault, and no more after it.
+    pub(super) missing: Option<Activity>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Activity {
+    /// A server answers requests with these first words.
+    Request(String),
+    /// A server sends more without a new request, as to a subscriber.
+    Push,
 }
 
 /// Why a run has no result.

@@ -88,6 +88,9 @@ impl Tried {
                 further().filter(passed).count()
             ),
         }];
+        if self.missed > 0 {
+            lines.push(format!("Further cases whose turn did not come again: {}.", self.missed));
+        }
         let untried = self.all_untried();
         if !untried.is_empty() {
             lines.push("Not tried:".to_owned());
@@ -97,10 +100,11 @@ impl Tried {
             lines.push("Unknown: some kinds of its requests were never cut. Add `--every-turn`, or test a shorter command.".to_owned());
         }
         if self.cases.iter().any(|case| case.evidence() == Some(Evidence::Unknown)) {
-            let why = if self.is_service { "its requests look alike" } else { "TLS hides its requests" };
-            lines.push(format!(
-                "It sent more after a lost answer. Whether a request arrived twice there is unknown: {why}."
-            ));
+            lines.push("It sent more after a lost answer. netsplit cannot tell whether that was a retry: the requests look alike, or TLS hides them.".to_owned());
+        }
+        if self.at_most_once && !self.has_failed() && self.cases.iter().any(|case| case.sent_again.is_some())
+        {
+            lines.push("Unknown: a request may have arrived twice, which `--at-most-once` forbids. Look at the server.".to_owned());
         }
         let idle = self.cases.iter().filter(passed).map(|case| case.under_fault.idle).max().unwrap_or(0);
         if self.is_service && idle > 0 {
@@ -118,8 +122,10 @@ impl Tried {
         actions.retain(|action| self.cases.iter().all(|case| case.action != *action));
         if !actions.is_empty() {
             lines.push(in_a_row(actions.into_iter().map(Action::name), "and"));
-        } else if let Some(last) =
-            self.cases.iter().rfind(|case| case.is_further && case.moment != Moment::Done)
+        } else if let Some(last) = self
+            .cases
+            .iter()
+            .rfind(|case| case.is_further && !matches!(case.moment, Moment::Connect | Moment::Done))
             && last.action == Action::Drop
         {
             lines.push(
@@ -141,6 +147,7 @@ impl Tried {
         let words = words_for(*moment);
         let (words, option) = match (moment, turns.len()) {
             (Moment::Done, 0) => ("whether a retry reaches the server".to_owned(), "--moment done"),
+            (Moment::Head, 0) => (words.to_owned(), "--moment head"),
             (Moment::Read, 0) => (words.to_owned(), "--moment read"),
             (_, 0) => return words.to_owned(),
             (_, 1) => (format!("{words} in turn {}", turns[0]), "--every-turn"),

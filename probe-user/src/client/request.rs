@@ -1,9 +1,14 @@
 //! Names and compares requests by their first words. That works for most protocols, also for binary ones.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
+
 use super::tls;
 use netsplit_model::visible::in_short;
 
 const LONGEST_NAME: usize = 60;
+
+/// A longer word with a digit can be a secret.
+const LONGEST_ID: usize = 15;
 
 /// The first words of logins. Each new connection repeats its login, and that can hold a password.
 const LOGINS: [&str; 13] = [
@@ -54,7 +59,7 @@ impl<'b> Request<'b> {
         }
         match self.words().join(" ") {
             words if words.is_empty() => format!("a request of {} bytes", self.0.len()),
-            words => format!("«{}»", in_short(&words, LONGEST_NAME)),
+            words => format!("«{}»", in_short(&without_tokens(&words), LONGEST_NAME)),
         }
     }
 
@@ -72,6 +77,34 @@ impl<'b> Request<'b> {
         let mut names = self.names();
         names.truncate(if self.line_of_http().is_some() { 3 } else { 1 });
         if names.is_empty() { self.name() } else { names.join(" ") }
+    }
+
+    /// Returns a number that is the same for a request and its copy. A retry by HTTP often has other headers.
+    pub(super) fn digest(self) -> u64 {
+        hash(self.content())
+    }
+
+    /// Returns a number that is the same for requests which differ only in numbers and ids.
+    pub(super) fn outline(self) -> u64 {
+        if self.names().is_empty() {
+            return hash(self.name());
+        }
+        hash(
+            self.content()
+                .into_iter()
+                .flat_map(texts)
+                .filter(|text| has_word(text))
+                .flat_map(names_in)
+                .collect::<Vec<_>>(),
+        )
+    }
+
+    /// Returns its parts without the headers of HTTP and PostgreSQL. In the latter, the length can look like a letter.
+    fn content(self) -> Vec<&'b [u8]> {
+        match (self.line_of_http().zip(end_of_headers(self.0)), self.0) {
+            (Some((line, end)), all) => vec![line.as_bytes(), &all[end..]],
+            (None, [b'A'..=b'Z', 0, 0, _, _, body @ ..] | body) => vec![body],
+        }
     }
 
     fn is_login(self) -> bool {
@@ -93,10 +126,8 @@ impl<'b> Request<'b> {
     }
 
     /// Returns the parts of its words that are no numbers or ids.
-    fn names(self) -> Vec<&'b str> {
-        let parts =
-            self.words().into_iter().flat_map(|word| word.split(|it: char| !it.is_ascii_alphanumeric()));
-        parts.filter(|part| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphabetic())).collect()
+    pub(super) fn names(self) -> Vec<&'b str> {
+        self.words().into_iter().flat_map(names_in).collect()
     }
 
     /// Returns so few words that values rarely are among them.
@@ -107,24 +138,54 @@ impl<'b> Request<'b> {
         if let Some(line) = self.line_of_http() {
             return line.split([' ', '?']).take(2).collect();
         }
-        // In PostgreSQL's header, the length can look like a letter.
-        let body = match self.0 {
-            [b'A'..=b'Z', 0, 0, _, _, body @ ..] | body => body,
-        };
-        let texts = body.split(|byte| !(b' '..=b'~').contains(byte)).flat_map(str::from_utf8);
+        let texts = self.content().into_iter().flat_map(texts);
         if is_redis(self.0) {
             return texts.filter(|line| !line.is_empty() && !line.starts_with(['*', '$'])).take(2).collect();
         }
-        let has_word =
-            |text: &&str| text.as_bytes().windows(3).any(|it| it.iter().all(u8::is_ascii_alphabetic));
-        let words = texts.filter(has_word).flat_map(|text| text.split([' ', ',', '(']));
-        words.filter(|word| !word.is_empty()).take(3).collect()
+        let words = texts
+            .filter(|text| has_word(text))
+            .flat_map(|text| text.split([' ', ',']))
+            .filter(|word| !word.is_empty());
+        words.take_while(|word| !word.contains('\'')).take(3).collect()
     }
 
     fn line_of_http(self) -> Option<&'b str> {
         let line = str::from_utf8(self.0.split(|byte| *byte == b'\r').next()?).ok()?;
         line.contains(" HTTP/1.").then_some(line)
     }
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+fn texts(bytes: &[u8]) -> impl Iterator<Item = &str> {
+    bytes.split(|byte| !(b' '..=b'~').contains(byte)).flat_map(str::from_utf8)
+}
+
+fn has_word(text: &str) -> bool {
+    text.as_bytes().windows(3).any(|letters| letters.iter().all(u8::is_ascii_alphabetic))
+}
+
+fn has_digit(text: &str) -> bool {
+    text.bytes().any(|byte| byte.is_ascii_digit())
+}
+
+fn names_in(text: &str) -> impl Iterator<Item = &str> {
+    let parts = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-');
+    parts.filter(|part| !part.is_empty() && !has_digit(part))
+}
+
+fn without_tokens(text: &str) -> String {
+    let tokens = text.split([' ', '/']).filter(|part| part.len() > LONGEST_ID && has_digit(part));
+    tokens.fold(text.to_owned(), |text, token| text.replace(token, "…"))
+}
+
+/// Returns the length of the head of a message of HTTP/1.
+pub(super) fn end_of_headers(bytes: &[u8]) -> Option<usize> {
+    bytes.windows(4).position(|four| four == b"\r\n\r\n").map(|start| start + 4)
 }
 
 fn is_redis(bytes: &[u8]) -> bool {
@@ -165,13 +226,14 @@ mod tests {
 
     #[test]
     fn a_name_has_the_first_words_and_no_login() {
-        let rows: [(&[u8], &str); 11] = [
+        let rows: [(&[u8], &str); 12] = [
+            (b"GET /bot123:SEKRETtoken/send HTTP/1.1\r\n\r\n", "«GET /…/send»"),
             (b"POST /pay?token=secret HTTP/1.1\r\nAuthorization: secret\r\n\r\n", "«POST /pay»"),
             (
                 b"*2\r\n$4\r\nAUTH\r\n$6\r\nsecret\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$6\r\nsecret\r\n",
                 "«SET k»",
             ),
-            (b"Q\0\0\0ainsert into t(a) values ('secret')\0", "«insert into t»"),
+            (b"Q\0\0\0ainsert into t(a) values ('secret')\0", "«insert into t(a)»"),
             (b"\x09\0\0\0\x03select 1", "«select 1»"),
             (b"\0\0\x01\x01\x04\0\0\0\x01\x83\0\0\x03\0\x01\0\0\0\x01pay", "«pay»"),
             (b"\x01\x02", "a request of 2 bytes"),

@@ -41,6 +41,9 @@ pub(crate) struct Tried {
     pub(super) wanted: Wanted,
     #[serde(skip)]
     pub(super) has_long_answer: bool,
+    /// The number of further cases whose turn did not come again.
+    #[serde(skip)]
+    pub(super) missed: usize,
 }
 
 impl Tried {
@@ -57,6 +60,7 @@ impl Tried {
             is_service: job.is_service,
             at_most_once: job.at_most_once,
             runs: 1,
+            missed: 0,
             untried: Vec::new(),
             has_too_many_turns: false,
             wanted: baseline.wanted.clone(),
@@ -67,7 +71,7 @@ impl Tried {
     }
 
     pub(crate) fn add_further(&mut self, job: &Job, baseline: &Seen, plan: &Plan, cases: Vec<Case>) {
-        self.has_too_many_turns = plan.lacks_shapes;
+        self.has_too_many_turns = plan.has_too_many_turns;
         self.add(job, baseline, cases);
     }
 
@@ -76,7 +80,9 @@ impl Tried {
             self.runs += case.runs;
             self.wanted.add(&case.wanted);
             // Chance makes some turns, as with HTTP/2. Such a turn counts as not tried.
-            if !(case.is_further && case.doubt == Some(Doubt::TurnDidNotRecur)) {
+            if case.is_further && case.doubt == Some(Doubt::TurnDidNotRecur) {
+                self.missed += 1;
+            } else {
                 self.cases.push(case);
             }
         }

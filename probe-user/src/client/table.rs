@@ -36,6 +36,7 @@ pub(super) fn words_for(moment: Moment) -> &'static str {
         Moment::Connect => "while it connects",
         Moment::Send => "when it sends",
         Moment::Wait => "while it waits",
+        Moment::Head => "after the head of an answer",
         Moment::Read => "while it reads a long answer",
         Moment::Done => "when the work is done",
         Moment::Running => "",
@@ -109,7 +110,7 @@ impl Tried {
     fn label(&self, case: &Case) -> String {
         let moment = words_for(case.moment);
         match case.turn {
-            Some(turn) if self.is_service || self.only_turn().is_none() => {
+            Some(turn) if self.is_service || case.moment == Moment::Connect || self.only_turn().is_none() => {
                 format!("{moment} in turn {turn}{}", if case.is_in_tls_handshake() { " (TLS)" } else { "" })
             }
             _ => moment.to_owned(),
@@ -161,6 +162,7 @@ impl Tried {
         match case.recovered_after_s {
             _ if case.outcome == Outcome::Unknown => "unknown".to_owned(),
             Some(seconds) if case.exit_code.is_some() => format!("{}, and ends", after(seconds)),
+            Some(_) if case.under_fault.missing.is_some() => "only a part of it".to_owned(),
             Some(seconds) => after(seconds),
             None if case.moved.is_some() => "with another server".to_owned(),
             None if case.exit_code.is_some() => "no, it ended".to_owned(),
@@ -216,7 +218,7 @@ impl Tried {
 
 fn sent_again(Repeat { request, evidence }: &Repeat) -> Option<String> {
     Some(match evidence {
-        Evidence::Same => format!("It got {request} twice, byte for byte."),
+        Evidence::Same => format!("It got {request} twice."),
         Evidence::Similar => {
             format!("It probably got {request} twice: one more like it arrived than without a fault.")
         }

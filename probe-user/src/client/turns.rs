@@ -1,13 +1,16 @@
 //! Divides the bytes of connections into turns. A turn is a request with its answer.
 
-use std::time::Instant;
+use std::{
+    collections::HashSet,
+    time::{Duration, Instant},
+};
 
 use serde::{Deserialize, Serialize};
 
 use super::{
-    job::Moment,
+    job::{Activity, Moment},
     repeat::{Copies, Counts},
-    request::Request,
+    request::{Request, end_of_headers},
     tls,
 };
 
@@ -17,18 +20,27 @@ const KEPT: usize = 4096;
 /// A longer answer needs several packets on Ethernet.
 const ONE_PACKET: usize = 1448;
 
+/// After this silence, a server sends something new, and not the rest of what it wrote.
+const PAUSE: Duration = Duration::from_millis(20);
+
 /// A turn with the server of `--to`, as the controller knows it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Turn {
     pub(super) place: Place,
     pub(super) sent: usize,
     pub(super) answer: Answer,
-    /// The number of bytes after which the moment `read` cuts a long answer.
+    /// Whether the program opens a connection for it, which is not its first.
+    pub(super) connects_again: bool,
+    /// The numbers of bytes after which the moments `head` and `read` cut a long answer.
+    pub(super) head: Option<usize>,
     pub(super) middle: Option<usize>,
     pub(super) is_tls_handshake: bool,
-    /// The name, the shape and the copies of its first request. A login has none.
+    /// These describe its first [`Request`]. A login has none.
     pub(super) name: Option<String>,
     pub(super) shape: String,
+    pub(super) family: Option<String>,
+    pub(super) outline: u64,
+    pub(super) digest: u64,
     pub(super) copies: Copies,
 }
 
@@ -61,7 +73,9 @@ impl Turn {
             Moment::Send => self.place.request > 0,
             Moment::Wait | Moment::Done => self.answer == Answer::Awaited,
             Moment::Read => self.answer == Answer::Awaited && self.middle.is_some(),
-            Moment::Connect | Moment::Running => false,
+            Moment::Head => self.has(Moment::Read) && self.head.is_some(),
+            Moment::Connect => self.connects_again,
+            Moment::Running => false,
         }
     }
 }
@@ -79,6 +93,10 @@ pub(super) struct Exchange {
     pub(super) answered: Option<Instant>,
     /// The length of the answer after each piece of it.
     pieces: Vec<usize>,
+    last_piece: Option<Instant>,
+    /// Its length at each pause, and at the end of the headers of HTTP.
+    pauses: Vec<usize>,
+    headers: Option<usize>,
     follows_handshake: bool,
     is_goodbye: bool,
 }
@@ -105,6 +123,25 @@ impl Exchange {
         self.follows_handshake && tls::can_be_finished(&self.bytes)
     }
 
+    /// Returns what it means if the server sends something now.
+    pub(super) fn activity(&self, now: Instant) -> Option<Activity> {
+        if self.answer != Answer::None {
+            return self.has_paused(now).then_some(Activity::Push);
+        }
+        let names = self.requests().first()?.names();
+        if names.is_empty() { None } else { Some(Activity::Request(names.join(" "))) }
+    }
+
+    fn has_paused(&self, now: Instant) -> bool {
+        self.last_piece.is_some_and(|last| now > last + PAUSE)
+    }
+
+    fn head(&self) -> Option<usize> {
+        // After a handshake, the first pause can follow the session tickets.
+        let pause = self.pauses.get(usize::from(self.follows_handshake)).or(self.pauses.first());
+        self.headers.or(pause.copied()).filter(|head| *head < self.received())
+    }
+
     /// Returns a late point of a long answer. The head of an answer can be most of it, and often has a timeout of its own.
     fn middle(&self) -> Option<usize> {
         let by_bytes = self.received() * 7 / 8;
@@ -115,16 +152,21 @@ impl Exchange {
         Some(by_bytes.max(self.pieces[late - 1].midpoint(self.pieces[late])))
     }
 
-    fn turn(&self, counts: &Counts<'_>) -> Turn {
+    fn turn(&self, counts: &Counts, connects_again: bool) -> Turn {
         let request = self.requests().first().copied();
         Turn {
             place: self.place,
             sent: self.sent,
             answer: self.answer,
+            connects_again,
+            head: self.head(),
             middle: self.middle(),
             is_tls_handshake: tls::is_handshake(&self.bytes),
             name: request.map(Request::name),
             shape: request.map(Request::shape).unwrap_or_default(),
+            family: request.map(Request::family),
+            outline: request.map_or(0, Request::outline),
+            digest: request.map_or(0, Request::digest),
             copies: request.map(|request| counts.copies(request)).unwrap_or_default(),
         }
     }
@@ -190,8 +232,13 @@ impl Turns {
             let is_awaited = is_open && (!turn.is_goodbye || has_tls_data);
             turn.answer = if is_awaited { Answer::Awaited } else { Answer::Needless };
             turn.answered = Some(now);
+            turn.headers = head_of_http(bytes);
         }
         if has_tls_data || !tls::ends_with_alert(bytes) {
+            if turn.has_paused(now) {
+                turn.pauses.push(turn.received());
+            }
+            turn.last_piece = Some(now);
             turn.pieces.push(turn.received() + bytes.len());
         }
     }
@@ -204,8 +251,16 @@ impl Turns {
             turns.extend(own().find(|turn| turn.place.request > 0));
         }
         let counts = Counts::new(&self.all);
-        turns.into_iter().map(|exchange| exchange.turn(&counts)).collect()
+        let mut connections = HashSet::from([0]);
+        turns
+            .into_iter()
+            .map(|exchange| exchange.turn(&counts, connections.insert(exchange.place.connection)))
+            .collect()
     }
+}
+
+pub(super) fn head_of_http(answer: &[u8]) -> Option<usize> {
+    if answer.starts_with(b"HTTP/1.") { end_of_headers(answer) } else { None }
 }
 
 /// Returns whether this is the goodbye of Redis, SMTP, FTP or POP3.

@@ -36,9 +36,10 @@ pub(super) fn find(job: &Job, turns: &[Turn], cases: &[Case]) -> Vec<Untried> {
         let tried: HashSet<_> = known.map(|case| case.turn).collect();
         let numbers = candidates.iter().filter(|index| turns[**index].has(moment)).map(|index| index + 1);
         let missing: Vec<_> = numbers.filter(|number| !tried.contains(&Some(*number))).collect();
+        let took_any_turn = job.is_service && tried.contains(&None);
         if tried.is_empty() {
             all.push(Untried { moment, turns: Vec::new() });
-        } else if !missing.is_empty() && !tried.contains(&None) {
+        } else if !missing.is_empty() && !took_any_turn {
             all.push(Untried { moment, turns: missing });
         }
     }

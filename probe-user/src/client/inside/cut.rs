@@ -96,7 +96,7 @@ fn request(job: &Job, action: Action, from: &[u16]) -> CutRequest {
     CutRequest {
         id: None,
         plan: Plan { description: "a case of netsplit client".to_owned(), nodes: vec![node] },
-        lease: job.patience + 3 * job.within + job.to_finish + DEFAULT_LEASE,
+        lease: job.patience + 4 * job.within + job.to_finish + DEFAULT_LEASE,
         // Root could use eBPF, but its pins would outlive this network.
         choice: BackendChoice::Nft,
         flavour: TcFlavour::Auto,

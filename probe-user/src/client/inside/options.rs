@@ -66,11 +66,6 @@ pub(super) fn discard(socket: impl AsFd, what: Discard) -> io::Result<()> {
     set(socket, libc::SOL_SOCKET, libc::SO_ATTACH_FILTER, &program)
 }
 
-/// Sends a segment without data, which the peer's kernel acknowledges. A socket does that when it leaves the repair mode.
-pub(super) fn probe(socket: impl AsFd) -> io::Result<()> {
-    [1, 0].iter().try_for_each(|mode: &c_int| set(&socket, libc::IPPROTO_TCP, libc::TCP_REPAIR, mode))
-}
-
 fn set<T>(socket: impl AsFd, level: c_int, name: c_int, value: &T) -> io::Result<()> {
     let length = socklen_t::try_from(size_of::<T>()).map_err(io::Error::other)?;
     // SAFETY: for this file's options, the kernel only reads `value` and what that points to. Both outlive the call.

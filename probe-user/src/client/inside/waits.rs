@@ -59,6 +59,10 @@ impl Waits {
         self.open.keys().copied().collect()
     }
 
+    pub(super) fn connecting(&self) -> Vec<u16> {
+        self.ports().into_iter().filter(|port| self.open[port].socket.state == State::Connecting).collect()
+    }
+
     /// Returns since when each socket waits.
     pub(super) fn waiting(&self) -> impl Iterator<Item = Instant> {
         self.open.values().filter_map(|followed| followed.waits_since)

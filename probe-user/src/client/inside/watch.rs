@@ -14,8 +14,8 @@ use super::{
 };
 use crate::client::{
     failover,
-    job::{Action, Fault, Lack, Moment, Scope, Seen, Trouble, UnderFault},
-    repeat::{self, Repeat},
+    job::{Action, Activity, Fault, Lack, Moment, Scope, Seen, Trouble, UnderFault},
+    repeat::{self, Repeat, Usual},
 };
 
 /// The pauses between two looks: for the moment, and at the sockets, which costs more. Only the first cases of a service need the
@@ -37,7 +37,7 @@ pub(super) async fn run(relay: &Relay, command: Command, network: &Network) -> R
     if job.scope() == Scope::All {
         let action = job.fault.as_ref().map_or(Action::Drop, |fault| fault.action);
         let cut = cut.insert(Cut::prepare(job, action, &[]).await?);
-        if relay.is_for(Moment::Connect) {
+        if job.fault.as_ref().is_some_and(Fault::is_there_from_the_start) {
             cut.enforce().await?;
             cut.packets_hit()?;
             relay.stage.send_replace(Stage::InForce);
@@ -81,7 +81,11 @@ pub(super) async fn run(relay: &Relay, command: Command, network: &Network) -> R
 fn find_repeat(relay: &Relay) -> Option<Repeat> {
     let (beginning, traffic) = (relay.beginning.get()?, relay.traffic.borrow());
     let (before, after) = traffic.turns.all().split_at(beginning.turns);
-    let usual = if relay.job.is_service { None } else { relay.job.fault.as_ref()?.turn.as_ref() };
+    let fault = relay.job.fault.as_ref()?;
+    let usual = match &fault.turn {
+        Some(turn) if !relay.job.is_service => Some(Usual { turn, digests: &fault.known }),
+        _ => None,
+    };
     repeat::find(&before[beginning.lost?], before, after, usual)
 }
 
@@ -110,9 +114,7 @@ impl Watch<'_> {
         let mut goes_on = true;
         while goes_on && relay.beginning.get().is_none() {
             goes_on = self.goes_on(GLANCE, deadline).await;
-            if cut.as_mut().map(|cut| cut.packets_hit()).transpose()? > Some(0) {
-                relay.begin_at_first_hit();
-            }
+            relay.notice_connect(cut.as_mut().map(|cut| cut.packets_hit()).transpose()? > Some(0));
         }
         Ok(relay.beginning.get())
     }
@@ -139,7 +141,7 @@ impl Watch<'_> {
         if let Some(cut) = &mut cut {
             relay.await_acknowledgements().await;
             cut.enforce().await?;
-            relay.hand_over(fault.action);
+            relay.hand_over();
         }
         let deadline = beginning.at + job.within;
         self.follow(&mut waits, deadline).await;
@@ -151,14 +153,16 @@ impl Watch<'_> {
             gave_up: waits.gave_up.map(|at| at - started),
             gave_up_connecting: waits.gave_up_connecting,
             reported_timeout: !had_timeouts && self.program.mentions(&WORDS_FOR_TIMEOUT),
-            stuck: waits.waiting().filter(|since| *since < deadline).count(),
+            stuck: waits.waiting().filter(|since| *since <= deadline).count(),
             idle: waits.idle(),
             waiting: longest.map(|followed| followed.socket.read()),
             went_on_sending: longest.is_some_and(|followed| followed.went_on_sending),
-            packets_hit: cut.as_mut().map_or(Ok(0), Cut::all_packets_hit)?,
+            packets_hit: cut.as_mut().map_or(Ok(0), Cut::all_packets_hit)?
+                + relay.traffic.borrow().reset.len() as u64,
             ..UnderFault::default()
         };
-        Ok(Some(UnderFault { recovered_after: self.recovery(beginning, cut).await?, ..under_fault }))
+        let recovered_after = self.recovery(beginning, waits.gave_up, cut).await?;
+        Ok(Some(UnderFault { recovered_after, missing: self.missing(beginning), ..under_fault }))
     }
 
     async fn first_look(&self, beginning: Beginning, fault: &Fault) -> Waits {
@@ -167,9 +171,14 @@ impl Watch<'_> {
             self.relay.settler.before_cut().await;
         }
         let mut waits = Waits::default();
-        self.look(&mut waits);
-        waits.met = waits.ports();
+        self.look(&mut waits, Instant::now());
+        let reset = self.relay.traffic.borrow().reset.clone();
+        waits.met = if fault.moment == Moment::Connect { waits.connecting() } else { waits.ports() };
+        waits.met.extend(&reset);
         waits.met.retain(|met| beginning.port.is_none_or(|port| port == *met));
+        if reset.iter().any(|port| waits.met.contains(port)) {
+            waits.gave_up = Some(Instant::now());
+        }
         if waits.met.is_empty() && fault.moment != Moment::Running {
             waits.gave_up = Some(Instant::now());
             if is_service || fault.ends_connection() {
@@ -179,14 +188,14 @@ impl Watch<'_> {
         waits
     }
 
-    fn look(&self, waits: &mut Waits) {
+    fn look(&self, waits: &mut Waits, now: Instant) {
         let relay = self.relay;
         let mut open = sockets::to(&relay.job.to.addresses);
         if relay.job.scope() != Scope::All {
             let ports = relay.cut_ports();
             open.retain(|socket| ports.contains(&socket.port));
         }
-        waits.look(Instant::now(), open, &relay.unanswered_ports());
+        waits.look(now, open, &relay.unanswered_ports());
         if waits.met.is_empty() && relay.is_for(Moment::Running) {
             waits.met = waits.ports();
         }
@@ -196,25 +205,40 @@ impl Watch<'_> {
     async fn follow(&self, waits: &mut Waits, deadline: Instant) {
         let job = &self.relay.job;
         let pause = if self.relay.is_for(Moment::Running) { LOOK } else { RARE_LOOK };
-        let mut end = deadline;
-        loop {
-            let goes_on = self.goes_on(pause, end).await;
-            self.look(waits);
-            if waits.gave_up.is_some() && job.is_service {
+        let mut goes_on = true;
+        while goes_on {
+            goes_on = self.goes_on(pause, deadline).await;
+            self.look(waits, Instant::now().min(deadline));
+        }
+        let end = |waits: &Waits| {
+            if job.is_service {
                 // A connection that began to wait late gets as much time as the first one.
-                let latest = waits.waiting().filter(|since| *since < deadline).max();
-                end = latest.map_or(deadline, |since| since + job.within);
+                let latest = waits.waiting().filter(|since| *since <= deadline).max();
+                latest.map_or(deadline, |since| since + job.within)
             } else if waits.gave_up.is_some() {
-                end = deadline + job.to_finish;
+                deadline + job.to_finish
+            } else {
+                deadline
             }
-            if !goes_on && (self.program.end().is_some() || Instant::now() >= end) {
-                return;
-            }
+        };
+        while self.program.end().is_none() && Instant::now() < end(waits) {
+            self.goes_on(pause, end(waits)).await;
+            self.look(waits, Instant::now());
         }
     }
 
+    fn missing(&self, beginning: Beginning) -> Option<Activity> {
+        let job = &self.relay.job;
+        self.relay.traffic.borrow().routine.missing(beginning.at, job.patience.min(job.within))
+    }
+
     /// Ends the fault of a service, and returns how long that takes to exchange data again.
-    async fn recovery(&self, beginning: Beginning, cut: Option<Cut>) -> Result<Option<Duration>, Trouble> {
+    async fn recovery(
+        &self,
+        beginning: Beginning,
+        gave_up: Option<Instant>,
+        cut: Option<Cut>,
+    ) -> Result<Option<Duration>, Trouble> {
         let (relay, job, mut free) = (self.relay, &self.relay.job, beginning.at);
         if !job.is_service {
             return Ok(None);
@@ -225,8 +249,14 @@ impl Watch<'_> {
             cut.revert().await?;
             free = Instant::now();
             relay.stage.send_replace(Stage::Over);
-            while self.goes_on(LOOK, recovered().map_or(free + job.within, |at| at + TO_SURVIVE)).await {}
         }
+        // Where other connections work, the time to come back begins when the program gives up.
+        let latest = if job.scope() == Scope::All { free } else { gave_up.unwrap_or(free) } + job.within;
+        let end = || match recovered() {
+            Some(at) if self.missing(beginning).is_none() => at + TO_SURVIVE,
+            _ => latest,
+        };
+        while self.goes_on(LOOK, end()).await {}
         Ok(recovered().map(|at| at - free))
     }
 }

@@ -2,8 +2,8 @@
 
 use std::{
     fs,
-    io::{Read, Write},
-    net::TcpListener,
+    io::{self, Read, Write},
+    net::{TcpListener, TcpStream},
     thread,
     time::Duration,
 };
@@ -14,6 +14,19 @@ use super::{User, assert_says, beside_servers, cases};
 use crate::harness::{CommandOutput, in_fresh_namespace, json};
 
 const SERVICE: &str = "--after 2s --within 3s --action drop --format json";
+
+/// Runs a check in a network whose port 7000 has this server.
+fn serving(serve: fn(TcpStream) -> io::Result<()>, check: impl FnOnce() + Send) {
+    in_fresh_namespace(|| {
+        let listener = TcpListener::bind("127.0.0.1:7000").unwrap();
+        thread::spawn(move || {
+            for stream in listener.incoming().flatten() {
+                thread::spawn(move || serve(stream));
+            }
+        });
+        check();
+    });
+}
 
 #[track_caller]
 fn first_failure(output: &CommandOutput) -> Value {
@@ -55,23 +68,34 @@ fn a_command_passes_only_if_every_turn_does() {
             }
         },
         |user| {
-            in_fresh_namespace(|| {
-                let listener = TcpListener::bind("127.0.0.1:7000").unwrap();
-                thread::spawn(move || {
-                    for mut stream in listener.incoming().flatten() {
-                        thread::spawn(move || {
-                            stream.read_exact(&mut [0])?;
-                            stream.write_all(&[b'h'; 300])?;
-                            thread::sleep(Duration::from_millis(500));
-                            stream.write_all(b"body")
-                        });
-                    }
-                });
-                let script = "s = connect(7000, 1); s.send(b'x'); f = s.makefile(); f.read(300); s.settimeout(None); f.read(4)";
-                let case = first_failure(&user.python("--within 3s --action drop --format json", script));
-                assert_eq!(case["moment"], "read");
-                assert_says(&case, "advice", "to the end of the answer");
+            let head_and_body = |mut stream: TcpStream| {
+                stream.read_exact(&mut [0])?;
+                stream.write_all(&[b'h'; 300])?;
+                thread::sleep(Duration::from_millis(500));
+                stream.write_all(b"body")
+            };
+            serving(head_and_body, || {
+                for (rest, moment) in [
+                    ("f.read(1); s.settimeout(None)", "read"),
+                    ("s.settimeout(None); f.read(1); s.settimeout(1)", "head"),
+                ] {
+                    let script = format!(
+                        "s = connect(7000, 1); s.send(b'x'); f = s.makefile(); f.read(300); {rest}; f.read(3)"
+                    );
+                    let case =
+                        first_failure(&user.python("--within 3s --action drop --format json", &script));
+                    assert_eq!(case["moment"], moment);
+                    assert_says(&case, "advice", "to the end of the answer");
+                }
             });
+        },
+        |user| {
+            let script = "a = ask(connect(7000, 1)); s = connect(); s.settimeout(1); ask(s)";
+            assert_prints(
+                &user.python("--within 3s --action drop", script),
+                1,
+                &["while it connects in turn 2 hangs (2 min)"],
+            );
         },
     ]);
 }
@@ -161,6 +185,59 @@ def work(timeout, step):
             let case =
                 first_failure(&user.python("--moment wait --action drop --within 3s --format json", logs_it));
             assert_says(&case, "advice", "It reported a timeout, but kept its connection");
+        },
+    ]);
+}
+
+#[test]
+fn a_heartbeat_is_no_recovery_and_a_late_connection_has_its_time() {
+    const HEARTBEAT: &str = "
+import threading
+def beat(timeout=1):
+    while True:
+        try:
+            with connect(7000, timeout) as s:
+                while True: s.send(b'ping'); assert s.recv(9); time.sleep(0.1)
+        except Exception: time.sleep(0.1)
+";
+    fn beside_heartbeat(user: &User, step: &str) -> Value {
+        let worker = format!(
+            "threading.Thread(target=beat).start()\nwith connect(7000, 1) as s:\n s.send(b'join')\n while True: {step}"
+        );
+        first_failure(
+            &user.python(
+                "--after 4s --within 3s --action drop --format json",
+                &format!("{HEARTBEAT}{worker}"),
+            ),
+        )
+    }
+    beside_servers(&[
+        |user| {
+            assert_says(
+                &beside_heartbeat(user, "s.recv(9); time.sleep(0.1); s.send(b'work')"),
+                "advice",
+                "It sent «work» all the time",
+            );
+        },
+        |user| {
+            serving(
+                |mut stream| {
+                    let mut request = [0; 4];
+                    loop {
+                        if &request == b"join" {
+                            thread::sleep(Duration::from_millis(100));
+                        } else {
+                            stream.read_exact(&mut request)?;
+                        }
+                        stream.write_all(b"news")?;
+                    }
+                },
+                || assert_says(&beside_heartbeat(user, "s.recv(9)"), "advice", "Subscribe again"),
+            );
+        },
+        |user| {
+            let late = format!("{HEARTBEAT}connect().close(); time.sleep(4); beat(2)");
+            cases(&user.python("--after 2s --within 3.5s --action drop --format json", &late), 0, "g");
         },
     ]);
 }

@@ -2,6 +2,7 @@
 
 mod connection;
 mod moment;
+mod routine;
 mod settle;
 
 use std::{
@@ -24,6 +25,7 @@ use crate::client::{
     turns::Turns,
 };
 use connection::Connection;
+use routine::Routine;
 use settle::Settler;
 
 /// How far the fault has come.
@@ -58,6 +60,9 @@ pub(super) struct Traffic {
     /// Why the relay itself has failed.
     pub(super) error: Option<io::Error>,
     pub(super) recovered: Option<Instant>,
+    pub(super) routine: Routine,
+    /// The program's ports of the connections that the relay has reset before the cut was in force.
+    pub(super) reset: Vec<u16>,
     /// Whether the server has ever sent something.
     has_answers: bool,
 }

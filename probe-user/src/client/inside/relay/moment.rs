@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 
 use super::{Beginning, Relay, Stage, connection::Connection, settle::wait_while};
 use crate::client::{
-    inside::options::{Discard, discard, has_unacknowledged, probe, refuse},
+    inside::options::{Discard, discard, drops, has_unacknowledged, refuse},
     job::{Action, Fault, Moment, Scope},
 };
 
@@ -48,9 +48,12 @@ impl Relay {
         }
     }
 
-    /// Lets a fault begin whose cut has been in force from the start.
-    pub(in crate::client::inside) fn begin_at_first_hit(&self) {
-        self.begin(None);
+    /// Lets the fault begin if a SYN was lost: in the cut, or in the listener's filter.
+    pub(in crate::client::inside) fn notice_connect(&self, is_cut_hit: bool) {
+        let has_discarded = |(listener, _): &(TcpListener, _)| drops(listener).is_ok_and(|count| count > 0);
+        if self.due(Moment::Connect).is_some() && (is_cut_hit || self.listeners.iter().any(has_discarded)) {
+            self.begin(None);
+        }
     }
 
     /// Lets the fault begin, unless it has begun. `reached` is the connection that has reached the moment.
@@ -79,7 +82,7 @@ impl Relay {
             (Scope::Open | Scope::One, _) => discard(listener, Discard::Nothing),
         }));
         for connection in self.cut_connections() {
-            connection.discard_requests();
+            connection.stand_in_for_cut();
         }
     }
 
@@ -91,13 +94,10 @@ impl Relay {
     }
 
     /// Leaves the fault to the cut, which is now in force.
-    pub(in crate::client::inside) fn hand_over(&self, action: Action) {
+    pub(in crate::client::inside) fn hand_over(&self) {
         self.stage.send_replace(Stage::InForce);
         for connection in self.cut_connections() {
-            if action == Action::Reset && connection.has_discarded() {
-                // The cut resets the answer to this probe. Otherwise the reset would wait for the next retransmission.
-                let _ = probe(&connection.program);
-            }
+            connection.reset_if_hit();
             self.note(discard(&connection.program, Discard::Nothing));
         }
         self.note(
@@ -105,9 +105,16 @@ impl Relay {
         );
     }
 
+    /// Lets the listener wait for the moment, if that comes with the connection of this number.
+    ///
     /// A first request can arrive before its connection is accepted, so the listener has to discard it. A program that opens several
     /// connections at once is too quick for that. Then the listener discards from the start, which delays the earlier requests.
     pub(super) fn prepare_for(&self, next: usize) -> io::Result<()> {
+        if let Some(Fault { turn: Some(turn), .. }) = self.due(Moment::Connect)
+            && next == turn.place.connection
+        {
+            return self.for_listeners(|listener| discard(listener, Discard::Everything));
+        }
         let Some(Fault { turn: Some(turn), is_repeated, .. }) = self.due(Moment::Send) else { return Ok(()) };
         if turn.place.request != 1 {
             return Ok(());

@@ -1,5 +1,7 @@
 //! Relays one connection. During the fault it passes nothing on, not even the end of the connection.
 
+mod filter;
+
 use std::{
     cell::{Cell, Ref},
     io,
@@ -12,20 +14,19 @@ use rustix::net::{
     Shutdown, shutdown,
     sockopt::{set_socket_linger, set_tcp_quickack},
 };
-use tokio::{io::Interest, net::TcpStream, task::spawn_local, time::sleep};
+use tokio::{io::Interest, net::TcpStream, task::spawn_local};
 
 use super::{
     Relay, Stage,
     settle::{has_unread, wait_while},
 };
 use crate::client::{
-    give_up::State,
     inside::{
-        options::{Discard, discard, drops, has_unacknowledged, numbers},
+        options::{Discard, discard, has_unacknowledged, numbers},
         sockets,
     },
     job::{Action, Aim, Fault, Moment, Scope},
-    turns::{Answer, Exchange},
+    turns::{Answer, Exchange, head_of_http},
 };
 
 const CHUNK: usize = 1 << 16;
@@ -71,7 +72,7 @@ impl Connection {
             self.earlier_drops.set(Some(0));
             spawn_local(Rc::clone(&self).catch_request());
         } else if self.is_cut() && matches!(stage, Stage::Deaf | Stage::Begun) {
-            self.discard_requests();
+            self.stand_in_for_cut();
         } else {
             relay.note(discard(&self.program, Discard::Nothing));
         }
@@ -145,6 +146,7 @@ impl Connection {
                 return write(&self.program, bytes).await;
             }
             self.unanswered_since.set(Some(Instant::now()));
+            self.relay.traffic.borrow_mut().has_answers |= !self.is_further;
             let is_first = !self.is_further && self.turn().answer == Answer::None;
             if is_first {
                 self.settle().await;
@@ -153,7 +155,7 @@ impl Connection {
                     self.relay.begin(Some(self));
                 }
             }
-            if let Some(length) = self.until_middle().filter(|length| *length < bytes.len()) {
+            if let Some(length) = self.until_fault(bytes).filter(|length| *length < bytes.len()) {
                 write_all(&self.program, &bytes[..length]).await?;
                 bytes = &bytes[length..];
                 wait_while(self.relay.job.within, || has_unacknowledged(&self.program)).await;
@@ -180,45 +182,25 @@ impl Connection {
 
     fn note_answer(&self, bytes: &[u8], is_open: bool) {
         self.unanswered_since.set(None);
+        if self.relay.job.is_service {
+            self.note_activity();
+        }
         self.note_exchange();
         let mut traffic = self.relay.traffic.borrow_mut();
         traffic.turns.received(self.id, bytes, is_open, Instant::now());
-        traffic.has_answers |= !self.is_further;
     }
 
-    /// Acknowledges what has arrived, and no later data.
-    pub(super) fn discard_requests(&self) {
-        if self.earlier_drops.get().is_none() {
-            self.earlier_drops.set(drops(&self.program).ok());
-        }
-        self.relay.note(discard(&self.program, Discard::Data));
-        self.relay.note(set_tcp_quickack(&self.program, true).map_err(Into::into));
-    }
-
-    pub(super) fn has_discarded(&self) -> bool {
-        drops(&self.program).ok() != self.earlier_drops.get()
-    }
-
-    pub(super) fn catch_next_request(self: &Rc<Self>) {
-        if self.earlier_drops.get().is_none() {
-            self.discard_requests();
-            spawn_local(Rc::clone(self).catch_request());
-        }
-    }
-
-    /// Begins the fault when the socket has discarded a request. The program's kernel sends that again, and then meets the cut.
-    async fn catch_request(self: Rc<Self>) {
-        // The connection has ended if only this task has it.
-        while self.relay.beginning.get().is_none() && Rc::strong_count(&self) > 1 {
-            let now = drops(&self.program).ok();
-            // The kernel also counts the program's keepalive probes as discarded.
-            if now != self.earlier_drops.get()
-                && self.of_program().is_none_or(|socket| socket.state != State::Idle)
-            {
-                return self.relay.begin(Some(&self));
+    fn note_activity(&self) {
+        let now = Instant::now();
+        let Some(activity) = self.turn().activity(now) else { return };
+        let routine = &mut self.relay.traffic.borrow_mut().routine;
+        if self.relay.beginning.get().is_none() {
+            if !self.is_further {
+                routine.before_fault(activity, now);
             }
-            self.earlier_drops.set(now);
-            sleep(Duration::from_millis(5)).await;
+        } else if self.is_new || !self.is_cut() || routine.lacks(&activity) && self.of_program().is_some() {
+            // What the relay has kept for a cut connection may reach nobody.
+            routine.since_fault(&activity);
         }
     }
 
@@ -244,8 +226,12 @@ impl Connection {
     }
 
     /// Returns how many more bytes of the answer pass before the fault.
-    fn until_middle(&self) -> Option<usize> {
-        Some(self.due(Moment::Read)?.turn.as_ref()?.middle?.saturating_sub(self.turn().received()))
+    fn until_fault(&self, next: &[u8]) -> Option<usize> {
+        let length = match self.due(Moment::Head) {
+            Some(fault) => head_of_http(next).or(fault.turn.as_ref()?.head)?,
+            None => self.due(Moment::Read)?.turn.as_ref()?.middle?,
+        };
+        Some(length.saturating_sub(self.turn().received()))
     }
 
     pub(super) fn is_cut(&self) -> bool {

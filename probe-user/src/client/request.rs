@@ -57,9 +57,9 @@ impl<'b> Request<'b> {
         if let Some(length) = tls::data_length(self.0) {
             return format!("an encrypted request of {length} bytes");
         }
-        match self.words().join(" ") {
-            words if words.is_empty() => format!("a request of {} bytes", self.0.len()),
-            words => format!("«{}»", in_short(&without_tokens(&words), LONGEST_NAME)),
+        match without_tokens(&self.words().join(" ")) {
+            words if !words.contains(char::is_alphanumeric) => format!("a request of {} bytes", self.0.len()),
+            words => format!("«{}»", in_short(&words, LONGEST_NAME)),
         }
     }
 

@@ -10,9 +10,12 @@ use super::{
 /// How many runs of a cut may show nothing, each time that a map begins or continues.
 const MOST_DOUBTS: usize = 3;
 
-/// How many runs a cut needs if it strands a place only for a short time, or leaves a leader alone that goes on. The chance of an
-/// election often decides how these end.
+/// How many runs a cut needs if it strands a place only for a short time. The chance of an election often decides how that ends.
 const CLOSE_CALLS: usize = 4;
+
+/// How many runs a cut needs if it leaves a leader alone that goes on. A race at the end of the cut decides whether its writes stay.
+/// If they stay in half of the runs, as under Sentinel, one map in 256 misses the loss.
+const LONE_LEADER_RUNS: usize = 8;
 
 /// What a run needs beside its steps, before one is measured: observers, clients, the recovery, reports, and the lab.
 const AROUND_S: u64 = 15;
@@ -44,7 +47,7 @@ impl Runs {
         let has_stranded = decided.iter().flat_map(|it| &it.figures.places).any(|place| place.stranded > 0.0);
         let leads_alone = self.isolates_leader && decided.iter().any(|it| it.is_calm());
         if (has_stranded || leads_alone) && !self.trials.iter().any(MapTrial::has_harm) {
-            return decided.len() >= CLOSE_CALLS;
+            return decided.len() >= if leads_alone { LONE_LEADER_RUNS } else { CLOSE_CALLS };
         }
         decided.len() > 1 || decided.first().is_some_and(|only| only.is_calm())
     }

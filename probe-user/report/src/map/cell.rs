@@ -78,7 +78,10 @@ pub(super) fn of_cut(cut: &CutResult) -> String {
         Some(other) if !other.harm.is_empty() && other.harm.first() == worst.harm.first() => {
             format!("{words} (runs differ)")
         }
-        Some(other) => format!("{words} (runs differ: once {})", of_outcome(other)),
+        Some(other) => match decided.filter(|later| !differ(later, other)).count() {
+            0 => format!("{words} (runs differ: once {})", of_outcome(other)),
+            more => format!("{words} (runs differ: {} times {})", more + 1, of_outcome(other)),
+        },
         None if !worst.harm.is_empty() && cut.runs.iter().filter_map(MapTrial::decided).count() == 1 => {
             format!("{words} (not repeated)")
         }

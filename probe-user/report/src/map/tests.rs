@@ -60,9 +60,9 @@ fn a_survived_cell_names_a_failover_that_only_one_run_had() {
     let mut cut = map().cuts.into_iter().find(CutResult::is_survived).unwrap();
     let mut other = cut.worst_run().unwrap().0.clone();
     other.outcome.as_mut().unwrap().has_failover ^= true;
-    cut.runs.insert(0, other);
+    cut.runs.splice(..0, [other.clone(), other]);
     let words = cell::of_cut(&cut);
-    assert!(words.contains("failover") && words.contains("runs differ: once"), "{words}");
+    assert!(words.contains("failover") && words.contains("runs differ: 2 times"), "{words}");
 }
 
 #[test]

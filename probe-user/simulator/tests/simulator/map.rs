@@ -266,16 +266,16 @@ fn a_place_that_was_stranded_only_shortly_needs_four_runs() {
 }
 
 #[test]
-fn a_leader_that_goes_on_alone_needs_four_runs() {
+fn a_leader_that_goes_on_alone_needs_eight_runs() {
     let folder = tempfile::tempdir().unwrap();
     let cuts = map_into(folder.path(), System::Quorum, usize::MAX, &|_, _| {}).cuts;
     let mut calm = cuts[1].runs[0].clone();
     calm.shape = cuts[0].shape.clone();
     let mut entries = map::read_journal(folder.path()).unwrap();
     entries.retain(|entry| !matches!(entry, MapJournalEntry::Tried(trial) if trial.shape == calm.shape));
-    for runs in 1..=4 {
+    for runs in 1..=8 {
         entries.push(MapJournalEntry::Tried(Box::new(calm.clone())));
-        assert_eq!(MapResult::of("map", &entries).complete.contains(&Tier::Links), runs == 4);
+        assert_eq!(MapResult::of("map", &entries).complete.contains(&Tier::Links), runs == 8);
     }
 }
 

@@ -252,6 +252,10 @@ impl ClusterAction for RequestStep {
         leader.into_iter().chain(self.candidate()).collect()
     }
 
+    fn maintenance(&self) -> Option<bool> {
+        if let Request::Maintenance { on } = self.request { Some(on) } else { None }
+    }
+
     fn expects_an_answer(&self) -> bool {
         let RequestFields { status, any, body, exit, via: _ } = &self.fields;
         *any || status.is_some() || body.is_some() || exit.is_some()

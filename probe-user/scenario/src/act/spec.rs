@@ -54,6 +54,12 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
         false
     }
 
+    /// Returns whether maintenance mode is on afterwards, if the action switches it.
+    #[doc(hidden)]
+    fn maintenance(&self) -> Option<bool> {
+        None
+    }
+
     /// Returns whether the action is done to a whole machine, whatever runs on it.
     #[doc(hidden)]
     fn is_for_any_host(&self) -> bool {

@@ -13,6 +13,8 @@ pub use action::{
     ActionOutcome, ActionRequest, LinkChange, LinkRequest, Operation, PatroniChange, PatroniRequest, PutBack,
     Signal, Via,
 };
+#[doc(hidden)]
+pub use action::{Scripts, UndoScript};
 pub use check::{Ability, CheckResult};
 #[doc(hidden)]
 pub use connection::{Connection, Side, Transport};
@@ -210,6 +212,13 @@ pub enum Request {
     /// Watch the machines that the agent can enter for this long, and change nothing. Answer: each connection that was open, or that began.
     #[doc(hidden)]
     Connections(Duration),
+    /// Run the `undo` of one step ahead of [`Request::PutBack`], unless it has run. An earlier agent may have done the step. Answer: [`PutBack`].
+    #[doc(hidden)]
+    Undo {
+        script: UndoScript,
+        /// Whether the host has booted since the step, so that it has no note of the script.
+        has_booted: bool,
+    },
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.

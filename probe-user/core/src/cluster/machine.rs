@@ -86,6 +86,27 @@ impl Inventory {
         here.map(|(server, _)| server).collect()
     }
 
+    /// Returns the same, and those that only run beside a node's own servers: its pgbouncer, and a member of etcd at its address.
+    #[doc(hidden)]
+    pub fn all_servers_on(&self, machine: &str) -> Vec<Server> {
+        let mut all = self.servers_on(machine);
+        let Some(node) = self.node(machine) else { return all };
+        let mut beside = self.described_servers(node);
+        if node.pgbouncer.is_some() {
+            beside.push(Server::PGBOUNCER);
+        }
+        let mut members = self.etcd.endpoints.iter().filter_map(|url| endpoint_address(url));
+        if members.any(|member| node.addresses().any(|own| own == member)) {
+            beside.push(Server::Etcd);
+        }
+        for server in beside {
+            if !all.contains(&server) {
+                all.push(server);
+            }
+        }
+        all
+    }
+
     /// Returns where netsplit reads `HAProxy`'s own view of the nodes.
     pub fn haproxy_seen_from(&self) -> &Target {
         let machine = self.haproxy.as_ref().and_then(|haproxy| haproxy.on.first());

@@ -200,6 +200,10 @@ impl Server {
         ("haproxy", Self::Haproxy),
     ];
 
+    /// The pooler on a node. It needs no description if the node has the key `pgbouncer`.
+    #[doc(hidden)]
+    pub const PGBOUNCER: Self = Self::Named(Word::PGBOUNCER);
+
     /// Returns the server with this name.
     pub fn named(name: Word) -> Self {
         Self::WORDS

@@ -85,7 +85,8 @@ impl LeftBehind {
 
     /// Returns whether Patroni's maintenance mode is on, or may be.
     pub fn is_maintenance(&self) -> bool {
-        self.command.starts_with(Self::RESUME)
+        // The `undo` of a step can be the same command, but it has a node.
+        self.node.is_none() && self.command.starts_with(Self::RESUME)
     }
 }
 

@@ -16,6 +16,8 @@ impl Word {
     /// The regular expression for the schemas.
     pub const PATTERN: &'static str = netsplit_text::schema::WORD;
 
+    pub(crate) const PGBOUNCER: Self = Self(*b"pgbouncer\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0");
+
     pub fn as_str(&self) -> &str {
         str::from_utf8(&self.0).unwrap_or_default().trim_end_matches('\0')
     }

@@ -60,6 +60,39 @@ pub enum Operation {
     Run(Vec<String>),
     /// Send a request to Patroni.
     Patroni(Box<PatroniRequest>),
+    /// Run a script on a machine.
+    #[doc(hidden)]
+    Exec(Scripts),
+    /// Fail if a machine could not run these scripts, and change nothing.
+    #[doc(hidden)]
+    RehearseExec(Scripts),
+    /// Fail if a server does not run, and change nothing.
+    #[doc(hidden)]
+    FindServer(Server),
+}
+
+/// The scripts for `sh` of a step `exec`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scripts {
+    pub exec: String,
+    /// It runs at the end of the run, also if `exec` has failed.
+    pub undo: Option<String>,
+}
+
+/// The `undo` of a step on one machine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndoScript {
+    pub node: String,
+    pub text: String,
+    pub timeout: Duration,
+}
+
+impl UndoScript {
+    /// Returns the script that undoes an action, if it has one.
+    pub fn of(act: &ActionRequest) -> Option<Self> {
+        let Operation::Exec(scripts) = &act.operation else { return None };
+        Some(Self { node: act.node.clone()?, text: scripts.undo.clone()?, timeout: act.timeout })
+    }
 }
 
 /// A change of a node's network interface.

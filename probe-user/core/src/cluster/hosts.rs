@@ -15,15 +15,22 @@ impl Inventory {
         let cluster = self.with_lab_machines();
         let mut hosts = Vec::new();
         for machine in cluster.machines() {
+            let has_etcd = cluster.etcd.on.iter().any(|member| member.name == machine.name);
             let runs = if cluster.node(&machine.name).is_some() {
                 HostRuns::Node
-            } else if cluster.etcd.on.iter().any(|member| member.name == machine.name) {
+            } else if has_etcd {
                 HostRuns::Etcd
             } else {
                 HostRuns::Haproxy
             };
             let site = sites.iter().find(|(_, site)| site.has(&machine.name)).map(|(name, _)| *name);
-            hosts.push(Host { name: machine.name.clone(), target: machine.transport.clone(), runs, site });
+            hosts.push(Host {
+                name: machine.name.clone(),
+                target: machine.transport.clone(),
+                runs,
+                with_etcd: has_etcd && runs == HostRuns::Node,
+                site,
+            });
         }
         let of_clients = iter::once(self.written_from().clone())
             .chain(self.clients.iter().filter_map(DeclaredClient::target));
@@ -35,6 +42,7 @@ impl Inventory {
                     name: cluster.name_of_host(&target),
                     target,
                     runs: HostRuns::Clients,
+                    with_etcd: false,
                     site,
                 });
             }

@@ -22,6 +22,9 @@ pub struct Host {
     pub target: Target,
     /// What runs on it.
     pub runs: HostRuns,
+    /// Whether it is a node that also has a member of etcd.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub with_etcd: bool,
     /// Its site. Missing if it is in none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<Word>,

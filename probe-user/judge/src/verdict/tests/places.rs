@@ -19,6 +19,7 @@ fn partition(cut: &[(&str, &str)], stops: [(f64, f64); 3]) -> Story {
         name: node.to_owned(),
         target: target(node),
         runs: HostRuns::Node,
+        with_etcd: false,
         site: site.parse().ok(),
     });
     let link = |(from, to): &(&str, &str)| CutLink {

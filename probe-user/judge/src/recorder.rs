@@ -112,7 +112,17 @@ impl Recorder {
         self.sink = EventSink::to(move |mut event| {
             if let Observation::ServerLine(change) = &mut event.observation {
                 let log = (event.node.clone(), change.after.server.clone());
-                let kept = lock(&limits).entry(log).or_default().kept(&change.after, event.boot_ns, &secrets);
+                let mut limits = lock(&limits);
+                let limit = limits.entry(log).or_default();
+                let was_whole = !limit.has_lost_a_kind();
+                let kept = limit.kept(&change.after, event.boot_ns, &secrets);
+                if was_whole && limit.has_lost_a_kind() {
+                    let why = format!(
+                        "the log `{}` has too many kinds of line: the record lacks further ones, except errors",
+                        change.after.server
+                    );
+                    sink.send(Event::now(event.node.as_deref(), event.source, None, Trouble(why)));
+                }
                 let Some(after) = kept else { return };
                 **change = Change { before: None, after };
             }

@@ -93,8 +93,22 @@ fn hidden(evidence: &Evidence<'_>, level: Option<&str>) -> Option<String> {
 /// Returns why a part of a node's log is not in the record, if one is not.
 fn gap(evidence: &Evidence<'_>, node: &Role) -> Option<String> {
     let zero = evidence.zero?.at;
-    let gap = evidence.coverage.hiding(&logs_of(evidence, node), zero, BootInstant { ns: u64::MAX })?;
-    Some(format!("unknown: {} was not read completely: {}", gap.of, gap.why))
+    let logs = logs_of(evidence, node);
+    // The shortest gap can have had the line.
+    if let Some(gap) = evidence.coverage.gaps(&logs).find(|gap| !gap.caught_up && gap.end() > zero) {
+        return Some(format!("unknown: {} was not read completely: {}", gap.of, gap.why));
+    }
+    let node = evidence.nodes_of(node).into_iter().find(|node| has_new_reader(evidence, node, zero))?;
+    Some(format!("unknown: the log of {node} was not read completely: its host had no agent for a time"))
+}
+
+/// Returns whether a second reader began after a moment, as after a reboot. Each begins at the log's end, and sends an empty entry.
+fn has_new_reader(evidence: &Evidence<'_>, node: &str, after: BootInstant) -> bool {
+    let log = [Watched::Log(node.to_owned())];
+    let has_caught_up = |at| evidence.coverage.gaps(&log).any(|gap| gap.caught_up && gap.until == Some(at));
+    let of_node = evidence.events.iter().filter(|event| event.node.as_deref() == Some(node));
+    let empty = of_node.filter(|event| event.after() == Some(&LogEntry::default()));
+    empty.skip(1).any(|event| event.boot_ns > after && !has_caught_up(event.boot_ns))
 }
 
 fn logs_of(evidence: &Evidence<'_>, node: &Role) -> Vec<Watched> {
@@ -290,6 +304,8 @@ mod tests {
         assert_eq!(verdicts(&broken), [ExpectationVerdict::Error; 2]);
         let caught_up = broken.tell(3.0, "pg2", Source::Log, LogEntry::default());
         assert_eq!(verdicts(&caught_up), [ExpectationVerdict::Pass; 2]);
+        let rebooted = caught_up.tell(9.0, "pg2", Source::Log, LogEntry::default());
+        assert_eq!(verdicts(&rebooted), [ExpectationVerdict::Error; 2]);
     }
 
     #[test]

@@ -1,13 +1,104 @@
-//! Why a leader took long to stop: its smart shutdown waited for open sessions.
+//! Why a leader took long to stop: what its shutdown waited for.
+
+use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
     Run, later,
     phases::{Stretch, Wait},
 };
 use netsplit_model::{
+    clock::BootInstant,
+    cluster::Server,
     document::in_a_row,
-    events::{InsideState, SmartShutdown},
+    events::{InsideState, OfKind, PortState, ServerProcess, ShutdownWait, SmartShutdown, Stopping, Watched},
 };
+
+/// Says that the PostgreSQL of a node was still shutting down, and what it waited for, if that was so for most of this time.
+pub(crate) fn still_stopping(
+    run: &Run<'_>,
+    node: &str,
+    from: BootInstant,
+    to: BootInstant,
+) -> Option<String> {
+    let half = to.since(from) / 2;
+    let mut stopping = Duration::ZERO;
+    let mut waits = BTreeMap::<&ShutdownWait, Duration>::new();
+    for span in spans::<Option<Stopping>>(run, node, &Watched::Node(node.to_owned())) {
+        let Some(state) = span.state else { continue };
+        // An observer that ends with its host does not report the end of the shutdown.
+        let length = span.length_between(from, next_process(run, node, span.from).unwrap_or(to).min(to));
+        stopping += length;
+        for wait in &state.waits_for {
+            *waits.entry(wait).or_default() += length;
+        }
+    }
+    if stopping <= half && said_by_port(run, node, from, to) <= half {
+        return None;
+    }
+    let state = format!("PostgreSQL on {node} was still shutting down.");
+    // Each shutdown passes through several short waits.
+    waits.retain(|_, length| *length > half / 2);
+    if waits.is_empty() {
+        return Some(state);
+    }
+    let waits: Vec<_> = waits.into_keys().map(in_words).collect();
+    Some(format!("{state} It waited for {}.", waits.join(", and for ")))
+}
+
+fn in_words(wait: &ShutdownWait) -> String {
+    const LIMIT: &str = "which `wal_sender_timeout` limits";
+    match wait {
+        ShutdownWait::Sessions => "sessions to end".to_owned(),
+        ShutdownWait::Replay => "the startup process, which replays WAL".to_owned(),
+        ShutdownWait::LogicalSender(host) => {
+            format!("the WAL sender of a logical consumer on {host}, {LIMIT}")
+        }
+        ShutdownWait::Checkpoint => "its last checkpoint".to_owned(),
+        ShutdownWait::Sender(host) => format!("the WAL sender to {host}, {LIMIT}"),
+        ShutdownWait::Archiver => "the archiver, which runs `archive_command`".to_owned(),
+    }
+}
+
+/// Returns for how long the port said that the server is shutting down.
+fn said_by_port(run: &Run<'_>, node: &str, from: BootInstant, to: BootInstant) -> Duration {
+    spans::<PortState>(run, node, &Watched::Outside)
+        .iter()
+        .filter(|span| matches!(span.state, PortState::Answers(words) if words.contains("is shutting down")))
+        .map(|span| span.length_between(from, to))
+        .sum()
+}
+
+/// Returns when the postmaster of this moment was first seen to be gone.
+fn next_process(run: &Run<'_>, node: &str, after: BootInstant) -> Option<BootInstant> {
+    let changes = run.of::<ServerProcess>(node).filter(|(_, process)| process.server == Server::Postgres);
+    changes.map(|(event, _)| event.boot_ns).find(|at| *at > after)
+}
+
+/// A state, and the time in which it was seen.
+struct Span<'r, T> {
+    state: &'r T,
+    from: BootInstant,
+    to: BootInstant,
+}
+
+impl<T> Span<'_, T> {
+    fn length_between(&self, from: BootInstant, to: BootInstant) -> Duration {
+        self.to.min(to).since(self.from.max(from))
+    }
+}
+
+/// Returns the states of a node. Each ends with the next one, or with a gap of its source.
+fn spans<'r, T: OfKind + 'r>(run: &Run<'r>, node: &str, source: &Watched) -> Vec<Span<'r, T>> {
+    let mut spans = Vec::new();
+    let mut next = run.evidence.end;
+    for (event, state) in run.of::<T>(node).rev() {
+        let from = event.boot_ns;
+        let gap = run.evidence.coverage.hiding(std::slice::from_ref(source), from, next);
+        spans.push(Span { state, from, to: gap.map_or(next, |gap| gap.since) });
+        next = from;
+    }
+    spans
+}
 
 /// Returns a sentence about the sessions, if this phase has the middle of the time in which they held a leader during the outage.
 pub(crate) fn held_by_sessions(run: &Run<'_>, wait: Wait<'_>, stretch: &Stretch) -> Option<String> {

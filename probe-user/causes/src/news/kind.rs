@@ -1,92 +1,114 @@
-//! Kinds of line, and how many of each a record keeps.
+//! Kinds of line: what stays of a line without its header, its numbers and its ids.
 
-use std::{collections::HashMap, time::Duration};
+mod limit;
 
-use crate::LogFilter;
-use netsplit_model::{
-    clock::BootInstant,
-    events::{LogEntry, ServerLine},
-    secrets::Secrets,
-    visible::in_short,
-};
+pub use limit::LineLimit;
 
-/// A record keeps this many lines of a kind. After them, it keeps one in each [`PAUSE`], up to [`MOST_OF_A_KIND`].
+/// A record keeps this many lines of a kind. After them, it keeps only some.
 pub(super) const ALL_UP_TO: u32 = 30;
-const PAUSE: Duration = Duration::from_secs(2);
-const MOST_OF_A_KIND: u32 = 200;
-const MOST_KINDS: usize = 1000;
 
-/// The longest line that is kept, in characters.
-const LONGEST: usize = 600;
-
-/// Returns what is the same in lines that differ only in numbers, also hexadecimal ones.
+/// Returns what is the same in lines that differ only in numbers and ids.
 pub(super) fn kind_of(line: &str) -> String {
-    let words = without_header(line).split(|it: char| !it.is_alphanumeric());
-    let is_number = |word: &&str| {
-        word.chars().all(|it| it.is_ascii_hexdigit() || it == 'x')
-            && (word.len() < 3 || word.contains(char::is_numeric))
-    };
+    let tokens = without_header(line).split(|letter: char| !letter.is_alphanumeric() && letter != '-');
+    let words = tokens.filter(|token| !is_uuid(token)).flat_map(|token| token.split('-'));
     words
-        .filter(|word| !is_number(word))
+        .filter(|word| !is_number(word) && !is_random(word))
         .map(|word| word.replace(char::is_numeric, ""))
         .collect::<Vec<_>>()
         .join(" ")
 }
 
-/// Returns a line without the time of day among its first words, and without the date, the zone and the ids around that.
+/// Also accepts Galera's short form, which has the first group and one more.
+fn is_uuid(token: &str) -> bool {
+    token.find('-') == Some(8) && token.chars().all(|letter| letter.is_ascii_hexdigit() || letter == '-')
+}
+
+/// A few letters from `a` to `f` can also be a word, such as `dead`.
+fn is_number(word: &str) -> bool {
+    word.chars().all(|letter| letter.is_ascii_hexdigit() || letter == 'x')
+        && (word.len() < 3 || word.contains(char::is_numeric) || word.len() >= 8 && !word.contains('x'))
+}
+
+/// Returns whether letters and digits alternate more often than in a name, such as `pg1` or `L4TOUT`.
+fn is_random(word: &str) -> bool {
+    let pairs = word.as_bytes().windows(2);
+    let changes = pairs.filter(|pair| pair[0].is_ascii_digit() != pair[1].is_ascii_digit()).count();
+    word.len() >= 8 && changes >= 3
+}
+
+/// Returns a line without the time of day among its first words, and without the date, the zone and the process id around that.
+/// The level and the subject stay. If the level stands before the time, the whole line stays.
 pub(super) fn without_header(line: &str) -> &str {
-    let is_time = |word: &str| {
-        word.as_bytes()
-            .windows(7)
-            .any(|it| matches!(it, [b'0'..=b'9', b':', b'0'..=b'5', _, b':', b'0'..=b'5', _]))
-    };
-    let is_id = |word: &&str| !word.contains(char::is_alphabetic) || ["UTC", "GMT"].contains(&word.trim());
-    let words: Vec<_> = line.split_inclusive(' ').take(12).collect();
-    let is_of_date = |word: &&&str| word.len() <= 4 || word.len() < 40 && word.contains(char::is_numeric);
-    let Some(time) = words.iter().take_while(is_of_date).position(|word| is_time(word)) else { return line };
-    &line[words[..=time]
-        .iter()
-        .copied()
-        .chain(words[time + 1..].iter().copied().take_while(is_id))
-        .map(str::len)
-        .sum()..]
-}
-
-/// Decides what a record keeps of one server's log.
-#[derive(Debug, Default)]
-#[non_exhaustive]
-pub struct LineLimit {
-    /// Any server's log can have lines of PostgreSQL.
-    filter: LogFilter,
-    kinds: HashMap<String, Kept>,
-}
-
-#[derive(Debug, Default)]
-struct Kept {
-    count: u32,
-    last: BootInstant,
-    left_out: u32,
-}
-
-impl LineLimit {
-    /// Returns what the record keeps of the next line. It masks the secrets before it shortens the line, so that no part of one stays.
-    pub fn kept(&mut self, line: &ServerLine, at: BootInstant, secrets: &Secrets) -> Option<ServerLine> {
-        let text = self.filter.kept(&LogEntry::foreign(&line.text), &[])?.text;
-        let text = in_short(&secrets.in_message(&text), LONGEST);
-        let kind = kind_of(&text);
-        if kind.is_empty() || self.kinds.len() >= MOST_KINDS && !self.kinds.contains_key(&kind) {
-            return None;
+    let mut rest = line;
+    for _ in 0..WORDS_OF_A_DATE {
+        let (word, after) = first_word(rest);
+        if !is_of_date(word) {
+            break;
         }
-        let kept = self.kinds.entry(kind).or_default();
-        if kept.count >= MOST_OF_A_KIND || kept.count >= ALL_UP_TO && at.since(kept.last) < PAUSE {
-            kept.left_out = kept.left_out.saturating_add(1);
-            return None;
+        if has_time(word) {
+            return without_ids(after);
         }
-        let mut line = ServerLine::new(&line.server, &text);
-        line.left_out = kept.left_out;
-        *kept = Kept { count: kept.count + 1, last: at, left_out: 0 };
-        Some(line)
+        rest = after;
     }
+    line
+}
+
+/// The most words up to the time, as in `9:M 26 Jan 2026 14:02:35.835`, with room for a prefix.
+const WORDS_OF_A_DATE: usize = 8;
+
+const DAYS_AND_MONTHS: &str = "Mon Tue Wed Thu Fri Sat Sun Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec";
+
+fn first_word(text: &str) -> (&str, &str) {
+    let (word, rest) = text.trim_start().split_once(char::is_whitespace).unwrap_or((text, ""));
+    (word, rest.trim_start())
+}
+
+fn has_time(word: &str) -> bool {
+    let mut parts = word.as_bytes().windows(7);
+    parts.any(|part| matches!(part, [b'0'..=b'9', b':', b'0'..=b'5', _, b':', b'0'..=b'5', _]))
+}
+
+fn is_of_date(word: &str) -> bool {
+    if has_time(word) {
+        return word.len() < 48 && !word.starts_with('{');
+    }
+    let letters = word.replace(|letter: char| !letter.is_alphabetic(), "");
+    let is_address = word.matches('.').count() >= 3;
+    // Redis begins with its process id and one letter for its role.
+    let is_numeric = letters.len() <= 1 && !word.starts_with(char::is_alphabetic) && !is_address;
+    is_numeric || DAYS_AND_MONTHS.split(' ').any(|name| name == letters)
+}
+
+/// Skips what follows the time in a header.
+fn without_ids(mut text: &str) -> &str {
+    loop {
+        let (word, rest) = first_word(text);
+        if !is_zone(word) && !is_id(word, rest) {
+            return text;
+        }
+        text = rest;
+    }
+}
+
+fn is_zone(word: &str) -> bool {
+    let word = word.trim_end_matches([']', ':']);
+    if let Some(offset) = word.strip_prefix(['+', '-']) {
+        return offset.len() >= 2 && offset.chars().all(|letter| letter.is_ascii_digit() || letter == ':');
+    }
+    "UTC GMT WET WEST BST CET CEST EET EEST MSK IST JST KST AEST AEDT EST EDT CST CDT MST MDT PST PDT"
+        .split(' ')
+        .any(|zone| zone == word)
+}
+
+/// Returns whether a word is the id of a process or a thread, a year, or a mark that says nothing. Redis marks a warning with `#`.
+fn is_id(word: &str, rest: &str) -> bool {
+    let is_digits =
+        |text: &str| !text.is_empty() && text.chars().all(|letter| letter.is_ascii_digit() || letter == '-');
+    if let Some(inside) = word.trim_end_matches(':').strip_suffix(']') {
+        return is_digits(inside.trim_start_matches('['));
+    }
+    // Before a level, a bare number is a thread. Elsewhere it is the subject, as in `3 nodes are down`.
+    ["*", "-", ".", "|"].contains(&word) || is_digits(word) && rest.starts_with('[')
 }
 
 #[cfg(test)]
@@ -94,34 +116,36 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_that_differ_only_in_numbers_are_one_kind() {
+    fn lines_that_differ_only_in_numbers_and_ids_are_one_kind() {
         for line in [
             "2026-01-26 14:02:35.835 UTC [71] lost pg1 at 0/3A00F48",
             "9:M 26 Jan 2026 14:02:35.835 # lost pg22 at 0x7f3a",
             "[2026-01-26T04:02:35Z] lost pg3 at 10.0.0.1:5432",
+            "lost pg3 at 3f2a91c4-beef-4abc-acdc-0242ac120002",
+            "lost pg3 at 01JQ7ZK3M9XW",
         ] {
             assert_eq!(kind_of(line), "lost pg at", "{line}");
         }
-        assert_eq!(
-            without_header("certificate expired at 14:02:35 today"),
-            "certificate expired at 14:02:35 today"
-        );
+        assert_eq!(kind_of("dead: L4TOUT exceeded"), "dead LTOUT exceeded");
     }
 
     #[test]
-    fn a_record_keeps_few_lines_of_a_kind_and_no_secret_or_statement() {
-        let (mut limit, mut secrets) = (LineLimit::default(), Secrets::default());
-        secrets.add("hunter2-secret");
-        let mut kept = |text: &str, seconds| {
-            limit.kept(
-                &ServerLine::new("db", text),
-                BootInstant::default() + Duration::from_secs(seconds),
-                &secrets,
-            )
-        };
-        let flood: Vec<_> = (0..2000).filter_map(|it| kept(&format!("retry {it}"), it)).collect();
-        assert_eq!((flood.len(), flood[199].left_out), (200, 1));
-        assert!(!kept("login with hunter2-secret", 0).unwrap().text.contains("hunter2"));
-        assert_eq!(kept("[7] STATEMENT:  SELECT 'card'", 0), None);
+    fn a_line_keeps_its_level_and_its_subject() {
+        for (header, rest) in [
+            ("2026-01-26 14:02:35 ", "10.0.0.5:5432 is unreachable"),
+            ("2026-01-26 14:02:35 +0100 ", "[::1]:5432 is unreachable"),
+            ("2026/01/26 14:02:35 ", "3 nodes are down"),
+            ("2026-01-26 14:02:35.835 CET [71]: [3-1] ", "FATAL:  no"),
+            ("9:X 26 Jan 2026 14:02:35.835 ", "# -failover-abort-no-good-slave master"),
+            ("9:M 26 Jan 2026 14:02:35.835 * ", "1 changes in 60 seconds"),
+            ("2026-01-26  4:02:35 0 ", "[Warning] WSREP: no"),
+            ("[2026-01-26 14:02:35] ", "[ERROR] promote command failed"),
+            ("", "WARN 14:02:35 late"),
+            ("", "pg1 down at 14:02:35 today"),
+            ("", "certificate expired at 14:02:35 today"),
+            ("", ""),
+        ] {
+            assert_eq!(without_header(&format!("{header}{rest}")), rest);
+        }
     }
 }

@@ -24,6 +24,7 @@ mod pgbouncer;
 mod places;
 mod postgres;
 mod server;
+mod shutdown;
 mod state;
 mod step;
 mod system;
@@ -53,6 +54,8 @@ pub use postgres::{
     WalPosition, WalReceiver, inside_in_words,
 };
 pub use server::{Configured, ServerLine};
+#[doc(hidden)]
+pub use shutdown::{ShutdownWait, Stopping};
 pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
 pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo};
@@ -183,6 +186,9 @@ kinds! {
     /// The links between these hosts that a cut hits. There is one such event for each cut.
     #[doc(hidden)]
     CutLinks(CutLinks),
+    /// PostgreSQL on `node` is still shutting down. `null` when that is over.
+    #[doc(hidden)]
+    Stopping(Option<Stopping>),
 }
 
 /// A payload with its place in [`Observation`].

@@ -25,6 +25,18 @@ impl Sight {
         }
     }
 
+    /// Reports a gap that ends now, and whose events are lost.
+    #[doc(hidden)]
+    pub fn missed(&self, since: BootInstant, why: &str) {
+        self.reporter.gap(vec![self.of.clone()], GapCause::NoAnswer, why, (since, Some(BootInstant::now())));
+    }
+
+    /// Reports that the reader of a log was behind until now. Only the times of its events are unknown.
+    #[doc(hidden)]
+    pub fn caught_up(&self, since: BootInstant, why: &str) {
+        self.reporter.gap(vec![self.of.clone()], GapCause::Stall, why, (since, Some(BootInstant::now())));
+    }
+
     /// Ends the open gap. The observer must have reported the present state.
     pub fn regained(&mut self) {
         if std::mem::take(&mut self.is_lost) {

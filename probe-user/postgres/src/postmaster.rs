@@ -1,4 +1,4 @@
-//! What the files of a running PostgreSQL say: where its Unix socket is, and whether it waits for sessions to end.
+//! What the files of a running PostgreSQL say: where its Unix socket is, and how far its shutdown is.
 
 use std::{
     fs,
@@ -20,9 +20,20 @@ pub(crate) enum Line {
     Status = 7,
 }
 
-/// The place of `state` in the control file, and its values for a standby and a primary that run (`pg_control.h`).
+/// The place of `state` in the control file, and its values for a primary and a standby (`pg_control.h`).
 const STATE_AT: usize = 16;
-const IN_SERVICE: [u32; 2] = [5, 6];
+const SHUT_DOWN: [u32; 2] = [1, 2];
+const IN_LAST_CHECKPOINT: u32 = 3;
+const IN_SERVICE: [u32; 2] = [6, 5];
+
+/// How far a shutdown is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    BeforeCheckpoint,
+    Checkpoint,
+    AfterCheckpoint,
+    Unknown,
+}
 
 impl Line {
     /// Reads this line of `postmaster.pid`, unless it is empty.
@@ -79,16 +90,24 @@ pub(crate) fn data_dir_by_socket(node: &Node) -> Option<PathBuf> {
     Line::DataDir.in_file(lock.as_ref()).map(PathBuf::from)
 }
 
-/// Returns whether the server is stopping, and has not begun its last checkpoint. One that is killed leaves its files as they were.
+/// Returns whether the server is stopping, and has not begun its last checkpoint.
 pub(crate) fn waits_for_sessions(node: &Node) -> bool {
-    let Some(folder) = &node.data_dir else { return false };
-    let state = || {
-        let control = fs::read(path_on(&node.transport, &folder.join("global/pg_control")).ok()?).ok()?;
-        Some(u32::from_ne_bytes(*control.get(STATE_AT..)?.first_chunk()?))
-    };
-    Line::Status.of(&node.transport, folder).is_some_and(|status| status == "stopping")
-        && state().is_some_and(|state| IN_SERVICE.contains(&state))
-        && Process::of(Server::Postgres, node).is_ok()
+    stage_of_shutdown(node) == Some(Stage::BeforeCheckpoint) && Process::of(Server::Postgres, node).is_ok()
+}
+
+/// Returns `None` unless the files say that the server is stopping. One that is killed leaves them as they were.
+pub(crate) fn stage_of_shutdown(node: &Node) -> Option<Stage> {
+    let folder = node.data_dir.as_ref()?;
+    if Line::Status.of(&node.transport, folder)? != "stopping" {
+        return None;
+    }
+    let control = fs::read(path_on(&node.transport, &folder.join("global/pg_control")).ok()?).ok()?;
+    Some(match u32::from_ne_bytes(*control.get(STATE_AT..)?.first_chunk()?) {
+        state if IN_SERVICE.contains(&state) => Stage::BeforeCheckpoint,
+        IN_LAST_CHECKPOINT => Stage::Checkpoint,
+        state if SHUT_DOWN.contains(&state) => Stage::AfterCheckpoint,
+        _ => Stage::Unknown,
+    })
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use crate::{
     observe::{
         observers::{inside, outside_of},
         patroni::{
-            log::{NodeLog, follow},
+            log::{NodeLog, follow, read_to_the_end},
             roles::{roles_now, store_leader},
         },
         postgres::{
@@ -70,7 +70,7 @@ pub fn look_inside(
             () = follow(&mut logs) => {}
             () = stop.asked() => {}
         }
-        logs.into_iter().for_each(NodeLog::end);
+        read_to_the_end(logs).await;
     })
 }
 

@@ -8,10 +8,11 @@ mod lines;
 mod tests;
 
 use std::{
+    collections::BTreeMap,
     io::{BufReader, Read},
     process::{Command, Stdio},
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
         mpsc::{self, Receiver, RecvTimeoutError, Sender},
     },
@@ -28,7 +29,8 @@ use netsplit_model::{
     at_once,
     clock::{BootInstant, wait_until},
     cluster::{Inventory, LogLocation, Pod},
-    events::{Event, EventSink, LogEntry, LogUnread, OfKind, ServerLine, Source},
+    events::{Event, EventSink, LogEntry, LogUnread, OfKind, ServerLine, Source, Trouble},
+    lock,
 };
 
 /// An entry is complete if no line follows within this time.
@@ -42,7 +44,7 @@ const LONG_PAUSE: Duration = Duration::from_secs(30);
 
 /// How long the controller waits for the first answer about each log, and for the last entries.
 const START: Duration = Duration::from_secs(10);
-const END: Duration = Duration::from_secs(1);
+const END: Duration = Duration::from_secs(5);
 
 /// Runs its arguments, and kills them when its input closes. The kernel closes that pipe if netsplit is killed.
 const GUARD: &str = r#"trap '' INT QUIT
@@ -61,6 +63,8 @@ pub struct PodLogs {
     over: Arc<AtomicBool>,
     /// Closes when all threads have ended.
     ended: Receiver<()>,
+    /// The nodes whose threads have not ended, each with its sink.
+    unfinished: Arc<Mutex<BTreeMap<String, EventSink>>>,
 }
 
 impl PodLogs {
@@ -68,28 +72,36 @@ impl PodLogs {
     pub fn follow(cluster: &Inventory, events: &EventSink) -> Self {
         let over = Arc::new(AtomicBool::new(false));
         let ((begins, begun), (runs, ended)) = (mpsc::channel(), mpsc::channel::<()>());
+        let unfinished = Arc::new(Mutex::new(BTreeMap::new()));
         let of_patroni =
             PodOutput::all(cluster, Some(&LogLocation::Kubectl)).into_iter().map(|it| (it, events.clone()));
         let of_others = PodOutput::all(cluster, None).into_iter().filter(|_| cluster.system.is_some());
         for ((node, pod), events) in
             of_patroni.chain(of_others.map(|it| (it, as_server_lines(events.clone()))))
         {
-            let follower = Follower::new(pod, node, events);
+            lock(&unfinished).insert(node.clone(), events.clone());
+            let unfinished = Arc::clone(&unfinished);
+            let follower = Follower::new(pod, node.clone(), events);
             let (over, begins, runs) = (Arc::clone(&over), begins.clone(), runs.clone());
             thread::spawn(move || {
                 follower.run(begins, &|| over.load(Ordering::Relaxed));
+                lock(&unfinished).remove(&node);
                 drop(runs);
             });
         }
         drop(begins);
         let _ = begun.recv_timeout(START);
-        Self { over, ended }
+        Self { over, ended, unfinished }
     }
 }
 
-/// Returns a sink for the output of another system than Patroni. No verdict depends on that, so it has no gaps.
+/// Returns a sink for the output of another system than Patroni. No verdict depends on that, so its gaps are only troubles.
 fn as_server_lines(events: EventSink) -> EventSink {
     EventSink::to(move |event| {
+        if let Some(LogUnread { why, .. }) = event.after() {
+            let trouble = Trouble(format!("the output of the pod cannot be read: {why}"));
+            events.send(Event::now(event.node.as_deref(), Source::Log, None, trouble));
+        }
         let Some(LogEntry { level, text, .. }) = event.after() else { return };
         let text = if level.is_empty() { text.clone() } else { format!("{level}: {text}") };
         for line in text.lines() {
@@ -104,6 +116,10 @@ impl Drop for PodLogs {
         self.over.store(true, Ordering::Relaxed);
         // A thread that waits for a silent API server ends later.
         let _ = self.ended.recv_timeout(END);
+        for (node, events) in lock(&self.unfinished).iter() {
+            let unread = LogUnread::new("its last lines were still unread when the run ended");
+            events.send(Event::now(Some(node), Source::Log, None, unread));
+        }
     }
 }
 
@@ -276,6 +292,10 @@ impl<O: Output> Follower<O> {
             };
             wait_until(pause, GLANCE, stop);
         }
+        // A stream can be behind, or can hang without an error. A trouble that lasts has said so already.
+        if self.trouble.is_none() {
+            self.attempt(stop);
+        }
     }
 
     /// Reads what can be read now, and says if that fails.
@@ -340,14 +360,21 @@ impl<O: Output> Follower<O> {
             }
         }
         let Self { output, node, events, lines, .. } = self;
-        let followed = output.follow(container, &[&since], &mut |line| {
+        let mut take = |line: Option<&str>| {
             let entries = match line {
                 Some(line) => lines.take(line, BootInstant::now()),
                 None => lines.rest(),
             };
             tell(events, node, entries);
-            !stop()
-        });
+        };
+        let followed = if stop() {
+            output.print(container, &[&since]).map(|rest| rest.split_inclusive('\n').map(Some).for_each(take))
+        } else {
+            output.follow(container, &[&since], &mut |line| {
+                take(line);
+                !stop()
+            })
+        };
         // The pod's status can show a container that has ended as running, even when its log is gone.
         let followed = followed.or_else(|refused| {
             if is_same && was_whole && self.is_gone(container) { Ok(()) } else { Err(refused) }

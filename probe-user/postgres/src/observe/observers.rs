@@ -4,7 +4,7 @@ use super::{
     patroni::{etcd, rest},
     postgres::{
         haproxy, inside::PostgresInside, open_session::KeptSession, peers::PeerObserver, pgbouncer::Pooler,
-        port::PortObserver,
+        port::PortObserver, stopping::ShutdownObserver,
     },
 };
 use crate::{access::Access, system::has_patroni};
@@ -82,6 +82,7 @@ fn of_postgres(
         observers
             .add(if has_patroni { inside } else { inside.with_role(reporter, node) }, PostgresInside::run);
     }
+    observers.add(ShutdownObserver::new(reporter, node), ShutdownObserver::run);
     if let Some(socket) = &node.pgbouncer {
         observers.add(Pooler::new(reporter, node, socket), Pooler::run);
     }

@@ -126,3 +126,14 @@ fn a_program_ends_with_its_reader_and_a_failure_has_its_words() {
     assert!(!Path::new("/proc").join(pid).exists());
     assert_eq!(stream(&shell("echo denied >&2; exit 1"), &mut |_| true), Err("denied\n".to_owned()));
 }
+
+#[test]
+fn what_the_stream_has_not_brought_is_read_at_the_end() {
+    let pod = RefCell::new(MadeUp { uid: "a", containers: vec![vec![1]], refusal: None });
+    let (sender, events) = mpsc::channel();
+    let mut follower = Follower::new(&pod, "pg1".to_owned(), EventSink::new(sender));
+    follower.attempt(&|| false);
+    pod.borrow_mut().containers[0].push(2);
+    follower.run(mpsc::channel().0, &|| true);
+    assert_eq!(events.try_iter().last().unwrap().after::<LogEntry>().unwrap().text, "2");
+}

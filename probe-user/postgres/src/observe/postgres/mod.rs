@@ -11,3 +11,4 @@ pub(crate) mod peers;
 pub(crate) mod pgbouncer;
 pub(crate) mod port;
 pub(crate) mod session;
+pub(crate) mod stopping;

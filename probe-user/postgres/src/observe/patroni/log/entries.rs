@@ -2,7 +2,7 @@
 
 use netsplit_model::events::LogEntry;
 
-/// The most bytes of one line or entry that are kept. A long traceback has some ten thousand.
+/// The most bytes of one line or entry. A longer one is divided. A long traceback has some ten thousand.
 const LONGEST: usize = 64 * 1024;
 
 const TRACEBACK: &str = LogEntry::TRACEBACK;
@@ -50,8 +50,16 @@ impl Entries {
             if open.text.len() + line.len() < LONGEST {
                 open.text.push('\n');
                 open.text.push_str(line);
+                return None;
             }
-            return None;
+            // Only the first line of an entry with a level is known to be Patroni's own, so the next part has an empty one.
+            let text = if open.level.is_empty() { line.to_owned() } else { format!("\n{line}") };
+            let next = (!line.is_empty()).then(|| LogEntry {
+                level: open.level.clone(),
+                text,
+                written: open.written,
+            });
+            return std::mem::replace(&mut self.open, next).map(trimmed);
         }
         let next = begun.or_else(|| (!line.is_empty()).then(|| LogEntry::foreign(line)));
         std::mem::replace(&mut self.open, next).map(trimmed)
@@ -164,13 +172,15 @@ server promoting
     }
 
     #[test]
-    fn long_lines_and_entries_are_shortened() {
+    fn long_lines_and_entries_are_divided() {
         let mut endless = Entries::default();
         let kept = endless.take(&vec![b'x'; 10 * LONGEST]);
         assert!(kept.iter().all(|entry| entry.text.len() <= 2 * LONGEST) && endless.line.len() < LONGEST);
         let frames = "  File x\n".repeat(LONGEST);
         let text = format!("2026-01-26 14:02:35,835 ERROR: {TRACEBACK}:\n{frames}");
-        assert!(entries(text.as_bytes(), 1000).iter().all(|entry| entry.text.len() <= LONGEST));
+        let parts = entries(text.as_bytes(), 1000);
+        assert!(parts.iter().all(|entry| entry.text.len() <= LONGEST));
+        assert_eq!(parts.iter().map(|entry| entry.text.matches("File").count()).sum::<usize>(), LONGEST);
     }
 
     proptest! {

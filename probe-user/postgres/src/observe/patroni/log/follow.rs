@@ -1,32 +1,28 @@
-//! Reads a log as it grows: a file, even if it is rotated or truncated, or does not exist yet; or what a program prints.
+//! Reports the entries of Patroni's log, and each part of it that was not read.
 
 use std::{
-    fmt,
-    fs::{self, File},
-    io::{self, Read, Seek, SeekFrom},
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
-    process::Command,
-    time::Duration,
+    mem,
+    path::Path,
+    time::{Duration, Instant},
 };
 
 use super::{
     entries::Entries,
-    programs::{Journal, Output, container_of},
+    file::Followed,
+    journal::{Journal, journal_has},
+    programs::{Output, container_of},
+    source::{END_UNREAD, GLANCE, LAST_READS, LATE, LogSource, READ_LATE},
 };
 use netsplit_host::path_on;
 use netsplit_model::{
     causes::in_a_line,
     clock::BootInstant,
-    cluster::{self, Node, Target},
+    cluster::{self, Node},
     events::{self, LogEntry, Trouble, Watched},
 };
 use netsplit_observe::{Reporter, Sight, Subject, poll};
 
 const PERIOD: Duration = Duration::from_millis(250);
-
-/// The most bytes that are read at once. The rest waits for the next read.
-pub(super) const MOST: u64 = 1024 * 1024;
 
 /// One node's log.
 pub(crate) struct NodeLog {
@@ -37,12 +33,20 @@ pub(crate) struct NodeLog {
     sight: Sight,
     /// Whether the last read has worked. One read proves little, because the first read of the journal only starts its reader.
     was_read: bool,
+    /// When the reader was last at the end of the log.
+    read_up_to: BootInstant,
+    is_behind: bool,
     reporter: Reporter,
 }
 
 /// Reads every log repeatedly. A read from the page cache takes microseconds, so one task is enough.
 pub(crate) async fn follow(logs: &mut [NodeLog]) {
     poll(PERIOD, async || logs.iter_mut().for_each(NodeLog::look)).await;
+}
+
+/// Reads what is left when the watch ends.
+pub(crate) async fn read_to_the_end(logs: Vec<NodeLog>) {
+    futures_util::future::join_all(logs.into_iter().map(|log| log.end(LAST_READS))).await;
 }
 
 impl NodeLog {
@@ -61,7 +65,7 @@ impl NodeLog {
                     trouble.saw(missing(&path));
                 }
                 let file = Followed::from_the_end(&there);
-                let readable = file.open.is_some();
+                let readable = file.is_open();
                 (LogSource::File { target, path, file }, readable)
             }
             cluster::LogLocation::Kubectl => return None,
@@ -80,6 +84,8 @@ impl NodeLog {
             trouble,
             sight: Sight::new(reporter, Watched::Log(node.name.clone())),
             was_read: false,
+            read_up_to: BootInstant::now(),
+            is_behind: false,
             reporter: reporter.clone(),
         })
     }
@@ -90,33 +96,65 @@ impl NodeLog {
 
     fn look(&mut self) {
         let (began, read) = (BootInstant::now(), self.source.read());
-        let was_read = std::mem::replace(&mut self.was_read, read.is_ok());
-        match read {
-            Ok(bytes) if bytes.is_empty() => {
-                let rest = self.entries.rest();
-                self.tell(rest);
-            }
-            Ok(bytes) => {
-                self.trouble.forget();
-                let complete = self.entries.take(&bytes);
-                self.tell(complete);
-            }
+        let was_read = mem::replace(&mut self.was_read, read.is_ok());
+        let batch = match read {
+            Ok(batch) => batch,
             Err(error) => {
-                let why = format!("Patroni's log {}: {}", self.source, in_a_line(&error));
-                self.sight.lost(began, &why);
+                let why = self.in_words(&in_a_line(&error));
+                self.sight.lost(self.read_up_to, &why);
                 return self.trouble.saw(why);
             }
+        };
+        if batch.bytes.is_empty() {
+            let rest = self.entries.rest();
+            self.tell(rest);
+        } else {
+            self.trouble.forget();
+            let complete = self.entries.take(&batch.bytes);
+            self.tell(complete);
+        }
+        if let Some(why) = batch.loss {
+            self.tell_loss(why);
         }
         if was_read {
             self.sight.regained();
         }
+        let was_behind = mem::replace(&mut self.is_behind, batch.is_behind);
+        if !batch.is_behind {
+            if was_behind && began.since(self.read_up_to) >= LATE {
+                self.sight.caught_up(self.read_up_to, &self.in_words(READ_LATE));
+            }
+            self.read_up_to = began;
+        }
     }
 
-    /// Reports everything that is left when the watch ends.
-    pub(crate) fn end(mut self) {
+    async fn end(mut self, patience: Duration) {
+        let began = Instant::now();
         self.look();
-        let rest = self.entries.rest();
-        self.tell(rest);
+        self.source.stop_following();
+        self.look();
+        while self.was_read && self.is_behind {
+            if began.elapsed() >= patience {
+                self.tell_loss(END_UNREAD);
+                break;
+            }
+            tokio::time::sleep(GLANCE).await;
+            self.look();
+        }
+        // The last line may have no end.
+        let mut last = self.entries.take(b"\n");
+        last.extend(self.entries.rest());
+        self.tell(last);
+    }
+
+    fn tell_loss(&mut self, why: &str) {
+        let why = self.in_words(why);
+        self.sight.missed(self.read_up_to, &why);
+        self.trouble.saw(why);
+    }
+
+    fn in_words(&self, why: &str) -> String {
+        format!("Patroni's log {}: {why}", self.source)
     }
 
     fn tell(&self, entries: impl IntoIterator<Item = LogEntry>) {
@@ -130,126 +168,16 @@ fn missing(path: &Path) -> String {
     format!("Patroni's log {} is not there (yet): see `patroni_log` in the inventory", path.display())
 }
 
-/// Returns whether the journal has messages of a unit that this process can read.
-pub(crate) fn journal_has(unit: &str) -> io::Result<bool> {
-    let asked = Command::new("journalctl").args(["--quiet", "--lines=1", "--unit", unit]).output()?;
-    Ok(!asked.stdout.is_empty())
-}
-
-/// Where a log is read.
-pub(super) enum LogSource {
-    File {
-        target: Target,
-        /// The file's path on the node.
-        path: PathBuf,
-        file: Followed,
-    },
-    Journal(Journal),
-    Output(Output),
-}
-
-impl LogSource {
-    /// Follows a node's file from its current end.
-    pub(super) fn file(target: &Target, path: PathBuf) -> Self {
-        let file = Followed::from_the_end(&path_on(target, &path).unwrap_or_default());
-        Self::File { target: target.clone(), path, file }
-    }
-
-    pub(super) fn read(&mut self) -> io::Result<Vec<u8>> {
-        match self {
-            Self::File { target, path, file } => {
-                // A container that was started again has its files elsewhere.
-                if let Ok(path) = path_on(target, path) {
-                    file.path = path;
-                }
-                file.read()
-            }
-            Self::Journal(journal) => journal.read(),
-            Self::Output(output) => output.read(),
-        }
-    }
-}
-
-impl fmt::Display for LogSource {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::File { path, .. } => path.display().fmt(f),
-            Self::Journal(journal) => write!(f, "of {} in the journal", journal.unit),
-            Self::Output(output) => write!(f, "in the output of {}", output.container),
-        }
-    }
-}
-
-/// A file that is read as it grows.
-#[derive(Debug)]
-pub(super) struct Followed {
-    path: PathBuf,
-    open: Option<Open>,
-}
-
-#[derive(Debug)]
-struct Open {
-    file: File,
-    /// How many bytes of it were read.
-    position: u64,
-}
-
-impl Followed {
-    fn from_the_end(path: &Path) -> Self {
-        let open = File::open(path).and_then(|mut file| {
-            let position = file.seek(SeekFrom::End(0))?;
-            Ok(Open { file, position })
-        });
-        Self { path: path.to_owned(), open: open.ok() }
-    }
-
-    /// Returns what was appended since the last call. A new or truncated file is read from its beginning. If another
-    /// file has replaced this one, the rest of this one is read first.
-    fn read(&mut self) -> io::Result<Vec<u8>> {
-        let Some(open) = &mut self.open else {
-            return match File::open(&self.path) {
-                Ok(file) => self.open.insert(Open { file, position: 0 }).read(),
-                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-                Err(error) => Err(error),
-            };
-        };
-        let bytes = open.read()?;
-        if bytes.is_empty() && open.was_replaced(&self.path)? {
-            self.open = None;
-            return self.read();
-        }
-        Ok(bytes)
-    }
-}
-
-impl Open {
-    fn read(&mut self) -> io::Result<Vec<u8>> {
-        if self.file.metadata()?.len() < self.position {
-            self.position = self.file.seek(SeekFrom::Start(0))?;
-        }
-        let mut bytes = Vec::new();
-        self.position += (&self.file).take(MOST).read_to_end(&mut bytes)? as u64;
-        Ok(bytes)
-    }
-
-    /// Returns whether the path now leads to another file. If the path leads to no file, Patroni may still write to this one.
-    ///
-    /// Compares inodes only, because a container's files have another device after each start.
-    fn was_replaced(&self, path: &Path) -> io::Result<bool> {
-        match fs::metadata(path) {
-            Ok(there) => Ok(there.ino() != self.file.metadata()?.ino()),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-            Err(error) => Err(error),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::{fs::OpenOptions, io::Write};
+    use std::{
+        fs::{self, OpenOptions},
+        io::Write,
+    };
 
     use super::*;
     use crate::observe::fakes;
+    use netsplit_model::cluster::Target;
 
     fn append(path: &Path, text: &str) {
         let mut file = OpenOptions::new().append(true).create(true).open(path).unwrap();
@@ -257,7 +185,7 @@ mod tests {
     }
 
     fn read(followed: &mut Followed) -> String {
-        String::from_utf8(followed.read().unwrap()).unwrap()
+        String::from_utf8(followed.read().unwrap().bytes).unwrap()
     }
 
     #[test]
@@ -331,5 +259,44 @@ mod tests {
         log.look();
         log.look();
         assert!(events.try_iter().any(|event| event.after::<events::SeenAgain>().is_some()));
+    }
+
+    #[test]
+    fn a_rotation_that_can_lose_lines_is_noticed() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("log");
+        append(&path, "before\n");
+        let mut log = Followed::from_the_end(&path);
+        fs::write(&path, "longer than before\n").unwrap();
+        let batch = log.read().unwrap();
+        assert!(batch.loss.is_some() && batch.bytes.starts_with(b"longer"));
+        for rotations in [1, 2] {
+            for _ in 0..rotations {
+                fs::rename(&path, folder.path().join("log.1")).unwrap();
+                append(&path, "new\n");
+            }
+            assert_eq!(log.read().unwrap().loss.is_some(), rotations == 2);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_backlog_is_read_at_the_end_or_is_a_gap() {
+        for patience in [Duration::MAX, Duration::ZERO] {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            let (reporter, events) = fakes::reporter();
+            let patroni_log = Some(cluster::LogLocation::File(file.path().to_owned()));
+            let node = Node { patroni_log, ..Node::new("pg1", Target::Local, [127, 0, 0, 1].into()) };
+            let log = NodeLog::new(&reporter, &node).unwrap();
+            append(file.path(), &(("x".repeat(2000) + "\n").repeat(1200) + "Demoting self"));
+            log.end(patience).await;
+            if patience.is_zero() {
+                assert!(fakes::gaps(&events)[0].1.why.ends_with(END_UNREAD));
+            } else {
+                assert_eq!(
+                    events.try_iter().last().unwrap().after(),
+                    Some(&LogEntry::foreign("Demoting self"))
+                );
+            }
+        }
     }
 }

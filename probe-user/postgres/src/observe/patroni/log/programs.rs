@@ -1,16 +1,16 @@
-//! The logs that only a program can read: a unit's messages in systemd's journal, and the output of a container.
+//! Programs that print a log, such as the one for the output of a container.
 
 use std::{
-    io::{self, PipeReader, Read},
-    mem,
+    io::{self, BufRead, BufReader},
     path::Path,
     process::{Child, Command, Stdio},
+    sync::mpsc::{self, Receiver, TryRecvError},
+    thread,
 };
 
 use jiff::Timestamp;
-use rustix::io::ioctl_fionbio;
 
-use super::follow::MOST;
+use super::source::{Batch, MOST};
 use netsplit_host::logs_of_container;
 use netsplit_model::cluster::Target;
 
@@ -23,28 +23,44 @@ pub(crate) fn container_of<'t>(target: &'t Target, file: &Path) -> Option<&'t st
     [OUTPUT, "/dev/stdout"].map(Path::new).contains(&file).then_some(name)
 }
 
+/// The most lines that wait for a read. With more, the program has to wait.
+const MOST_WAITING: usize = 32 * 1024;
+
 /// A program that prints a log as it grows. Dropping it ends the program.
-struct Printer {
+pub(super) struct Printer {
     child: Child,
-    output: PipeReader,
+    lines: Receiver<Vec<u8>>,
 }
 
 impl Printer {
-    fn start(mut command: Command, with_stderr: bool) -> io::Result<Self> {
+    pub(super) fn start(mut command: Command, with_stderr: bool) -> io::Result<Self> {
         let (output, input) = io::pipe()?;
-        ioctl_fionbio(&output, true)?;
         let stderr = if with_stderr { input.try_clone()?.into() } else { Stdio::null() };
-        Ok(Self { child: command.stdin(Stdio::null()).stdout(input).stderr(stderr).spawn()?, output })
+        let (sender, lines) = mpsc::sync_channel(MOST_WAITING);
+        // A pipe holds only 64 kB, which a busy log fills many times between two reads.
+        thread::Builder::new().name("netsplit-log".to_owned()).spawn(move || {
+            BufReader::new(output).split(b'\n').map_while(Result::ok).try_for_each(|line| sender.send(line))
+        })?;
+        Ok(Self { child: command.stdin(Stdio::null()).stdout(input).stderr(stderr).spawn()?, lines })
     }
 
-    /// Returns what it has printed since the last call, or `None` if it has ended.
-    fn read(&mut self) -> io::Result<Option<Vec<u8>>> {
+    /// Returns the lines that it has printed since the last call, or `None` if it has ended.
+    pub(super) fn read(&self) -> Option<Vec<u8>> {
         let mut bytes = Vec::new();
-        match (&self.output).take(MOST).read_to_end(&mut bytes) {
-            Ok(0) => Ok(None),
-            Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(error),
-            _ => Ok(Some(bytes)),
+        while bytes.len() < MOST {
+            match self.lines.try_recv() {
+                Ok(line) => bytes.extend(line),
+                Err(TryRecvError::Disconnected) if bytes.is_empty() => return None,
+                Err(_) => break,
+            }
+            bytes.push(b'\n');
         }
+        Some(bytes)
+    }
+
+    /// Waits for a program whose output has ended.
+    pub(super) fn has_succeeded(&mut self) -> bool {
+        self.child.wait().is_ok_and(|status| status.success())
     }
 }
 
@@ -56,37 +72,11 @@ impl Drop for Printer {
     }
 }
 
-/// The messages of a unit, from now on. `journalctl` reads them: the journal's files have no stable format for others.
-pub(super) struct Journal {
-    pub(super) unit: String,
-    printer: Option<Printer>,
-}
-
-impl Journal {
-    pub(super) fn of(unit: String) -> Self {
-        Self { unit, printer: None }
-    }
-
-    pub(super) fn read(&mut self) -> io::Result<Vec<u8>> {
-        let start = || {
-            let mut command = Command::new("journalctl");
-            command.args(["--follow", "--lines=0", "--output=cat", "--unit", &self.unit]);
-            Printer::start(command, false)
-        };
-        let mut printer = self.printer.take().map_or_else(start, Ok)?;
-        let ended = || io::Error::other("journalctl ended; is the host's journal readable?");
-        let bytes = printer.read()?.ok_or_else(ended)?;
-        self.printer = Some(printer);
-        Ok(bytes)
-    }
-}
-
 /// The output of a container, from now on, and across its restarts.
 pub(super) struct Output {
     pub(super) container: String,
     printer: Option<Printer>,
-    /// The beginning of an unfinished line.
-    rest: Vec<u8>,
+    follows: bool,
     /// The time of the newest line.
     newest: Timestamp,
     /// That time when the printer started. It repeats some earlier lines.
@@ -101,43 +91,55 @@ impl Output {
         Self {
             container: container.to_owned(),
             printer: None,
-            rest: Vec::new(),
+            follows: true,
             newest: now,
             since: now,
             complaint: None,
         }
     }
 
-    pub(super) fn read(&mut self) -> io::Result<Vec<u8>> {
-        let mut printer = if let Some(printer) = self.printer.take() {
-            printer
-        } else {
-            (self.since, self.rest) = (self.newest, Vec::new());
-            let options = ["--follow", "--timestamps", "--since", &format!("{:.0}", self.since)];
-            match logs_of_container(&self.container, &options) {
-                Err(error) if error.is_down() => return Ok(Vec::new()),
-                command => Printer::start(command.map_err(io::Error::other)?, true)?,
-            }
-        };
-        // The printer ends with the container.
-        let bytes = printer.read()?;
-        self.printer = bytes.is_some().then_some(printer);
-        let lines = self.new_lines(&bytes.unwrap_or_default());
-        match &self.complaint {
-            Some(why) if lines.is_empty() => Err(io::Error::other(why.clone())),
-            _ => Ok(lines),
+    pub(super) fn stop_following(&mut self) {
+        self.follows = false;
+        // The printer of a container that has stopped ends by itself, and no other can be started.
+        if logs_of_container(&self.container, &[]).is_ok() {
+            self.printer = None;
         }
     }
 
-    /// Returns the new lines that these bytes complete, without their times.
+    pub(super) fn read(&mut self) -> io::Result<Batch> {
+        let mut printer = if let Some(printer) = self.printer.take() {
+            printer
+        } else {
+            self.since = self.newest;
+            let since = format!("{:.0}", self.since);
+            let mut options = vec!["--timestamps", "--since", &since];
+            if self.follows {
+                options.push("--follow");
+            }
+            match logs_of_container(&self.container, &options) {
+                Err(error) if error.is_down() => return Ok(Batch::default()),
+                command => Printer::start(command.map_err(io::Error::other)?, true)?,
+            }
+        };
+        let mut batch = Batch::default();
+        // A printer that follows ends with the container.
+        if let Some(printed) = printer.read() {
+            self.printer = Some(printer);
+            batch.bytes = self.new_lines(&printed);
+            batch.is_behind = printed.len() >= MOST || !self.follows;
+        } else if !self.follows && !printer.has_succeeded() {
+            batch.loss = Some("the container's engine has failed to print its last lines");
+        }
+        match &self.complaint {
+            Some(why) if batch.bytes.is_empty() => Err(io::Error::other(why.clone())),
+            _ => Ok(batch),
+        }
+    }
+
+    /// Returns the new ones of these lines, without their times.
     fn new_lines(&mut self, printed: &[u8]) -> Vec<u8> {
         let mut lines = Vec::new();
-        for part in printed.split_inclusive(|byte| *byte == b'\n') {
-            self.rest.extend(part);
-            if !part.ends_with(b"\n") {
-                break;
-            }
-            let line = String::from_utf8_lossy(&mem::take(&mut self.rest)).into_owned();
+        for line in String::from_utf8_lossy(printed).split_inclusive('\n') {
             match line.split_once(' ').and_then(|(at, text)| Some((at.parse::<Timestamp>().ok()?, text))) {
                 Some((at, text)) if at > self.since => {
                     (self.newest, self.complaint) = (self.newest.max(at), None);
@@ -159,8 +161,20 @@ mod tests {
     fn a_line_of_a_container_is_read_once() {
         let since = "2026-01-26T14:02:35.5Z".parse().unwrap();
         let mut output = Output { since, newest: since, ..Output::of("pg1") };
-        assert_eq!(output.new_lines(b"2026-01-26T14:02:35.5Z old\n2026-01-26T15:02:35.6+01:00 \tn"), b"");
-        assert_eq!(output.new_lines(b"ew\nError: no log driver\n"), b"\tnew\n");
+        assert_eq!(output.new_lines(b"2026-01-26T14:02:35.5Z old\n"), b"");
+        assert_eq!(
+            output.new_lines(b"2026-01-26T15:02:35.6+01:00 \tnew\nError: no log driver\n"),
+            b"\tnew\n"
+        );
         assert_eq!(output.complaint.as_deref(), Some("Error: no log driver"));
+    }
+
+    #[test]
+    fn a_printer_does_not_wait_for_the_next_read() {
+        let mut command = Command::new("seq");
+        command.args(["1000000001", "1000020000"]);
+        let mut printer = Printer::start(command, false).unwrap();
+        assert!(printer.has_succeeded());
+        assert_eq!(std::iter::from_fn(|| printer.read()).flatten().count(), 220_000);
     }
 }

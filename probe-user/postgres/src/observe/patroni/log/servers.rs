@@ -1,29 +1,28 @@
-//! Follows the logs of all servers but Patroni. No verdict depends on them, so a log that cannot be read is no gap.
+//! Follows the logs of all servers but Patroni. No verdict depends on them, so what is not read is reported as a trouble.
 
 use std::{
     fs,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::mpsc::{self, RecvTimeoutError, Sender},
     thread::{self, JoinHandle},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use super::{
-    follow::LogSource,
-    programs::{Journal, Output},
+    journal::Journal,
+    programs::Output,
+    source::{END_UNREAD, GLANCE, LAST_READS, LATE, LogSource, READ_LATE},
 };
-use netsplit_host::{is_here, is_own, path_on};
+use netsplit_host::{Process, is_here, is_own, path_on};
 use netsplit_model::{
-    cluster::{Inventory, Node, Target},
+    cluster::{Inventory, LogLocation, Node, Server, Target},
     events::{Event, EventSink, ServerLine, Source, Trouble},
 };
 
 const PERIOD: Duration = Duration::from_millis(400);
 
-/// The most lines of one log that one look reports. A server can log each statement.
-const MOST_LINES: usize = 500;
-
-/// The most bytes of an unfinished line that are kept.
+/// An unfinished line of this many bytes is reported in parts.
 const LONGEST: usize = 64 * 1024;
 
 /// The thread that follows the logs, until this is dropped. It is not the observers' thread, because docker can take long to answer.
@@ -44,7 +43,7 @@ impl ServerLogs {
                     log.look(&events);
                 }
                 if ended.recv_timeout(PERIOD) != Err(RecvTimeoutError::Timeout) {
-                    return;
+                    return read_to_the_end(logs, &events);
                 }
             }
         });
@@ -62,6 +61,23 @@ impl Drop for ServerLogs {
     }
 }
 
+fn read_to_the_end(mut logs: Vec<ServerLog>, events: &EventSink) {
+    for log in &mut logs {
+        log.source.stop_following();
+    }
+    let began = Instant::now();
+    while !logs.is_empty() && began.elapsed() < LAST_READS {
+        for log in &mut logs {
+            log.look(events);
+        }
+        logs.retain(|log| log.behind_since.is_some());
+        thread::sleep(GLANCE);
+    }
+    for log in &mut logs {
+        log.complain(END_UNREAD, events);
+    }
+}
+
 struct ServerLog {
     machine: String,
     server: String,
@@ -69,18 +85,26 @@ struct ServerLog {
     /// The data directory of a PostgreSQL, which names the current file.
     data_dir: Option<PathBuf>,
     unfinished: Vec<u8>,
-    has_failed: bool,
+    behind_since: Option<Instant>,
+    /// The troubles that were reported.
+    complaints: Vec<String>,
 }
 
 fn of_node(cluster: &Inventory, node: &Node, events: &EventSink) -> Vec<ServerLog> {
     let (target, mut logs) = (&node.transport, Vec::new());
     let log = |server: &str, source| ServerLog::new(&node.name, server, source);
     let in_dir = |file: &Path| node.dir.clone().unwrap_or_default().join(file);
-    if let Some(file) = node.data_dir.as_ref().and_then(|folder| current_file(target, folder)) {
-        logs.push(ServerLog {
-            data_dir: node.data_dir.clone(),
-            ..log("postgres", LogSource::file(target, file))
-        });
+    if let Some(folder) = &node.data_dir {
+        // A server that starts later names its file then.
+        let path = current_file(target, folder).or_else(|| redirected_output(cluster, node));
+        let mut source = LogSource::file(
+            target,
+            path.filter(|path| is_of_postgres(target, folder, path)).unwrap_or_default(),
+        );
+        if let LogSource::File { file, .. } = &mut source {
+            file.reuses_files = true;
+        }
+        logs.push(ServerLog { data_dir: Some(folder.clone()), ..log("postgres", source) });
     }
     for (name, server) in &node.server {
         if cluster.lab.is_some() {
@@ -120,46 +144,123 @@ fn of_store(cluster: &Inventory) -> Vec<ServerLog> {
 /// Returns the file to which PostgreSQL's logging collector writes. Without one, PostgreSQL writes to the log of whatever started it.
 fn current_file(target: &Target, data_dir: &Path) -> Option<PathBuf> {
     let listed = fs::read_to_string(path_on(target, &data_dir.join("current_logfiles")).ok()?).ok()?;
-    let file =
-        listed.lines().find_map(|line| line.strip_prefix("stderr ").or(line.strip_prefix("jsonlog ")))?;
-    // PostgreSQL's user writes this list, and must not make root read other users' files.
-    let owner = |path: &Path| {
-        Some(std::os::unix::fs::MetadataExt::uid(&fs::metadata(path_on(target, path).ok()?).ok()?))
-    };
-    Some(data_dir.join(file)).filter(|file| owner(file) == owner(data_dir))
+    let of_format = |format| listed.lines().find_map(|line| line.strip_prefix(format));
+    Some(data_dir.join(["stderr ", "jsonlog ", "csvlog "].into_iter().find_map(of_format)?))
+}
+
+/// Returns the file of `pg_ctl --log`, as Debian's packages have it, unless it is followed under another name.
+fn redirected_output(cluster: &Inventory, node: &Node) -> Option<PathBuf> {
+    if cluster.lab.is_some() {
+        return None;
+    }
+    let output = format!("/proc/{}/fd/2", Process::of(Server::Postgres, node).ok()?.pid());
+    let inode = fs::metadata(&output).ok().filter(fs::Metadata::is_file)?.ino();
+    let mut named: Vec<_> = cluster.system.iter().flat_map(|system| &system.logs).collect();
+    if let Some(LogLocation::File(file)) = &node.patroni_log {
+        named.push(file);
+    }
+    let folder = node.dir.clone().unwrap_or_default();
+    if named
+        .iter()
+        .filter_map(|file| metadata(&node.transport, &folder.join(file)))
+        .any(|file| file.ino() == inode)
+    {
+        return None;
+    }
+    fs::read_link(output).ok()
+}
+
+/// PostgreSQL's user chooses the file, and must not make root read other users' files.
+fn is_of_postgres(target: &Target, data_dir: &Path, file: &Path) -> bool {
+    let owner = |path| metadata(target, path).map(|found| found.uid());
+    owner(file) == owner(data_dir)
+}
+
+/// The postmaster writes `postmaster.opts` at each start, before its collector writes the list.
+fn is_list_of_running_server(target: &Target, data_dir: &Path) -> bool {
+    let written = |name: &str| metadata(target, &data_dir.join(name))?.modified().ok();
+    written("postmaster.pid").is_some()
+        && written("postmaster.opts").is_some_and(|start| written("current_logfiles") >= Some(start))
+}
+
+fn metadata(target: &Target, path: &Path) -> Option<fs::Metadata> {
+    fs::metadata(path_on(target, path).ok()?).ok()
 }
 
 impl ServerLog {
     fn new(machine: &str, server: &str, source: LogSource) -> Self {
         let (machine, server) = (machine.to_owned(), server.to_owned());
-        Self { machine, server, source, data_dir: None, unfinished: Vec::new(), has_failed: false }
+        Self {
+            machine,
+            server,
+            source,
+            data_dir: None,
+            unfinished: Vec::new(),
+            behind_since: None,
+            complaints: Vec::new(),
+        }
     }
 
     fn look(&mut self, events: &EventSink) {
-        if let (Some(folder), LogSource::File { target, path, .. }) = (&self.data_dir, &mut self.source)
-            && let Some(current) = current_file(target, folder)
-        {
-            *path = current;
+        self.find_current_file(events);
+        let behind_since = self.behind_since.take();
+        let batch = match self.source.read() {
+            Ok(batch) => batch,
+            Err(error) => return self.complain(&error.to_string(), events),
+        };
+        if let Some(why) = batch.loss {
+            self.complain(why, events);
         }
-        let machine = Some(self.machine.as_str());
-        match self.source.read() {
-            Ok(bytes) => self.unfinished.extend(bytes),
-            Err(_) if std::mem::replace(&mut self.has_failed, true) => {}
-            Err(error) => {
-                events.send(Event::now(
-                    machine,
-                    Source::System,
-                    None,
-                    Trouble(format!("the log {}: {error}", self.source)),
-                ));
-            }
+        if batch.is_behind {
+            self.behind_since = behind_since.or_else(|| Some(Instant::now()));
         }
-        let whole = self.unfinished.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
-        for line in String::from_utf8_lossy(&self.unfinished[..whole]).lines().take(MOST_LINES) {
-            events.send(Event::now(machine, Source::Log, None, ServerLine::new(&self.server, line)));
+        if !batch.bytes.is_empty() && behind_since.is_some_and(|since| since.elapsed() >= LATE) {
+            self.complain(READ_LATE, events);
+        }
+        self.unfinished.extend(batch.bytes);
+        let mut whole = self.unfinished.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+        if self.unfinished.len() - whole >= LONGEST {
+            whole = self.unfinished.len();
+        }
+        for line in String::from_utf8_lossy(&self.unfinished[..whole]).lines() {
+            events.send(Event::now(
+                Some(&self.machine),
+                Source::Log,
+                None,
+                ServerLine::new(&self.server, line),
+            ));
         }
         self.unfinished.drain(..whole);
-        self.unfinished.truncate(LONGEST);
+    }
+
+    fn find_current_file(&mut self, events: &EventSink) {
+        let (Some(folder), LogSource::File { target, path, .. }) = (&self.data_dir, &mut self.source) else {
+            return;
+        };
+        let Some(current) = current_file(target, folder) else { return };
+        // A copy of a data directory names the other server's file until its own server starts. On a shared host, that file exists.
+        let is_elsewhere = !current.starts_with(folder) && current.parent() != path.parent();
+        if is_elsewhere && !is_list_of_running_server(target, folder) {
+            return;
+        }
+        if is_of_postgres(target, folder, &current) {
+            *path = current;
+        } else if metadata(target, &current).is_some() {
+            let why =
+                format!("the log {} is not read: it has another owner than `data_dir`", current.display());
+            self.tell_once(why, events);
+        }
+    }
+
+    fn complain(&mut self, why: &str, events: &EventSink) {
+        self.tell_once(format!("the log {}: {why}", self.source), events);
+    }
+
+    fn tell_once(&mut self, trouble: String, events: &EventSink) {
+        if !self.complaints.contains(&trouble) {
+            self.complaints.push(trouble.clone());
+            events.send(Event::now(Some(&self.machine), Source::System, None, Trouble(trouble)));
+        }
     }
 }
 
@@ -183,7 +284,7 @@ mod tests {
         system.logs.push("own.log".into());
         let cluster = Inventory { system: Some(system), ..Inventory::new("", Timings::none(), vec![node]) };
         let (sender, events) = mpsc::channel();
-        let _logs = ServerLogs::follow(&cluster, EventSink::new(sender));
+        let logs = ServerLogs::follow(&cluster, EventSink::new(sender));
         let next = || events.recv_timeout(Duration::from_secs(20)).unwrap().after::<ServerLine>().cloned();
         let mut own = fs::File::options().append(true).open(folder.path().join("own.log")).unwrap();
         std::io::Write::write_all(&mut own, b"new\nhalf").unwrap();
@@ -191,5 +292,8 @@ mod tests {
         write("tuesday", "rotated\n");
         write("current_logfiles", "stderr tuesday\n");
         assert_eq!(next(), Some(ServerLine::new("postgres", "rotated")));
+        std::io::Write::write_all(&mut own, ("busy\n".repeat(2000) + "PANIC\n").as_bytes()).unwrap();
+        drop(logs);
+        assert_eq!(events.try_iter().last().unwrap().after(), Some(&ServerLine::new("own.log", "PANIC")));
     }
 }

@@ -6,7 +6,7 @@ use crate::{
 };
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, LogEntry},
+    events::{Event, Observation},
     visible::in_short,
 };
 
@@ -33,11 +33,17 @@ const ENGLISH: [&str; 16] = [
 ];
 
 /// What a server calls fatal whenever it stops or starts, or when another one does.
-const ROUTINE: [&str; 9] = [
+const ROUTINE: [&str; 14] = [
     "the database system is",
     "terminating ",
     "connection to client lost",
     "could not connect to the primary server",
+    // Version 18 says this before the words above.
+    "streaming replication receiver ",
+    "could not receive database system identifier",
+    "could not receive data from client",
+    "could not send data to client",
+    "could not start WAL streaming: server closed",
     "could not send end-of-streaming message",
     "could not receive data from WAL stream: server closed",
     "could not receive data from WAL stream: could not receive",
@@ -46,13 +52,16 @@ const ROUTINE: [&str; 9] = [
 ];
 
 /// Parts of what a server says when it refuses a login. That is no reason for its own trouble: anyone can try a login.
-const LOGIN: [&str; 6] = [
+const LOGIN: [&str; 9] = [
     "pg_hba.conf",
     "authentication failed",
     "does not exist",
     "too many c",
     "connection slots",
     "frontend protocol",
+    "not permitted to log in",
+    "permission denied for database",
+    "not currently accepting connections",
 ];
 
 /// The longest quotation, in characters.
@@ -66,7 +75,7 @@ pub struct Fatal<'r> {
 }
 
 /// Returns the fatal words of a line, after their rank. The worst have 0. One error can quote another, which is then the reason.
-fn in_line(line: &str) -> Option<(usize, &str)> {
+pub(crate) fn in_line(line: &str) -> Option<(usize, &str)> {
     let last = |levels: &[&str], text: &str| {
         let mut heads = text.rmatch_indices(':').map(|(at, _)| &text[..at]);
         heads.find_map(|head| levels.iter().find_map(|level| head.strip_suffix(level))).map(str::len)
@@ -90,12 +99,25 @@ fn in_line(line: &str) -> Option<(usize, &str)> {
     is_a_reason.then_some((1, words.trim_end()))
 }
 
-/// Returns the worst words in a node's log between two moments. Of equal ones, it returns the last.
+/// Returns the worst words in a node's logs between two moments. Of equal ones, it returns the last.
+///
+/// Patroni's log goes before PostgreSQL's own. It says why a rewind failed, and the other then repeats what follows from that.
 pub fn of<'r>(run: &Run<'r>, node: &str, from: BootInstant, to: BootInstant) -> Option<Fatal<'r>> {
-    let entries = run.of::<LogEntry>(node).rev().filter(|(event, _)| (from..=to).contains(&event.boot_ns));
-    let found =
-        entries.filter_map(|(event, entry)| Some((entry.text.lines().filter_map(in_line).min()?, event)));
-    found.min_by_key(|((rank, _), _)| *rank).map(|((_, words), event)| Fatal { event, words })
+    let events = run.evidence.events.iter().rev().copied();
+    worst(events.filter(|event| event.node.as_deref() == Some(node) && (from..=to).contains(&event.boot_ns)))
+}
+
+fn worst<'r>(events: impl Iterator<Item = &'r Event>) -> Option<Fatal<'r>> {
+    let ranked = events.filter_map(|event| {
+        let (text, is_of_postgres) = match &event.observation {
+            Observation::Log(entry) => (&entry.after.text, false),
+            Observation::ServerLine(line) if line.after.server == "postgres" => (&line.after.text, true),
+            _ => return None,
+        };
+        let (rank, words) = text.lines().filter_map(in_line).min()?;
+        Some(((rank, is_of_postgres), Fatal { event, words }))
+    });
+    ranked.min_by_key(|(order, _)| *order).map(|(_, fatal)| fatal)
 }
 
 /// Returns the first line of a server's or a client's words as a quotation.
@@ -108,6 +130,7 @@ pub fn quoted(words: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use netsplit_model::events::{ServerLine, Source};
 
     #[test]
     fn only_words_that_give_a_reason_are_fatal() {
@@ -136,5 +159,12 @@ mod tests {
         ] {
             assert_eq!(in_line(line).map(|(_, words)| words), words, "{line}");
         }
+    }
+
+    #[test]
+    fn the_file_of_the_collector_counts_and_that_of_another_server_does_not() {
+        let events = [("pgbouncer", "PANIC:  other"), ("postgres", "FATAL:  could not load library")]
+            .map(|(server, text)| Event::now(Some("pg1"), Source::Log, None, ServerLine::new(server, text)));
+        assert_eq!(worst(events.iter()).unwrap().words, "FATAL:  could not load library");
     }
 }

@@ -17,14 +17,15 @@ pub(crate) const FATAL: [&str; 8] =
 /// The beginnings of messages about the server itself, with `|` between them.
 const OF_THE_SERVER: &str = "starting PostgreSQL|listening on |database system |the database system |received fast shutdown|\
     received smart shutdown|received immediate shutdown|received promote request|received SIGHUP|aborting any active|aborting startup|\
-    shutting down|abnormal database system|terminating any other|terminating wal|all server processes terminated|server process (PID|\
-    startup process (PID|checkpoint starting|checkpoint complete|restartpoint |entering standby mode|redo starts|redo done|\
+    shutting down|abnormal database system|terminating any other|terminating wal|all server processes terminated|\
+    checkpoint starting|checkpoint complete|restartpoint |entering standby mode|redo starts|redo done|\
     consistent recovery state|archive recovery complete|archive command failed|restored log file|selected new timeline|new timeline |\
     new target timeline|requested timeline|requested WAL segment|requested starting point|highest timeline|fetching timeline history|\
     started streaming|restarted WAL streaming|replication terminated|waiting for WAL|invalid record length|standby \"|replication slot \"|\
     canceling wait for synchronous|could not connect to the primary|could not receive data from WAL|could not start WAL streaming|\
     could not extend file|could not write to file|could not fsync|could not bind|could not create lock file|data directory \"|\
-    lock file \"|configuration file \"|redirecting log output";
+    lock file \"|configuration file \"|redirecting log output|streaming replication receiver \"|archive command was terminated|\
+    archiving write-ahead log file|recovery has paused|hot standby is not possible|invalidating obsolete replication slot";
 
 /// The beginnings of lines in which Patroni's tools quote the answer to their own statement.
 const OF_TOOLS: [&str; 3] = ["pg_rewind: ", "pg_basebackup: ", "psycopg"];
@@ -45,6 +46,8 @@ pub struct LogFilter {
     is_split: bool,
     /// Whether a field of `csvlog` is still open.
     is_in_field: bool,
+    /// Whether PostgreSQL was seen to number the parts of a message as `[2]`, which could also be another server's process id.
+    has_bare_parts: bool,
 }
 
 impl LogFilter {
@@ -65,14 +68,20 @@ impl LogFilter {
 
     fn line<'l>(&mut self, line: &'l str) -> Option<Cow<'l, str>> {
         let was_split = mem::take(&mut self.is_split);
-        let kept = if line.starts_with('\t') || line.contains("] #011") {
-            // PostgreSQL indents the later lines of a message. syslog writes the tab as a number.
+        let length = line.len();
+        // rsyslog joins the lines of a message that PostgreSQL has not split.
+        let line = line
+            .split_once("#012")
+            .filter(|(first, _)| split(first).is_some())
+            .map_or(line, |(first, _)| first);
+        let csv = CsvRecord::parse(line);
+        let kept = if csv.is_some() || self.is_in_field {
+            self.is_in_field = (self.is_in_field && csv.is_none()) != (line.matches('"').count() % 2 == 1);
+            csv.and_then(|record| with_level(record.level, &record.message)).map(Cow::from)
+        } else if is_indented(line) || self.is_later_part(line) {
             None
         } else if line.starts_with('{') && line.contains("\"error_severity\"") {
             of_json(line).map(Cow::from)
-        } else if is_csv(line) || self.is_in_field {
-            self.is_in_field = (self.is_in_field && !is_csv(line)) != (line.matches('"').count() % 2 == 1);
-            None
         } else if OF_TOOLS.iter().any(|tool| line.starts_with(tool)) {
             Some(line.into())
         } else if let Some((head, message)) = split(line) {
@@ -80,9 +89,45 @@ impl LogFilter {
         } else {
             (!was_split).then(|| line.into())
         };
-        self.is_split = kept.is_none() && line.len() >= SPLIT_FROM;
+        self.is_split = kept.as_deref() != Some(line) && length >= SPLIT_FROM;
         kept
     }
+
+    /// Returns whether this is a later part of a message in syslog. The third part of the fifth message begins with `[5-3]`, or
+    /// with `[3]` if `syslog_sequence_numbers` is off. In a file, syslog's own header stands before that.
+    fn is_later_part(&mut self, line: &str) -> bool {
+        let behind_header = || Some(line.split_once("]: [")?.1);
+        let Some((mark, text)) =
+            line.strip_prefix('[').or_else(behind_header).and_then(|rest| rest.split_once(']'))
+        else {
+            return false;
+        };
+        let is_later = |part: &str| part.parse::<u32>().is_ok_and(|part| part > 1);
+        if let Some((message, part)) = mark.split_once('-') {
+            return message.parse::<u64>().is_ok() && is_later(part);
+        }
+        let has_level = split(text).is_some();
+        self.has_bare_parts |= mark == "1" && has_level;
+        self.has_bare_parts && is_later(mark) && !has_level
+    }
+}
+
+/// PostgreSQL indents the later lines of a message with a tab. rsyslog writes that as a number.
+fn is_indented(line: &str) -> bool {
+    line.starts_with('\t') || ["] \t", "]: \t", "] #011", "]: #011"].iter().any(|mark| line.contains(mark))
+}
+
+/// Returns whether the postmaster says that a child has died. Version 18 calls a `server process` by its type, such as `client backend`.
+fn is_of_a_crash(message: &str) -> bool {
+    let Some((process, rest)) = message.split_once(" (PID ") else { return false };
+    let end = rest.trim_start_matches(|letter: char| letter.is_ascii_digit());
+    let was_killed = end.starts_with(") was terminated by ");
+    if process.starts_with("background worker \"") {
+        // A worker exits with code 1 at each shutdown.
+        return was_killed;
+    }
+    process.chars().all(|letter| letter.is_ascii_alphabetic() || " -".contains(letter))
+        && (was_killed || end.starts_with(") exited with "))
 }
 
 /// Splits a line of PostgreSQL behind its level. In every language, that has no small Latin letter, and two spaces follow it.
@@ -109,7 +154,8 @@ fn harmless<'m>(head: &str, message: &'m str) -> Option<Cow<'m, str>> {
     let is = |levels: &[&str]| levels.iter().any(|level| head.ends_with(level));
     let is_known = is(&["LOG", "WARNING", "ERROR", "FATAL"])
         && OF_THE_SERVER.split('|').any(|words| without_code(message).starts_with(words));
-    if is_known || is(&PANIC) || is(&FATAL) && message.contains("pg_hba.conf") {
+    let is_crash = is(&["LOG"]) && is_of_a_crash(without_code(message));
+    if is_known || is_crash || is(&PANIC) || is(&FATAL) && message.contains("pg_hba.conf") {
         return Some(message.into());
     }
     let quoted = message.split_once(QUOTES).map(|(before, rest)| {
@@ -123,15 +169,42 @@ fn of_json(line: &str) -> Option<String> {
     let all: Value = serde_json::from_str(line).ok()?;
     let fields = all.get("record").unwrap_or(&all);
     let (level, message) = (fields["error_severity"].as_str()?, fields["message"].as_str()?.lines().next()?);
+    with_level(level, message)
+}
+
+fn with_level(level: &str, message: &str) -> Option<String> {
     Some(format!("{level}:  {}", harmless(level, message)?))
 }
 
-/// Returns whether a record of `csvlog` begins in this line. Its 12th field is the level, and its 13th the SQLSTATE.
-fn is_csv(line: &str) -> bool {
-    line.starts_with(|first: char| first.is_ascii_digit())
-        && line.split(',').nth(11).is_some_and(|level| level.starts_with(char::is_alphabetic))
-        && line.split(',').take(11).all(|field| split(field).is_none())
-        && line.split(',').nth(12).is_some_and(is_code)
+/// The first line of a record of `csvlog`.
+struct CsvRecord<'l> {
+    level: &'l str,
+    message: String,
+}
+
+impl<'l> CsvRecord<'l> {
+    /// The 12th field is the level, the 13th the SQLSTATE, and the 14th the message.
+    fn parse(line: &'l str) -> Option<Self> {
+        let (time, _) = line.split_once(',')?;
+        if !time.starts_with(|first: char| first.is_ascii_digit()) {
+            return None;
+        }
+        let mut is_quoted = false;
+        let ends_field = |letter| {
+            is_quoted ^= letter == '"';
+            letter == ',' && !is_quoted
+        };
+        let fields: Vec<_> = line.split(ends_field).take(14).collect();
+        let (head, &[level, code, message]) = fields.split_at_checked(11)? else { return None };
+        if !level.starts_with(char::is_alphabetic)
+            || !is_code(code)
+            || head.iter().any(|field| split(field).is_some())
+        {
+            return None;
+        }
+        let message = message.strip_prefix('"').unwrap_or(message);
+        Some(Self { level, message: message.strip_suffix('"').unwrap_or(message).replace("\"\"", "\"") })
+    }
 }
 
 #[cfg(test)]
@@ -162,6 +235,10 @@ mod tests {
             r#"{"error_severity":"ERROR","message":"4711","statement":"SELECT 4711"}"#,
             r#"{"level":"info","record":{"error_severity":"LOG","message":"statement: 4711"}}"#,
             "2026-01-26 14:02:35.1 UTC,\"app\",\"shop\",7,\"[local]\",6.1,1,\"SELECT\",2026,3/2,0,ERROR,22012,\"no\",,\"SELECT\n4711\n4711\",,",
+            "[5-2] 12:00 [48] STATEMENT:  UPDATE users\n[5-3] \tSET card = '4711'\n[5-4] 'FATAL:  4711'",
+            "Jan 26 12:00 db postgres[48]: [5-4] 4711\nJan 26 12:00 db patroni[48]: #0114711",
+            "[1] 12:00 [48] LOG:  statement: SELECT\n[2] 4711\n[3] \t4711",
+            "LOG:  statement: SELECT 4711 -- (PID 1) was terminated by signal 9",
             &long,
         ] {
             assert_eq!(kept(&format!("{log}\nserver promoting"), &[]), "server promoting", "{log}");
@@ -209,5 +286,23 @@ mod tests {
     fn an_expectation_still_finds_its_text() {
         let searched = ["duplicate key", "deadlock"].map(str::to_owned);
         assert_eq!(kept("ERROR:  duplicate key 4711", &searched), "[…] duplicate key […]");
+    }
+
+    /// Each file has lines of a real server as `stderr`, `csvlog`, `jsonlog` and `syslog`. Its application's value is 4711.
+    #[test]
+    fn each_version_and_destination_keeps_the_reasons_and_no_statement() {
+        for log in [include_str!("postgres_log/16.14.txt"), include_str!("postgres_log/18.6.txt")] {
+            let kept = kept(log, &[]);
+            assert!(!kept.contains("4711") && !kept.contains("launcher"), "{kept}");
+            assert_eq!(kept.matches("was terminated by signal 9").count(), 8, "{kept}");
+            let reasons: Vec<_> =
+                kept.lines().filter_map(crate::fatal::in_line).map(|(_, words)| words).collect();
+            let expected = [
+                "FATAL:  password authentication failed for user \"replicator\"",
+                "FATAL:  recovery aborted because of insufficient parameter settings",
+            ];
+            assert_eq!(reasons, expected.repeat(4));
+        }
+        assert_eq!(kept("[5] PANIC:  full#012STATEMENT:  4711", &[]), "[5] PANIC:  full");
     }
 }

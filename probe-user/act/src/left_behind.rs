@@ -4,8 +4,9 @@ use std::{path::Path, sync::Arc};
 
 use crate::{
     ClusterManager,
+    exec::{Listener, Orphans, run_before},
     holders::{GONE, Holder},
-    notes::{NotedChange, notes_folder, orphans},
+    notes::{Note, NotedChange, notes_folder, orphans},
     server::recover,
     undo::{Undone, summary},
 };
@@ -20,18 +21,41 @@ pub fn left_behind(undo: bool, manager: &dyn ClusterManager) -> PutBack {
 
 pub(crate) fn left_in(folder: &Path, undo: bool, manager: &dyn ClusterManager) -> PutBack {
     let ended = if undo { end_abandoned(folder, manager) } else { Vec::new() };
-    let of_killed = orphans(folder).into_iter().map(|orphan| {
+    let of_killed = |orphan: Result<(Note, NotedChange), LeftBehind>| {
         let (note, change) = orphan?;
         let undone = put_back(&change, undo, manager);
         note.close(undone.is_ok());
         undone
-    });
-    let mut all: Vec<Undone> = ended.into_iter().map(|done| Ok(Some(done))).chain(of_killed).collect();
+    };
+    let (early, late): (Vec<_>, Vec<_>) = orphans(folder)
+        .into_iter()
+        .partition(|orphan| orphan.as_ref().is_ok_and(|(_, change)| hinders_scripts(change)));
+    let mut all: Vec<Undone> = ended.into_iter().map(|done| Ok(Some(done))).collect();
+    all.extend(early.into_iter().map(of_killed));
+    let late = late.into_iter().map(of_killed);
+    let scripts = Orphans::in_folder(folder, None);
+    if undo {
+        all.extend(scripts.unreadable.into_iter().map(Err));
+        all.extend(run_before(scripts.due, late, Listener::Operator));
+    } else {
+        all.extend(late.chain(scripts.leave().into_iter().map(Err)));
+    }
     let holders = Holder::all(folder);
     for run in holders.iter().filter_map(|first| of_run(&holders, first)) {
         all.extend(describe(&run, manager));
     }
     summary(all.into_iter())
+}
+
+/// Returns whether the `undo` of a step could hang because of this change.
+fn hinders_scripts(change: &NotedChange) -> bool {
+    match change {
+        NotedChange::Link { .. } => true,
+        NotedChange::Server { server, node, .. } => {
+            Process::of(*server, node).is_ok_and(|process| process.is_paused())
+        }
+        _ => false,
+    }
 }
 
 /// Returns the processes of a run, if `first` is the first of them. So each run is named once.

@@ -4,6 +4,7 @@
 
 mod context;
 mod error;
+mod exec;
 // Shared by path, because a crate does not export its test code.
 #[cfg(test)]
 #[path = "../../host/src/fakes.rs"]
@@ -24,6 +25,8 @@ use std::{process::Command, sync::Arc};
 
 pub use context::ActionContext;
 pub use error::ActError;
+#[doc(hidden)]
+pub use exec::{forget_scripts, scripts_left, undo_script};
 pub use holders::Presence;
 pub use left_behind::left_behind;
 pub use link::keep_link;
@@ -67,6 +70,9 @@ pub fn perform(
             Err(ActError::Impossible(format!("{} is not a pod", context.named()?.name)))
         }
         Operation::Run(words) => run(words, &context),
+        Operation::Exec(scripts) => exec::run(scripts, &context),
+        Operation::RehearseExec(scripts) => exec::rehearse(scripts, &context),
+        Operation::FindServer(server) => server::find(*server, &context),
         Operation::Power(on) => reboot::power(*on, &context),
         operation => manager.perform(operation, &context),
     }

@@ -6,15 +6,15 @@
 
 use std::{
     fs::{self, DirBuilder, File},
-    io::{self, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt, lchown},
+    io,
+    os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, lchown},
     path::{Path, PathBuf},
     process,
     time::SystemTime,
 };
 
 use rustix::fs::{FlockOperation, flock};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::link::SavedLink;
 use netsplit_cut::backend::lock_holder;
@@ -27,6 +27,9 @@ use netsplit_model::{
 
 /// The folder of the notes. A reboot empties it, and starts the servers. It does not end maintenance mode.
 const FOLDER: &str = "/run/netsplit";
+
+/// The beginning of the name of a note that has a step's `undo`, and no [`NotedChange`].
+pub(crate) const OF_SCRIPT: &str = "undo-";
 
 pub(crate) fn notes_folder() -> &'static Path {
     netsplit_host::pod::entered().map_or(Path::new(FOLDER), |container| &container.notes)
@@ -128,12 +131,17 @@ impl Note {
     pub(crate) fn write(folder: &Path, change: &NotedChange) -> io::Result<Option<Self>> {
         let process = (process::id(), begin_of(process::id()).unwrap_or_default());
         let text = serde_json::to_vec(&Signed { process, change })?;
-        let path = folder.join(change.file_name());
+        Self::create(folder, &change.file_name(), &text)
+    }
+
+    /// Returns `None` if another process has locked a file with this name.
+    pub(crate) fn create(folder: &Path, name: &str, text: &[u8]) -> io::Result<Option<Self>> {
+        let path = folder.join(name);
         loop {
             DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
             // A process with capabilities may run as another user. That user could then write notes that root believes.
             let _ = lchown(folder, Some(0), Some(0));
-            match File::options().write(true).create(true).truncate(false).open(&path) {
+            match File::options().write(true).create(true).truncate(false).mode(0o600).open(&path) {
                 // Another agent has just removed its last note, and the folder.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
@@ -141,14 +149,18 @@ impl Note {
                     None => return Ok(None),
                     // Another agent has just removed this note.
                     Some(note) if note.is_removed() => {}
-                    Some(mut note) => {
-                        note.locked.set_len(0)?;
-                        note.locked.write_all(&text)?;
+                    Some(note) => {
+                        note.set_text(text)?;
                         return Ok(Some(note));
                     }
                 },
             }
         }
+    }
+
+    pub(crate) fn set_text(&self, text: &[u8]) -> io::Result<()> {
+        self.locked.set_len(0)?;
+        self.locked.write_all_at(text, 0)
     }
 
     /// Returns `None` if the agent that wrote the note still runs. Kills that agent if it is stopped.
@@ -163,7 +175,8 @@ impl Note {
     /// Returns the note of a killed agent.
     fn orphan(path: PathBuf) -> Option<Self> {
         let file = File::open(&path).ok()?;
-        Self::lock(path, file)
+        // Its agent may have undone the change between the opening and the lock.
+        Self::lock(path, file).filter(|note| !note.is_removed())
     }
 
     /// Removes the file. If the change could not be undone, leaves it for the next command on this host.
@@ -185,7 +198,7 @@ impl Note {
         self.locked.metadata().is_ok_and(|file| file.nlink() == 0)
     }
 
-    fn leave(mut self) {
+    pub(crate) fn leave(mut self) {
         self.stays = true;
     }
 }
@@ -221,8 +234,12 @@ fn kill_stopped_agent(note: &File) -> bool {
 }
 
 /// Returns the notes of killed agents. A note that cannot be read stays for the operator.
-pub(crate) fn orphans(folder: &Path) -> Vec<Result<(Note, NotedChange), LeftBehind>> {
+pub(crate) fn orphans_named<C: DeserializeOwned>(
+    folder: &Path,
+    is_meant: impl Fn(&str) -> bool,
+) -> Vec<Result<(Note, C), LeftBehind>> {
     let notes = fs::read_dir(folder).into_iter().flatten().flatten();
+    let notes = notes.filter(|entry| is_meant(&entry.file_name().to_string_lossy()));
     let read = |path| {
         let note = Note::orphan(path)?;
         match serde_json::from_reader(&note.locked) {
@@ -240,7 +257,12 @@ pub(crate) fn orphans(folder: &Path) -> Vec<Result<(Note, NotedChange), LeftBehi
             }
         }
     };
-    let mut all: Vec<_> = notes.filter_map(|entry| read(entry.path())).collect();
+    notes.filter_map(|entry| read(entry.path())).collect()
+}
+
+/// Returns the changes that killed agents have noted, in the order in which they are undone.
+pub(crate) fn orphans(folder: &Path) -> Vec<Result<(Note, NotedChange), LeftBehind>> {
+    let mut all = orphans_named(folder, |name| !name.starts_with(OF_SCRIPT));
     // Servers need their links. The login for Patroni's REST API is known only while Patroni runs here.
     all.sort_by_key(|orphan| match orphan {
         Ok((_, NotedChange::Link { .. })) => 0,

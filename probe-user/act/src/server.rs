@@ -73,7 +73,9 @@ pub(crate) fn pause(
         1 => format!("{what} is stopped"),
         several => format!("{what} is stopped, {several} processes in all"),
     };
-    context.until_end.push(record, move || Ok((paused.resume() > 0).then(|| format!("{what} goes on"))));
+    context
+        .until_end
+        .push_pause(record, move || Ok((paused.resume() > 0).then(|| format!("{what} goes on"))));
     context.until_end.lasting.watch(&node.name, LastingFault::Pause(server), None, move || {
         // A process runs for a moment before it stops, and before it dies.
         if watched.ended_within(SETTLING, &|| watched.is_paused()) {
@@ -137,7 +139,22 @@ pub(crate) fn shut_down(
         (Server::Postgres, _) => process.signal(Number::INT)?,
         _ => process.signal(Number::TERM)?,
     }
+    hurry(server, process)?;
     context.wait_for_end(process, &named(server, node, process))
+}
+
+/// Ends a pgbouncer that was asked to end. Since version 1.23, it waits for its clients to leave, until it gets a second SIGTERM.
+fn hurry(server: Server, process: &Process) -> Result<(), ProcessError> {
+    if server == Server::PGBOUNCER && !process.ended_within(SETTLING, &|| false) {
+        process.signal(Number::TERM)?;
+    }
+    Ok(())
+}
+
+/// Fails if a server does not run.
+pub(crate) fn find(server: Server, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+    let node = home(server, context)?;
+    Ok(said(format!("{} runs", named(server, node, &Process::of(server, node)?))))
 }
 
 /// Starts a server with the service manager. If the server runs already, that is a mistake, unless the manager may have started it.
@@ -164,7 +181,7 @@ fn named(server: Server, node: &Node, process: &Process) -> String {
 /// Returns the node on which the step's server runs.
 fn home<'a>(server: Server, context: &ActionContext<'a>) -> Result<&'a Node, ActError> {
     let node = context.named()?;
-    if node.described(server).is_some() {
+    if node.described(server).is_some() || server == Server::PGBOUNCER && node.pgbouncer.is_some() {
         return Ok(node);
     }
     if let Server::Named(name) = server {
@@ -261,6 +278,7 @@ fn start_again(
     if let Some(process) = before {
         // A paused process reacts to no signal but SIGKILL until it is resumed.
         process.signal(Number::CONT).map_err(|error| left(in_a_line(&error)))?;
+        hurry(server, process).map_err(|error| left(in_a_line(&error)))?;
         if !process.ended_within(SERVER_TIMEOUT, &|| false) {
             return Err(left(format!("netsplit asked {server} to end, and it has not ended yet")));
         }

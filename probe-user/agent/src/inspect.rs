@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::system::observed;
-use netsplit_act::left_behind;
+use netsplit_act::{left_behind, scripts_left};
 use netsplit_host::{Process, ProcessError, ServiceManager, is_here, manager_of};
 use netsplit_model::{
     agent::{Ability, CheckResult},
@@ -36,6 +36,10 @@ pub(crate) fn inspect(
         if !servers.is_empty() {
             found.push(processes(machine, &servers, &left, has_session));
             found.push(service_manager(machine, services));
+        }
+        for script in scripts_left(std::slice::from_ref(&machine.transport), false).failed {
+            let fix = format!("run `{}`", script.command);
+            found.push(CheckResult::fails("earlier runs", Ability::Missing, script.what, &fix));
         }
         findings.extend(found.into_iter().map(|finding| finding.of(&machine.name)));
     }

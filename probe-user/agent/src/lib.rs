@@ -17,6 +17,8 @@ mod system;
 
 pub use local::Local;
 pub use netsplit_act::keep_link;
+#[doc(hidden)]
+pub use netsplit_act::{forget_scripts, scripts_left};
 pub use netsplit_cut::{backend, cut};
 pub use netsplit_host::{ServiceManager, Systemd};
 pub use netsplit_postgres::judge_log;

@@ -23,7 +23,10 @@ use netsplit_host::{
     secrets,
 };
 use netsplit_model::{
-    agent::{ActionRequest, Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, Watching},
+    agent::{
+        ActionRequest, Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, UndoScript,
+        Watching,
+    },
     clients::ClusterIdentity,
     clock::BootInstant,
     cluster::Inventory,
@@ -191,6 +194,12 @@ impl Local {
         let done =
             act::perform(action, self.cluster()?, self.services.as_ref(), &self.until_end, stop, PATRONI);
         Ok(Answer::Outcome(done?))
+    }
+
+    fn undo(&self, script: &UndoScript, has_booted: bool) -> Result<Answer, Refused> {
+        let undone =
+            act::undo_script(script, has_booted, self.cluster()?, self.services.as_ref(), &self.until_end);
+        Ok(Answer::PutBack(undone?))
     }
 
     /// Returns the identity of the cluster, if the controller has named it or the observer's place is here.
@@ -364,6 +373,7 @@ impl Local {
                 }
             }
             Request::Act(action) => return self.act(&action, stop),
+            Request::Undo { script, has_booted } => return self.undo(&script, has_booted),
             Request::PutBack => return Ok(Answer::PutBack(self.until_end.undo())),
             Request::KillAgent((pid, begin)) => {
                 if let Some(agent) = Process::begun_at(pid, begin) {

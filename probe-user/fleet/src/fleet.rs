@@ -2,6 +2,7 @@
 
 mod cuts;
 mod rehearsal;
+mod scripts;
 #[cfg(test)]
 mod tests;
 
@@ -18,7 +19,8 @@ use netsplit_agent::observe::probe::ProbeHosts;
 use netsplit_model::{
     agent::{
         ActionOutcome, ActionRequest, Agent, Answer, CheckResult, Connection, HostFacts, Operation,
-        PatroniChange, PatroniRequest, PutBack, RefusalReason, Refused, Request, StopCheck, TO_THE_END, Via,
+        PatroniChange, PatroniRequest, PutBack, RefusalReason, Refused, Request, StopCheck, TO_THE_END,
+        UndoScript, Via,
     },
     at_once,
     causes::in_a_line,
@@ -57,6 +59,8 @@ pub struct Fleet {
     cuts: Cuts,
     /// Maintenance mode that no host could switch off yet.
     maintenance: Mutex<Option<LeftBehind>>,
+    /// The `undo` of each step that still needs it, in the order of the steps.
+    scripts: Mutex<Vec<UndoScript>>,
     /// The cluster, if it has pods, and the receiver of what Kubernetes says of them.
     in_pods: Option<(Inventory, EventSink)>,
     api_watch: Mutex<Option<ApiWatch>>,
@@ -94,6 +98,7 @@ impl Fleet {
             api_watch: Mutex::default(),
             cuts: Cuts::new(Arc::clone(&members), events),
             maintenance: Mutex::default(),
+            scripts: Mutex::default(),
             members,
         }
     }
@@ -248,6 +253,7 @@ impl Fleet {
         if matches!(act.operation, Operation::Reboot { .. }) && member.host.is_some() {
             return self.reboot(member, act, stop).map(Answer::Outcome);
         }
+        lock(&self.scripts).extend(UndoScript::of(&act));
         member.agent.ask(Request::Act(act), stop)
     }
 
@@ -298,6 +304,9 @@ impl Fleet {
             if self.client.as_ref().is_some_and(is_on) {
                 return refuse(format!("netsplit's client writes from {there}"));
             }
+            if lock(&self.scripts).iter().any(|script| is_on(self.place_of(script))) {
+                return refuse(format!("the `undo` of a step would run too early on {there}"));
+            }
             let is_there = |place: &usize| self.members.0[*place].host == one.host;
             let ends = |held: &FleetCut| !held.is_over() && held.parts.iter().any(is_there);
             if let Some((id, _)) = self.cuts.held().iter().find(|(_, held)| ends(held)) {
@@ -319,7 +328,7 @@ impl Fleet {
     }
 
     fn put_back(&self) -> PutBack {
-        let mut all = PutBack::default();
+        let mut all = self.undo_scripts();
         let undone = self.members.ask::<PutBack>(&self.members.all(), &Request::PutBack);
         for (member, undone) in self.members.0.iter().zip(undone) {
             match undone {

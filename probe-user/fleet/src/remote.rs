@@ -36,6 +36,7 @@ use netsplit_model::{
     events::{ClockOffset, EventSink, Watched},
     lock,
 };
+use undo::SentScript;
 
 /// How long a host that reboots may take to answer a connection.
 const ATTEMPT: Duration = Duration::from_secs(3);
@@ -72,6 +73,8 @@ struct Connection {
     cuts: Mutex<BTreeMap<CutId, HostCut>>,
     /// What actions changed, and whether the agent that had to undo it has ended.
     changes: Mutex<BTreeMap<UndoableChange, bool>>,
+    /// The `undo` of each step that still needs it.
+    scripts: Mutex<Vec<SentScript>>,
     /// The things of which earlier agents have begun a gap, and have not ended it.
     open_gaps: Mutex<BTreeSet<Watched>>,
     absence: Mutex<Absence>,
@@ -185,6 +188,7 @@ impl Connection {
             is_live_view: AtomicBool::new(false),
             cuts: Mutex::default(),
             changes: Mutex::default(),
+            scripts: Mutex::default(),
             open_gaps: Mutex::default(),
             absence: Mutex::default(),
             over: AtomicBool::new(false),
@@ -221,15 +225,23 @@ impl Connection {
     where
         Answer: TryInto<T>,
     {
+        self.insist_on(|_| request.clone())
+    }
+
+    /// Does the same with a request that depends on the agent that gets it.
+    fn insist_on<T>(&self, request: impl Fn(&Session) -> Request) -> Result<T, Refused>
+    where
+        Answer: TryInto<T>,
+    {
         self.find_again(true)?;
         let session = self.session();
         let connections = session.connections();
-        <dyn Agent>::call(&*session, request.clone(), TO_THE_END).or_else(|refused| {
+        <dyn Agent>::call(&*session, request(&session), TO_THE_END).or_else(|refused| {
             if session.answers() && session.connections() == connections {
                 return Err(refused);
             }
             self.find_again(true)?;
-            self.call(request.clone())
+            self.call(request(&self.session()))
         })
     }
 }
@@ -249,6 +261,7 @@ impl Agent for Remote {
             Request::EndWatch { .. } => *lock(&connection.watching) = None,
             Request::Reserve(run) => *lock(&connection.reserved) = Some(run.clone()),
             Request::PutBack => return Ok(Answer::PutBack(connection.put_back())),
+            Request::Undo { script, .. } => return connection.undo_script(script).map(Answer::PutBack),
             Request::Revert(id) => return connection.revert(id).map(Answer::Parts),
             _ => {}
         }
@@ -271,6 +284,7 @@ impl Agent for Remote {
             connection.is_in_force(cut);
         }
         let change = if let Request::Act(act) = &request {
+            connection.remember_script(act);
             UndoableChange::of(act, connection.has_patroni())
         } else {
             None

@@ -21,6 +21,7 @@ pub mod netlink;
 mod own;
 mod patroni;
 mod patroni_config;
+mod pgbouncer;
 pub mod pod;
 mod privilege;
 mod process;

@@ -20,7 +20,7 @@ use crate::{
     in_pod::is_in_pod,
     namespace_file, namespace_id, namespace_of_process, path_on,
     patroni_config::PatroniConfig,
-    pids,
+    pgbouncer, pids,
     stat::{arguments, begin_of, file_name, ids_of, is_stopped, parent_of},
 };
 use netsplit_model::{
@@ -311,6 +311,9 @@ fn the_one(server: Server, node: &Node, home: &Home) -> Result<Option<u32>, Proc
         let wanted = judged.iter().any(|(_, is_own)| *is_own == Some(true)).then_some(true);
         found = judged.into_iter().filter(|(_, is_own)| *is_own == wanted).map(|(pid, _)| pid).collect();
     }
+    if server == Server::PGBOUNCER {
+        found.retain(|pid| pgbouncer::may_be_of(*pid, node));
+    }
     only(server, node, found)
 }
 
@@ -348,6 +351,7 @@ pub(crate) fn is_server(server: Server, arguments: &[String]) -> bool {
         Server::Patroni => is_patroni(arguments),
         Server::Etcd => is_program(arguments, &["etcd"]),
         Server::Haproxy => is_program(arguments, &["haproxy"]),
+        Server::PGBOUNCER => is_program(arguments, &["pgbouncer"]),
         Server::Named(_) => false,
     }
 }
@@ -407,6 +411,7 @@ mod tests {
             (Server::Etcd, "/usr/bin/etcd --name dcs", true),
             (Server::Etcd, "etcdctl watch etcd", false),
             (Server::Haproxy, "/usr/sbin/haproxy -db -f haproxy.cfg", true),
+            (Server::PGBOUNCER, "/usr/sbin/pgbouncer /etc/pgbouncer/pgbouncer.ini", true),
             (Server::Haproxy, "vim haproxy", false),
         ] {
             let words: Vec<String> = line.split(' ').map(str::to_owned).collect();

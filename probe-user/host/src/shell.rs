@@ -57,6 +57,8 @@ pub struct Shell {
     user: Option<String>,
     folder: Option<PathBuf>,
     variables: BTreeMap<String, String>,
+    /// Whether root keeps netsplit's capabilities.
+    keeps_rights: bool,
 }
 
 impl Shell {
@@ -68,7 +70,24 @@ impl Shell {
     /// Returns the shell for commands that run at a place, and are about a node.
     pub fn towards(cluster: &Inventory, node: &Node, place: &Target) -> Self {
         let user = cluster.system.as_ref().and_then(|system| system.user.clone());
-        Self { place: place.clone(), user, folder: None, variables: cluster.variables(node) }
+        Self::at(place.clone(), user, None, cluster.variables(node))
+    }
+
+    #[doc(hidden)]
+    pub fn at(
+        place: Target,
+        user: Option<String>,
+        folder: Option<PathBuf>,
+        variables: BTreeMap<String, String>,
+    ) -> Self {
+        Self { place, user, folder, variables, keeps_rights: false }
+    }
+
+    /// Lets root keep all its rights, as it does under `netsplit lab exec`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_all_rights(self) -> Self {
+        Self { keeps_rights: true, ..self }
     }
 
     #[must_use]
@@ -127,7 +146,7 @@ impl Shell {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", GUARD, "sh", text]).process_group(0);
         command.stdin(Stdio::piped()).stdout(copy(&stdout)?).stderr(copy(&stderr)?);
-        let mut child = self.spawn(command, false)?;
+        let mut child = self.spawn(command, self.keeps_rights)?;
         // `Child::wait` would close it.
         let _input = child.stdin.take();
         let first = child.id();

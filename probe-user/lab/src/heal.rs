@@ -10,6 +10,7 @@ use super::{
     lifecycle::{machines, signal},
     network, processes,
 };
+use netsplit_agent::scripts_left;
 use netsplit_model::cluster::Healed;
 
 impl Lab {
@@ -32,8 +33,8 @@ impl Lab {
 
     /// Undoes what scenarios do to a lab, and waits until it is as healthy as after [`Lab::up`].
     ///
-    /// It brings links up, resumes stopped processes (SIGSTOP), and starts the servers that do not run. In Patroni's lab, it also ends
-    /// maintenance mode. Cuts stay in force.
+    /// It brings links up, resumes stopped processes (SIGSTOP), runs each `undo` that a killed run has left, and starts the servers that do not
+    /// run. In Patroni's lab, it also ends maintenance mode. Cuts stay in force.
     ///
     /// After `patience` it returns [`LabError::Unhealthy`], which names what is wrong. For another system than Patroni, it waits for a
     /// few times `failover` at most. If `stop` returns true, it returns [`LabError::NotHealed`]. Repairs made until then are kept.
@@ -41,6 +42,7 @@ impl Lab {
         let began = Instant::now();
         let mut repaired = self.bring_links_up()?;
         repaired.extend(self.resume_stopped()?);
+        repaired.extend(self.undo_scripts()?);
         match self.of_system() {
             Some(system) => system.heal(began, repaired, patience, stop),
             None => self.heal_patroni(began, repaired, patience, stop),
@@ -57,6 +59,15 @@ impl Lab {
         let options = self.options();
         self.down()?;
         Self::up(&options, listener)
+    }
+
+    fn undo_scripts(&self) -> Result<Vec<String>, LabError> {
+        let undone = scripts_left(&self.layout().targets_of(&machines(self.layout())), true);
+        if undone.failed.is_empty() {
+            return Ok(undone.done);
+        }
+        let problems = undone.failed.iter().map(ToString::to_string).collect();
+        Err(LabError::Unhealthy { name: self.layout().name().clone(), waited_s: 0, problems })
     }
 
     fn bring_links_up(&self) -> Result<Vec<String>, LabError> {

@@ -5,6 +5,7 @@ use std::{
     fs::{self, File},
     io,
     os::unix::process::CommandExt,
+    process::Command,
 };
 
 use rustix::{
@@ -175,16 +176,7 @@ impl Lab {
     /// Replaces this process by a command on the machine with this name, with the same pid, terminal and exit code. The command has the
     /// variables with which it finds the cluster. Returns only on failure.
     pub fn exec(&self, machine: &str, program: &OsStr, args: &[OsString]) -> LabError {
-        let known = machines(&self.layout);
-        let Some(found) = known.iter().find(|known| known.name == machine) else {
-            let known = known.into_iter().map(|known| known.name.to_owned()).collect();
-            return LabError::NoMachine { lab: self.layout.name().clone(), name: machine.to_owned(), known };
-        };
-        let command = match self.of_system() {
-            Some(system) => Ok(system.command(found, program, args)),
-            None => self.command_on(*found, program, args),
-        };
-        let mut command = match command {
+        let mut command = match self.command_for(machine, program, args) {
             Ok(command) => command,
             Err(error) => return error,
         };
@@ -192,6 +184,28 @@ impl Lab {
         match within(&self.layout.namespace(machine), || command.exec()) {
             Ok(source) => LabError::Start { daemon: program.to_string_lossy().into_owned(), source },
             Err(error) => error.into(),
+        }
+    }
+
+    /// Returns a command with the variables of the machine with this name.
+    pub(crate) fn command_for(
+        &self,
+        machine: &str,
+        program: &OsStr,
+        args: &[OsString],
+    ) -> Result<Command, LabError> {
+        let known = machines(&self.layout);
+        let Some(found) = known.iter().find(|known| known.name == machine) else {
+            let known = known.into_iter().map(|known| known.name.to_owned()).collect();
+            return Err(LabError::NoMachine {
+                lab: self.layout.name().clone(),
+                name: machine.to_owned(),
+                known,
+            });
+        };
+        match self.of_system() {
+            Some(system) => Ok(system.command(found, program, args)),
+            None => self.command_on(*found, program, args),
         }
     }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{LabError, Layout, layout::Machine, network, patroni, postgres, processes};
-use netsplit_agent::cut::revert_targets;
+use netsplit_agent::{cut::revert_targets, forget_scripts};
 
 /// Removes everything of a lab except the logs of a failed `up`. Returns whether there was anything.
 pub(super) fn remove(layout: &Layout) -> Result<bool, LabError> {
@@ -16,6 +16,7 @@ pub(super) fn remove(layout: &Layout) -> Result<bool, LabError> {
 
     // Cuts are reverted first, while the namespaces can still be entered. If a cut cannot be reverted, the rest is still removed.
     let cuts = revert_targets(&targets);
+    forget_scripts(&targets);
     patroni::kill_managers(layout);
     postgres::stop(layout, &machines);
     processes::kill_all(&targets)?;

@@ -1,6 +1,10 @@
 //! The lab as the service manager of its own machines.
 
-use std::{ffi::OsString, process::Command};
+use std::{
+    collections::BTreeMap,
+    ffi::{OsStr, OsString},
+    process::Command,
+};
 
 use super::{Lab, LabMachine, LabName, Options, layout::Machine, lifecycle::machines, patroni::Shape};
 use netsplit_agent::ServiceManager;
@@ -76,7 +80,8 @@ impl ServiceManager for LabServices {
         }
         let host = self.of_patroni(node)?;
         Ok(match server {
-            Server::Postgres | Server::Patroni => lab.start_patroni_on(host),
+            Server::Postgres | Server::Patroni => lab.start_only_patroni_on(host),
+            Server::PGBOUNCER => lab.start_pgbouncer_on(host),
             Server::Etcd => lab.start_etcd_on(host),
             Server::Haproxy => lab.start_haproxy_on(host),
             Server::Named(name) => return Err(format!("the lab `{}` has no server `{name}`", self.0).into()),
@@ -98,6 +103,12 @@ impl ServiceManager for LabServices {
         }
         let arguments: Vec<OsString> = arguments.iter().map(OsString::from).collect();
         Ok(Lab::open(&self.0)?.command(LabMachine::Mon, "patronictl".as_ref(), &arguments)?)
+    }
+
+    fn variables(&self, node: &Node) -> Result<BTreeMap<String, String>, Failure> {
+        let command = self.lab_of(node)?.command_for(&node.name, "sh".as_ref(), &[])?;
+        let text = |text: &OsStr| text.to_string_lossy().into_owned();
+        Ok(command.get_envs().filter_map(|(name, value)| Some((text(name), text(value?)))).collect())
     }
 
     fn remedy(&self, _: Server, _: &Node) -> String {

@@ -15,6 +15,7 @@ use netsplit_model::{
     cluster::{Inventory, Node, PatroniSetup, Target},
     events::HostSeen,
     policy::{Role, Roles, Targets, resolve},
+    secrets::Secrets,
 };
 
 /// What a scenario would do to the cluster if the roles of the nodes do not change before each step begins.
@@ -75,11 +76,16 @@ impl Briefing {
             .map(|(pooled, probed)| PatroniSetup { pooled, probed, ..setup.clone() });
         let outages = setups.each_ref().map(|setup| longest_outage(scenario, Scope::of(cluster), setup));
         let machines = cluster.with_lab_machines();
+        // A table may wrap its lines in the middle of a secret, and no later mask would find that.
+        let mut secrets = Secrets::default();
+        secrets.add_inventory(cluster);
+        secrets.add_scenario(&scenario.text);
         let mut steps = Vec::new();
         for (step, policy) in scenario.steps.iter().zip(&prepared.policies) {
             if !setups.iter().any(|setup| step.is_for(setup)) {
                 continue;
             }
+            let words = secrets.in_text(&step.in_words()).into_owned();
             let on = match (&step.kind, policy) {
                 (StepKind::Apply(_), Some(policy)) => {
                     let targets = Targets { cluster: Some(cluster), local: Target::Local };
@@ -112,7 +118,7 @@ impl Briefing {
                     let on = |node: Option<String>| {
                         let target = node.as_ref().and_then(|name| machines.machine(name));
                         let target = target.map_or(Target::Local, |node| node.transport.clone());
-                        BriefAction { node, target, what: act.in_words() }
+                        BriefAction { node, target, what: words.clone() }
                     };
                     act.node.as_ref().map_or_else(
                         || Ok(vec![on(None)]),
@@ -135,11 +141,7 @@ impl Briefing {
             };
             // A role such as the new leader has no node yet.
             let on = on.unwrap_or_default();
-            steps.push(BriefStep {
-                step: step.in_words(),
-                cuts: matches!(step.kind, StepKind::Apply(_)),
-                on,
-            });
+            steps.push(BriefStep { step: words, cuts: matches!(step.kind, StepKind::Apply(_)), on });
         }
         let all = scenario.steps.iter().filter(|step| step.is_for(&setup));
         let at_most = latest_moments(all, Scope::of(cluster)).into_iter().max().unwrap_or_default();
@@ -265,6 +267,14 @@ that = "leader-unchanged"
         assert!((briefing.outage_s - 20.0).abs() < 0.1, "{}", briefing.outage_s);
         assert_eq!(briefing.nodes(true), ["pg1"].into());
         assert_eq!(briefing.observer_host(&cluster, &BTreeMap::new()), Some(&cluster.nodes[2].transport));
+    }
+
+    #[test]
+    fn both_scripts_of_a_step_are_shown_without_secrets() {
+        let text = "title = 'x'\nexpect = []\n[[step]]\nexec = 'lock of-app-71'\nundo = 'free of-app-71'\nnode = 'pg2'\n\
+            [[clients]]\nname = 'batch'\nconnect = 'host=a password=of-app-71'";
+        let (briefing, _) = briefing(text, "pg1");
+        assert_eq!(briefing.steps[0].on[0].what, "exec `lock ***` on pg2, with the undo `free ***`");
     }
 
     #[test]

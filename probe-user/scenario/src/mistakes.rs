@@ -201,20 +201,12 @@ impl ActionStep {
             Role::Name(name) if cluster.lab.is_none() => {
                 cluster.machine(name).is_none().then(|| cluster.unknown_machine(name))
             }
-            // In a lab, a server runs on its own machine, or else on the nodes.
+            // The inventory of a lab knows all its servers.
             Role::Name(name) => {
                 let server = self.action.server()?;
-                let own = server.own_machine().filter(|own| machines.machine(own).is_some());
-                let has_it = |machine: &&str| machines.servers_on(machine).contains(&server);
-                let named = || {
-                    machines
-                        .machines()
-                        .into_iter()
-                        .map(|machine| machine.name.as_str())
-                        .filter(has_it)
-                        .collect()
-                };
-                let homes = own.map_or_else(|| cluster.names(), |_| named());
+                let mut homes: Vec<_> =
+                    machines.machines().into_iter().map(|machine| machine.name.as_str()).collect();
+                homes.retain(|machine| machines.all_servers_on(machine).contains(&server));
                 let fix = || format!("write node = \"{}\"", homes.join("\", \""));
                 (!homes.contains(&name.as_str()))
                     .then(|| format!("{server} does not run on {name} in this lab: {}", fix()))
@@ -269,6 +261,20 @@ mod tests {
             assert!(with("pg9").ends_with("has no node `pg9`; write `pg1`, `pg2` or `pg3`"), "{table}");
         }
         assert_eq!(mistakes("[[step]]\nswitchover = 'pg9'\nstatus = 412", Some(&cluster(3))), "");
+    }
+
+    #[test]
+    fn a_step_takes_each_server_that_the_cluster_has() {
+        let mut cluster = cluster(3);
+        cluster.etcd.endpoints = vec!["http://10.0.0.2:2379".to_owned()];
+        let mut pooled = cluster.clone();
+        pooled.nodes[0].pgbouncer = Some("/run/.s.PGSQL.6432".into());
+        for verb in ["kill", "stop", "start", "pause", "resume"] {
+            let step = format!("[[step]]\n{verb} = 'pgbouncer'\nnode = '@leader'");
+            assert_eq!(mistakes(&step, Some(&pooled)), "");
+            let said = mistakes(&step, Some(&cluster));
+            assert!(said.contains("write `postgres`, `patroni` or `etcd`; or name its socket"), "{said}");
+        }
     }
 
     #[test]

@@ -67,21 +67,45 @@ impl Needs {
             Self::Server(Server::Haproxy) if profile.knows(Server::Haproxy) && cluster.haproxy.is_some() => {
                 None
             }
-            Self::Server(server) | Self::Process(server) => {
-                let usual =
-                    if matches!(self, Self::Server(_)) { &Server::ALL[..] } else { &Server::ALL[..2] };
-                let mut known: Vec<_> =
-                    usual.iter().copied().filter(|_| has_patroni).chain(described()).collect();
-                known.sort_unstable();
-                known.dedup();
-                let fix = match known[..] {
-                    [] => format!("add [system.server.{}] to the inventory", server.word()),
-                    _ => format!("write {}", list_of(known.iter().map(Server::word), "or")),
+            Self::Server(server) => {
+                let cluster = cluster.with_lab_machines();
+                let machines = cluster.machines().into_iter();
+                let known: BTreeSet<_> =
+                    machines.flat_map(|machine| cluster.all_servers_on(&machine.name)).collect();
+                if known.contains(&server) {
+                    return None;
+                }
+                let or = match (server, &cluster.lab) {
+                    (Server::PGBOUNCER, Some(_)) if has_patroni => {
+                        "; or make the lab with `--set cluster.pgbouncer=true`"
+                    }
+                    (Server::PGBOUNCER, None) if profile.knows(Server::Postgres) => {
+                        "; or name its socket as `pgbouncer` in each [[node]]"
+                    }
+                    _ => "",
                 };
-                lacks(&format!("names the server `{}`, which the nodes do not have", server.word()), &fix)
+                let (what, fix) = unknown_server(server, &known);
+                Some((what, fix + or))
+            }
+            Self::Process(server) => {
+                let mut known: BTreeSet<_> = described().collect();
+                if has_patroni {
+                    known.extend([Server::Postgres, Server::Patroni]);
+                }
+                Some(unknown_server(server, &known))
             }
         }
     }
+}
+
+/// Says that a server is none of the known ones, and the fix.
+fn unknown_server(server: Server, known: &BTreeSet<Server>) -> (String, String) {
+    let fix = if known.is_empty() {
+        format!("add [system.server.{}] to the inventory", server.word())
+    } else {
+        format!("write {}", list_of(known.iter().map(Server::word), "or"))
+    };
+    (format!("names the server `{}`, which the nodes do not have", server.word()), fix)
 }
 
 fn of_roles<'r>(roles: impl IntoIterator<Item = &'r Role>) -> Needs {

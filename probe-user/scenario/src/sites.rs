@@ -23,7 +23,7 @@ impl ActionStep {
             return Ok(names);
         }
         names.retain(|name| match self.action.server() {
-            Some(server) => cluster.servers_on(name).contains(&server),
+            Some(server) => cluster.all_servers_on(name).contains(&server),
             None => self.action.needs() == Needs::Nothing || cluster.node(name).is_some(),
         });
         if names.is_empty() {

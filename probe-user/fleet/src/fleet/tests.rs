@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use super::*;
 use crate::members::Connected;
 use netsplit_model::{
-    agent::{Reservation, Watching},
+    agent::{Reservation, Scripts, Watching},
     clients::ClusterIdentity,
     clock::BootInstant,
     cluster::{Client, HaproxyEndpoints, Observer, Timings},
@@ -92,6 +92,43 @@ fn any_host_can_switch_maintenance_mode_off() {
             assert_eq!(messages.collect::<Vec<_>>(), Vec::from_iter(expected), "{statuses:?}");
         }
     }
+}
+
+/// An agent that only says what it was asked to undo. Its host does not answer for the script `lost`.
+struct Undoes;
+
+impl Agent for Undoes {
+    fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+        let done = match request {
+            Request::Undo { script, .. } if script.text == "lost" => {
+                return Err(Refused::of(RefusalReason::Host, "no answer".to_owned()));
+            }
+            Request::Undo { script, .. } => script.text,
+            _ => "servers".to_owned(),
+        };
+        Ok(Answer::PutBack(PutBack { done: vec![done], ..PutBack::default() }))
+    }
+}
+
+#[test]
+fn the_scripts_of_all_hosts_run_in_reverse_order_before_any_server_starts() {
+    let cluster =
+        Inventory::new("main", Timings::DEFAULT, vec![node("pg1", "ssh:db1", 1), node("pg2", "ssh:db2", 2)]);
+    let fleet = Fleet::new(vec![on("db1", Undoes), on("db2", Undoes)], Some(&cluster), EventSink::discard());
+    for (node, undo) in [("pg1", "a"), ("pg2", "b"), ("pg2", "lost"), ("pg1", "c")] {
+        let operation = Operation::Exec(Scripts { exec: "true".to_owned(), undo: Some(undo.to_owned()) });
+        fleet
+            .act(
+                ActionRequest { node: Some(node.to_owned()), timeout: Duration::ZERO, operation },
+                TO_THE_END,
+            )
+            .unwrap();
+    }
+    assert!(fleet.check_reboot(&fleet.members.0[0], &[]).is_err());
+    let PutBack { done, failed, .. } = fleet.put_back();
+    assert_eq!(done, ["c", "b", "a", "servers", "servers"]);
+    assert_eq!(failed[0].command, "lost");
+    assert_eq!(fleet.put_back().done, ["servers", "servers"]);
 }
 
 #[test]

@@ -163,7 +163,7 @@ impl Connection {
         if was_reset {
             // The host starts its servers when it boots, and so does a container.
             changes.retain(|change, _| *change == UndoableChange::Maintenance);
-        } else if changes.values().any(|is_orphaned| !is_orphaned) {
+        } else if changes.values().any(|is_orphaned| !is_orphaned) || !lock(&self.scripts).is_empty() {
             let orphaned = OrphanedActions { host: self.order.host.host_name() };
             self.order.events.send(Event::now(None, Source::Agent, None, orphaned).seen_at(lost));
         }

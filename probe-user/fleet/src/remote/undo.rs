@@ -6,7 +6,8 @@ use super::Connection;
 use crate::{change::UndoableChange, session::Order};
 use netsplit_model::{
     agent::{
-        ActionOutcome, ActionRequest, LinkChange, LinkRequest, Operation, PutBack, RefusalReason, Request,
+        ActionOutcome, ActionRequest, LinkChange, LinkRequest, Operation, PutBack, RefusalReason, Refused,
+        Request, UndoScript,
     },
     causes::in_a_line,
     cluster::{Inventory, Server},
@@ -17,7 +18,35 @@ use netsplit_model::{
 /// How long a server may take to start again at the end of a run.
 const START: Duration = Duration::from_secs(20);
 
+/// The `undo` of a step that was sent to the host.
+pub(super) struct SentScript {
+    script: UndoScript,
+    /// The host's boot at that time. A reset removes the script's note, but not what the step has written to disk.
+    boot: String,
+}
+
 impl Connection {
+    pub(super) fn remember_script(&self, act: &ActionRequest) {
+        if let Some(script) = UndoScript::of(act) {
+            let boot = self.session().hello.boot.clone();
+            lock(&self.scripts).push(SentScript { script, boot });
+        }
+    }
+
+    /// Lets the present agent run the `undo` of a step, if that step was sent.
+    pub(super) fn undo_script(&self, script: &UndoScript) -> Result<PutBack, Refused> {
+        let Some(index) = lock(&self.scripts).iter().rposition(|sent| sent.script == *script) else {
+            return Ok(PutBack::default());
+        };
+        let boot = lock(&self.scripts)[index].boot.clone();
+        let undone = self.insist_on(|session| Request::Undo {
+            script: script.clone(),
+            has_booted: session.hello.boot != boot,
+        })?;
+        lock(&self.scripts).remove(index);
+        Ok(undone)
+    }
+
     /// Undoes what actions changed. If their agent has ended before it could do so, the present one does.
     pub(super) fn put_back(&self) -> PutBack {
         let undone = self.insist::<PutBack>(&Request::PutBack);

@@ -1,6 +1,6 @@
 //! The interface to what starts a cluster's servers and switches its machines off and on.
 
-use std::process::Command;
+use std::{collections::BTreeMap, process::Command};
 
 use netsplit_model::{
     causes::Failure,
@@ -49,6 +49,12 @@ pub trait ServiceManager: Send + Sync {
 
     /// Returns the command `patronictl` with its configuration for the cluster, as a node has it.
     fn patronictl(&self, node: &Node, arguments: &[String]) -> Result<Command, Failure>;
+
+    /// Returns the variables with which an operator's command on a machine finds the cluster, if the manager has made the cluster.
+    #[doc(hidden)]
+    fn variables(&self, _node: &Node) -> Result<BTreeMap<String, String>, Failure> {
+        Ok(BTreeMap::new())
+    }
 
     /// Returns the command with which an operator starts a server again.
     fn remedy(&self, server: Server, node: &Node) -> String;

@@ -75,9 +75,15 @@ fn rehearsals<'s>(
     })
 }
 
-/// Returns whether [`rehearse`] has anything to ask.
+/// Returns whether a rehearsal of the actions may have anything to ask the hosts.
 pub fn needs_rehearsal(scenario: &Scenario, cluster: &Inventory) -> bool {
-    rehearsals(scenario, cluster).next().is_some()
+    let is_on_each_node =
+        |server| cluster.names().iter().all(|node| cluster.servers_on(node).contains(&server));
+    let looks_for_server = scenario.steps.iter().any(|step| match &step.kind {
+        StepKind::Act(act) => act.action.server().is_some_and(|server| !is_on_each_node(server)),
+        _ => false,
+    });
+    looks_for_server || rehearsals(scenario, cluster).next().is_some()
 }
 
 /// Asks the hosts whether they would refuse an action, and changes nothing. If no node has a role yet, all must agree.

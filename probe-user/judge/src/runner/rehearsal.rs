@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{env, path::Path};
+use std::{env, path::Path, time::Duration};
 
 use super::{
     Cutting,
@@ -11,9 +11,11 @@ use super::{
     moves::resolve_by,
 };
 use netsplit_model::{
-    agent::{Agent, Operation, RefusalReason, Refused},
-    cluster::{Inventory, Node, Target},
+    agent::{ActionRequest, Agent, Operation, RefusalReason, Refused, Request, Scripts, TO_THE_END},
+    causes::in_a_line,
+    cluster::{Inventory, Node, Server, Target},
     cut::CutRehearsal,
+    document::list_of,
     policy::{Policy, Role, Roles},
 };
 use netsplit_scenario::{ActionStep, ApplyStep, PreparedScenario, Step, StepContext, StepKind};
@@ -27,8 +29,17 @@ pub fn rehearse_steps(
     agent: &dyn Agent,
 ) -> Result<(), Refused> {
     let roles = roles.clone().at_the_start();
-    let mut rehearsal =
-        Rehearsal { cluster, cutting, agent, roles, stage: Stage::Calm, has_run: false, cut: Vec::new() };
+    let mut rehearsal = Rehearsal {
+        cluster,
+        cutting,
+        agent,
+        roles,
+        stage: Stage::Calm,
+        has_run: false,
+        cut: Vec::new(),
+        with_undo: Vec::new(),
+        started: Vec::new(),
+    };
     let setup = cluster.setup();
     let steps = prepared.scenario().steps.iter().zip(&prepared.policies);
     steps.filter(|(step, _)| step.is_for(&setup)).try_for_each(|(step, policy)| {
@@ -55,6 +66,10 @@ struct Rehearsal<'r> {
     has_run: bool,
     /// The cuts that are certain to be in force, each with one of its nodes.
     cut: Vec<(&'r str, String)>,
+    /// The machines that are certain to have an `undo` to run.
+    with_undo: Vec<String>,
+    /// The servers that a step has started.
+    started: Vec<Server>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -158,9 +173,21 @@ impl<'r> Rehearsal<'r> {
             return words.first().filter(|_| is_first).map_or(Ok(()), |program| find(program));
         }
         let roles = step.node.iter().flat_map(Role::entries).filter(|role| self.is_certain(role));
-        let names = roles.flat_map(|role| context.names_of(role).unwrap_or_default());
+        let names: Vec<_> =
+            roles.flat_map(|role| step.machines_for(role, &context).unwrap_or_default()).collect();
+        match &operation {
+            Operation::Exec(Scripts { undo, .. }) => {
+                self.has_run = true;
+                if undo.is_some() {
+                    self.with_undo.extend_from_slice(&names);
+                }
+            }
+            Operation::Start(server) => self.started.push(*server),
+            _ => {}
+        }
         let refusal =
-            names.filter_map(|name| self.cluster.machine(&name)).find_map(|machine| match operation {
+            names.iter().filter_map(|name| self.cluster.machine(name)).find_map(|machine| match operation {
+                Operation::Kill { server, .. } | Operation::Stop(server) | Operation::Pause(server) | Operation::Resume(server) => self.why_not_found(server, machine),
                 Operation::Reboot { .. } => {
                     self.why_no_reboot(machine).or_else(|| self.why_unmanaged(machine))
                 }
@@ -173,6 +200,26 @@ impl<'r> Rehearsal<'r> {
                 _ => None,
             });
         refusal.map_or(Ok(()), Err)
+    }
+
+    /// Looks for a server that the checks before a run have not looked for. A host may run an etcd or `HAProxy` that the inventory lacks.
+    fn why_not_found(&self, server: Server, machine: &Node) -> Option<String> {
+        let may_be_started = self.has_run || self.started.contains(&server);
+        if may_be_started || self.cluster.servers_on(&machine.name).contains(&server) {
+            return None;
+        }
+        let request = ActionRequest {
+            node: Some(machine.name.clone()),
+            timeout: Duration::ZERO,
+            operation: Operation::FindServer(server),
+        };
+        let why = in_a_line(&self.agent.ask(Request::Act(request), TO_THE_END).err()?);
+        let mut others = self.cluster.all_servers_on(&machine.name);
+        others.retain(|other| *other != server);
+        if others.is_empty() {
+            return Some(why);
+        }
+        Some(format!("{why}; {} has {}", machine.name, list_of(others.iter().map(Server::word), "and")))
     }
 
     fn why_unmanaged(&self, machine: &Node) -> Option<String> {
@@ -194,6 +241,11 @@ impl<'r> Rehearsal<'r> {
             }
             (Target::Ssh(_) | Target::Container(_), Some(cut)) => {
                 format!("the cut `{cut}` would end on {name}; revert the cut first")
+            }
+            (Target::Ssh(_), _) if self.with_undo.contains(name) => {
+                format!(
+                    "the `undo` of an earlier step would run when {name} goes down; write it as a later step `exec`"
+                )
             }
             (Target::Ssh(_), _) if observer == Some(transport) => {
                 format!("the cluster is watched from {name}; name another [observer]")

@@ -11,6 +11,7 @@ use super::{Shape, config, daemon::Daemon, etcd, haproxy, pgbouncer, servers::Se
 use crate::{
     EtcdMembers, Lab, LabError, LabMachine, Layout, Options, layout::Machine, lifecycle, network, processes,
 };
+use netsplit_model::cluster::Node;
 
 /// The processes of one machine. `None` if the machine does not have the server, or it is not running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -84,9 +85,31 @@ impl Lab {
     }
 
     pub(crate) fn start_patroni_on(&self, host: Machine) -> Result<(), LabError> {
+        self.start_pgbouncer_on(host)?;
+        self.start_only_patroni_on(host)
+    }
+
+    /// Starts Patroni with its watchdog. A pgbouncer that a step has stopped stays stopped.
+    pub(crate) fn start_only_patroni_on(&self, host: Machine) -> Result<(), LabError> {
         let servers = self.servers()?;
-        self.start_beside_patroni(host)?;
+        if self.has_watchdog() {
+            self.start_if_missing(&watchdog::daemon(self.layout(), &servers, &self.shape(), host))?;
+        }
         config::daemon(self.layout(), &servers, host).start(self.layout(), &servers).map(drop)
+    }
+
+    pub(crate) fn start_pgbouncer_on(&self, host: Machine) -> Result<(), LabError> {
+        if self.shape().pgbouncer {
+            self.start_if_missing(&pgbouncer::daemon(self.layout(), host))?;
+        }
+        Ok(())
+    }
+
+    fn start_if_missing(&self, daemon: &Daemon) -> Result<(), LabError> {
+        if self.pid(daemon.host, daemon.name).is_none() {
+            daemon.start(self.layout(), &self.servers()?)?;
+        }
+        Ok(())
     }
 
     /// Starts a node's watchdog and pgbouncer, if the lab has them and they do not run. Returns what it has started, in words.
@@ -155,9 +178,13 @@ impl Lab {
             path.push(old);
         }
         let login = config::SUPERUSER;
+        let place = self.layout().on(host);
+        let mut machine = Node::new(host.name, place.target, host.address.into());
+        machine.dir = Some(place.home).filter(|home| home.is_dir());
         let mut command = Command::new(program);
         command
             .args(args)
+            .envs(self.inventory().variables(&machine))
             .env("PATH", path)
             .env("PGUSER", login.username)
             .env("PGPASSWORD", login.password)

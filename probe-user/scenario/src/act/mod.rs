@@ -2,6 +2,7 @@
 //!
 //! A new action needs an [`ActionSpec`] here with its line in [`model::ACTIONS`], an `Operation`, and the agent's function that does it.
 
+mod exec;
 mod link;
 mod model;
 mod patroni;

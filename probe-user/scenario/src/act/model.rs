@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::{
-    ClusterAction, link, patroni, pod, process, reboot, run,
+    ClusterAction, exec, link, patroni, pod, process, reboot, run,
     spec::{ActionSpec, NodeField},
 };
 use crate::Expression;
@@ -16,7 +16,7 @@ use netsplit_model::{
 };
 
 /// Every action.
-const ACTIONS: [ActionSpec; 18] = [
+const ACTIONS: [ActionSpec; 19] = [
     run::RUN,
     process::KILL,
     process::PAUSE,
@@ -35,6 +35,7 @@ const ACTIONS: [ActionSpec; 18] = [
     reboot::POWER_ON,
     link::LINK,
     pod::DELETE,
+    exec::EXEC,
 ];
 
 /// A step that does something to the cluster.

@@ -84,7 +84,7 @@ struct ToServer {
 
 fn server(table: &Table<'_>, key: &'static str) -> Result<Server, Reported> {
     let help = format!(
-        "name the server: {key} = \"postgres\", \"patroni\", \"etcd\", \"haproxy\", or a name of [system.server]"
+        "name the server: {key} = \"postgres\", \"patroni\", \"etcd\", \"haproxy\", \"pgbouncer\", or a name of [system.server]"
     );
     read_server(&table.required(key, &help)?)
 }
@@ -98,8 +98,7 @@ pub(crate) fn read_server(value: &Value<'_>) -> Result<Server, Reported> {
 
 /// Returns the schema of what [`read_server`] reads.
 pub(crate) fn server_schema(description: &str) -> Json {
-    let own =
-        json!({"type": "string", "pattern": Word::PATTERN, "description": "A name of `[system.server]`."});
+    let own = json!({"type": "string", "pattern": Word::PATTERN, "description": "`pgbouncer`, or a name of `[system.server]`."});
     json!({"anyOf": [one_of("A server that needs no description.", &Server::WORDS), own], "description": description})
 }
 
@@ -141,8 +140,11 @@ impl ClusterAction for ToAllServers {
 
     fn operations(&self, context: &StepContext<'_>) -> Result<Vec<Operation>, String> {
         let node = context.node.unwrap_or_default();
-        let all: Vec<_> =
-            context.inventory.with_lab_machines().servers_on(node).into_iter().map(self.operation).collect();
+        let cluster = context.inventory.with_lab_machines();
+        // In a pod, the servers beside the node's own have other containers.
+        let is_pod = cluster.machine(node).is_some_and(|machine| machine.transport.pod().is_some());
+        let servers = if is_pod { cluster.servers_on(node) } else { cluster.all_servers_on(node) };
+        let all: Vec<_> = servers.into_iter().map(self.operation).collect();
         if all.is_empty() { Err(format!("the inventory names no server on {node}")) } else { Ok(all) }
     }
 

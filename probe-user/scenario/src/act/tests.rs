@@ -62,6 +62,13 @@ fn actions_in_the_words_of_the_timeline() {
 }
 
 #[test]
+fn the_words_of_a_script_have_all_of_it_and_its_undo() {
+    let act = action("exec = '''\ncd /\n  touch x'''\nundo = 'rm /x'\nnode = '@leader'");
+    assert_eq!(act.in_words(), "exec `cd / ⏎ touch x` on @leader, with the undo `rm /x`");
+    assert!(in_lines(&with_step("exec = 'true'\nundo = ' '\nnode = 'pg1'")).contains("nothing to run"));
+}
+
+#[test]
 fn requests_name_their_members_and_need_no_questions() {
     let inventory = &Inventory::parse(INVENTORY, "x.toml").expect("a good inventory");
     let roles = &Roles::led_by(Some("pg2"));

@@ -19,6 +19,12 @@ struct Hosts;
 
 impl Agent for Hosts {
     fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+        if let Request::Act(ActionRequest { operation: Operation::FindServer(server), .. }) = request {
+            if server == Server::Haproxy {
+                return Err(Refused::of(RefusalReason::Host, "it does not run".to_owned()));
+            }
+            return Ok(Answer::Done);
+        }
         assert!(matches!(request, Request::LookUp(..)), "a rehearsal must not ask {request:?}");
         Ok(Answer::Found(Vec::new()))
     }
@@ -170,6 +176,10 @@ fn an_action_that_a_host_would_refuse_is_refused_before_the_first_step() {
         // Another node may lead by then.
         ("ssh:pg1", port.clone() + &wait + &reboot("@leader"), ""),
         ("ssh:pg1", port.clone() + &step("revert = true") + &reboot("pg1"), ""),
+        ("ssh:pg1", step("exec = 'a'\nundo = 'b'\nnode = 'pg1'") + &reboot("pg1"), "when pg1 goes down"),
+        ("ssh:pg1", step("exec = 'a'\nnode = 'pg1'") + &reboot("pg1"), ""),
+        ("ssh:pg1", step("kill = 'etcd'\nnode = '@leader'"), ""),
+        ("ssh:pg1", step("kill = 'haproxy'\nnode = '@leader'"), "does not run; pg1 has `patroni`"),
         ("ssh:pg1", step("run = ['no-such-program']"), "has no program `no-such-program`"),
         ("ssh:pg1", step("run = ['true']") + &step("run = ['./made-by-the-first']"), ""),
     ] {

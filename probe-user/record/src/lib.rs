@@ -63,7 +63,7 @@ pub use writes::{Outage, WRITE_PAUSE, longest_wait_before, outages, stops, writi
 pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseconds, own_probes, zero};
 #[doc(hidden)]
 pub use {
-    figures::PlaceResult,
+    figures::{Intervention, OutageEnd, PlaceResult},
     history::{ActionDone, Layout, LinksCut, Place},
     rules::rules_in_words,
 };

@@ -25,7 +25,7 @@ pub enum ZeroFrom {
     Applied,
     /// The first action on the cluster began. The run applied no cut.
     Action,
-    /// The first event of the run. The run applied no cut and did no action.
+    /// The first step began, or else the first event came. The run applied no cut and did no action.
     Start,
 }
 
@@ -42,7 +42,7 @@ pub fn milliseconds(seconds: f64) -> f64 {
 }
 
 /// Returns the run's zero: the first packet hit, else the first cut in force, else the first action on the cluster, else the
-/// first event.
+/// first step, else the first event.
 ///
 /// `None` only if there are no events at all. The order of `events` does not matter.
 pub fn zero(events: &[Event]) -> Option<Zero> {
@@ -50,7 +50,9 @@ pub fn zero(events: &[Event]) -> Option<Zero> {
         first_of_others(events).or_else(|| events.iter().flat_map(hits).filter_map(|hit| hit.first).min());
     let applied =
         || events.iter().filter(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns).min();
-    let start = || events.iter().map(|event| event.boot_ns).min();
+    let begins_a_step = |event: &&Event| event.after::<StepMark>().is_some_and(|mark| mark.phase == "begin");
+    let first_step = || events.iter().filter(begins_a_step).map(|event| event.boot_ns).min();
+    let start = || first_step().or_else(|| events.iter().map(|event| event.boot_ns).min());
     hit.map(|at| Zero { at, from: ZeroFrom::Hit })
         .or_else(|| applied().map(|at| Zero { at, from: ZeroFrom::Applied }))
         .or_else(|| first_action(events).map(|at| Zero { at, from: ZeroFrom::Action }))

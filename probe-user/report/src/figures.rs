@@ -127,7 +127,7 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
     each.collect()
 }
 
-/// Names the client behind the RTO, and the step that has ended the fault meanwhile.
+/// Names the client behind the RTO, and how its outage ended. A lower bound has that as its own reason.
 fn whose_outage(result: &RunResult) -> Option<String> {
     let client = result.figures.outage_of.as_ref()?;
     // netsplit does not know whether a system's commands keep a connection.
@@ -137,10 +137,10 @@ fn whose_outage(result: &RunResult) -> Option<String> {
     } else {
         client_in_words(client)
     };
-    let step = result.outage_ended_after.as_ref();
-    let step =
-        step.map(|step| format!("; writes came back only after the step `{step}` had ended the fault"));
-    Some(format!("for {whose}{}", step.unwrap_or_default()))
+    Some(match &result.figures.outage_end {
+        Some(end) if !result.figures.outage.at_least => format!("for {whose}; {end}"),
+        _ => format!("for {whose}"),
+    })
 }
 
 /// Returns the longest outage of each site, unless none had one.

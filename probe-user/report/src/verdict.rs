@@ -1,8 +1,8 @@
 //! The words and colours for the verdicts of a run, of its expectations and of its edges.
 
-use crate::Tone;
+use crate::{Tone, text::capitalised};
 use netsplit_judge::{
-    record::{Accepted, Figures},
+    record::{Accepted, Figures, OutageEnd},
     scenario::{ExpectationVerdict, Judgement},
     verdict::{
         RunResult, RunVerdict,
@@ -46,8 +46,24 @@ fn has_unjudged_outages(figures: &Figures) -> bool {
         && figures.outages.iter().chain(&figures.total_outage).all(|it| it.limit.is_none())
 }
 
-/// Returns the verdict in one sentence. It names a figure that decides, and leaves its value to the tile.
+/// Returns how the outage ended, if the cluster did not end it.
+pub(super) fn end_with_help(figures: &Figures) -> Option<&OutageEnd> {
+    figures.outage_end.as_ref().filter(|end| end.needed_help())
+}
+
+/// Returns the verdict's own line.
 pub(super) fn sentence(result: &RunResult) -> String {
+    let verdict = verdict_in_words(result);
+    match end_with_help(&result.figures) {
+        Some(end) if result.verdict != RunVerdict::Invalid && !result.interrupted => {
+            format!("{verdict} {}.", capitalised(&end.to_string()))
+        }
+        _ => verdict,
+    }
+}
+
+/// Returns the verdict in one sentence. It names a figure that decides, and leaves its value to the tile.
+fn verdict_in_words(result: &RunResult) -> String {
     let reason = result.reason.as_deref().unwrap_or("no reason was recorded");
     let expected = if result.expectations.is_empty() {
         "The scenario expects nothing"
@@ -55,6 +71,7 @@ pub(super) fn sentence(result: &RunResult) -> String {
         "The cluster did what was expected"
     };
     let harms = harms(&result.figures);
+    let needed_help = end_with_help(&result.figures).is_some();
     match result.verdict {
         RunVerdict::Pass if !harms.is_empty() => {
             let has_lost = result.figures.uncounted.iter().any(|met| met.lost_writes > 0);
@@ -64,6 +81,9 @@ pub(super) fn sentence(result: &RunResult) -> String {
         }
         RunVerdict::Pass if has_unjudged_outages(&result.figures) => {
             format!("{expected}, but writes stopped several times, and the scenario sets no limit for that.")
+        }
+        RunVerdict::Pass if needed_help && result.figures.outage.limit.is_none() => {
+            format!("{expected}, and the outage has no limit.")
         }
         RunVerdict::Pass if has_open_outage(&result.figures) => {
             format!(
@@ -152,5 +172,23 @@ pub(super) fn edge_tone(proven: Proven) -> Tone {
         Proven::Confirmed => Tone::Good,
         Proven::Partly | Proven::Unproven | Proven::NoTraffic => Tone::Change,
         Proven::Leaked => Tone::Bad,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_judge::{record::story::Story, scenario::Scenario};
+
+    #[test]
+    fn a_pass_says_that_the_outage_ended_only_with_its_fault() {
+        let scenario =
+            Scenario::parse("s.toml", "s", "title = 't'\nexpect = []\nstep = [{ wait = '1s' }]").unwrap();
+        let cut = Story::healthy().writing(-8.0, 0.1).applied(0.0, "pg1").write(30.0, 29.9, "failed");
+        let story = cut.reverted(30.0, "pg1").writing(31.0, 35.0).rows(35.5, &[]).over(36.0, 1, None);
+        assert_eq!(
+            sentence(&RunResult::of("r", &scenario, &story.events)),
+            "The scenario expects nothing, and the outage has no limit. Writes came back only after the cut was reverted."
+        );
     }
 }

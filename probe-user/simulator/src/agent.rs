@@ -203,6 +203,8 @@ fn act(world: &mut World, action: &ActionRequest) -> ActionOutcome {
         world.each(World::begin_fault);
         reach(world, node);
         world.each(|own| own.begin_stop(node));
+    } else if matches!(action.operation, Operation::Kill { .. }) {
+        world.each(World::begin_fault);
     } else {
         world.each(|own| own.truth.stop_due = Some(own.now()));
         reach(world, node);
@@ -223,7 +225,7 @@ fn put_back(world: &mut World) -> PutBack {
         world.each(|own| own.end_stop(EndedBy::Netsplit));
     }
     world.reach_all();
-    if stopped.is_some() {
+    if stopped.is_some() || matches!(world.case.script.faults[..], [Fault::Kill { .. }]) {
         world.each(|own| own.truth.restored = Some(own.now()));
     }
     let done = stopped.map(|node| format!("started the server on {}", NODES[node]));

@@ -30,6 +30,8 @@ pub enum Fault {
     Link { node: usize },
     /// Stops a node's server.
     Stop { node: usize },
+    /// Kills a node's server, which starts again after this time. Nothing has to be put back.
+    Kill { node: usize, down: u64 },
 }
 
 /// The last steps.
@@ -144,6 +146,7 @@ impl Script {
         let mut steps = Vec::from_iter((self.prelude > 0).then(|| wait(self.prelude)));
         steps.extend(self.faults.iter().map(|fault| match *fault {
             Fault::Stop { node } => format!("stop = '{server}', node = '{}'", NODES[node]),
+            Fault::Kill { node, .. } => format!("kill = '{server}', node = '{}'", NODES[node]),
             Fault::Link { node } => format!(
                 "topology = [{{ kind = 'edge', between = ['{}', '{}'], action = 'drop' }}]",
                 NODES[0], NODES[node]
@@ -161,6 +164,7 @@ impl Script {
                 Fault::Stop { node } => {
                     format!("start = '{server}', node = '{}', as = 'started'", NODES[node])
                 }
+                Fault::Kill { down, .. } => wait(down),
                 Fault::Cut { .. } | Fault::Link { .. } => "revert = true".to_owned(),
             }));
         }

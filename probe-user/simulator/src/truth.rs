@@ -68,7 +68,7 @@ pub struct Truth {
     pub(crate) stop_ended: Option<Ms>,
     /// When the clean-up began to end a fault.
     pub(crate) clean_up: Option<Ms>,
-    /// When the last cut or stop ended.
+    /// When the last cut or stop ended. After a kill, when the steps ended.
     pub(crate) restored: Option<Ms>,
     /// When the runner asked for the end of the clients.
     pub(crate) end_asked: Option<Ms>,

@@ -13,7 +13,7 @@ use netsplit_model::{
 };
 
 use crate::{
-    Case, Hindrance, OBSERVER, System, Truth,
+    Case, Fault, Hindrance, OBSERVER, System, Truth,
     case::{SHARD, place},
     clients::{Clients, DATABASE},
     cluster::Cluster,
@@ -123,6 +123,14 @@ impl World {
         if self.out.has(Hindrance::Undone) && (0..OBSERVER).all(|host| self.out.answers(host)) {
             self.end_cut(Reverted::REMOVED);
             self.end_stop(EndedBy::Other);
+        }
+        if let ([Fault::Kill { node, down }], Some(killed)) =
+            (&self.case.script.faults[..], self.truth.first_fault)
+        {
+            let is_down = now < killed + down * 1000;
+            if is_down == self.cluster.state.nodes[*node].runs {
+                self.cluster.stop(*node, is_down, now);
+            }
         }
         self.cluster.step(now);
         if let Some(observers) = &mut self.observers {

@@ -12,6 +12,7 @@ use super::{
     live::{LiveEvents, RunListener, RunNotice, rest_after},
     reading::Reading,
     roles::{RolesAtStart, roles_now},
+    sides,
     undecided::{Undecided, cuts_have_ended, undecided},
 };
 use crate::{recorder::Recorder, verdict::INTERRUPTED};
@@ -127,6 +128,10 @@ impl<'run> Attempt<'run> {
         let roles = roles_now(self.live.events(), &mut None).with_sites(self.cuts.cluster.connect.sites());
         rehearse(self.prepared.scenario(), self.inventory, &roles, self.agent).map_err(EarlyEnd::Failed)?;
         self.rehearse_steps(&roles)?;
+        if let Some(warning) = sides::observer_warning(self.prepared, self.inventory, &roles) {
+            self.progress
+                .notice(RunNotice::Unknown(&format!("what a cut hides from the observer: {warning}")));
+        }
         self.start_clients()?;
         self.start_commands(&roles)?;
         self.try_reading_back();
@@ -364,6 +369,7 @@ impl<'run> Attempt<'run> {
         if no_client && !self.cuts.in_force().is_empty() {
             within = within.min(self.waits.without_client);
         }
+        let began = BootInstant::now();
         if self.wait_for(&step.condition, within)? {
             if matches!(step.condition, Condition::WritesBack | Condition::Writing | Condition::Healthy) {
                 self.wait(clients::CATCH_UP, clients::have_caught_up)?;
@@ -373,7 +379,12 @@ impl<'run> Attempt<'run> {
         let missed = if no_client {
             "unknown, because no client writes".to_owned()
         } else {
-            format!("not within {:.0} s", within.as_secs_f64())
+            // The record gets the gaps of an observer behind a cut only when the run ends.
+            let events = [self.live.events(), &sides::gaps(self.inventory, self.live.events())].concat();
+            match step.condition.missed(&events, self.inventory.timings, began, within) {
+                Some(missed) => missed,
+                None => return Ok(None),
+            }
         };
         if step.required { Err(EarlyEnd::Failed(missed)) } else { Ok(Some(missed)) }
     }

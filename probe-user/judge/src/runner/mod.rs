@@ -47,6 +47,8 @@ use live::Unheard;
 pub use live::{RunListener, RunNotice};
 pub(crate) use moves::resolve_by;
 pub use rehearsal::rehearse_steps;
+#[doc(hidden)]
+pub use sides::observer_warning;
 
 use crate::{
     journal::JournalError,

@@ -72,6 +72,36 @@ pub(super) fn best_last(
     sorted
 }
 
+/// Returns whether a node that is parted from so many others is on the smaller side.
+fn is_behind(others: usize, cluster: &Inventory, leads: bool) -> bool {
+    2 * others > cluster.nodes.len() || 2 * others == cluster.nodes.len() && leads
+}
+
+/// Warns if a cut of the scenario, with today's roles, leaves the observer's node on its smaller side.
+pub fn observer_warning(prepared: &PreparedScenario, cluster: &Inventory, roles: &Roles) -> Option<String> {
+    let observer = cluster.observer.as_ref()?;
+    let own = cluster.nodes.iter().find(|node| node.transport == observer.transport)?;
+    let (targets, roles) =
+        (Targets { cluster: Some(cluster), local: Target::Local }, roles.clone().at_the_start());
+    let setup = cluster.setup();
+    for (step, policy) in prepared.scenario().steps.iter().zip(&prepared.policies) {
+        let Some(Ok(plan)) = policy.as_ref().map(|policy| resolve(policy, &targets, &roles)) else {
+            continue;
+        };
+        let rules = plan.nodes.iter().flat_map(|on| on.rules.iter().map(|rule| (&*on.node, rule)));
+        let others = parted_from(own, cluster, &rules.filter(|(_, rule)| rule.action.stops()).collect());
+        if step.is_for(&setup) && is_behind(others.len(), cluster, roles.leader.as_ref() == Some(&own.name)) {
+            return Some(format!(
+                "the step `{}` cuts {}, from which netsplit watches the cluster, so the run may end without a verdict; name another \
+                 host in [observer]",
+                step.in_words(),
+                own.name
+            ));
+        }
+    }
+    None
+}
+
 /// A time in which the observer's node was on the smaller side of a cut.
 struct Behind<'c> {
     node: &'c str,
@@ -122,11 +152,11 @@ fn times_behind<'c>(cluster: &'c Inventory, ordered: &[&Event]) -> Vec<Behind<'c
         }
     }
     let behind = |(from, to, rules): (BootInstant, Option<BootInstant>, Rules<'_>)| {
-        let (others, count) = (parted_from(own, cluster, &rules), cluster.nodes.len());
+        let others = parted_from(own, cluster, &rules);
         let has_led = View::after(before(ordered, from)).holder() == Some(&own.name);
         let is_wide = parted_from(own, cluster, &wide(&rules)) == others;
         let to = to.or(Some(ordered.last()?.boot_ns))?;
-        (2 * others.len() > count || 2 * others.len() == count && has_led).then_some(Behind {
+        is_behind(others.len(), cluster, has_led).then_some(Behind {
             node: &own.name,
             others,
             has_led,
@@ -182,5 +212,27 @@ impl Behind<'_> {
         let alone =
             (self.has_led && self.is_wide && self.from < stopped).then(|| gap(self.from, Some(stopped)));
         alone.into_iter().chain(taken.map(|(from, wait)| gap(from, wait.end))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::cluster::{Observer, Timings};
+    use netsplit_scenario::Scenario;
+
+    #[test]
+    fn a_cut_of_the_observers_node_gets_a_warning() {
+        let text = "title = 't'\nexpect = []\nstep = [{ rule = [{ node = '@leader', ports = [5432], action = 'drop' }] }]";
+        let prepared =
+            PreparedScenario::new(Scenario::parse("s.toml", "s", text).unwrap(), ".".as_ref()).unwrap();
+        let node = |last: u8| {
+            Node::new(&format!("pg{last}"), format!("ssh:db{last}").parse().unwrap(), [10, 0, 0, last].into())
+        };
+        let mut cluster = Inventory::new("main", Timings::FAST, (1..=3).map(node).collect());
+        cluster.observer = Some(Observer { transport: node(1).transport });
+        let warning = |leader| observer_warning(&prepared, &cluster, &Roles::led_by(Some(leader)));
+        assert!(warning("pg1").is_some_and(|warning| warning.contains("cuts pg1")));
+        assert_eq!(warning("pg2"), None);
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::{
     Grounds, GroupResult,
     grounds::Outcome,
+    interventions,
     result::INTERRUPTED,
     steps::{StepsAndCuts, answers},
 };
@@ -87,7 +88,11 @@ impl Judging<'_> {
             }
         };
         let expectations: BTreeMap<_, _> = meant.map(|(place, one)| (place, judge(one))).collect();
-        let history = evidence.zero.map(|zero| History::of(&evidence.events, zero));
+        let history = evidence.zero.map(|zero| {
+            let mut history = History::of(&evidence.events, zero);
+            history.interventions = interventions::of(scenario, &evidence, &history);
+            history
+        });
         let run = history.as_ref().zip(evidence.zero);
         let clients = run.map(|(history, zero)| ClientResult::all(history, zero, accept)).unwrap_or_default();
         let fails = |judged: &Judgement| judged.verdict == ExpectationVerdict::Fail;
@@ -133,6 +138,7 @@ impl Judging<'_> {
                 Figure::unknown("the outage began before the fault").judge(self.accept.outage_s());
             (found.metrics.writes_stopped_s, found.metrics.write_outage_longest_s) = (None, None);
             (found.figures.outage_of, found.figures.outages, found.figures.total_outage) = (None, None, None);
+            found.figures.outage_end = None;
             for client in &mut found.clients {
                 client.outage = None;
             }

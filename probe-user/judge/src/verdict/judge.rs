@@ -8,15 +8,15 @@ use super::{
     steps::{EndMark, StepsAndCuts, answers, steps_and_cuts},
     troubles,
 };
-use netsplit_causes::{Account, Phase};
+use netsplit_causes::Account;
 use netsplit_model::events::Checkpoint;
 use netsplit_model::{
     clients::APP,
     cluster::{Setup, Timings},
     events::{Environment, Event, LeftBehind, StepMark},
 };
-use netsplit_record::{Accepted, AllClients, Figures, in_order, setup, zero};
-use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario, Scope, StepKind};
+use netsplit_record::{Accepted, AllClients, Figures, OutageEnd, in_order, setup, zero};
+use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario, StepKind};
 
 impl RunResult {
     /// Judges a record. `id` is the run's own name. Pure: the same record always gives the same result.
@@ -59,10 +59,7 @@ impl RunResult {
         metrics.stranded_s = figures.stranded.as_ref().and_then(|figure| figure.value);
         Self {
             schema: SCHEMA,
-            outage_ended_after: figures
-                .outage_of
-                .as_ref()
-                .and_then(|_| restoring_step(scenario, &record, &phases, timings)),
+            outage_ended_after: figures.outage_end.as_ref().and_then(OutageEnd::step).map(str::to_owned),
             scenario: scenario.id.clone(),
             id: id.to_owned(),
             title: scenario.title.clone(),
@@ -95,25 +92,6 @@ impl RunResult {
             environment: environment.cloned(),
         }
     }
-}
-
-/// Returns the last action that ended a fault during these phases: by itself, or by the end of its `for` or `after`.
-fn restoring_step(
-    scenario: &Scenario,
-    record: &StepsAndCuts,
-    phases: &[Phase],
-    timings: Timings,
-) -> Option<String> {
-    let outage = phases.first()?.from_s..phases.last()?.to_s;
-    record.steps.iter().rev().find_map(|step| {
-        let StepKind::Act(act) = &scenario.steps.get(step.index)?.kind else { return None };
-        let scope = Scope { timings, failover: timings.failover(), cut: None };
-        let at_s = match act.action.span() {
-            _ if act.action.restores() => step.from_s,
-            span => (step.from_s + span?.evaluate(&scope).ok()?.as_secs_f64()).max(step.to_s?),
-        };
-        outage.contains(&at_s).then(|| step.what.clone())
-    })
 }
 
 /// A verdict, and why it is not `pass`.

@@ -6,6 +6,7 @@ mod deviation;
 pub mod figures;
 mod findings;
 mod grounds;
+mod interventions;
 mod judge;
 pub mod proof;
 mod rebuild;

@@ -63,8 +63,7 @@ pub struct RunResult {
     /// The longest outage, in consecutive parts that add up to the RTO. Each says what kept the client from writing.
     #[serde(default)]
     pub phases: Vec<Phase>,
-    /// The step that ended a fault during that outage, or whose own time did. Missing if there is none, or if it reverted a cut: the figure
-    /// says that.
+    /// The step whose action, or whose own time, has ended that outage. Missing if it ended in another way: `outage_end` in `figures` says how.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_ended_after: Option<String>,
     /// The lost writes of all clients, by the node that acknowledged them.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Figure, Speeds, stale_reads};
+use super::{Figure, OutageEnd, Speeds, stale_reads};
 use crate::{ClientHistory, History, Outage, Unseen, WRITE_PAUSE, Zero, milliseconds, writes::whole_waits};
 use netsplit_model::{
     accept::Accept,
@@ -134,9 +134,6 @@ pub(super) fn is_on_a_route(client: &ClientHistory) -> bool {
     !client.is_beside() && client.plan.as_ref().is_none_or(|plan| plan.does == Does::Write)
 }
 
-const CLEANED_UP: &str =
-    "clients still could not write when the steps ended, and netsplit then ended the fault";
-
 /// A gap leaves a figure exact if it can make it longer by only this much.
 const NEGLIGIBLE: Duration = Duration::from_millis(500);
 
@@ -145,6 +142,8 @@ pub(super) struct Longest {
     pub(super) figure: Figure,
     /// The longest that it can have been, in seconds. `None` if there is no such bound.
     pub(super) at_most: Option<f64>,
+    /// How it ended, or a later outage that outlasted the steps. `None` if writes were not seen to stop.
+    pub(super) end: Option<OutageEnd>,
 }
 
 /// Returns the wait that is the RTO: the longest one from the zero on, of the clients that count.
@@ -159,32 +158,36 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
     if !is_on_a_route(client) && !history.is_meant_to_serve(client) {
         return None;
     }
-    let open = |figure| Some(Longest { figure, at_most: None });
+    let unknown = |why: &str| Some(Longest { figure: Figure::unknown(why), at_most: None, end: None });
     let waits: Vec<_> = client.waits().into_iter().filter(|(_, wait)| wait.seen_until > zero.at).collect();
     let Some(&(session, longest)) = waits.iter().max_by_key(|(_, wait)| wait.length()) else {
         return match &client.unseen {
-            Some(why) => open(Figure::unknown(format!("the client was not seen: {why}"))),
+            Some(why) => unknown(&format!("the client was not seen: {why}")),
             None if client.plan.is_some() && client.acknowledged().next().is_some() => None,
-            None => open(Figure::unknown("no write of the client was acknowledged")),
+            None => unknown("no write of the client was acknowledged"),
         };
     };
     let seconds = longest.seconds();
+    // An outage that the cluster has not ended might have become the longest one.
+    let unfinished = unfinished(&waits, client, history);
+    let end = match unfinished {
+        Some(outage) => Some(OutageEnd::of(outage, client, history)),
+        None if !longest.is_stop() => None,
+        None if is_one_slow_connection(client, session, longest) => Some(OutageEnd::Cluster),
+        None => Some(OutageEnd::of(longest, client, history)),
+    };
+    let ending = end.as_ref().map(ToString::to_string).unwrap_or_default();
+    let open = |figure| Some(Longest { figure, at_most: None, end: end.clone() });
     let hidden = at_most(client, zero.at)
         .filter(|(most, _)| most.is_none_or(|most| most > longest.length() + NEGLIGIBLE));
     if let Some((None, gap)) = hidden {
         let what = if gap.cause == GapCause::NoAnswer { "" } else { "the client was not seen to the end: " };
         return open(Figure::at_least(seconds, format!("{what}{}", gap.why)));
     }
-    // An outage that is not over may become the longest one. A write that is in flight for a moment is none.
-    if waits.iter().any(|(_, wait)| wait.end.is_none() && wait.is_stop()) {
-        return open(Figure::at_least(seconds, "clients still could not write when the run ended"));
-    }
-    let outlasts_steps = |(session, wait): &(Session, Outage)| {
-        history.clean_up.is_some_and(|at| wait.lasts_at(at))
-            && !is_one_slow_connection(client, *session, *wait)
-    };
-    if waits.iter().any(outlasts_steps) {
-        return open(Figure::at_least(seconds, CLEANED_UP));
+    if let Some(outage) = unfinished {
+        let is_later = longest.end.is_some_and(|end| end <= outage.begin);
+        let which = if is_later { "in a later outage, " } else { "" };
+        return open(Figure::at_least(seconds, format!("{which}{ending}")));
     }
     let is_within =
         |at: &BootInstant| longest.begin < *at && *at <= longest.end.unwrap_or(longest.seen_until);
@@ -206,17 +209,25 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
             };
             let at_most = at_most
                 .filter(|_| !needed_revert && !history.reverts.iter().chain(&history.clean_up).any(near));
-            Some(Longest { figure: Figure::at_least(seconds, why), at_most })
+            Some(Longest { figure: Figure::at_least(seconds, why), at_most, end })
         }
-        None if needed_revert => {
-            open(Figure::at_least(seconds, "clients could write again only after the cut was reverted"))
-        }
+        None if needed_revert => open(Figure::at_least(seconds, ending)),
         None => {
             let figure =
                 Figure::exactly(seconds, "the longest wait of netsplit's client for an acknowledgement");
-            Some(Longest { figure, at_most })
+            Some(Longest { figure, at_most, end })
         }
     }
+}
+
+/// Returns an outage that lasted when the run ended, or else when the clean-up began. A write that is in flight for a moment is none.
+fn unfinished(waits: &[(Session, Outage)], client: &ClientHistory, history: &History) -> Option<Outage> {
+    let outlasts_steps = |(session, wait): &&(Session, Outage)| {
+        history.clean_up.is_some_and(|at| wait.lasts_at(at))
+            && !is_one_slow_connection(client, *session, *wait)
+    };
+    let endless = waits.iter().find(|(_, wait)| wait.end.is_none() && wait.is_stop());
+    endless.or_else(|| waits.iter().find(outlasts_steps)).map(|(_, wait)| *wait)
 }
 
 /// Returns the longest outage that a gap of the client can hide after `from`, and that gap. The length is `None` if no write was acknowledged

@@ -26,7 +26,7 @@ pub(super) fn outages(run: Option<(&History, Zero)>, rto: &Figure, accept: &Acce
     // The RTO and the ground `coverage` have the reasons.
     let unseen =
         counted.clone().any(|it| it.unseen.is_some()).then_some("a client was not seen all the time");
-    let open = unseen.or(rto.at_least.then_some("an outage can be longer than what was seen"));
+    let open = unseen.or(rto.at_least.then_some("the RTO is a lower bound"));
     let figure = |value, open: Option<&str>, limit: Option<f64>| {
         let exact = || Figure::exactly(value, "all times of 2 s or more without an acknowledgement");
         (count > 1 || limit.is_some())

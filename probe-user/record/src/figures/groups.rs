@@ -1,6 +1,6 @@
 //! The figures of a run with several groups: the worst outage and split brain, and the sum of the losses.
 
-use super::{ClientResult, Figure, Figures};
+use super::{ClientResult, Figure, Figures, longest_wait};
 use crate::{ClientHistory, History, Zero};
 use netsplit_model::{accept::Accept, system::Word};
 
@@ -31,6 +31,10 @@ impl Figures {
                 whole.clients.push(client);
                 clients.push(result);
             }
+        }
+        let length = |history: &History| longest_wait(history, zero).map(|(.., wait)| wait.length());
+        if let Some((_, worst)) = groups.iter().max_by_key(|(_, history)| length(history)) {
+            whole.interventions.clone_from(&worst.interventions);
         }
         let mut all = Self::of(Some((&whole, zero)), &clients, accept);
         let split = each.iter().map(|(group, own)| (*group, &own.split_brain)).collect::<Vec<_>>();

@@ -6,6 +6,7 @@
 
 mod client;
 mod counts;
+mod ending;
 mod groups;
 mod speed;
 mod stale;
@@ -14,6 +15,7 @@ mod stranded;
 mod tests;
 
 pub use client::{ClientResult, CutOff, at_most, longest_wait};
+pub use ending::{Intervention, OutageEnd};
 pub use speed::{Speed, Speeds};
 pub use stale::stale_reads;
 pub use stranded::PlaceResult;
@@ -52,6 +54,10 @@ pub struct Figures {
     /// The client whose wait is the RTO. Missing if no wait reached 2 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_of: Option<String>,
+    /// How the longest outage ended, or another one that makes the RTO a lower bound. Missing if no wait reached 2 s.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage_end: Option<OutageEnd>,
     /// The number of outages of 2 s or more, of the worst client that counts. Missing if it had at most one, and no limit is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outages: Option<Figure>,
@@ -168,8 +174,10 @@ impl Figures {
     /// nothing was recorded.
     pub fn of(run: Option<(&History, Zero)>, clients: &[ClientResult], accept: &Accept) -> Self {
         let unknown = || Figure::unknown(NOTHING);
-        let outage =
-            run.map_or_else(|| unknown().judge(accept.outage_s()), |run| outage(run, accept.outage_s()));
+        let Rto { figure: outage, end: outage_end } = match run {
+            Some(run) => outage(run, accept.outage_s()),
+            None => Rto { figure: unknown().judge(accept.outage_s()), end: None },
+        };
         let lost = |of: &dyn Fn(Counts) -> bool| {
             let writers = run.iter().flat_map(|(history, _)| history.clients.iter().zip(clients));
             let writers: Vec<_> =
@@ -191,6 +199,7 @@ impl Figures {
             stranded,
             places,
             outage_of: longest.filter(|(.., wait)| wait.is_stop()).map(|(client, ..)| client.name.clone()),
+            outage_end,
             outages,
             total_outage,
             stored_twice,
@@ -255,21 +264,34 @@ const NOTHING: &str = "nothing was recorded";
 /// An uncounted client's outage is worth a word if it is longer than the RTO by this many seconds.
 const CLEARLY_LONGER_S: f64 = 3.0;
 
+/// The longest outage of the clients that count.
+struct Rto {
+    figure: Figure,
+    end: Option<OutageEnd>,
+}
+
 /// Returns the longest outage of the clients that count, and judges it.
-fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Figure {
+fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Rto {
     let counted = history.behind_the_rto();
     let outages: Vec<_> =
         counted.filter_map(|it| Some((&it.name, client::outage(it, history, zero)?))).collect();
     let at_most = outages.iter().try_fold(0.0, |most: f64, (_, longest)| Some(most.max(longest.at_most?)));
     // One client's gap leaves the figure exact if it cannot hide more than another client has waited.
     let seen = outages.iter().filter_map(|(_, longest)| longest.figure.value).fold(0.0, f64::max);
-    let settled = |client::Longest { figure, at_most }| {
+    let stopped = outages.iter().rev().map(|(_, longest)| longest).filter(|longest| longest.end.is_some());
+    let deciding = stopped.max_by_key(|longest| {
+        let is_cut_short =
+            longest.at_most.is_none() && longest.end.as_ref().is_some_and(OutageEnd::needed_help);
+        (is_cut_short, longest.figure.value == Some(seen))
+    });
+    let end = deciding.and_then(|longest| longest.end.clone());
+    let settled = |client::Longest { figure, at_most, .. }| {
         let is_shorter = figure.value < Some(seen) && at_most.is_some_and(|most| most <= seen);
         Figure { at_least: figure.at_least && !is_shorter, ..figure }
     };
     let figures: Vec<_> = outages.into_iter().map(|(name, longest)| (name, settled(longest))).collect();
     let figure = longest_of(&figures, history).judge(limit);
-    match (at_most.zip(limit), figure.accepted) {
+    let figure = match (at_most.zip(limit), figure.accepted) {
         (Some((most, limit)), Accepted::Unknown) if figure.value.is_some() && most <= limit => {
             Figure { accepted: Accepted::Yes, ..figure }
         }
@@ -282,7 +304,8 @@ fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Figure {
             Figure { rests_on: format!("{}; add the last step `{step}`", figure.rests_on), ..figure }
         }
         _ => figure,
-    }
+    };
+    Rto { figure, end }
 }
 
 /// Returns whether a client that counts could not write when the clean-up began.

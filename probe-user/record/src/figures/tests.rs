@@ -83,7 +83,7 @@ fn an_outage_until_the_revert_or_the_end_is_a_lower_bound() {
     let cut = || Story::healthy().writing(-8.0, 0.1).applied(0.0, "pg1").hit(1.0, "pg1", 0.2, 9);
     let hanging = || cut().write(2.2, 2.0, "unknown").write(20.0, 2.0, "failed");
     let outage = of(&hanging().reverted(30.0, "pg1").writing(31.0, 32.0)).outage;
-    let why = "clients could write again only after the cut was reverted";
+    let why = "writes came back only after the cut was reverted";
     assert_eq!(parts(&outage), (Some(30.8), true, why));
     let slow = hanging().step(30.0, 1, "revert", "begin").writing(31.0, 32.0).reverted(32.0, "pg1");
     assert_eq!(parts(&of(&slow).outage), (Some(30.8), true, why));
@@ -93,7 +93,10 @@ fn an_outage_until_the_revert_or_the_end_is_a_lower_bound() {
     assert!(!outage.at_least, "{outage:?}");
     // A later outage that is not over may become the longest.
     let outage = of(&hanging().writing(25.0, 26.0).write(29.0, 3.0, "failed")).outage;
-    assert_eq!(parts(&outage), (Some(24.8), true, "clients still could not write when the run ended"));
+    assert_eq!(
+        parts(&outage),
+        (Some(24.8), true, "in a later outage, clients still could not write when the run ended")
+    );
 }
 
 #[test]

@@ -12,7 +12,7 @@ pub use read::{as_app, blind_spots, unseen};
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use crate::{Figure, MarkedTwice, TwoPrimaries, Unseen};
+use crate::{Figure, Intervention, MarkedTwice, TwoPrimaries, Unseen};
 use netsplit_model::{
     clients::{ClientPlan, Counts, Session},
     clock::BootInstant,
@@ -42,6 +42,9 @@ pub struct History {
     pub fault: Option<(BootInstant, BootInstant)>,
     /// When cuts were ended by the run or by their leases.
     pub reverts: Vec<BootInstant>,
+    /// The actions that can have ended the longest outage. The judge adds them, because only the scenario says what each one does.
+    #[doc(hidden)]
+    pub interventions: Vec<Intervention>,
     /// When the steps ended, if a fault was still in force then.
     pub clean_up: Option<BootInstant>,
     /// When the lead last went to another node, if it did after the zero.

@@ -381,7 +381,7 @@ pub fn unseen(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Vec<String
     if members.is_empty() {
         return vec!["the record does not name the cluster's members".to_owned()];
     }
-    // Without a fault, the zero is the first event, at which no node was seen yet.
+    // Without a fault, the zero can be a moment at which not every node was seen yet.
     let baseline = checkpoint(ordered, Checkpoint::Baseline).filter(|_| zero.from == ZeroFrom::Start);
     let from = zero.at.max(baseline.unwrap_or_default());
     let hidden = hiding_two_writable(ordered, coverage, members.iter().map(String::as_str), from);

@@ -101,6 +101,7 @@ fn picture(run: &RunData<'_>) -> Markup {
             Some(ZeroFrom::Hit) => "0 s is the first packet that the cut hit.",
             Some(ZeroFrom::Applied) => "0 s is when the cut came into force; it hit no packet.",
             Some(ZeroFrom::Action) => "0 s is when the first action on the cluster began.",
+            Some(ZeroFrom::Start) if !run.result.steps.is_empty() => "0 s is when the first step began.",
             Some(ZeroFrom::Start) | None => "0 s is the first event.",
         },
         panels: &[panel],

@@ -4,7 +4,7 @@ use crate::{
     Tone, figures,
     system::manager,
     text::grouped,
-    verdict::{NO_LIMIT, has_open_outage, tone_of_pass},
+    verdict::{NO_LIMIT, end_with_help, has_open_outage, tone_of_pass},
 };
 use netsplit_judge::{
     record::{Accepted, Figures},
@@ -159,12 +159,17 @@ fn needs_reason(one: &ScenarioRecord) -> bool {
 /// are acceptable.
 pub(super) fn reasons(result: &SuiteResult) -> Vec<String> {
     let outages = runs(result).filter_map(|(one, run)| {
-        let figures = run.figures.as_ref().filter(|figures| has_open_outage(figures))?;
-        Some((figures.outage.rests_on.as_str(), one.id.as_str()))
+        let figures = run.figures.as_ref()?;
+        let said = if has_open_outage(figures) {
+            format!("the outage is only a lower bound: {}. {NO_LIMIT}", figures.outage.rests_on)
+        } else {
+            end_with_help(figures)?.to_string()
+        };
+        Some((said, one.id.as_str()))
     });
-    let outages = grouped(outages).into_iter().map(|(why, mut scenarios)| {
+    let outages = grouped(outages).into_iter().map(|(said, mut scenarios)| {
         scenarios.dedup();
-        format!("In {}, the outage is only a lower bound: {why}. {NO_LIMIT}.", scenarios.join(", "))
+        format!("In {}, {said}.", scenarios.join(", "))
     });
     let reasons = result.scenarios.iter().filter_map(|one| {
         let figures = one.runs.iter().find(|run| run.verdict == one.verdict)?.figures.as_ref()?;

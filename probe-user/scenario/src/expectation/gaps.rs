@@ -67,7 +67,7 @@ impl Evidence<'_> {
         }
     }
 
-    fn in_words(&self, gap: &Unseen) -> String {
+    pub(super) fn in_words(&self, gap: &Unseen) -> String {
         let to = gap.until.map_or_else(|| "on".to_owned(), |until| format!("to {}", self.when(until)));
         // The store is a part of the cluster, and its silence is no trouble of netsplit.
         let why = if gap.of == Watched::Store { String::new() } else { format!(": {}", gap.why) };

@@ -77,7 +77,8 @@ pub(super) fn unchanged(
     let sources = evidence.lead_sources();
     let (leader, from, start, since) = if *after == TimeOrigin::Hit {
         let Some(leader) = evidence.roles.leader.clone() else { return no_leader(evidence, WHAT) };
-        (leader, evidence.first_cut.unwrap_or_default(), evidence.zero.map(|zero| zero.at), String::new())
+        let zero = evidence.zero.map(|zero| zero.at);
+        (leader, evidence.first_cut.or(zero).unwrap_or_default(), zero, String::new())
     } else {
         let since = format!(" after{after}");
         let from = match after.moment(evidence) {
@@ -165,5 +166,5 @@ pub(super) fn is(evidence: &Evidence<'_>, node: &Role) -> Evaluation {
 
 fn no_leader(evidence: &Evidence<'_>, expected: &str) -> Evaluation {
     let lead = evidence.lead();
-    Evaluation::unknown(expected, format!("no node was seen to hold {lead} when the cut was applied"))
+    Evaluation::unknown(expected, format!("no node was seen to hold {lead} at the start"))
 }

@@ -14,6 +14,7 @@ mod seen;
 mod table;
 #[cfg(test)]
 mod tests;
+mod timeout;
 mod timing;
 mod window;
 mod writes;

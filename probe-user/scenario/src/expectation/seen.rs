@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{ExpectedState, NodeCondition};
 use netsplit_model::{clock::BootInstant, events::Watched, policy::Role};
-use netsplit_record::{RESOLUTION, View, member_back};
+use netsplit_record::{RESOLUTION, View, member_back, touched};
 
 pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &Timing) -> Evaluation {
     let nodes = evidence.nodes_of(&condition.node);
@@ -27,16 +27,23 @@ pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &
     }
 }
 
+/// What is said of nodes that cannot come back, because they were not away.
+pub(super) const STAYED: &str = "the nodes take part, and were not seen to leave";
+
+/// Returns whether the nodes that had a cut or an action serve, without having been away.
+pub(super) fn have_stayed(evidence: &Evidence<'_>) -> bool {
+    member_back(&evidence.events).is_none()
+        && evidence.metrics.member_lost_s.is_none()
+        && touched(&evidence.events).iter().all(|node| evidence.last.serves(node))
+}
+
 /// Checks that every node that was cut took part again after the last revert.
 pub(super) fn members_back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let what = "the nodes that were cut take part again";
     let back = member_back(&evidence.events).map(|(_, back)| back);
     let mut evaluation = window.judge_first(what, evidence, &member_sources(&evidence.events), |_| back);
-    if evaluation.verdict == ExpectationVerdict::Fail
-        && back.is_none()
-        && evidence.metrics.member_lost_s.is_none()
-    {
-        evaluation.observed += " (or they had never stopped taking part)";
+    if evaluation.verdict == ExpectationVerdict::Fail && have_stayed(evidence) {
+        STAYED.clone_into(&mut evaluation.observed);
     }
     evaluation
 }
@@ -80,7 +87,7 @@ fn within(
 }
 
 /// Returns what shows the condition on these nodes.
-fn sources(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String]) -> Vec<Watched> {
+pub(super) fn sources(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String]) -> Vec<Watched> {
     let each = |of: fn(String) -> Watched| nodes.iter().cloned().map(of);
     match condition.state {
         ExpectedState::Server { .. } => vec![Watched::Proxy],

@@ -6,13 +6,13 @@ use super::{Evaluation, Evidence, ExpectationVerdict, Window, uninterrupted};
 use crate::Expression;
 use netsplit_model::{
     clients::{APP, BESIDE, client_in_words},
-    clock::BootInstant,
+    clock::{BootInstant, in_seconds},
     events::{ClientWrite, EventKind, WriteOutcome},
     policy::{Namer, Role},
 };
 use netsplit_record::{
-    ClientHistory, History, TransitionKind, WRITE_PAUSE, app, as_app, at_most as hidden_outage, clean_up,
-    put_back, stops,
+    ClientHistory, History, OutageEnd, Transition, TransitionKind, WRITE_PAUSE, app, as_app,
+    at_most as hidden_outage, clean_up, put_back, stops,
 };
 
 /// Evaluates an expectation about writes for another client than `app`. In the name of a client beside a node, a role can stand for the node.
@@ -123,10 +123,10 @@ fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
         None => Evaluation::met(true, expected, never_stopped()),
         Some(longest) => {
             let observed = format!("longest outage: {longest:.1} s");
-            let open = format!("{observed}, and clients still could not write when the run ended");
+            let open = format!("{observed}, and {}", OutageEnd::Nothing);
             match (is_open, longest <= at_most) {
                 (false, true) if was_cut_short => {
-                    Evaluation::unknown(expected, format!("{observed}, but netsplit's clean-up has ended it"))
+                    Evaluation::unknown(expected, format!("{observed}, but {}", OutageEnd::CleanUp))
                 }
                 (false, is_short) => Evaluation::met(is_short, expected, observed),
                 (true, false) => Evaluation::met(false, expected, open),
@@ -184,17 +184,44 @@ fn unless_longer_hidden(evidence: &Evidence<'_>, limit: Duration, found: Evaluat
 /// Checks that writes came back after they had stopped, or were never away.
 pub(super) fn back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let found = timed(evidence, window, "writes are back", TransitionKind::WritesBack);
-    if (found.verdict == ExpectationVerdict::Fail || found.open_until.is_some())
-        && window.not_before.is_none()
-        && uninterrupted(&evidence.events, &evidence.metrics)
-    {
-        // A cut that was not reverted can still stop them.
-        let open_until = found.open_until.filter(|_| evidence.first_cut > evidence.revert);
-        let never =
-            Evaluation { verdict: ExpectationVerdict::Pass, observed: never_stopped(), open_until, ..found };
-        return evidence.unless_hidden(&app(), never);
+    let has_failed = found.verdict == ExpectationVerdict::Fail;
+    let Ok(bounds) = window.bounds("", evidence) else { return found };
+    if evidence.metrics.writes_stopped_s.is_some() {
+        return match last_return(evidence) {
+            Some(back) if has_failed && back.at < evidence.first_effect(bounds.from) => {
+                let observed = format!(
+                    "they were back earlier, after {}, and did not stop again",
+                    in_seconds(back.at_s)
+                );
+                Evaluation { observed, ..found }
+            }
+            _ => found,
+        };
     }
-    found
+    // A write that hangs has no event yet.
+    let waits_since = waits_since(evidence);
+    let went_on = has_failed && waits_since.is_none_or(|since| since + WRITE_PAUSE > bounds.to());
+    let observed = format!("they never stopped (no pause reached {} s)", WRITE_PAUSE.as_secs());
+    if window.not_before.is_some() {
+        return if went_on { Evaluation { observed, ..found } } else { found };
+    }
+    let is_missing = has_failed || found.open_until.is_some();
+    if !(went_on || is_missing && uninterrupted(&evidence.events, &evidence.metrics)) {
+        return found;
+    }
+    let can_still_stop = evidence.first_cut > evidence.revert || waits_since.is_some();
+    let open_until = if can_still_stop { found.open_until } else { None };
+    evidence.unless_hidden(
+        &app(),
+        Evaluation { verdict: ExpectationVerdict::Pass, observed, open_until, ..found },
+    )
+}
+
+/// Returns the end of the last outage, unless that is not over.
+fn last_return<'e>(evidence: &'e Evidence<'_>) -> Option<&'e Transition> {
+    let kinds = [TransitionKind::WritesStopped, TransitionKind::WritesBack];
+    let last = evidence.transitions.iter().rfind(|change| kinds.contains(&change.what))?;
+    (last.what == TransitionKind::WritesBack).then_some(last)
 }
 
 /// Checks that writes never stopped.

@@ -160,9 +160,10 @@ fn writes_back(events: &[&Event], metrics: &Metrics, nodes: &[&str], timings: Ti
         return false;
     }
     if metrics.writes_back_s.is_some() {
-        return true;
+        // That was the first outage, and another one may have begun.
+        return writing(events).is_some();
     }
-    let goes_on = uninterrupted(events, metrics) && view.holder().is_some() && view.writable().len() < 2;
+    let goes_on = metrics.writes_stopped_s.is_none() && view.holder().is_some() && view.writable().len() < 2;
     let count = |kind| events.iter().filter(|event| event.kind() == kind).count();
     let is_calm = count(EventKind::Applied) <= count(EventKind::Reverted) && view.healthy(nodes);
     // A primary that cannot renew its key accepts writes until it notices that, or until the key expires.
@@ -170,7 +171,13 @@ fn writes_back(events: &[&Event], metrics: &Metrics, nodes: &[&str], timings: Ti
     let failover = on
         .filter(|on| !on.kind().profile().lead.is_in_store)
         .map_or(timings.ttl() + Duration::from_secs(timings.loop_wait + 2), Environment::failover);
-    let patience = if is_calm || metrics.new_leader_s.is_some() { UNDISTURBED } else { failover };
+    let patience = match (uninterrupted(events, metrics), is_calm) {
+        (true, false) if metrics.new_leader_s.is_none() => failover,
+        (true, _) => UNDISTURBED,
+        (false, true) => failover.max(UNDISTURBED),
+        // A load balancer can end the sessions at any time while a fault lasts.
+        (false, false) => return false,
+    };
     let waited = last_step(events).zip(events.last()).map(|(step, last)| last.boot_ns.since(step.boot_ns));
     goes_on && writing(events).is_some() && waited.is_some_and(|waited| waited >= patience)
 }
@@ -202,7 +209,7 @@ impl UntilStep {
 mod tests {
     use super::*;
     use netsplit_model::events::{Source, WalReceiver};
-    use netsplit_record::story::{NODES, Story};
+    use netsplit_record::story::{NODES, Story, boot};
 
     #[test]
     fn a_healthy_cluster_has_standbys_that_say_so_and_a_fresh_write() {
@@ -249,6 +256,27 @@ mod tests {
         ] {
             assert_eq!(Condition::WritesBack.holds(&story.events, &NODES, Timings::FAST), expected, "{said}");
         }
+    }
+
+    #[test]
+    fn a_wait_for_writes_that_never_stop_misses_nothing() {
+        let calm = |until| Story::healthy().step(0.1, 1, "until", "begin").writing(-5.0, until);
+        let holds = |story: &Story| Condition::WritesBack.holds(&story.events, &NODES, Timings::FAST);
+        let cut = calm(40.0).applied(0.0, "pg1");
+        assert_eq!([&calm(12.0), &calm(40.0), &cut].map(holds), [false, true, false]);
+        let missed = |story: &Story| {
+            Condition::WritesBack.missed(&story.events, Timings::FAST, boot(0.1), Duration::from_secs(40))
+        };
+        assert_eq!(missed(&cut), None);
+        assert_eq!(missed(&calm(30.0).write(40.0, 9.0, "failed")).as_deref(), Some("not within 40 s"));
+    }
+
+    #[test]
+    fn the_end_of_an_earlier_outage_does_not_end_a_wait() {
+        let first = Story::healthy().writing(-5.0, 0.0).applied(0.0, "pg1").write(9.0, 9.0, "acknowledged");
+        let second = first.step(9.1, 3, "until", "begin").write(12.0, 2.5, "failed");
+        let holds = |story: &Story| Condition::WritesBack.holds(&story.events, &NODES, Timings::FAST);
+        assert!(!holds(&second) && holds(&second.writing(12.5, 13.0)));
     }
 
     #[test]

@@ -89,10 +89,7 @@ impl Oracle<'_> {
             Expect::WritesContinue { .. } => !any_stop(&outages),
             Expect::WritesStopWithin(limit) => stop_with(|outage| Some(outage.from), limit),
             Expect::WritesStopAtMost(limit) => self.at_most(truth.longest_outage(), limit),
-            // Whether writes that never stopped are back depends on the clients' route.
-            Expect::WritesBack(limit) => {
-                stop_with(|outage| Some(outage.to), limit).max((!any_stop(&outages)).min(Fact::Close))
-            }
+            Expect::WritesBack(limit) => stop_with(|outage| Some(outage.to), limit).max(!any_stop(&outages)),
             Expect::LeaderUnchanged => self.throughout(|state| state.leader == Some(0)),
             Expect::LeaderLost(limit) => self
                 .within(truth.leader_lost(), zero, limit)
@@ -118,11 +115,12 @@ impl Oracle<'_> {
 
     /// Returns the nodes that had a cut or an action.
     pub(super) fn touched(&self) -> impl Iterator<Item = usize> {
-        self.case
-            .script
-            .faults
-            .iter()
-            .map(|(Fault::Cut { node, .. } | Fault::Link { node } | Fault::Stop { node })| *node)
+        self.case.script.faults.iter().map(
+            |(Fault::Cut { node, .. }
+             | Fault::Link { node }
+             | Fault::Stop { node }
+             | Fault::Kill { node, .. })| *node,
+        )
     }
 
     fn members_are_back(&self, limit: u64) -> Fact {

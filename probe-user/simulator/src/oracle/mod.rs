@@ -4,6 +4,7 @@
 
 mod account;
 mod changes;
+mod ending;
 mod excuses;
 mod expectations;
 mod figures;
@@ -80,6 +81,7 @@ pub(crate) fn contradictions(case: &Case, truth: &Truth, result: &RunResult) -> 
     oracle.check_transitions();
     if truth.first_fault.is_some() {
         oracle.check_figures();
+        oracle.check_ending();
         oracle.check_stranded();
         oracle.check_expectations();
         oracle.check_metrics();

@@ -1,6 +1,10 @@
 //! Runs in which a judge without its four grounds says something false.
 
-use netsplit_judge::{record::TransitionKind, scenario::ExpectationVerdict, verdict::RunVerdict};
+use netsplit_judge::{
+    record::{OutageEnd, TransitionKind},
+    scenario::ExpectationVerdict,
+    verdict::RunVerdict,
+};
 use netsplit_model::clients::APP;
 use netsplit_simulator::{
     Behaviour, Case, Disturbance, Ending, Expect, Fault, Hindrance, Limits, OBSERVER, Place, Recovery, Run,
@@ -277,4 +281,51 @@ fn a_follower_without_its_leader_is_stranded_and_an_isolated_one_is_not() {
     assert_eq!(stranded, ["n2"], "{run}");
     assert!(run.result.figures.outage.value < Some(1.0), "{run}");
     assert!(run.result.metrics.all_clients.as_ref().unwrap().outage_anywhere_s > Some(11.0), "{run}");
+}
+
+#[test]
+fn a_step_gets_no_credit_for_a_failover() {
+    let mut case = cut(System::Patroni, 0, &[]);
+    (case.script.faults, case.script.hold, case.behaviour.election) =
+        (vec![Fault::Stop { node: 0 }], 5, 3000);
+    assert_eq!(truthful(case).result.figures.outage_end, Some(OutageEnd::Cluster));
+}
+
+#[test]
+fn a_recovery_does_not_count_from_an_action_that_put_nothing_back() {
+    let mut case = cut(System::Patroni, 0, &[]);
+    (case.script.faults, case.script.ending, case.behaviour.fails_over) =
+        (vec![Fault::Kill { node: 0, down: 14 }], Ending::Open, false);
+    let run = truthful(case);
+    assert!(run.result.grounds.healthy_after_s.is_some_and(|after| after < 6.0), "{run}");
+    assert!(run.result.grounds.recovery.said.ends_with("after the steps ended"), "{run}");
+}
+
+#[test]
+fn a_run_without_a_fault_has_a_verdict() {
+    let expectations = [
+        Expect::LeaderUnchanged,
+        Expect::WritesContinue { all: true },
+        Expect::WritesBack(5),
+        Expect::NeverTwoWritable,
+    ];
+    for system in [System::Patroni, System::Commands] {
+        let mut case = cut(system, 0, &expectations);
+        (case.script.faults, case.script.limits.outage) = (Vec::new(), Some(3));
+        let run = simulate(case);
+        assert_eq!(run.result.verdict, RunVerdict::Pass, "{run}");
+    }
+}
+
+#[test]
+fn a_wait_behind_the_cut_says_that_it_did_not_see() {
+    for until in ["new-leader", "writes-back"] {
+        let mut case = cut(System::Patroni, 0, &[]);
+        (case.observer, case.script.until) = (Place::OnLeader, Some(until));
+        let missed = truthful(case).result.steps.remove(1).error;
+        assert!(
+            missed.as_ref().is_some_and(|said| said.starts_with("not seen in 8 s")),
+            "{until}: {missed:?}"
+        );
+    }
 }

@@ -12,7 +12,7 @@ const FEATURES: &str = "Patroni Commands Quorum Cut Link Stop failover lost-writ
     cut-ends-early NoAnswer StoreUnseen Late Stall Lost Slow SlowUnmarked Silent WritesContinue WritesStopWithin \
     WritesStopAtMost WritesBack LeaderUnchanged LeaderLost NewLeader LeaderIs NeverTwoWritable TwoWritableAtLeast NothingLost \
     MemberBack Pass Unknown NotAcceptable Fail Invalid Error undisturbed NoLeader LeaderDown LeaderReadOnly LeaderUnreachable \
-    LeaderStalled losses Undone Suspended Behind Chosen shard";
+    LeaderStalled losses Undone Suspended Behind Chosen shard Cluster Revert Step CleanUp Nothing";
 
 fn name(value: impl std::fmt::Debug) -> String {
     format!("{value:?}").chars().take_while(char::is_ascii_alphabetic).collect()
@@ -35,6 +35,7 @@ fn features(Run { case, truth, result, .. }: &Run) -> Vec<String> {
     all.extend(facts.iter().filter(|(_, is)| *is).map(|(name, _)| (*name).to_owned()));
     all.extend(case.script.faults.iter().map(name));
     all.extend(case.script.expectations.iter().map(name));
+    all.extend(result.figures.outage_end.iter().map(name));
     all.extend(truth.hindrances().map(name));
     all.extend(result.phases.iter().map(|phase| name(phase.state)));
     all

@@ -22,7 +22,7 @@ use crate::cli::{
     output::{Format, listed, say, width},
 };
 use netsplit_judge::{
-    runner::{Connect, Cutting, needs_rehearsal, rehearse, rehearse_steps},
+    runner::{Connect, Cutting, needs_rehearsal, observer_warning, rehearse, rehearse_steps},
     scenario::{BriefAction, BriefStep, Briefing, PreparedScenario},
 };
 use netsplit_model::clients::BESIDE;
@@ -175,6 +175,9 @@ fn rehearse_all(
 ) -> miette::Result<()> {
     spare_in(scenarios, cluster)?;
     scenarios.iter().try_for_each(|prepared| {
+        if let Some(warning) = observer_warning(prepared, cluster, roles) {
+            say(&format!("Warning: in `{}`, {warning}.", prepared.scenario().id));
+        }
         let cannot = |why: &str| format!("`{}` cannot run: {why}", prepared.scenario().id);
         rehearse(prepared.scenario(), cluster, roles, agent).map_err(|why| miette!("{}", cannot(&why)))?;
         rehearse_steps(prepared, cluster, cutting, roles, agent)

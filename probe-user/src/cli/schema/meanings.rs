@@ -45,7 +45,10 @@ const EXPECTATIONS: &[(&str, &str)] = &[
          stop. It is unknown if the run ends in an outage that is still within `at_most`.",
     ),
     ("writes-continue", "No time without an acknowledged write lasts 2 s or more."),
-    ("writes-back", "The first write after the outage is acknowledged."),
+    (
+        "writes-back",
+        "The first write after the outage is acknowledged. Without `not_before`, writes that never stop meet it, too.",
+    ),
     ("no-acknowledged-write-lost", "Every acknowledged write is found after the run."),
     (
         "acknowledged-writes-lost",
@@ -86,7 +89,8 @@ const WAITS: &[(&str, &str)] = &[
         "writes-back",
         "The client `app` writes again after an outage. Writes to a node do not count while another node holds the leader \
          key. Without HAProxy, or through a pooler, writes may never stop. Under Patroni, the step then waits \
-         `ttl + loop_wait + 2s` for an outage, or 10 s if there is a new leader, or a healthy cluster without a cut.",
+         `ttl + loop_wait + 2s` for an outage, or 10 s if there is a new leader, or a healthy cluster without a cut. Through HAProxy, it waits \
+         the longer time on such a cluster, and else all of `within`. Writes that never stopped then count as back.",
     ),
     (
         "healthy",

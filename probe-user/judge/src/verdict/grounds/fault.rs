@@ -1,11 +1,11 @@
-//! Compares each fault, as its host saw it, with the scenario: cuts, stops, pauses, links and power.
+//! Compares each fault, as its host saw it, with the scenario: cuts, stops, pauses, links, power and maintenance mode.
 
 use std::time::Duration;
 
 use super::{
     Ground,
     overtime::Overtime,
-    timetable::{SLACK, Timetable},
+    timetable::{Done, SLACK, Timetable},
 };
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
@@ -15,7 +15,7 @@ use netsplit_model::{
         Unenforced,
     },
 };
-use netsplit_record::{Accepted, RESOLUTION, outdated_cuts, setup};
+use netsplit_record::{Accepted, RESOLUTION, TransitionKind, View, before, outdated_cuts, setup};
 use netsplit_scenario::{Evidence, Scenario, StepKind};
 
 /// A busy host can need this long to end a fault.
@@ -60,6 +60,7 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> (Ground, Optio
         }
         faults.extend(event.after().map(|ended| run.action(event, ended)));
     }
+    faults.extend(run.table.steps.iter().filter_map(|step| run.maintenance(step, evidence)));
     if let Some(why) = faults.iter().find_map(|fault| fault.ended_early(&run.table)) {
         return (Ground::new(Accepted::No, why), None);
     }
@@ -205,6 +206,29 @@ impl Run<'_> {
         });
         let name = format!("{} on {node}", ended.fault);
         Fault { name, begin: ended.since, asked, deadline: ended.deadline, end: Some(end), because }
+    }
+
+    /// Returns the maintenance mode that a step has switched on, if it was seen to end before netsplit asked for that.
+    fn maintenance(&self, step: &Done<'_>, evidence: &Evidence<'_>) -> Option<Fault> {
+        if step.maintenance() != Some(true) {
+            return None;
+        }
+        let next = |what, from| {
+            let mut changes = evidence.transitions.iter();
+            changes.find(|change| change.what == what && change.at >= from).map(|change| change.at)
+        };
+        let asked = self.table.first(|later| later.begin > step.begin && later.maintenance() == Some(false));
+        // Until the step ends, members can disagree about the mode.
+        let is_off = View::after(before(&evidence.events, step.end)).list.is_some_and(|list| !list.paused);
+        let from = if is_off { next(TransitionKind::MaintenanceBegins, step.begin)? } else { step.end };
+        let end = next(TransitionKind::MaintenanceEnds, from).filter(|end| *end < asked)?;
+        let may_have_ended_it =
+            |other: &Done<'_>| other.runs_a_program() && (other.begin..other.end + SLACK).contains(&end);
+        if self.table.steps.iter().any(may_have_ended_it) {
+            return None;
+        }
+        let (name, because) = ("maintenance mode".to_owned(), Some("something else has ended it"));
+        Some(Fault { name, begin: step.begin, asked, deadline: None, end: Some(end), because })
     }
 
     /// Returns a ground for each interface on which a cut was not in force. No packet may have taken an open one.

@@ -10,6 +10,7 @@ mod tests;
 mod timetable;
 
 pub(super) use overtime::Outcome;
+pub(super) use timetable::{Done, Timetable};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -40,7 +41,8 @@ pub struct Grounds {
     pub recovery: Ground,
     /// The gaps after the baseline: each stall, and all others of at least 2 seconds.
     pub gaps: Vec<GapRecord>,
-    /// The time in seconds from the moment when all was put back until the cluster was healthy. `null` if that was not seen.
+    /// The time in seconds from the moment when all was put back until the cluster was healthy. If the last action left nothing to put
+    /// back, it counts from the end of the steps. `null` if that was not seen.
     pub healthy_after_s: Option<f64>,
     /// How long the run would wait for that, in seconds. `null` if it did not wait.
     pub recovery_limit_s: Option<f64>,
@@ -90,7 +92,7 @@ impl Grounds {
         let Outcome { evidence, history, .. } = *outcome;
         let Some(zero) = evidence.zero else { return Self::default() };
         let gaps = coverage::gaps(evidence, zero);
-        let recovered = recovery::of(evidence);
+        let recovered = recovery::of(scenario, evidence);
         let ((mut fault, overtime), mut late_by_s) = (fault::of(scenario, evidence), None);
         if let Some(late) = overtime.filter(|_| fault.holds != Accepted::No) {
             let matters = late.matters(outcome, zero, recovered.ground.holds);

@@ -1,13 +1,13 @@
 //! How the cluster ended.
 
-use super::Ground;
+use super::{Ground, Timetable};
 use netsplit_model::{
     accept::TimeLimit,
     clock::{BootInstant, in_seconds},
     events::{Checkpoint, Environment, EventKind, NodeRole},
 };
 use netsplit_record::{Accepted, Health, RESOLUTION, app, checkpoint, health, milliseconds, put_back};
-use netsplit_scenario::Evidence;
+use netsplit_scenario::{Evidence, Scenario};
 
 #[derive(Default)]
 pub(super) struct Recovered {
@@ -16,7 +16,57 @@ pub(super) struct Recovered {
     pub(super) limit_s: Option<f64>,
 }
 
-pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
+/// A moment from which a time of recovery counts.
+#[derive(Clone, Copy)]
+struct Origin {
+    at: BootInstant,
+    name: &'static str,
+}
+
+impl Origin {
+    fn until(self, moment: BootInstant) -> String {
+        format!("{} after {}", in_seconds(moment.since(self.at).as_secs_f64()), self.name)
+    }
+
+    fn healthy_at(self, moment: BootInstant, is_exact: bool) -> String {
+        if moment <= self.at {
+            return format!("the cluster was healthy when {}, and stayed so", self.name);
+        }
+        format!("the cluster was healthy {}{}", if is_exact { "" } else { "at most " }, self.until(moment))
+    }
+}
+
+/// The two origins of a run. They differ if its last action, such as a switchover, put nothing back: the effect of that can last as long as
+/// the steps do.
+struct Origins {
+    of_limit: Origin,
+    of_recovery: Origin,
+}
+
+impl Origins {
+    fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Option<Self> {
+        let table = Timetable::of(scenario, evidence);
+        let end_of_steps = Origin { at: table.end, name: "the steps ended" };
+        let Some(at) = put_back(&evidence.events) else {
+            let of_limit = Origin { at: evidence.zero?.at, name: "the run began" };
+            let of_recovery = if table.steps.is_empty() { of_limit } else { end_of_steps };
+            return Some(Self { of_limit, of_recovery });
+        };
+        let last =
+            table.steps.iter().rfind(|step| step.action.is_some() && step.end == at && !step.restores());
+        // A reboot ends its own fault.
+        if last.and_then(|step| step.cluster_action()).is_some_and(|action| action.lasts().is_none()) {
+            return Some(Self {
+                of_limit: Origin { at, name: "the last action ended" },
+                of_recovery: end_of_steps,
+            });
+        }
+        let put_back = Origin { at, name: "all was put back" };
+        Some(Self { of_limit: put_back, of_recovery: put_back })
+    }
+}
+
+pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
     let events = &evidence.events;
     let Some(on) = events.iter().find_map(|event| event.after::<Environment>()) else {
         return Recovered::default();
@@ -33,12 +83,12 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
     // Without a checkpoint, the clients have ended before the record did.
     let last_write = || events.iter().rfind(|event| event.kind() == EventKind::Write).map(|it| it.boot_ns);
     let end = checkpoint(events, Checkpoint::End).or_else(last_write).unwrap_or(evidence.end);
-    let Some(from) = put_back(events).or(evidence.zero.map(|zero| zero.at)) else {
+    let Some(Origins { of_limit, of_recovery }) = Origins::of(scenario, evidence) else {
         return Recovered::default();
     };
+    let from = of_limit.at;
     let nodes: Vec<_> = on.nodes.iter().map(String::as_str).collect();
     let at = |now| health(events, &nodes, from, now);
-    let after = |at: BootInstant| in_seconds(at.since(from).as_secs_f64());
     let mut state = at(end);
     // A gap can begin between the recovery and the end of the run.
     if let (Health::Unseen(_) | Health::Unsettled, Some(before @ Health::Since { .. })) =
@@ -56,26 +106,20 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
             let is_exact = at.since(earliest) < RESOLUTION;
             let has_client =
                 !evidence.coverage.gaps(&app()).any(|gap| gap.until.is_none() && gap.since < at + RESOLUTION);
-            after_s = (is_exact && has_client).then(|| milliseconds(at.since(from).as_secs_f64()));
-            let said = match (put_back(events), at > from) {
-                (Some(_), true) => {
-                    format!(
-                        "the cluster was healthy {}{} after all was put back",
-                        if is_exact { "" } else { "at most " },
-                        after(at)
-                    )
-                }
-                (Some(_), false) => "the cluster was healthy when all was put back, and stayed so".to_owned(),
-                (None, _) => "the cluster was healthy when the run ended".to_owned(),
+            after_s = (is_exact && has_client).then(|| milliseconds(at.since(of_recovery.at).as_secs_f64()));
+            // The default only says how long a run waits. A scenario may wait longer itself.
+            let broken_limit = match on.accept.as_ref().and_then(|accept| accept.recovery) {
+                Some(TimeLimit::AtMost(most)) if at > from + most => Some(most),
+                _ => None,
             };
+            let said = if broken_limit.is_some() { of_limit } else { of_recovery }.healthy_at(at, is_exact);
             let said = if has_client {
                 said
             } else {
                 format!("{said}, as far as its nodes show: the client was not seen")
             };
-            // The default only says how long a run waits. A scenario may wait longer itself.
-            match on.accept.as_ref().and_then(|accept| accept.recovery) {
-                Some(TimeLimit::AtMost(most)) if at > from + most => {
+            match broken_limit {
+                Some(most) => {
                     let holds = if earliest > from + most { Accepted::No } else { Accepted::Unknown };
                     Ground::new(
                         holds,
@@ -90,21 +134,17 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
             unknown("the run ended before it saw whether the cluster recovers".to_owned())
         }
         Health::Lacks(lacks) if limit.is_some_and(|limit| end >= from + limit) => {
-            let said = format!(
-                "the cluster was not healthy {} after all was put back: {}",
-                after(end),
-                lacks.join("; ")
-            );
+            let said = format!("the cluster was not healthy {}: {}", of_limit.until(end), lacks.join("; "));
             Ground::new(Accepted::No, said)
         }
         Health::Lacks(lacks) => unknown(format!(
-            "the cluster was not healthy yet when the run ended, {} after all was put back: {}",
-            after(end),
+            "the cluster was not healthy yet when the run ended, {}: {}",
+            of_limit.until(end),
             lacks.join("; ")
         )),
         Health::Unsettled => unknown(format!(
-            "the cluster looked healthy for a moment when the run ended, {} after all was put back",
-            after(end)
+            "the cluster looked healthy for a moment when the run ended, {}",
+            of_limit.until(end)
         )),
         Health::Unseen(gap) => unknown(format!(
             "whether the cluster recovered is unknown, because {} was not seen at the end: {}",

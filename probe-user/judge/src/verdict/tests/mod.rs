@@ -2,6 +2,7 @@
 
 mod causes;
 mod clients;
+mod endings;
 mod gaps;
 mod places;
 mod shapes;

@@ -115,7 +115,7 @@ fn a_failover() {
             (
                 r#"that = "writes-back"; after = "revert"; within = "20s""#,
                 Fail,
-                "never, in the 20.8 s that were watched",
+                "they were back earlier, after 25.0 s, and did not stop again",
             ),
             (r#"that = "no-acknowledged-write-lost""#, Fail, "1 of 83 lost"),
             (r#"that = "acknowledged-writes-lost"; at_most = 1"#, Pass, "1 of 83 lost"),
@@ -156,7 +156,7 @@ fn nothing_happened() {
             (
                 r#"that = "member-back"; after = "revert"; within = "10s""#,
                 Fail,
-                "never, in the 11.0 s that were watched (or they had never stopped taking part)",
+                "the nodes take part, and were not seen to leave",
             ),
             (
                 r#"that = "server"; node = "@new-leader"; proxy = "primary"; status = "UP"; within = "30s""#,
@@ -180,14 +180,19 @@ fn nothing_happened() {
 }
 
 #[test]
-fn a_failover_without_haproxy_can_be_too_quick_for_an_outage() {
+fn writes_that_were_seen_never_to_stop_are_back() {
     let row = r#"that = "writes-back"; within = "30s""#;
     let late = r#"that = "writes-back"; not_before = "ttl"; within = "30s""#;
     let story = Story::healthy().writing(-5.0, 40.0).applied(0.0, "pg1");
     let story_with = |haproxy| story.clone().set_up(|it| it.haproxy = Some(haproxy));
-    let never = "never, in the 39.5 s that were watched";
-    table(&story_with(false), &[(row, Pass, "no pause of writes reached 2 s"), (late, Fail, never)]);
-    table(&story_with(true), &[(row, Fail, never)]);
+    let never = "they never stopped (no pause reached 2 s)";
+    for haproxy in [false, true] {
+        let story = story_with(haproxy);
+        table(&story, &[(row, Pass, never), (late, Fail, never)]);
+        let hidden =
+            story.gap(5.0, Some(35.0), netsplit_model::events::GapCause::Stall, &netsplit_record::app());
+        assert_eq!(judge(row, &hidden).verdict, Error);
+    }
 }
 
 #[test]

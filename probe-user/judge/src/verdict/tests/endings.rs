@@ -1,0 +1,73 @@
+//! What has ended an outage, or a fault.
+
+use crate::verdict::{RunResult, RunVerdict};
+use netsplit_model::events::{Acted, ClusterView, GapCause, MemberList, Source, StepMark};
+use netsplit_record::{
+    OutageEnd, app,
+    story::{Story, boot, members},
+};
+use netsplit_scenario::Scenario;
+
+/// Adds a step that acts on pg1 for a moment.
+fn acted(story: Story, at: f64, index: usize, what: &str) -> Story {
+    let (node, outcome) = (Some("pg1".to_owned()), Some("done".to_owned()));
+    let action = Some(Acted { began: boot(at), node, nodes: Vec::new(), outcome, request: None });
+    let end =
+        StepMark { index, what: what.to_owned(), phase: "end".to_owned(), action, ..StepMark::default() };
+    story.step(at, index, what, "begin").tell(at + 0.1, "", Source::Scenario, end)
+}
+
+/// Judges two actions, at 0 s and at 10 s. The steps end at 40 s.
+fn judged(story: Story, first: &str, second: &str) -> RunResult {
+    let text =
+        format!("title = 't'\nexpect = []\nstep = [{{ {first} }}, {{ {second} }}, {{ wait = '30s' }}]");
+    let story = acted(acted(story, 0.0, 0, "first"), 10.0, 1, "second");
+    let story = story.step(10.2, 2, "wait", "begin").step(40.0, 2, "wait", "end");
+    let scenario = Scenario::parse("s.toml", "s", &text).expect("a good scenario");
+    RunResult::of("r", &scenario, &story.rows(50.5, &[]).over(51.0, 3, None).events)
+}
+
+#[test]
+fn a_step_gets_the_credit_only_if_it_can_have_ended_the_outage() {
+    let until = |back: f64| {
+        Story::healthy().writing(-8.0, 0.1).write(back, back - 0.1, "failed").writing(back + 0.1, 50.0)
+    };
+    let failover = || until(22.0).leader(21.0, Some("pg2"));
+    let step = || OutageEnd::Step { step: "second".to_owned() };
+    let on = "power_on = true, node = 'pg1'";
+    for (story, second, end) in [
+        (until(5.0), on, OutageEnd::Cluster),
+        (until(15.0), on, step()),
+        (failover(), on, OutageEnd::Cluster),
+        (failover(), "start = 'etcd', node = 'pg1'", step()),
+        (failover(), "run = ['true']", OutageEnd::Unknown),
+        (until(18.0), "reboot = true, node = 'pg1'", OutageEnd::Expiry { step: "second".to_owned() }),
+        (acted(until(45.0), 40.1, 3, StepMark::UNDO), on, OutageEnd::CleanUp),
+        (until(50.0), on, OutageEnd::Nothing),
+        (until(15.0).gap(6.0, Some(15.0), GapCause::Stall, &app()), on, OutageEnd::Unknown),
+    ] {
+        let result = judged(story, "power_off = true, node = 'pg1'", second);
+        assert_eq!(result.figures.outage_end.as_ref(), Some(&end), "{second}");
+        assert_eq!(result.outage_ended_after.as_deref(), end.step());
+    }
+}
+
+#[test]
+fn maintenance_mode_must_last_as_written() {
+    let list = |paused| MemberList(ClusterView { members: members(&[("pg1", "leader", "running")]), paused });
+    for (end, second, held) in [
+        (4.0, "maintenance = false", Some("4.0 s of 10.0 s")),
+        (10.05, "maintenance = false", None),
+        (10.05, "run = ['patronictl', 'resume']", None),
+        (20.0, "run = ['true']", Some("20.0 s of 40.0 s")),
+    ] {
+        let mut story = Story::healthy().writing(-8.0, 50.0);
+        for (at, paused) in [(-5.0, false), (0.05, true), (end, false)] {
+            story = story.tell(at, "", Source::Etcd, list(paused));
+        }
+        let result = judged(story, "maintenance = true", second);
+        let reason =
+            held.map(|held| format!("maintenance mode held for {held}, because something else has ended it"));
+        assert_eq!((result.verdict == RunVerdict::Invalid, result.reason), (held.is_some(), reason));
+    }
+}

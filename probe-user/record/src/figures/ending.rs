@@ -1,0 +1,129 @@
+//! How an outage ended: the fact, and its one sentence.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{ClientHistory, History, Outage, RESOLUTION, Unseen};
+use netsplit_model::{clock::BootInstant, events::GapCause};
+
+/// A sentence shortens a step that has more words.
+const MOST_WORDS: usize = 14;
+
+/// How an outage ended.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(tag = "by", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum OutageEnd {
+    /// Writes came back, and nothing that netsplit did can have brought them back.
+    Cluster,
+    /// Writes came back only after a cut had ended, by a step or by its `for`.
+    Revert,
+    /// Writes came back only after the action of a step.
+    Step {
+        /// The step in words.
+        step: String,
+    },
+    /// Writes came back only after the `for` or `after` of an action was over.
+    Expiry {
+        /// The step in words.
+        step: String,
+    },
+    /// Writes came back only after netsplit's clean-up.
+    CleanUp,
+    /// Writes did not come back before the run ended.
+    Nothing,
+    /// A gap hides the end, or the record does not show whether a step brought it about.
+    Unknown,
+}
+
+/// An action that can have ended an outage.
+#[derive(Clone, Debug)]
+pub struct Intervention {
+    pub at: BootInstant,
+    /// How the outage ended if this was the last one in it.
+    pub end: OutageEnd,
+}
+
+impl OutageEnd {
+    /// Finds how a client's outage ended. The last thing that netsplit did in it gets the credit, because the earlier ones were not enough.
+    pub(super) fn of(outage: Outage, client: &ClientHistory, history: &History) -> Self {
+        let long_gaps = || client.gaps.iter().filter(|gap| gap.is_long());
+        // A gap divides an outage into parts with the same end.
+        let waits = client.waits().into_iter().map(|(_, wait)| wait);
+        let parts = waits.filter(|wait| wait.is_stop() && wait.end == outage.end);
+        let seen_until = parts.map(|part| part.seen_until).fold(outage.seen_until, Ord::max);
+        let Some(end) = outage.end else {
+            let is_hidden = long_gaps().any(|gap| gap.end() > seen_until);
+            return if is_hidden { Self::Unknown } else { Self::Nothing };
+        };
+        if long_gaps().any(|gap| gap.cause == GapCause::NoAnswer && gap.overlaps(outage.begin, end)) {
+            return Self::Unknown;
+        }
+        let last = match history.clean_up {
+            Some(at) if outage.lasts_at(at) => Some(Intervention { at, end: Self::CleanUp }),
+            _ => history.last_intervention(end),
+        };
+        let Some(last) = last else { return Self::Cluster };
+        let hides_the_beginning =
+            |gap: &Unseen| gap.overlaps(outage.begin - RESOLUTION, end) && gap.since < last.at + RESOLUTION;
+        if seen_until < last.at {
+            Self::Unknown
+        } else if outage.begin < last.at || last.end == Self::CleanUp {
+            last.end
+        } else if long_gaps().any(hides_the_beginning) {
+            Self::Unknown
+        } else {
+            Self::Cluster
+        }
+    }
+
+    /// Returns whether the cluster was seen not to end the outage by itself. A verdict has to say that.
+    pub fn needed_help(&self) -> bool {
+        !matches!(self, Self::Cluster | Self::Unknown)
+    }
+
+    /// Returns the step whose action, or whose own time, has ended the outage.
+    pub fn step(&self) -> Option<&str> {
+        match self {
+            Self::Step { step } | Self::Expiry { step } => Some(step),
+            _ => None,
+        }
+    }
+}
+
+impl History {
+    /// Returns the last revert or action up to a moment.
+    fn last_intervention(&self, until: BootInstant) -> Option<Intervention> {
+        let reverts = self.reverts.iter().map(|&at| Intervention { at, end: OutageEnd::Revert });
+        let all = reverts.chain(self.interventions.iter().cloned());
+        all.filter(|intervention| intervention.at <= until).max_by_key(|intervention| intervention.at)
+    }
+}
+
+/// Returns a step in one line. Of a long script, that has the first and the last words.
+fn in_short(step: &str) -> String {
+    let words: Vec<_> = step.split_whitespace().collect();
+    match &words[..] {
+        [verb, program, ..] if words.len() > MOST_WORDS => {
+            format!("{verb} {program} … {}", words[words.len() - MOST_WORDS / 2..].join(" "))
+        }
+        _ => words.join(" "),
+    }
+}
+
+impl fmt::Display for OutageEnd {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const ONLY_AFTER: &str = "writes came back only after";
+        match self {
+            Self::Cluster => f.write_str("writes came back by themselves"),
+            Self::Revert => write!(f, "{ONLY_AFTER} the cut was reverted"),
+            Self::Step { step } => write!(f, "{ONLY_AFTER} the step `{}`", in_short(step)),
+            Self::Expiry { step } => write!(f, "{ONLY_AFTER} the fault `{step}` was over"),
+            Self::CleanUp => write!(f, "{ONLY_AFTER} netsplit's clean-up had ended the fault"),
+            Self::Nothing => f.write_str("clients still could not write when the run ended"),
+            Self::Unknown => f.write_str("it is unknown what ended the outage"),
+        }
+    }
+}

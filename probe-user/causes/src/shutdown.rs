@@ -26,7 +26,7 @@ pub(crate) fn still_stopping(
     for span in spans::<Option<Stopping>>(run, node, &Watched::Node(node.to_owned())) {
         let Some(state) = span.state else { continue };
         // An observer that ends with its host does not report the end of the shutdown.
-        let length = span.length_between(from, next_process(run, node, span.from).unwrap_or(to).min(to));
+        let length = span.length_between(from, next_process(run, node, span.reported).unwrap_or(to).min(to));
         stopping += length;
         for wait in &state.waits_for {
             *waits.entry(wait).or_default() += length;
@@ -77,6 +77,7 @@ fn next_process(run: &Run<'_>, node: &str, after: BootInstant) -> Option<BootIns
 /// A state, and the time in which it was seen.
 struct Span<'r, T> {
     state: &'r T,
+    reported: BootInstant,
     from: BootInstant,
     to: BootInstant,
 }
@@ -87,15 +88,18 @@ impl<T> Span<'_, T> {
     }
 }
 
-/// Returns the states of a node. Each ends with the next one, or with a gap of its source.
+/// Returns the states of a node. Each lasts until the next one, except in the gaps of its source.
 fn spans<'r, T: OfKind + 'r>(run: &Run<'r>, node: &str, source: &Watched) -> Vec<Span<'r, T>> {
     let mut spans = Vec::new();
     let mut next = run.evidence.end;
     for (event, state) in run.of::<T>(node).rev() {
-        let from = event.boot_ns;
-        let gap = run.evidence.coverage.hiding(std::slice::from_ref(source), from, next);
-        spans.push(Span { state, from, to: gap.map_or(next, |gap| gap.since) });
-        next = from;
+        let mut from = event.boot_ns;
+        while let Some(gap) = run.evidence.coverage.hiding(std::slice::from_ref(source), from, next) {
+            spans.push(Span { state, reported: event.boot_ns, from, to: gap.since });
+            from = gap.end();
+        }
+        spans.push(Span { state, reported: event.boot_ns, from, to: next });
+        next = event.boot_ns;
     }
     spans
 }

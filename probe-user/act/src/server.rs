@@ -290,7 +290,15 @@ fn start_again(
     }
     let Some(manager) = manager else { return Err(left(format!("{server} is stopped"))) };
     let failed = |why: String| left(format!("{server} is stopped and cannot be started: {why}"));
-    manager.start(server, node).map_err(|error| failed(in_a_line(&*error)))?;
+    if let Err(error) = manager.start(server, node) {
+        // Without a command or a unit of its own, another server may be about to start it, as `pg_autoctl` starts PostgreSQL.
+        let may_be_supervised =
+            node.described(server).is_some_and(|spec| spec.start.is_none() && spec.unit.is_none());
+        if may_be_supervised && started(server, node, SERVER_TIMEOUT, &|| false).is_ok() {
+            return Ok(None);
+        }
+        return Err(failed(in_a_line(&*error)));
+    }
     let pid = started(server, node, SERVER_TIMEOUT, &|| false).map_err(|error| failed(in_a_line(&error)))?;
     Ok(Some(format!("{server} on {} (pid {pid}) is started again", node.name)))
 }

@@ -11,14 +11,15 @@ use crate::cli::{
     output::{listed, say},
     revert::revert_command,
 };
+use netsplit_agent::scripts_left;
 use netsplit_fleet::this_run;
 use netsplit_judge::crew::ClusterPool;
-use netsplit_lab::{LabName, Layout};
+use netsplit_lab::{Lab, LabName, Layout};
 use netsplit_model::{
-    agent::{Agent, CheckResult, Request, TO_THE_END},
+    agent::{Agent, CheckResult, Request, StopCheck, TO_THE_END},
     causes::in_a_line,
     clock::BootInstant,
-    cluster::{Inventory, Target},
+    cluster::{Inventory, Target, healing_patience},
     cut::CutStatus,
 };
 
@@ -56,11 +57,26 @@ pub(in crate::cli) fn reserve(
         let (why, fix) = in_force(&cuts, cluster, BootInstant::now());
         return Err(no_run(cluster, &why, Some(fix)));
     }
-    spare(cluster, &*agent)?;
     let stop = labs[0].stop;
+    undo_scripts_in_lab(cluster, stop)?;
+    spare(cluster, &*agent)?;
     let Some(cluster) = labs[0].given.as_mut().filter(|_| !is_lab) else { return Ok(None) };
     inspect(cluster, &*agent, needs_client, stop)?;
     Ok(Some(agent))
+}
+
+/// Repairs a lab in which a killed run has left an `undo`. Such a lab can look healthy.
+fn undo_scripts_in_lab(cluster: &Inventory, stop: &StopCheck<'_>) -> miette::Result<()> {
+    let Some(name) = LabName::of(cluster) else { return Ok(()) };
+    if scripts_left(&places(cluster), false).failed.is_empty() {
+        return Ok(());
+    }
+    say("repairing the lab, because an earlier run has ended without its `undo`");
+    let healed = Lab::open(&name).and_then(|lab| lab.heal(healing_patience(Some(cluster)), stop));
+    for repair in healed.map_err(|why| no_run(cluster, &in_a_line(&why), None))?.repaired {
+        say(&repair);
+    }
+    Ok(())
 }
 
 /// Makes the error that says why no run can begin on a cluster.

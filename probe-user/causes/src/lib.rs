@@ -7,8 +7,10 @@
 //! evidence is unknown. A kind of system adds its causes by [`Explained`].
 
 pub mod fatal;
+mod groups;
 mod kubernetes;
 mod losses;
+mod missing;
 mod news;
 mod phases;
 mod postgres_log;
@@ -201,7 +203,8 @@ impl Account {
         let mut causes: Vec<Cause> = system.causes().iter().filter_map(|find| find(run)).collect();
         causes.extend(kubernetes::service_led_astray(run));
         causes.retain(|cause| run.is_in_time(cause));
-        let mut phases = phases::in_words(run, system);
+        let obstacles = missing::Obstacles::of(run);
+        let mut phases = phases::in_words(run, system, &obstacles);
         for cause in &causes {
             if let Some(phase) = cause.part.and_then(|part| phases.get_mut(part)) {
                 cause.add_to(&mut phase.because, &mut phase.changes);
@@ -212,7 +215,7 @@ impl Account {
         if !has_recovered || has_outage {
             let mut news = news::News::of(run);
             if has_outage {
-                news.add_to(&mut phases);
+                news.add_to(&mut phases, &obstacles);
             }
             if !has_recovered {
                 recovery::add_evidence(run, &mut news, &mut causes);

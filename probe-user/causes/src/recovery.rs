@@ -19,8 +19,15 @@ pub(crate) fn add_evidence(run: &Run<'_>, news: &mut News<'_>, causes: &mut Vec<
     let since = put_back(&run.evidence.events)?;
     let own = causes.iter_mut().find(|cause| cause.about == Subject::Recovery);
     let said = own.as_ref().map(|cause| cause.because.clone()).unwrap_or_default();
-    let mut absent = run.evidence.nodes.iter().filter(|node| !run.evidence.last.serves(node));
-    let (node, evidence) = absent.find_map(|node| {
+    let last = &run.evidence.last;
+    let mut absent: Vec<_> = run.evidence.nodes.iter().filter(|node| !last.serves(node)).collect();
+    // One node that is down can keep all others from being ready.
+    let is_down = |node: &&String| matches!(last.roles.of(node), Some(NodeRole::Down(_)));
+    if absent.iter().any(is_down) {
+        absent.retain(is_down);
+    }
+    absent.retain(|node| last.roles.of(node) != Some(&NodeRole::WithoutData));
+    let (node, evidence) = absent.into_iter().find_map(|node| {
         // A server can have ended with its error before the last step.
         let mut found = [since, run.zero.at].into_iter().map(|from| news.of_node(node, from, &said));
         Some((node, found.find(|quotes| !quotes.is_empty())?))

@@ -50,10 +50,10 @@ fn failover(run: &Run<'_>) -> Option<Cause> {
     if takeover.is_among_peers() && had_stalled && writes.any(is_of_old) {
         return None;
     }
-    let (shows, did, moved) = if takeover.is_among_peers() {
-        ("acknowledges a write", "took the application's writes", "application")
+    let (shows, did) = if takeover.is_among_peers() {
+        ("acknowledges a write", "took the application's writes")
     } else {
-        ("says that it leads", "took over", "lead")
+        ("says that it leads", "took over")
     };
     let events = vec![
         witness_at(run, outage.begin, "the outage begins"),
@@ -63,7 +63,7 @@ fn failover(run: &Run<'_>) -> Option<Cause> {
         "{new} {did} {} after the outage began.",
         lasted(outage.begin, takeover.at.max(outage.begin))
     );
-    let because = format!("The {moved} had to move from {old} to {new}.");
+    let because = format!("{new} {did} from {old} at {:+.1} s.", run.zero.seconds(takeover.at));
     let part = run.longest_phase(|phase| phase.from < takeover.at && !phase.seen.state.is_of_the_client());
     Some(Cause { part, ..Cause::new("failover", Subject::Outage, what, because, events) })
 }

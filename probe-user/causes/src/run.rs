@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
     Cause, Witness,
+    groups::Leaders,
     phases::{Stretch, Wait, divide},
 };
 use netsplit_model::{
@@ -13,7 +14,8 @@ use netsplit_model::{
     events::{ClientWrite, Configured, Environment, Event, LeaderKey, NamedWrite, OfKind, Standbys},
 };
 use netsplit_record::{
-    ClientHistory, History, Outage, View, Write, Zero, app, before, longest_wait, setup, stops, watched_by,
+    ClientHistory, Group, History, Outage, View, Write, Zero, app, before, longest_wait, setup, stops,
+    watched_by,
 };
 use netsplit_scenario::{Evidence, Scenario};
 
@@ -33,6 +35,8 @@ pub struct Run<'r> {
     pub phases: Vec<Stretch>,
     /// Whether an expectation, a step or the recovery failed.
     pub has_failed: bool,
+    /// The leaders of all groups, if this is the record of one of several.
+    pub(crate) leaders_of_groups: Vec<Leaders>,
 }
 
 /// A node took the leader key from another one.
@@ -74,8 +78,17 @@ impl<'r> Run<'r> {
             wait,
             phases: Vec::new(),
             has_failed,
+            leaders_of_groups: Vec::new(),
         };
         Some(Self { phases: wait.map(|wait| divide(&run, wait)).unwrap_or_default(), ..run })
+    }
+
+    /// Adds what the other groups of the system did.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn among(self, groups: &[Group<'_>]) -> Self {
+        let named = groups.iter().filter(|group| group.name.is_some());
+        Self { leaders_of_groups: named.map(Leaders::of).collect(), ..self }
     }
 
     /// Returns the wait that is the RTO, if writes had stopped, and no gap of the client hides a part of that time.

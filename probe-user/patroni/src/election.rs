@@ -7,12 +7,12 @@ use crate::{
     command::{self, Varied},
     log,
 };
-use netsplit_causes::{Advice, Cause, PhaseState, Run, Subject, earlier, fatal, lasted, later};
+use netsplit_causes::{Advice, Cause, PhaseState, Run, Subject, earlier, fatal, lasted, later, synchronous};
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Server, Timings},
     document::in_a_row,
-    events::{Event, LeaderKey, RestState, ServerProcess, Watched},
+    events::{Event, LeaderKey, RestState, ServerProcess, Standbys, Watched},
 };
 use netsplit_record::patroni::{Decision, Refusal, renews_the_key};
 
@@ -76,6 +76,42 @@ pub(crate) fn refusals(run: &Run<'_>) -> Option<Cause> {
             && from <= soon(it.from).min(later(it.to, 1))
     });
     Some(cause.in_part(part))
+}
+
+/// The leader key was free for longer than an election takes, and `synchronous_mode` let none of the nodes that were up take it.
+pub(crate) fn not_synchronous(run: &Run<'_>) -> Option<Cause> {
+    let part = run.longest_phase(|phase| phase.seen.state == PhaseState::NoLeader)?;
+    let phase = &run.phases[part];
+    let election = Duration::from_secs(run.environment.timings.loop_wait + ELECTION);
+    if run.setup.synchronous != Some(true) || phase.length() <= election {
+        return None;
+    }
+    let keys = run.all::<Option<LeaderKey>>().filter(|(event, _)| event.boot_ns <= phase.from);
+    let last_leader = &keys.filter_map(|(_, key)| key.as_ref()).next_back()?.holder;
+    let seen = run.of::<Option<Standbys>>(last_leader).filter(|(event, _)| event.boot_ns <= phase.from);
+    let standbys = seen.filter_map(|(_, standbys)| standbys.as_ref()).next_back()?;
+    let middle = phase.from + phase.length() / 2;
+    // A standby that was cut off can have left the leader's list, and still be the synchronous one in the store.
+    let mut allowed = run.view(middle).synchronous();
+    allowed.extend(synchronous(Some(standbys)).into_iter().map(str::to_owned));
+    allowed.insert(last_leader.clone());
+    let refusals: BTreeMap<_, _> = log(run)
+        .rev()
+        .filter(|said| (phase.from..middle).contains(&said.event.boot_ns) && !allowed.contains(said.node))
+        .filter(|said| said.decision() == Some(Decision::NotPromoted(Refusal::NotTheBest)))
+        .map(|said| (said.node, said))
+        .collect();
+    if refusals.is_empty() {
+        return None;
+    }
+    let nodes = in_a_row(refusals.keys().copied(), "and");
+    let what = format!("{nodes} did not take the free leader key for {}.", lasted(phase.from, phase.to));
+    let because = format!(
+        "`synchronous_mode` did not allow {nodes} to take over: only the last leader and its synchronous standbys may, here {}.",
+        in_a_row(&allowed, "and")
+    );
+    let events = refusals.values().map(|said| said.witness(run)).collect();
+    Some(Cause::new("not-synchronous", Subject::Outage, what, because, events).in_part(Some(part)))
 }
 
 /// The leader when the outage began, and the event that shows the end of its key during the outage.

@@ -47,11 +47,12 @@ impl Explained for Patroni {
     }
 }
 
-const CAUSES: [Finder; 9] = [
+const CAUSES: [Finder; 10] = [
     demotion::without_the_store,
     election::key_was_kept,
     election::key_had_to_expire,
     election::refusals,
+    election::not_synchronous,
     replication::wait_for_a_standby,
     old_primary::stayed_writable,
     recovery::not_back,

@@ -6,13 +6,13 @@ use crate::{
     Paint, Tone,
     markdown::row,
     page::{code, figure, table},
-    summary::{cited, length},
+    summary::length,
     table::plain,
     text::with_code,
     timeline::signed,
 };
 use netsplit_judge::{
-    causes::{Cause, Phase, Quote, Witness},
+    causes::{Cause, Phase, Witness},
     verdict::RunResult,
 };
 use netsplit_model::clock::in_seconds;
@@ -74,12 +74,6 @@ pub(super) fn in_html(result: &RunResult) -> Markup {
     };
     html! {
         @if result.phases.len() > 1 { (table("The phases of the longest outage", &PHASES, &phases)) }
-        @if quotes(result).next().is_some() {
-            p { strong { "Lines that were new in the outage" } }
-            ul.evidence {
-                @for quote in quotes(result) { li { (figure(format!("{} s", signed(quote.at_s)), quote.line)) " " (cited(quote)) } }
-            }
-        }
         @for cause in &result.causes {
             p { strong { (cause.what) } }
             ul.evidence {
@@ -94,16 +88,7 @@ pub(super) fn in_html(result: &RunResult) -> Markup {
 
 /// Returns the lines of the events that the section links to.
 pub(super) fn lines(result: &RunResult) -> impl Iterator<Item = usize> {
-    result
-        .causes
-        .iter()
-        .flat_map(|cause| &cause.events)
-        .filter_map(|event| event.line)
-        .chain(quotes(result).filter_map(|quote| quote.line))
-}
-
-fn quotes(result: &RunResult) -> impl Iterator<Item = &Quote> {
-    result.phases.iter().flat_map(|phase| &phase.evidence)
+    result.causes.iter().flat_map(|cause| &cause.events).filter_map(|event| event.line)
 }
 
 const PHASES: [&str; 4] = [">From", ">Lasted", "Phase", "Leader"];

@@ -1,10 +1,10 @@
-//! Reads the events that have words of a server, of the proxy, of the store or of a client.
+//! Reads the events that have words of a server, of the proxy, of the store, of a check or of a client.
 
 use serde_json::Value;
 
 use super::kind::without_header;
 use netsplit_model::events::{
-    ClientWrite, EtcdState, Event, InsideState, LogEntry, NodeRole, Observation, ServerState, WriteOutcome,
+    ClientWrite, CommandResult, EtcdState, Event, InsideState, LogEntry, NodeRole, Observation, WriteOutcome,
 };
 
 /// Returns who has said what in an event.
@@ -12,13 +12,13 @@ pub(super) fn words_in(event: &Event) -> Option<(&str, String)> {
     // A client that gives up by itself has heard nothing.
     let of_client = |write: &ClientWrite| {
         let has_waited = write.took_ms >= 900 && write.outcome == WriteOutcome::Unknown;
-        Some((CLIENT, write.error.clone().filter(|_| !has_waited)?))
+        Some(("a client", write.error.clone().filter(|_| !has_waited)?))
     };
     match &event.observation {
         Observation::Log(entry) => Some(("patroni", of_entry(&entry.after)?)),
         Observation::ServerLine(line) => Some((&line.after.server, of_line(&line.after.text))),
         Observation::Server(server) if server.after.proxy == "primary" => {
-            Some(("HAProxy's check", of_check(&server.after)))
+            Some(("HAProxy's check", of_check(&server.after.check)))
         }
         Observation::EtcdReachable(state) if let EtcdState::Unreachable(why) = &state.after => {
             Some(("a request to etcd", why.clone()))
@@ -29,13 +29,18 @@ pub(super) fn words_in(event: &Event) -> Option<(&str, String)> {
         Observation::Inside(state) if let InsideState::Refuses(why) = &state.after => {
             Some(("postgres", why.clone()))
         }
+        Observation::Command(result) if has_failed(&result.after) => Some((READY, result.after.said.clone())),
         Observation::Write(write) => of_client(&write.after),
         Observation::ClientWrite(named) => of_client(&named.after.write),
         _ => None,
     }
 }
 
-pub(super) const CLIENT: &str = "a client";
+pub(super) const READY: &str = "the command ready";
+
+fn has_failed(result: &CommandResult) -> bool {
+    result.command == CommandResult::READY && result.exit.is_some_and(|code| code != 0)
+}
 
 /// A traceback ends with its error.
 fn of_entry(entry: &LogEntry) -> Option<String> {
@@ -57,13 +62,13 @@ fn of_line(line: &str) -> String {
 }
 
 /// The codes are those of `check_status` in `HAProxy`'s management guide.
-fn of_check(server: &ServerState) -> String {
-    let meaning = match server.check.split('/').next().unwrap_or_default() {
+pub(crate) fn of_check(check: &str) -> String {
+    let meaning = match check.split('/').next().unwrap_or_default() {
         "L4TOUT" => ", the connection timed out",
         "L4CON" => ", the connection failed",
         "L6TOUT" | "L7TOUT" => ", the answer timed out",
         "L6RSP" | "L7RSP" => ", the answer was invalid",
         _ => "",
     };
-    format!("{}{meaning}", server.check)
+    format!("{check}{meaning}")
 }

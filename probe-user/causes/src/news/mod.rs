@@ -1,32 +1,36 @@
-//! What was said in a phase, and not before the fault. That is evidence, and no cause: nothing here knows a product.
+//! What was said in a phase, and not before the fault. That is evidence, and no cause.
+//!
+//! The test `incidents` of the crate `report` scores the choice of lines against recorded incidents.
 
 mod kind;
 mod lines;
-mod rank;
+mod routine;
+mod series;
+mod signs;
 
-use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Phase, Run, earlier};
-pub use kind::LineLimit;
-use kind::{ALL_UP_TO, kind_of};
-use netsplit_model::{
-    clock::BootInstant,
-    events::{Event, EventKind, ServerLine},
+use crate::{
+    Phase, PhaseState, Run, earlier, later,
+    missing::Obstacles,
+    phases::{LONG, Stretch, TO_NOTICE},
 };
-use netsplit_record::first_action;
+pub use kind::LineLimit;
+pub(crate) use lines::of_check;
+use netsplit_model::{clock::BootInstant, events::StepMark};
+use routine::Words;
+use series::Series;
+use signs::Sign;
 
-/// A shorter phase gets lines only if it is the longest.
-const LONG: Duration = Duration::from_secs(3);
-
-/// The seconds by which a line can come before the phase that it belongs to. Queues can hide a reason for longer before an outage begins.
-const SHORTLY: u64 = 3;
+/// Queues can hide a reason for this many seconds before an outage begins.
 const BEFORE_THE_OUTAGE: u64 = 10;
 
-/// The most lines for the longest phase, and for each other.
-const MOST: [usize; 2] = [3, 2];
+/// The most lines that a summary gets for the longest phase, and for anything else.
+const MOST_FOR_THE_LONGEST: usize = 3;
+const MOST: usize = 2;
 
 /// A kind of line that the run did not have before its fault.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -36,7 +40,7 @@ pub struct Quote {
     pub text: String,
     /// Where it is from: a server, its log, a check, or a client.
     pub source: String,
-    /// The machines that have said it, or that it is about.
+    /// The machine that has said it, or that it is about. Empty for a client, and for a request to the store.
     pub nodes: Vec<String>,
     /// When netsplit read the first one, in seconds from the run's zero.
     pub at_s: f64,
@@ -61,102 +65,196 @@ impl Quote {
 }
 
 /// A time that needs an explanation.
-#[derive(Clone, Copy)]
 struct Window<'w> {
-    from: BootInstant,
-    to: BootInstant,
+    time: Range<BootInstant>,
     /// The node that it is about.
     node: Option<&'w str>,
+    /// Whether that node refuses writes, or does not start. Then it decides alone, and a takeover is beside the point.
+    node_decides: bool,
+    /// How many lines it gets at most.
+    most: usize,
 }
 
-/// The new kinds of line of a run, each with its events in order.
+/// A line that is not routine.
+struct Unusual<'u> {
+    series: &'u Series<'u>,
+    quote: Quote,
+    words: Words,
+}
+
+/// The new kinds of line of a run.
 pub(crate) struct News<'r> {
     run: &'r Run<'r>,
-    kinds: BTreeMap<String, Vec<&'r Event>>,
-    /// The kinds that the account has already.
-    quoted: Vec<String>,
+    all: Vec<Series<'r>>,
+    /// The server that has said most about takeovers.
+    manager: Option<&'r str>,
+    /// The names of the cluster and of its machines.
+    names: Vec<&'r str>,
+    /// The lines that the account has already.
+    quoted: Vec<Words>,
 }
 
 impl<'r> News<'r> {
     pub(crate) fn of(run: &'r Run<'r>) -> Self {
-        let events = &run.evidence.events;
-        let mut kinds = BTreeMap::<_, Vec<&Event>>::new();
-        for (event, (_, text)) in events.iter().filter_map(|event| Some((*event, lines::words_in(event)?))) {
-            kinds.entry(kind_of(&text)).or_default().push(event);
-        }
-        let begin =
-            first_action(events.iter().copied()).map_or(run.zero.at, |action| action.min(run.zero.at));
-        kinds.retain(|kind, events| !kind.is_empty() && events[0].boot_ns >= begin);
-        Self { run, kinds, quoted: Vec::new() }
-    }
-
-    /// Gives each long phase its lines. The longest chooses first.
-    pub(crate) fn add_to(&mut self, phases: &mut [Phase]) {
-        let in_words = phases.iter().flat_map(|phase| phase.because.split(['«', '»']).skip(1).step_by(2));
-        self.quoted.extend(in_words.map(kind_of));
-        let mut all: Vec<_> =
-            self.run.phases.iter().zip(phases).filter(|(it, _)| !it.seen.state.is_of_the_client()).collect();
-        all.sort_by_key(|(stretch, _)| Reverse(stretch.length()));
-        for (place, (stretch, phase)) in all.into_iter().enumerate() {
-            if place == 0 || stretch.length() >= LONG {
-                let window =
-                    Window { from: stretch.from, to: stretch.to, node: stretch.seen.node.as_deref() };
-                phase.evidence = self.best(window, MOST[place.min(1)], |_| true);
+        let all = Series::new_in(run);
+        let mut about_takeovers = BTreeMap::<_, usize>::new();
+        for (source, text) in all.iter().filter_map(|series| lines::words_in(series.events[0])) {
+            if signs::in_text(&text).contains(&Sign::IsAboutATakeover) {
+                *about_takeovers.entry(source).or_default() += 1;
             }
         }
+        let manager = about_takeovers.into_iter().max_by_key(|(_, count)| *count).map(|(source, _)| source);
+        let hosts = run.history.layout.hosts.iter().map(|host| &host.name);
+        let names = hosts.chain(&run.evidence.nodes).chain([&run.environment.cluster]);
+        Self { run, all, manager, names: names.map(String::as_str).collect(), quoted: Vec::new() }
+    }
+
+    /// Gives each phase all its lines, and each long phase the most telling ones. The longest chooses first.
+    pub(crate) fn add_to(&mut self, phases: &mut [Phase], obstacles: &Obstacles) {
+        let run = self.run;
+        let mut from = BootInstant::default();
+        for (stretch, phase) in run.phases.iter().zip(&mut *phases) {
+            phase.lines =
+                self.all.iter().filter_map(|series| series.quote(run, &(from..stretch.to))).collect();
+            phase.lines.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
+            from = stretch.to;
+            self.note_quotations(&phase.because);
+        }
+        let mut all: Vec<_> =
+            run.phases.iter().zip(phases).filter(|(it, _)| !it.seen.state.is_of_the_client()).collect();
+        all.sort_by_key(|(stretch, _)| Reverse(stretch.length()));
+        for (place, (stretch, phase)) in all.into_iter().enumerate() {
+            if place > 0 && stretch.length() < LONG {
+                break;
+            }
+            let most = if place == 0 { MOST_FOR_THE_LONGEST } else { MOST };
+            let node = stretch.seen.node.as_deref();
+            let node_decides =
+                node.is_some() && stretch.seen.state == PhaseState::Refused && run.history.cuts.is_empty();
+            let window = Window { time: time_of(run, stretch), node, node_decides, most };
+            phase.evidence = self.best(&window, |series| {
+                !is_of_another_group(run, series)
+                    && !outlasts_the_outage(run, series)
+                    && !obstacles.account_for(series.speaker.node, series.begin())
+            });
+            if phase.evidence.is_empty() {
+                phase.evidence.extend(self.end_of_silence(stretch));
+            }
+        }
+    }
+
+    /// Returns the line with which the manager ended a phase, after half of it in silence. It is routine, and says which time had to pass.
+    /// Under Patroni, the causes say that.
+    fn end_of_silence(&self, phase: &Stretch) -> Option<Quote> {
+        let time = phase.from + phase.length() / 2..later(phase.to, 1);
+        let mut steps =
+            self.run.all::<StepMark>().filter(|(_, mark)| mark.action.is_some() || mark.is_undo());
+        let is_helped = steps.any(|(event, _)| time.contains(&event.boot_ns))
+            || self.run.history.reverts.iter().any(|at| time.contains(at));
+        if is_helped || self.run.environment.system.is_none() || phase.to > self.run.wait?.outage.end? {
+            return None;
+        }
+        let first = self.all.iter().find(|series| {
+            Some(series.speaker.source) == self.manager
+                && time.contains(&series.begin())
+                && !is_of_another_group(self.run, series)
+        })?;
+        first
+            .quote(self.run, &(earlier(phase.to, 1)..phase.to))
+            .filter(|quote| quote.line == first.events[0].line)
     }
 
     /// Returns the lines of one node from a moment to the end of the run, other than those that `said` quotes.
     pub(crate) fn of_node(&mut self, node: &str, from: BootInstant, said: &str) -> Vec<Quote> {
-        self.quoted.extend(said.split(['«', '»']).skip(1).step_by(2).map(kind_of));
-        let window = Window { from, to: self.run.evidence.end, node: Some(node) };
-        self.best(window, MOST[1], |event| event.node.as_deref() == Some(node))
+        self.note_quotations(said);
+        let window = Window {
+            time: from - TO_NOTICE..later(self.run.evidence.end, 1),
+            node: Some(node),
+            node_decides: true,
+            most: MOST,
+        };
+        self.best(&window, |series| {
+            series.speaker.node == Some(node) && series.speaker.source != lines::READY
+        })
     }
 
-    fn best(&mut self, window: Window<'_>, most: usize, is_wanted: impl Fn(&Event) -> bool) -> Vec<Quote> {
-        let is_first = self.run.phases.first().is_some_and(|phase| phase.from == window.from);
-        let time = earlier(window.from, if is_first { BEFORE_THE_OUTAGE } else { SHORTLY })..=window.to;
-        let mut ranked = Vec::new();
-        for (kind, all) in &self.kinds {
-            let then: Vec<_> =
-                all.iter().copied().filter(|it| time.contains(&it.boot_ns) && is_wanted(it)).collect();
-            if let Some(quote) = self.quote(&then, all.len()) {
-                ranked.push((rank::weight(&quote, &then, all, window, self.run), kind, quote));
+    fn note_quotations(&mut self, sentences: &str) {
+        let quotations = sentences.split(['«', '»']).skip(1).step_by(2);
+        self.quoted.extend(quotations.map(|text| Words::of(text, &self.names)));
+    }
+
+    /// Returns the lines with the most signs. Of equal ones, the earlier comes first, since a reason comes before its effects.
+    fn best(&mut self, window: &Window<'_>, is_wanted: impl Fn(&Series<'_>) -> bool) -> Vec<Quote> {
+        let mut unusual = Vec::new();
+        for series in self.all.iter().filter(|series| is_wanted(series)) {
+            let Some(quote) = series.quote(self.run, &window.time) else { continue };
+            let words = Words::of(&quote.text, &self.names);
+            if !words.are_routine() {
+                unusual.push(Unusual { series, quote, words });
             }
         }
-        ranked.sort_by(|one, other| other.0.total_cmp(&one.0));
+        let signs: Vec<_> = unusual.iter().map(|line| self.signs(line, &unusual, window)).collect();
+        let mut ranked: Vec<_> = unusual.into_iter().zip(signs).collect();
+        ranked.retain(|(_, signs)| signs::are_telling(signs));
+        ranked.sort_by_key(|(_, signs)| Reverse(signs.len()));
+        // Beside a good reason, a weak line only distracts.
+        let most_signs = ranked.first().map_or(0, |(_, signs)| signs.len());
+        ranked.retain(|(_, signs)| signs.len() + 1 >= most_signs);
         let mut quotes = Vec::new();
-        for (weight, kind, quote) in ranked {
-            if quotes.len() < most
-                && weight >= rank::LEAST
-                && !self.quoted.iter().any(|other| rank::are_alike(kind, other))
-            {
-                self.quoted.push(kind.clone());
-                quotes.push(quote);
+        for (line, _) in ranked {
+            if quotes.len() < window.most && !self.quoted.iter().any(|other| line.words.are_like(other)) {
+                self.quoted.push(line.words);
+                quotes.push(line.quote);
             }
         }
         quotes
     }
 
-    fn quote(&self, events: &[&Event], in_all: usize) -> Option<Quote> {
-        let (first, later) = events.split_first()?;
-        let (source, text) = lines::words_in(first)?;
-        let mut nodes: Vec<_> = events.iter().filter_map(|event| event.node.clone()).collect();
-        nodes.sort_unstable();
-        nodes.dedup();
-        let times = |event: &&Event| 1 + event.after::<ServerLine>().map_or(0, |line| line.left_out);
-        Some(Quote {
-            text,
-            source: source.to_owned(),
-            nodes,
-            at_s: self.run.zero.seconds(first.boot_ns),
-            times: later.iter().map(times).fold(1, u32::saturating_add),
-            at_least: match first.kind() {
-                EventKind::ServerLine => in_all >= ALL_UP_TO as usize,
-                EventKind::Log | EventKind::Write | EventKind::ClientWrite => false,
-                _ => true,
-            },
-            line: first.line,
-        })
+    fn signs(&self, line: &Unusual<'_>, all: &[Unusual<'_>], window: &Window<'_>) -> Vec<Sign> {
+        let speaker = line.series.speaker;
+        let mut signs = signs::in_text(&line.quote.text);
+        let is_of_the_manager = Some(speaker.source) == self.manager;
+        let is_of_the_node = window.node.is_some() && speaker.node == window.node;
+        if window.node_decides && is_of_the_manager && signs.contains(&Sign::IsAboutATakeover) {
+            return Vec::new();
+        }
+        if is_of_the_node || is_of_the_manager && !window.node_decides {
+            signs.push(Sign::IsOfTheDecider);
+        }
+        if line.quote.times == 1 && !line.quote.at_least {
+            signs.push(Sign::CameOnce);
+        }
+        // The lines of one second belong together, such as an error and its details.
+        let mut own = all.iter().filter(|other| other.series.speaker == speaker);
+        if own.all(|other| other.series.begin() <= later(line.series.begin(), 1)) {
+            signs.push(Sign::IsTheLastWord);
+        }
+        signs
     }
+}
+
+/// Returns the time in which the reason for a phase can have been logged. What came with its end, or with the clean-up, is no reason.
+fn time_of(run: &Run<'_>, phase: &Stretch) -> Range<BootInstant> {
+    let outage = run.phases.first().map_or(phase.from, |first| first.from);
+    let from =
+        if phase.from < outage + LONG { earlier(outage, BEFORE_THE_OUTAGE) } else { phase.from - TO_NOTICE };
+    let middle = phase.from + phase.length() / 2;
+    let clean_up = run.history.clean_up.filter(|at| middle < *at).unwrap_or(phase.to);
+    from..earlier(phase.to, 1).max(middle).min(clean_up)
+}
+
+fn is_of_another_group(run: &Run<'_>, series: &Series<'_>) -> bool {
+    !run.leaders_of_groups.is_empty()
+        && series.speaker.node.is_some_and(|node| run.evidence.last.roles.without_data().contains(node))
+}
+
+/// What is still said again and again when clients write did not keep them from writing. A leader that was replaced can go on failing.
+fn outlasts_the_outage(run: &Run<'_>, series: &Series<'_>) -> bool {
+    let Some(end) = run.wait.and_then(|wait| wait.outage.end) else { return false };
+    let stays_away = series.speaker.node.is_some_and(|node| !run.evidence.last.serves(node));
+    let while_writing = series.events.iter().filter(|event| {
+        let noticed = event.boot_ns - TO_NOTICE;
+        noticed > end && run.outage_between(noticed, event.boot_ns + TO_NOTICE).is_none()
+    });
+    !stays_away && while_writing.count() > 1
 }

@@ -19,7 +19,10 @@ pub(crate) use words::in_words;
 const FLICKER: Duration = Duration::from_millis(500);
 
 /// An observer needs up to this long to find that a server does not answer.
-const TO_NOTICE: Duration = Duration::from_secs(3);
+pub(crate) const TO_NOTICE: Duration = Duration::from_secs(3);
+
+/// A phase of this length needs a reason.
+pub(crate) const LONG: Duration = Duration::from_secs(3);
 
 /// A part of the longest outage.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -41,6 +44,11 @@ pub struct Phase {
     /// The lines that were new in this time, the most telling first. They are evidence, and need not be the cause.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub evidence: Vec<Quote>,
+    /// Each kind of line of this time that the run did not have before its fault, once for each machine and source, in order of time. The
+    /// first phase also has those between the fault and the outage.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lines: Vec<Quote>,
 }
 
 /// What kept a client from writing.

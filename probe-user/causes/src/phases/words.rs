@@ -6,38 +6,39 @@ use super::{Phase, PhaseState, Stretch, Wait, state::By};
 use crate::{
     Explained, Run,
     fatal::quoted,
-    shutdown::{held_by_clients, held_by_sessions},
+    missing::Obstacles,
+    shutdown::{held_by_clients, held_by_sessions, still_stopping},
 };
-use netsplit_model::{
-    clock::BootInstant,
-    document::in_a_row,
-    events::{NodeRole, PortState},
-};
+use netsplit_model::{clock::BootInstant, document::in_a_row, events::PortState};
 use netsplit_record::{WRITE_PAUSE, milliseconds};
 
 /// Returns the phases of the longest outage. They quote the same words only once.
-pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained) -> Vec<Phase> {
+pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained, obstacles: &Obstacles) -> Vec<Phase> {
     let Some(wait) = run.wait else { return Vec::new() };
     let (begin, begin_s) = (wait.outage.begin, run.zero.seconds(wait.outage.begin));
     // Counted from the outage's beginning, the rounded lengths add up to its rounded length.
     let seconds = |at: BootInstant| milliseconds(begin_s + milliseconds(at.seconds_after(begin)));
     let mut said = BTreeSet::new();
-    let phase = |stretch: &Stretch| {
-        let quotation = quotation(run, wait, stretch).filter(|(_, words)| said.insert(words.clone()));
-        let quotation = quotation.map(|(who, words)| format!(" {who} {words}."));
+    let phase = |(stretch, missing): (&Stretch, Vec<String>)| {
+        let mut sentences = vec![sentence(run, system, stretch)];
+        if let Some((who, words)) = quotation(run, wait, stretch)
+            && said.insert(words.clone())
+        {
+            sentences.push(format!("{who} {words}."));
+        }
+        sentences.extend(missing);
         Phase {
             from_s: seconds(stretch.from),
             to_s: seconds(stretch.to),
             state: stretch.seen.state,
             node: stretch.seen.node.clone(),
-            because: sentence(run, system, stretch)
-                + &quotation.unwrap_or_default()
-                + &held_by_sessions(run, wait, stretch).unwrap_or_default(),
+            because: sentences.join(" ") + &held_by_sessions(run, wait, stretch).unwrap_or_default(),
             changes: Vec::new(),
             evidence: Vec::new(),
+            lines: Vec::new(),
         }
     };
-    run.phases.iter().map(phase).collect()
+    run.phases.iter().zip(obstacles.in_words(run)).map(phase).collect()
 }
 
 fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String {
@@ -46,13 +47,12 @@ fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String 
     let led = if is_peer { format!("{node} was a peer") } else { system.led(node) };
     let leader = if matches!(stretch.seen.by, By::Gap(_)) { "the last known leader" } else { "the leader" };
     match (stretch.seen.state, &stretch.seen.by) {
-        (PhaseState::NoLeader, _) if run.evidence.start.roles.has_peers() => {
-            format!("No node was a peer.{}", absent(run, stretch))
-        }
-        (PhaseState::NoLeader, _) => format!("There was no leader.{}", absent(run, stretch)),
-        (PhaseState::LeaderDown, _) => format!("The database on {leader} {node} was down."),
+        (PhaseState::NoLeader, _) if run.evidence.start.roles.has_peers() => "No node was a peer.".to_owned(),
+        (PhaseState::NoLeader, _) => "There was no leader.".to_owned(),
+        (PhaseState::LeaderDown, _) => still_stopping(run, node, stretch.from, stretch.to)
+            .unwrap_or_else(|| format!("The database on {leader} {node} was down.")),
         (PhaseState::LeaderReadOnly, _) => {
-            format!("The database on {leader} {node} was read-only.{}", absent(run, stretch))
+            format!("The database on {leader} {node} was read-only.")
         }
         (PhaseState::LeaderUnreachable, By::Port(port)) => {
             format!("Connections to the leader {node} {}.", met(port))
@@ -97,26 +97,6 @@ fn met(port: &PortState) -> &'static str {
         PortState::Reset => "were reset",
         PortState::Unreachable => "found no route",
         _ => "timed out",
-    }
-}
-
-/// Says that several nodes were down, that the store did not answer, or that no failover was allowed, if that was so in the middle of a phase.
-fn absent(run: &Run<'_>, stretch: &Stretch) -> String {
-    let view = run.view(stretch.from + stretch.length() / 2);
-    let is_down = |node: &String| {
-        view.inside_now(node) == Some(&None) || matches!(view.roles.of(node), Some(NodeRole::Down(_)))
-    };
-    let down: Vec<_> = run.evidence.nodes.iter().filter(|node| is_down(node)).collect();
-    if down.len() == run.evidence.nodes.len() {
-        " All nodes were down.".to_owned()
-    } else if view.etcd == Some(false) {
-        " The configuration store did not answer netsplit.".to_owned()
-    } else if view.list.as_ref().is_some_and(|list| list.paused) {
-        " Maintenance mode was on, in which no standby takes over.".to_owned()
-    } else if down.len() > 1 {
-        format!(" {} were down.", in_a_row(down, "and"))
-    } else {
-        String::new()
     }
 }
 

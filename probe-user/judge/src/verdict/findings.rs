@@ -45,9 +45,10 @@ impl Judging<'_> {
     /// Returns the findings of the whole run, and the figures of each group if it has several.
     pub(super) fn all_groups(&self, events: &[Event]) -> (Findings, Vec<GroupResult>) {
         let groups = by_group(events);
-        let mut all = self.one_group(&groups[0], true);
+        let mut all = self.one_group(&groups[0], &groups);
         let Some((first, zero)) = groups[0].name.zip(zero(events)) else { return (all, Vec::new()) };
-        let others = groups[1..].iter().filter_map(|group| Some((group.name?, self.one_group(group, false))));
+        let others =
+            groups[1..].iter().filter_map(|group| Some((group.name?, self.one_group(group, &groups))));
         let others: Vec<_> = others.collect();
         let each = || [(first, &all)].into_iter().chain(others.iter().map(|(name, own)| (*name, own)));
         let results = each().map(|(name, own)| GroupResult { name, figures: own.figures.clone() }).collect();
@@ -65,7 +66,8 @@ impl Judging<'_> {
         (all, results)
     }
 
-    fn one_group(&self, group: &Group<'_>, is_first: bool) -> Findings {
+    fn one_group(&self, group: &Group<'_>, all: &[Group<'_>]) -> Findings {
+        let is_first = group.name == all[0].name;
         let Self { scenario, record, accept, error, .. } = *self;
         let evidence = Evidence::new(&group.events, self.timings);
         let setup = setup(&evidence.events);
@@ -127,6 +129,7 @@ impl Judging<'_> {
             .and_then(|history| {
                 Run::new(scenario, &evidence, history, found.figures.outage.value, has_failed)
             })
+            .map(|run| run.among(all))
             .map(|run| Account::of(&run, judged(run.environment.kind()).explained(), &failures))
             .unwrap_or_default();
         Findings { account, history, transitions: evidence.transitions, ..found }

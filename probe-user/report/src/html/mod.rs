@@ -6,6 +6,7 @@ mod environment;
 mod events;
 mod expectations;
 mod happened;
+mod lines;
 mod numbers;
 mod partition;
 mod summary;
@@ -48,6 +49,10 @@ pub(super) fn html(result: &RunResult, events: &[Event]) -> String {
     }
     if causes::has_details(result) {
         sections.push(Section::new("evidence", causes::HEADING, causes::in_html(result)).folded(false));
+    }
+    if lines::has_any(&result.phases) {
+        let title = "Lines that were new in the outage";
+        sections.push(Section::new(lines::ID, title, lines::section(&result.phases)).folded(false));
     }
     sections.push(Section::new("timeline", "What happened, by time", happened::section(&run)).folded(false));
     sections.push(Section::new("numbers", "Numbers", numbers::section(&run)).folded(false));

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::signature;
+use super::{lines, signature};
 use crate::{
     figures,
     page::{code, prose},
@@ -66,6 +66,7 @@ fn bar(phases: &[Phase]) -> Markup {
                     }
                 }
             }
+            @if lines::has_any(phases) { a href={ "#" (lines::ID) } { "All new lines" } }
         }
     }
 }

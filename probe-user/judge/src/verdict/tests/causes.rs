@@ -20,7 +20,7 @@ fn judged(story: &Story, expected: &str) -> RunResult {
     RunResult::of("s", &Scenario::parse("s.toml", "s", &text).expect("a scenario"), &story.events)
 }
 
-fn result(story: &Story) -> RunResult {
+pub(super) fn result(story: &Story) -> RunResult {
     judged(story, "that = 'leader-unchanged'")
 }
 
@@ -44,7 +44,7 @@ fn phases(story: &Story) -> Vec<(PhaseState, f64)> {
     result.phases.iter().map(|phase| (phase.state, phase.to_s)).collect()
 }
 
-fn stopped() -> Story {
+pub(super) fn stopped() -> Story {
     Story::healthy().writing(-8.0, 0.1).applied(0.0, "pg1").write(2.2, 2.0, "unknown")
 }
 

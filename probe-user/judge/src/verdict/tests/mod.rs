@@ -4,6 +4,7 @@ mod causes;
 mod clients;
 mod endings;
 mod gaps;
+mod missing;
 mod places;
 mod shapes;
 mod speed;

@@ -1,0 +1,112 @@
+//! The times in which a machine or one of its servers was seen to be away.
+
+use std::ops::Range;
+
+use crate::Run;
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::Server,
+    events::{Event, FaultEnded, LastingFault, ServerProcess, StepMark, Watched},
+};
+use netsplit_record::end_of_steps;
+use netsplit_scenario::StepKind;
+
+/// A machine that cannot do its part.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Away {
+    pub(super) machine: String,
+    pub(super) how: How,
+}
+
+/// The ways to be away. An earlier one explains the later ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum How {
+    Off,
+    Paused(Server),
+    NotRunning(Server),
+    /// A step has killed a server whose process netsplit does not watch.
+    Killed(Server),
+    LinkDown,
+    /// The node's database does not answer on its own host.
+    Down,
+}
+
+impl How {
+    /// Returns the server, unless the whole machine is away.
+    pub(super) fn server(self) -> Option<Server> {
+        match self {
+            Self::Paused(server) | Self::NotRunning(server) | Self::Killed(server) => Some(server),
+            Self::Off | Self::LinkDown | Self::Down => None,
+        }
+    }
+}
+
+pub(super) struct Absence {
+    pub(super) away: Away,
+    pub(super) time: Range<BootInstant>,
+}
+
+/// Returns all absences of a run, in the order of [`How`].
+pub(super) fn absences(run: &Run<'_>) -> Vec<Absence> {
+    let mut all = Vec::new();
+    all.extend(run.all().filter_map(|(event, ended)| of_fault(event, ended)));
+    all.extend(run.all().filter_map(|(event, process)| of_process(run, event, process)));
+    all.extend(run.all().filter_map(|(event, mark)| of_kill(run, event, mark)).flatten());
+    all.sort_by_key(|absence| absence.away.how);
+    all
+}
+
+fn of_fault(event: &Event, ended: &FaultEnded) -> Option<Absence> {
+    let how = match ended.fault {
+        LastingFault::Power => How::Off,
+        LastingFault::Link(_) => How::LinkDown,
+        LastingFault::Pause(server) => How::Paused(server),
+        LastingFault::Stop(server) => How::NotRunning(server),
+        _ => return None,
+    };
+    Some(Absence { away: Away { machine: event.node.clone()?, how }, time: ended.since..event.boot_ns })
+}
+
+/// A process that netsplit has never found can run under another name. One that is gone can come back during a gap.
+fn of_process(run: &Run<'_>, event: &Event, process: &ServerProcess) -> Option<Absence> {
+    let (machine, from) = (event.node.clone()?, event.boot_ns);
+    let starts: Vec<_> = run
+        .of::<ServerProcess>(&machine)
+        .filter(|(_, other)| other.server == process.server && other.pid.is_some())
+        .map(|(start, _)| start.boot_ns)
+        .collect();
+    if process.pid.is_some() || *starts.first()? > from {
+        return None;
+    }
+    let back = starts.into_iter().find(|start| *start > from).unwrap_or(run.evidence.end);
+    let gap = run.evidence.coverage.hiding(&[Watched::Node(machine.clone())], from, back);
+    let time = from..gap.map_or(back, |gap| gap.since);
+    Some(Absence { away: Away { machine, how: How::NotRunning(process.server) }, time })
+}
+
+/// The record's format fixes the first and the last word of such a step.
+fn of_kill(run: &Run<'_>, event: &Event, mark: &StepMark) -> Option<Vec<Absence>> {
+    let action_of = |mark: &StepMark| match &run.scenario.steps.get(mark.index)?.kind {
+        StepKind::Act(act) => Some(&act.action),
+        _ => None,
+    };
+    let server = action_of(mark)?.server()?;
+    let is_deadly = ["SIGKILL", "SIGTERM"].iter().any(|signal| mark.what.ends_with(signal));
+    let is_watched = run.all::<ServerProcess>().any(|(_, process)| process.server == server);
+    if !mark.what.starts_with("kill") || !is_deadly || is_watched || mark.error.is_some() {
+        return None;
+    }
+    let (end, _) = end_of_steps(&run.evidence.events)?;
+    let absence = |machine: &str| {
+        let restored = run.all::<StepMark>().find(|(later, step)| {
+            later.boot_ns > event.boot_ns
+                && action_of(step).is_some_and(|action| action.restores())
+                && step.action.iter().any(|action| action.names().any(|name| name == machine))
+        });
+        Absence {
+            away: Away { machine: machine.to_owned(), how: How::Killed(server) },
+            time: event.boot_ns..restored.map_or(end, |(later, _)| later.boot_ns),
+        }
+    };
+    Some(mark.action.as_ref()?.names().map(absence).collect())
+}

@@ -1,0 +1,236 @@
+//! The first thing that was missing in a long phase, for a write or for a takeover.
+
+mod absence;
+mod scene;
+mod words;
+
+use std::{collections::BTreeMap, mem::discriminant, ops::Range, time::Duration};
+
+use crate::{
+    PhaseState, Run,
+    phases::{LONG, Stretch, TO_NOTICE},
+};
+use absence::{Away, How, absences};
+use netsplit_model::{clock::BootInstant, cluster::Server, events::EventKind};
+use netsplit_record::View;
+use scene::Scene;
+
+/// What a write or a takeover needs, and did not have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Missing {
+    /// Each `HAProxy` is away.
+    Proxy(Vec<Away>),
+    /// An operator has taken the leader out of `HAProxy`.
+    EnabledServer { leader: String, status: String },
+    /// `HAProxy`'s check of the writable leader fails.
+    GoodCheck { leader: String, check: String },
+    /// The leader's pgbouncer does not answer.
+    Pooler { leader: String, away: Option<Away>, is_served: bool },
+    /// Clients wait in the leader's pgbouncer.
+    PooledConnection { leader: String },
+    /// The store does not answer netsplit, for a reason that netsplit does not know.
+    Store,
+    /// No majority of the voters is up and connected.
+    Majority { of: Voters, count: usize, away: Vec<Away>, is_cut: bool },
+    /// A cut keeps these standbys, which are all that are up, from the store.
+    WayToTheStore(Vec<String>),
+    /// Each machine that the system has only for its decisions is away.
+    Witness(Vec<Away>),
+    /// Each node that could take over, or confirm a commit, is away.
+    Standby(Vec<Away>),
+    /// A server beside the database, such as repmgrd, is away on each standby or on most nodes.
+    Manager(Vec<Away>),
+    /// Maintenance mode is on.
+    Permission,
+    /// The new leader is still in recovery.
+    Promotion { leader: String },
+    /// The leader is no standby, and its transactions are read-only.
+    WritableTransactions,
+    /// The leader, or a server on it, is away.
+    Leader(Away),
+    /// The leaders of other groups are away. Some systems then refuse the writes of all groups.
+    OtherLeaders(Vec<Away>),
+    /// Some of the nodes that a commit can need are away.
+    Confirmation(Vec<Away>),
+}
+
+/// Who decides by majority.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Voters {
+    Store,
+    Nodes,
+    LeadersOfGroups,
+}
+
+impl Missing {
+    /// Returns whether it can be the reason for a phase in this state.
+    fn can_explain(&self, state: PhaseState) -> bool {
+        use PhaseState as State;
+        let has_no_primary = matches!(state, State::NoLeader | State::LeaderDown | State::LeaderReadOnly);
+        let commits_wait = matches!(state, State::LeaderStalled | State::WaitsForStandby);
+        match self {
+            Self::Proxy(_) | Self::EnabledServer { .. } | Self::Pooler { .. } | Self::OtherLeaders(_) => {
+                !has_no_primary
+            }
+            Self::GoodCheck { .. } => state == State::NoRoute,
+            Self::PooledConnection { .. } => !has_no_primary && !commits_wait,
+            // The phase says that already.
+            Self::Leader(Away { how: How::Down | How::NotRunning(Server::Postgres), .. }) => {
+                state == State::NoLeader
+            }
+            Self::Store | Self::WayToTheStore(_) | Self::Permission => has_no_primary,
+            Self::Promotion { .. } | Self::WritableTransactions => state == State::LeaderReadOnly,
+            Self::Confirmation(_) => commits_wait,
+            Self::Majority { .. }
+            | Self::Witness(_)
+            | Self::Standby(_)
+            | Self::Manager(_)
+            | Self::Leader(_) => !state.is_of_the_client(),
+        }
+    }
+
+    /// Returns whether a cluster can wait for it for a while, and then go on without it.
+    fn can_be_given_up(&self) -> bool {
+        matches!(self, Self::Standby(_) | Self::Confirmation(_) | Self::Leader(_))
+    }
+}
+
+/// All that is missing for a time, in the order in which it is needed.
+struct Lacking {
+    time: Range<BootInstant>,
+    all: Vec<Missing>,
+}
+
+/// The first thing that is missing for a time.
+struct Obstacle {
+    time: Range<BootInstant>,
+    missing: Missing,
+}
+
+impl Obstacle {
+    fn length(&self) -> Duration {
+        self.time.end.since(self.time.start)
+    }
+}
+
+/// The obstacles of each phase of a run.
+pub(crate) struct Obstacles(Vec<Vec<Obstacle>>);
+
+impl Obstacles {
+    pub(crate) fn of(run: &Run<'_>) -> Self {
+        let timeline = timeline(run);
+        let (mut all, mut earlier) = (Vec::new(), Vec::new());
+        for phase in &run.phases {
+            let mut own = obstacles(&timeline, phase);
+            // The loss of the leader begins an outage. It does not explain why a later phase lasts, or one that has another obstacle.
+            let has_several = own.len() > 1;
+            own.retain(|obstacle| {
+                let is_new = !earlier.contains(&obstacle.missing);
+                earlier.push(obstacle.missing.clone());
+                !matches!(obstacle.missing, Missing::Leader(_)) || is_new && !has_several
+            });
+            all.push(own);
+        }
+        Self(all)
+    }
+
+    /// Returns the sentences for each phase.
+    pub(crate) fn in_words(&self, run: &Run<'_>) -> impl Iterator<Item = Vec<String>> {
+        let phases = run.phases.iter().zip(&self.0);
+        phases.map(|(phase, own)| own.iter().map(|obstacle| words::sentence(run, obstacle, phase)).collect())
+    }
+
+    /// Returns whether a complaint that a machine began at this moment follows from an obstacle. Without a majority, each member finds its
+    /// peers slow. Only a machine that is away itself can add why.
+    pub(crate) fn account_for(&self, machine: Option<&str>, at: BootInstant) -> bool {
+        self.0.iter().flatten().any(|obstacle| match &obstacle.missing {
+            Missing::Majority { away, .. } | Missing::Witness(away) | Missing::Proxy(away) => {
+                (obstacle.time.start - 2 * TO_NOTICE..obstacle.time.end).contains(&at)
+                    && away.iter().all(|away| Some(away.machine.as_str()) != machine)
+            }
+            _ => false,
+        })
+    }
+}
+
+/// Returns what came first for at least a third of a phase, in order of time.
+fn obstacles(timeline: &[Lacking], phase: &Stretch) -> Vec<Obstacle> {
+    let mut all = Vec::<Obstacle>::new();
+    for lacking in timeline {
+        let time = lacking.time.start.max(phase.from)..lacking.time.end.min(phase.to);
+        let first = lacking.all.iter().find(|missing| missing.can_explain(phase.seen.state));
+        match (first, all.last_mut()) {
+            _ if time.is_empty() => {}
+            (Some(missing), Some(last)) if last.missing == *missing && last.time.end == time.start => {
+                last.time.end = time.end;
+            }
+            (Some(missing), _) => all.push(Obstacle { time, missing: missing.clone() }),
+            (None, _) => {}
+        }
+    }
+    all.retain(|obstacle| obstacle.length() >= LONG.max(phase.length() / 3));
+    // What came first for a part of the phase can have been missing for longer.
+    for obstacle in &mut all {
+        let has = |lacking: &Lacking| lacking.all.contains(&obstacle.missing);
+        let mut runs = timeline.chunk_by(|one, next| has(one) == has(next));
+        if let Some(whole) = runs.find(|run| obstacle.time.start < run[run.len() - 1].time.end) {
+            obstacle.time = whole[0].time.start..whole[whole.len() - 1].time.end;
+        }
+    }
+    all
+}
+
+/// Returns what was missing during the longest outage. What was still missing when clients wrote again was not needed, and is left out.
+fn timeline(run: &Run<'_>) -> Vec<Lacking> {
+    let Some(wait) = run.wait.filter(|wait| wait.outage.length() >= LONG) else { return Vec::new() };
+    let (begin, end) = (wait.outage.begin, wait.outage.seen_until + TO_NOTICE);
+    let absences = absences(run);
+    let is_change = |kind| View::holds(kind) || kind == EventKind::Pooler;
+    let changes: Vec<_> = run.evidence.events.iter().filter(|event| is_change(event.kind())).collect();
+
+    let mut moments: Vec<_> = changes.iter().map(|event| event.boot_ns).collect();
+    moments.extend(absences.iter().flat_map(|absence| [absence.time.start, absence.time.end]));
+    moments.extend(run.history.layout.cuts.iter().flat_map(|cut| [cut.from, cut.to]));
+    moments.extend(run.evidence.coverage.all().iter().flat_map(|gap| [gap.since, gap.end()]));
+    moments.retain(|at| (begin..end).contains(at));
+    moments.extend([begin, end]);
+    moments.sort_unstable();
+    moments.dedup();
+
+    let mut scene = Scene {
+        run,
+        client: wait.client,
+        absences: &absences,
+        at: begin,
+        view: View::default(),
+        poolers: BTreeMap::new(),
+        leader: None,
+        has_been_primary: false,
+    };
+    let mut changes = changes.into_iter().peekable();
+    let mut timeline = Vec::new();
+    for pair in moments.windows(2) {
+        scene.at = pair[0];
+        while let Some(event) = changes.next_if(|event| event.boot_ns <= scene.at) {
+            scene.take(event);
+        }
+        timeline.push(Lacking { time: pair[0]..pair[1], all: scene.missing() });
+    }
+    if let Some(back) = wait.outage.end {
+        leave_out_the_needless(&mut timeline, back);
+    }
+    timeline
+}
+
+/// Observers need some time to see that a thing is back. So it is needless only if it stays missing to the end of the timeline.
+fn leave_out_the_needless(timeline: &mut [Lacking], writes_back: BootInstant) {
+    let (outage, after) = timeline.split_at_mut(timeline.partition_point(|it| it.time.end <= writes_back));
+    let stays = |missing: &Missing| {
+        let is_same = |other: &Missing| discriminant(other) == discriminant(missing);
+        !missing.can_be_given_up() && after.iter().all(|lacking| lacking.all.iter().any(is_same))
+    };
+    let needless: Vec<_> = after[0].all.iter().filter(|missing| stays(missing)).map(discriminant).collect();
+    for lacking in outage.iter_mut().chain(after) {
+        lacking.all.retain(|missing| !needless.contains(&discriminant(missing)));
+    }
+}

@@ -1,0 +1,306 @@
+//! What is missing at one moment. The questions follow the way of a write, and then the steps of a takeover.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    Missing, Voters,
+    absence::{Absence, Away, How},
+};
+use crate::Run;
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::{Server, lab_setting},
+    events::{CutLink, Event, HostRuns, Inside, NodeRole, PoolerState, Watched},
+    system::SystemKind,
+};
+use netsplit_record::{ClientHistory, View};
+
+pub(super) struct Scene<'s> {
+    pub(super) run: &'s Run<'s>,
+    /// The client that waits.
+    pub(super) client: &'s ClientHistory,
+    pub(super) absences: &'s [Absence],
+    pub(super) at: BootInstant,
+    pub(super) view: View,
+    /// The state of each pgbouncer that has ever answered, by node.
+    pub(super) poolers: BTreeMap<String, PoolerState>,
+    /// The node that leads, or else the last one that did.
+    pub(super) leader: Option<String>,
+    /// Whether that node has been out of recovery since it got the lead.
+    pub(super) has_been_primary: bool,
+}
+
+impl Scene<'_> {
+    pub(super) fn take(&mut self, event: &Event) {
+        self.view.take(event);
+        if let (Some(node), Some(pooler)) = (&event.node, event.after::<PoolerState>())
+            && (pooler.waiting.is_some() || self.poolers.contains_key(node))
+        {
+            self.poolers.insert(node.clone(), pooler.clone());
+        }
+        if let Some(holder) = self.view.holder()
+            && Some(holder) != self.leader.as_deref()
+        {
+            self.leader = Some(holder.to_owned());
+            self.has_been_primary = false;
+        }
+        self.has_been_primary |= self.inside_the_leader().is_some_and(|inside| !inside.in_recovery);
+    }
+
+    pub(super) fn missing(&self) -> Vec<Missing> {
+        let questions = [
+            Self::route,
+            Self::pooler,
+            Self::majority_of_the_store,
+            Self::majority_of_peers,
+            Self::writable_leader,
+            Self::witness,
+            Self::standby,
+            Self::manager,
+            Self::permission,
+            Self::way_to_the_store,
+            Self::leader,
+            Self::other_leaders,
+            Self::confirmation,
+        ];
+        questions.iter().filter_map(|ask| ask(self)).collect()
+    }
+
+    fn route(&self) -> Option<Missing> {
+        if self.run.chooses_its_node(self.client) {
+            return None;
+        }
+        if !self.sees(&Watched::Proxy) {
+            let mut proxies: BTreeSet<_> = self.hosts(HostRuns::Haproxy).collect();
+            let acted_on = self.absences.iter().filter(|it| it.away.how.server() == Some(Server::Haproxy));
+            proxies.extend(acted_on.map(|absence| absence.away.machine.as_str()));
+            return all_away(proxies, |proxy| self.server_away(proxy, Server::Haproxy)).map(Missing::Proxy);
+        }
+        let leader = self.view.holder()?.to_owned();
+        let server = self.view.servers.get(&(leader.clone(), "primary".to_owned()))?;
+        if server.status.starts_with("MAINT") || server.status.starts_with("DRAIN") {
+            return Some(Missing::EnabledServer { leader, status: server.status.clone() });
+        }
+        // A leader that is away fails each check.
+        let is_well = self.inside_the_leader()?.writable() && self.away_on(&leader).next().is_none();
+        let fails = is_well && !server.is_up() && !server.check.contains("OK");
+        fails.then(|| Missing::GoodCheck { leader, check: server.check.clone() })
+    }
+
+    fn pooler(&self) -> Option<Missing> {
+        let leader = self.view.holder()?.to_owned();
+        let pooler = self.poolers.get(&leader)?;
+        if !self.inside_the_leader()?.writable() || self.node_away(&leader).is_some() {
+            return None;
+        }
+        let is_pooler = |away: &&Away| away.how.server() == Some(Server::PGBOUNCER);
+        let away = self.away_on(&leader).find(is_pooler).cloned();
+        if away.is_some() || pooler.waiting.is_none() {
+            let is_served = self.sees(&Watched::Proxy)
+                && self.view.served_as_primary().is_some_and(|nodes| nodes.contains(&leader.as_str()));
+            return Some(Missing::Pooler { leader, away, is_served });
+        }
+        (pooler.waiting > Some(0)).then_some(Missing::PooledConnection { leader })
+    }
+
+    /// The inventory need not have all members, so their number counts only if the store does not answer.
+    fn majority_of_the_store(&self) -> Option<Missing> {
+        if self.view.etcd != Some(false) {
+            return None;
+        }
+        self.majority(Voters::Store, &self.store(), |member| self.server_away(member, Server::Etcd))
+    }
+
+    fn way_to_the_store(&self) -> Option<Missing> {
+        let members = self.store();
+        let is_cut_off = |node: &&str| members.iter().all(|member| self.is_cut(node, member));
+        let standbys = self.standbys_up();
+        if !members.is_empty() && !standbys.is_empty() && standbys.iter().all(is_cut_off) {
+            return Some(Missing::WayToTheStore(standbys.into_iter().map(str::to_owned).collect()));
+        }
+        (self.view.etcd == Some(false) && self.sees(&Watched::Outside)).then_some(Missing::Store)
+    }
+
+    /// The nodes of PostgreSQL do not vote, and a pair of nodes cannot fail over by a majority of its own.
+    fn majority_of_peers(&self) -> Option<Missing> {
+        if self.view.kind != SystemKind::Commands {
+            return None;
+        }
+        let has_groups = !self.run.leaders_of_groups.is_empty();
+        let without_data = self.view.roles.without_data();
+        let nodes: Vec<_> =
+            self.nodes().filter(|node| !has_groups || !without_data.contains(*node)).collect();
+        let leaders = self.leaders_of_groups();
+        let are_apart = leaders.iter().any(|leader| without_data.contains(*leader));
+        if are_apart && leaders.len() > 2 {
+            self.majority(Voters::LeadersOfGroups, &Vec::from_iter(leaders), |node| self.voter_away(node))
+        } else if nodes.len() > 2 || self.view.roles.has_peers() {
+            self.majority(Voters::Nodes, &nodes, |node| self.voter_away(node))
+        } else {
+            None
+        }
+    }
+
+    fn majority(&self, of: Voters, voters: &[&str], away: impl Fn(&str) -> Option<Away>) -> Option<Missing> {
+        let count = voters.len();
+        let up: Vec<_> = voters.iter().filter(|voter| away(voter).is_none()).collect();
+        let reached_by = |one: &str| up.iter().filter(|other| !self.is_cut(one, other)).count();
+        if count == 0 || up.iter().any(|voter| 2 * reached_by(voter) > count) {
+            return None;
+        }
+        let away = voters.iter().filter_map(|voter| away(voter)).collect();
+        Some(Missing::Majority { of, count, away, is_cut: 2 * up.len() > count })
+    }
+
+    fn writable_leader(&self) -> Option<Missing> {
+        let (leader, inside) = (self.view.holder()?, self.inside_the_leader()?);
+        if !inside.in_recovery {
+            return inside.read_only.then_some(Missing::WritableTransactions);
+        }
+        let is_promoting = !self.has_been_primary && !self.view.standby_cluster;
+        is_promoting.then(|| Missing::Promotion { leader: leader.to_owned() })
+    }
+
+    fn witness(&self) -> Option<Missing> {
+        let witnesses = self.run.environment.system.as_ref()?.witnesses.iter().map(String::as_str);
+        all_away(witnesses, |witness| self.away_on(witness).next().cloned()).map(Missing::Witness)
+    }
+
+    fn standby(&self) -> Option<Missing> {
+        all_away(self.standbys(), |node| self.node_away(node)).map(Missing::Standby)
+    }
+
+    fn manager(&self) -> Option<Missing> {
+        let standbys = self.standbys_up();
+        let on_standbys = standbys.iter().flat_map(|node| self.away_on(node));
+        let servers: BTreeSet<_> = on_standbys.filter_map(|away| away.how.server()).collect();
+        let has_another_job =
+            |server: &Server| [Server::Etcd, Server::Haproxy, Server::PGBOUNCER].contains(server);
+        servers.into_iter().filter(|server| !has_another_job(server)).find_map(|server| {
+            let away: Vec<_> = self.nodes().filter_map(|node| self.server_away(node, server)).collect();
+            let is_on_each_standby = standbys.iter().all(|node| away.iter().any(|it| it.machine == *node));
+            // One Patroni can take over alone.
+            let is_on_most = server != Server::Patroni && 2 * away.len() >= self.nodes().count();
+            (is_on_each_standby || is_on_most).then_some(Missing::Manager(away))
+        })
+    }
+
+    fn permission(&self) -> Option<Missing> {
+        (self.view.list.as_ref()?.paused && self.sees(&Watched::Outside)).then_some(Missing::Permission)
+    }
+
+    fn leader(&self) -> Option<Missing> {
+        let leader = self.leader.as_deref()?;
+        self.node_away(leader).or_else(|| self.server_away(leader, Server::Patroni)).map(Missing::Leader)
+    }
+
+    fn other_leaders(&self) -> Option<Missing> {
+        let others =
+            self.leaders_of_groups().into_iter().filter(|node| Some(*node) != self.leader.as_deref());
+        let away: Vec<_> = others.filter_map(|node| self.voter_away(node)).collect();
+        (!away.is_empty()).then_some(Missing::OtherLeaders(away))
+    }
+
+    /// A node that was away while clients still wrote did not hold their commits.
+    fn confirmation(&self) -> Option<Missing> {
+        let begin = self.run.phases.first()?.from;
+        let is_new = |away: &Away| {
+            self.absences.iter().any(|it| it.away == *away && begin.since(it.time.start) < super::TO_NOTICE)
+        };
+        let away: Vec<_> = self.standbys().filter_map(|node| self.node_away(node)).filter(is_new).collect();
+        (!away.is_empty()).then_some(Missing::Confirmation(away))
+    }
+
+    fn sees(&self, source: &Watched) -> bool {
+        let mut gaps = self.run.evidence.coverage.gaps(std::slice::from_ref(source));
+        !gaps.any(|gap| gap.is_long() && gap.since <= self.at && self.at < gap.end())
+    }
+
+    fn inside_the_leader(&self) -> Option<&Inside> {
+        self.view.inside_now(self.leader.as_deref()?)?.as_ref()
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = &str> {
+        self.run.evidence.nodes.iter().map(String::as_str)
+    }
+
+    fn leaders_of_groups(&self) -> BTreeSet<&str> {
+        self.run.leaders_of_groups.iter().filter_map(|leaders| leaders.at(self.at)).collect()
+    }
+
+    /// Returns the nodes with data, except for the leader.
+    fn standbys(&self) -> impl Iterator<Item = &str> {
+        let without_data = self.view.roles.without_data();
+        self.nodes()
+            .filter(move |node| Some(*node) != self.leader.as_deref() && !without_data.contains(*node))
+    }
+
+    fn standbys_up(&self) -> Vec<&str> {
+        self.standbys().filter(|node| self.node_away(node).is_none()).collect()
+    }
+
+    fn hosts(&self, runs: HostRuns) -> impl Iterator<Item = &str> {
+        let hosts = self.run.history.layout.hosts.iter();
+        hosts.filter(move |host| host.runs == runs).map(|host| host.name.as_str())
+    }
+
+    /// Returns the machines that have a member of etcd. An older record names those on nodes only in the settings of its lab.
+    fn store(&self) -> Vec<&str> {
+        let of_lab = self.run.lab_value(lab_setting::ETCD).unwrap_or_default();
+        let members = self.run.history.layout.hosts.iter().filter(|host| {
+            host.runs == HostRuns::Etcd || host.with_etcd || of_lab.split('+').any(|name| name == host.name)
+        });
+        members.map(|host| host.name.as_str()).collect()
+    }
+
+    /// Returns whether a cut stops all traffic between two machines, in one direction at least.
+    fn is_cut(&self, one: &str, other: &str) -> bool {
+        let is_between = |link: &CutLink| [(one, other), (other, one)].contains(&(&link.from, &link.to));
+        let links = self.run.history.layout.links_at(self.at);
+        links
+            .iter()
+            .any(|link| is_between(link) && link.action.stops() && !link.partly && link.traffic.is_none())
+    }
+
+    fn away_on(&self, machine: &str) -> impl Iterator<Item = &Away> {
+        let now = self.absences.iter().filter(|absence| absence.time.contains(&self.at));
+        now.map(|absence| &absence.away).filter(move |away| away.machine == machine)
+    }
+
+    fn server_away(&self, machine: &str, server: Server) -> Option<Away> {
+        self.away_on(machine).find(|away| away.how.server().is_none_or(|own| own == server)).cloned()
+    }
+
+    /// A node votes as long as one of its servers works, such as the Sentinel beside a dead Redis.
+    fn voter_away(&self, node: &str) -> Option<Away> {
+        let servers = self.view.processes.keys().filter(|(machine, _)| machine == node);
+        let away: Option<Vec<_>> = servers.map(|(_, server)| self.server_away(node, *server)).collect();
+        away?.into_iter().next().or_else(|| self.node_away(node))
+    }
+
+    /// Returns why the database of a node is of no use.
+    fn node_away(&self, node: &str) -> Option<Away> {
+        if let Some(away) = self.server_away(node, Server::Postgres) {
+            return Some(away);
+        }
+        let role = self.view.roles.of(node);
+        let is_down = self.view.inside_now(node) == Some(&None) || matches!(role, Some(NodeRole::Down(_)));
+        // netsplit does not know which server of another system is its database.
+        if is_down && let Some(away) = self.away_on(node).next() {
+            return Some(away.clone());
+        }
+        // A server that runs can have refused the check, as it refuses clients.
+        let runs = self.view.processes.iter().any(|((machine, _), pid)| machine == node && pid.is_some());
+        (is_down && !runs && self.sees(&Watched::Node(node.to_owned())))
+            .then(|| Away { machine: node.to_owned(), how: How::Down })
+    }
+}
+
+/// Returns why each of these machines is away, if there are some, and all are.
+fn all_away<'m>(
+    machines: impl IntoIterator<Item = &'m str>,
+    away: impl Fn(&str) -> Option<Away>,
+) -> Option<Vec<Away>> {
+    let all: Vec<_> = machines.into_iter().map(away).collect::<Option<_>>()?;
+    (!all.is_empty()).then_some(all)
+}

@@ -1,0 +1,100 @@
+//! The words for what was missing.
+
+use std::collections::BTreeMap;
+
+use super::{
+    Missing, Obstacle, Voters,
+    absence::{Away, How},
+};
+use crate::{
+    Run,
+    news::of_check,
+    phases::{Stretch, TO_NOTICE},
+};
+use netsplit_model::document::in_a_row;
+
+/// Returns one sentence. It has the times if the obstacle did not last for nearly the whole phase.
+pub(super) fn sentence(run: &Run<'_>, obstacle: &Obstacle, phase: &Stretch) -> String {
+    let [from, to] = [obstacle.time.start, obstacle.time.end].map(|at| run.zero.seconds(at));
+    let slack = TO_NOTICE.max(phase.length() / 10);
+    let begins_late = obstacle.time.start > phase.from + slack;
+    let ends_early = obstacle.time.end + slack < phase.to;
+    let time = match (begins_late, ends_early) {
+        (false, false) => String::new(),
+        (true, false) => format!(" (seen from {from:+.1} s)"),
+        (false, true) => format!(" (seen until {to:+.1} s)"),
+        (true, true) => format!(" (seen from {from:+.1} s to {to:+.1} s)"),
+    };
+    format!("{}{time}.", clause(&obstacle.missing))
+}
+
+fn clause(missing: &Missing) -> String {
+    match missing {
+        Missing::Proxy(away) => format!("Clients had no proxy: {}", list(away)),
+        Missing::EnabledServer { leader, status } => format!("HAProxy had {leader} in the state {status}"),
+        Missing::GoodCheck { leader, check } => {
+            format!("{leader} was writable, but HAProxy's check of it failed with {}", of_check(check))
+        }
+        Missing::Pooler { leader, away, is_served } => {
+            let state = match away {
+                Some(away) => list([away]),
+                None => format!("pgbouncer on {leader} did not answer"),
+            };
+            if *is_served { format!("{state}, and HAProxy still sent clients to that node") } else { state }
+        }
+        Missing::PooledConnection { leader } => {
+            format!("pgbouncer on {leader} let its clients wait for a connection to PostgreSQL")
+        }
+        Missing::Store => "The configuration store did not answer netsplit".to_owned(),
+        Missing::Majority { of: Voters::Store, count: 1, away, .. } => {
+            format!("The configuration store was away: {}", list(away))
+        }
+        Missing::Majority { of, count, away, is_cut } => {
+            let voters = match of {
+                Voters::Store => "members of etcd",
+                Voters::Nodes => "nodes",
+                Voters::LeadersOfGroups => "leaders of groups",
+            };
+            let reason = match (is_cut, away.is_empty()) {
+                (false, _) => list(away),
+                (true, true) => "the cut kept them apart".to_owned(),
+                (true, false) => format!("{}, and the cut kept the others apart", list(away)),
+            };
+            format!("The {count} {voters} had no majority: {reason}")
+        }
+        Missing::WayToTheStore(nodes) => {
+            format!("The cut kept {} from the configuration store", in_a_row(nodes, "and"))
+        }
+        Missing::Witness(away) => format!("No monitor or witness was up: {}", list(away)),
+        Missing::Standby(away) => format!("No standby was up: {}", list(away)),
+        Missing::Manager(away) | Missing::Confirmation(away) => list(away),
+        Missing::Permission => "Maintenance mode was on, in which no standby takes over".to_owned(),
+        Missing::Promotion { leader } => format!("The promotion of {leader} had not ended"),
+        Missing::WritableTransactions => {
+            "It was no standby, but `default_transaction_read_only` was on".to_owned()
+        }
+        Missing::OtherLeaders(away) => format!("Another group had lost its leader: {}", list(away)),
+        Missing::Leader(away) => list([away]),
+    }
+}
+
+/// Returns words such as `n1 was off, and sentinel on n2 and n3 did not run`.
+fn list<'a>(all: impl IntoIterator<Item = &'a Away>) -> String {
+    let mut machines = BTreeMap::<How, Vec<&str>>::new();
+    for away in all {
+        machines.entry(away.how).or_default().push(&away.machine);
+    }
+    let clauses = machines.into_iter().map(|(how, names)| {
+        let was = if names.len() == 1 { "was" } else { "were" };
+        let names = in_a_row(names, "and");
+        match how {
+            How::Off => format!("{names} {was} off"),
+            How::Paused(server) => format!("{server} on {names} was paused"),
+            How::NotRunning(server) => format!("{server} on {names} did not run"),
+            How::Killed(server) => format!("{server} on {names} had been killed"),
+            How::LinkDown => format!("a link of {names} was down"),
+            How::Down => format!("the database on {names} did not answer"),
+        }
+    });
+    clauses.collect::<Vec<_>>().join(", and ")
+}

@@ -1,0 +1,73 @@
+//! Tests which missing thing a long phase names. The crate `report` also scores that on recorded incidents.
+
+use super::causes::{result, stopped};
+use netsplit_model::{
+    cluster::{Server, Target},
+    events::{
+        EndedBy, EtcdState, EventKind, FaultEnded, Host, HostRuns, Hosts, LastingFault, PoolerState, Source,
+    },
+};
+use netsplit_record::story::{Story, boot};
+
+fn said(story: &Story) -> String {
+    result(story).phases.into_iter().map(|phase| phase.because).collect::<Vec<_>>().join(" ")
+}
+
+/// Adds a fault from 0 to 40 s.
+fn away(story: Story, node: &str, fault: LastingFault) -> Story {
+    story.tell(40.0, node, Source::Agent, FaultEnded::new(fault, boot(0.0), EndedBy::Netsplit))
+}
+
+/// pg1 is off, and no write succeeds for 40 s.
+fn leader_off() -> Story {
+    away(stopped().stopped(0.1, "pg1").write(40.0, 2.0, "failed"), "pg1", LastingFault::Power)
+}
+
+#[test]
+fn a_takeover_needs_a_majority_then_a_standby_then_its_patroni() {
+    let host = |name: &str| Host {
+        name: name.to_owned(),
+        target: Target::Local,
+        runs: HostRuns::Node,
+        with_etcd: true,
+        site: None,
+    };
+    let hosts = Hosts { hosts: ["pg1", "pg2", "pg3"].map(host).into() };
+    let story = leader_off().tell(-10.0, "", Source::Scenario, hosts);
+    let story = away(story, "pg2", LastingFault::Power);
+    assert!(said(&story).contains("was down. pg1 was off."), "{}", said(&story));
+    let story = away(story, "pg3", LastingFault::Pause(Server::Patroni));
+    assert!(said(&story).contains("Patroni on pg3 was paused"), "{}", said(&story));
+    let story = away(story, "pg3", LastingFault::Stop(Server::Postgres));
+    let words = "No standby was up: pg2 was off, and PostgreSQL on pg3 did not run.";
+    assert!(said(&story).contains(words), "{}", said(&story));
+    // So far the store has answered. It can have members that the inventory lacks.
+    let story = story.tell(1.0, "", Source::Etcd, EtcdState::Unreachable("no answer".to_owned()));
+    let words = "The 3 members of etcd had no majority: pg1 and pg2 were off.";
+    assert!(said(&story).contains(words) && !said(&story).contains("No standby was up"), "{}", said(&story));
+}
+
+#[test]
+fn what_is_still_missing_when_clients_write_again_was_not_needed() {
+    let pooler = |story: Story, at, waiting| story.tell(at, "pg1", Source::Postgres, PoolerState { waiting });
+    let dead = pooler(pooler(stopped(), -9.0, Some(0)), 0.2, None).writing(30.0, 40.0);
+    assert!(!said(&dead).contains("pgbouncer"), "{}", said(&dead));
+    let back = pooler(dead, 31.0, Some(0));
+    assert!(said(&back).contains("pgbouncer on pg1 did not answer"), "{}", said(&back));
+}
+
+#[test]
+fn an_obstacle_for_a_part_of_a_phase_has_its_time() {
+    let end = |story: Story, node| {
+        story.process(-9.0, node, "patroni", Some(7)).process(20.0, node, "patroni", None)
+    };
+    let said = said(&end(end(leader_off(), "pg2"), "pg3"));
+    assert!(said.contains("Patroni on pg2 and pg3 did not run (seen from +20.0 s)."), "{said}");
+}
+
+#[test]
+fn a_process_that_was_never_found_is_not_said_to_be_gone() {
+    let story = leader_off().without(|event| event.kind() == EventKind::Process);
+    let said = said(&story.process(-9.0, "pg2", "patroni", None).process(-9.0, "pg3", "patroni", None));
+    assert!(!said.contains("did not run"), "{said}");
+}

@@ -1,0 +1,123 @@
+//! Scores the summary against recorded incidents whose true reasons are known. `README.md` has the method.
+
+use std::{
+    fs::{self, File},
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use netsplit_judge::verdict::{RunResult, rebuild};
+use netsplit_model::events::Event;
+use netsplit_report::{Paint, closing};
+use serde::Deserialize;
+
+/// The incidents whose reason the summary does not name.
+const MISSED: [&str; 0] = [];
+
+#[derive(Deserialize)]
+struct Truth {
+    system: String,
+    reason: String,
+    /// Parts of lines of the record. Each tells the reason.
+    decisive: Vec<String>,
+    /// Parts of sentences of netsplit. Together, they tell the reason.
+    #[serde(default)]
+    told_by: Vec<String>,
+    /// Parts of lines or sentences that point to a wrong reason.
+    misleading: Vec<String>,
+}
+
+struct Incident {
+    name: String,
+    truth: Truth,
+    result: RunResult,
+    events: Vec<Event>,
+    /// The summary's part "Why".
+    why: String,
+}
+
+impl Incident {
+    fn read(folder: &Path) -> Self {
+        let run = tempfile::tempdir().unwrap();
+        fs::copy(folder.join("scenario.toml"), run.path().join("scenario.toml")).unwrap();
+        let record = File::create(run.path().join("events.jsonl")).unwrap();
+        let unpacked =
+            Command::new("gzip").arg("-dc").arg(folder.join("events.jsonl.gz")).stdout(record).status();
+        assert!(unpacked.unwrap().success(), "{}", folder.display());
+        let (result, events) = rebuild(run.path()).unwrap();
+        let summary = closing(&result, Paint::Plain);
+        let why = summary.split("\n\n").find(|part| part.trim_start().starts_with("Why")).unwrap_or_default();
+        Self {
+            name: folder.file_name().unwrap().to_string_lossy().into_owned(),
+            truth: toml::from_str(&fs::read_to_string(folder.join("truth.toml")).unwrap()).unwrap(),
+            why: why.to_owned(),
+            result,
+            events,
+        }
+    }
+
+    fn says(&self, words: &str) -> bool {
+        self.why.contains(&words.split_whitespace().collect::<Vec<_>>().join(" "))
+    }
+
+    fn is_explained(&self) -> bool {
+        let Truth { decisive, told_by, .. } = &self.truth;
+        decisive.iter().any(|words| self.says(words))
+            || !told_by.is_empty() && told_by.iter().all(|words| self.says(words))
+    }
+
+    fn misleads(&self) -> bool {
+        self.truth.misleading.iter().any(|words| self.says(words))
+    }
+
+    /// Checks that each line stands under the machine that said it, and in the phase in which it did.
+    fn check_its_lines(&self) {
+        for (place, phase) in self.result.phases.iter().enumerate() {
+            for quote in phase.lines.iter().chain(&phase.evidence) {
+                let event = self.events.iter().find(|event| event.line == quote.line).unwrap();
+                assert_eq!(quote.nodes, event.node.as_slice(), "{}: {quote:?}", self.name);
+                assert!(quote.at_s <= phase.to_s + 0.01, "{}: {quote:?}", self.name);
+            }
+            assert!(
+                place == 0 || phase.lines.iter().all(|line| line.at_s + 0.01 >= phase.from_s),
+                "{}",
+                self.name
+            );
+        }
+    }
+}
+
+#[test]
+fn the_summary_names_the_true_reason_and_no_false_one() {
+    let records = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/incidents/records");
+    let mut folders: Vec<PathBuf> =
+        fs::read_dir(records).unwrap().map(|entry| entry.unwrap().path()).collect();
+    folders.sort();
+    let all: Vec<_> = folders.iter().map(|folder| Incident::read(folder)).collect();
+    for incident in &all {
+        println!("{}: {}{}\n", incident.name, incident.truth.reason, incident.why);
+        incident.check_its_lines();
+    }
+    let names = |wanted: fn(&Incident) -> bool| -> Vec<&str> {
+        all.iter().filter(|incident| wanted(incident)).map(|incident| incident.name.as_str()).collect()
+    };
+    let (missed, misled) = (names(|incident| !incident.is_explained()), names(Incident::misleads));
+    println!(
+        "{} of {} explained; missed: {missed:?}; misleading: {misled:?}",
+        all.len() - missed.len(),
+        all.len()
+    );
+    assert_eq!(misled, [""; 0]);
+    assert_eq!(missed, MISSED);
+    assert!(all.len() >= 30 && 10 * missed.len() <= all.len());
+
+    let shipped = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../policies/systems")).unwrap();
+    for file in shipped.map(|entry| entry.unwrap().path()) {
+        let system = file.file_stem().unwrap();
+        assert!(
+            all.iter().any(|incident| *system == *incident.truth.system),
+            "no incident on {}",
+            system.display()
+        );
+    }
+}

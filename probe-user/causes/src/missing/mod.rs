@@ -183,7 +183,7 @@ fn obstacles(timeline: &[Lacking], phase: &Stretch) -> Vec<Obstacle> {
 /// Returns what was missing during the longest outage. What was still missing when clients wrote again was not needed, and is left out.
 fn timeline(run: &Run<'_>) -> Vec<Lacking> {
     let Some(wait) = run.wait.filter(|wait| wait.outage.length() >= LONG) else { return Vec::new() };
-    let (begin, end) = (wait.outage.begin, wait.outage.seen_until + TO_NOTICE);
+    let (begin, end) = (wait.outage.begin, wait.outage.end.unwrap_or(wait.outage.seen_until) + TO_NOTICE);
     let absences = absences(run);
     let is_change = |kind| View::holds(kind) || kind == EventKind::Pooler;
     let changes: Vec<_> = run.evidence.events.iter().filter(|event| is_change(event.kind())).collect();
@@ -224,13 +224,18 @@ fn timeline(run: &Run<'_>) -> Vec<Lacking> {
 
 /// Observers need some time to see that a thing is back. So it is needless only if it stays missing to the end of the timeline.
 fn leave_out_the_needless(timeline: &mut [Lacking], writes_back: BootInstant) {
-    let (outage, after) = timeline.split_at_mut(timeline.partition_point(|it| it.time.end <= writes_back));
+    let after = &timeline[timeline.partition_point(|lacking| lacking.time.end <= writes_back)..];
     let stays = |missing: &Missing| {
         let is_same = |other: &Missing| discriminant(other) == discriminant(missing);
         !missing.can_be_given_up() && after.iter().all(|lacking| lacking.all.iter().any(is_same))
     };
-    let needless: Vec<_> = after[0].all.iter().filter(|missing| stays(missing)).map(discriminant).collect();
-    for lacking in outage.iter_mut().chain(after) {
+    let needless: Vec<_> = after
+        .iter()
+        .flat_map(|lacking| &lacking.all)
+        .filter(|missing| stays(missing))
+        .map(discriminant)
+        .collect();
+    for lacking in timeline {
         lacking.all.retain(|missing| !needless.contains(&discriminant(missing)));
     }
 }

@@ -20,7 +20,10 @@ use crate::{
 };
 pub use kind::LineLimit;
 pub(crate) use lines::of_check;
-use netsplit_model::{clock::BootInstant, events::StepMark};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{EventKind, ServerLine, StepMark},
+};
 use routine::Words;
 use series::Series;
 use signs::Sign;
@@ -86,7 +89,7 @@ struct Unusual<'u> {
 pub(crate) struct News<'r> {
     run: &'r Run<'r>,
     all: Vec<Series<'r>>,
-    /// The server that has said most about takeovers.
+    /// The server that chooses leaders.
     manager: Option<&'r str>,
     /// The names of the cluster and of its machines.
     names: Vec<&'r str>,
@@ -97,13 +100,7 @@ pub(crate) struct News<'r> {
 impl<'r> News<'r> {
     pub(crate) fn of(run: &'r Run<'r>) -> Self {
         let all = Series::new_in(run);
-        let mut about_takeovers = BTreeMap::<_, usize>::new();
-        for (source, text) in all.iter().filter_map(|series| lines::words_in(series.events[0])) {
-            if signs::in_text(&text).contains(&Sign::IsAboutATakeover) {
-                *about_takeovers.entry(source).or_default() += 1;
-            }
-        }
-        let manager = about_takeovers.into_iter().max_by_key(|(_, count)| *count).map(|(source, _)| source);
+        let manager = manager(&all);
         let hosts = run.history.layout.hosts.iter().map(|host| &host.name);
         let names = hosts.chain(&run.evidence.nodes).chain([&run.environment.cluster]);
         Self { run, all, manager, names: names.map(String::as_str).collect(), quoted: Vec::new() }
@@ -160,7 +157,7 @@ impl<'r> News<'r> {
                 && !is_of_another_group(self.run, series)
         })?;
         first
-            .quote(self.run, &(earlier(phase.to, 1)..phase.to))
+            .quote(self.run, &(phase.to - TO_NOTICE..phase.to))
             .filter(|quote| quote.line == first.events[0].line)
     }
 
@@ -183,7 +180,7 @@ impl<'r> News<'r> {
         self.quoted.extend(quotations.map(|text| Words::of(text, &self.names)));
     }
 
-    /// Returns the lines with the most signs. Of equal ones, the earlier comes first, since a reason comes before its effects.
+    /// Returns the lines with the most signs. Of equal ones, an error comes first, and then the earlier, since a reason comes before its effects.
     fn best(&mut self, window: &Window<'_>, is_wanted: impl Fn(&Series<'_>) -> bool) -> Vec<Quote> {
         let mut unusual = Vec::new();
         for series in self.all.iter().filter(|series| is_wanted(series)) {
@@ -196,7 +193,7 @@ impl<'r> News<'r> {
         let signs: Vec<_> = unusual.iter().map(|line| self.signs(line, &unusual, window)).collect();
         let mut ranked: Vec<_> = unusual.into_iter().zip(signs).collect();
         ranked.retain(|(_, signs)| signs::are_telling(signs));
-        ranked.sort_by_key(|(_, signs)| Reverse(signs.len()));
+        ranked.sort_by_key(|(_, signs)| Reverse((signs.len(), signs.contains(&Sign::IsAnError))));
         // Beside a good reason, a weak line only distracts.
         let most_signs = ranked.first().map_or(0, |(_, signs)| signs.len());
         ranked.retain(|(_, signs)| signs.len() + 1 >= most_signs);
@@ -213,12 +210,13 @@ impl<'r> News<'r> {
     fn signs(&self, line: &Unusual<'_>, all: &[Unusual<'_>], window: &Window<'_>) -> Vec<Sign> {
         let speaker = line.series.speaker;
         let mut signs = signs::in_text(&line.quote.text);
-        let is_of_the_manager = Some(speaker.source) == self.manager;
+
         let is_of_the_node = window.node.is_some() && speaker.node == window.node;
-        if window.node_decides && is_of_the_manager && signs.contains(&Sign::IsAboutATakeover) {
+        let is_of_another = speaker.node.is_some() && !is_of_the_node;
+        if window.node_decides && (is_of_another || signs.contains(&Sign::IsAboutATakeover)) {
             return Vec::new();
         }
-        if is_of_the_node || is_of_the_manager && !window.node_decides {
+        if is_of_the_node || Some(speaker.source) == self.manager {
             signs.push(Sign::IsOfTheDecider);
         }
         if line.quote.times == 1 && !line.quote.at_least {
@@ -231,6 +229,23 @@ impl<'r> News<'r> {
         }
         signs
     }
+}
+
+/// Returns Patroni, or else the server that has said most about takeovers. PostgreSQL chooses no leader.
+fn manager<'r>(all: &[Series<'r>]) -> Option<&'r str> {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for series in all {
+        let (first, source) = (series.events[0], series.speaker.source);
+        if first.kind() == EventKind::Log {
+            return Some(source);
+        }
+        if let Some(line) = first.after::<ServerLine>()
+            && !["postgres", "pg_stat_activity"].contains(&source)
+        {
+            *counts.entry(source).or_default() += usize::from(signs::is_about_a_takeover(&line.text));
+        }
+    }
+    counts.into_iter().max_by_key(|(_, count)| *count).map(|(source, _)| source)
 }
 
 /// Returns the time in which the reason for a phase can have been logged. What came with its end, or with the clean-up, is no reason.

@@ -10,7 +10,7 @@ use super::{kind::without_header, signs::refuses};
 /// The words with which any program says that a peer is away, and the levels of logs.
 const OF_ANY_LOSS: &str = "\
     connect connecting connection connections reconnect socket dial tcp host port server peer read write receive send data request \
-    refused reset closed closing lost broken pipe unexpectedly eof timed timeout expired out route unreachable context canceled \
+    refused reset closed closing lost broken pipe unexpected unexpectedly eof timed timeout expired out route unreachable context canceled \
     could couldn cannot can unable fail failed failure errno exit code after from the was with not \
     log info note notice detail warn warning error fatal";
 
@@ -32,8 +32,9 @@ pub(super) struct Words {
 impl Words {
     /// `names` are those of the cluster's machines.
     pub(super) fn of(line: &str, names: &[&str]) -> Self {
-        // PostgreSQL puts two spaces after its level. The prefix before that has the names of users and programs.
-        let message = line.split_once(":  ").map_or(line, |(_, message)| message);
+        // PostgreSQL puts two spaces after its level. The prefix before that has the names of users and programs. If one error quotes another,
+        // that one is the reason.
+        let message = line.rsplit_once(":  ").map_or(line, |(_, message)| message);
         // An answer in JSON has other fields each time.
         let message = message.split_once(" {").map_or(message, |(message, _)| message);
         let mut words = Vec::new();

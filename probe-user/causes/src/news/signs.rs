@@ -5,7 +5,7 @@ const ERRORS: &str = "w e c warn warning err error fatal panic critical crit ale
 
 /// The beginnings of words with which a program says that something does not work. A space ends a whole word.
 const REFUSALS: &str = "no |not |non |cannot|can't|unable|fail |failed|failing|failure|abort|cancel|refus|reject|denied|disabled|invalid|wrong|\
-    exceed|too |full |missing|paused|waits |killed|corrupt";
+    exceed|too |full |missing|paused|suspend|waits |killed|corrupt";
 
 /// The beginnings of words about the choice of a leader.
 const OF_TAKEOVERS: &str = "failover|promot|elect|quorum|majority|vote|candidate";
@@ -38,10 +38,15 @@ pub(super) fn in_text(line: &str) -> Vec<Sign> {
     if refuses(line) {
         signs.push(Sign::Refuses);
     }
-    if has_any(line, OF_TAKEOVERS) {
+    if is_about_a_takeover(line) {
         signs.push(Sign::IsAboutATakeover);
     }
     signs
+}
+
+/// A path can have a product's name, such as `pg_auto_failover`.
+pub(super) fn is_about_a_takeover(line: &str) -> bool {
+    line.split(' ').any(|token| !token.contains('/') && has_any(token, OF_TAKEOVERS))
 }
 
 pub(super) fn refuses(line: &str) -> bool {

@@ -203,6 +203,7 @@ impl Expectation {
             (
                 Check::WritesContinue
                 | Check::WritesStop { window: None, .. }
+                | Check::WritesBack(Window { after: TimeOrigin::Hit, not_before: None, .. })
                 | Check::WritesLost { at_least: 0, .. }
                 | Check::StaleReads { at_least: None, .. }
                 | Check::TwoWritablePrimaries { at_least: None, .. },

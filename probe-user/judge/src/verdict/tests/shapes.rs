@@ -124,6 +124,11 @@ fn a_run_has_the_worst_outage_of_its_groups_and_all_their_losses() {
     let (mut first, second) = (group(2.0, 0.5), group(6.0, 1.0));
     let own = second.events.into_iter().filter(Event::is_of_one_group);
     first.events.extend(own.map(|event| event.in_group("b".parse().expect("a name"))));
+    for (within, verdict) in [("6s", ExpectationVerdict::Fail), ("9s", ExpectationVerdict::Pass)] {
+        let expected = scenario(&format!("[[expect]]\nthat = 'writes-back'\nwithin = '{within}'"));
+        let result = RunResult::of("1", &expected, &first.clone().over(41.0, 1, None).events);
+        assert_eq!(result.expectations[0].verdict, verdict, "{within}");
+    }
     let result = judged(first);
     let outages: Vec<_> = result.groups.iter().map(|it| it.figures.outage.value).collect();
     assert_eq!((outages, result.figures.outage.value), (vec![Some(2.0), Some(6.0)], Some(6.0)));

@@ -13,7 +13,10 @@ use std::{
     time::SystemTime,
 };
 
-use rustix::fs::{FlockOperation, flock};
+use rustix::{
+    fs::{FlockOperation, flock},
+    process::geteuid,
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::link::SavedLink;
@@ -196,6 +199,13 @@ impl Note {
     /// Returns whether the file has been removed. Another agent may have written a file with the same name since.
     fn is_removed(&self) -> bool {
         self.locked.metadata().is_ok_and(|file| file.nlink() == 0)
+    }
+
+    /// Returns the path if someone can have written the note who is neither root nor this process's user.
+    pub(crate) fn untrusted_path(&self) -> Option<&Path> {
+        let is_trusted =
+            |file: fs::Metadata| [0, geteuid().as_raw()].contains(&file.uid()) && file.mode() & 0o022 == 0;
+        if self.locked.metadata().is_ok_and(is_trusted) { None } else { Some(&self.path) }
     }
 
     pub(crate) fn leave(mut self) {

@@ -73,7 +73,7 @@ impl Watch {
         self.0.ready(timeout)
     }
 
-    /// Ends all observers in less than a second, then reads the client's rows back within `last_check`. If that is zero, it stays unknown
+    /// Ends all observers, and reads the rest of the logs. Reads the client's rows back within `last_check`. If that is zero, it stays unknown
     /// whether rows were lost.
     pub fn stop(self, last_check: Duration) {
         self.0.stop(last_check);

@@ -33,7 +33,13 @@ impl Orphans {
         let mut all = Self::default();
         for orphan in orphans_named(folder, is_meant) {
             match orphan {
-                Ok((note, noted)) => all.due.push(DueScript { noted, note }),
+                Ok((note, noted)) => match note.untrusted_path().map(untrusted) {
+                    Some(left) => {
+                        note.leave();
+                        all.unreadable.push(left);
+                    }
+                    None => all.due.push(DueScript { noted, note }),
+                },
                 Err(left) => all.unreadable.push(left),
             }
         }
@@ -52,6 +58,19 @@ impl Orphans {
     /// Leaves the notes for a later command, and says what is left.
     pub(crate) fn leave(self) -> Vec<LeftBehind> {
         self.due.into_iter().rev().map(DueScript::leave).chain(self.unreadable).collect()
+    }
+}
+
+/// A note names the user of its script, so its writer could become anyone.
+fn untrusted(note: &Path) -> LeftBehind {
+    let path = note.display().to_string();
+    LeftBehind {
+        what: format!(
+            "{path} has the `undo` of a step, which netsplit does not run, because another user can write this note. Undo the step, then \
+             delete the note"
+        ),
+        node: None,
+        command: format!("rm '{}'", path.replace('\'', r"'\''")),
     }
 }
 

@@ -118,6 +118,18 @@ fn the_next_command_runs_the_scripts_of_a_killed_agent() {
 }
 
 #[test]
+fn a_note_that_another_user_can_write_is_not_run() {
+    let host = Host::new();
+    host.exec("true", "printf x >>log");
+    host.kill_agent();
+    for note in fs::read_dir(host.notes()).expect("notes").flatten() {
+        rustix::fs::chmod(note.path(), 0o666.into()).expect("its own note");
+    }
+    assert!(left_in(&host.notes(), true, &Unused).failed[0].what.contains("another user"));
+    assert_eq!(host.log(), "");
+}
+
+#[test]
 fn a_new_agent_runs_a_script_by_its_note_or_after_a_reset() {
     let host = Host::new();
     let wanted = UndoScript { node: "pg1".to_owned(), text: "printf x >>log".to_owned(), timeout: LONG };

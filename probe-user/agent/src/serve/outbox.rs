@@ -11,13 +11,18 @@ use jiff::Timestamp;
 
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, EventKind},
+    events::{Event, EventKind, Source, Trouble},
     lock,
     wire::FromAgent,
 };
 
 /// How many lines wait before events are dropped. Nearly all of them are events: an hour's of one host, some ten megabytes.
 const MOST_LINES: usize = 50_000;
+
+/// From here on, the lines of servers' logs are dropped. A busy log would leave no room for the events that a verdict needs.
+const MOST_WITH_LOGS: usize = 40_000;
+const LOGS_DROPPED: &str =
+    "lines of the servers' logs are missing: they came faster than the controller got them";
 
 #[derive(Default)]
 pub(super) struct Outbox {
@@ -39,6 +44,7 @@ struct Queue {
     /// The number of the newest connection that takes no more lines.
     finished: u64,
     closed: bool,
+    has_dropped_logs: bool,
 }
 
 impl Outbox {
@@ -48,8 +54,15 @@ impl Outbox {
 
     /// Adds an event. If too many lines wait, it replaces the last one that [`can_be_dropped`]. So an event always follows the missing
     /// numbers, and the controller sees that they are missing.
-    pub(super) fn push_event(&self, event: Event) {
+    pub(super) fn push_event(&self, mut event: Event) {
         self.change(|queue| {
+            if queue.lines.len() >= MOST_WITH_LOGS && event.kind() == EventKind::ServerLine {
+                if std::mem::replace(&mut queue.has_dropped_logs, true) {
+                    return;
+                }
+                let trouble = Trouble(LOGS_DROPPED.to_owned());
+                event = Event::now(event.node.as_deref(), Source::System, None, trouble);
+            }
             if queue.lines.len() >= MOST_LINES
                 && let Some(before) = queue.lines.iter().rposition(can_be_dropped)
             {
@@ -194,5 +207,19 @@ mod tests {
         });
         let last = [(most + 3, None), (most + 5, Some(most + 5))];
         assert!(events.eq((1..most - 1).map(|number| (number, Some(number))).chain(last)));
+    }
+
+    #[test]
+    fn a_busy_log_leaves_room_for_other_events() {
+        let outbox = Outbox::default();
+        let line = Event::now(None, Source::Log, None, netsplit_model::events::ServerLine::new("db", "busy"));
+        for _ in 0..MOST_LINES {
+            outbox.push_event(line.clone());
+        }
+        let queue = outbox.lock();
+        assert_eq!(queue.lines.len(), MOST_WITH_LOGS + 1);
+        assert!(
+            matches!(queue.lines.back(), Some(FromAgent::Event(_, last)) if last.kind() == EventKind::Trouble)
+        );
     }
 }

@@ -58,6 +58,8 @@ const WORDS_OF_A_DATE: usize = 8;
 
 const DAYS_AND_MONTHS: &str = "Mon Tue Wed Thu Fri Sat Sun Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec";
 
+const LEVELS: [&str; 8] = ["TRACE", "DEBUG", "INFO", "NOTICE", "WARN", "WARNING", "ERROR", "FATAL"];
+
 fn first_word(text: &str) -> (&str, &str) {
     let (word, rest) = text.trim_start().split_once(char::is_whitespace).unwrap_or((text, ""));
     (word, rest.trim_start())
@@ -72,6 +74,8 @@ fn is_of_date(word: &str) -> bool {
     if has_time(word) {
         return word.len() < 48 && !word.starts_with('{');
     }
+    // etcd's library for Raft writes its name before the date, without a space.
+    let word = word.strip_prefix("raft").unwrap_or(word);
     let letters = word.replace(|letter: char| !letter.is_alphabetic(), "");
     let is_address = word.matches('.').count() >= 3;
     // Redis begins with its process id and one letter for its role.
@@ -107,8 +111,9 @@ fn is_id(word: &str, rest: &str) -> bool {
     if let Some(inside) = word.trim_end_matches(':').strip_suffix(']') {
         return is_digits(inside.trim_start_matches('['));
     }
-    // Before a level, a bare number is a thread. Elsewhere it is the subject, as in `3 nodes are down`.
-    ["*", "-", ".", "|"].contains(&word) || is_digits(word) && rest.starts_with('[')
+    // Before a level, a bare number is a process or a thread. Elsewhere it is the subject, as in `3 nodes are down`.
+    let is_before_level = rest.starts_with('[') || LEVELS.contains(&first_word(rest).0);
+    ["*", "-", ".", "|"].contains(&word) || is_digits(word) && is_before_level
 }
 
 #[cfg(test)]
@@ -140,6 +145,8 @@ mod tests {
             ("9:M 26 Jan 2026 14:02:35.835 * ", "1 changes in 60 seconds"),
             ("2026-01-26  4:02:35 0 ", "[Warning] WSREP: no"),
             ("[2026-01-26 14:02:35] ", "[ERROR] promote command failed"),
+            ("raft2026/12/31 18:57:58 ", "INFO: 5573b47e became candidate"),
+            ("18:57:58 25138 ", "INFO  New state for node 1"),
             ("", "WARN 14:02:35 late"),
             ("", "pg1 down at 14:02:35 today"),
             ("", "certificate expired at 14:02:35 today"),

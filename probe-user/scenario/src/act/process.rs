@@ -140,11 +140,8 @@ impl ClusterAction for ToAllServers {
 
     fn operations(&self, context: &StepContext<'_>) -> Result<Vec<Operation>, String> {
         let node = context.node.unwrap_or_default();
-        let cluster = context.inventory.with_lab_machines();
-        // In a pod, the servers beside the node's own have other containers.
-        let is_pod = cluster.machine(node).is_some_and(|machine| machine.transport.pod().is_some());
-        let servers = if is_pod { cluster.servers_on(node) } else { cluster.all_servers_on(node) };
-        let all: Vec<_> = servers.into_iter().map(self.operation).collect();
+        let all: Vec<_> =
+            context.inventory.with_lab_machines().servers_on(node).into_iter().map(self.operation).collect();
         if all.is_empty() { Err(format!("the inventory names no server on {node}")) } else { Ok(all) }
     }
 

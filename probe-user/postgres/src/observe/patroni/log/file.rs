@@ -25,6 +25,8 @@ pub(super) struct Followed {
     pub(super) path: PathBuf,
     /// Whether the log can go on in a file with old lines. PostgreSQL appends to last week's file, and `pg_rewind` copies the primary's.
     pub(super) reuses_files: bool,
+    /// The user who must own each further file. A server's user can replace its log by a link to a file that only root may read.
+    pub(super) owner: Option<u32>,
     began: SystemTime,
     open: Option<Open>,
 }
@@ -41,7 +43,13 @@ struct Open {
 impl Followed {
     pub(super) fn from_the_end(path: &Path) -> Self {
         let open = File::open(path).ok().and_then(|file| Open::at(file, SeekFrom::End(0)).ok());
-        Self { path: path.to_owned(), reuses_files: false, began: SystemTime::now() - TICK, open }
+        Self {
+            path: path.to_owned(),
+            reuses_files: false,
+            owner: None,
+            began: SystemTime::now() - TICK,
+            open,
+        }
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -75,6 +83,11 @@ impl Followed {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Batch::default()),
             file => file?,
         };
+        if let Some(owner) = self.owner
+            && file.metadata()?.uid() != owner
+        {
+            return Err(io::Error::other("it was replaced by a file of another user"));
+        }
         if self.reuses_files && file.metadata()?.created().is_ok_and(|created| created < self.began) {
             self.open = Some(Open::at(file, SeekFrom::End(0))?);
             return Ok(Batch { loss: Some(OLDER_FILE), ..Batch::default() });

@@ -279,6 +279,15 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_new_file_of_another_user_is_not_read() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut log = Followed::from_the_end(&folder.path().join("log"));
+        log.owner = Some(u32::MAX);
+        append(&log.path, "secret\n");
+        assert!(log.read().is_err());
+    }
+
     #[tokio::test]
     async fn a_backlog_is_read_at_the_end_or_is_a_gap() {
         for patience in [Duration::MAX, Duration::ZERO] {

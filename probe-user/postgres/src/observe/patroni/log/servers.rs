@@ -234,9 +234,11 @@ impl ServerLog {
     }
 
     fn find_current_file(&mut self, events: &EventSink) {
-        let (Some(folder), LogSource::File { target, path, .. }) = (&self.data_dir, &mut self.source) else {
+        let (Some(folder), LogSource::File { target, path, file }) = (&self.data_dir, &mut self.source)
+        else {
             return;
         };
+        file.owner = metadata(target, folder).map(|found| found.uid()).or(file.owner);
         let Some(current) = current_file(target, folder) else { return };
         // A copy of a data directory names the other server's file until its own server starts. On a shared host, that file exists.
         let is_elsewhere = !current.starts_with(folder) && current.parent() != path.parent();

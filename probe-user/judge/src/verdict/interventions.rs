@@ -21,7 +21,7 @@ struct Ended<'r> {
     failover: Duration,
     /// The node that led when writes were back.
     leader: Option<String>,
-    /// Whether a node without a fault took over, within the time for a failover.
+    /// Whether a node without a fault took over within the time for a failover, and clients found it a moment later.
     is_usual_failover: bool,
     /// Whether more than half of the nodes had no fault.
     has_kept_majority: bool,
@@ -57,7 +57,7 @@ impl<'r> Ended<'r> {
         let touched = touched(&evidence.events);
         let is_successor = |node: &String| earlier.holder() != Some(node) && !touched.contains(node);
         let is_usual_failover =
-            leader.as_ref().is_some_and(is_successor) && back.since(outage.begin) <= failover;
+            leader.as_ref().is_some_and(is_successor) && back.since(outage.begin) <= failover + RESOLUTION;
         let has_kept_majority = touched.iter().all(|machine| evidence.nodes.contains(machine))
             && 2 * touched.len() < evidence.nodes.len();
         Some(Self { evidence, outage, back, failover, leader, is_usual_failover, has_kept_majority })

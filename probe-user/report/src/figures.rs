@@ -93,9 +93,10 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
         .chain(by_site(&result.figures))
         .reduce(|one, other| format!("{one}; {other}"));
     let did_harm = !harms(&result.figures).is_empty();
+    let in_the_verdict = end_in_the_verdict(result).map(ToString::to_string);
     let each = all_rows(&result.figures).map(|row| {
         let Figure { value, at_least, rests_on, accepted, .. } = row.figure;
-        let is_open = *at_least
+        let is_open = *at_least && Some(rests_on) != in_the_verdict.as_ref()
             || value.is_none()
             || row.is_about_latency()
             || row.is_about_copies()
@@ -127,7 +128,7 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
     each.collect()
 }
 
-/// Names the client behind the RTO, and how its outage ended. A lower bound has that as its own reason.
+/// Names the client behind the RTO, and how its outage ended, unless the verdict or the reason of a lower bound says that.
 fn whose_outage(result: &RunResult) -> Option<String> {
     let client = result.figures.outage_of.as_ref()?;
     // netsplit does not know whether a system's commands keep a connection.
@@ -138,7 +139,9 @@ fn whose_outage(result: &RunResult) -> Option<String> {
         client_in_words(client)
     };
     Some(match &result.figures.outage_end {
-        Some(end) if !result.figures.outage.at_least => format!("for {whose}; {end}"),
+        Some(end) if !result.figures.outage.at_least && end_in_the_verdict(result).is_none() => {
+            format!("for {whose}; {end}")
+        }
         _ => format!("for {whose}"),
     })
 }

@@ -51,14 +51,20 @@ pub(super) fn end_with_help(figures: &Figures) -> Option<&OutageEnd> {
     figures.outage_end.as_ref().filter(|end| end.needed_help())
 }
 
+/// Returns how the outage ended, if the verdict's own line says that.
+pub(super) fn end_in_the_verdict(result: &RunResult) -> Option<&OutageEnd> {
+    if result.verdict == RunVerdict::Invalid || result.interrupted {
+        return None;
+    }
+    end_with_help(&result.figures)
+}
+
 /// Returns the verdict's own line.
 pub(super) fn sentence(result: &RunResult) -> String {
     let verdict = verdict_in_words(result);
-    match end_with_help(&result.figures) {
-        Some(end) if result.verdict != RunVerdict::Invalid && !result.interrupted => {
-            format!("{verdict} {}.", capitalised(&end.to_string()))
-        }
-        _ => verdict,
+    match end_in_the_verdict(result) {
+        Some(end) => format!("{verdict} {}.", capitalised(&end.to_string())),
+        None => verdict,
     }
 }
 
@@ -83,7 +89,7 @@ fn verdict_in_words(result: &RunResult) -> String {
             format!("{expected}, but writes stopped several times, and the scenario sets no limit for that.")
         }
         RunVerdict::Pass if needed_help && result.figures.outage.limit.is_none() => {
-            format!("{expected}, and the outage has no limit.")
+            format!("{expected}, and no limit is set for the outage.")
         }
         RunVerdict::Pass if has_open_outage(&result.figures) => {
             format!(
@@ -186,9 +192,11 @@ mod tests {
             Scenario::parse("s.toml", "s", "title = 't'\nexpect = []\nstep = [{ wait = '1s' }]").unwrap();
         let cut = Story::healthy().writing(-8.0, 0.1).applied(0.0, "pg1").write(30.0, 29.9, "failed");
         let story = cut.reverted(30.0, "pg1").writing(31.0, 35.0).rows(35.5, &[]).over(36.0, 1, None);
+        let result = RunResult::of("r", &scenario, &story.events);
+        assert_eq!(crate::closing(&result, crate::Paint::Plain).matches("came back only").count(), 1);
         assert_eq!(
-            sentence(&RunResult::of("r", &scenario, &story.events)),
-            "The scenario expects nothing, and the outage has no limit. Writes came back only after the cut was reverted."
+            sentence(&result),
+            "The scenario expects nothing, and no limit is set for the outage. Writes came back only after the cut was reverted."
         );
     }
 }

@@ -53,7 +53,7 @@ pub(crate) fn check(job: &Job, baseline: &Seen) -> Option<Unfit> {
 
 fn hint(lack: &Lack) -> String {
     match lack {
-        Lack::Owners => "Without root, the command runs in a user namespace. There, root's files belong to nobody, which ssh refuses, \
+        Lack::Owners => "Without root, the command runs in a user namespace. There, root's files belong to the user `nobody`, which ssh refuses, \
             and setuid does not work. Put `sudo` before netsplit; your program still runs as you."
             .to_owned(),
         Lack::NameServer { address, error } => {

@@ -46,3 +46,19 @@ fn the_first_screen_says_each_figure_once_in_plain_words() {
     assert_eq!(reader.ask::<String>("document.querySelector('h1 span').className"), "change", "{screen}");
     assert_eq!(reader.style("h1 span", "color"), reader.style(".tiles .several", "color"));
 }
+
+#[test]
+fn one_click_shows_all_new_lines_by_phase_and_machine() {
+    let made = records::demo();
+    let reader = Reader::of(&made.page());
+    assert!(!reader.ask::<bool>("document.querySelector('#lines table').checkVisibility()"));
+    reader.click(".phases > a");
+    reader.until("[...document.querySelectorAll('#lines table')].every((it) => it.checkVisibility())");
+    assert!(reader.text("#lines h3").starts_with("From "), "{}", reader.text("#lines h3"));
+    let machines: Vec<String> =
+        reader.ask("[...document.querySelectorAll('#lines h4')].map((it) => it.textContent)");
+    for node in ["pg1", "pg2", "pg3"] {
+        assert!(machines.iter().any(|machine| machine == node), "{machines:?}");
+    }
+    assert!(reader.text("#lines").contains("Lock owner"));
+}

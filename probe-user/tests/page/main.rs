@@ -294,9 +294,12 @@ fn a_printed_page_shows_the_whole_run_in_light_colours() {
     for selector in [".tools", ".detail"] {
         assert_eq!(reader.style(selector, "display"), "none", "{selector}");
     }
-    let hidden =
-        "[...document.querySelectorAll('details table')].filter((it) => !it.checkVisibility()).length";
-    assert_eq!(reader.ask::<usize>(hidden), 0, "each folded section is printed");
+    let hidden = "[...document.querySelectorAll('section:not(#lines) details table')].filter((it) => !it.checkVisibility()).length";
+    assert_eq!(
+        reader.ask::<usize>(hidden),
+        0,
+        "each folded section is printed, except for the lines of logs"
+    );
     reader.width(1040);
     reader.medium("", "light");
     let pdf = reader.pdf("failover.pdf");

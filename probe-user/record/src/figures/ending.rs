@@ -104,6 +104,8 @@ impl History {
 
 /// Returns a step in one line. Of a long script, that has the first and the last words.
 fn in_short(step: &str) -> String {
+    // The sentence shows the whole step as code.
+    let step = step.replace('`', "'");
     let words: Vec<_> = step.split_whitespace().collect();
     match &words[..] {
         [verb, program, ..] if words.len() > MOST_WORDS => {

@@ -129,7 +129,8 @@ fn a_server_s_fatal_words_are_quoted_once_and_take_the_place_of_advice() {
     let story = with_timings(story.inside(31.2, "pg2", true, 2).writing(33.0, 35.0), Timings::DEFAULT);
     assert_eq!(advice(&story, "leader-key").as_deref(), Some(""));
     let story = story.log(28.0, "pg1", "INFO", "Leader key released");
-    let said = format!("{:?}", result(&story).phases);
+    let phases = result(&story).phases.into_iter();
+    let said = format!("{:?}", phases.map(|it| (it.because, it.evidence, it.changes)).collect::<Vec<_>>());
     assert_eq!(said.matches("No space left on device").count(), 1, "{said}");
     assert!(!said.contains("ttl"), "{said}");
 }

@@ -126,7 +126,7 @@ fn a_run_has_the_worst_outage_of_its_groups_and_all_their_losses() {
     first.events.extend(own.map(|event| event.in_group("b".parse().expect("a name"))));
     for (within, verdict) in [("6s", ExpectationVerdict::Fail), ("9s", ExpectationVerdict::Pass)] {
         let expected = scenario(&format!("[[expect]]\nthat = 'writes-back'\nwithin = '{within}'"));
-        let result = RunResult::of("1", &expected, &first.clone().over(41.0, 1, None).events);
+        let result = RunResult::of("1", &expected, &first.clone().over(31.0, 1, None).events);
         assert_eq!(result.expectations[0].verdict, verdict, "{within}");
     }
     let result = judged(first);

@@ -74,7 +74,7 @@ fn an_outage_until_the_revert_is_not_called_acceptable_without_a_limit() {
     let result = RunResult::of("a", &scenario, &story.events);
     assert_eq!(result.verdict, RunVerdict::Pass, "{:?}", result.reason);
     let of_run = closing(&result, Paint::Plain);
-    assert!(!of_run.contains("acceptable") && of_run.contains("the outage has no limit"), "{of_run}");
+    assert!(!of_run.contains("acceptable") && of_run.contains("no limit is set for the outage"), "{of_run}");
     for report in for_people(&suite(vec![result], Vec::new()).0) {
         assert!(report.contains("only after the cut was reverted. No limit was set"), "{report}");
     }

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::{
     Paint, Tone, directory::link, html::anchor, numbers::OF_FIGURES, page::code, table::plain,
-    text::capitalised,
+    text::capitalised, verdict::end_in_the_verdict,
 };
 use netsplit_judge::{
     causes::Loss,
@@ -96,7 +96,8 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
     let in_the_verdict = end_in_the_verdict(result).map(ToString::to_string);
     let each = all_rows(&result.figures).map(|row| {
         let Figure { value, at_least, rests_on, accepted, .. } = row.figure;
-        let is_open = *at_least && Some(rests_on) != in_the_verdict.as_ref()
+        let is_said = in_the_verdict.as_ref().is_some_and(|end| rests_on.starts_with(end));
+        let is_open = *at_least && !is_said
             || value.is_none()
             || row.is_about_latency()
             || row.is_about_copies()

@@ -194,9 +194,10 @@ impl<'r> News<'r> {
         let mut ranked: Vec<_> = unusual.into_iter().zip(signs).collect();
         ranked.retain(|(_, signs)| signs::are_telling(signs));
         ranked.sort_by_key(|(_, signs)| Reverse((signs.len(), signs.contains(&Sign::IsAnError))));
-        // Beside a good reason, a weak line only distracts.
+        // Beside a good reason, a weak line only distracts. The longest phase has room for those with one sign less.
         let most_signs = ranked.first().map_or(0, |(_, signs)| signs.len());
-        ranked.retain(|(_, signs)| signs.len() + 1 >= most_signs);
+        let slack = usize::from(window.most == MOST_FOR_THE_LONGEST);
+        ranked.retain(|(_, signs)| signs.len() + slack >= most_signs);
         let mut quotes = Vec::new();
         for (line, _) in ranked {
             if quotes.len() < window.most && !self.quoted.iter().any(|other| line.words.are_like(other)) {

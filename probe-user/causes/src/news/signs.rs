@@ -4,7 +4,7 @@
 const ERRORS: &str = "w e c warn warning err error fatal panic critical crit alert";
 
 /// The beginnings of words with which a program says that something does not work. A space ends a whole word.
-const REFUSALS: &str = "no |not |non |cannot|can't|unable|fail |failed|failing|failure|abort|cancel|refus|reject|denied|disabled|invalid|wrong|\
+const REFUSALS: &str = "no |not |non |cannot|can't|unable|fail |failed|failing|abort|cancel|refus|reject|denied|disabled|invalid|wrong|\
     exceed|too |full |missing|paused|suspend|waits |killed|corrupt";
 
 /// The beginnings of words about the choice of a leader.

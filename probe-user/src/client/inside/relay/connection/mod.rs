@@ -199,7 +199,7 @@ impl Connection {
                 routine.before_fault(activity, now);
             }
         } else if self.is_new || !self.is_cut() || routine.lacks(&activity) && self.of_program().is_some() {
-            // What the relay has kept for a cut connection must not reach either end.
+            // The program can close a cut connection before it gets what the relay has kept.
             routine.since_fault(&activity);
         }
     }

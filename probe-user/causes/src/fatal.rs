@@ -99,6 +99,11 @@ pub(crate) fn in_line(line: &str) -> Option<(usize, &str)> {
     is_a_reason.then_some((1, words.trim_end()))
 }
 
+/// Returns whether a server says that it has refused someone's login. A client of netsplit, or a standby, says that of its own login itself.
+pub(crate) fn is_a_refused_login(line: &str) -> bool {
+    line.contains("FATAL:") && LOGIN.iter().any(|words| line.contains(words)) && in_line(line).is_none()
+}
+
 /// Returns the worst words in a node's logs between two moments. Of equal ones, it returns the last.
 ///
 /// Patroni's log goes before PostgreSQL's own. It says why a rewind failed, and the other then repeats what follows from that.

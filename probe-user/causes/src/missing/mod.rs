@@ -1,6 +1,7 @@
 //! The first thing that was missing in a long phase, for a write or for a takeover.
 
 mod absence;
+mod links;
 mod scene;
 mod words;
 
@@ -24,6 +25,8 @@ enum Missing {
     EnabledServer { leader: String, status: String },
     /// `HAProxy`'s check of the writable leader fails.
     GoodCheck { leader: String, check: String },
+    /// A cut keeps each `HAProxy` from the leader's port for clients.
+    WayFromTheProxy { leader: String },
     /// The leader's pgbouncer does not answer.
     Pooler { leader: String, away: Option<Away>, is_served: bool },
     /// Clients wait in the leader's pgbouncer.
@@ -32,10 +35,12 @@ enum Missing {
     Store,
     /// No majority of the voters is up and connected.
     Majority { of: Voters, count: usize, away: Vec<Away>, is_cut: bool },
-    /// A cut keeps these standbys, which are all that are up, from the store.
+    /// A cut keeps these standbys, which are all that could take over, from the store.
     WayToTheStore(Vec<String>),
     /// Each machine that the system has only for its decisions is away.
     Witness(Vec<Away>),
+    /// A cut keeps all standbys that are up from those machines.
+    WayToTheWitness(Vec<String>),
     /// Each node that could take over, or confirm a commit, is away.
     Standby(Vec<Away>),
     /// A server beside the database, such as repmgrd, is away on each standby or on most nodes.
@@ -52,6 +57,8 @@ enum Missing {
     OtherLeaders(Vec<Away>),
     /// Some of the nodes that a commit can need are away.
     Confirmation(Vec<Away>),
+    /// A cut keeps some of them from the leader.
+    WayToTheStandbys { leader: String, standbys: Vec<String> },
 }
 
 /// Who decides by majority.
@@ -69,18 +76,22 @@ impl Missing {
         let has_no_primary = matches!(state, State::NoLeader | State::LeaderDown | State::LeaderReadOnly);
         let commits_wait = matches!(state, State::LeaderStalled | State::WaitsForStandby);
         match self {
-            Self::Proxy(_) | Self::EnabledServer { .. } | Self::Pooler { .. } | Self::OtherLeaders(_) => {
-                !has_no_primary
-            }
+            Self::Proxy(_)
+            | Self::WayFromTheProxy { .. }
+            | Self::EnabledServer { .. }
+            | Self::Pooler { .. }
+            | Self::OtherLeaders(_) => !has_no_primary,
             Self::GoodCheck { .. } => state == State::NoRoute,
             Self::PooledConnection { .. } => !has_no_primary && !commits_wait,
             // The phase says that already.
             Self::Leader(Away { how: How::Down | How::NotRunning(Server::Postgres), .. }) => {
                 state == State::NoLeader
             }
-            Self::Store | Self::WayToTheStore(_) | Self::Permission => has_no_primary,
+            Self::Store | Self::WayToTheWitness(_) | Self::WayToTheStore(_) | Self::Permission => {
+                has_no_primary
+            }
             Self::Promotion { .. } | Self::WritableTransactions => state == State::LeaderReadOnly,
-            Self::Confirmation(_) => commits_wait,
+            Self::Confirmation(_) | Self::WayToTheStandbys { .. } => commits_wait,
             Self::Majority { .. }
             | Self::Witness(_)
             | Self::Standby(_)
@@ -91,7 +102,10 @@ impl Missing {
 
     /// Returns whether a cluster can wait for it for a while, and then go on without it.
     fn can_be_given_up(&self) -> bool {
-        matches!(self, Self::Standby(_) | Self::Confirmation(_) | Self::Leader(_))
+        matches!(
+            self,
+            Self::Standby(_) | Self::Confirmation(_) | Self::WayToTheStandbys { .. } | Self::Leader(_)
+        )
     }
 }
 

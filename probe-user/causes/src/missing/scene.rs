@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     Missing, Voters,
     absence::{Absence, Away, How},
+    links::{self, ETCD_CLIENTS, ETCD_PEERS, POSTGRES, Traffic},
 };
 use crate::Run;
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Server, lab_setting},
-    events::{CutLink, Event, HostRuns, Inside, NodeRole, PoolerState, Watched},
+    events::{Event, HostRuns, Inside, NodeRole, PoolerState, PortState, Watched},
     system::SystemKind,
 };
 use netsplit_record::{ClientHistory, View};
@@ -50,11 +51,13 @@ impl Scene<'_> {
     pub(super) fn missing(&self) -> Vec<Missing> {
         let questions = [
             Self::route,
+            Self::way_from_the_proxy,
             Self::pooler,
             Self::majority_of_the_store,
             Self::majority_of_peers,
             Self::writable_leader,
             Self::witness,
+            Self::way_to_the_witness,
             Self::standby,
             Self::manager,
             Self::permission,
@@ -62,6 +65,7 @@ impl Scene<'_> {
             Self::leader,
             Self::other_leaders,
             Self::confirmation,
+            Self::way_to_the_standbys,
         ];
         questions.iter().filter_map(|ask| ask(self)).collect()
     }
@@ -85,6 +89,19 @@ impl Scene<'_> {
         let is_well = self.inside_the_leader()?.writable() && self.away_on(&leader).next().is_none();
         let fails = is_well && !server.is_up() && !server.check.contains("OK");
         fails.then(|| Missing::GoodCheck { leader, check: server.check.clone() })
+    }
+
+    /// A phase itself says it if the leader cannot be reached from anywhere.
+    fn way_from_the_proxy(&self) -> Option<Missing> {
+        let leader = self.view.holder()?;
+        if self.run.chooses_its_node(self.client) || self.view.ports.get(leader) != Some(&PortState::Accepts)
+        {
+            return None;
+        }
+        let traffic = if self.poolers.is_empty() { POSTGRES } else { links::PGBOUNCER };
+        let mut proxies = self.hosts(HostRuns::Haproxy).peekable();
+        let is_cut = proxies.peek().is_some() && proxies.all(|proxy| self.is_cut(proxy, leader, traffic));
+        is_cut.then(|| Missing::WayFromTheProxy { leader: leader.to_owned() })
     }
 
     fn pooler(&self) -> Option<Missing> {
@@ -113,8 +130,9 @@ impl Scene<'_> {
 
     fn way_to_the_store(&self) -> Option<Missing> {
         let members = self.store();
-        let is_cut_off = |node: &&str| members.iter().all(|member| self.is_cut(node, member));
-        let standbys = self.standbys_up();
+        let is_cut_off = |node: &&str| members.iter().all(|member| self.is_cut(node, member, ETCD_CLIENTS));
+        let mut standbys = self.standbys_up();
+        standbys.retain(|node| !self.view.nofailover.contains(*node));
         if !members.is_empty() && !standbys.is_empty() && standbys.iter().all(is_cut_off) {
             return Some(Missing::WayToTheStore(standbys.into_iter().map(str::to_owned).collect()));
         }
@@ -143,8 +161,16 @@ impl Scene<'_> {
 
     fn majority(&self, of: Voters, voters: &[&str], away: impl Fn(&str) -> Option<Away>) -> Option<Missing> {
         let count = voters.len();
+        let traffic = match of {
+            Voters::Store => ETCD_PEERS,
+            // netsplit does not know the port on which nodes vote. If they are all up, and none leads, the cut has hit it.
+            _ if self.view.holder().is_none() && self.nodes().all(|node| self.node_away(node).is_none()) => {
+                Traffic::Any
+            }
+            _ => Traffic::All,
+        };
         let up: Vec<_> = voters.iter().filter(|voter| away(voter).is_none()).collect();
-        let reached_by = |one: &str| up.iter().filter(|other| !self.is_cut(one, other)).count();
+        let reached_by = |one: &str| up.iter().filter(|other| !self.is_cut(one, other, traffic)).count();
         if count == 0 || up.iter().any(|voter| 2 * reached_by(voter) > count) {
             return None;
         }
@@ -164,6 +190,21 @@ impl Scene<'_> {
     fn witness(&self) -> Option<Missing> {
         let witnesses = self.run.environment.system.as_ref()?.witnesses.iter().map(String::as_str);
         all_away(witnesses, |witness| self.away_on(witness).next().cloned()).map(Missing::Witness)
+    }
+
+    fn way_to_the_witness(&self) -> Option<Missing> {
+        let witnesses = &self.run.environment.system.as_ref()?.witnesses;
+        let standbys = self.standbys_up();
+        let is_cut_off = |node: &&str| witnesses.iter().all(|witness| self.is_cut(node, witness, POSTGRES));
+        let is_cut = !witnesses.is_empty() && !standbys.is_empty() && standbys.iter().all(is_cut_off);
+        is_cut.then(|| Missing::WayToTheWitness(standbys.into_iter().map(str::to_owned).collect()))
+    }
+
+    fn way_to_the_standbys(&self) -> Option<Missing> {
+        let leader = self.view.holder()?;
+        let cut = self.standbys().filter(|node| self.is_cut(node, leader, POSTGRES));
+        let standbys: Vec<_> = cut.map(str::to_owned).collect();
+        (!standbys.is_empty()).then(|| Missing::WayToTheStandbys { leader: leader.to_owned(), standbys })
     }
 
     fn standby(&self) -> Option<Missing> {
@@ -253,13 +294,8 @@ impl Scene<'_> {
         members.map(|host| host.name.as_str()).collect()
     }
 
-    /// Returns whether a cut stops all traffic between two machines, in one direction at least.
-    fn is_cut(&self, one: &str, other: &str) -> bool {
-        let is_between = |link: &CutLink| [(one, other), (other, one)].contains(&(&link.from, &link.to));
-        let links = self.run.history.layout.links_at(self.at);
-        links
-            .iter()
-            .any(|link| is_between(link) && link.action.stops() && !link.partly && link.traffic.is_none())
+    fn is_cut(&self, one: &str, other: &str, traffic: Traffic) -> bool {
+        links::is_cut(&self.run.history.layout.links_at(self.at), one, other, traffic)
     }
 
     fn away_on(&self, machine: &str) -> impl Iterator<Item = &Away> {

@@ -65,6 +65,13 @@ fn clause(missing: &Missing) -> String {
         Missing::WayToTheStore(nodes) => {
             format!("The cut kept {} from the configuration store", in_a_row(nodes, "and"))
         }
+        Missing::WayFromTheProxy { leader } => format!("The cut kept HAProxy from the database on {leader}"),
+        Missing::WayToTheWitness(nodes) => {
+            format!("The cut kept {} from the monitor or witness", in_a_row(nodes, "and"))
+        }
+        Missing::WayToTheStandbys { leader, standbys } => {
+            format!("The cut kept {} from {leader}", in_a_row(standbys, "and"))
+        }
         Missing::Witness(away) => format!("No monitor or witness was up: {}", list(away)),
         Missing::Standby(away) => format!("No standby was up: {}", list(away)),
         Missing::Manager(away) | Missing::Confirmation(away) => list(away),

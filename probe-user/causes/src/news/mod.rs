@@ -14,7 +14,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Phase, PhaseState, Run, earlier, later,
+    Phase, PhaseState, Run, earlier,
+    fatal::is_a_refused_login,
+    later,
     missing::Obstacles,
     phases::{LONG, Stretch, TO_NOTICE},
 };
@@ -74,8 +76,8 @@ struct Window<'w> {
     node: Option<&'w str>,
     /// Whether that node refuses writes, or does not start. Then it decides alone, and a takeover is beside the point.
     node_decides: bool,
-    /// How many lines it gets at most.
-    most: usize,
+    /// Whether it is the longest phase, which has room for more lines, and for weaker ones.
+    is_longest: bool,
 }
 
 /// A line that is not routine.
@@ -124,11 +126,11 @@ impl<'r> News<'r> {
             if place > 0 && stretch.length() < LONG {
                 break;
             }
-            let most = if place == 0 { MOST_FOR_THE_LONGEST } else { MOST };
+
             let node = stretch.seen.node.as_deref();
             let node_decides =
                 node.is_some() && stretch.seen.state == PhaseState::Refused && run.history.cuts.is_empty();
-            let window = Window { time: time_of(run, stretch), node, node_decides, most };
+            let window = Window { time: time_of(run, stretch), node, node_decides, is_longest: place == 0 };
             phase.evidence = self.best(&window, |series| {
                 !is_of_another_group(run, series)
                     && !outlasts_the_outage(run, series)
@@ -168,7 +170,7 @@ impl<'r> News<'r> {
             time: from - TO_NOTICE..later(self.run.evidence.end, 1),
             node: Some(node),
             node_decides: true,
-            most: MOST,
+            is_longest: false,
         };
         self.best(&window, |series| {
             series.speaker.node == Some(node) && series.speaker.source != lines::READY
@@ -186,21 +188,25 @@ impl<'r> News<'r> {
         for series in self.all.iter().filter(|series| is_wanted(series)) {
             let Some(quote) = series.quote(self.run, &window.time) else { continue };
             let words = Words::of(&quote.text, &self.names);
-            if !words.are_routine() {
+            let is_of_a_stranger = series.speaker.node.is_some() && is_a_refused_login(&quote.text);
+            if !words.are_routine() && !is_of_a_stranger {
                 unusual.push(Unusual { series, quote, words });
             }
         }
         let signs: Vec<_> = unusual.iter().map(|line| self.signs(line, &unusual, window)).collect();
         let mut ranked: Vec<_> = unusual.into_iter().zip(signs).collect();
-        ranked.retain(|(_, signs)| signs::are_telling(signs));
+        ranked.retain(|(_, signs)| {
+            signs::are_telling(signs) && (window.is_longest || signs.contains(&Sign::IsOfTheDecider))
+        });
         ranked.sort_by_key(|(_, signs)| Reverse((signs.len(), signs.contains(&Sign::IsAnError))));
-        // Beside a good reason, a weak line only distracts. The longest phase has room for those with one sign less.
+        // Beside a good reason, a weak line only distracts.
         let most_signs = ranked.first().map_or(0, |(_, signs)| signs.len());
-        let slack = usize::from(window.most == MOST_FOR_THE_LONGEST);
+        let slack = usize::from(window.is_longest);
         ranked.retain(|(_, signs)| signs.len() + slack >= most_signs);
+        let most = if window.is_longest { MOST_FOR_THE_LONGEST } else { MOST };
         let mut quotes = Vec::new();
         for (line, _) in ranked {
-            if quotes.len() < window.most && !self.quoted.iter().any(|other| line.words.are_like(other)) {
+            if quotes.len() < most && !self.quoted.iter().any(|other| line.words.are_like(other)) {
                 self.quoted.push(line.words);
                 quotes.push(line.quote);
             }
@@ -267,10 +273,9 @@ fn is_of_another_group(run: &Run<'_>, series: &Series<'_>) -> bool {
 /// What is still said again and again when clients write did not keep them from writing. A leader that was replaced can go on failing.
 fn outlasts_the_outage(run: &Run<'_>, series: &Series<'_>) -> bool {
     let Some(end) = run.wait.and_then(|wait| wait.outage.end) else { return false };
-    let stays_away = series.speaker.node.is_some_and(|node| !run.evidence.last.serves(node));
     let while_writing = series.events.iter().filter(|event| {
         let noticed = event.boot_ns - TO_NOTICE;
         noticed > end && run.outage_between(noticed, event.boot_ns + TO_NOTICE).is_none()
     });
-    !stays_away && while_writing.count() > 1
+    while_writing.count() > 1 && series.speaker.node.is_none_or(|node| run.view(end + TO_NOTICE).serves(node))
 }

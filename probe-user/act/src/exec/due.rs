@@ -134,12 +134,12 @@ impl DueScripts {
     /// Runs a step. Its `undo` is due unless the step could not begin.
     pub(super) fn run_step(
         &self,
-        step: &Script,
+        script: &Script,
         undo: Option<DueScript>,
         stop: &dyn Fn() -> bool,
     ) -> Result<Ended, NoResult> {
         let _running = self.steps.read().unwrap_or_else(PoisonError::into_inner);
-        let ended = step.run(stop);
+        let ended = script.run(stop);
         if !matches!(ended, Err(NoResult::NoPlace(_))) {
             lock(&self.all).extend(undo);
         }

@@ -88,8 +88,8 @@ pub fn observer_warning(prepared: &PreparedScenario, cluster: &Inventory, roles:
         let Some(Ok(plan)) = policy.as_ref().map(|policy| resolve(policy, &targets, &roles)) else {
             continue;
         };
-        let rules = plan.nodes.iter().flat_map(|on| on.rules.iter().map(|rule| (&*on.node, rule)));
-        let others = parted_from(own, cluster, &rules.filter(|(_, rule)| rule.action.stops()).collect());
+        let planned = plan.nodes.iter().flat_map(|on| on.rules.iter().map(|rule| (&*on.node, rule)));
+        let others = parted_from(own, cluster, &planned.filter(|(_, rule)| rule.action.stops()).collect());
         if step.is_for(&setup) && is_behind(others.len(), cluster, roles.leader.as_ref() == Some(&own.name)) {
             return Some(format!(
                 "the step `{}` cuts {}, from which netsplit watches the cluster, so the run may end without a verdict; name another \

@@ -1,5 +1,7 @@
 //! Scores the summary against recorded incidents whose true reasons are known. `README.md` has the method.
 
+#![expect(clippy::unwrap_used, reason = "a test ends where it fails")]
+
 use std::{
     fs::{self, File},
     path::{Path, PathBuf},
@@ -101,13 +103,13 @@ fn the_summary_names_the_true_reason_and_no_false_one() {
     let names = |wanted: fn(&Incident) -> bool| -> Vec<&str> {
         all.iter().filter(|incident| wanted(incident)).map(|incident| incident.name.as_str()).collect()
     };
-    let (missed, misled) = (names(|incident| !incident.is_explained()), names(Incident::misleads));
+    let (missed, misleading) = (names(|incident| !incident.is_explained()), names(Incident::misleads));
     println!(
-        "{} of {} explained; missed: {missed:?}; misleading: {misled:?}",
+        "{} of {} explained; missed: {missed:?}; misleading: {misleading:?}",
         all.len() - missed.len(),
         all.len()
     );
-    assert_eq!(misled, [""; 0]);
+    assert_eq!(misleading, [""; 0]);
     assert_eq!(missed, MISSED);
     assert!(all.len() >= 30 && 10 * missed.len() <= all.len());
 

@@ -3,6 +3,7 @@
 use crate::{
     Cause, Explained, Finder, PhaseState, Run, Subject, Witness,
     fatal::quoted,
+    news::is_refused_by_the_leader,
     run::{earlier, lasted, later},
 };
 use netsplit_model::{
@@ -78,14 +79,15 @@ fn no_failover(run: &Run<'_>) -> Option<Cause> {
     {
         return None;
     }
+    let part = run.longest_phase(|_| true);
+    if part.is_some_and(|part| is_refused_by_the_leader(run, &run.phases[part])) {
+        return None;
+    }
     let what = format!("No node took over from {leader}.");
     let because =
         "No other node took over, although the outage was longer than a failover should take.".to_owned();
     let events = vec![witness_at(run, outage.begin, "the outage begins")];
-    Some(Cause {
-        part: run.longest_phase(|_| true),
-        ..Cause::new("no-failover", Subject::Outage, what, because, events)
-    })
+    Some(Cause { part, ..Cause::new("no-failover", Subject::Outage, what, because, events) })
 }
 
 /// Writes went on to the end of the cut, and stopped after it.

@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
-    Cause, Witness,
+    Cause, PhaseState, Witness,
     groups::Leaders,
-    phases::{Stretch, Wait, divide},
+    phases::{LONG, Stretch, TO_NOTICE, Wait, divide},
 };
 use netsplit_model::{
     clients::{ANY_SITE, APP},
@@ -106,6 +106,23 @@ impl<'r> Run<'r> {
         (0..self.phases.len())
             .filter(|place| wanted(&self.phases[*place]))
             .max_by_key(|place| self.phases[*place].length())
+    }
+
+    /// Returns whether a phase needs a reason. A summary has one line for all phases in the same state, so their lengths add up.
+    pub(crate) fn is_long(&self, phase: &Stretch) -> bool {
+        let same = self.phases.iter().filter(|other| other.is_like(phase));
+        same.map(Stretch::length).sum::<Duration>() >= LONG
+            || self.phases.iter().all(|other| other.length() <= phase.length())
+    }
+
+    /// Returns whether the outage ended because the lost leader came back. What had blocked a takeover can then still be there.
+    pub(crate) fn has_its_leader_back(&self) -> bool {
+        let Some(Outage { begin, end: Some(end), .. }) = self.wait.map(|wait| wait.outage) else {
+            return false;
+        };
+        let mut states = self.phases.iter().map(|phase| phase.seen.state);
+        states.any(|state| matches!(state, PhaseState::NoLeader | PhaseState::LeaderDown))
+            && self.view(begin - TO_NOTICE).holder() == self.view(end + TO_NOTICE).holder()
     }
 
     /// Returns whether the client finds the leader itself, and not through a proxy or a Service.

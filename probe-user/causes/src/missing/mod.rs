@@ -31,7 +31,7 @@ enum Missing {
     Pooler { leader: String, away: Option<Away>, is_served: bool },
     /// Clients wait in the leader's pgbouncer.
     PooledConnection { leader: String },
-    /// The store does not answer netsplit, for a reason that netsplit does not know.
+    /// Requests to the store fail, for a reason that netsplit does not know.
     Store,
     /// No majority of the voters is up and connected.
     Majority { of: Voters, count: usize, away: Vec<Away>, is_cut: bool },
@@ -135,7 +135,7 @@ impl Obstacles {
         let timeline = timeline(run);
         let (mut all, mut earlier) = (Vec::new(), Vec::new());
         for phase in &run.phases {
-            let mut own = obstacles(&timeline, phase);
+            let mut own = if run.is_long(phase) { obstacles(&timeline, phase) } else { Vec::new() };
             // The loss of the leader begins an outage. It does not explain why a later phase lasts, or one that has another obstacle.
             let has_several = own.len() > 1;
             own.retain(|obstacle| {
@@ -182,7 +182,7 @@ fn obstacles(timeline: &[Lacking], phase: &Stretch) -> Vec<Obstacle> {
             (None, _) => {}
         }
     }
-    all.retain(|obstacle| obstacle.length() >= LONG.max(phase.length() / 3));
+    all.retain(|obstacle| obstacle.length() >= phase.length() / 3);
     // What came first for a part of the phase can have been missing for longer.
     for obstacle in &mut all {
         let has = |lacking: &Lacking| lacking.all.contains(&obstacle.missing);
@@ -191,6 +191,7 @@ fn obstacles(timeline: &[Lacking], phase: &Stretch) -> Vec<Obstacle> {
             obstacle.time = whole[0].time.start..whole[whole.len() - 1].time.end;
         }
     }
+    all.retain(|obstacle| obstacle.length() >= LONG);
     all
 }
 
@@ -218,6 +219,7 @@ fn timeline(run: &Run<'_>) -> Vec<Lacking> {
         at: begin,
         view: View::default(),
         poolers: BTreeMap::new(),
+        endpoints: 0,
         leader: None,
         has_been_primary: false,
     };
@@ -230,7 +232,9 @@ fn timeline(run: &Run<'_>) -> Vec<Lacking> {
         }
         timeline.push(Lacking { time: pair[0]..pair[1], all: scene.missing() });
     }
-    if let Some(back) = wait.outage.end {
+    if let Some(back) = wait.outage.end
+        && !run.has_its_leader_back()
+    {
         leave_out_the_needless(&mut timeline, back);
     }
     timeline

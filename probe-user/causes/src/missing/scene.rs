@@ -11,7 +11,7 @@ use crate::Run;
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Server, lab_setting},
-    events::{Event, HostRuns, Inside, NodeRole, PoolerState, PortState, Watched},
+    events::{EtcdState, Event, HostRuns, Inside, NodeRole, PoolerState, PortState, Watched},
     system::SystemKind,
 };
 use netsplit_record::{ClientHistory, View};
@@ -25,6 +25,8 @@ pub(super) struct Scene<'s> {
     pub(super) view: View,
     /// The state of each pgbouncer that has ever answered, by node.
     pub(super) poolers: BTreeMap<String, PoolerState>,
+    /// The number of endpoints of etcd that failed last.
+    pub(super) endpoints: usize,
     /// The node that leads, or else the last one that did.
     pub(super) leader: Option<String>,
     /// Whether that node has been out of recovery since it got the lead.
@@ -34,6 +36,9 @@ pub(super) struct Scene<'s> {
 impl Scene<'_> {
     pub(super) fn take(&mut self, event: &Event) {
         self.view.take(event);
+        if let Some(EtcdState::Unreachable(errors)) = event.after() {
+            self.endpoints = errors.split("; ").filter(|error| error.starts_with("http")).count();
+        }
         if let (Some(node), Some(pooler)) = (&event.node, event.after::<PoolerState>())
             && (pooler.waiting.is_some() || self.poolers.contains_key(node))
         {
@@ -120,12 +125,13 @@ impl Scene<'_> {
         (pooler.waiting > Some(0)).then_some(Missing::PooledConnection { leader })
     }
 
-    /// The inventory need not have all members, so their number counts only if the store does not answer.
+    /// The inventory need not have the machines of all members. So they count only if the store fails, and has no further endpoint.
     fn majority_of_the_store(&self) -> Option<Missing> {
-        if self.view.etcd != Some(false) {
+        let members = self.store();
+        if self.view.etcd != Some(false) || self.endpoints > members.len() {
             return None;
         }
-        self.majority(Voters::Store, &self.store(), |member| self.server_away(member, Server::Etcd))
+        self.majority(Voters::Store, &members, |member| self.server_away(member, Server::Etcd))
     }
 
     fn way_to_the_store(&self) -> Option<Missing> {
@@ -163,10 +169,8 @@ impl Scene<'_> {
         let count = voters.len();
         let traffic = match of {
             Voters::Store => ETCD_PEERS,
-            // netsplit does not know the port on which nodes vote. If they are all up, and none leads, the cut has hit it.
-            _ if self.view.holder().is_none() && self.nodes().all(|node| self.node_away(node).is_none()) => {
-                Traffic::Any
-            }
+            // netsplit does not know the port on which nodes vote. If the leader is up, and has given up the lead, the cut has hit it.
+            _ if self.view.holder().is_none() && self.leader().is_none() => Traffic::Any,
             _ => Traffic::All,
         };
         let up: Vec<_> = voters.iter().filter(|voter| away(voter).is_none()).collect();

@@ -45,7 +45,7 @@ fn clause(missing: &Missing) -> String {
         Missing::PooledConnection { leader } => {
             format!("pgbouncer on {leader} let its clients wait for a connection to PostgreSQL")
         }
-        Missing::Store => "The configuration store did not answer netsplit".to_owned(),
+        Missing::Store => "netsplit's own requests to the configuration store failed".to_owned(),
         Missing::Majority { of: Voters::Store, count: 1, away, .. } => {
             format!("The configuration store was away: {}", list(away))
         }

@@ -4,6 +4,7 @@
 
 mod kind;
 mod lines;
+mod relevance;
 mod routine;
 mod series;
 mod signs;
@@ -14,7 +15,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Phase, PhaseState, Run, earlier,
+    Phase, PhaseState, Run,
     fatal::is_a_refused_login,
     later,
     missing::Obstacles,
@@ -26,12 +27,10 @@ use netsplit_model::{
     clock::BootInstant,
     events::{EventKind, ServerLine, StepMark},
 };
+use relevance::{is_of_an_orderly_stop, is_of_another_group, outlasts_the_outage, time_of};
 use routine::Words;
 use series::Series;
 use signs::Sign;
-
-/// Queues can hide a reason for this many seconds before an outage begins.
-const BEFORE_THE_OUTAGE: u64 = 10;
 
 /// The most lines that a summary gets for the longest phase, and for anything else.
 const MOST_FOR_THE_LONGEST: usize = 3;
@@ -122,18 +121,20 @@ impl<'r> News<'r> {
         let mut all: Vec<_> =
             run.phases.iter().zip(phases).filter(|(it, _)| !it.seen.state.is_of_the_client()).collect();
         all.sort_by_key(|(stretch, _)| Reverse(stretch.length()));
+        let (has_its_leader_back, deciders) = (run.has_its_leader_back(), [self.manager, Some(lines::READY)]);
         for (place, (stretch, phase)) in all.into_iter().enumerate() {
             if place > 0 && stretch.length() < LONG {
                 break;
             }
 
             let node = stretch.seen.node.as_deref();
-            let node_decides =
-                node.is_some() && stretch.seen.state == PhaseState::Refused && run.history.cuts.is_empty();
+            let node_decides = is_refused_by_the_leader(run, stretch);
             let window = Window { time: time_of(run, stretch), node, node_decides, is_longest: place == 0 };
             phase.evidence = self.best(&window, |series| {
                 !is_of_another_group(run, series)
-                    && !outlasts_the_outage(run, series)
+                    && (has_its_leader_back && deciders.contains(&Some(series.speaker.source))
+                        || !outlasts_the_outage(run, series))
+                    && !is_of_an_orderly_stop(run, series)
                     && !obstacles.account_for(series.speaker.node, series.begin())
             });
             if phase.evidence.is_empty() {
@@ -146,11 +147,15 @@ impl<'r> News<'r> {
     /// Under Patroni, the causes say that.
     fn end_of_silence(&self, phase: &Stretch) -> Option<Quote> {
         let time = phase.from + phase.length() / 2..later(phase.to, 1);
+        let rest = time.start..self.run.wait?.outage.end?;
         let mut steps =
             self.run.all::<StepMark>().filter(|(_, mark)| mark.action.is_some() || mark.is_undo());
-        let is_helped = steps.any(|(event, _)| time.contains(&event.boot_ns))
-            || self.run.history.reverts.iter().any(|at| time.contains(at));
-        if is_helped || self.run.environment.system.is_none() || phase.to > self.run.wait?.outage.end? {
+        let is_helped = steps.any(|(event, _)| rest.contains(&event.boot_ns))
+            || self.run.history.reverts.iter().any(|at| rest.contains(at));
+        // Under a cut, the first line can be about any peer that is cut off.
+        let is_ambiguous =
+            !self.run.history.cuts.is_empty() && phase.seen.state != PhaseState::LeaderReadOnly;
+        if is_helped || is_ambiguous || self.run.environment.system.is_none() || phase.length() < LONG {
             return None;
         }
         let first = self.all.iter().find(|series| {
@@ -203,6 +208,17 @@ impl<'r> News<'r> {
         let most_signs = ranked.first().map_or(0, |(_, signs)| signs.len());
         let slack = usize::from(window.is_longest);
         ranked.retain(|(_, signs)| signs.len() + slack >= most_signs);
+        // What a source notes in passing after its own error follows from that error.
+        if let Some((best, signs)) = ranked.first()
+            && signs.contains(&Sign::IsAnError)
+        {
+            let (speaker, end) = (best.series.speaker, later(best.series.begin(), 1));
+            ranked.retain(|(line, signs)| {
+                signs.contains(&Sign::IsAnError)
+                    || line.series.speaker.source != speaker.source
+                    || line.series.begin() <= end
+            });
+        }
         let most = if window.is_longest { MOST_FOR_THE_LONGEST } else { MOST };
         let mut quotes = Vec::new();
         for (line, _) in ranked {
@@ -223,10 +239,10 @@ impl<'r> News<'r> {
         if window.node_decides && (is_of_another || signs.contains(&Sign::IsAboutATakeover)) {
             return Vec::new();
         }
-        if is_of_the_node || Some(speaker.source) == self.manager {
+        if is_of_the_node || Some(speaker.source) == self.manager || speaker.source == lines::READY {
             signs.push(Sign::IsOfTheDecider);
         }
-        if line.quote.times == 1 && !line.quote.at_least {
+        if line.quote.times == 1 && (!line.quote.at_least || speaker.source == lines::READY) {
             signs.push(Sign::CameOnce);
         }
         // The lines of one second belong together, such as an error and its details.
@@ -236,6 +252,15 @@ impl<'r> News<'r> {
         }
         signs
     }
+}
+
+/// Returns whether the leader answered the client with an error of its own. No takeover is due then.
+pub(crate) fn is_refused_by_the_leader(run: &Run<'_>, phase: &Stretch) -> bool {
+    if phase.seen.state != PhaseState::Refused || phase.seen.node.is_none() {
+        return false;
+    }
+    let error = run.wait.and_then(|wait| run.usual_error(wait.client, phase.from, phase.to));
+    error.is_some_and(|error| !Words::of(error, &[]).are_routine())
 }
 
 /// Returns Patroni, or else the server that has said most about takeovers. PostgreSQL chooses no leader.
@@ -253,29 +278,4 @@ fn manager<'r>(all: &[Series<'r>]) -> Option<&'r str> {
         }
     }
     counts.into_iter().max_by_key(|(_, count)| *count).map(|(source, _)| source)
-}
-
-/// Returns the time in which the reason for a phase can have been logged. What came with its end, or with the clean-up, is no reason.
-fn time_of(run: &Run<'_>, phase: &Stretch) -> Range<BootInstant> {
-    let outage = run.phases.first().map_or(phase.from, |first| first.from);
-    let from =
-        if phase.from < outage + LONG { earlier(outage, BEFORE_THE_OUTAGE) } else { phase.from - TO_NOTICE };
-    let middle = phase.from + phase.length() / 2;
-    let clean_up = run.history.clean_up.filter(|at| middle < *at).unwrap_or(phase.to);
-    from..earlier(phase.to, 1).max(middle).min(clean_up)
-}
-
-fn is_of_another_group(run: &Run<'_>, series: &Series<'_>) -> bool {
-    !run.leaders_of_groups.is_empty()
-        && series.speaker.node.is_some_and(|node| run.evidence.last.roles.without_data().contains(node))
-}
-
-/// What is still said again and again when clients write did not keep them from writing. A leader that was replaced can go on failing.
-fn outlasts_the_outage(run: &Run<'_>, series: &Series<'_>) -> bool {
-    let Some(end) = run.wait.and_then(|wait| wait.outage.end) else { return false };
-    let while_writing = series.events.iter().filter(|event| {
-        let noticed = event.boot_ns - TO_NOTICE;
-        noticed > end && run.outage_between(noticed, event.boot_ns + TO_NOTICE).is_none()
-    });
-    while_writing.count() > 1 && series.speaker.node.is_none_or(|node| run.view(end + TO_NOTICE).serves(node))
 }

@@ -16,7 +16,7 @@ pub(super) enum Sign {
     IsAnError,
     /// It says that something does not work.
     Refuses,
-    /// Its source decides in this phase: the server that chooses leaders, or the leader.
+    /// Its source decides in this phase: the server that chooses leaders, the leader, or the system's own check.
     IsOfTheDecider,
     /// It speaks of a takeover.
     IsAboutATakeover,

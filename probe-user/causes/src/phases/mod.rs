@@ -125,7 +125,7 @@ impl Stretch {
         self.to.since(self.from)
     }
 
-    fn is_like(&self, other: &Self) -> bool {
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
         (self.seen.state, &self.seen.node) == (other.seen.state, &other.seen.node)
     }
 }

@@ -1,6 +1,6 @@
 //! The words for the phases.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use super::{Phase, PhaseState, Stretch, Wait, state::By};
 use crate::{
@@ -12,17 +12,18 @@ use crate::{
 use netsplit_model::{clock::BootInstant, document::in_a_row, events::PortState};
 use netsplit_record::{WRITE_PAUSE, milliseconds};
 
-/// Returns the phases of the longest outage. They quote the same words only once.
+/// Returns the phases of the longest outage. Only phases in the same state, which share a line of the summary, quote the same words.
 pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained, obstacles: &Obstacles) -> Vec<Phase> {
     let Some(wait) = run.wait else { return Vec::new() };
     let (begin, begin_s) = (wait.outage.begin, run.zero.seconds(wait.outage.begin));
     // Counted from the outage's beginning, the rounded lengths add up to its rounded length.
     let seconds = |at: BootInstant| milliseconds(begin_s + milliseconds(at.seconds_after(begin)));
-    let mut said = BTreeSet::new();
+    let mut said = BTreeMap::new();
     let phase = |(stretch, missing): (&Stretch, Vec<String>)| {
         let mut sentences = vec![sentence(run, system, stretch)];
         if let Some((who, words)) = quotation(run, wait, stretch)
-            && said.insert(words.clone())
+            && run.is_long(stretch)
+            && *said.entry(words.clone()).or_insert(stretch.seen.state) == stretch.seen.state
         {
             sentences.push(format!("{who} {words}."));
         }

@@ -2,7 +2,7 @@
 
 use std::iter;
 
-use super::{Inventory, Sites, Target};
+use super::{Inventory, Server, Sites, Target};
 use crate::{
     clients::DeclaredClient,
     events::{Host, HostRuns},
@@ -15,7 +15,7 @@ impl Inventory {
         let cluster = self.with_lab_machines();
         let mut hosts = Vec::new();
         for machine in cluster.machines() {
-            let has_etcd = cluster.etcd.on.iter().any(|member| member.name == machine.name);
+            let has_etcd = cluster.all_servers_on(&machine.name).contains(&Server::Etcd);
             let runs = if cluster.node(&machine.name).is_some() {
                 HostRuns::Node
             } else if has_etcd {

@@ -186,7 +186,7 @@ impl Coverage {
             since,
             until,
             cause: GapCause::NoAnswer,
-            why: "it did not answer".to_owned(),
+            why: "requests to it failed".to_owned(),
             caught_up: until.is_some(),
         };
         let by_etcd = match &event.observation {

@@ -71,3 +71,11 @@ fn a_process_that_was_never_found_is_not_said_to_be_gone() {
     let said = said(&story.process(-9.0, "pg2", "patroni", None).process(-9.0, "pg3", "patroni", None));
     assert!(!said.contains("did not run"), "{said}");
 }
+
+#[test]
+fn what_blocked_the_takeover_is_named_although_the_old_leader_came_back() {
+    let story = stopped().stopped(0.1, "pg1").inside(29.0, "pg1", true, 1).writing(30.0, 40.0);
+    let pause = |story, node| away(story, node, LastingFault::Pause(Server::Patroni));
+    let said = said(&pause(pause(story, "pg2"), "pg3"));
+    assert!(said.contains("Patroni on pg2 and pg3 was paused."), "{said}");
+}

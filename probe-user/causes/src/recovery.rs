@@ -27,9 +27,11 @@ pub(crate) fn add_evidence(run: &Run<'_>, news: &mut News<'_>, causes: &mut Vec<
         absent.retain(is_down);
     }
     absent.retain(|node| last.roles.of(node) != Some(&NodeRole::WithoutData));
+    let is_up = |node: &str| last.roles.of(node).is_some_and(NodeRole::is_up);
     let (node, evidence) = absent.into_iter().find_map(|node| {
         // A server can have ended with its error before the last step.
-        let mut found = [since, run.zero.at].into_iter().map(|from| news.of_node(node, from, &said));
+        let starts = if is_up(node) { vec![since] } else { vec![since, run.zero.at] };
+        let mut found = starts.into_iter().map(|from| news.of_node(node, from, &said));
         Some((node, found.find(|quotes| !quotes.is_empty())?))
     })?;
     if let Some(own) = own {
@@ -41,8 +43,9 @@ pub(crate) fn add_evidence(run: &Run<'_>, news: &mut News<'_>, causes: &mut Vec<
         at_s: evidence[0].at_s,
         shows: format!("{node} has a new kind of line"),
     };
+    let state = if is_up(node) { "was not ready" } else { "did not serve" };
     let (what, because) =
-        (format!("{node} did not serve when the run ended."), "netsplit knows no cause.".to_owned());
+        (format!("{node} {state} when the run ended."), "netsplit knows no cause.".to_owned());
     causes.push(Cause { evidence, ..Cause::new("not-back", Subject::Recovery, what, because, vec![seen]) });
     Some(())
 }

@@ -77,12 +77,18 @@ pub(crate) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
             .find(|said| is_at_the_end(said.event.boot_ns))
             .map(|said| said.witness(run)),
     );
+    let is_set_by_hand = run.setup.synchronous == Some(false) && !log(run).any(|said| is_assigned(&said));
+    let has_stream_ended = matches!(given_up, Some((.., false)));
+    if is_set_by_hand && !has_stream_ended {
+        let because = "`synchronous_mode` is off, so Patroni does not adjust `synchronous_standby_names` to the standbys that are left.";
+        return Some(cause("synchronous-standby", because.to_owned(), events));
+    }
     let because = match given_up {
-        Some((name, _, true)) => format!("That was {name}, until Patroni gave it up."),
+        Some((name, _, true)) => format!("The standby was {name}, until Patroni gave it up."),
         Some((name, _, false)) => format!(
-            "That was {name}, until its stream ended. A silent stream lasts for `wal_sender_timeout`."
+            "The standby was {name}, until its stream ended. A silent stream lasts for `wal_sender_timeout`."
         ),
-        None => format!("That was {all}, and Patroni chose no other one."),
+        None => format!("The standby was {all}, and Patroni chose no other one."),
     };
     let effect = "ends a silent stream sooner, so that Patroni chooses another standby. A standby that stalls for 10 s must connect again.";
     let varied =

@@ -31,8 +31,8 @@ enum Missing {
     Pooler { leader: String, away: Option<Away>, is_served: bool },
     /// Clients wait in the leader's pgbouncer.
     PooledConnection { leader: String },
-    /// Requests to the store fail, for a reason that netsplit does not know.
-    Store,
+    /// Requests to the store fail, although too few members are away to explain that.
+    Store(Vec<Away>),
     /// No majority of the voters is up and connected.
     Majority { of: Voters, count: usize, away: Vec<Away>, is_cut: bool },
     /// A cut keeps these standbys, which are all that could take over, from the store.
@@ -59,6 +59,8 @@ enum Missing {
     Confirmation(Vec<Away>),
     /// A cut keeps some of them from the leader.
     WayToTheStandbys { leader: String, standbys: Vec<String> },
+    /// Nothing else is known, and the client differs from the observer only by its proxy.
+    AnswerOfTheProxy { leader: String },
 }
 
 /// Who decides by majority.
@@ -70,6 +72,15 @@ enum Voters {
 }
 
 impl Missing {
+    /// Returns the machines that it names, if the leader can be among them.
+    fn away(&self) -> &[Away] {
+        match self {
+            Self::Majority { away, .. } | Self::Manager(away) | Self::Store(away) | Self::Proxy(away) => away,
+            Self::Leader(away) => std::slice::from_ref(away),
+            _ => &[],
+        }
+    }
+
     /// Returns whether it can be the reason for a phase in this state.
     fn can_explain(&self, state: PhaseState) -> bool {
         use PhaseState as State;
@@ -81,13 +92,14 @@ impl Missing {
             | Self::EnabledServer { .. }
             | Self::Pooler { .. }
             | Self::OtherLeaders(_) => !has_no_primary,
+            Self::AnswerOfTheProxy { .. } => state == State::LeaderUnreachable,
             Self::GoodCheck { .. } => state == State::NoRoute,
             Self::PooledConnection { .. } => !has_no_primary && !commits_wait,
             // The phase says that already.
             Self::Leader(Away { how: How::Down | How::NotRunning(Server::Postgres), .. }) => {
                 state == State::NoLeader
             }
-            Self::Store | Self::WayToTheWitness(_) | Self::WayToTheStore(_) | Self::Permission => {
+            Self::Store(_) | Self::WayToTheWitness(_) | Self::WayToTheStore(_) | Self::Permission => {
                 has_no_primary
             }
             Self::Promotion { .. } | Self::WritableTransactions => state == State::LeaderReadOnly,
@@ -100,11 +112,15 @@ impl Missing {
         }
     }
 
-    /// Returns whether a cluster can wait for it for a while, and then go on without it.
+    /// Returns whether it can have mattered, although clients write again without a change in it. A leader gives a standby up, for example.
     fn can_be_given_up(&self) -> bool {
         matches!(
             self,
-            Self::Standby(_) | Self::Confirmation(_) | Self::WayToTheStandbys { .. } | Self::Leader(_)
+            Self::Standby(_)
+                | Self::Confirmation(_)
+                | Self::WayToTheStandbys { .. }
+                | Self::Leader(_)
+                | Self::AnswerOfTheProxy { .. }
         )
     }
 }
@@ -133,16 +149,27 @@ pub(crate) struct Obstacles(Vec<Vec<Obstacle>>);
 impl Obstacles {
     pub(crate) fn of(run: &Run<'_>) -> Self {
         let timeline = timeline(run);
-        let (mut all, mut earlier) = (Vec::new(), Vec::new());
+        let (mut all, mut lost_leaders) = (Vec::new(), Vec::new());
+        let is_of_the_leader = |missing: &Missing| matches!(missing, Missing::Leader(_));
         for phase in &run.phases {
-            let mut own = if run.is_long(phase) { obstacles(&timeline, phase) } else { Vec::new() };
-            // The loss of the leader begins an outage. It does not explain why a later phase lasts, or one that has another obstacle.
-            let has_several = own.len() > 1;
-            own.retain(|obstacle| {
-                let is_new = !earlier.contains(&obstacle.missing);
-                earlier.push(obstacle.missing.clone());
-                !matches!(obstacle.missing, Missing::Leader(_)) || is_new && !has_several
-            });
+            if !run.is_long(phase) {
+                all.push(Vec::new());
+                continue;
+            }
+            let mut own = obstacles(&timeline, phase, |missing| !is_of_the_leader(missing));
+            // The loss of the leader begins an outage, and does not explain why it lasts. So it is said once, beside the other things.
+            if let Some(loss) = obstacles(&timeline, phase, is_of_the_leader).pop()
+                && !lost_leaders.contains(&loss.missing)
+            {
+                lost_leaders.push(loss.missing.clone());
+                if !own
+                    .iter()
+                    .flat_map(|other| other.missing.away())
+                    .any(|away| loss.missing.away().contains(away))
+                {
+                    own.insert(0, loss);
+                }
+            }
             all.push(own);
         }
         Self(all)
@@ -162,17 +189,19 @@ impl Obstacles {
                 (obstacle.time.start - 2 * TO_NOTICE..obstacle.time.end).contains(&at)
                     && away.iter().all(|away| Some(away.machine.as_str()) != machine)
             }
+            Missing::Store(away) => !away.is_empty() && obstacle.time.contains(&at),
             _ => false,
         })
     }
 }
 
 /// Returns what came first for at least a third of a phase, in order of time.
-fn obstacles(timeline: &[Lacking], phase: &Stretch) -> Vec<Obstacle> {
+fn obstacles(timeline: &[Lacking], phase: &Stretch, is_wanted: impl Fn(&Missing) -> bool) -> Vec<Obstacle> {
     let mut all = Vec::<Obstacle>::new();
     for lacking in timeline {
         let time = lacking.time.start.max(phase.from)..lacking.time.end.min(phase.to);
-        let first = lacking.all.iter().find(|missing| missing.can_explain(phase.seen.state));
+        let first =
+            lacking.all.iter().find(|missing| is_wanted(missing) && missing.can_explain(phase.seen.state));
         match (first, all.last_mut()) {
             _ if time.is_empty() => {}
             (Some(missing), Some(last)) if last.missing == *missing && last.time.end == time.start => {

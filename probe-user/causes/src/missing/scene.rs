@@ -71,6 +71,7 @@ impl Scene<'_> {
             Self::other_leaders,
             Self::confirmation,
             Self::way_to_the_standbys,
+            Self::answer_of_the_proxy,
         ];
         questions.iter().filter_map(|ask| ask(self)).collect()
     }
@@ -109,6 +110,17 @@ impl Scene<'_> {
         is_cut.then(|| Missing::WayFromTheProxy { leader: leader.to_owned() })
     }
 
+    fn answer_of_the_proxy(&self) -> Option<Missing> {
+        let leader = self.view.holder()?;
+        let is_only_difference = !self.run.chooses_its_node(self.client)
+            && self.poolers.is_empty()
+            && self.view.served_as_primary()?.contains(&leader)
+            && self.view.ports.get(leader) == Some(&PortState::Accepts)
+            && self.sees(&Watched::Outside)
+            && self.run.history.cuts.is_empty();
+        is_only_difference.then(|| Missing::AnswerOfTheProxy { leader: leader.to_owned() })
+    }
+
     fn pooler(&self) -> Option<Missing> {
         let leader = self.view.holder()?.to_owned();
         let pooler = self.poolers.get(&leader)?;
@@ -142,7 +154,8 @@ impl Scene<'_> {
         if !members.is_empty() && !standbys.is_empty() && standbys.iter().all(is_cut_off) {
             return Some(Missing::WayToTheStore(standbys.into_iter().map(str::to_owned).collect()));
         }
-        (self.view.etcd == Some(false) && self.sees(&Watched::Outside)).then_some(Missing::Store)
+        let away = members.iter().filter_map(|member| self.server_away(member, Server::Etcd)).collect();
+        (self.view.etcd == Some(false) && self.sees(&Watched::Outside)).then_some(Missing::Store(away))
     }
 
     /// The nodes of PostgreSQL do not vote, and a pair of nodes cannot fail over by a majority of its own.

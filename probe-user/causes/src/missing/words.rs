@@ -45,7 +45,13 @@ fn clause(missing: &Missing) -> String {
         Missing::PooledConnection { leader } => {
             format!("pgbouncer on {leader} let its clients wait for a connection to PostgreSQL")
         }
-        Missing::Store => "netsplit's own requests to the configuration store failed".to_owned(),
+        Missing::AnswerOfTheProxy { leader } => {
+            format!("{leader} accepted direct connections, and the client's went through HAProxy")
+        }
+        Missing::Store(away) if !away.is_empty() => {
+            format!("netsplit's own requests to the configuration store failed, and {}", list(away))
+        }
+        Missing::Store(_) => "netsplit's own requests to the configuration store failed".to_owned(),
         Missing::Majority { of: Voters::Store, count: 1, away, .. } => {
             format!("The configuration store was away: {}", list(away))
         }

@@ -167,8 +167,8 @@ impl<'r> Lost<'r> {
                 if self.successor != self.node && run.view(self.first().end).holder() == Some(other) =>
             {
                 let is_after_the_steps = run.history.clean_up.is_some_and(|at| at < self.first().end);
-                let then = if is_after_the_steps { " That was after netsplit's clean-up." } else { "" };
-                format!("{then} {other} had taken over before, and did not get {them}.")
+                let since = if is_after_the_steps { " That was after netsplit's clean-up." } else { "" };
+                format!("{since} {other} had taken over before, and did not get {them}.")
             }
             (Some(leader), ..) => format!(" {leader} later led without {them}."),
             (None, ..) => String::new(),

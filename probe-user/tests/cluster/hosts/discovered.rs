@@ -376,7 +376,7 @@ fn copy_rows(hosts: &Hosts) {
 }
 
 /// The agent ends with its host, and so does the cut there. Neither is an error, and all figures are known. The scenario reverts the cut
-/// while the host still boots.
+/// while the host still boots. The standby's cut has an unused port, because that standby can win the election.
 fn a_watchdog_resets_a_host_with_a_cut(hosts: &Hosts) {
     let late = "mkdir /etc/systemd/system/ssh.service.d && \
         printf '[Service]\\nExecStartPre=/bin/sleep 30\\n' > /etc/systemd/system/ssh.service.d/late.conf";
@@ -384,7 +384,7 @@ fn a_watchdog_resets_a_host_with_a_cut(hosts: &Hosts) {
     let shipped = fs::read_to_string(hosts.on_laptop("policies/scenarios/watchdog.toml")).unwrap();
     let cut = "[[step]]\napply = \"policies/cuts/primary-8008-drop.toml\"\n\n\
         [[step]]\nas = \"standby\"\nmust_hit = false\n\
-        rule = [{ node = \"@any-replica\", ports = [5433], action = \"drop\" }]\n\n[[step]]\npause";
+        rule = [{ node = \"@any-replica\", ports = [5999], action = \"drop\" }]\n\n[[step]]\npause";
     let healthy = "[[step]]\nuntil = \"healthy\"";
     let revert = format!("[[step]]\nrevert = true\n\n{healthy}");
     let text = shipped.replace("[[step]]\npause", cut).replace(healthy, &revert);

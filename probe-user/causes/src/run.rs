@@ -11,11 +11,11 @@ use netsplit_model::{
     clients::{ANY_SITE, APP},
     clock::{BootInstant, in_seconds},
     cluster::{PatroniSetup, Target, lab_setting},
-    events::{ClientWrite, Configured, Environment, Event, LeaderKey, NamedWrite, OfKind, Standbys},
+    events::{ClientWrite, Configured, Environment, Event, LeaderKey, NamedWrite, OfKind, Standbys, Watched},
 };
 use netsplit_record::{
-    ClientHistory, Group, History, Outage, View, Write, Zero, app, before, longest_wait, setup, stops,
-    watched_by,
+    ClientHistory, Group, History, Outage, Unseen, View, Write, Zero, app, before, longest_wait, setup,
+    stops, watched_by,
 };
 use netsplit_scenario::{Evidence, Scenario};
 
@@ -188,6 +188,11 @@ impl<'r> Run<'r> {
     /// Returns the last such event at or before a moment.
     pub fn last<T: OfKind + 'r>(&self, node: &str, at: BootInstant) -> Option<(&'r Event, &'r T)> {
         self.of(node).rfind(|(event, _)| event.boot_ns <= at)
+    }
+
+    /// Returns the long gap that one of these things has at a moment.
+    pub(crate) fn gap_at(&self, of: &[Watched], at: BootInstant) -> Option<&'r Unseen> {
+        self.evidence.coverage.gaps(of).find(|gap| gap.is_long() && gap.since <= at && at < gap.end())
     }
 
     /// Returns the cluster's state just before a moment.

@@ -105,8 +105,8 @@ impl Scene<'_> {
             return None;
         }
         let traffic = if self.poolers.is_empty() { POSTGRES } else { links::PGBOUNCER };
-        let mut proxies = self.hosts(HostRuns::Haproxy).peekable();
-        let is_cut = proxies.peek().is_some() && proxies.all(|proxy| self.is_cut(proxy, leader, traffic));
+        let proxies: Vec<_> = self.hosts(HostRuns::Haproxy).collect();
+        let is_cut = self.are_cut_off(&proxies, &[leader], traffic);
         is_cut.then(|| Missing::WayFromTheProxy { leader: leader.to_owned() })
     }
 
@@ -148,10 +148,9 @@ impl Scene<'_> {
 
     fn way_to_the_store(&self) -> Option<Missing> {
         let members = self.store();
-        let is_cut_off = |node: &&str| members.iter().all(|member| self.is_cut(node, member, ETCD_CLIENTS));
         let mut standbys = self.standbys_up();
         standbys.retain(|node| !self.view.nofailover.contains(*node));
-        if !members.is_empty() && !standbys.is_empty() && standbys.iter().all(is_cut_off) {
+        if self.are_cut_off(&standbys, &members, ETCD_CLIENTS) {
             return Some(Missing::WayToTheStore(standbys.into_iter().map(str::to_owned).collect()));
         }
         let away = members.iter().filter_map(|member| self.server_away(member, Server::Etcd)).collect();
@@ -212,8 +211,7 @@ impl Scene<'_> {
     fn way_to_the_witness(&self) -> Option<Missing> {
         let witnesses = &self.run.environment.system.as_ref()?.witnesses;
         let standbys = self.standbys_up();
-        let is_cut_off = |node: &&str| witnesses.iter().all(|witness| self.is_cut(node, witness, POSTGRES));
-        let is_cut = !witnesses.is_empty() && !standbys.is_empty() && standbys.iter().all(is_cut_off);
+        let is_cut = self.are_cut_off(&standbys, witnesses, POSTGRES);
         is_cut.then(|| Missing::WayToTheWitness(standbys.into_iter().map(str::to_owned).collect()))
     }
 
@@ -270,8 +268,7 @@ impl Scene<'_> {
     }
 
     fn sees(&self, source: &Watched) -> bool {
-        let mut gaps = self.run.evidence.coverage.gaps(std::slice::from_ref(source));
-        !gaps.any(|gap| gap.is_long() && gap.since <= self.at && self.at < gap.end())
+        self.run.gap_at(std::slice::from_ref(source), self.at).is_none()
     }
 
     fn inside_the_leader(&self) -> Option<&Inside> {
@@ -313,6 +310,13 @@ impl Scene<'_> {
 
     fn is_cut(&self, one: &str, other: &str, traffic: Traffic) -> bool {
         links::is_cut(&self.run.history.layout.links_at(self.at), one, other, traffic)
+    }
+
+    /// Returns whether both sides have machines, and none of the first reaches any of the others.
+    fn are_cut_off(&self, machines: &[&str], others: &[impl AsRef<str>], traffic: Traffic) -> bool {
+        let is_cut_off =
+            |machine: &&str| others.iter().all(|other| self.is_cut(machine, other.as_ref(), traffic));
+        !machines.is_empty() && !others.is_empty() && machines.iter().all(is_cut_off)
     }
 
     fn away_on(&self, machine: &str) -> impl Iterator<Item = &Away> {

@@ -12,7 +12,10 @@ pub(super) fn words_in(event: &Event) -> Option<(&str, String)> {
     // A client that gives up by itself has heard nothing.
     let of_client = |write: &ClientWrite| {
         let has_waited = write.took_ms >= 900 && write.outcome == WriteOutcome::Unknown;
-        Some(("a client", write.error.clone().filter(|_| !has_waited)?))
+        if has_waited {
+            return None;
+        }
+        Some(("a client", write.error.clone()?))
     };
     match &event.observation {
         Observation::Log(entry) => Some(("patroni", of_entry(&entry.after)?)),

@@ -121,7 +121,7 @@ impl<'r> News<'r> {
         let mut all: Vec<_> =
             run.phases.iter().zip(phases).filter(|(it, _)| !it.seen.state.is_of_the_client()).collect();
         all.sort_by_key(|(stretch, _)| Reverse(stretch.length()));
-        let (has_its_leader_back, deciders) = (run.has_its_leader_back(), [self.manager, Some(lines::READY)]);
+        let relevant = self.about_the_outage(obstacles);
         for (place, (stretch, phase)) in all.into_iter().enumerate() {
             if place > 0 && stretch.length() < LONG {
                 break;
@@ -130,17 +130,33 @@ impl<'r> News<'r> {
             let node = stretch.seen.node.as_deref();
             let node_decides = is_refused_by_the_leader(run, stretch);
             let window = Window { time: time_of(run, stretch), node, node_decides, is_longest: place == 0 };
-            phase.evidence = self.best(&window, |series| {
-                !is_of_another_group(run, series)
-                    && (has_its_leader_back && deciders.contains(&Some(series.speaker.source))
-                        || !outlasts_the_outage(run, series))
-                    && !is_of_an_orderly_stop(run, series)
-                    && !obstacles.account_for(series.speaker.node, series.begin())
-            });
+            phase.evidence = self.best(&window, &relevant);
             if phase.evidence.is_empty() {
                 phase.evidence.extend(self.end_of_silence(stretch));
             }
         }
+    }
+
+    /// Returns the places in `all` of the kinds that can be a reason for any phase.
+    fn about_the_outage(&self, obstacles: &Obstacles) -> Vec<usize> {
+        let run = self.run;
+        let has_its_leader_back = run.has_its_leader_back();
+        self.places(|series| {
+            let may_outlast = has_its_leader_back && self.decides(series.speaker.source);
+            !is_of_another_group(run, series)
+                && (may_outlast || !outlasts_the_outage(run, series))
+                && !is_of_an_orderly_stop(run, series)
+                && !obstacles.account_for(series.speaker.node, series.begin())
+        })
+    }
+
+    fn places(&self, is_wanted: impl Fn(&Series<'_>) -> bool) -> Vec<usize> {
+        (0..self.all.len()).filter(|place| is_wanted(&self.all[*place])).collect()
+    }
+
+    /// Returns whether a source decides on takeovers, or checks that one can work.
+    fn decides(&self, source: &str) -> bool {
+        Some(source) == self.manager || source == lines::READY
     }
 
     /// Returns the line with which the manager ended a phase, after half of it in silence. It is routine, and says which time had to pass.
@@ -177,9 +193,9 @@ impl<'r> News<'r> {
             node_decides: true,
             is_longest: false,
         };
-        self.best(&window, |series| {
-            series.speaker.node == Some(node) && series.speaker.source != lines::READY
-        })
+        let own =
+            self.places(|series| series.speaker.node == Some(node) && series.speaker.source != lines::READY);
+        self.best(&window, &own)
     }
 
     fn note_quotations(&mut self, sentences: &str) {
@@ -188,9 +204,9 @@ impl<'r> News<'r> {
     }
 
     /// Returns the lines with the most signs. Of equal ones, an error comes first, and then the earlier, since a reason comes before its effects.
-    fn best(&mut self, window: &Window<'_>, is_wanted: impl Fn(&Series<'_>) -> bool) -> Vec<Quote> {
+    fn best(&mut self, window: &Window<'_>, places: &[usize]) -> Vec<Quote> {
         let mut unusual = Vec::new();
-        for series in self.all.iter().filter(|series| is_wanted(series)) {
+        for series in places.iter().map(|place| &self.all[*place]) {
             let Some(quote) = series.quote(self.run, &window.time) else { continue };
             let words = Words::of(&quote.text, &self.names);
             let is_of_a_stranger = series.speaker.node.is_some() && is_a_refused_login(&quote.text);
@@ -239,7 +255,7 @@ impl<'r> News<'r> {
         if window.node_decides && (is_of_another || signs.contains(&Sign::IsAboutATakeover)) {
             return Vec::new();
         }
-        if is_of_the_node || Some(speaker.source) == self.manager || speaker.source == lines::READY {
+        if is_of_the_node || self.decides(speaker.source) {
             signs.push(Sign::IsOfTheDecider);
         }
         if line.quote.times == 1 && (!line.quote.at_least || speaker.source == lines::READY) {

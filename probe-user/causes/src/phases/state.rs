@@ -97,9 +97,7 @@ impl Moment<'_> {
 
     /// Returns the reason if one of these things is not seen now.
     fn gap(&self, of: &[Watched]) -> Option<String> {
-        let mut gaps = self.run.evidence.coverage.gaps(of);
-        gaps.find(|gap| gap.is_long() && gap.since <= self.at && self.at < gap.end())
-            .map(|gap| gap.why.clone())
+        self.run.gap_at(of, self.at).map(|gap| gap.why.clone())
     }
 
     /// Returns what the node's own server says against writes.

@@ -26,7 +26,7 @@ use netsplit_lab::Lab;
 
 /// Bring a cluster on this machine up or down, and look into it.
 ///
-/// Three PostgreSQL nodes under Patroni (pg1, pg2, pg3), etcd (dcs), `HAProxy` (ha) and an observer (mon), each in a network
+/// Three PostgreSQL nodes under Patroni (pg1, pg2, pg3), etcd (dcs), HAProxy (ha) and an observer (mon), each in a network
 /// namespace of its own. With `--system FILE`, the nodes (n1, n2, …) run the servers of that file. `netsplit lab setup`
 /// installs what they need. Other commands use the running lab as their cluster.
 #[derive(Debug, clap::Args)]

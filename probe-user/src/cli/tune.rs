@@ -38,7 +38,7 @@ use rounds::Rounds;
 
 const MOST_LABS: u32 = 16;
 
-/// Find the smallest change of Patroni's and `HAProxy`'s settings that meets your goals for a failover.
+/// Find the smallest change of Patroni's and HAProxy's settings that meets your goals for a failover.
 ///
 /// netsplit measures today's settings and some candidates on twins of your cluster, and repeats the best at five moments of
 /// Patroni's loop. It prints the lines for `patronictl edit-config` and `haproxy.cfg`. It only reads the real cluster.

@@ -102,7 +102,7 @@ pub enum Protocol {
     Tcp,
     /// UDP (RFC 768).
     Udp,
-    /// ICMP (RFC 792) and `ICMPv6` (RFC 4443), without neighbour discovery.
+    /// ICMP (RFC 792) and ICMPv6 (RFC 4443), without neighbour discovery.
     Icmp,
     /// Every IP protocol besides TCP, UDP and ICMP, such as VRRP.
     Other,
@@ -132,7 +132,7 @@ pub enum Flows {
 pub enum Action {
     /// The packet is lost, and the sender gets no answer.
     Drop,
-    /// The sender gets ICMP or `ICMPv6` destination unreachable (RFC 792, RFC 4443 3.1).
+    /// The sender gets ICMP or ICMPv6 destination unreachable (RFC 792, RFC 4443 3.1).
     Reject,
     /// The sender gets a TCP RST (RFC 9293 3.10.7.1).
     Reset,

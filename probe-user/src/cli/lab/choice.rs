@@ -6,9 +6,9 @@ use netsplit_model::cluster::{LocalConnection, Timings, lab_setting};
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(in crate::cli) enum Preset {
-    /// Patroni's own: ttl 30 s, loop wait 10 s, retry timeout 10 s. `HAProxy` checks every 3 s.
+    /// Patroni's own: ttl 30 s, loop wait 10 s, retry timeout 10 s. HAProxy checks every 3 s.
     Default,
-    /// The shortest that Patroni accepts: 20 s, 1 s, 3 s. `HAProxy` checks every 0.5 s.
+    /// The shortest that Patroni accepts: 20 s, 1 s, 3 s. HAProxy checks every 0.5 s.
     Fast,
 }
 

@@ -8,10 +8,10 @@ use super::{ExitCode, print, say, system};
 use crate::cli::{examples, exit::HostCannot, interrupt::Interrupt};
 use netsplit_lab::setup::{Installer, Needs, SetupError, System, patroni};
 
-/// Install the servers that a lab runs: PostgreSQL, etcd, `HAProxy` and Patroni.
+/// Install the servers that a lab runs: PostgreSQL, etcd, HAProxy and Patroni.
 ///
 /// It installs only what is missing, and starts no service. On Debian and Ubuntu, the packages come from apt. On other systems, it
-/// names the packages that you have to install. Patroni comes from `PyPI`, into /var/lib/netsplit/patroni.
+/// names the packages that you have to install. Patroni comes from PyPI, into /var/lib/netsplit/patroni.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit lab setup

@@ -8,7 +8,7 @@ use crate::cli::{
 use netsplit_lab::{HostStatus, Lab, LabStatus, ProxyServer};
 use netsplit_report::table::ruled;
 
-/// Show the lab's machines, their roles and processes, and their state in `HAProxy`.
+/// Show the lab's machines, their roles and processes, and their state in HAProxy.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit lab status

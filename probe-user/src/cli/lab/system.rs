@@ -19,7 +19,7 @@ pub(in crate::cli) struct SystemArgs {
     /// The number of a lab's nodes: 2 to 7 under Patroni, or 3 to 9 with --system. If not given, the file's `nodes`, or 3.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(2..=9))]
     pub nodes: Option<u8>,
-    /// The lab's sites: 2 or 3, or the nodes of each, as in `2+2+0`. Each has a client, and under Patroni an `HAProxy` and a member of etcd. A site
+    /// The lab's sites: 2 or 3, or the nodes of each, as in `2+2+0`. Each has a client, and under Patroni an HAProxy and a member of etcd. A site
     /// with 0 nodes has only that member.
     #[arg(long, value_name = "N|N+N[+N]")]
     sites: Option<String>,

@@ -12,7 +12,7 @@ use crate::cli::{interrupt::Interrupt, run::ProgressOutput};
 use netsplit_lab::{EtcdMembers, Lab, LabError, LabName, LabProgress, Settings};
 use netsplit_model::cluster::LocalConnection;
 
-/// Start PostgreSQL nodes under Patroni, etcd and `HAProxy`, each in its own network namespace.
+/// Start PostgreSQL nodes under Patroni, etcd and HAProxy, each in its own network namespace.
 ///
 /// Returns when the cluster is healthy, some ten seconds later, and prints the leader and the inventory. The lab stays
 /// until `netsplit lab down`. With `--system`, it starts the servers of that file instead.
@@ -36,7 +36,7 @@ pub(super) struct Args {
     system: SystemArgs,
     #[command(flatten)]
     like: LikeArgs,
-    /// Patroni's timings, and `HAProxy`'s checks.
+    /// Patroni's timings, and HAProxy's checks.
     #[arg(long, value_enum, default_value = "default", conflicts_with_all = ["system", "like"])]
     timings: Preset,
     /// How Patroni reaches its own PostgreSQL; this decides whether a cut of port 5432 loses the leader. If not given, tcp.

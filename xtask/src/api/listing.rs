@@ -96,8 +96,14 @@ impl Listing {
         Ok(part)
     }
 
+    /// Adds the new facts of the items that one crate defines or re-exports. Returns the number of new lines.
+    pub(super) fn add_crate(&mut self, current: &Self, name: &str) -> Result<usize, Failure> {
+        let offered = current.of_crates(&[name.to_owned()])?;
+        Ok(self.add(&offered))
+    }
+
     /// Adds the facts that only `current` has, in lines of their own. Returns the number of those lines.
-    pub(super) fn add(&mut self, current: &Self) -> usize {
+    fn add(&mut self, current: &Self) -> usize {
         let mut added = 0;
         for (name, now) in &current.0 {
             let lines = self.0.entry(name.clone()).or_default();

@@ -2,6 +2,9 @@
 //!
 //! `rustdoc` describes the crates, `names` follows their re-exports, `facts` and `syntax` turn each item into lines, and
 //! `listing` stores and compares those.
+//!
+//! All that is listed stays, but the listing grows only by what `netsplit-kit` offers. The other crates have to make items public
+//! for each other, and a promise for each of those would freeze their design.
 
 mod facts;
 mod listing;
@@ -23,16 +26,19 @@ use self::{
 };
 use crate::{command, failure::Failure};
 
+/// The only crate that offers new items to programs.
+const KIT: &str = "netsplit_kit";
+
 /// Compare the public interface of the shipped crates with a release, and fail if a program could stop compiling.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The release. If omitted, the listing in `xtask/api`
+    /// A commit, of which every public item counts, listed or not. If omitted, the listing in `xtask/api`
     #[arg(long, value_name = "REV")]
     against: Option<String>,
     /// Only this crate, such as `netsplit-core`, with all that it re-exports. Can be repeated
     #[arg(long, short, value_name = "NAME")]
     package: Vec<String>,
-    /// If there is no break, add what is new to the listing. No line is removed or changed
+    /// If there is no break, add what is new in `netsplit-kit` to the listing. No line is removed or changed
     #[arg(long, conflicts_with_all = ["against", "package"])]
     add: bool,
 }
@@ -53,7 +59,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let current = facts::list(&describe(crate::root(), Build::Into(&folder.join("after")))?, &released);
     compare(&promised, &current)?;
     if args.add {
-        let added = released.add(&current);
+        let added = released.add_crate(&current, KIT)?;
         released.write(&listing_folder())?;
         eprintln!("added {added} lines to xtask/api");
     }
@@ -65,9 +71,9 @@ pub(crate) fn check() -> Result<(), Failure> {
     let mut released = Listing::read(&listing_folder())?;
     let current = facts::list(&describe(crate::root(), Build::OfTests(&command::ALL_TESTS))?, &released);
     compare(&released, &current)?;
-    let new = released.add(&current);
+    let new = released.add_crate(&current, KIT)?;
     if new > 0 {
-        eprintln!("the listing lacks {new} new lines: run `cargo xtask api --add`");
+        eprintln!("the listing lacks {new} new lines of netsplit-kit: run `cargo xtask api --add`");
     }
     Ok(())
 }

@@ -165,8 +165,8 @@ fn additions_pass_and_change_no_line_of_the_listing() {
     with_listings(["", &modules(HARMLESS, 0)], ["", &modules(HARMLESS, 1)], |released, current| {
         compare(&released, &current).unwrap();
         let mut grown = released.clone();
-        assert!(grown.add(&current) > 0);
-        assert_eq!(grown.add(&current), 0);
+        assert!(grown.add_crate(&current, "top").unwrap() > 0);
+        assert_eq!(grown.add_crate(&current, "top").unwrap(), 0);
         compare(&grown, &current).unwrap();
         assert!(grown.breaks(&released).contains(&"top::m0::f() is gone".to_owned()));
         let [before, after] = [released, grown].map(|listing| {
@@ -180,6 +180,31 @@ fn additions_pass_and_change_no_line_of_the_listing() {
             assert!(after.any(|kept| kept == line), "{line}");
         }
     });
+}
+
+#[test]
+fn the_listing_grows_only_by_what_one_crate_offers() {
+    let before = ["pub struct Old;", "pub struct Kit;"];
+    let after = [
+        "pub struct Old; impl Old { pub fn inner() {} } pub fn inner() {} pub fn shared() {}",
+        "pub struct Kit; impl Kit { pub fn method() {} } pub fn new() {} pub use base::shared;",
+    ];
+    with_listings(before, after, |released, current| {
+        let mut grown = released.clone();
+        grown.add_crate(&current, "top").unwrap();
+        compare(&grown, &current).unwrap();
+        // If all additions are taken back, neither `inner` is missed.
+        assert_eq!(
+            grown.breaks(&released),
+            ["base::shared() is gone", "top::new() is gone", "top::Kit\n    no longer: fn method()"]
+        );
+        assert!(grown.names().any(|name| name == "base::Old"));
+    });
+}
+
+#[test]
+fn the_listing_has_the_kit() {
+    assert!(Listing::read(&listing_folder()).unwrap().names().any(|name| name == KIT));
 }
 
 #[test]

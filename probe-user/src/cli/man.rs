@@ -114,12 +114,12 @@ fn parted(command: &Command) -> (Vec<String>, String) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::Cli;
-    use clap::{CommandFactory, Parser};
+    use crate::cli::{Cli, help};
+    use clap::Parser;
 
     #[test]
     fn every_verb_has_a_page_with_the_usual_sections() {
-        let pages = pages(Cli::command()).unwrap();
+        let pages = pages(help::command()).unwrap();
         let files: Vec<_> = pages.iter().map(|page| page.file.as_str()).collect();
         for file in
             ["netsplit.1", "netsplit-apply.1", "netsplit-lab.1", "netsplit-lab-up.1", "netsplit-man.1"]
@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn a_page_reads_well() {
-        let pages = pages(Cli::command()).unwrap();
+        let pages = pages(help::command()).unwrap();
         let page = pages.into_iter().find(|page| page.file == "netsplit-revert.1").unwrap();
         insta::assert_snapshot!(String::from_utf8(page.text).unwrap());
     }
@@ -153,7 +153,7 @@ mod tests {
 
     fn commands() -> Vec<(String, Command)> {
         let mut found = Vec::new();
-        all(&Cli::command(), "netsplit", &mut found);
+        all(&help::command(), "netsplit", &mut found);
         found
     }
 

@@ -14,6 +14,7 @@ mod doctor;
 mod examples;
 mod exit;
 mod explain;
+mod help;
 mod hunt;
 mod interrupt;
 mod lab;
@@ -37,7 +38,7 @@ mod watch;
 
 use std::{env, io};
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 
 use netsplit_agent::backend::datapath;
 use netsplit_model::visible::visible;
@@ -159,8 +160,8 @@ impl Cli {
             Verb::Doctor(args) => doctor::run(&args),
             Verb::Examples(args) => examples::run(&args),
             Verb::Schema(args) => schema::run(&args),
-            Verb::Man(args) => man::run(&args, Self::command()),
-            Verb::Completions(args) => completions::run(&args, &mut Self::command()),
+            Verb::Man(args) => man::run(&args, help::command()),
+            Verb::Completions(args) => completions::run(&args, &mut help::command()),
             Verb::KeepLink => {
                 Ok(netsplit_agent::keep_link().map_or(ExitCode::HostCannot, |()| ExitCode::Success))
             }

@@ -22,7 +22,7 @@ pub(super) struct PodArgs {
     host_network: bool,
 }
 
-const HEADING: &str = "Pods";
+pub(super) const HEADING: &str = "Pods";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Capabilities {

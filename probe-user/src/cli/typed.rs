@@ -2,9 +2,9 @@
 
 use std::{ffi::OsString, iter};
 
-use clap::{Arg, Command, CommandFactory, Error, FromArgMatches, error::ErrorKind};
+use clap::{Arg, Command, Error, FromArgMatches, error::ErrorKind};
 
-use super::Cli;
+use super::{Cli, help};
 
 /// What Rust and clap say about a number, and what netsplit says instead.
 const PLAIN: [(&str, &str); 6] = [
@@ -18,7 +18,7 @@ const PLAIN: [(&str, &str); 6] = [
 
 pub(super) fn parse(words: impl Iterator<Item = OsString>) -> Result<Cli, Error> {
     let words: Vec<_> = words.collect();
-    let mut command = in_any_case(Cli::command(), &words);
+    let mut command = in_any_case(help::command(), &words);
     let matches = command.try_get_matches_from_mut(words).map_err(in_plain_words)?;
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }

@@ -14,7 +14,7 @@ pub struct Settings {
     ///
     /// A lab in network namespaces has more keys. `haproxy.inter=1s` changes HAProxy's checks, and so do `fastinter`, `downinter`, `fall`, `rise`,
     /// `timeout_connect`, `timeout_check` and `shutdown_sessions`. `cluster.nodes=5`, `cluster.etcd=pg1+pg2+dcs`, `cluster.pgbouncer=true` and
-    /// `cluster.round_trip=20ms` change the machines. `client.route=hosts` gives clients a list of all hosts instead of `HAProxy`, and
+    /// `cluster.round_trip=20ms` change the machines. `client.route=hosts` gives clients a list of all hosts instead of HAProxy, and
     /// `client.connect_timeout=SECONDS` is libpq's.
     ///
     /// With `--system`, it changes a variable of the file's `env`.

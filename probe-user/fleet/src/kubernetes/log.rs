@@ -22,7 +22,7 @@ use std::{
 
 use super::{Kubectl, PodObject, kubectl::is_forbidden};
 use crate::ssh;
-use lines::{Lines, split};
+use lines::{Lines, Overlap, split};
 use netsplit_agent::judge_log;
 use netsplit_model::{
     agent::{CheckResult, RefusalReason, Refused},
@@ -258,6 +258,8 @@ fn lines_of(stream: Option<impl Read + Send + 'static>) -> Receiver<String> {
     lines
 }
 
+const ROTATED: &str = "the output was rotated between two reads, so lines can be missing";
+
 /// The reader of one node's log.
 struct Follower<O> {
     output: O,
@@ -350,6 +352,9 @@ impl<O: Output> Follower<O> {
         if container.restarts > unread {
             self.read_previous(container)?;
         }
+        if !is_same {
+            self.lines.begin_container();
+        }
         self.last = Some((container.clone(), false));
         let since = self.lines.resume();
         if self.trouble.is_some() {
@@ -367,7 +372,8 @@ impl<O: Output> Follower<O> {
             };
             tell(events, node, entries);
         };
-        let followed = if stop() {
+        let is_last_read = stop();
+        let followed = if is_last_read {
             output.print(container, &[&since]).map(|rest| rest.split_inclusive('\n').map(Some).for_each(take))
         } else {
             output.follow(container, &[&since], &mut |line| {
@@ -375,6 +381,10 @@ impl<O: Output> Follower<O> {
                 !stop()
             })
         };
+        let is_empty = self.lines.overlap() == Overlap::Awaited && followed.is_ok();
+        if self.lines.overlap() == Overlap::Missing || is_empty && is_last_read && container.is_running {
+            self.lose(ROTATED);
+        }
         // The pod's status can show a container that has ended as running, even when its log is gone.
         let followed = followed.or_else(|refused| {
             if is_same && was_whole && self.is_gone(container) { Ok(()) } else { Err(refused) }
@@ -395,6 +405,9 @@ impl<O: Output> Follower<O> {
         for line in text.split_inclusive('\n') {
             let entries = self.lines.take(line, BootInstant::now());
             self.tell(entries);
+        }
+        if self.lines.overlap() == Overlap::Missing {
+            self.lose(ROTATED);
         }
         Ok(())
     }

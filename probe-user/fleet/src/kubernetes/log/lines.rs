@@ -17,6 +17,21 @@ pub(super) struct Lines {
     offset: Option<i128>,
     /// When the last line was written, by the controller's clock.
     last: BootInstant,
+    /// Whether a line of the present container was read.
+    has_line: bool,
+    overlap: Overlap,
+}
+
+/// Whether a request has repeated a line that was read before. The kubelet prints only the newest file of a rotated log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Overlap {
+    /// It has, or there is no such line.
+    #[default]
+    Given,
+    /// The request has had no line yet.
+    Awaited,
+    /// The request began with a new line.
+    Missing,
 }
 
 impl Lines {
@@ -30,14 +45,28 @@ impl Lines {
     /// Returns kubectl's option for the lines that were not read yet. It also gives older lines of the same second, which are left out.
     pub(super) fn resume(&mut self) -> String {
         self.read = self.newest;
+        self.overlap = if self.has_line { Overlap::Awaited } else { Overlap::Given };
         self.read.map_or_else(|| "--tail=-1".to_owned(), |read| format!("--since-time={read:.0}"))
+    }
+
+    pub(super) fn begin_container(&mut self) {
+        self.has_line = false;
+    }
+
+    pub(super) fn overlap(&self) -> Overlap {
+        self.overlap
     }
 
     /// Takes a line that has arrived now, and returns the entries that it completes.
     pub(super) fn take(&mut self, line: &str, now: BootInstant) -> Vec<(BootInstant, LogEntry)> {
-        let Some((written, text)) = split(line).filter(|(written, _)| Some(*written) > self.read) else {
+        let Some((written, text)) = split(line) else { return Vec::new() };
+        if Some(written) <= self.read {
+            self.overlap = Overlap::Given;
             return Vec::new();
-        };
+        }
+        if self.overlap == Overlap::Awaited {
+            self.overlap = Overlap::Missing;
+        }
         let ended = self.last;
         self.note(written, now);
         self.entries.take(text.as_bytes()).into_iter().map(|entry| (ended, entry)).collect()
@@ -49,6 +78,7 @@ impl Lines {
     }
 
     fn note(&mut self, written: Timestamp, now: BootInstant) {
+        self.has_line = true;
         let offset = i128::from(now.ns) - written.as_nanosecond();
         let offset = self.offset.map_or(offset, |least| least.min(offset));
         let at = BootInstant { ns: u64::try_from(written.as_nanosecond() + offset).unwrap_or_default() };

@@ -108,6 +108,8 @@ fn a_log_with_a_gap_is_never_called_whole() {
     let forbidden: [Moment; 3] =
         [("a", &[&[1]], Some("forbidden")), ("a", &[&[1, 2]], None), ("a", &[&[1, 2, 3]], None)];
     assert_eq!(followed(&forbidden), "(forbidden) 3");
+    let rotated: [Moment; 2] = [("a", &[&[1]], None), ("a", &[&[3]], None)];
+    assert_eq!(followed(&rotated), format!("whole ({ROTATED}) 3"));
 }
 
 #[test]

@@ -28,7 +28,7 @@ use crate::{
 use netsplit_host::Process;
 use netsplit_model::{
     clock::BootInstant,
-    cluster::{Node, Server},
+    cluster::{LogLocation, Node, Server},
     events::{
         Inside, InsideState, NodeRole, ServerLine, SmartShutdown, Source, Standbys, Streaming, Trouble,
         WalPosition, WalReceiver,
@@ -56,7 +56,7 @@ const LSN_PERIOD: Duration = Duration::from_secs(1);
 /// A standby's name is its `application_name`, which Patroni sets to the member's name. If two connections have the
 /// same name, the one that streams counts, or else the younger one. A base backup is not a standby.
 ///
-/// The last column has what processes wait for, other than for work.
+/// The seventh column has what processes wait for, other than for work.
 const PREPARE: &str = "
 PREPARE netsplit_look AS
 SELECT pg_is_in_recovery(),
@@ -77,9 +77,13 @@ SELECT pg_is_in_recovery(),
        (SELECT coalesce(status, 'unknown') FROM pg_stat_wal_receiver),
        (SELECT string_agg(DISTINCT format('%s process waits for %s (%s)', backend_type, wait_event, wait_event_type), ';')
           FROM pg_stat_get_activity(NULL)
-         WHERE wait_event_type NOT IN ('Activity', 'Client', 'Extension', 'Timeout') OR wait_event = 'RecoveryApplyDelay')";
+         WHERE wait_event_type NOT IN ('Activity', 'Client', 'Extension', 'Timeout') OR wait_event = 'RecoveryApplyDelay'),
+       current_setting('log_destination')";
 
 const LOOK: &str = "EXECUTE netsplit_look";
+
+const ONLY_SYSLOG: &str =
+    "PostgreSQL logs only to syslog, so the record can lack its lines: add `stderr` to `log_destination`";
 
 /// A base backup has a temporary slot.
 const SLOTS: &str =
@@ -256,6 +260,9 @@ impl PostgresInside {
         self.states.saw(BootInstant::now(), InsideState::Answers(inside));
         self.states.replication.saw(standbys);
         self.states.receiver.saw(receiver(row.try_get(5).ok().flatten()));
+        if row.try_get(7).ok().flatten().is_some_and(|destination| misses_syslog(&self.node, destination)) {
+            self.trouble.saw(ONLY_SYSLOG.to_owned());
+        }
         let waits: Vec<_> = row
             .try_get(6)
             .ok()
@@ -339,6 +346,12 @@ impl Asker {
     }
 }
 
+/// Returns whether PostgreSQL logs only to syslog, and the inventory names no journal that has those lines.
+fn misses_syslog(node: &Node, log_destination: &str) -> bool {
+    log_destination.trim().eq_ignore_ascii_case("syslog")
+        && !matches!(node.patroni_log, Some(LogLocation::Journal(_)))
+}
+
 fn read(row: &SimpleQueryRow) -> Option<(Inside, String, Standbys)> {
     let [recovery, read_only, timeline, lsn, standbys] =
         std::array::from_fn(|column| row.try_get(column).ok().flatten());
@@ -413,6 +426,14 @@ mod tests {
         assert!(is_silent().await, "paused");
         drop(listens);
         assert!(is_silent().await, "refuses");
+    }
+
+    #[test]
+    fn a_syslog_that_is_not_followed_is_named() {
+        let mut node = Node::new("pg1", netsplit_model::cluster::Target::Local, [127, 0, 0, 1].into());
+        assert!(misses_syslog(&node, "SYSLOG") && !misses_syslog(&node, "syslog, stderr"));
+        node.patroni_log = Some(LogLocation::Journal("patroni".to_owned()));
+        assert!(!misses_syslog(&node, "syslog"));
     }
 
     #[test]

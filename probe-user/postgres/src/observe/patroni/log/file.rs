@@ -38,6 +38,8 @@ struct Open {
     position: u64,
     /// The last of these bytes. A truncated file can have grown beyond the position before the next read.
     mark: Vec<u8>,
+    /// Whether the reader has missed the beginning of this line. Only that shows whether the rest is a statement of an application.
+    skips_line: bool,
 }
 
 impl Followed {
@@ -98,7 +100,7 @@ impl Followed {
 
 impl Open {
     fn at(file: File, place: SeekFrom) -> io::Result<Self> {
-        let mut open = Self { file, position: 0, mark: Vec::new() };
+        let mut open = Self { file, position: 0, mark: Vec::new(), skips_line: false };
         open.seek(place)?;
         Ok(open)
     }
@@ -106,6 +108,7 @@ impl Open {
     fn seek(&mut self, place: SeekFrom) -> io::Result<()> {
         self.position = self.file.seek(place)?;
         self.mark = self.bytes_before_position()?;
+        self.skips_line = self.mark.last().is_some_and(|last| *last != b'\n');
         Ok(())
     }
 
@@ -121,7 +124,13 @@ impl Open {
         let mut bytes = Vec::new();
         self.position += (&self.file).take(MOST as u64).read_to_end(&mut bytes)? as u64;
         self.mark = self.bytes_before_position()?;
-        Ok(Batch { is_behind: bytes.len() == MOST, bytes, loss: None })
+        let is_behind = bytes.len() == MOST;
+        if self.skips_line {
+            let end = bytes.iter().position(|byte| *byte == b'\n');
+            self.skips_line = end.is_none();
+            bytes.drain(..end.map_or(bytes.len(), |end| end + 1));
+        }
+        Ok(Batch { bytes, is_behind, loss: None })
     }
 
     /// Returns whether the path now leads to another file. If the path leads to no file, Patroni may still write to this one.

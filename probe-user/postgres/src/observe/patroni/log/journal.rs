@@ -1,30 +1,21 @@
 //! Reads a unit's messages in systemd's journal with `journalctl`. The journal's files have no stable format for others.
 
-use std::{
-    collections::VecDeque,
-    io,
-    process::Command,
-    time::{Duration, Instant},
-};
+use std::{io, process::Command};
 
 use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::{
     programs::Printer,
+    rate_limit::RateLimit,
     source::{Batch, MOST},
 };
 
 /// The id of journald's message "Suppressed 12 messages from patroni.service" (`sd-messages.h`).
 const SUPPRESSED_ID: &str = "a596d6fe7bfa4994828e72309e95d61e";
 
-/// The default of journald's rate limit for a unit. journald says that it has dropped messages only after the interval.
-const BURST: usize = 10_000;
-const INTERVAL: Duration = Duration::from_secs(30);
-
 const SUPPRESSED: &str = "journald has dropped messages: see `LogRateLimitBurst` of the unit";
-const AT_THE_LIMIT: &str =
-    "it has reached journald's default rate limit, so its last messages can be missing";
+const AT_THE_LIMIT: &str = "it has reached journald's rate limit, so its last messages can be missing";
 const NOT_UNDERSTOOD: &str = "journalctl has printed an entry that netsplit does not understand";
 
 /// Returns whether the journal has messages of a unit that this process can read.
@@ -40,8 +31,9 @@ pub(super) struct Journal {
     follows: bool,
     /// The option with which a new `journalctl` goes on behind what was read.
     resume: String,
-    /// When the last [`BURST`] messages were read.
-    recent: VecDeque<Instant>,
+    /// Earlier messages only count against the limit.
+    began: Timestamp,
+    limit: RateLimit,
 }
 
 #[derive(Deserialize)]
@@ -49,6 +41,9 @@ pub(super) struct Journal {
 struct Entry {
     #[serde(rename = "__CURSOR")]
     cursor: String,
+    /// Microseconds since the epoch.
+    #[serde(default, rename = "__REALTIME_TIMESTAMP")]
+    written: String,
     message: Option<Message>,
     message_id: Option<String>,
 }
@@ -63,9 +58,10 @@ enum Message {
 
 impl Journal {
     pub(super) fn of(unit: String) -> Self {
-        let now = Timestamp::now();
-        let resume = format!("--since=@{}.{:06}", now.as_second(), now.subsec_microsecond());
-        Self { unit, printer: None, follows: true, resume, recent: VecDeque::new() }
+        let began = Timestamp::now();
+        let limit = RateLimit::of(&unit);
+        let resume = format!("--since=@{}", began.checked_sub(limit.interval).unwrap_or(began).as_second());
+        Self { unit, printer: None, follows: true, resume, began, limit }
     }
 
     pub(super) fn stop_following(&mut self) {
@@ -85,8 +81,7 @@ impl Journal {
         if self.follows || !printer.has_succeeded() {
             return Err(io::Error::other("journalctl ended; is the host's journal readable?"));
         }
-        let is_at_the_limit = self.recent.len() == BURST && self.recent[0].elapsed() < INTERVAL;
-        Ok(Batch { loss: is_at_the_limit.then_some(AT_THE_LIMIT), ..Batch::default() })
+        Ok(Batch { loss: self.limit.is_reached().then_some(AT_THE_LIMIT), ..Batch::default() })
     }
 
     fn start(&self) -> io::Result<Printer> {
@@ -106,10 +101,12 @@ impl Journal {
                 continue;
             };
             self.resume = format!("--after-cursor={}", entry.cursor);
-            if self.recent.len() == BURST {
-                self.recent.pop_front();
+            let written = entry.written.parse().ok().and_then(|at| Timestamp::from_microsecond(at).ok());
+            let written = written.unwrap_or(self.began);
+            self.limit.count(written);
+            if written < self.began {
+                continue;
             }
-            self.recent.push_back(Instant::now());
             if entry.message_id.as_deref() == Some(SUPPRESSED_ID) {
                 batch.loss = Some(SUPPRESSED);
             }
@@ -132,7 +129,8 @@ mod tests {
     fn the_reader_knows_its_place_and_what_journald_has_dropped() {
         let mut journal = Journal::of("patroni".to_owned());
         let read = journal.messages(
-            br#"{"__CURSOR":"i=1","MESSAGE":"one"}
+            br#"{"__CURSOR":"i=0","__REALTIME_TIMESTAMP":"1","MESSAGE":"old"}
+            {"__CURSOR":"i=1","MESSAGE":"one"}
             {"__CURSOR":"i=2","MESSAGE":[255]}"#,
         );
         assert_eq!((&read.bytes[..], read.loss), (&b"one\n\xff\n"[..], None));

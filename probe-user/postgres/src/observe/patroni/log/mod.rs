@@ -12,6 +12,7 @@ mod file;
 mod follow;
 mod journal;
 mod programs;
+mod rate_limit;
 mod servers;
 mod source;
 

@@ -81,6 +81,9 @@ pub(super) struct Output {
     newest: Timestamp,
     /// That time when the printer started. It repeats some earlier lines.
     since: Timestamp,
+    has_read_a_line: bool,
+    /// Whether the printer has yet to repeat a line. If it begins with a new one, the engine has discarded older output.
+    awaits_repetition: bool,
     /// What docker or podman has said itself since the last line of the container.
     complaint: Option<String>,
 }
@@ -94,6 +97,8 @@ impl Output {
             follows: true,
             newest: now,
             since: now,
+            has_read_a_line: false,
+            awaits_repetition: false,
             complaint: None,
         }
     }
@@ -111,6 +116,7 @@ impl Output {
             printer
         } else {
             self.since = self.newest;
+            self.awaits_repetition = self.has_read_a_line;
             let since = format!("{:.0}", self.since);
             let mut options = vec!["--timestamps", "--since", &since];
             if self.follows {
@@ -125,7 +131,7 @@ impl Output {
         // A printer that follows ends with the container.
         if let Some(printed) = printer.read() {
             self.printer = Some(printer);
-            batch.bytes = self.new_lines(&printed);
+            batch = self.new_lines(&printed);
             batch.is_behind = printed.len() >= MOST || !self.follows;
         } else if !self.follows && !printer.has_succeeded() {
             batch.loss = Some("the container's engine has failed to print its last lines");
@@ -137,19 +143,24 @@ impl Output {
     }
 
     /// Returns the new ones of these lines, without their times.
-    fn new_lines(&mut self, printed: &[u8]) -> Vec<u8> {
-        let mut lines = Vec::new();
+    fn new_lines(&mut self, printed: &[u8]) -> Batch {
+        let mut batch = Batch::default();
         for line in String::from_utf8_lossy(printed).split_inclusive('\n') {
             match line.split_once(' ').and_then(|(at, text)| Some((at.parse::<Timestamp>().ok()?, text))) {
                 Some((at, text)) if at > self.since => {
+                    if std::mem::take(&mut self.awaits_repetition) {
+                        batch.loss = Some("it was rotated between two reads, so lines can be missing");
+                    }
+                    self.has_read_a_line = true;
                     (self.newest, self.complaint) = (self.newest.max(at), None);
-                    lines.extend(text.as_bytes());
+                    batch.bytes.extend(text.as_bytes());
                 }
+                Some(_) => self.awaits_repetition = false,
                 None if line.starts_with("Error") => self.complaint = Some(line.trim().to_owned()),
-                _ => {}
+                None => {}
             }
         }
-        lines
+        batch
     }
 }
 
@@ -161,12 +172,22 @@ mod tests {
     fn a_line_of_a_container_is_read_once() {
         let since = "2026-01-26T14:02:35.5Z".parse().unwrap();
         let mut output = Output { since, newest: since, ..Output::of("pg1") };
-        assert_eq!(output.new_lines(b"2026-01-26T14:02:35.5Z old\n"), b"");
+        assert_eq!(output.new_lines(b"2026-01-26T14:02:35.5Z old\n").bytes, b"");
         assert_eq!(
-            output.new_lines(b"2026-01-26T15:02:35.6+01:00 \tnew\nError: no log driver\n"),
+            output.new_lines(b"2026-01-26T15:02:35.6+01:00 \tnew\nError: no log driver\n").bytes,
             b"\tnew\n"
         );
         assert_eq!(output.complaint.as_deref(), Some("Error: no log driver"));
+    }
+
+    #[test]
+    fn output_that_no_longer_has_the_last_read_line_has_a_gap() {
+        let since = "2026-01-26T14:02:35Z".parse().unwrap();
+        let loss = |printed: &[u8]| {
+            Output { since, awaits_repetition: true, ..Output::of("pg1") }.new_lines(printed).loss
+        };
+        assert_eq!(loss(b"2026-01-26T14:02:35Z old\n2026-01-26T14:02:39Z new\n"), None);
+        assert!(loss(b"2026-01-26T14:02:39Z new\n").is_some());
     }
 
     #[test]

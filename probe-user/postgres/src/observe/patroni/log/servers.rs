@@ -10,7 +10,7 @@ use std::{
 };
 
 use super::{
-    journal::Journal,
+    journal::{Journal, journal_has},
     programs::Output,
     source::{END_UNREAD, GLANCE, LAST_READS, LATE, LogSource, READ_LATE},
 };
@@ -106,6 +106,9 @@ fn of_node(cluster: &Inventory, node: &Node, events: &EventSink) -> Vec<ServerLo
         }
         logs.push(ServerLog { data_dir: Some(folder.clone()), ..log("postgres", source) });
     }
+    if let Some(unit) = unit_with_postgres(cluster, node) {
+        logs.push(log("postgres", LogSource::Journal(Journal::of(unit))));
+    }
     for (name, server) in &node.server {
         if cluster.lab.is_some() {
             logs.push(log(name.as_str(), LogSource::file(target, in_dir(format!("{name}.log").as_ref()))));
@@ -128,6 +131,24 @@ fn of_node(cluster: &Inventory, node: &Node, events: &EventSink) -> Vec<ServerLo
         ));
     }
     logs
+}
+
+/// Returns Patroni's unit, if Patroni logs to a file and PostgreSQL does not. Its stderr and its syslog are then in that unit's journal.
+fn unit_with_postgres(cluster: &Inventory, node: &Node) -> Option<String> {
+    let has_file =
+        node.data_dir.as_ref().is_some_and(|folder| current_file(&node.transport, folder).is_some());
+    let patroni_has_file = matches!(node.patroni_log, Some(LogLocation::File(_)));
+    if cluster.lab.is_some() || !is_own(&node.transport) || has_file || !patroni_has_file {
+        return None;
+    }
+    let unit = node.unit(Server::Patroni);
+    journal_has(&unit).ok()?.then_some(unit)
+}
+
+/// Returns whether a line of `csvlog` begins a record: it has the time, and the 13 fields before the message.
+fn begins_record(line: &str) -> bool {
+    line.get(..19).is_some_and(|time| time.parse::<jiff::civil::DateTime>().is_ok())
+        && line.matches(',').count() >= 13
 }
 
 /// Returns the logs of etcd in Patroni's lab, which has a folder for each machine.
@@ -209,6 +230,7 @@ impl ServerLog {
             Err(error) => return self.complain(&error.to_string(), events),
         };
         if let Some(why) = batch.loss {
+            self.unfinished.clear();
             self.complain(why, events);
         }
         if batch.is_behind {
@@ -222,7 +244,13 @@ impl ServerLog {
         if self.unfinished.len() - whole >= LONGEST {
             whole = self.unfinished.len();
         }
+        let is_csv = self.data_dir.is_some()
+            && matches!(&self.source, LogSource::File { path, .. } if path.extension() == Some("csv".as_ref()));
         for line in String::from_utf8_lossy(&self.unfinished[..whole]).lines() {
+            // A read can begin inside a statement of several lines.
+            if is_csv && !begins_record(line) {
+                continue;
+            }
             events.send(Event::now(
                 Some(&self.machine),
                 Source::Log,
@@ -271,6 +299,23 @@ mod tests {
     use netsplit_model::{cluster::Timings, system::System};
 
     use super::*;
+
+    #[test]
+    fn the_rest_of_a_statement_whose_beginning_was_not_read_is_left_out() {
+        let record = "2026-01-26 14:02:35.1 UTC,,,7,,6.1,1,,2026,3/2,0,PANIC,53100,\"full\",,";
+        for (name, rest) in [("pg.csv", "4711\n2026-01-26 14:02:35, 4711\",,"), ("pg.log", "4711")] {
+            let folder = tempfile::tempdir().unwrap();
+            let path = folder.path().join(name);
+            fs::write(&path, "SELECT ").unwrap();
+            let log = ServerLog::new("n1", "postgres", LogSource::file(&Target::Local, path.clone()));
+            fs::write(&path, format!("SELECT {rest}\n{record}\n")).unwrap();
+            let (sender, events) = mpsc::channel();
+            ServerLog { data_dir: Some(folder.path().to_owned()), ..log }.look(&EventSink::new(sender));
+            let lines: Vec<_> =
+                events.try_iter().map(|event| event.after::<ServerLine>().unwrap().text.clone()).collect();
+            assert_eq!(lines, [record]);
+        }
+    }
 
     #[test]
     fn a_named_file_and_the_current_file_of_postgres_are_followed() {

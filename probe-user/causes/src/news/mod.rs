@@ -27,7 +27,7 @@ use netsplit_model::{
     clock::BootInstant,
     events::{EventKind, ServerLine, StepMark},
 };
-use relevance::{is_of_an_orderly_stop, is_of_another_group, outlasts_the_outage, time_of};
+use relevance::{is_a_short_delay, is_of_an_orderly_stop, is_of_another_group, outlasts_the_outage, time_of};
 use routine::Words;
 use series::Series;
 use signs::Sign;
@@ -146,6 +146,7 @@ impl<'r> News<'r> {
             !is_of_another_group(run, series)
                 && (may_outlast || !outlasts_the_outage(run, series))
                 && !is_of_an_orderly_stop(run, series)
+                && !is_a_short_delay(series)
                 && !obstacles.account_for(series.speaker.node, series.begin())
         })
     }
@@ -179,6 +180,10 @@ impl<'r> News<'r> {
                 && time.contains(&series.begin())
                 && !is_of_another_group(self.run, series)
         })?;
+        // A server that goes on after a stall first logs that its clients have given up.
+        if phase.seen.state == PhaseState::LeaderStalled {
+            return None;
+        }
         first
             .quote(self.run, &(phase.to - TO_NOTICE..phase.to))
             .filter(|quote| quote.line == first.events[0].line)

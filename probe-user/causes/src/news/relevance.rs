@@ -7,7 +7,10 @@ use crate::{
     Run, earlier,
     phases::{LONG, Stretch, TO_NOTICE},
 };
-use netsplit_model::{clock::BootInstant, events::CommandResult};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{CommandResult, ServerLine},
+};
 
 /// The reason for a long outage can be logged this long before it begins.
 const BEFORE_THE_OUTAGE: Duration = Duration::from_secs(10);
@@ -28,6 +31,18 @@ pub(super) fn time_of(run: &Run<'_>, phase: &Stretch) -> Range<BootInstant> {
 pub(super) fn is_of_another_group(run: &Run<'_>, series: &Series<'_>) -> bool {
     !run.leaders_of_groups.is_empty()
         && series.speaker.node.is_some_and(|node| run.evidence.last.roles.without_data().contains(node))
+}
+
+/// etcd warns of each request that takes 0.1 s, as some do on any busy machine. Less than a second of that causes no outage.
+pub(super) fn is_a_short_delay(series: &Series<'_>) -> bool {
+    let is_short = |line: &ServerLine| {
+        let Some((_, rest)) = line.text.split_once("took too long") else { return false };
+        let is_in_number = |letter: char| letter.is_ascii_digit() || letter == '.';
+        rest.trim_start_matches(|letter| !is_in_number(letter))
+            .trim_start_matches(is_in_number)
+            .starts_with("ms")
+    };
+    series.events.iter().all(|event| event.after().is_some_and(is_short))
 }
 
 /// A server that a step stops says once that it leaves. The record's format fixes the first word of such a step.

@@ -159,7 +159,7 @@ impl Refusal {
             Self::OldTimeline => "it is on an old WAL timeline",
             Self::PrimaryAlive => "the old primary still answers",
             Self::Behind => "another node has more WAL",
-            Self::Barred => "a tag forbids it to lead",
+            Self::Barred => "a tag forbids a promotion",
             Self::NoWatchdog => "the watchdog does not work",
             Self::Script => "the script pre_promote failed",
             Self::KeyNotRenewed => "it could not renew the leader key",

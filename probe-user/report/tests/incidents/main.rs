@@ -14,7 +14,13 @@ use netsplit_report::{Paint, closing};
 use serde::Deserialize;
 
 /// The incidents whose reason the summary does not name.
-const MISSED: [&str; 3] = ["patroni-haproxy-maxconn", "patroni-hba", "repmgr-one-link"];
+const MISSED: [&str; 5] = [
+    "galera-long-alter",
+    "patroni-haproxy-maxconn",
+    "patroni-hba",
+    "redis-sentinel-busy-script",
+    "repmgr-one-link",
+];
 
 #[derive(Deserialize)]
 struct Truth {

@@ -201,7 +201,12 @@ pub(super) fn back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     // A write that hangs has no event yet.
     let waits_since = waits_since(evidence);
     let went_on = has_failed && waits_since.is_none_or(|since| since + WRITE_PAUSE > bounds.to());
-    let observed = format!("they never stopped (no pause reached {} s)", WRITE_PAUSE.as_secs());
+    let observed = match stopped_client(evidence) {
+        Some(other) => format!(
+            "those of `{APP}` never stopped, but those of `{other}` did; `client = \"*\"` judges them, too"
+        ),
+        None => format!("they never stopped (no pause reached {} s)", WRITE_PAUSE.as_secs()),
+    };
     if window.not_before.is_some() {
         return if went_on { Evaluation { observed, ..found } } else { found };
     }
@@ -215,6 +220,14 @@ pub(super) fn back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
         &app(),
         Evaluation { verdict: ExpectationVerdict::Pass, observed, open_until, ..found },
     )
+}
+
+/// Returns another client than `app` that counts, and whose writes stopped.
+fn stopped_client(evidence: &Evidence<'_>) -> Option<String> {
+    let zero = evidence.zero?;
+    let history = History::of(&evidence.events, zero);
+    let (client, _, wait) = netsplit_record::longest_wait(&history, zero)?;
+    (wait.is_stop() && client.name != APP).then(|| client.name.clone())
 }
 
 /// Returns the end of the last outage, unless that is not over.

@@ -186,6 +186,9 @@ fn writes_that_were_seen_never_to_stop_are_back() {
     let story = Story::healthy().writing(-5.0, 40.0).applied(0.0, "pg1");
     let story_with = |haproxy| story.clone().set_up(|it| it.haproxy = Some(haproxy));
     let never = "they never stopped (no pause reached 2 s)";
+    let other = story.clone().with_clients().others_write("new-connections", "pg1", -5.0, 1.0);
+    let other = other.other_write("new-connections", "pg1", 40.0, 39.0, "failed");
+    assert!(judge(row, &other).observed.contains("but those of `new-connections` did"));
     for haproxy in [false, true] {
         let story = story_with(haproxy);
         table(&story, &[(row, Pass, never), (late, Fail, never)]);

@@ -1,0 +1,1 @@
+psql -c "create table t(i int)"

@@ -1,0 +1,1 @@
+psql -c "set synchronous_commit=local" -c "truncate t"

@@ -4,6 +4,8 @@
 //! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
 pub mod accept;
+#[doc(hidden)]
+pub mod application;
 pub mod clients;
 pub mod clock;
 pub mod cluster;

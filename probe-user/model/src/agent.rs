@@ -219,6 +219,9 @@ pub enum Request {
         /// Whether the host has booted since the step, so that it has no note of the script.
         has_booted: bool,
     },
+    /// Set an application up and start it, wait until its probe succeeds, and start its load. All that ends with the observers.
+    #[doc(hidden)]
+    StartApplication(Box<crate::application::ApplicationOrder>),
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.

@@ -12,6 +12,8 @@ pub mod explain;
 mod plans;
 pub mod wire;
 
+#[doc(hidden)]
+pub use netsplit_core::application;
 pub use netsplit_core::{
     accept, at_once, clients, clock, cluster, cut, events, libpq, lock, policy, proof, secrets, system,
     tables,

@@ -181,7 +181,7 @@ impl DeclaredClient {
     }
 
     /// Returns where the client runs.
-    pub(super) fn place(&self, cluster: &Inventory, roles: &Roles) -> Result<Target, String> {
+    pub(crate) fn place(&self, cluster: &Inventory, roles: &Roles) -> Result<Target, String> {
         let Some(from) = &self.from else { return Ok(cluster.written_from().clone()) };
         if let Some(target) = self.target() {
             return Ok(target);

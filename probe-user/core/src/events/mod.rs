@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 mod address;
+mod application;
 mod client;
 mod cut;
 mod environment;
@@ -31,6 +32,11 @@ mod system;
 
 pub use crate::proof::{EdgeProbe, ProbeMet};
 pub use address::HeldAddresses;
+#[doc(hidden)]
+pub use application::{
+    AppCommand, AppEnded, AppExit, AppLine, AppPeer, AppPlan, AppProbe, AppSocket, AppSockets, SocketEnd,
+    SocketState,
+};
 pub use client::{
     ClientRead, ClientReady, ClientWrite, NamedWrite, NodeRows, Rows, RowsFound, RowsKept, RowsTwice,
     RowsUnread, TableRemoved, WriteOutcome,
@@ -189,6 +195,21 @@ kinds! {
     /// PostgreSQL on `node` is still shutting down. `null` when that is over.
     #[doc(hidden)]
     Stopping(Option<Stopping>),
+    /// An application of the run. There is one such event for each, before it starts.
+    #[doc(hidden)]
+    AppPlan(AppPlan),
+    /// A probe of an application ended.
+    #[doc(hidden)]
+    AppProbe(AppProbe),
+    /// A new line in the output of an application, or of its load.
+    #[doc(hidden)]
+    AppLine(AppLine),
+    /// An application, or its load, has ended by itself.
+    #[doc(hidden)]
+    AppEnded(AppEnded),
+    /// The connections of an application have changed. netsplit looks once a second.
+    #[doc(hidden)]
+    AppSockets(AppSockets),
 }
 
 /// A payload with its place in [`Observation`].

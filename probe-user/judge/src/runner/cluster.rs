@@ -2,6 +2,7 @@
 
 use netsplit_model::{
     agent::{Agent, Refused},
+    application::Application,
     cluster::{Inventory, Protected, Sites},
     cut::BackendChoice,
     events::EventSink,
@@ -30,6 +31,12 @@ pub trait Connect {
     #[doc(hidden)]
     fn sites(&self) -> Sites {
         Sites::new()
+    }
+
+    /// Returns the applications of each run.
+    #[doc(hidden)]
+    fn applications(&self) -> Vec<Application> {
+        Vec::new()
     }
 }
 

@@ -1,0 +1,65 @@
+//! A user's own application, which a run starts, probes and judges beside its own clients.
+
+use std::{path::PathBuf, time::Duration};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    clients::{DeclaredClient, Does, OnTimeout, Session},
+    cluster::{Inventory, Target},
+    policy::Roles,
+};
+
+/// The file of `--app`, after it was read and checked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Application {
+    pub name: String,
+    /// The absolute path of its file. Commands run in that folder.
+    pub file: PathBuf,
+    /// Where its commands run, as `from` of a client. `None` is the place of the client `app`.
+    pub from: Option<String>,
+    pub setup: Option<String>,
+    pub start: Option<String>,
+    pub probe: Option<ProbeBy>,
+    pub load: Option<String>,
+    /// The time limit of one probe.
+    pub timeout: Duration,
+    /// How long a run waits for it: for its start, and when the cluster takes writes again.
+    pub within: Duration,
+}
+
+impl Application {
+    /// Returns where it runs.
+    pub fn place(&self, cluster: &Inventory, roles: &Roles) -> Result<Target, String> {
+        self.as_client().place(cluster, roles)
+    }
+
+    /// Names and places follow the rules of `[[clients]]`.
+    fn as_client(&self) -> DeclaredClient {
+        DeclaredClient {
+            name: self.name.clone(),
+            from: self.from.clone(),
+            connect: None,
+            does: Does::Write,
+            session: Session::Kept,
+            timeout: crate::clients::Patience(Some(self.timeout)),
+            on_timeout: OnTimeout::Close,
+        }
+    }
+}
+
+/// The check of whether an application works.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ProbeBy {
+    /// A `GET` that has to answer with a status of 2xx.
+    Url(String),
+    /// A command that has to exit with 0.
+    Command(String),
+}
+
+/// An application for an agent to start.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApplicationOrder {
+    pub application: Application,
+    pub place: Target,
+}

@@ -1,5 +1,8 @@
 //! A user's own application, which a run starts, probes and judges beside its own clients.
 
+mod file;
+pub(crate) mod script;
+
 use std::{path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
@@ -9,6 +12,9 @@ use crate::{
     cluster::{Inventory, Target},
     policy::Roles,
 };
+
+pub use file::schema;
+pub use script::leaves_in_background;
 
 /// The file of `--app`, after it was read and checked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +37,18 @@ pub struct Application {
 impl Application {
     /// Returns where it runs.
     pub fn place(&self, cluster: &Inventory, roles: &Roles) -> Result<Target, String> {
-        self.as_client().place(cluster, roles)
+        self.as_client().place_as("application", cluster, roles)
+    }
+
+    /// Returns the target that `from` names, if it is one.
+    pub fn target(&self) -> Option<Target> {
+        self.as_client().target()
+    }
+
+    /// Returns why it cannot run on this cluster, whichever node leads.
+    pub fn unmet(&self, cluster: &Inventory) -> Option<String> {
+        let any = Roles::led_by(cluster.nodes.first().map(|node| node.name.as_str()));
+        self.place(cluster, &any).err()
     }
 
     /// Names and places follow the rules of `[[clients]]`.

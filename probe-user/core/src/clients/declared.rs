@@ -182,11 +182,16 @@ impl DeclaredClient {
 
     /// Returns where the client runs.
     pub(crate) fn place(&self, cluster: &Inventory, roles: &Roles) -> Result<Target, String> {
+        self.place_as("client", cluster, roles)
+    }
+
+    /// Does the same. `what` is the word for the client in an error.
+    pub(crate) fn place_as(&self, what: &str, cluster: &Inventory, roles: &Roles) -> Result<Target, String> {
         let Some(from) = &self.from else { return Ok(cluster.written_from().clone()) };
         if let Some(target) = self.target() {
             return Ok(target);
         }
-        let nowhere = |why: String| format!("the client `{}` cannot run on `{from}`: {why}", self.name);
+        let nowhere = |why: String| format!("the {what} `{}` cannot run on `{from}`: {why}", self.name);
         let role = role(from).unwrap_or_else(|| Role::Name(from.clone()));
         let name = roles.nodes(&role, &cluster.names()).first().copied();
         let name = name.ok_or_else(|| nowhere("no node has this role".to_owned()))?;

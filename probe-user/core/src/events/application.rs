@@ -19,6 +19,9 @@ pub struct AppPlan {
     pub probe: Option<String>,
     /// The time limit of one probe, in milliseconds.
     pub timeout_ms: u64,
+    /// The value of `--app` that names it: the path of its file, or its URL.
+    #[serde(default)]
+    pub argument: String,
 }
 
 impl Payload for AppPlan {}

@@ -6,15 +6,14 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use super::Secrets;
-use crate::events::{Event, EventKind};
+use crate::events::{Event, EventKind, Observation};
 
 /// The keys of names and of fixed words. Their values are never masked.
-const NAMES: &str = "address by client cluster cut database directory from holder id kind lab machine name new_leader node \
+const NAMES: &str = "address application by client cluster cut database directory from holder id kind lab machine name new_leader node \
     nodes phase place proxy scenario scope service source state status table transport uid wall";
 
 /// The keys of messages. `before` and `after` have one if an event's payload is only a text.
-const MESSAGES: &str =
-    "after answers before down error lost mend mended outcome output said seen stopped unknown unseen why";
+const MESSAGES: &str = "after answers before down error last_lines lost mend mended outcome output said seen stopped unknown unseen why";
 
 /// The keys of texts in which a scenario looks for words.
 const SEARCHED: &str = "body output text";
@@ -24,7 +23,13 @@ const COVERED: &str = "masked text has: ";
 
 impl Secrets {
     /// Returns the event without secrets. The judge finds the same in it.
-    pub fn in_event(&self, event: Event) -> Event {
+    pub fn in_event(&self, mut event: Event) -> Event {
+        // Unlike the `text` of a log, this one has no words by which a run is judged.
+        if let Observation::AppLine(change) = &mut event.observation {
+            for line in change.before.iter_mut().chain([&mut change.after]) {
+                line.text = self.in_message(&line.text).into_owned();
+            }
+        }
         let kind = event.kind();
         // These have only numbers and fixed words, under the keys of messages.
         if matches!(kind, EventKind::Lsn | EventKind::Reverted) {

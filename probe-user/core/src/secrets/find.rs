@@ -3,13 +3,16 @@
 use percent_encoding::percent_decode_str;
 
 use super::Secrets;
-use crate::{cluster::Inventory, system::System};
+use crate::{application::Application, cluster::Inventory, system::System};
 
 /// The keys of a scenario with a text that it looks for.
 const WANTED: [&str; 4] = ["prints", "contains", "lacks", "body"];
 
 /// The keys of a scenario with a name that events repeat.
 const NAMES: [&str; 3] = ["id", "name", "as"];
+
+/// The keys of a scenario with a script, or with a program and its arguments.
+const COMMANDS: [&str; 4] = ["run", "exec", "undo", "command"];
 
 /// Returns whether the name of a variable suggests that its value is a secret.
 pub fn names_a_secret(name: &str) -> bool {
@@ -51,6 +54,18 @@ impl Secrets {
         system.env.iter().for_each(|(name, value)| self.add_variable(name, value));
     }
 
+    #[doc(hidden)]
+    pub fn add_application(&mut self, application: &Application) {
+        self.add_name(&application.name);
+        for (key, text) in application.commands() {
+            if key == "url" {
+                self.add_arguments([text]);
+            } else {
+                self.add_script(text);
+            }
+        }
+    }
+
     /// Adds a variable's value if its name suggests a secret, and the passwords in it if it is a connection string.
     pub fn add_variable(&mut self, name: &str, value: &str) {
         if names_a_secret(name) {
@@ -63,7 +78,7 @@ impl Secrets {
         self.add_connect(value);
     }
 
-    /// Adds the passwords of a scenario's clients, and notes which of its texts have to stay.
+    /// Adds the passwords of a scenario's clients and commands, and notes which of its texts have to stay.
     pub fn add_scenario(&mut self, text: &str) {
         if let Ok(file) = text.parse() {
             self.add_from_scenario("", &toml::Value::Table(file));
@@ -73,6 +88,10 @@ impl Secrets {
     fn add_from_scenario(&mut self, key: &str, value: &toml::Value) {
         match value {
             toml::Value::Table(table) => table.iter().for_each(|(key, it)| self.add_from_scenario(key, it)),
+            toml::Value::Array(words) if COMMANDS.contains(&key) => {
+                self.add_arguments(words.iter().filter_map(toml::Value::as_str));
+            }
+            toml::Value::String(script) if COMMANDS.contains(&key) => self.add_script(script),
             toml::Value::Array(all) => all.iter().for_each(|it| self.add_from_scenario(key, it)),
             toml::Value::String(text) if key == "connect" => self.add_connect(text),
             toml::Value::String(text) if NAMES.contains(&key) => self.add_name(text),

@@ -3,6 +3,7 @@
 //! A password can also be an ordinary word, such as `postgres`. Masking each such word would damage names, and the words by which a run is
 //! judged. So `text` decides by the look of a secret where it is masked, and `data` decides which fields have free text.
 
+mod command;
 mod data;
 mod find;
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::{borrow::Cow, net::IpAddr, ops::Range};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{MASK, Secrets, names_a_secret};
+use super::{MASK, Secrets, command::labels_a_secret, names_a_secret};
 use crate::events::{CONTAINER_STARTS, UNREAD_LOG, UNSEEN_LEADER};
 use netsplit_text::visible::visible;
 
@@ -100,10 +100,11 @@ impl Secrets {
 }
 
 /// Returns the forms in which a program may repeat a secret: as it is, in a URL, and with the escapes of JSON, TOML and netsplit.
-pub(super) fn forms(secret: &str) -> [String; 4] {
+pub(super) fn forms(secret: &str) -> [String; 5] {
     let quoted = serde_json::Value::from(secret).to_string();
     let escaped = quoted[1..quoted.len() - 1].to_owned();
-    [secret.to_owned(), utf8_percent_encode(secret, IN_URL).to_string(), escaped, visible(secret).into()]
+    let encoded = |set| utf8_percent_encode(secret, set).to_string();
+    [secret.to_owned(), encoded(IN_URL), encoded(NON_ALPHANUMERIC), escaped, visible(secret).into()]
 }
 
 fn is_in_word(c: char) -> bool {
@@ -112,17 +113,34 @@ fn is_in_word(c: char) -> bool {
 
 /// Returns whether the words around a value say that it is a password: `PGPASSWORD=…`, `password: "…"`, `-a …` or `user:…@`.
 fn is_called_password(before: &str, after: &str) -> bool {
-    if before.ends_with(':') && after.starts_with('@') {
+    if before.ends_with(':') && (after.starts_with('@') || ends_with_user(before)) {
         return true;
     }
     let unquoted = before.trim_end_matches([' ', '\t', '\'', '"', '\\', '`']);
+    // In a list of arguments, a comma stands between an option and its value.
+    let unquoted = unquoted
+        .trim_end()
+        .strip_suffix("\",")
+        .or(unquoted.trim_end().strip_suffix("',"))
+        .unwrap_or(unquoted);
     let label =
         unquoted.strip_suffix(['=', ':']).unwrap_or(unquoted).trim_end_matches([' ', '\'', '"', '\\']);
     let name = label.rsplit(|c: char| !is_in_word(c) && !"-_".contains(c)).next().unwrap_or_default();
     let is_password = name.len() < before.len()
         && !before.ends_with(is_in_word)
         && ["password", "passwd", "-pass"].iter().any(|end| name.to_ascii_lowercase().ends_with(end));
-    is_password || OPTIONS.contains(&name) || unquoted.ends_with('=') && names_a_secret(name)
+    let is_labelled = (name.starts_with('-') || unquoted.ends_with(':')) && labels_a_secret(name);
+    let is_token = !before.ends_with(is_in_word)
+        && (is_labelled || ["Bearer", "bearer", "Basic", "Token"].contains(&name) || before.ends_with(":-"));
+    is_password || is_token || OPTIONS.contains(&name) || unquoted.ends_with('=') && names_a_secret(name)
+}
+
+/// Returns whether a text ends with an option for a login and the user's name, as in `curl -u shop:`.
+fn ends_with_user(text: &str) -> bool {
+    let mut options = text.rsplit([' ', '=']).take(2).map(|word| word.trim_matches(['"', '\'', ',']));
+    options.any(|word| {
+        word.starts_with("-u") || word.starts_with('-') && (word.ends_with('u') || word.ends_with("-user"))
+    })
 }
 
 /// Returns the places at which a text was shortened inside a secret: before a `…`, and at the beginning of a long output.

@@ -6,6 +6,7 @@
 //! system. A cause is what a system knows of such a part, or of another figure. It needs its evidence, and is left out if the time of that
 //! evidence is unknown. A kind of system adds its causes by [`Explained`].
 
+mod application;
 pub mod fatal;
 mod groups;
 mod kubernetes;
@@ -22,6 +23,8 @@ mod shutdown;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+#[doc(hidden)]
+pub use application::of_applications;
 pub use losses::{Loss, Lost};
 use netsplit_record::{Accepted, Figures};
 use netsplit_scenario::{Check, Expectation};
@@ -92,6 +95,9 @@ pub enum Subject {
     SplitBrain,
     /// Why one client waited longer than the others.
     Client,
+    /// Why an application was down while the cluster took writes.
+    #[doc(hidden)]
+    Application,
 }
 
 /// An event that shows a cause.

@@ -18,7 +18,7 @@ use netsplit_causes::{LineLimit, LogFilter};
 use netsplit_model::{
     events::{
         Change, Event, EventSink, LeaderUnseen, LogUnread, NOT_READ_BACK, Observation, OfKind, RowsUnread,
-        Trouble, UNREAD_LOG, UNSEEN_LEADER,
+        ServerLine, Trouble, UNREAD_LOG, UNSEEN_LEADER,
     },
     lock,
     secrets::Secrets,
@@ -109,7 +109,16 @@ impl Recorder {
     pub(crate) fn filtering_logs(mut self, searched: Vec<String>) -> Self {
         let (sink, filters) = (self.sink(), Mutex::new(BTreeMap::<Option<String>, LogFilter>::new()));
         let (secrets, limits) = (Arc::clone(&self.secrets), Mutex::new(BTreeMap::<_, LineLimit>::new()));
+        let of_applications = Mutex::new(BTreeMap::<_, LineLimit>::new());
         self.sink = EventSink::to(move |mut event| {
+            if let Observation::AppLine(change) = &mut event.observation {
+                let line = &mut change.after;
+                let mut limits = lock(&of_applications);
+                let limit = limits.entry((line.application.clone(), line.command)).or_default();
+                let printed = ServerLine::new(&line.application, &line.text);
+                let Some(kept) = limit.kept_unfiltered(&printed, event.boot_ns, &secrets) else { return };
+                (line.text, line.left_out) = (kept.text, kept.left_out);
+            }
             if let Observation::ServerLine(change) = &mut event.observation {
                 let log = (event.node.clone(), change.after.server.clone());
                 let mut limits = lock(&limits);

@@ -12,7 +12,7 @@ use crate::{WRITE_PAUSE, patroni::decision, zero};
 use netsplit_model::{
     clients::{APP, Session},
     clock::BootInstant,
-    events::{ClientWrite, Environment, Event, EventKind, Observation, WriteOutcome},
+    events::{AppProbe, ClientWrite, Environment, Event, EventKind, Observation, WriteOutcome},
     system::Word,
 };
 
@@ -73,7 +73,10 @@ impl Digest {
         let (mut last, mut logged) = (BTreeMap::<Series<'_>, (usize, bool)>::new(), HashSet::new());
         for (place, event) in events.iter().enumerate() {
             match own(event).1 {
-                Observation::ClientRead(_) | Observation::ServerLine(_) => {
+                Observation::ClientRead(_)
+                | Observation::ServerLine(_)
+                | Observation::AppLine(_)
+                | Observation::AppSockets(_) => {
                     stays[place] = event.boot_ns + RECENT > now;
                 }
                 _ if event.boot_ns > old => {}
@@ -115,6 +118,7 @@ fn series(event: &Event) -> Option<Series<'_>> {
             (None, &*it.after.client, [(it.after.session == Session::New).into(), 0])
         }
         Observation::Hit(it) => (node, &*it.after.cut, [it.after.rule, it.after.part.unwrap_or_default()]),
+        Observation::AppProbe(it) => (None, &*it.after.application, [0; 2]),
         Observation::Lsn(_) | Observation::Lease(_) => (node, "", [0; 2]),
         _ => return None,
     };
@@ -133,6 +137,11 @@ fn write(event: &Event) -> Option<(&ClientWrite, BootInstant, bool)> {
 
 /// Returns whether the next event of a series shows nothing new. `extra` is what a slow pace adds to the pause between two writes.
 fn repeats(last: &Event, next: &Event, extra: Duration) -> bool {
+    if let (Some(before), Some(probe)) = (last.after::<AppProbe>(), next.after::<AppProbe>()) {
+        return before.error.is_none()
+            && probe.error.is_none()
+            && Duration::from_millis(probe.took_ms) < WRITE_PAUSE;
+    }
     let Some(((before, ..), (write, begin, is_joined))) = write(last).zip(write(next)) else { return true };
     let is_acknowledged = |it: &ClientWrite| it.outcome == WriteOutcome::Acknowledged;
     (is_acknowledged(before), &last.node, before.pooled) == (is_acknowledged(write), &next.node, write.pooled)

@@ -23,6 +23,8 @@ mod spans;
 #[cfg(any(test, feature = "made-up"))]
 pub mod story;
 #[cfg(any(test, feature = "made-up"))]
+mod story_of_applications;
+#[cfg(any(test, feature = "made-up"))]
 mod story_of_clients;
 mod system;
 #[cfg(test)]
@@ -63,7 +65,7 @@ pub use writes::{Outage, WRITE_PAUSE, longest_wait_before, outages, stops, writi
 pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseconds, own_probes, zero};
 #[doc(hidden)]
 pub use {
-    figures::{Intervention, OutageEnd, PlaceResult},
-    history::{ActionDone, Layout, LinksCut, Place},
+    figures::{ApplicationResult, EarlyExit, Intervention, OutageEnd, PlaceResult},
+    history::{ActionDone, ApplicationHistory, Layout, LinksCut, Place, STEADY},
     rules::rules_in_words,
 };

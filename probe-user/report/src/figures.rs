@@ -3,8 +3,14 @@
 use maud::{Markup, html};
 
 use super::{
-    Paint, Tone, directory::link, html::anchor, numbers::OF_FIGURES, page::code, table::plain,
-    text::capitalised, verdict::end_in_the_verdict,
+    Paint, Tone,
+    directory::link,
+    html::anchor,
+    numbers::OF_FIGURES,
+    page::code,
+    table::plain,
+    text::capitalised,
+    verdict::{end_in_the_verdict, has_applications_in_the_verdict},
 };
 use netsplit_judge::{
     causes::Loss,
@@ -96,7 +102,10 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
     let in_the_verdict = end_in_the_verdict(result).map(ToString::to_string);
     let each = all_rows(&result.figures).map(|row| {
         let Figure { value, at_least, rests_on, accepted, .. } = row.figure;
-        let is_said = in_the_verdict.as_ref().is_some_and(|end| rests_on.starts_with(end));
+        let is_of_an_application =
+            *row.figure == result.figures.outage && !result.figures.outage_of_the_cluster().at_least;
+        let is_said = in_the_verdict.as_ref().is_some_and(|end| rests_on.starts_with(end))
+            || is_of_an_application && has_applications_in_the_verdict(result);
         let is_open = *at_least && !is_said
             || value.is_none()
             || row.is_about_latency()
@@ -132,6 +141,9 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
 /// Names the client behind the RTO, and how its outage ended, unless the verdict or the reason of a lower bound says that.
 fn whose_outage(result: &RunResult) -> Option<String> {
     let client = result.figures.outage_of.as_ref()?;
+    if result.figures.applications.iter().any(|application| application.name == *client) {
+        return Some(format!("for the application {client}"));
+    }
     // netsplit does not know whether a system's commands keep a connection.
     let has_commands = result.environment.as_ref().is_some_and(|on| on.kind().profile().is_probed_by_writes);
     let whose = if has_commands && !client.starts_with(ANY_SITE) {

@@ -5,6 +5,7 @@
 //! Each format is a pure function of a [`RunResult`](netsplit_judge::verdict::RunResult). This crate builds on `netsplit-model`
 //! and the judge's crates, and accesses no host.
 
+mod applications;
 mod causes;
 mod clients;
 pub mod compare;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    Tone,
+    Tone, applications,
     figures::{self, ReportFigure},
     grounds,
     text::grouped,
@@ -73,6 +73,7 @@ impl<'r> Summary<'r> {
         also.extend(
             accepted_because(result).map(|because| (Tone::Step, format!("The scenario's reason: {because}"))),
         );
+        also.extend(applications::early_exits(&result.figures));
         let has_begun = result.has_begun();
         Self {
             word,
@@ -88,8 +89,14 @@ impl<'r> Summary<'r> {
 }
 
 fn why(result: &RunResult) -> Vec<Explanation<'_>> {
-    let mut subjects =
-        [Subject::Outage, Subject::LostWrites, Subject::SplitBrain, Subject::Recovery, Subject::Client];
+    let mut subjects = [
+        Subject::Outage,
+        Subject::Application,
+        Subject::LostWrites,
+        Subject::SplitBrain,
+        Subject::Recovery,
+        Subject::Client,
+    ];
     subjects.sort_by_key(|subject| Some(*subject) != result.explained_first);
     let is_long = result.phases.iter().map(length).sum::<f64>() >= SHORTEST_S;
     let explain = |subject| {
@@ -209,6 +216,7 @@ fn of_cause(cause: &Cause) -> Note<'_> {
         Subject::SplitBrain => ("Split brain", cause.because.clone()),
         Subject::Client => ("Longer wait", cause.because.clone()),
         Subject::Recovery => ("Recovery", whole()),
+        Subject::Application => ("Application", whole()),
         _ => ("Also", whole()),
     };
     Note {

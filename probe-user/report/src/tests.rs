@@ -1,5 +1,6 @@
 //! Tests every format with a hand-written run.
 
+mod applications;
 mod clients;
 mod kubernetes;
 mod plain;

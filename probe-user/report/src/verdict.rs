@@ -1,6 +1,6 @@
 //! The words and colours for the verdicts of a run, of its expectations and of its edges.
 
-use crate::{Tone, text::capitalised};
+use crate::{Tone, applications, text::capitalised};
 use netsplit_judge::{
     record::{Accepted, Figures, OutageEnd},
     scenario::{ExpectationVerdict, Judgement},
@@ -25,7 +25,9 @@ pub(super) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
 
 /// Returns the colour for runs that have passed. Lost writes and a split brain are never green.
 pub(super) fn tone_of_pass<'f>(runs: impl IntoIterator<Item = &'f Figures>) -> Tone {
-    if runs.into_iter().all(|figures| harms(figures).is_empty() && !has_unjudged_outages(figures)) {
+    if runs.into_iter().all(|figures| {
+        harms(figures).is_empty() && !has_unjudged_outages(figures) && !applications::need_a_look(figures)
+    }) {
         Tone::Good
     } else {
         Tone::Change
@@ -61,11 +63,19 @@ pub(super) fn end_in_the_verdict(result: &RunResult) -> Option<&OutageEnd> {
 
 /// Returns the verdict's own line.
 pub(super) fn sentence(result: &RunResult) -> String {
-    let verdict = verdict_in_words(result);
-    match end_in_the_verdict(result) {
-        Some(end) => format!("{verdict} {}.", capitalised(&end.to_string())),
-        None => verdict,
+    let mut sentences = vec![verdict_in_words(result)];
+    if let Some(end) = end_in_the_verdict(result) {
+        sentences.push(format!("{}.", capitalised(&end.to_string())));
     }
+    if has_applications_in_the_verdict(result) {
+        sentences.extend(applications::sentences(&result.figures));
+    }
+    sentences.join(" ")
+}
+
+pub(super) fn has_applications_in_the_verdict(result: &RunResult) -> bool {
+    result.figures.cluster_outage.is_some()
+        && !matches!(result.verdict, RunVerdict::Invalid | RunVerdict::Error)
 }
 
 /// Returns the verdict in one sentence. It names a figure that decides, and leaves its value to the tile.
@@ -77,7 +87,13 @@ fn verdict_in_words(result: &RunResult) -> String {
         "The cluster did what was expected"
     };
     let harms = harms(&result.figures);
-    let needed_help = end_with_help(&result.figures).is_some();
+    let needed_help = end_with_help(&result.figures).is_some()
+        || result
+            .figures
+            .applications
+            .iter()
+            .flat_map(|application| &application.end)
+            .any(OutageEnd::needed_help);
     match result.verdict {
         RunVerdict::Pass if !harms.is_empty() => {
             let has_lost = result.figures.uncounted.iter().any(|met| met.lost_writes > 0);

@@ -55,7 +55,7 @@ fn of_entry(entry: &LogEntry) -> Option<String> {
 }
 
 /// Of a line in JSON, only the level, the message and the error count.
-fn of_line(line: &str) -> String {
+pub(super) fn of_line(line: &str) -> String {
     let Ok(Value::Object(fields)) = serde_json::from_str(line) else {
         return without_header(line).trim().to_owned();
     };

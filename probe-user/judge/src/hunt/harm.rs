@@ -70,6 +70,12 @@ impl Harm {
             (HarmKind::NotHealthy, unhealthy)
         } else if figures.split_brain.accepted == Accepted::No {
             (HarmKind::SplitBrain, splitting(&in_order(worst(2)), hunted))
+        } else if let Some(application) = figures.failed_application() {
+            let how = if application.is_down() { "did not come back" } else { "came back too late" };
+            (
+                HarmKind::Outage,
+                format!("The application {} {how}, although the cluster took writes", application.name),
+            )
         } else if figures.outage.accepted == Accepted::No {
             (HarmKind::Outage, blocking(&in_order(worst(0))))
         } else if figures

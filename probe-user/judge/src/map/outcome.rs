@@ -17,7 +17,7 @@ use netsplit_model::{
     cluster::Inventory,
     events::Watched,
 };
-use netsplit_record::{Accepted, Figure, Figures, WRITE_PAUSE};
+use netsplit_record::{Accepted, ApplicationResult, Figure, Figures, OutageEnd, WRITE_PAUSE};
 
 /// More outages than these in one run are harm, however short each is.
 pub(super) const MOST_OUTAGES: u8 = 3;
@@ -80,6 +80,9 @@ impl Outcome {
         let figures = &result.figures;
         let revert = result.steps.iter().find(|step| step.does == Some(StepDoes::Revert));
         let outage_reaches_the_end = match (revert, result.phases.first().zip(result.phases.last())) {
+            _ if let Some(application) = figures.failed_application() => {
+                application.end.as_ref().is_some_and(OutageEnd::needed_help) && !application.is_down()
+            }
             (Some(revert), Some((first, last))) => first.from_s < revert.from_s && revert.from_s <= last.to_s,
             _ => figures.outage.at_least && figures.outage.accepted == Accepted::No,
         };
@@ -241,7 +244,9 @@ fn allows(accept: &Accept, harm: MapHarm, figures: &Figures) -> bool {
             .chain(&figures.two_holders)
             .all(|it| is_within(it, accept.split_brain_s())),
         MapHarm::NoRecovery => is_any(accept.recovery),
-        MapHarm::OutageUntilHealed | MapHarm::LongOutage => is_any(accept.outage),
+        MapHarm::OutageUntilHealed | MapHarm::LongOutage => {
+            is_any(accept.outage) && !figures.applications.iter().any(ApplicationResult::is_down)
+        }
         MapHarm::Stranded => is_any(accept.stranded),
         MapHarm::StaleReads => false,
     }
@@ -269,6 +274,12 @@ fn explain(harm: MapHarm, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
         MapHarm::SplitBrain => about(Subject::SplitBrain),
         MapHarm::NoRecovery => {
             [plain(Some(result.grounds.recovery.said.clone())), about(Subject::Recovery)].concat()
+        }
+        MapHarm::OutageUntilHealed | MapHarm::LongOutage
+            if let Some(application) = figures.failed_application() =>
+        {
+            let causes = result.causes.iter().filter(|cause| cause.about == Subject::Application);
+            [(format!("{application}."), Vec::new())].into_iter().chain(causes.map(in_words)).collect()
         }
         MapHarm::OutageUntilHealed | MapHarm::LongOutage => {
             let longest =

@@ -19,6 +19,7 @@ use crate::{recorder::Recorder, verdict::INTERRUPTED};
 use netsplit_model::policy::{Role, Roles};
 use netsplit_model::{
     agent::{self, ActionOutcome, Agent, PutBack, RefusalReason, Refused, Request, TO_THE_END},
+    application::Application,
     at_once,
     causes::in_a_line,
     clock::{BootInstant, sleep, wait_until},
@@ -72,6 +73,7 @@ pub(super) struct Attempt<'run> {
     pub(super) live: LiveEvents<'run>,
     pub(super) sink: EventSink,
     pub(super) waits: Waits,
+    pub(super) applications: Vec<Application>,
     /// The result of the current step's action.
     acted: Option<Acted>,
     /// The roles when something was first done to the cluster.
@@ -105,6 +107,7 @@ impl<'run> Attempt<'run> {
             live: LiveEvents::new(recorder),
             sink: recorder.sink(),
             waits,
+            applications: cluster.connect.applications(),
             acted: None,
             at_start: None,
             disturbed: Disturbed::default(),
@@ -135,6 +138,7 @@ impl<'run> Attempt<'run> {
         self.start_clients()?;
         self.start_commands(&roles)?;
         self.try_reading_back();
+        self.start_applications(&roles)?;
         let done = self.steps();
         self.abort.end();
         match done {
@@ -158,6 +162,7 @@ impl<'run> Attempt<'run> {
         let first_fault = steps.clone().find(is_fault).or(steps.clone().next()).map(|(index, _)| index);
         for (index, step) in steps {
             if first_fault == Some(index) {
+                self.check_applications()?;
                 self.check_baseline()?;
                 self.abort.begin(self.live.events());
             }
@@ -182,7 +187,8 @@ impl<'run> Attempt<'run> {
         let is_cut = !self.cuts.is_empty();
         self.watch_until_decided(|one| {
             !(matches!(one.check, Check::MemberBack(_)) || is_cut && one.check.follows_the_revert())
-        })
+        })?;
+        self.watch_applications()
     }
 
     /// Watches until the `wanted` expectations are decided. If that takes any time, the record has an extra step for it.
@@ -218,7 +224,8 @@ impl<'run> Attempt<'run> {
             restored = self
                 .check_containers()
                 .and_then(|()| self.watch_until_decided(|_| !is_aborted))
-                .and_then(|()| self.wait_for_recovery());
+                .and_then(|()| self.wait_for_recovery())
+                .and_then(|()| self.wait_for_applications(BootInstant::now(), Duration::MAX));
         }
         self.sink.send(event(Checkpoint::End));
         let last_check = if is_complete && restored.is_ok() { LAST_CHECK } else { HASTY_CHECK };
@@ -331,7 +338,10 @@ impl<'run> Attempt<'run> {
         let windows = checks
             .filter(|check| stays && (name.is_none() || !check.follows_the_revert()))
             .filter_map(Check::watched_for);
-        let watched = windows.filter_map(|(_, span)| self.span(span).ok()).max().unwrap_or_default();
+        let mut watched = windows.filter_map(|(_, span)| self.span(span).ok()).max().unwrap_or_default();
+        if stays {
+            watched += self.longest_wait_for_applications();
+        }
         // A span that is not known yet depends on the length of an earlier cut.
         bounds.map(|bound| self.span(bound).unwrap_or(DEFAULT_LEASE)).sum::<Duration>() + watched + MARGIN
     }
@@ -373,6 +383,12 @@ impl<'run> Attempt<'run> {
         if self.wait_for(&step.condition, within)? {
             if matches!(step.condition, Condition::WritesBack | Condition::Writing | Condition::Healthy) {
                 self.wait(clients::CATCH_UP, clients::have_caught_up)?;
+            }
+            if matches!(step.condition, Condition::WritesBack | Condition::Writing) {
+                self.wait_for_applications(
+                    BootInstant::default(),
+                    (began + within).since(BootInstant::now()),
+                )?;
             }
             return Ok(None);
         }
@@ -494,7 +510,7 @@ impl<'run> Attempt<'run> {
     }
 
     /// Records a mark, and waits until the record has it. Later steps then see every event before it.
-    fn mark(&mut self, mark: StepMark) {
+    pub(super) fn mark(&mut self, mark: StepMark) {
         let mark = event(StepMark { action: self.acted.take(), ..mark });
         self.sink.send(mark.clone());
         // Compare time and content, because the recorder adds a line number.

@@ -12,6 +12,7 @@
 
 mod abort;
 mod actions;
+mod applications;
 mod attempt;
 mod clients;
 mod cluster;

@@ -234,6 +234,7 @@ impl InWords<'_> {
     /// Returns what it measures as a noun, and the words for a value above its limit.
     pub fn subject(&self) -> (&'static str, &'static str) {
         match self.term {
+            RTO if self.is_of_a_lost_application() => ("the outage", "an application stayed down"),
             RTO => ("the outage", "the outage was too long"),
             RPO => ("the lost writes", "acknowledged writes were lost"),
             SPLIT_BRAIN => ("the split brain", "two nodes were writable"),
@@ -247,6 +248,12 @@ impl InWords<'_> {
             STALE => ("the age of reads", "reads were too old"),
             _ => ("the virtual address", "two machines held one address"),
         }
+    }
+
+    /// Only an application that stays down makes an outage unacceptable that is within its limit.
+    fn is_of_a_lost_application(&self) -> bool {
+        let Figure { value, limit, accepted, .. } = self.figure;
+        self.term == RTO && *accepted == Accepted::No && (limit.is_none() || value <= limit)
     }
 
     pub fn is_about_lost_writes(&self) -> bool {
@@ -290,6 +297,8 @@ impl InWords<'_> {
         let limit = self.limit().filter(|_| figure.limit > Some(0.0));
         let limit = format!("{} is acceptable", limit.as_deref().unwrap_or("none"));
         match figure.accepted {
+            _ if self.is_of_a_lost_application() => figure.rests_on.clone(),
+            Accepted::Unknown if self.term == RTO && figure.limit.is_none() => figure.rests_on.clone(),
             Accepted::No => format!("{name}: {value}, and {limit}"),
             _ if figure.value.is_none() => format!("{name}: {value}, since {}", figure.rests_on),
             _ => format!("{name}: {value}, and {limit}; {}", figure.rests_on),

@@ -10,11 +10,12 @@ use super::{
     steps::{StepsAndCuts, answers},
 };
 use crate::system::judged;
-use netsplit_causes::{Account, Run, Subject};
+use netsplit_causes::{Account, Run, Subject, of_applications};
 use netsplit_model::events::Checkpoint;
 use netsplit_model::{accept::Accept, clients::BESIDE, cluster::Timings, events::Event, system::Word};
 use netsplit_record::{
-    Accepted, ClientResult, Figure, Figures, Group, History, Metrics, Transition, View, by_group, setup, zero,
+    Accepted, ClientResult, Figure, Figures, Group, History, Metrics, Outage, Transition, View, by_group,
+    setup, zero,
 };
 use netsplit_scenario::Expectation;
 use netsplit_scenario::{Evidence, ExpectationVerdict, Judgement, Scenario};
@@ -39,16 +40,43 @@ pub(super) struct Findings {
     pub(super) transitions: Vec<Transition>,
     pub(super) account: Account,
     history: Option<History>,
+    /// The outages of netsplit's own clients.
+    stops: Vec<Outage>,
 }
 
 impl Judging<'_> {
     /// Returns the findings of the whole run, and the figures of each group if it has several.
     pub(super) fn all_groups(&self, events: &[Event]) -> (Findings, Vec<GroupResult>) {
         let groups = by_group(events);
-        let mut all = self.one_group(&groups[0], &groups);
+        let (mut all, results) = self.of_the_cluster(&groups, events);
+        self.add_applications(&mut all, events);
+        (all, results)
+    }
+
+    /// An application belongs to no group.
+    fn add_applications(&self, all: &mut Findings, events: &[Event]) {
+        let Some(history) = all.history.as_mut().filter(|history| !history.applications.is_empty()) else {
+            return;
+        };
+        let evidence = Evidence::new(events, self.timings);
+        for place in 0..history.applications.len() {
+            let alone = history.applications[place].alone_in(history);
+            history.applications[place].interventions = interventions::of(self.scenario, &evidence, &alone);
+        }
+        let Some(run) = Run::new(self.scenario, &evidence, history, None, false) else { return };
+        all.figures.add_applications(history, run.zero, self.accept);
+        let causes = of_applications(&run, &all.stops);
+        if !causes.is_empty() && all.figures.failed_application().is_some() {
+            all.account.explained_first.get_or_insert(Subject::Application);
+        }
+        all.account.causes.extend(causes);
+    }
+
+    fn of_the_cluster(&self, groups: &[Group<'_>], events: &[Event]) -> (Findings, Vec<GroupResult>) {
+        let mut all = self.one_group(&groups[0], groups);
         let Some((first, zero)) = groups[0].name.zip(zero(events)) else { return (all, Vec::new()) };
         let others =
-            groups[1..].iter().filter_map(|group| Some((group.name?, self.one_group(group, &groups))));
+            groups[1..].iter().filter_map(|group| Some((group.name?, self.one_group(group, groups))));
         let others: Vec<_> = others.collect();
         let each = || [(first, &all)].into_iter().chain(others.iter().map(|(name, own)| (*name, own)));
         let results = each().map(|(name, own)| GroupResult { name, figures: own.figures.clone() }).collect();
@@ -114,6 +142,7 @@ impl Judging<'_> {
             transitions: Vec::new(),
             account: Account::default(),
             history: None,
+            stops: history.as_ref().map(History::stops_of_the_cluster).unwrap_or_default(),
         };
         let without_data = View::after(evidence.events.iter().copied()).roles.without_data();
         let is_idle = |name: &str| name.strip_prefix(BESIDE).is_some_and(|node| without_data.contains(node));
@@ -187,6 +216,7 @@ impl Findings {
             }
         }
         self.grounds.add(group, other.grounds);
+        self.stops.extend(other.stops);
         self.transitions.extend(other.transitions);
         let (all, mut own) = (&mut self.account, other.account);
         for cause in own.causes.iter_mut().filter(|cause| cause.about == Subject::LostWrites) {

@@ -84,6 +84,17 @@ impl OutageEnd {
         !matches!(self, Self::Cluster | Self::Unknown)
     }
 
+    /// Returns what netsplit had to do before the outage ended, as the words that follow "only after".
+    pub(super) fn help(&self) -> Option<String> {
+        match self {
+            Self::Revert => Some("the cut was reverted".to_owned()),
+            Self::Step { step } => Some(format!("the step `{}`", in_short(step))),
+            Self::Expiry { step } => Some(format!("the fault `{step}` was over")),
+            Self::CleanUp => Some("netsplit's clean-up had ended the fault".to_owned()),
+            Self::Cluster | Self::Nothing | Self::Unknown => None,
+        }
+    }
+
     /// Returns the step whose action, or whose own time, has ended the outage.
     pub fn step(&self) -> Option<&str> {
         match self {
@@ -117,15 +128,11 @@ fn in_short(step: &str) -> String {
 
 impl fmt::Display for OutageEnd {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const ONLY_AFTER: &str = "writes came back only after";
         match self {
+            _ if let Some(help) = self.help() => write!(f, "writes came back only after {help}"),
             Self::Cluster => f.write_str("writes came back by themselves"),
-            Self::Revert => write!(f, "{ONLY_AFTER} the cut was reverted"),
-            Self::Step { step } => write!(f, "{ONLY_AFTER} the step `{}`", in_short(step)),
-            Self::Expiry { step } => write!(f, "{ONLY_AFTER} the fault `{step}` was over"),
-            Self::CleanUp => write!(f, "{ONLY_AFTER} netsplit's clean-up had ended the fault"),
             Self::Nothing => f.write_str("clients still could not write when the run ended"),
-            Self::Unknown => f.write_str("it is unknown what ended the outage"),
+            _ => f.write_str("it is unknown what ended the outage"),
         }
     }
 }

@@ -4,6 +4,7 @@
 //! A figure is a measurement, a lower bound, or unknown, and says what it rests on. It is never 0 merely because nothing was
 //! watched. The figures follow from a [`History`] alone, so they are the same for every system.
 
+mod application;
 mod client;
 mod counts;
 mod ending;
@@ -14,6 +15,7 @@ mod stranded;
 #[cfg(test)]
 mod tests;
 
+pub use application::{ApplicationResult, EarlyExit};
 pub use client::{ClientResult, CutOff, at_most, longest_wait};
 pub use ending::{Intervention, OutageEnd};
 pub use speed::{Speed, Speeds};
@@ -94,6 +96,14 @@ pub struct Figures {
     /// What clients met that the figures do not contain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub uncounted: Vec<Uncounted>,
+    /// The applications of `--app`. Their outages are a part of `outage`, `outages` and `total_outage`. Missing if there are none.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub applications: Vec<ApplicationResult>,
+    /// The RTO without the applications. `outage_end` and the phases are about this one. Missing if no application has a probe.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_outage: Option<Figure>,
 }
 
 /// What a client met that the figures do not contain.
@@ -196,6 +206,8 @@ impl Figures {
         let longest = run.and_then(|(history, zero)| longest_wait(history, zero));
         let (stranded, places) = stranded::stranded(run, accept.stranded.and_then(TimeLimit::seconds));
         Self {
+            applications: Vec::new(),
+            cluster_outage: None,
             stranded,
             places,
             outage_of: longest.filter(|(.., wait)| wait.is_stop()).map(|(client, ..)| client.name.clone()),
@@ -237,7 +249,8 @@ impl Figures {
 
     /// Returns the key of a limit that a run has broken for good, if there is one.
     pub fn broken_limit(history: &History, zero: Zero, accept: &Accept) -> Option<&'static str> {
-        let figures = Self::of(Some((history, zero)), &ClientResult::all(history, zero, accept), accept);
+        let mut figures = Self::of(Some((history, zero)), &ClientResult::all(history, zero, accept), accept);
+        figures.add_applications(history, zero, accept);
         figures.growing().find(|(_, figure)| figure.accepted == Accepted::No).map(|(key, _)| key)
     }
 

@@ -2,10 +2,12 @@
 //!
 //! Only `read` knows the events of a product. The types here, and the code that uses them, are the same for every system.
 
+mod application;
 mod places;
 mod read;
 mod unseen;
 
+pub use application::{ApplicationHistory, STEADY};
 pub use places::{ActionDone, Layout, LinksCut, Place};
 pub(crate) use read::writable_now;
 pub use read::{as_app, blind_spots, unseen};
@@ -56,6 +58,9 @@ pub struct History {
     /// The hosts, and what was done to them.
     #[doc(hidden)]
     pub layout: Layout,
+    /// The applications of `--app`. They are not among the clients.
+    #[doc(hidden)]
+    pub applications: Vec<ApplicationHistory>,
     /// For each group with clients in several sites: these clients as one.
     pub(crate) any_site: Vec<ClientHistory>,
 }

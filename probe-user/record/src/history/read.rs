@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    ClientHistory, History, Layout, Read, RoleHistory, Write,
+    ApplicationHistory, ClientHistory, History, Layout, Read, RoleHistory, Write,
     unseen::{hiding_two_writable, leads_after_the_clients},
 };
 use crate::{
@@ -45,6 +45,7 @@ impl History {
             clean_up: clean_up(ordered),
             fault: fault(ordered),
             layout: Layout::of(ordered),
+            applications: ApplicationHistory::all(ordered, &coverage),
             // If a cut ends with a reset of its host, that is the cluster's own reaction.
             reverts: cut_ends(ordered)
                 .filter(|(_, end)| ![Reverted::RESET, Reverted::POD_GONE].contains(&end.why.as_str()))

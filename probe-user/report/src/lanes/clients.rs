@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{CLIENTS, Lane, Record, Span, gaps};
 use crate::system;
-use netsplit_judge::record::{ClientHistory, History, WRITE_PAUSE, stale_reads};
+use netsplit_judge::record::{ApplicationHistory, ClientHistory, History, WRITE_PAUSE, stale_reads};
 use netsplit_model::{
     clients::{APP, BESIDE, NEW_CONNECTIONS, PATIENT, READER, Session},
     clock::BootInstant,
@@ -14,7 +14,8 @@ use netsplit_model::{
 
 pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
     let history = History::of(record.events, record.zero);
-    let mut lanes = Vec::new();
+    let probed = history.applications.iter().filter(|application| !application.probes.is_empty());
+    let mut lanes: Vec<_> = probed.map(|application| of_application(record, application)).collect();
     let has_lost = |client: &ClientHistory| history.lost_by(client).is_some_and(|lost| !lost.is_empty());
     let is_shown = |client: &&ClientHistory| {
         client.name != APP || system::of(record.system).shows_lost_of_app() && has_lost(client)
@@ -40,6 +41,22 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
         }
     }
     lanes
+}
+
+fn of_application(record: &Record<'_>, application: &ApplicationHistory) -> Lane {
+    let stops = application.stops();
+    let probes = application.probes.iter().map(|probe| {
+        let is_down = stops.iter().any(|stop| stop.begin <= probe.begin && probe.end <= stop.seen_until);
+        let state = if is_down || probe.outcome == WriteOutcome::Failed { State::Bad } else { State::Well };
+        (probe.begin, probe.end, state, probe.line)
+    });
+    let spans = joined(record, &probes.collect::<Vec<_>>(), |run| {
+        if run[0].2 == State::Bad { "probes fail" } else { "works" }.to_owned()
+    });
+    let name = application.name().to_owned();
+    let mut lane = Lane { group: CLIENTS.to_owned(), name: name.clone(), spans, ..Lane::default() };
+    gaps::cut_out(record, &mut lane, &Watched::Client(name));
+    lane
 }
 
 /// Returns what a client is, in a few words.

@@ -142,6 +142,18 @@ fn of_outcome(outcome: &Outcome) -> String {
         MapHarm::SplitBrain if figures.split_brain.value > Some(0.0) => "TWO PRIMARIES".to_owned(),
         MapHarm::SplitBrain => "TWO HOLD THE ADDRESS".to_owned(),
         MapHarm::NoRecovery => "NO RECOVERY".to_owned(),
+        MapHarm::OutageUntilHealed if let Some(application) = figures.failed_application() => {
+            format!("{} is down until healed", application.name)
+        }
+        MapHarm::LongOutage
+            if let Some(application) = figures.failed_application()
+                && !application.is_down() =>
+        {
+            format!("{} is down for {}", application.name, outages(outcome))
+        }
+        MapHarm::LongOutage if let Some(application) = figures.failed_application() => {
+            format!("{} STAYS DOWN", application.name)
+        }
         MapHarm::OutageUntilHealed => "no writes until healed".to_owned(),
         MapHarm::LongOutage => format!("no writes for {}", outages(outcome)),
         MapHarm::Stranded => "a place is stranded".to_owned(),

@@ -1,7 +1,7 @@
 //! The table of the written procedure: its rows, and the text of their cells.
 
 use crate::{
-    Tone, figures,
+    Tone, applications, figures,
     system::manager,
     text::grouped,
     verdict::{NO_LIMIT, end_with_help, has_open_outage, tone_of_pass},
@@ -160,12 +160,19 @@ fn needs_reason(one: &ScenarioRecord) -> bool {
 pub(super) fn reasons(result: &SuiteResult) -> Vec<String> {
     let outages = runs(result).filter_map(|(one, run)| {
         let figures = run.figures.as_ref()?;
-        let said = if has_open_outage(figures) {
-            format!("the outage is only a lower bound: {}. {NO_LIMIT}", figures.outage.rests_on)
+        let cluster = figures.outage_of_the_cluster();
+        let said = if has_open_outage(figures) && cluster.at_least {
+            format!("the outage is only a lower bound: {}. {NO_LIMIT}", cluster.rests_on)
         } else {
             end_with_help(figures)?.to_string()
         };
         Some((said, one.id.as_str()))
+    });
+    let of_applications = runs(result).filter_map(|(one, run)| {
+        let figures = run.figures.as_ref()?;
+        let mut said = applications::sentences(figures);
+        said.extend(applications::early_exits(figures).into_iter().map(|(_, sentence)| sentence));
+        (!said.is_empty()).then(|| format!("{}: {}", one.id, said.join(" ")))
     });
     let outages = grouped(outages).into_iter().map(|(said, mut scenarios)| {
         scenarios.dedup();
@@ -186,7 +193,7 @@ pub(super) fn reasons(result: &SuiteResult) -> Vec<String> {
         Some(format!("In {}, {lost}.", one.id))
     });
     let pods = result.scenarios.iter().filter_map(|one| Some(format!("In {}, {}.", one.id, of_pods(one)?)));
-    outages.chain(reasons).chain(lost).chain(pods).collect()
+    outages.chain(of_applications).chain(reasons).chain(lost).chain(pods).collect()
 }
 
 /// Returns a sentence for each reason for which scenarios were left out, with their ids.

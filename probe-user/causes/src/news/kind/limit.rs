@@ -69,7 +69,18 @@ impl LineLimit {
     /// Returns what the record keeps of the next line. It masks the secrets before it shortens the line, so that no part of one stays.
     pub fn kept(&mut self, line: &ServerLine, at: BootInstant, secrets: &Secrets) -> Option<ServerLine> {
         let text = self.filter.kept(&LogEntry::foreign(&line.text), &[])?.text;
-        let text = in_short(&secrets.in_message(&text), LONGEST);
+        self.kept_unfiltered(&ServerLine::new(&line.server, &text), at, secrets)
+    }
+
+    /// Does the same for the user's own application, whose errors have to stay.
+    #[doc(hidden)]
+    pub fn kept_unfiltered(
+        &mut self,
+        line: &ServerLine,
+        at: BootInstant,
+        secrets: &Secrets,
+    ) -> Option<ServerLine> {
+        let text = in_short(&secrets.in_message(&line.text), LONGEST);
         let kind = kind_of(&text);
         if kind.is_empty() {
             return None;

@@ -1,0 +1,115 @@
+//! Why an application was down while the cluster took writes.
+
+mod connections;
+mod words;
+
+use std::{collections::BTreeMap, ops::Range, time::Duration};
+
+use crate::{Cause, Run, Subject, news::new_output};
+use connections::Stuck;
+use netsplit_model::{
+    clients::APP,
+    clock::BootInstant,
+    events::{AppCommand, AppProbe, Event},
+};
+use netsplit_record::{ApplicationHistory, Outage};
+
+/// An application that comes back within this time after the cluster needs no explanation.
+const PROMPT: Duration = Duration::from_secs(3);
+
+/// What netsplit saw of an application while only that was down.
+struct Finding<'r> {
+    name: &'r str,
+    /// For how long only the application was down. `None` if no client of netsplit shows that.
+    alone_for: Option<Duration>,
+    reason: Reason,
+    /// The error of most probes.
+    error: Option<&'r str>,
+    probes: usize,
+    failed_probes: usize,
+    /// Whether it ran where the client `app` did, so that its way to the cluster was open.
+    is_beside_app: bool,
+}
+
+enum Reason {
+    ProcessEnded,
+    Connections(Stuck),
+    Unseen,
+}
+
+/// Returns a cause for each application that was down for clearly longer than the cluster. `stops` are the outages of all its groups.
+pub fn of_applications(run: &Run<'_>, stops: &[Outage]) -> Vec<Cause> {
+    run.history.applications.iter().filter_map(|application| cause(run, application, stops)).collect()
+}
+
+fn cause(run: &Run<'_>, application: &ApplicationHistory, stops: &[Outage]) -> Option<Cause> {
+    let name = application.name();
+    let own = application.stops().into_iter().filter(|stop| stop.seen_until > run.zero.at);
+    let outage = own.max_by_key(|stop| (stop.end.is_none(), stop.length()))?;
+    let time = longest_without(outage, stops)?;
+    let length = time.end.since(time.start);
+    let has_ended =
+        application.ended.iter().any(|(at, ended)| ended.command == AppCommand::Start && *at < time.end);
+    if length < PROMPT && !has_ended {
+        return None;
+    }
+    let probes: Vec<_> = run
+        .all::<AppProbe>()
+        .filter(|(event, probe)| {
+            probe.application == name && time.start < event.boot_ns && event.boot_ns <= time.end
+        })
+        .collect();
+    let mut events = vec![run.witness(probes.first()?.0, format!("a probe of {name} ended"))];
+    let reason = if has_ended {
+        Reason::ProcessEnded
+    } else if let Some((event, stuck)) = connections::stuck(run, name, time.start + length / 2) {
+        events.push(run.witness(event, format!("the connections of {name} were read")));
+        Reason::Connections(stuck)
+    } else {
+        Reason::Unseen
+    };
+    let app = run.history.client(APP).filter(|app| {
+        let is_hidden = app.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(time.start, time.end));
+        !is_hidden && app.acknowledged().any(|write| (time.start + length / 2..time.end).contains(&write.end))
+    });
+    let finding = Finding {
+        name,
+        alone_for: app.is_some().then_some(length),
+        reason,
+        error: usual_error(&probes),
+        probes: probes.len(),
+        failed_probes: probes.iter().filter(|(_, probe)| probe.error.is_some()).count(),
+        is_beside_app: app
+            .and_then(|app| app.plan.as_ref())
+            .is_some_and(|plan| plan.from == application.plan.from),
+    };
+    let mut cause =
+        Cause::new("application", Subject::Application, finding.what(), finding.because(), events);
+    // The report has the last lines of a process that has ended.
+    if !has_ended {
+        cause.evidence = new_output(run, name, &time, finding.error);
+    }
+    Some(cause.advising(finding.advice()))
+}
+
+/// Returns the longest part of an outage that none of the others covers.
+fn longest_without(outage: Outage, others: &[Outage]) -> Option<Range<BootInstant>> {
+    let mut others = others.to_vec();
+    others.sort_by_key(|other| other.begin);
+    let mut parts = Vec::new();
+    let mut from = outage.begin;
+    for other in others {
+        parts.push(from..other.begin.min(outage.seen_until));
+        from = from.max(other.end.unwrap_or(outage.seen_until));
+    }
+    parts.push(from..outage.seen_until);
+    parts.into_iter().filter(|part| !part.is_empty()).max_by_key(|part| part.end.since(part.start))
+}
+
+fn usual_error<'r>(probes: &[(&Event, &'r AppProbe)]) -> Option<&'r str> {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for error in probes.iter().filter_map(|(_, probe)| probe.error.as_deref()) {
+        *counts.entry(error).or_default() += 1;
+    }
+    counts.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
+}

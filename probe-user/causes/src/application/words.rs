@@ -1,0 +1,116 @@
+//! The sentences about an application that stayed down.
+
+use std::fmt;
+
+use super::{
+    Finding, Reason,
+    connections::{Server, Stuck},
+};
+use crate::Advice;
+use netsplit_model::{clock::in_seconds, events::SocketState};
+
+impl Finding<'_> {
+    pub(super) fn what(&self) -> String {
+        let name = self.name;
+        match self.alone_for {
+            Some(time) => format!(
+                "{name} was down for {} while the cluster took writes.",
+                in_seconds(time.as_secs_f64())
+            ),
+            None => format!("{name} was down, and netsplit did not see whether the cluster took writes."),
+        }
+    }
+
+    pub(super) fn because(&self) -> String {
+        let mut sentences = match &self.reason {
+            Reason::ProcessEnded => return "Its process had ended.".to_owned(),
+            Reason::Connections(stuck) => vec![stuck.to_string()],
+            Reason::Unseen => Vec::new(),
+        };
+        sentences.push(match self.error {
+            // The probe that ends an outage succeeds.
+            Some(error) if self.failed_probes + 1 < self.probes => {
+                format!("{} of {} probes failed, most often with «{error}».", self.failed_probes, self.probes)
+            }
+            Some(error) => format!("Its probe failed with «{error}»."),
+            None => "Its probe had to wait.".to_owned(),
+        });
+        sentences.join(" ")
+    }
+
+    /// Names the side to change: the proxy by its setting, or the application by its name.
+    pub(super) fn advice(&self) -> Option<Advice> {
+        let advice = |setting: &str, effect: &str| {
+            Some(Advice { setting: setting.to_owned(), effect: effect.to_owned(), command: None })
+        };
+        let effect = match &self.reason {
+            Reason::ProcessEnded => "has to catch the error of a lost connection, and to connect again.",
+            Reason::Connections(stuck) if stuck.server.is_wrong() || self.is_beside_app => {
+                match stuck.state {
+                    SocketState::Open if stuck.is_through_proxy => {
+                        return advice(
+                            "on-marked-down shutdown-sessions",
+                            "in HAProxy closes such connections. Or let the application close one after a read-only error, or after a timeout.",
+                        );
+                    }
+                    SocketState::Open if stuck.lack_keepalive => {
+                        "has to close a connection after a read-only error or a timeout, and to look for the primary again. \
+                     These sockets have no keepalive, so the kernel never ends a wait for an answer."
+                    }
+                    SocketState::Open => {
+                        "has to close a connection after a read-only error or a timeout, and to look for the primary again."
+                    }
+                    SocketState::Retransmitting => {
+                        "needs a short TCP_USER_TIMEOUT, or a timeout that closes the connection. Keepalive does not help here."
+                    }
+                    SocketState::Connecting => {
+                        "needs a short connect timeout, after which it tries another host."
+                    }
+                    SocketState::ClosedByPeer => "has to replace the connections that a server has closed.",
+                }
+            }
+            _ if self.alone_for.is_some() => {
+                "or its way to the cluster. A faster failover does not shorten this time."
+            }
+            _ => return None,
+        };
+        advice(self.name, effect)
+    }
+}
+
+impl fmt::Display for Stuck {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { count, of, server, .. } = self;
+        match of {
+            1 => f.write_str("Its only connection")?,
+            _ if count == of => write!(f, "Its {of} connections")?,
+            _ => write!(f, "{count} of its {of} connections")?,
+        }
+        match self.state {
+            SocketState::Open if self.is_through_proxy => {
+                write!(f, " still went through HAProxy to {server}.")
+            }
+            SocketState::Open => write!(f, " still went to {server}."),
+            SocketState::ClosedByPeer => write!(f, " had been closed by {server}."),
+            SocketState::Connecting => write!(f, " tried to reach {server}, which did not answer."),
+            SocketState::Retransmitting => write!(f, " hung on {server}, which did not answer."),
+        }?;
+        match (self.state, self.given_up_at_s) {
+            (SocketState::Connecting | SocketState::Retransmitting, Some(at_s)) => {
+                write!(f, " Without an answer, the kernel waits until +{at_s:.0} s.")
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl fmt::Display for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::OldPrimary(node) => write!(f, "the old primary {node}"),
+            Self::Standby(node) => write!(f, "the standby {node}"),
+            Self::Node(node) => f.write_str(node),
+            Self::Address(address) => address.fmt(f),
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! The lines that were new in the output of an application.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
+
+use super::{
+    MOST, Quote,
+    kind::{ALL_UP_TO, kind_of},
+    lines::of_line,
+    routine::Words,
+    signs,
+};
+use crate::Run;
+use netsplit_model::{
+    clock::BootInstant,
+    events::{AppCommand, AppLine},
+};
+use netsplit_record::first_action;
+
+/// The new lines of one kind.
+struct NewLines {
+    quote: Quote,
+    last: BootInstant,
+}
+
+/// Returns the most telling new lines up to the end of a time, other than what is `said` already. Errors come first, and then the
+/// lines that went on until late in that time.
+pub(crate) fn new_output(
+    run: &Run<'_>,
+    name: &str,
+    time: &Range<BootInstant>,
+    said: Option<&str>,
+) -> Vec<Quote> {
+    let middle = time.start + time.end.since(time.start) / 2;
+    let mut all = new_lines(run, name, time.end);
+    all.retain(|lines| is_an_error(&lines.quote.text) || lines.last >= middle);
+    all.sort_by_key(|lines| {
+        let text = &lines.quote.text;
+        (Reverse((is_an_error(text), lines.last >= middle, signs::refuses(text))), lines.quote.line)
+    });
+    let mut quoted = Vec::from_iter(said.map(|said| Words::of(said, &[])));
+    let mut quotes = Vec::new();
+    for NewLines { quote, .. } in all.into_iter().take(MOST) {
+        let words = Words::of(&quote.text, &[]);
+        if !quoted.iter().any(|other| words.are_like(other)) {
+            quoted.push(words);
+            quotes.push(quote);
+        }
+    }
+    quotes
+}
+
+fn is_an_error(text: &str) -> bool {
+    signs::are_telling(&signs::in_text(text)) || text.contains("Error:") || text.contains("Exception:")
+}
+
+fn new_lines(run: &Run<'_>, name: &str, until: BootInstant) -> Vec<NewLines> {
+    let fault =
+        first_action(run.evidence.events.iter().copied()).map_or(run.zero.at, |at| at.min(run.zero.at));
+    let mut known = BTreeSet::new();
+    let mut new = BTreeMap::new();
+    for (event, line) in run.all::<AppLine>().take_while(|(event, _)| event.boot_ns < until) {
+        // An indented line is a part of a traceback.
+        if line.application != name || line.command != AppCommand::Start || line.text.starts_with([' ', '\t'])
+        {
+            continue;
+        }
+        let text = of_line(&line.text);
+        let kind = kind_of(&text);
+        if event.boot_ns < fault {
+            known.insert(kind);
+        } else if !known.contains(&kind) {
+            let at_s = run.zero.seconds(event.boot_ns);
+            let quote = Quote {
+                text,
+                source: name.to_owned(),
+                nodes: Vec::new(),
+                at_s,
+                times: 0,
+                at_least: false,
+                line: event.line,
+            };
+            let lines = new.entry(kind).or_insert(NewLines { quote, last: event.boot_ns });
+            lines.last = event.boot_ns;
+            lines.quote.times = lines.quote.times.saturating_add(line.left_out).saturating_add(1);
+            lines.quote.at_least = lines.quote.times >= ALL_UP_TO;
+        }
+    }
+    new.into_values().collect()
+}

@@ -1,0 +1,215 @@
+//! Starts the applications of a run, and waits for them.
+
+use std::time::Duration;
+
+use super::{
+    RunNotice,
+    attempt::{Attempt, EarlyEnd, event},
+};
+use netsplit_model::{
+    agent::Request,
+    application::{ApplicationOrder, ProbeBy},
+    clock::BootInstant,
+    events::{AppCommand, AppExit, AppLine, AppPlan, AppProbe, Environment, Event, StepMark},
+    policy::Roles,
+};
+use netsplit_record::{ApplicationHistory, History, STEADY, WRITE_PAUSE, in_order, put_back, zero};
+
+/// How long an application may need to become steady, after its first good probe.
+const WARM_UP: Duration = Duration::from_secs(20);
+
+/// A load with a wrong option ends within this time.
+const FALSE_START: Duration = Duration::from_secs(2);
+
+/// The number of lines of an application that an error has.
+const LAST_LINES: usize = 5;
+
+impl Attempt<'_> {
+    pub(super) fn start_applications(&mut self, roles: &Roles) -> Result<(), EarlyEnd> {
+        for application in self.applications.clone() {
+            self.progress
+                .notice(RunNotice::Waiting(&format!("waiting for the application {}", application.name)));
+            let place = application.place(self.inventory, roles).map_err(EarlyEnd::Failed)?;
+            self.sink.send(event(AppPlan {
+                application: application.name.clone(),
+                argument: application.argument(),
+                from: place.clone(),
+                probe: application.probe.clone().map(|(ProbeBy::Url(text) | ProbeBy::Command(text))| text),
+                timeout_ms: u64::try_from(application.timeout.as_millis()).unwrap_or(u64::MAX),
+            }));
+            let order = ApplicationOrder { application, place };
+            self.agent.call::<()>(Request::StartApplication(Box::new(order)), self.stop)?;
+        }
+        if !self.applications.is_empty() {
+            self.wait(FALSE_START, |_| false)?;
+        }
+        Ok(())
+    }
+
+    /// Fails unless each application works steadily without a fault.
+    pub(super) fn check_applications(&mut self) -> Result<(), EarlyEnd> {
+        if self.applications.is_empty() {
+            return Ok(());
+        }
+        self.wait(WARM_UP, |events| false_start(events).is_some() || unsteady(events).is_none())?;
+        let events = self.live.events();
+        false_start(events).or_else(|| unsteady(events)).map_or(Ok(()), |why| Err(EarlyEnd::Failed(why)))
+    }
+
+    /// Returns the longest that one wait for the applications can take.
+    pub(super) fn longest_wait_for_applications(&self) -> Duration {
+        self.patience().map(|patience| patience + 2 * STEADY).unwrap_or_default()
+    }
+
+    /// Returns how long the applications get when the cluster writes again. An outage that `[accept]` allows is waited for, too.
+    fn patience(&self) -> Option<Duration> {
+        let probed = self.applications.iter().filter(|application| application.probe.is_some());
+        let within = probed.map(|application| application.within).max()?;
+        let environment = self.live.events().iter().find_map(Event::after::<Environment>);
+        let limit = environment.and_then(|on| on.accept.as_ref()?.outage_s());
+        Some(within.max(limit.map(Duration::from_secs_f64).unwrap_or_default()))
+    }
+
+    /// Waits until each application has worked steadily after `from`, or has had its time. The wait takes `at_most`.
+    pub(super) fn wait_for_applications(
+        &mut self,
+        from: BootInstant,
+        at_most: Duration,
+    ) -> Result<(), EarlyEnd> {
+        let Some(patience) = self.patience() else { return Ok(()) };
+        let awaited = |events: &[Event]| awaited(events, from, patience, BootInstant::now());
+        let at_most = at_most.min(self.longest_wait_for_applications());
+        let quiet = at_most.min(STEADY + FALSE_START);
+        if !self.wait(quiet, |events| awaited(events).is_empty())? {
+            let names = awaited(self.live.events()).join(", ");
+            self.progress.notice(RunNotice::Waiting(&format!("waiting for {names} to work again")));
+            self.wait(at_most.saturating_sub(quiet), |events| awaited(events).is_empty())?;
+        }
+        Ok(())
+    }
+
+    /// Waits after the last step, because the clean-up can end an outage that the application would not. The record gets a step for that.
+    pub(super) fn watch_applications(&mut self) -> Result<(), EarlyEnd> {
+        let Some(patience) = self.patience() else { return Ok(()) };
+        let from = put_back(&in_order(self.live.events())).unwrap_or_default();
+        let names = awaited(self.live.events(), from, patience, BootInstant::now());
+        if names.is_empty() {
+            return Ok(());
+        }
+        let index = self.prepared.scenario().steps.len();
+        let what = format!("watch {}", names.join(", "));
+        let mark = StepMark { index, what, phase: "begin".to_owned(), ..StepMark::default() };
+        self.mark(mark.clone());
+        let waited = self.wait_for_applications(from, Duration::MAX);
+        let error = waited.as_ref().err().map(ToString::to_string);
+        self.mark(StepMark { phase: "end".to_owned(), error, ..mark });
+        waited
+    }
+}
+
+fn history(events: &[Event]) -> History {
+    zero(events).map(|zero| History::of(&in_order(events), zero)).unwrap_or_default()
+}
+
+/// Returns the applications that are worth waiting for. Their time counts from the last change of the cluster.
+fn awaited(events: &[Event], from: BootInstant, patience: Duration, now: BootInstant) -> Vec<String> {
+    let history = history(events);
+    let ends: Option<Vec<_>> = history.stops_of_the_cluster().iter().map(|stop| stop.end).collect();
+    // No application can come back before the cluster.
+    let Some(ends) = ends else { return Vec::new() };
+    let began = history.cuts.iter().map(|(begin, _)| *begin).chain(zero(events).map(|zero| zero.at));
+    let last_change = began.chain(ends).chain(put_back(&in_order(events))).max().unwrap_or(now);
+    let deadline = last_change + patience;
+    let is_awaited = |application: &&ApplicationHistory| {
+        let is_down = application.stops().iter().any(|stop| stop.end.is_none() && stop.length() >= STEADY);
+        let has_ended = application.ended.iter().any(|(_, ended)| ended.command == AppCommand::Start);
+        // A probe that hangs has no event yet.
+        let is_fresh = application.probes.last().is_some_and(|last| now.since(last.end) < WRITE_PAUSE);
+        let works_for = if is_fresh { application.has_worked_for(from) } else { Duration::ZERO };
+        // It may be coming back, or may just have begun to fail.
+        let is_undecided = !is_down || !works_for.is_zero();
+        application.plan.probe.is_some()
+            && works_for < STEADY
+            && (is_undecided || now < deadline && !has_ended)
+    };
+    history.applications.iter().filter(is_awaited).map(|application| application.name().to_owned()).collect()
+}
+
+/// Says which command has failed before the first fault.
+fn false_start(events: &[Event]) -> Option<String> {
+    let mut all = history(events).applications.into_iter().flat_map(|application| application.ended);
+    let (_, ended) =
+        all.find(|(_, ended)| ended.command == AppCommand::Start || ended.exit != AppExit::Code(0))?;
+    let key = if ended.command == AppCommand::Start { "start" } else { "load" };
+    Some(format!(
+        "`{key}` of the application {} has ended with {}, so no fault began.{} Correct that command",
+        ended.application,
+        ended.exit,
+        quoted(&ended.last_lines)
+    ))
+}
+
+/// Says which application does not work steadily.
+fn unsteady(events: &[Event]) -> Option<String> {
+    let history = history(events);
+    let mut probed = history.applications.iter().filter(|application| application.plan.probe.is_some());
+    let name = probed.find(|application| application.has_worked_for(BootInstant::default()) < STEADY)?.name();
+    let probes = events.iter().rev().filter_map(Event::after::<AppProbe>);
+    let error = probes.filter(|probe| probe.application == name).find_map(|probe| probe.error.as_deref());
+    let lines = events.iter().filter_map(Event::after::<AppLine>);
+    let own = lines.filter(|line| line.application == name && line.command == AppCommand::Start);
+    let own: Vec<_> = own.map(|line| line.text.clone()).collect();
+    Some(format!(
+        "the probe of {name} did not succeed for {} s in a row on the healthy cluster, so no fault began: {}.{} Mend the application, or \
+         choose a quicker probe",
+        STEADY.as_secs(),
+        error.unwrap_or("a probe takes 2 s or more"),
+        quoted(&own[own.len().saturating_sub(LAST_LINES)..])
+    ))
+}
+
+fn quoted(lines: &[String]) -> String {
+    if lines.is_empty() { String::new() } else { format!(" Its last lines: «{}».", lines.join("» «")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use netsplit_record::story::{Story, boot};
+
+    use super::*;
+
+    #[test]
+    fn a_run_waits_while_the_application_can_still_come_back_in_time() {
+        // Writes are back at 25.2 s, and the cut ends at 40.2 s.
+        let down =
+            |until| Story::failover().application().probing(-8.0, 0.0, None).probing(0.0, until, Some("500"));
+        for (story, now, is_awaited) in [
+            (down(20.0), 20.0, false),
+            (down(30.0), 30.0, true),
+            (down(0.0).probing(0.0, 20.0, None), 30.0, true),
+            (down(38.0), 38.0, false),
+            (down(48.0), 48.0, true),
+            (down(49.0).probing(49.0, 52.0, None), 52.0, true),
+            (down(26.0).probing(26.0, 32.0, None), 32.0, false),
+            (down(30.0).exited(1.0, AppCommand::Start), 30.0, false),
+        ] {
+            let events = story.without(|event| event.boot_ns > boot(now)).events;
+            let names = awaited(&events, boot(0.0), Duration::from_secs(10), boot(now));
+            assert_eq!(names == ["shop"], is_awaited, "{now}");
+        }
+    }
+
+    #[test]
+    fn no_fault_begins_while_an_application_fails_by_itself() {
+        let steady = Story::healthy().application().probing(-8.0, -2.0, None);
+        assert_eq!(unsteady(&steady.events).or(false_start(&steady.events)), None);
+        let flaky = steady
+            .clone()
+            .probing(-2.0, -1.8, Some("500"))
+            .printed(-1.9, "no such table")
+            .probing(-1.5, 0.0, None);
+        assert!(unsteady(&flaky.events).unwrap().contains("500. Its last lines: «no such table»."));
+        let said = false_start(&steady.exited(-1.0, AppCommand::Load).events).unwrap();
+        assert!(said.starts_with("`load`") && said.contains("exit code 2") && said.contains("«aborted»"));
+    }
+}

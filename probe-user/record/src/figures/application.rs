@@ -1,0 +1,172 @@
+//! The outages of applications, and how they count for the figures of a run.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Accepted, Figure, Figures, OutageEnd, Rto, counts, outage};
+use crate::{ApplicationHistory, History, Zero};
+use netsplit_model::{
+    accept::Accept,
+    clock::in_seconds,
+    events::{AppCommand, AppExit, WriteOutcome},
+};
+
+/// An application of the run, and what its probes met.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+pub struct ApplicationResult {
+    /// The application's name.
+    pub name: String,
+    /// Its longest outage in seconds: from a failed probe until probes began to succeed for 5 s in a row. `null` if it has no probe.
+    pub outage: Option<Figure>,
+    /// How that outage ended, or a later one that outlasted the steps. `null` if none reached 2 s.
+    pub end: Option<OutageEnd>,
+    /// The number of its probes from the run's zero on.
+    pub probes: usize,
+    /// How many of them failed.
+    pub failed_probes: usize,
+    /// Its commands that ended before the run did.
+    pub ended: Vec<EarlyExit>,
+}
+
+/// A command of an application that ended before the run did.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+pub struct EarlyExit {
+    /// The command.
+    pub command: AppCommand,
+    /// When it ended, in seconds from the run's zero.
+    pub at_s: f64,
+    /// How it ended.
+    pub exit: AppExit,
+    /// The last lines that it printed.
+    pub last_lines: Vec<String>,
+}
+
+impl ApplicationResult {
+    fn of(application: &ApplicationHistory, run: (&History, Zero), limit: Option<f64>) -> Self {
+        let (_, zero) = run;
+        let probes = || application.probes.iter().filter(|probe| probe.end > zero.at);
+        let ended = application.ended.iter().map(|(at, ended)| EarlyExit {
+            command: ended.command,
+            at_s: zero.seconds(*at),
+            exit: ended.exit,
+            last_lines: ended.last_lines.clone(),
+        });
+        let mut result = Self {
+            name: application.name().to_owned(),
+            outage: None,
+            end: None,
+            probes: probes().count(),
+            failed_probes: probes().filter(|probe| probe.outcome == WriteOutcome::Failed).count(),
+            ended: ended.collect(),
+        };
+        if application.plan.probe.is_none() {
+            return result;
+        }
+        let Rto { mut figure, end } = outage(run, limit);
+        result.end = end;
+        // An application has to come back, whatever the limit is.
+        let is_open = application.stops().iter().any(|stop| stop.end.is_none());
+        let is_unseen = figure.value.is_none() || application.gaps.iter().any(|gap| gap.until.is_none());
+        if result.is_down() && application.was_awaited {
+            figure.accepted = Accepted::No;
+        } else if is_open || is_unseen {
+            figure.accepted = figure.accepted.max(Accepted::Unknown);
+            if !result.is_down() {
+                result.end = Some(OutageEnd::Unknown);
+            }
+        }
+        result.outage = Some(figure.clone());
+        figure.rests_on = result.to_string();
+        Self { outage: Some(figure), ..result }
+    }
+
+    /// Returns whether it had not come back when the run ended.
+    pub fn is_down(&self) -> bool {
+        self.end == Some(OutageEnd::Nothing)
+    }
+
+    /// Returns whether all its probes succeeded, and none had to wait.
+    pub fn is_undisturbed(&self) -> bool {
+        self.outage.as_ref().is_some_and(|outage| !outage.at_least)
+            && self.failed_probes == 0
+            && self.end.is_none()
+    }
+}
+
+/// Says whether and when it worked again. The sentence begins with its name.
+impl fmt::Display for ApplicationResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = &self.name;
+        let Some(outage) = &self.outage else { return write!(f, "{name} has no probe") };
+        let Some(time) = outage.value.map(in_seconds) else { return write!(f, "{name} was not seen") };
+        if self.is_down() {
+            write!(f, "{name} had not come back by the end")
+        } else if let Some(help) = self.end.as_ref().and_then(OutageEnd::help) {
+            write!(f, "{name} was down for {time}, and worked again only after {help}")
+        } else if outage.at_least || outage.accepted == Accepted::Unknown {
+            write!(f, "{name} was down for at least {time}; netsplit did not see all of its outage")
+        } else if self.is_undisturbed() {
+            write!(f, "{name} passed all {} probes", self.probes)
+        } else if self.end.is_none() {
+            write!(
+                f,
+                "{name} failed {} of {} probes, and worked again after {time}",
+                self.failed_probes, self.probes
+            )
+        } else {
+            write!(f, "{name} worked again after {time}")
+        }
+    }
+}
+
+impl Figures {
+    /// Adds the applications to the figures of netsplit's own clients.
+    #[doc(hidden)]
+    pub fn add_applications(&mut self, history: &History, zero: Zero, accept: &Accept) {
+        for application in &history.applications {
+            let run = (&application.alone_in(history), zero);
+            let result = ApplicationResult::of(application, run, accept.outage_s());
+            if let Some(own) = &result.outage {
+                self.cluster_outage.get_or_insert_with(|| self.outage.clone());
+                if own.value > self.outage.value && result.end.is_some() {
+                    self.outage_of = Some(result.name.clone());
+                }
+                self.outage = worse(self.outage.clone(), own.clone());
+                let [number, sum] = counts::outages(Some(run), own, accept);
+                self.outages = self.outages.take().into_iter().chain(number).reduce(worse);
+                self.total_outage = self.total_outage.take().into_iter().chain(sum).reduce(worse);
+            }
+            self.applications.push(result);
+        }
+    }
+
+    /// Returns the RTO of netsplit's own clients.
+    #[doc(hidden)]
+    pub fn outage_of_the_cluster(&self) -> &Figure {
+        self.cluster_outage.as_ref().unwrap_or(&self.outage)
+    }
+
+    /// Returns the worst application whose outage is not acceptable, unless that of the cluster is not either.
+    #[doc(hidden)]
+    pub fn failed_application(&self) -> Option<&ApplicationResult> {
+        if self.outage_of_the_cluster().accepted == Accepted::No {
+            return None;
+        }
+        let has_failed =
+            |one: &&ApplicationResult| one.outage.iter().any(|outage| outage.accepted == Accepted::No);
+        self.applications.iter().filter(has_failed).min_by_key(|one| !one.is_down())
+    }
+}
+
+/// Returns the larger value and the worse judgement. The result is exact only if both figures are.
+fn worse(one: Figure, other: Figure) -> Figure {
+    let is_open = |figure: &Figure| figure.at_least || figure.value.is_none();
+    let value = one.value.into_iter().chain(other.value).reduce(f64::max);
+    let at_least = value.is_some() && (is_open(&one) || is_open(&other));
+    let accepted = one.accepted.max(other.accepted);
+    let rank = |figure: &Figure| (is_open(figure), figure.accepted, figure.value);
+    let deciding = if rank(&other) > rank(&one) { other } else { one };
+    Figure { value, at_least, accepted, ..deciding }
+}

@@ -1,0 +1,157 @@
+//! What the probes of an application met.
+
+use std::time::Duration;
+
+use super::{ClientHistory, History, Write};
+use crate::{Coverage, Intervention, Outage, RESOLUTION, Unseen, WRITE_PAUSE, checkpoint};
+use netsplit_model::{
+    clients::Session,
+    clock::BootInstant,
+    events::{AppEnded, AppPlan, AppProbe, Checkpoint, Event, GapCause, Watched, WriteOutcome},
+};
+
+/// An application works when its probes have succeeded for this long. A pool with one bad connection fails only some requests.
+pub const STEADY: Duration = Duration::from_secs(5);
+
+/// One application of a run.
+#[derive(Clone, Debug)]
+pub struct ApplicationHistory {
+    pub plan: AppPlan,
+    /// Its probes. One that succeeded is acknowledged.
+    pub probes: Vec<Write>,
+    /// The commands that have ended by themselves.
+    pub ended: Vec<(BootInstant, AppEnded)>,
+    /// The actions that can have ended its longest outage. The judge adds them.
+    pub interventions: Vec<Intervention>,
+    pub gaps: Vec<Unseen>,
+    /// Whether the run has waited for it after the clean-up.
+    pub(crate) was_awaited: bool,
+}
+
+impl ApplicationHistory {
+    pub(super) fn all(ordered: &[&Event], coverage: &Coverage) -> Vec<Self> {
+        ordered
+            .iter()
+            .filter_map(|event| event.after())
+            .map(|plan| Self::of(plan, ordered, coverage))
+            .collect()
+    }
+
+    fn of(plan: &AppPlan, ordered: &[&Event], coverage: &Coverage) -> Self {
+        let name = &plan.application;
+        let end = checkpoint(ordered, Checkpoint::End);
+        let mut history = Self {
+            plan: plan.clone(),
+            probes: Vec::new(),
+            ended: Vec::new(),
+            interventions: Vec::new(),
+            gaps: coverage.gaps(&[Watched::Client(name.clone())]).cloned().collect(),
+            was_awaited: end.is_some() && checkpoint(ordered, Checkpoint::PutBack).is_some(),
+        };
+        for event in ordered.iter().take_while(|event| end.is_none_or(|end| event.boot_ns <= end)) {
+            if let Some(probe) = event.after::<AppProbe>().filter(|probe| probe.application == *name) {
+                history.add_probe(event, probe);
+            }
+            if let Some(ended) = event.after::<AppEnded>().filter(|ended| ended.application == *name) {
+                history.ended.push((event.boot_ns, ended.clone()));
+            }
+        }
+        // The last probe can still have been under way.
+        if let (Some(last), Some(end)) = (history.probes.last(), end)
+            && end.since(last.end) > Duration::from_millis(plan.timeout_ms) + RESOLUTION
+        {
+            history.add_silence(last.end, None);
+        }
+        history
+    }
+
+    fn add_probe(&mut self, event: &Event, probe: &AppProbe) {
+        let begin = event.boot_ns - Duration::from_millis(probe.took_ms);
+        if let Some(last) = self.probes.last()
+            && begin.since(last.end) > RESOLUTION
+        {
+            self.add_silence(last.end, Some(begin));
+        }
+        self.probes.push(Write {
+            id: self.probes.len() as u64,
+            session: Session::Kept,
+            begin,
+            end: event.boot_ns,
+            outcome: if probe.error.is_none() { WriteOutcome::Acknowledged } else { WriteOutcome::Failed },
+            node: None,
+            line: event.line,
+        });
+    }
+
+    fn add_silence(&mut self, since: BootInstant, until: Option<BootInstant>) {
+        self.gaps.push(Unseen {
+            of: Watched::Client(self.name().to_owned()),
+            since,
+            until,
+            cause: GapCause::Client,
+            why: format!("netsplit began no probe of {}", self.name()),
+            caught_up: false,
+        });
+    }
+
+    pub fn name(&self) -> &str {
+        &self.plan.application
+    }
+
+    /// Returns for how long its last probes have succeeded without a wait. Those before `from` do not count.
+    pub fn has_worked_for(&self, from: BootInstant) -> Duration {
+        let is_good = |probe: &&Write| {
+            probe.outcome == WriteOutcome::Acknowledged && probe.took() < WRITE_PAUSE && probe.end >= from
+        };
+        let first = self.probes.iter().rev().take_while(is_good).last();
+        first.zip(self.probes.last()).map(|(first, last)| last.end.since(first.begin)).unwrap_or_default()
+    }
+
+    /// Returns its outages of 2 s or more.
+    pub fn stops(&self) -> Vec<Outage> {
+        self.as_client().waits().into_iter().map(|(_, wait)| wait).filter(Outage::is_stop).collect()
+    }
+
+    /// Returns the probes as the writes of a client. Successes that last less than [`STEADY`] end no outage, so they are left out.
+    fn as_client(&self) -> ClientHistory {
+        let mut writes = Vec::new();
+        for same in self.probes.chunk_by(|one, next| one.outcome == next.outcome) {
+            let is_steady = same[same.len() - 1].end.since(same[0].begin) >= STEADY;
+            if is_steady || writes.is_empty() || same[0].outcome == WriteOutcome::Failed {
+                writes.extend_from_slice(same);
+            }
+        }
+        ClientHistory {
+            name: self.name().to_owned(),
+            plan: None,
+            store: None,
+            writes,
+            reads: Vec::new(),
+            found_lost: None,
+            unseen: self.gaps.iter().rfind(|gap| gap.is_long()).map(|gap| gap.why.clone()),
+            gaps: self.gaps.clone(),
+        }
+    }
+
+    /// Returns the run with this application as its only client, so that its outages follow the rules of all others.
+    pub fn alone_in(&self, run: &History) -> History {
+        History {
+            clients: vec![self.as_client()],
+            reverts: run.reverts.clone(),
+            clean_up: run.clean_up,
+            interventions: self.interventions.clone(),
+            ..History::default()
+        }
+    }
+}
+
+impl History {
+    /// Returns the outages of netsplit's own clients that make the RTO, by their beginnings.
+    #[doc(hidden)]
+    pub fn stops_of_the_cluster(&self) -> Vec<Outage> {
+        let waits = self.behind_the_rto().flat_map(ClientHistory::waits).map(|(_, wait)| wait);
+        let mut stops: Vec<_> = waits.filter(Outage::is_stop).collect();
+        stops.sort_by_key(|stop| stop.begin);
+        stops
+    }
+}

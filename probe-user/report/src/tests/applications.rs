@@ -1,0 +1,113 @@
+//! Runs with an application. The cluster takes no writes from 0.2 s to 25.2 s, and the cut ends at 40.2 s.
+
+use crate::{Paint, closing, lanes::lanes};
+use netsplit_judge::{
+    record::story::Story,
+    scenario::Scenario,
+    verdict::{RunResult, RunVerdict},
+};
+use netsplit_model::events::{
+    AppCommand, AppPeer, AppSocket, AppSockets, Checkpoint, EventKind, SocketEnd, SocketState, Source, State,
+};
+
+fn started() -> Story {
+    Story::failover().application().probing(-8.0, 0.3, None)
+}
+
+fn down_until(back: f64) -> Story {
+    started().probing(0.5, back, Some("status 500")).probing(back, 57.0, None)
+}
+
+fn judged(story: Story, limit: &str) -> RunResult {
+    let text = format!(
+        "title = 't'\nexpect = []\nstep = [{{ wait = '1s' }}]\n[accept]\nsplit_brain = 'any'\nlost_writes = 'any'\nbecause = 'b'\noutage = '{limit}'"
+    );
+    let story =
+        story.without(|event| event.kind() == EventKind::Step).streaming(46.0, "pg2", &["pg1", "pg3"]);
+    let story = story.checked(40.4, Checkpoint::PutBack).checked(57.0, Checkpoint::End).over(60.0, 1, None);
+    RunResult::of("r", &Scenario::parse("s.toml", "s", &text).unwrap(), &story.events)
+}
+
+fn assert_says(result: &RunResult, words: &str) {
+    let said = closing(result, Paint::Plain);
+    assert!(said.contains(words), "{words}\n{said}");
+}
+
+#[test]
+fn an_application_counts_for_the_rto_and_has_to_come_back() {
+    use RunVerdict::{NotAcceptable, Pass, Unknown};
+    let mut flapping = started();
+    for second in (1..56).step_by(3).map(f64::from) {
+        flapping = flapping.probing(second, second + 0.1, Some("status 500")).probing(
+            second + 0.5,
+            second + 3.0,
+            None,
+        );
+    }
+    for (story, limit, verdict, words) in [
+        (
+            down_until(32.5),
+            "any",
+            Pass,
+            "The cluster took writes again after 25.0 s. shop worked again after 32.0 s.",
+        ),
+        (down_until(32.5), "30s", NotAcceptable, "the outage was too long"),
+        (down_until(41.0), "any", Pass, "worked again only after the cut was reverted"),
+        (down_until(41.0), "50s", Unknown, "worked again only after the cut was reverted"),
+        (down_until(57.0), "any", NotAcceptable, "shop had not come back by the end"),
+        (flapping, "any", NotAcceptable, "10 of 60 probes failed"),
+        (started().probing(0.5, 20.0, None), "any", Unknown, "did not see all"),
+        (started().probing(0.5, 20.0, Some("status 500")), "any", Unknown, "did not see all"),
+        (started(), "any", Unknown, "shop was not seen"),
+        (down_until(0.5), "any", Pass, "check that its probe needs a write"),
+        (
+            down_until(26.0).exited(3.2, AppCommand::Load),
+            "any",
+            Pass,
+            "load of shop ended early, at +3.0 s, with exit code 2. Its last lines: «aborted»",
+        ),
+    ] {
+        let result = judged(story, limit);
+        assert_says(&result, words);
+        assert_eq!(result.verdict, verdict, "{words}: {:?}", result.reason);
+        assert_eq!(result.figures.lost_writes, judged(Story::failover(), limit).figures.lost_writes);
+    }
+}
+
+#[test]
+fn the_summary_says_what_kept_an_application_down() {
+    let connected = |at, peer, state| {
+        let server = ([10, 88, 0, 20], 5000).into();
+        let sockets = vec![AppSocket { port: 40_000, server, peer, state, gives_up: SocketEnd::After(930) }];
+        down_until(57.0).tell(at, "", Source::Client, AppSockets { application: "shop".to_owned(), sockets })
+    };
+    let pg1 = || AppPeer::Node("pg1".to_owned());
+    let logged = down_until(57.0)
+        .printed(-3.0, "ERROR no cache")
+        .printed(50.0, "ERROR no cache")
+        .printed(51.0, "ERROR pool is empty");
+    for (story, words) in [
+        (connected(-5.0, pg1(), SocketState::Open), "Its only connection still went to the old primary pg1."),
+        (connected(-5.0, AppPeer::Proxy, SocketState::Open), "`on-marked-down shutdown-sessions` in HAProxy"),
+        (
+            connected(30.0, AppPeer::Proxy, SocketState::Open),
+            "took writes. Its probe failed with «status 500».",
+        ),
+        (connected(1.2, pg1(), SocketState::Retransmitting), "the kernel waits until +931 s."),
+        (down_until(57.0).exited(1.0, AppCommand::Start), "Change: `shop` has to catch the error"),
+        (
+            logged,
+            "«status 500».\n                Seen: «ERROR pool is empty» (shop; once at +50.8 s)\n                Change:",
+        ),
+    ] {
+        assert_says(&judged(story, "any"), words);
+    }
+    assert!(judged(down_until(26.0), "any").causes.iter().all(|cause| cause.name != "application"));
+}
+
+#[test]
+fn an_application_has_a_lane() {
+    let lane = lanes(&down_until(32.5).events).rows.into_iter().find(|lane| lane.name == "shop").unwrap();
+    let states: Vec<_> = lane.spans.iter().map(|span| span.state).collect();
+    assert_eq!(states, [State::Well, State::Bad, State::Well]);
+}

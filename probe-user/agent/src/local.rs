@@ -215,10 +215,10 @@ impl Local {
     }
 
     /// Adds something to the observers that run.
-    fn add_to_watch(
+    fn add_to_watch<T>(
         &self,
-        add: impl FnOnce(&mut Watch, &Inventory) -> Result<(), ObserveError>,
-    ) -> Result<(), Refused> {
+        add: impl FnOnce(&mut Watch, &Inventory) -> Result<T, ObserveError>,
+    ) -> Result<T, Refused> {
         let no_watch = || Refused::of(RefusalReason::Request, "the observers must start first".to_owned());
         Ok(add(lock(&self.watch).as_mut().ok_or_else(no_watch)?, self.cluster()?)?)
     }
@@ -355,6 +355,9 @@ impl Local {
             }
             Request::StartClients(order) => {
                 self.add_to_watch(|watch, cluster| watch.start_clients(cluster, &order))?;
+            }
+            Request::StartApplication(order) => {
+                self.add_to_watch(|watch, cluster| watch.start_application(cluster, &order))?.wait(stop)?;
             }
             Request::Repeat(commands) => {
                 self.add_to_watch(|watch, cluster| watch.repeat(cluster, &commands))?;

@@ -6,14 +6,18 @@ use crate::system::observed;
 pub use netsplit_cut::{HitCount, probe};
 use netsplit_model::{
     agent::{RepeatedCommand, Watching},
+    application::{ApplicationOrder, ProbeBy},
     clients::ClientsOrder,
     cluster::Inventory,
     events::EventSink,
 };
 pub use netsplit_observe::ObserveError;
-use netsplit_observe::{Identity, Watcher};
+use netsplit_observe::{
+    Identity, Watcher,
+    application::{Route, Starting},
+};
 pub use netsplit_postgres::LogEntries;
-use netsplit_postgres::{ServerLogs, look_inside};
+use netsplit_postgres::{ServerLogs, look_inside, probe_client};
 
 /// The running observers of a cluster. They end with [`Watch::stop`], or when this is dropped.
 #[derive(Debug)]
@@ -53,6 +57,19 @@ impl Watch {
             self.0.join(&client.plan.name);
         }
         observed(inventory).start_clients(&mut self.0, order)
+    }
+
+    pub(crate) fn start_application(
+        &mut self,
+        inventory: &Inventory,
+        order: &ApplicationOrder,
+    ) -> Result<Starting, ObserveError> {
+        let application = &order.application;
+        let has_commands = matches!(application.probe, Some(ProbeBy::Command(_)))
+            || [&application.setup, &application.start, &application.load].into_iter().any(Option::is_some);
+        // A URL alone works on a host that lacks the route's files.
+        let route = if has_commands { observed(inventory).route()? } else { Route::default() };
+        Starting::begin(&mut self.0, inventory, order, route, probe_client())
     }
 
     pub(crate) fn leave_out(&self, without_data: &[Vec<String>]) {

@@ -496,6 +496,7 @@ impl Agent for Fleet {
             | Request::Seen { .. }
             | Request::EndClients => self.tell_all(&request, stop),
             Request::StartClients(order) => self.start_clients(&order, stop),
+            Request::StartApplication(ref order) => self.members.of(&order.place)?.agent.ask(request, stop),
             Request::EndWatch { .. } => {
                 drop(lock(&self.logs).take());
                 // Kubernetes is watched until the hosts have ended their watches.

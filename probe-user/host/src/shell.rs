@@ -47,6 +47,9 @@ pub const EXIT: &str = "netsplit: exit code ";
 const WITH_ADDRESSES: [&str; 5] =
     ["NETSPLIT_ADDRESS", "NETSPLIT_FIRST", "NETSPLIT_NODES", "NETSPLIT_MEMBERS", "NETSPLIT_CONNECT"];
 
+/// The variables that name one node.
+pub const OF_ONE_NODE: [&str; 4] = ["NETSPLIT_NODE", "NETSPLIT_ADDRESS", "NETSPLIT_INDEX", "NETSPLIT_DIR"];
+
 /// The most output that a command may have, in bytes. That is four million ids.
 const MOST_OUTPUT: u64 = 64 << 20;
 
@@ -107,7 +110,7 @@ impl Shell {
     /// Removes the variables that name one node.
     #[must_use]
     pub fn about_no_node(mut self) -> Self {
-        for name in ["NETSPLIT_NODE", "NETSPLIT_ADDRESS", "NETSPLIT_INDEX", "NETSPLIT_DIR"] {
+        for name in OF_ONE_NODE {
             self.variables.remove(name);
         }
         self
@@ -205,7 +208,7 @@ impl Shell {
         Identity::at(&self.place, self.user.as_deref())
     }
 
-    fn spawn(&self, mut command: Command, keeps_rights: bool) -> Result<Child, NoResult> {
+    pub(crate) fn spawn(&self, mut command: Command, keeps_rights: bool) -> Result<Child, NoResult> {
         let identity = self.identity()?;
         identity.describe(&mut command);
         self.give_variables(command.current_dir(self.folder.as_deref().unwrap_or("/".as_ref())));

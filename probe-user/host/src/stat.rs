@@ -28,6 +28,17 @@ pub fn parent_of(process: impl Display) -> Option<u32> {
     behind_the_name(process)?.split_whitespace().nth(1)?.parse().ok()
 }
 
+/// Returns the children of a process, their children, and so on.
+pub fn descendants_of(ancestor: u32) -> Vec<u32> {
+    let all: Vec<_> = pids().filter_map(|pid| Some((pid, parent_of(pid)?))).collect();
+    let (mut found, mut next) = (vec![ancestor], 0);
+    while let Some(&known) = found.get(next) {
+        found.extend(all.iter().filter(|(_, parent)| *parent == known).map(|(pid, _)| pid));
+        next += 1;
+    }
+    found.split_off(1)
+}
+
 /// Returns when a process began, in ticks since the machine booted, the field 22 of `/proc/PID/stat`. A zombie has ended.
 pub fn begin_of(pid: u32) -> Option<u64> {
     let fields = behind_the_name(pid)?;

@@ -22,6 +22,7 @@
 //! | `address` | the virtual addresses that each machine holds | the kernel | 500 ms | – |
 //! | `commands` | each node's `role` and `ready`, and the commands of a scenario | the node | 200 ms to 1 s | 2 s or more; then unknown |
 //! | `clients` | numbered writes and reads, as applications send them | each client's place | 100 ms to 2 s | each client's own |
+//! | `application` | the probe of a user's application; its sockets | its place | 200 or 250 ms; 1 s | its own |
 //! | `stall` | whether the agent itself runs | each thread of a watch | 100 ms | 500 ms; then a gap of all |
 //!
 //! "Outside" is the place that the inventory names as observer. Cuts do not affect Unix sockets. An event has the time
@@ -39,6 +40,8 @@
 //! cost.
 
 mod address;
+#[doc(hidden)]
+pub mod application;
 mod client;
 mod commands;
 // Shared by path, because a crate does not export its test code.
@@ -56,6 +59,8 @@ mod process;
 mod stall;
 mod subject;
 mod system;
+#[doc(hidden)]
+pub mod tcp;
 mod watch;
 
 pub use client::{Client, ENDED_FIRST, Operations, limit, milliseconds, unless_stopped, work};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
-use crate::{InsideObservers, ObserveError, Watcher};
+use crate::{InsideObservers, ObserveError, Watcher, application::Route};
 use netsplit_model::events::{Configured, NodeRole};
 use netsplit_model::{
     agent::{CheckResult, Survey, Watching},
@@ -54,6 +54,12 @@ pub trait Observed {
 
     /// Starts the clients that join `app`.
     fn start_clients(&self, watcher: &mut Watcher, order: &ClientsOrder) -> Result<(), ObserveError>;
+
+    /// Returns what an application needs to reach the cluster, beside the variables that every system has.
+    #[doc(hidden)]
+    fn route(&self) -> Result<Route, ObserveError> {
+        Ok(Route::default())
+    }
 
     /// Looks for what depends on the cluster, and would meet the writes of the clients on this host. Changes nothing.
     fn dependents(&self, _identity: Identity<'_>) -> Vec<CheckResult> {

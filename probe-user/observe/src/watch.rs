@@ -120,6 +120,11 @@ impl Watcher {
         self.joined.push(client);
     }
 
+    /// Adds an application, which is probed until the watch ends, to the things that a stall hides.
+    pub(crate) fn add_to_stalls(&self, application: &str) {
+        self.stalls.watch([Watched::Client(application.to_owned())]);
+    }
+
     /// Returns the signal that stops the clients of a new thread, and what that thread drops when they have stopped.
     pub fn client_thread(&mut self) -> (StopSignal, mpsc::Sender<()>) {
         let (runs, has_stopped) = mpsc::channel();

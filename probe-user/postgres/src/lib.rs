@@ -23,6 +23,8 @@ mod system;
 #[cfg(test)]
 mod tests_of_moves;
 
+#[doc(hidden)]
+pub use access::probe_client;
 pub use act::PATRONI;
 pub use discover::{discover, discover_chosen, discover_machine};
 pub use examine::judge_log;

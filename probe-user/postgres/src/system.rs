@@ -3,7 +3,7 @@
 use std::{cell::OnceCell, collections::BTreeMap, net::SocketAddr};
 
 use crate::{
-    access::{Access, only_host},
+    access::{Access, only_host, route},
     examine,
     observe::{
         observers::{inside, outside_of},
@@ -25,7 +25,9 @@ use netsplit_model::{
     events::{Configured, NodeRole, Source, Trouble},
     policy::Roles,
 };
-use netsplit_observe::{Examined, Identity, InsideObservers, ObserveError, Observed, Watcher};
+use netsplit_observe::{
+    Examined, Identity, InsideObservers, ObserveError, Observed, Watcher, application::Route,
+};
 
 /// A cluster that netsplit watches, and writes to, by SQL.
 pub struct Postgres<'c> {
@@ -151,6 +153,10 @@ impl Observed for Postgres<'_> {
             watcher.spawn(&place, |end| neighbours.run(stop, || drop(runs), end))?;
         }
         Ok(())
+    }
+
+    fn route(&self) -> Result<Route, ObserveError> {
+        route(self.whole, self.access()).map_err(ObserveError::Client)
     }
 
     fn dependents(&self, identity: Identity<'_>) -> Vec<CheckResult> {

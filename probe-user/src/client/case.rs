@@ -157,7 +157,7 @@ impl Case {
             None if waits => (Outcome::Waiting, Some(seconds(job.within))),
             None => (Outcome::Ended, end.map(since_fault)),
         };
-        let gives_up = |socket: &Socket| socket.gives_up(fault.action, under.lasted.as_secs_f64());
+        let gives_up = |socket: &Socket| socket.gives_up(fault.action.into(), under.lasted.as_secs_f64());
         let mut case = Self {
             moment: fault.moment,
             action: fault.action,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     failover::Work,
-    give_up::Socket,
+    give_up::{self, Socket},
     repeat::Repeat,
     servers::{Server, Wanted},
     turns::Turn,
@@ -118,6 +118,16 @@ pub(crate) enum Action {
     Reset,
     /// The connection is closed, as by a proxy. Only the moment `done` has this.
     Close,
+}
+
+impl From<Action> for give_up::Action {
+    fn from(action: Action) -> Self {
+        match action {
+            Action::Drop | Action::Close => Self::Drop,
+            Action::Reject => Self::Reject,
+            Action::Reset => Self::Reset,
+        }
+    }
 }
 
 impl Action {

@@ -9,7 +9,6 @@ pub(crate) mod baseline;
 mod case;
 pub(crate) mod cases;
 mod failover;
-mod give_up;
 mod input;
 pub(crate) mod inside;
 pub(crate) mod job;
@@ -23,3 +22,5 @@ pub(crate) mod table;
 mod tls;
 mod turns;
 mod untried;
+
+use netsplit_observe::tcp::give_up;

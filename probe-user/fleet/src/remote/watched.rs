@@ -15,6 +15,10 @@ pub(super) fn by(request: &Request, order: &Order) -> Vec<Watched> {
         (Request::StartClients(order), _) => {
             order.clients.iter().map(|client| Watched::Client(client.plan.name.clone())).collect()
         }
+        // An application ends with its agent, and a new agent does not start it again. So its gap has no end.
+        (Request::StartApplication(order), _) if order.application.probe.is_some() => {
+            vec![Watched::Client(order.application.name.clone())]
+        }
         _ => Vec::new(),
     }
 }

@@ -5,6 +5,7 @@ mod channel;
 mod destination;
 mod login;
 mod operator;
+mod route;
 mod service;
 mod socket;
 mod ssl;
@@ -25,6 +26,7 @@ pub(crate) use login::{ConnectError, Connected, Connector, Reconnect, connect, c
 use netsplit_model::libpq::{CertificateMode, ChannelBinding, Host, Parameters, Settings, SslMode};
 use netsplit_tls::Tls;
 pub(super) use operator::Operator;
+pub(crate) use route::route;
 pub(crate) use socket::{Server, as_observer, plain_socket};
 
 /// What a client takes from netsplit's own login, if its connection string does not say it.
@@ -75,9 +77,13 @@ pub(super) fn client(text: &str, own: &Own<'_>) -> Result<(Destination, Option<S
 
 /// Returns the parameters of a connection string and of its service.
 fn read(text: &str) -> Result<Parameters, String> {
+    Parameters::of(&settings_of(text)?).map_err(|mistake| mistake.to_string())
+}
+
+fn settings_of(text: &str) -> Result<Settings, String> {
     let mut settings = Settings::parse(text).map_err(|mistake| mistake.to_string())?;
     service::add_service(&mut settings, Operator::of_this_process())?;
-    Parameters::of(&settings).map_err(|mistake| mistake.to_string())
+    Ok(settings)
 }
 
 /// Returns the settings that are the same for all hosts.

@@ -15,7 +15,7 @@ use tokio_postgres::{Config, config::SslMode};
 
 pub(crate) use connect::{
     CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, Server, as_observer, connect,
-    connector, names_user, only_host, plain_socket,
+    connector, names_user, only_host, plain_socket, route,
 };
 pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 use netsplit_host::{ConfigError, PatroniConfig};
@@ -198,6 +198,11 @@ pub(crate) fn http(tls: Option<&Tls>) -> reqwest::ClientBuilder {
         Some(tls) => builder.use_preconfigured_tls(tls.config()),
         None => builder,
     }
+}
+
+/// Returns the settings of the HTTP client that probes an application. It accepts every certificate.
+pub fn probe_client() -> reqwest::ClientBuilder {
+    http(Some(&Tls::default()))
 }
 
 /// Reads the configuration of a Patroni on this machine, preferably of the one on this host itself. If the first node's container is

@@ -23,6 +23,7 @@ use crate::client::job::Trouble;
 use netsplit_agent::backend::bring_up;
 use netsplit_host::netlink::ask;
 use netsplit_model::causes::in_a_line;
+use netsplit_observe::tcp::sockets::{file_of, setting};
 
 /// A new network starts with Linux's defaults for these. They count for IPv6, too.
 const SETTINGS: [&str; 9] = [
@@ -36,15 +37,6 @@ const SETTINGS: [&str; 9] = [
     "tcp_rto_min_us",
     "tcp_rto_max_ms",
 ];
-
-fn file_of(setting: &str) -> String {
-    format!("/proc/sys/net/ipv4/{setting}")
-}
-
-/// Returns `None` if this kernel has no such setting.
-pub(super) fn setting(name: &str) -> Option<u32> {
-    fs::read_to_string(file_of(name)).ok()?.trim().parse().ok()
-}
 
 const LO: u32 = 1;
 

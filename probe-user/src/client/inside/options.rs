@@ -7,16 +7,7 @@ use std::{
 
 use libc::{c_int, sock_filter, sock_fprog, socklen_t};
 
-/// Reads an option that consists of numbers of 32 bits.
-pub(super) fn numbers<const N: usize>(socket: impl AsFd, level: c_int, name: c_int) -> io::Result<[u32; N]> {
-    let mut value = [0; N];
-    let mut length = socklen_t::try_from(size_of_val(&value)).map_err(io::Error::other)?;
-    // SAFETY: the kernel writes at most `length` bytes to `value`, and any bytes are valid numbers.
-    let result = unsafe {
-        libc::getsockopt(socket.as_fd().as_raw_fd(), level, name, value.as_mut_ptr().cast(), &raw mut length)
-    };
-    if result == 0 { Ok(value) } else { Err(io::Error::last_os_error()) }
-}
+pub(super) use netsplit_observe::tcp::sockets::numbers;
 
 /// Returns how many packets a socket has discarded (`SK_MEMINFO_DROPS`).
 pub(super) fn drops(socket: impl AsFd) -> io::Result<u32> {

@@ -23,7 +23,7 @@ use tokio::{process::Command, task::spawn_local};
 
 use super::output::Tail;
 use crate::client::job::Trouble;
-use netsplit_host::{parent_of, pids};
+use netsplit_host::descendants_of;
 
 pub(super) struct Program {
     pub(super) started: Instant,
@@ -105,13 +105,7 @@ impl Program {
 
 /// Returns the descendants of this process.
 pub(super) fn processes() -> Vec<u32> {
-    let all: Vec<_> = pids().filter_map(|pid| Some((pid, parent_of(pid)?))).collect();
-    let (mut found, mut next) = (vec![process::id()], 0);
-    while let Some(&known) = found.get(next) {
-        found.extend(all.iter().filter(|(_, parent)| *parent == known).map(|(pid, _)| pid));
-        next += 1;
-    }
-    found.split_off(1)
+    descendants_of(process::id())
 }
 
 /// Kills all descendants, and waits until they have ended.

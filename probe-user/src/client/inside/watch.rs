@@ -7,9 +7,9 @@ use tokio::{process::Command, time::sleep};
 use super::{
     cut::Cut,
     network::Network,
-    program::Program,
+    program::{Program, processes},
     relay::{Beginning, Relay, Stage},
-    sockets,
+    sockets::{self, Owners},
     waits::Waits,
 };
 use crate::client::{
@@ -155,7 +155,7 @@ impl Watch<'_> {
             reported_timeout: !had_timeouts && self.program.mentions(&WORDS_FOR_TIMEOUT),
             stuck: waits.waiting().filter(|since| *since <= deadline).count(),
             idle: waits.idle(),
-            waiting: longest.map(|followed| followed.socket.read()),
+            waiting: longest.map(|followed| followed.socket.read(&Owners::among(&processes()))),
             went_on_sending: longest.is_some_and(|followed| followed.went_on_sending),
             packets_hit: cut.as_mut().map_or(Ok(0), Cut::all_packets_hit)?
                 + relay.traffic.borrow().reset.len() as u64,

@@ -4,20 +4,27 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::job::Action;
+/// What happens to a socket's packets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    Drop,
+    /// An ICMP error answers them.
+    Reject,
+    Reset,
+}
 
 /// A socket of the program at one moment.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Socket {
-    pub(super) state: State,
+pub struct Socket {
+    pub state: State,
     /// The time until its timer fires.
-    pub(super) timer: f64,
+    pub timer: f64,
     /// `None` if netsplit may not look into the program.
-    pub(super) details: Option<Details>,
+    pub details: Option<Details>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum State {
+pub enum State {
     Connecting,
     Retransmitting,
     /// It has nothing to send.
@@ -28,34 +35,34 @@ pub(super) enum State {
 
 /// A socket's options and counters, and the settings of the host that apply to it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Details {
-    pub(super) user_timeout: Option<f64>,
-    pub(super) keepalive: Option<Keepalive>,
-    pub(super) syn_retries: u32,
-    pub(super) syn_linear_timeouts: u32,
-    pub(super) retries2: u32,
+pub struct Details {
+    pub user_timeout: Option<f64>,
+    pub keepalive: Option<Keepalive>,
+    pub syn_retries: u32,
+    pub syn_linear_timeouts: u32,
+    pub retries2: u32,
     /// The retransmission timeout with its back-off, and its limits.
-    pub(super) rto: f64,
-    pub(super) rto_min: f64,
-    pub(super) rto_max: f64,
-    pub(super) retransmits: u32,
+    pub rto: f64,
+    pub rto_min: f64,
+    pub rto_max: f64,
+    pub retransmits: u32,
     /// The keepalive probes that got no answer.
-    pub(super) probes: u32,
+    pub probes: u32,
     /// The time since the peer's last packet.
-    pub(super) silence: f64,
+    pub silence: f64,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct Keepalive {
-    pub(super) idle: f64,
-    pub(super) interval: f64,
-    pub(super) count: u32,
+pub struct Keepalive {
+    pub idle: f64,
+    pub interval: f64,
+    pub count: u32,
 }
 
 /// When the kernel gives up.
 #[derive(Clone, Copy, Debug, PartialEq, JsonSchema, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum GivesUp {
+pub enum GivesUp {
     /// The socket has no timer.
     Never,
     /// The program has no socket to the server, or netsplit cannot read it.
@@ -74,7 +81,7 @@ const ROUNDED: f64 = 1.025;
 
 impl Socket {
     /// `now` is the time since the fault began.
-    pub(super) fn gives_up(&self, action: Action, now: f64) -> GivesUp {
+    pub fn gives_up(&self, action: Action, now: f64) -> GivesUp {
         let Some(details) = &self.details else { return GivesUp::Unknown };
         let after_timer = match (self.state, action) {
             (State::Idle, _) => match details.keepalive {

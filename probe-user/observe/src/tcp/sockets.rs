@@ -1,35 +1,48 @@
-//! Reads the command's sockets to the server.
+//! Reads a program's sockets to its servers, in the network namespace of the calling thread.
 
 use std::{
+    collections::HashMap,
     fs, io,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
-    os::fd::OwnedFd,
+    os::fd::{AsFd, AsRawFd, OwnedFd, RawFd},
 };
 
+use libc::{c_int, socklen_t};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
-use super::{network::setting, options::numbers, program};
-use crate::client::give_up::{Details, Keepalive, RTO_MIN, Socket, State};
+use super::give_up::{Details, Keepalive, RTO_MIN, Socket, State};
 
 /// A socket that a process has open, and that is connected or connecting.
 #[derive(Clone, Debug)]
-pub(super) struct Open {
-    pub(super) port: u16,
+pub struct Open {
+    pub port: u16,
+    pub server: SocketAddr,
+    pub is_closed_by_peer: bool,
+    /// How often the kernel has repeated the oldest segment that is not acknowledged.
+    pub retransmits: u32,
     inode: u64,
-    pub(super) state: State,
+    pub state: State,
     /// The number of bytes that the server has not acknowledged.
-    pub(super) unacknowledged: u32,
+    pub unacknowledged: u32,
     timer: f64,
 }
 
 /// Lists this network's sockets to these addresses.
-pub(super) fn to(servers: &[SocketAddr]) -> Vec<Open> {
-    let peers: Vec<_> = servers.iter().flat_map(spellings).collect();
+pub fn to(servers: &[SocketAddr]) -> Vec<Open> {
+    with_closed_to(servers).into_iter().filter(|socket| !socket.is_closed_by_peer).collect()
+}
+
+/// Also lists those that the server has closed.
+pub(crate) fn with_closed_to(servers: &[SocketAddr]) -> Vec<Open> {
+    let mut peers = HashMap::new();
+    for server in servers {
+        peers.extend(spellings(server).into_iter().map(|spelling| (spelling, *server)));
+    }
     table("tcp").lines().filter_map(|line| open_in(line, &peers)).collect()
 }
 
 /// Returns whether a socket of `tcp` or `udp` has this address, or a connection to it has just been closed.
-pub(super) fn is_served(protocol: &str, address: SocketAddr) -> bool {
+pub fn is_served(protocol: &str, address: SocketAddr) -> bool {
     const TIME_WAIT: &str = "06";
     let ips = [address.ip(), Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()];
     let written: Vec<_> =
@@ -42,7 +55,7 @@ pub(super) fn is_served(protocol: &str, address: SocketAddr) -> bool {
 }
 
 fn table(protocol: &str) -> String {
-    let read = |name: &str| fs::read_to_string(format!("/proc/self/net/{name}")).unwrap_or_default();
+    let read = |name: &str| fs::read_to_string(format!("/proc/thread-self/net/{name}")).unwrap_or_default();
     // For each table, the kernel walks the hash table of the whole host. That takes milliseconds.
     if read("sockstat6").contains(&format!("{}6: inuse 0\n", protocol.to_uppercase())) {
         read(protocol)
@@ -64,16 +77,17 @@ fn spellings(address: &SocketAddr) -> Vec<String> {
 }
 
 /// Reads a line of such a table (the kernel's `proc_net_tcp.rst`).
-fn open_in(line: &str, peers: &[String]) -> Option<Open> {
-    let [_, own, peer, state, queues, timer, _, _, _, inode, ..] =
+fn open_in(line: &str, peers: &HashMap<String, SocketAddr>) -> Option<Open> {
+    const CLOSE_WAIT: &str = "08";
+    let [_, own, peer, state, queues, timer, retransmits, _, _, inode, ..] =
         line.split_whitespace().collect::<Vec<_>>()[..]
     else {
         return None;
     };
-    let (timer, ticks) = timer.split_once(':').filter(|_| peers.iter().any(|it| it == peer))?;
+    let server = *peers.get(peer)?;
+    let (timer, ticks) = timer.split_once(':')?;
+    let is_closed_by_peer = state == CLOSE_WAIT;
     let state = match (state, timer) {
-        // The server has closed it.
-        ("08", _) => return None,
         ("02", _) => State::Connecting,
         (_, "01") => State::Retransmitting,
         (_, "00" | "02") => State::Idle,
@@ -81,6 +95,9 @@ fn open_in(line: &str, peers: &[String]) -> Option<Open> {
     };
     Some(Open {
         port: u16::from_str_radix(own.split_once(':')?.1, 16).ok()?,
+        server,
+        is_closed_by_peer,
+        retransmits: u32::from_str_radix(retransmits, 16).ok()?,
         inode: inode.parse().ok().filter(|inode| *inode != 0)?,
         state,
         unacknowledged: u32::from_str_radix(queues.split_once(':')?.0, 16).ok()?,
@@ -89,26 +106,69 @@ fn open_in(line: &str, peers: &[String]) -> Option<Open> {
 }
 
 impl Open {
-    pub(super) fn read(&self) -> Socket {
-        let copy = program::processes().into_iter().find_map(|process| self.copy_from(process));
+    pub fn read(&self, owners: &Owners) -> Socket {
+        let copy = owners.by_inode.get(&self.inode).and_then(Descriptor::copy);
         Socket { state: self.state, timer: self.timer, details: copy.and_then(|it| details(&it).ok()) }
     }
+}
 
-    fn copy_from(&self, process: u32) -> Option<OwnedFd> {
-        let name = format!("socket:[{}]", self.inode);
-        let mut files = fs::read_dir(format!("/proc/{process}/fd")).ok()?.flatten();
-        let file =
-            files.find(|file| fs::read_link(file.path()).is_ok_and(|it| it.as_os_str() == name.as_str()))?;
-        let process = pidfd_open(Pid::from_raw(process.cast_signed())?, PidfdFlags::empty()).ok()?;
-        pidfd_getfd(process, file.file_name().to_str()?.parse().ok()?, PidfdGetfdFlags::empty()).ok()
+/// The sockets that some processes have open.
+#[derive(Default)]
+pub struct Owners {
+    by_inode: HashMap<u64, Descriptor>,
+    /// Whether netsplit could not look into one of the processes.
+    pub(crate) is_incomplete: bool,
+}
+
+struct Descriptor {
+    process: u32,
+    number: RawFd,
+}
+
+impl Owners {
+    pub fn among(processes: &[u32]) -> Self {
+        let mut owners = Self::default();
+        for process in processes {
+            if let Err(error) = owners.add(*process) {
+                owners.is_incomplete |= error.kind() != io::ErrorKind::NotFound;
+            }
+        }
+        owners
+    }
+
+    fn add(&mut self, process: u32) -> io::Result<()> {
+        for file in fs::read_dir(format!("/proc/{process}/fd"))?.flatten() {
+            let target = match fs::read_link(file.path()) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                target => target?,
+            };
+            let inode = target
+                .to_str()
+                .and_then(|name| name.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok());
+            if let (Some(inode), Ok(number)) = (inode, file.file_name().to_string_lossy().parse()) {
+                self.by_inode.insert(inode, Descriptor { process, number });
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn have(&self, socket: &Open) -> bool {
+        self.by_inode.contains_key(&socket.inode)
+    }
+}
+
+impl Descriptor {
+    fn copy(&self) -> Option<OwnedFd> {
+        let process = pidfd_open(Pid::from_raw(self.process.cast_signed())?, PidfdFlags::empty()).ok()?;
+        pidfd_getfd(process, self.number, PidfdGetfdFlags::empty()).ok()
     }
 }
 
 /// For an option that the program has not set, the kernel returns the host's setting.
 fn details(socket: &OwnedFd) -> io::Result<Details> {
     /// From Linux 6.15 on.
-    const TCP_RTO_MAX_MS: libc::c_int = 44;
-    const TCP_RTO_MIN_US: libc::c_int = 45;
+    const TCP_RTO_MAX_MS: c_int = 44;
+    const TCP_RTO_MIN_US: c_int = 45;
     let option = |name| numbers(socket, libc::IPPROTO_TCP, name).map(|[value]| value);
     let seconds = |milliseconds: u32| f64::from(milliseconds) / 1e3;
     // The beginning of `struct tcp_info`.
@@ -134,4 +194,25 @@ fn details(socket: &OwnedFd) -> io::Result<Details> {
         probes,
         silence: seconds(last_data.min(last_ack)),
     })
+}
+
+/// Reads an option that consists of numbers of 32 bits.
+pub fn numbers<const N: usize>(socket: impl AsFd, level: c_int, name: c_int) -> io::Result<[u32; N]> {
+    let mut value = [0; N];
+    let mut length = socklen_t::try_from(size_of_val(&value)).map_err(io::Error::other)?;
+    // SAFETY: the kernel writes at most `length` bytes to `value`, and any bytes are valid numbers.
+    let result = unsafe {
+        libc::getsockopt(socket.as_fd().as_raw_fd(), level, name, value.as_mut_ptr().cast(), &raw mut length)
+    };
+    if result == 0 { Ok(value) } else { Err(io::Error::last_os_error()) }
+}
+
+/// Returns the file of a setting of this network.
+pub fn file_of(setting: &str) -> String {
+    format!("/proc/sys/net/ipv4/{setting}")
+}
+
+/// Returns `None` if this kernel has no such setting.
+pub fn setting(name: &str) -> Option<u32> {
+    fs::read_to_string(file_of(name)).ok()?.trim().parse().ok()
 }

@@ -1,0 +1,132 @@
+//! Asks an application once whether it works.
+
+use std::{
+    io,
+    time::{Duration, Instant},
+};
+
+use reqwest::{Client, ClientBuilder, Response, header::LOCATION, redirect::Policy};
+
+use super::{
+    command::{Running, SUCCESS},
+    output::shortened,
+};
+use crate::timeout;
+use netsplit_host::{JobEnd, JobShell};
+use netsplit_model::{application::ProbeBy, causes::chain};
+
+/// The longest quotation in an error, in characters.
+const LONGEST_QUOTE: usize = 200;
+
+/// How many bytes of a body are read. A server complains in its log about a client that leaves early.
+const MOST_BODY: usize = 1 << 20;
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Works,
+    /// It has answered with an error.
+    Fails(String),
+    NoAnswer(String),
+    /// netsplit could not ask.
+    OwnTrouble(String),
+}
+
+pub(super) struct Probe {
+    pub(super) by: ProbeBy,
+    limit: Duration,
+    shell: JobShell,
+    client: Client,
+}
+
+impl Probe {
+    pub(super) fn new(
+        by: ProbeBy,
+        limit: Duration,
+        shell: JobShell,
+        http: ClientBuilder,
+    ) -> reqwest::Result<Self> {
+        let http = http.no_proxy().redirect(Policy::none()).pool_max_idle_per_host(0).user_agent("netsplit");
+        Ok(Self { by, limit, shell, client: http.build()? })
+    }
+
+    pub(super) fn period(&self) -> Duration {
+        match self.by {
+            ProbeBy::Url(_) => Duration::from_millis(200),
+            ProbeBy::Command(_) => Duration::from_millis(250),
+        }
+    }
+
+    pub(super) async fn ask(&self) -> Outcome {
+        match &self.by {
+            ProbeBy::Url(url) => self.get(url).await,
+            ProbeBy::Command(text) => self.run(text).await,
+        }
+    }
+
+    fn late(&self) -> Outcome {
+        Outcome::NoAnswer(format!("no answer within {} s", self.limit.as_secs_f64()))
+    }
+
+    async fn get(&self, url: &str) -> Outcome {
+        let began = Instant::now();
+        let mut response = match timeout(self.limit, self.client.get(url).send()).await {
+            Ok(Ok(response)) => response,
+            Ok(Err(error)) => return without_response(&error.without_url()),
+            Err(_) => return self.late(),
+        };
+        let body = body_within(self.limit.saturating_sub(began.elapsed()), &mut response).await;
+        let status = response.status();
+        if status.is_success() {
+            return Outcome::Works;
+        }
+        let words = match response.headers().get(LOCATION) {
+            Some(target) if status.is_redirection() => {
+                format!("a redirect to {}", String::from_utf8_lossy(target.as_bytes()))
+            }
+            _ if body.trim().is_empty() => status.canonical_reason().unwrap_or("no body").to_owned(),
+            _ => body.split_whitespace().take(LONGEST_QUOTE).collect::<Vec<_>>().join(" "),
+        };
+        Outcome::Fails(format!("status {}: {}", status.as_u16(), shortened(&words, LONGEST_QUOTE)))
+    }
+
+    async fn run(&self, text: &str) -> Outcome {
+        let command = match Running::start(&self.shell, text, None).await {
+            Ok(command) => command,
+            Err(why) => return Outcome::OwnTrouble(format!("the command {why}")),
+        };
+        let outcome = match timeout(self.limit, command.shell_ended()).await {
+            Ok(SUCCESS) => Outcome::Works,
+            Ok(JobEnd::Exit(exit)) => Outcome::Fails(match command.output.last_lines().await.last() {
+                Some(line) => format!("{} ({exit})", shortened(line.trim(), LONGEST_QUOTE)),
+                None => exit.to_string(),
+            }),
+            Ok(JobEnd::Unseen) => Outcome::OwnTrouble("netsplit's shell ended before the command".to_owned()),
+            Err(_) => self.late(),
+        };
+        command.kill();
+        outcome
+    }
+}
+
+/// Returns as much of a body as arrives in time.
+async fn body_within(limit: Duration, response: &mut Response) -> String {
+    let mut body = Vec::new();
+    let read = async {
+        while body.len() < MOST_BODY
+            && let Ok(Some(chunk)) = response.chunk().await
+        {
+            body.extend_from_slice(&chunk);
+        }
+    };
+    let _ = timeout(limit, read).await;
+    String::from_utf8_lossy(&body).into_owned()
+}
+
+fn without_response(error: &reqwest::Error) -> Outcome {
+    let cause = chain(error).last().map(ToString::to_string).unwrap_or_default();
+    let words = shortened(cause.split(" (os error").next().unwrap_or_default(), LONGEST_QUOTE);
+    match chain(error).find_map(|cause| cause.downcast_ref::<io::Error>()?.raw_os_error()) {
+        Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM) => Outcome::OwnTrouble(words),
+        _ => Outcome::NoAnswer(words),
+    }
+}

@@ -1,0 +1,272 @@
+use std::{
+    fs,
+    io::{BufRead, BufReader, Write},
+    net::{SocketAddr, TcpListener, TcpStream},
+    sync::mpsc,
+    thread,
+    time::{Duration, Instant},
+};
+
+use tempfile::TempDir;
+
+use super::{Route, Starting, output::MOST_LINES};
+use crate::{Watcher, fakes};
+use netsplit_host::begin_of;
+use netsplit_model::{
+    agent::{RefusalReason, Refused, StopCheck, TO_THE_END},
+    application::{Application, ApplicationOrder, ProbeBy},
+    cluster::{Inventory, Target},
+    events::{
+        AppCommand, AppEnded, AppExit, AppLine, AppPeer, AppProbe, AppSockets, Event, EventSink, Gap,
+        GapCause, OfKind, SocketEnd, SocketState, Watched,
+    },
+};
+
+const LONG: Duration = Duration::from_secs(30);
+
+/// Leaves an orphan in a session of its own, which ignores SIGTERM, and writes its id to the file `daemon`.
+const DAEMON: &str = r#"(setsid sh -c 'trap "" TERM; echo $$ >new; mv new daemon; exec sleep 99' &)"#;
+
+struct Shop {
+    application: Application,
+    cluster: Inventory,
+    events: mpsc::Receiver<Event>,
+    sink: EventSink,
+    folder: TempDir,
+}
+
+impl Shop {
+    fn with(keys: &[(&str, &str)]) -> Self {
+        let value =
+            |wanted| keys.iter().find(|(key, _)| *key == wanted).map(|(_, value)| (*value).to_owned());
+        let folder = tempfile::tempdir().unwrap();
+        // Under sudo, the commands run as another user than the test.
+        rustix::fs::chmod(folder.path(), 0o777.into()).unwrap();
+        let application = Application {
+            name: "shop".to_owned(),
+            file: folder.path().join("shop.toml"),
+            from: None,
+            setup: value("setup"),
+            start: value("start"),
+            probe: value("url").map(ProbeBy::Url).or(value("probe").map(ProbeBy::Command)),
+            load: value("load"),
+            timeout: Duration::from_secs(2),
+            within: LONG,
+        };
+        let (sender, events) = mpsc::channel();
+        Self { application, cluster: fakes::system(""), events, sink: EventSink::new(sender), folder }
+    }
+
+    fn order(&self) -> ApplicationOrder {
+        ApplicationOrder { application: self.application.clone(), place: Target::Local }
+    }
+
+    fn start(&self, stop: &StopCheck<'_>) -> Result<Watcher, Refused> {
+        let mut watcher = Watcher::new(&self.cluster, self.sink.clone());
+        let http = reqwest::Client::builder();
+        Starting::begin(&mut watcher, &self.cluster, &self.order(), Route::default(), http)?.wait(stop)?;
+        Ok(watcher)
+    }
+
+    fn next<T: OfKind>(&self, is_wanted: impl Fn(&T) -> bool) -> T {
+        let began = Instant::now();
+        loop {
+            let event = self.events.recv_timeout(LONG.saturating_sub(began.elapsed())).unwrap();
+            if let Some(found) = event.after::<T>().filter(|found| is_wanted(found)) {
+                return found.clone();
+            }
+        }
+    }
+
+    fn next_error(&self) -> String {
+        self.next(|probe: &AppProbe| probe.error.is_some()).error.unwrap()
+    }
+
+    /// Waits for a file in the application's folder.
+    fn read(&self, name: &str) -> String {
+        let (file, began) = (self.folder.path().join(name), Instant::now());
+        while !file.exists() && began.elapsed() < LONG {
+            thread::sleep(Duration::from_millis(10));
+        }
+        fs::read_to_string(file).unwrap()
+    }
+
+    fn has_daemon(&self) -> bool {
+        begin_of(self.read("daemon").trim().parse().unwrap()).is_some()
+    }
+}
+
+/// Answers one request on each connection, and closes none. Its thread returns the requests.
+fn serve(answers: &'static [&str]) -> (SocketAddr, thread::JoinHandle<Vec<(String, TcpStream)>>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let answer = move |answer: &&str| {
+        let (mut stream, _) = listener.accept().unwrap();
+        let request =
+            BufReader::new(&stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+        write!(stream, "HTTP/1.1 {answer}").unwrap();
+        (request, stream)
+    };
+    (address, thread::spawn(move || answers.iter().map(answer).collect()))
+}
+
+const WORKS: &str = "204 No Content\r\n\r\n";
+
+#[test]
+fn commands_start_in_order_and_the_load_ends_first() {
+    let until_term = |name| {
+        format!(
+            "trap 'echo {name} ends | tee -a log; exit' TERM; echo {name} >>log; : >{name}; while :; do sleep 1 & wait; done"
+        )
+    };
+    let shop = Shop::with(&[
+        ("setup", "sleep 0.1; echo $NETSPLIT_CLIENT $NETSPLIT_NODES $NETSPLIT_NODE $PYTHONUNBUFFERED >>log"),
+        ("start", &format!("sleep 0.3; {}", until_term("start"))),
+        ("probe", "test -e start"),
+        ("load", &until_term("load")),
+    ]);
+    let watcher = shop.start(TO_THE_END).unwrap();
+    assert_eq!(shop.next::<AppProbe>(|_| true).error, None);
+    shop.read("load");
+    drop(watcher);
+    assert_eq!(shop.read("log"), "shop 127.0.0.1 127.0.0.2 1\nstart\nload\nload ends\nstart ends\n");
+    assert!(
+        shop.events
+            .try_iter()
+            .all(|event| event.after::<AppEnded>().is_none() && event.after::<AppLine>().is_none())
+    );
+}
+
+#[test]
+fn a_mistake_is_refused_with_the_output_and_a_fix() {
+    let url = format!("http://{}/", serve(&[WORKS]).0);
+    let cases: [(&[_], &str); 6] = [
+        (
+            &[("setup", "echo no table >/dev/stderr; exit 3")],
+            "`setup` ended with exit code 3\nits last lines:\n  no table\nfix: ",
+        ),
+        (&[("start", "kill 0"), ("probe", "false")], "`start` ended with signal 15"),
+        (&[("start", "true"), ("probe", "false")], "in the foreground"),
+        (
+            &[("start", "echo up; sleep 99"), ("probe", "echo no; false")],
+            "probe: no (exit code 1)\nits last lines:\n  up\n",
+        ),
+        (&[("probe", "false")], "start the application first"),
+        (&[("start", "sleep 99"), ("url", &url)], "another program already answers"),
+    ];
+    netsplit_model::at_once(cases, |(keys, words)| {
+        let mut shop = Shop::with(keys);
+        shop.application.within = Duration::from_secs(4);
+        let said = shop.start(TO_THE_END).unwrap_err().said;
+        assert!(said.contains(words), "{said}");
+    });
+}
+
+#[test]
+fn an_interrupted_setup_leaves_nothing() {
+    let shop = Shop::with(&[("setup", &format!("{DAEMON}; sleep 99"))]);
+    let file = shop.folder.path().join("daemon");
+    assert_eq!(shop.start(&|| file.exists()).unwrap_err().reason, RefusalReason::Interrupted);
+    assert!(!shop.has_daemon());
+}
+
+#[test]
+fn a_daemon_ends_when_the_pipe_of_the_agent_closes() {
+    let shop = Shop::with(&[]);
+    let job = Route::default().shell(&shop.cluster, &shop.order()).start(DAEMON).unwrap();
+    assert!(shop.has_daemon());
+    drop(job);
+    assert!(!shop.has_daemon());
+}
+
+#[test]
+fn a_load_ends_with_its_last_lines_and_a_daemon_goes_on() {
+    let load = r"sleep 0.3; seq 400; printf '\033[1;31mred\033[0m\r\n\nlong %09000d\nlast' 1 >&2; exit 2";
+    let shop = Shop::with(&[("start", DAEMON), ("probe", "test -e daemon"), ("load", load)]);
+    let _watcher = shop.start(TO_THE_END).unwrap();
+    assert_eq!(shop.next::<AppLine>(|_| true).text, "1");
+    let ended = shop.next::<AppEnded>(|_| true);
+    assert_eq!((ended.command, ended.exit), (AppCommand::Load, AppExit::Code(2)));
+    assert_eq!(ended.last_lines, ["399", "400", "red", "long…", "last"]);
+}
+
+#[test]
+fn a_flood_of_lines_is_limited() {
+    let shop = Shop::with(&[("load", "seq 50000; : >over")]);
+    let _watcher = shop.start(TO_THE_END).unwrap();
+    shop.read("over");
+    assert!((MOST_LINES..30 * MOST_LINES).contains(&shop.events.try_iter().count()));
+}
+
+#[test]
+fn a_url_fails_in_one_line() {
+    let (address, server) = serve(&[
+        WORKS,
+        "500 Oops\r\ncontent-length: 11\r\n\r\nread\n only\n",
+        "302 Found\r\nlocation: /login\r\ncontent-length: 0\r\n\r\n",
+        "",
+    ]);
+    let shop = Shop::with(&[("url", &format!("http://me:p%40ss@{address}/health"))]);
+    let _watcher = shop.start(TO_THE_END).unwrap();
+    for error in [
+        "status 500: read only",
+        "status 302: a redirect to /login",
+        "no answer within 2 s",
+        "Connection refused",
+    ] {
+        assert_eq!(shop.next_error(), error);
+    }
+    assert!(server.join().unwrap()[0].0.contains("Basic bWU6cEBzcw=="));
+}
+
+#[test]
+fn a_probe_that_hangs_is_killed_with_its_children() {
+    let shop =
+        Shop::with(&[("probe", &format!("mkdir first || test -e daemon || {{ {DAEMON}; sleep 99; }}"))]);
+    let _watcher = shop.start(TO_THE_END).unwrap();
+    assert_eq!(shop.next_error(), "no answer within 2 s");
+    shop.next::<AppProbe>(|_| !shop.has_daemon());
+}
+
+#[test]
+fn own_trouble_and_stalls_are_gaps() {
+    // The probe's parent is netsplit's shell.
+    let shop = Shop::with(&[("probe", "mkdir first || kill -9 $PPID")]);
+    let mut watcher = shop.start(TO_THE_END).unwrap();
+    let of_shop = [Watched::Client("shop".to_owned())];
+    assert_eq!(shop.next(|gap: &Gap| gap.cause == GapCause::Client).of, of_shop);
+    watcher.spawn(&Target::Local, async |_| thread::sleep(Duration::from_secs(1))).unwrap();
+    assert_eq!(shop.next(|gap: &Gap| gap.cause == GapCause::Stall).of, of_shop);
+}
+
+#[test]
+fn only_the_sockets_of_start_are_reported() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let _of_another = (TcpStream::connect(("127.0.0.1", port)).unwrap(), listener.accept().unwrap());
+    let start = format!(
+        "bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port}; until test -e send; do sleep 0.1; done; echo >&3; sleep 99'"
+    );
+    let mut shop = Shop::with(&[("start", &start)]);
+    shop.cluster = fakes::system(&format!("ports = {{ data = {port} }}"));
+    let _watcher = shop.start(TO_THE_END).unwrap();
+    let (server, client) = listener.accept().unwrap();
+    let next = || {
+        let [socket] = shop.next(|all: &AppSockets| !all.sockets.is_empty()).sockets.try_into().unwrap();
+        assert_eq!((socket.port, &socket.peer), (client.port(), &AppPeer::Node("a".to_owned())));
+        socket
+    };
+    let idle = next();
+    assert_eq!((idle.state, idle.gives_up), (SocketState::Open, SocketEnd::Never));
+
+    // Classic BPF: `return 0` discards each segment.
+    let filtered = socket2::SockRef::from(&server);
+    filtered.attach_filter(&[socket2::SockFilter::new(0x06, 0, 0, 0)]).unwrap();
+    fs::write(shop.folder.path().join("send"), "").unwrap();
+    let hanging = next();
+    assert_eq!(hanging.state, SocketState::Retransmitting);
+    assert!(matches!(hanging.gives_up, SocketEnd::After(1..)), "{hanging:?}");
+
+    server.shutdown(std::net::Shutdown::Write).unwrap();
+    assert_eq!(next().state, SocketState::ClosedByPeer);
+}

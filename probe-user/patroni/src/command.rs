@@ -79,6 +79,10 @@ fn lab_options(run: &Run<'_>, varied: &str, with: &[String]) -> Vec<String> {
             words.extend(["--etcd".to_owned(), lab.etcd_members.to_string()]);
         }
         words.extend(lab.tags.iter().flat_map(|tag| ["--tag".to_owned(), tag.clone()]));
+        // An application beside another cluster would not use the lab.
+        for application in &run.history.applications {
+            words.extend(["--app".to_owned(), application.plan.argument.clone()]);
+        }
     }
     let mut settings = lab.map_or_else(|| known_settings(run), |lab| lab.set.clone());
     for (key, is, usual) in [

@@ -113,3 +113,14 @@ impl PreparedScenario {
         impossible.collect()
     }
 }
+
+impl Scenario {
+    /// Returns a line for each action that does something that its author may not expect.
+    #[doc(hidden)]
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        (1..).zip(&self.steps).filter_map(|(number, step)| {
+            let StepKind::Act(act) = &step.kind else { return None };
+            Some(format!("step {number}: {}", act.action.warning()?))
+        })
+    }
+}

@@ -16,12 +16,13 @@ use netsplit_lab::{LabName, LabServices};
 use netsplit_model::policy::{Found, Lookup};
 use netsplit_model::{
     agent::{Agent, Discovered, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END},
+    application::Application,
     at_once,
     causes::in_a_line,
     clients::DeclaredClient,
     cluster::{Inventory, Misplaced, Node, Observer, Sites, Target},
     cut::{BackendChoice, CutStatus},
-    events::{EventSink, Source},
+    events::{Event, EventSink, Observation, Source},
     policy::Roles,
 };
 
@@ -35,6 +36,7 @@ const OTHER_NAME: Duration = Duration::from_secs(3);
 #[derive(Default)]
 pub(crate) struct HostConnector {
     pub(crate) sites: Sites,
+    pub(crate) applications: Vec<Application>,
 }
 
 /// Whether the user has asked for records without logs.
@@ -43,11 +45,16 @@ pub(super) static NO_LOGS: AtomicBool = AtomicBool::new(false);
 impl Connect for HostConnector {
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent>, Refused> {
         let events = EventSink::to(move |event| {
-            if event.source != Source::Log || !NO_LOGS.load(Ordering::Relaxed) {
+            if !NO_LOGS.load(Ordering::Relaxed) {
+                events.send(event);
+            } else if let Some(event) = without_logs(event) {
                 events.send(event);
             }
         });
-        let hosts = hosts_of(cluster);
+        let mut hosts = hosts_of(cluster);
+        hosts.extend(
+            self.applications.iter().filter_map(Application::target).filter(|place| !place.is_here()),
+        );
         if hosts.is_empty() {
             return Ok(Box::new(agent_here(cluster, &events)));
         }
@@ -59,10 +66,28 @@ impl Connect for HostConnector {
         self.sites.clone()
     }
 
+    fn applications(&self) -> Vec<Application> {
+        self.applications.clone()
+    }
+
     fn locate(&self, cluster: &Inventory) -> Result<Inventory, Refused> {
         // The runner itself waits.
         kubernetes::locate(cluster, Duration::ZERO)
     }
+}
+
+/// Returns what a record without logs keeps of an event.
+fn without_logs(mut event: Event) -> Option<Event> {
+    match &mut event.observation {
+        Observation::AppEnded(change) => {
+            change.before = None;
+            change.after.last_lines.clear();
+        }
+        Observation::AppLine(_) => return None,
+        _ if event.source == Source::Log => return None,
+        _ => {}
+    }
+    Some(event)
 }
 
 /// Returns this machine's agent for a cluster, with the service manager of the lab or of this machine.
@@ -325,6 +350,19 @@ pub(super) fn refused(refused: Refused) -> miette::Report {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use netsplit_model::events::{AppCommand, AppEnded, AppExit};
+
+    #[test]
+    fn without_logs_an_application_ends_without_its_lines() {
+        let ended = |last_lines| AppEnded {
+            application: "shop".to_owned(),
+            command: AppCommand::Load,
+            exit: AppExit::Code(2),
+            last_lines,
+        };
+        let event = Event::now(None, Source::Client, None, ended(vec!["aborted".to_owned()]));
+        assert_eq!(without_logs(event).unwrap().after(), Some(&ended(Vec::new())));
+    }
 
     #[test]
     fn several_failures_are_one_error() {

@@ -1,6 +1,9 @@
 //! `netsplit compare`.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use clap::ValueEnum;
 use miette::{IntoDiagnostic, WrapErr};
@@ -12,7 +15,7 @@ use super::{
     lab::warnings::warnings,
     labs::{like, not_removed, pools},
     output::{listed, print, print_json, print_lines, print_painted, say, say_reports, width},
-    run::{ProgressOutput, RunClusterArgs, complete, directory, reserve},
+    run::{ProgressOutput, RunClusterArgs, applications, complete, directory, reserve},
 };
 use netsplit_judge::{
     compare::{self, Comparison, ComparisonSettings, Factor, Variant, check_factors, variants},
@@ -22,7 +25,7 @@ use netsplit_judge::{
     verdict::RunVerdict,
 };
 use netsplit_lab::Options;
-use netsplit_model::{cluster::Inventory, cut::BackendChoice};
+use netsplit_model::{application::Application, cluster::Inventory, cut::BackendChoice};
 use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
 
 /// Run a scenario under every combination of what is varied, many times over, and say what differs by more than the noise.
@@ -31,7 +34,7 @@ use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
 /// `local`, `patroni`, `watchdog` or `etcd_members` of the cluster, with `timings` for the first three at once (fast, default);
 /// any setting that `netsplit lab up --set` takes, such as `failsafe_mode`, with `set.` before it if netsplit does not know it;
 /// `set.NAME` for a variable in `env` of a `[system]`, which has none of Patroni's keys;
-/// `backend`; or the path of a field, such as `step.2.wait`, counted from 1. The tables show the values of the first KEY side by
+/// `app` for the file of an application, as `--app` takes it; `backend`; or the path of a field, such as `step.2.wait`, counted from 1. The tables show the values of the first KEY side by
 /// side. An expectation that fails is reported, and the comparison still succeeds.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
@@ -110,12 +113,16 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         return Ok(ExitCode::Success);
     }
     args.cluster.refuse_mistakes(variants.iter().map(|variant| &variant.prepared))?;
+    let varied = varied_applications(args, &variants)?;
     if let Some(main) = args.cluster.options("compare")? {
         check_labs(&main, &args.vary, &variants)?;
     }
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
     let (mut labs, _occupied) = args.cluster.labs("compare", Some(args.labs), args.backend, &stop)?;
+    for lab in &mut labs {
+        lab.varied.clone_from(&varied);
+    }
     let scenarios = variants.iter().map(|variant| &variant.prepared);
     let reserved = reserve(&mut labs, true)?;
     if let Some(standing) = &mut labs[0].given {
@@ -135,6 +142,26 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     write(&directory, &comparison)?;
     drop(progress);
     show(&comparison, &directory, args.format)
+}
+
+/// Reads the files of `--vary app=…`, and refuses their mistakes. Returns the application of each variant, by the variant's name.
+fn varied_applications(args: &Args, variants: &[Variant]) -> miette::Result<BTreeMap<String, Application>> {
+    let mut varied = BTreeMap::new();
+    let Some(place) = args.vary.iter().position(|factor| factor.key == Factor::APP) else {
+        return Ok(varied);
+    };
+    let clients = variants.iter().map(|variant| &variant.prepared.scenario().clients);
+    let cluster = clients.fold(args.cluster.planned()?, |cluster, clients| cluster.with_clients(clients));
+    for level in &args.vary[place].levels {
+        let application = Application::load(level.trim_matches(['"', '\'']))?;
+        let own = std::slice::from_ref(&application);
+        applications::refuse_mistakes(&[args.cluster.applications.all()?, own].concat(), &cluster)?;
+        applications::reach(own)?;
+        for variant in variants.iter().filter(|variant| variant.levels[place] == *level) {
+            varied.insert(variant.name.clone(), application.clone());
+        }
+    }
+    Ok(varied)
 }
 
 /// Fails if a variant cannot run on the existing cluster.

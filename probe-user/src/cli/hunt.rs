@@ -13,7 +13,7 @@ use super::{
     interrupt::Interrupt,
     labs::pools,
     output::{Format, listed, say_reports, width},
-    run::{ProgressOutput, RunClusterArgs, directory, reserve},
+    run::{ProgressOutput, RunClusterArgs, applications, directory, reserve},
 };
 use netsplit_judge::{
     crew::{ClusterPool, about},
@@ -72,10 +72,12 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let (mut labs, _occupied) = args.cluster.labs("hunt", Some(args.labs), args.backend, &stop)?;
     let (cluster, is_lab) = (args.cluster.planned()?, labs[0].is_lab());
     let directory = directory(args.out.as_deref(), "hunt");
+    applications::refuse_mistakes(&labs[0].applications, &cluster)?;
     hunt::check(&cluster, is_lab, &directory)?;
     check_may_destroy("hunt", &cluster, is_lab, args.may_destroy.as_deref())?;
     super::pods::check_hunt(&cluster)?;
     let _reserved = reserve(&mut labs, true)?;
+    applications::keep(&labs[0].applications, &directory, hunt::JOURNAL)?;
     let settings = HuntSettings {
         seed: args.seed.unwrap_or_else(|| fastrand::u32(..).into()),
         for_s: args.time.as_secs(),
@@ -87,6 +89,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     write(&directory, &result)?;
     drop(progress);
     let code = show(&result, &directory, args.format)?;
+    applications::say_how_to_repeat(&labs[0].applications);
     Ok(if interrupt.came() { ExitCode::Interrupted } else { code })
 }
 

@@ -1,6 +1,7 @@
 //! The labs that a suite, a comparison, a hunt or a map runs on.
 
 use std::{
+    collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
     ops::ControlFlow,
     path::Path,
@@ -19,6 +20,7 @@ use netsplit_judge::{
 use netsplit_lab::{Lab, LabError, LabName, Options, Settings};
 use netsplit_model::{
     agent::Connection,
+    application::Application,
     causes::Failure,
     cluster::{Healed, Inventory, InventoryFile, Sites, lab_setting},
     events::Event,
@@ -51,6 +53,10 @@ pub(super) struct Labs<'s> {
     pub(super) pace: Duration,
     /// If set, a run waits until the processors have room for it.
     pub(super) room: Option<Arc<Room>>,
+    /// The applications of every run.
+    pub(super) applications: Vec<Application>,
+    /// The further application of each job's id, if a comparison varies it.
+    pub(super) varied: BTreeMap<String, Application>,
 }
 
 /// A lab that was up before, or one that is made for this run only.
@@ -79,6 +85,8 @@ impl<'s> Labs<'s> {
             cutting,
             pace: Duration::ZERO,
             room: None,
+            applications: Vec::new(),
+            varied: BTreeMap::new(),
         }
     }
 
@@ -95,6 +103,8 @@ impl<'s> Labs<'s> {
             cutting,
             pace: Duration::ZERO,
             room: None,
+            applications: Vec::new(),
+            varied: BTreeMap::new(),
         }
     }
 
@@ -160,7 +170,7 @@ impl<'s> Labs<'s> {
     }
 
     fn on_main<T>(&self, look: impl FnOnce(&Cluster<'_>) -> Result<T, Failure>) -> Result<T, Failure> {
-        let connect = &HostConnector { sites: self.sites(&LabNeeds::default()) };
+        let connect = &HostConnector { sites: self.sites(&LabNeeds::default()), applications: Vec::new() };
         let inventory = self.main().ok_or("there is no cluster")?;
         look(&Cluster { inventory, connect, cutting: &self.cutting })
     }
@@ -261,7 +271,8 @@ impl ClusterPool for Labs<'_> {
         }
         let choice = job.backend.unwrap_or(self.cutting.choice);
         let cutting = Cutting { choice, ..self.cutting.clone() };
-        let connect = &HostConnector { sites: self.sites(cluster) };
+        let applications = self.applications.iter().chain(self.varied.get(job.id)).cloned().collect();
+        let connect = &HostConnector { sites: self.sites(cluster), applications };
         let cluster = Cluster { inventory: &inventory, connect, cutting: &cutting };
         let _turn = self.room.as_ref().map(|room| room.enter(self.stop));
         runner::run(job.prepared, &cluster, directory, write_reports, self.stop, progress)

@@ -17,7 +17,7 @@ use super::{
     interrupt::Interrupt,
     output::{Format, say, say_reports, width},
     room::{Room, WatchedBy},
-    run::{ProgressOutput, RunClusterArgs, directory, reserve},
+    run::{ProgressOutput, RunClusterArgs, applications, directory, reserve},
 };
 use netsplit_judge::{
     crew::{ClusterPool, about},
@@ -118,6 +118,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let (mut labs, _occupied) = args.cluster.labs("map", Some(count), args.backend, &stop)?;
     let is_lab = labs[0].is_lab();
     let directory = directory(args.out.as_deref(), "map");
+    applications::refuse_mistakes(&labs[0].applications, &cluster)?;
     map::check(&cluster, is_lab, &directory)?;
     if !args.list {
         check_may_destroy("map", &cluster, is_lab, args.may_destroy.as_deref())?;
@@ -151,12 +152,14 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         args.format.print(&result, |_| listing(&result, true))?;
         return Ok(ExitCode::Success);
     }
+    applications::keep(&labs[0].applications, &directory, map::JOURNAL)?;
     progress.output.say(&format!("recorded in {}", directory.display()));
     let mut pools: Vec<_> = labs.iter_mut().map(|labs| labs as &mut dyn MapPool).collect();
     let result = map::run(&settings, &directory, &mut pools, &stop, &mut progress).map_err(failed)?;
     write(&directory, &result)?;
     drop(progress);
     let code = show(&result, &directory, args.format)?;
+    applications::say_how_to_repeat(&labs[0].applications);
     if result.tiers.iter().any(|tier| tier.is_wanted && !result.complete.contains(&tier.tier)) {
         say(&format!("to go on, repeat the command with `--out {}`", directory.display()));
     }

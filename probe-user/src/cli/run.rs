@@ -1,5 +1,6 @@
 //! `netsplit run`.
 
+pub(super) mod applications;
 mod briefing;
 mod cluster;
 mod dependents;
@@ -62,6 +63,7 @@ use suite_progress::SuiteProgress;
 #[command(after_help = "Examples:\n  \
     netsplit run policies/scenarios/primary-5432-drop.toml\n  \
     netsplit run policies/patroni-ha --lab fast --labs 4\n  \
+    netsplit run policies/failovers --lab fast --app shop.toml\n  \
     netsplit run policies/patroni-ha --only 'standby-*' --repeat 5")]
 pub(super) struct Args {
     /// Scenario files, or a folder of them.
@@ -139,10 +141,14 @@ pub(super) fn directory(out: Option<&Path>, name: &str) -> PathBuf {
 pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     // All files are read before anything is touched.
     let mut suite = Suite::load(&args.paths)?.only(&args.only)?;
+    args.cluster.applications.all()?;
     if args.preview.list {
         return list::list(&suite, args.format);
     }
     args.cluster.refuse_mistakes(suite.scenarios())?;
+    for scenario in suite.scenarios().map(PreparedScenario::scenario) {
+        scenario.warnings().for_each(|warning| say(&format!("warning: in `{}`, {warning}", scenario.id)));
+    }
     if args.preview.dry_run {
         let InventoryFile { inventory: mut cluster, sites } = args.cluster.inventory()?;
         if cluster.lab.is_none() {
@@ -155,10 +161,12 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
                 installed::keep_runnable(&mut suite, &lab.options())?;
             }
         }
+        let applications = args.cluster.applications.all()?.to_vec();
+        applications::reach(&applications)?;
         return dry_run(
             suite.scenarios(),
             &cluster,
-            sites,
+            &HostConnector { sites, applications },
             &args.cluster.cutting(args.backend)?,
             args.format,
         );
@@ -243,7 +251,8 @@ fn one(
     let Some(inventory) = labs.main() else { return Ok(ExitCode::HostCannot) };
     let directory = directory(args.out.as_deref(), &prepared.scenario().id);
     let mut progress = RunProgress::begin(prepared.scenario(), inventory.kind(), &directory, verbose);
-    let connect = &HostConnector { sites: labs.sites(&LabNeeds::default()) };
+    let connect =
+        &HostConnector { sites: labs.sites(&LabNeeds::default()), applications: labs.applications.clone() };
     let cluster = Cluster { inventory, connect, cutting: &labs.cutting };
     let result = run_scenario(prepared, &cluster, &directory, write_reports, stop, &mut progress)?;
     drop(progress);

@@ -17,6 +17,10 @@ pub struct Factor {
 impl Factor {
     /// The key of the last factor in the comparison of a folder. Its levels are the scenarios.
     pub const SCENARIO: &'static str = "scenario";
+
+    /// The key whose levels are the files of applications. The pool adds them to its runs.
+    #[doc(hidden)]
+    pub const APP: &'static str = "app";
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::MEASURES;
+use super::{MEASURES, application};
 use crate::verdict::RunResult;
 use Unit::{Count, Seconds, SecondsUntil};
 use netsplit_record::{Accepted, Metrics};
@@ -22,9 +22,13 @@ pub struct Measure {
 impl Measure {
     /// Returns its value in a run. A gap can hide an event, or a part of a figure, so such a run has no value.
     pub(super) fn of(&self, result: &RunResult) -> Reading {
+        if let Some(reading) = application::reading(self.name, &result.figures) {
+            return reading;
+        }
+        let figures = &result.figures;
+        let figures = [figures.outage_of_the_cluster(), &figures.lost_writes, &figures.split_brain];
         let reading = (self.read)(&result.metrics);
-        let figure =
-            FIGURES.iter().position(|it| it.name == self.name).map(|place| result.figures.each()[place]);
+        let figure = FIGURES.iter().position(|it| it.name == self.name).map(|place| figures[place]);
         let is_open = reading == Reading::NEVER || figure.is_some_and(|it| it.at_least || it.value.is_none());
         let has_gaps = !result.grounds.gaps.is_empty() && result.grounds.coverage.holds != Accepted::Yes;
         if is_open && has_gaps { Reading::Nothing } else { reading }

@@ -5,6 +5,7 @@
 //! journal and the records of the runs. `measure` names the numbers that are compared, `statistics` decides whether two sets of them differ
 //! by more than the noise, and `result` holds the outcome.
 
+mod application;
 mod described;
 mod design;
 mod factor;

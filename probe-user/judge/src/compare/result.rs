@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     ComparisonJournalEntry, ComparisonSettings, Factor, Measure, Reading, SIGNIFICANCE, Spread, Unit,
+    application,
     statistics::{chance, holm, least_chance},
     system::{are_alike, measures},
 };
@@ -175,7 +176,10 @@ impl Comparison {
         let killed = || Some("netsplit was killed before it ended".to_owned());
         let (took_s, interrupted, stopped) =
             ended.map_or_else(|| (None, false, killed()), |(took, stop, why)| (Some(took), stop, why));
-        let measures = measures(runs.values().find_map(|run| run.environment.as_ref()));
+        let mut measures = measures(runs.values().find_map(|run| run.environment.as_ref()));
+        if runs.values().any(|run| run.figures.cluster_outage.is_some()) {
+            measures.extend(application::MEASURES);
+        }
         let cells: Vec<Combination> = (0..settings.cells.len())
             .map(|cell| cell_of(cell, &settings, entries, runs, &measures))
             .collect();

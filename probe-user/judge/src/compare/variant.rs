@@ -75,6 +75,15 @@ pub fn variants(file: &Path, factors: &[Factor]) -> Result<Vec<Variant>, Variant
             levels.push(level.clone());
             if factor.key == "backend" {
                 backend = Some(backend_of(level)?);
+            } else if factor.key == Factor::APP {
+                // A level becomes a part of a directory's name, and a URL can have a password.
+                if level.contains("://") {
+                    return Err(VariantError::nowhere(
+                        Factor::APP,
+                        "its values are files",
+                        "write each URL as `url` in a file",
+                    ));
+                }
             } else {
                 texts = texts.with(&factor.key, level)?;
             }
@@ -97,7 +106,8 @@ fn name_of(levels: &[String], others: &[Variant]) -> String {
     let plain = |level: &String| {
         let letters = |c: char| c.is_ascii_alphanumeric() || c == '.' || c == '_';
         let words = level.split(|c| !letters(c)).filter(|word| !word.is_empty());
-        words.collect::<Vec<_>>().join("_")
+        // With `../` from a path, the directory would be hidden.
+        words.skip_while(|word| [".", ".."].contains(word)).collect::<Vec<_>>().join("_")
     };
     let name = levels.iter().map(plain).collect::<Vec<_>>().join("-");
     let taken = |name: &str| others.iter().any(|other| other.name == name);
@@ -376,6 +386,14 @@ mod tests {
         assert!(matches!(varied(&["client.route=hosts,dns"]), Err(VariantError::Level { .. })));
         let typo = varied(&["failsave_mode=false,true"]);
         assert!(matches!(typo, Err(VariantError::Nowhere { help, .. }) if help.contains("`failsafe_mode`")));
+    }
+
+    #[test]
+    fn an_application_changes_no_scenario() {
+        let variants = varied(&["app=../shop.toml,mended.toml"]).expect("a good factor");
+        assert!(variants.iter().map(|variant| &variant.name).eq(["shop.toml", "mended.toml"]));
+        assert!(variants.iter().all(|variant| variant.prepared.scenario().text == SCENARIO));
+        assert!(varied(&["app=http://a,http://b"]).is_err());
     }
 
     #[test]

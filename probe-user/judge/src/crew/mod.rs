@@ -3,6 +3,7 @@
 //! Each worker has its own [`ClusterPool`], its only access to the clusters. It takes one [`Job`] after another, and brings its cluster
 //! back to health between them. Every [`CrewNotice`] goes to the journal first, then to the progress display.
 
+mod false_starts;
 mod forecast;
 #[cfg(test)]
 pub(crate) mod made_up;

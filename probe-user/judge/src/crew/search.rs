@@ -6,7 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{ClusterPool, Job};
+use super::{
+    ClusterPool, Job,
+    false_starts::{FalseStarts, is_false_start},
+};
 use crate::{
     journal::JournalError,
     recorder::{EVENTS_FILE, read_events},
@@ -84,11 +87,17 @@ fn work_on<Pool: ClusterPool + ?Sized, Search: Searching<Pool>>(search: &Search,
         began.elapsed()
     };
     let mut refusals = 0;
+    let mut false_starts = FalseStarts::default();
     while let Some(trial) = pool.inventory(&main).and_then(|cluster| search.begin(cluster)) {
         let began = Instant::now();
         let outcome = search.outcome(pool, &trial);
+        let false_start = outcome.as_ref().err().filter(|failed| failed.cause == Cause::FalseStart);
+        let does_not_start = false_starts.count(false_start.map(|failed| &*failed.said));
         let is_ready = if search.is_stopped() {
             true
+        } else if let Some(why) = does_not_start {
+            search.tell(&format!("the {} ends on {}, because {why}", Search::NAME, pool.name(&main)));
+            false
         } else if pool.is_lab() {
             pool.heal(&main, patience).is_ok() || make(pool)
         } else if let Some(why) = why_to_end(outcome.as_ref().err(), &mut refusals) {
@@ -122,7 +131,7 @@ fn why_to_end(failed: Option<&NoOutcome>, refusals: &mut usize) -> Option<String
         Cause::NotReady => "the cluster is not ready for another run".to_owned(),
         Cause::Refused if *refusals >= MOST_REFUSALS => format!("the last {refusals} runs did not begin"),
         Cause::Own(run) => format!("netsplit cannot write or read the files of run {run}"),
-        Cause::Refused | Cause::Unjudged => return None,
+        Cause::Refused | Cause::FalseStart | Cause::Unjudged => return None,
     };
     Some(format!("{why}: {said}"))
 }
@@ -186,6 +195,8 @@ pub(crate) enum Cause {
     NotReady,
     /// The run did not begin on a healthy cluster.
     Refused,
+    /// The run tried to start an application, and did not begin.
+    FalseStart,
     /// The run began, and cannot be judged.
     Unjudged,
     /// netsplit cannot write or read the files of this run.
@@ -201,6 +212,9 @@ impl Cause {
     fn of_error(result: &RunResult, events: &[Event]) -> Self {
         if result.has_begun() {
             return Self::Unjudged;
+        }
+        if is_false_start(result) {
+            return Self::FalseStart;
         }
         let nodes: Vec<_> = result.environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
         let has_written = events.iter().any(|event| event.kind() == EventKind::Write);

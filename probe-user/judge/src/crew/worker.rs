@@ -8,7 +8,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{ClusterPool, Crew, CrewListener, CrewNotice, Forecast, GoOn, Job, LabWork, forecast::guess};
+use super::{
+    ClusterPool, Crew, CrewListener, CrewNotice, Forecast, GoOn, Job, LabWork,
+    false_starts::{FalseStarts, is_false_start},
+    forecast::guess,
+};
 use crate::{
     journal::JournalError,
     runner::RunNotice,
@@ -51,8 +55,14 @@ impl Crew<'_> {
         });
         thread::scope(|scope| {
             for pool in pools {
-                let mut worker =
-                    Worker { crew: self, pool: &mut **pool, shared: &shared, labs, beside: Vec::new() };
+                let mut worker = Worker {
+                    crew: self,
+                    pool: &mut **pool,
+                    shared: &shared,
+                    labs,
+                    beside: Vec::new(),
+                    false_starts: FalseStarts::default(),
+                };
                 scope.spawn(move || worker.work());
             }
         });
@@ -104,6 +114,7 @@ struct Worker<'w, 's> {
     labs: u32,
     /// The labs that exist besides the main one.
     beside: Vec<LabNeeds>,
+    false_starts: FalseStarts,
 }
 
 /// Returns whether two needs lead to the same lab. Every lab meets some needs.
@@ -204,6 +215,8 @@ impl<'w, 's> Worker<'w, 's> {
             left: self.left_after(number, began.elapsed()),
         });
         let not_ready = outcome.as_ref().ok().and_then(|run| self.not_ready(&cluster, job, run));
+        let false_start = outcome.as_ref().ok().filter(|run| is_false_start(run));
+        let does_not_start = self.false_starts.count(false_start.and_then(|run| run.reason.as_deref()));
         let lost = matches!(healed, Some(Err(_)));
         let passed = outcome.as_ref().is_ok_and(|run| run.verdict == RunVerdict::Pass) && !lost;
         if let Ok(result) = outcome {
@@ -217,6 +230,11 @@ impl<'w, 's> Worker<'w, 's> {
                 "`{}` did not pass, and the suite was to end there",
                 job.id
             )));
+        }
+        if let Some(why) = does_not_start
+            && self.crew.go_on != GoOn::Always
+        {
+            return Err(StopReason::Crew(why));
         }
         if let Some(why) = not_ready.filter(|_| self.crew.go_on != GoOn::Always) {
             // Comparisons have no such option.
@@ -235,7 +253,11 @@ impl<'w, 's> Worker<'w, 's> {
     /// fit the cluster, the next one may.
     fn not_ready(&self, cluster: &LabNeeds, job: &Job<'_>, run: &RunResult) -> Option<String> {
         let there = self.pool.inventory(cluster).filter(|_| !self.pool.is_lab())?;
-        if run.has_begun() || !job.prepared.unmet(there).is_empty() { None } else { run.reason.clone() }
+        if run.has_begun() || is_false_start(run) || !job.prepared.unmet(there).is_empty() {
+            None
+        } else {
+            run.reason.clone()
+        }
     }
 
     /// Runs a job. Returns the result, or why there is no record of it, and the time that it took.

@@ -1,14 +1,14 @@
-//! The copies of the scenario and of the inventory that a run's directory keeps, and the secrets that stay out of it.
+//! The copies of the scenario, the inventory and the applications that a run's directory keeps, and the secrets that stay out of it.
 
 use std::{fs, path::Path, sync::Arc};
 
-use super::RunError;
+use super::{Connect, RunError};
 use crate::{
     recorder::Recorder,
     verdict::{INVENTORY, SCENARIO},
 };
 use netsplit_model::{
-    cluster::{Inventory, InventoryFile, Sites},
+    cluster::{Inventory, InventoryFile},
     secrets::{KNOWN, Secrets},
 };
 use netsplit_scenario::{Check, Condition, Scenario, StepKind};
@@ -19,19 +19,30 @@ pub(super) fn begin(
     directory: &Path,
     scenario: &Scenario,
     inventory: &Inventory,
-    sites: Sites,
+    connect: &dyn Connect,
 ) -> Result<(Recorder, Scenario), RunError> {
     let mut secrets = Secrets::default();
     secrets.add_inventory(inventory);
     secrets.add_scenario(&scenario.text);
+    let applications = connect.applications();
+    for application in &applications {
+        secrets.add_application(application);
+    }
     // The run's progress and the journal of its suite have them, too.
     KNOWN.learn(|known| known.extend(&secrets));
     let kept = masked(scenario, &secrets);
+    let secrets = Arc::new(secrets);
     let recorder =
-        Recorder::masking(directory, Arc::new(secrets))?.filtering_logs(searched_in_logs(scenario));
-    let path = directory.join(SCENARIO);
-    fs::write(&path, &kept.text).map_err(|source| RunError::Keep { path, source })?;
-    InventoryFile { inventory: inventory.clone(), sites }
+        Recorder::masking(directory, Arc::clone(&secrets))?.filtering_logs(searched_in_logs(scenario));
+    let keep = |name: &str, text: &str| {
+        let path = directory.join(name);
+        fs::write(&path, text).map_err(|source| RunError::Keep { path, source })
+    };
+    keep(SCENARIO, &kept.text)?;
+    for application in &applications {
+        keep(&format!("app-{}.toml", application.name), &application.masked_file(&secrets))?;
+    }
+    InventoryFile { inventory: inventory.clone(), sites: connect.sites() }
         .without_passwords()
         .save(&directory.join(INVENTORY))?;
     Ok((recorder, kept))

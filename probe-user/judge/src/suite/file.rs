@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use super::natural;
 use netsplit_model::{
     accept::Accept,
+    application::Application,
     document::{self, Problem, Rejected, Reported, Table, Value, nearest, not_a_file_name, toml_stem},
 };
 
@@ -50,7 +51,7 @@ pub fn scenario_names(folder: &Path) -> io::Result<Vec<String>> {
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        if !name.starts_with('.') && !path.is_dir() {
+        if !name.starts_with('.') && !path.is_dir() && toml_stem(&name).is_some() && !is_application(&path) {
             names.extend(toml_stem(&name).map(str::to_owned));
         }
     }
@@ -62,6 +63,11 @@ pub fn scenario_names(folder: &Path) -> io::Result<Vec<String>> {
     names.retain(|name| Some(name.as_str()) != toml_stem(SUITE_FILE));
     names.sort_by(|one, other| natural::compare(one, other));
     Ok(names)
+}
+
+fn is_application(path: &Path) -> bool {
+    let Ok(text) = document::load(path) else { return false };
+    document::read("", &text, |file| Ok(Application::is_in(&file))).unwrap_or(false)
 }
 
 /// Returns whether the file is a `suite.toml`, with its ending in any case.

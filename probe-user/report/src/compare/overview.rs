@@ -1,6 +1,6 @@
 //! The one table of a folder's comparison: a row for each scenario, and a column for each combination of settings.
 
-use super::table::{readings, spread};
+use super::table::{lacks_an_outage, readings, spread};
 use crate::text::grouped;
 use netsplit_judge::{
     compare::{Combination, Comparison, Factor, Unit},
@@ -44,8 +44,14 @@ fn in_words(cell: &Combination) -> String {
     let outage = cell
         .spreads
         .get("writes_stopped")
-        .map(|it| format!("{}{}", bound(|all| &all.outage), spread(it, Unit::Seconds)));
+        .map(|it| format!("{}{}", bound(Figures::outage_of_the_cluster), spread(it, Unit::Seconds)));
     let mut parts = vec![outage.unwrap_or_else(|| "outage unknown".to_owned())];
+    if let Some(outage) = cell.spreads.get("application_outage") {
+        parts.push(format!("application back: {}", spread(outage, Unit::Seconds)));
+    }
+    if lacks_an_outage(cell) {
+        parts.push("an application's outage unknown".to_owned());
+    }
     let lost = figures().filter_map(|it| it.lost_writes.value).fold(0.0, f64::max);
     let anywhere = readings(cell, "lost_anywhere").filter_map(|it| it.counted()).fold(0.0, f64::max);
     let split = figures().filter_map(|it| it.split_brain.value).fold(0.0, f64::max);

@@ -1,6 +1,6 @@
 //! Answers the most common questions about a comparison in sentences, before any table.
 
-use super::table::{Section, median};
+use super::table::{Section, lacks_an_outage, median};
 use crate::text::{capitalised, grouped};
 use netsplit_judge::{
     compare::{Combination, Spread, Strength, Unit},
@@ -29,6 +29,16 @@ const QUESTIONS: &[Question] = &[
         measure: "writes_stopped",
         words: "clients could not write for",
         none: "there was no gap of 2 s in clients' writes",
+    },
+    Question {
+        measure: "cluster_outage",
+        words: "the cluster took writes again after",
+        none: "the cluster had no outage",
+    },
+    Question {
+        measure: "application_outage",
+        words: "the application worked again after",
+        none: "the application had no outage",
     },
     Question { measure: "stranded", words: "a place was stranded for", none: "no place was stranded" },
     Question {
@@ -67,8 +77,20 @@ fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
     let has_row = |name: &str| section.rows.iter().any(|row| row.measure.name == name);
     match row {
         _ if spreads.is_empty() => None,
+        _ if question.measure == "application_outage"
+            && section.cells.iter().any(|cell| lacks_an_outage(cell)) =>
+        {
+            Some("the application's outage is unknown in some runs".to_owned())
+        }
+        _ if question.measure == "writes_stopped" && has_row("cluster_outage") => None,
         Some(row) if spreads.iter().any(|(_, spread)| spread.happened > 0) => {
             Some(format!("{} {}", question.words, figures(&spreads, row.measure.unit)))
+        }
+        Some(_) if question.measure == "cluster_outage" => {
+            Some("the cluster never took writes again".to_owned())
+        }
+        Some(_) if question.measure == "application_outage" => {
+            Some("the application never worked again".to_owned())
         }
         // A described system can lose all its writes beside the nodes. "None was lost" would hide them.
         _ if question.measure == "writes_lost" && section.is_described && has_row("lost_anywhere") => {
@@ -120,6 +142,11 @@ mod tests {
     /// Returns the text for the first table of a comparison in which every run of a level has this reading.
     fn sentence(measure: &str, readings: &[Reading]) -> String {
         let mut comparison: Comparison = sample();
+        comparison.measures.push(Named {
+            name: "application_outage".to_owned(),
+            title: String::new(),
+            unit: Unit::Seconds,
+        });
         comparison.measures.retain(|Named { name, .. }| name == measure);
         for (cell, reading) in comparison.cells.iter_mut().zip(readings.iter().flat_map(|one| [one, one])) {
             cell.spreads.clear();
@@ -131,6 +158,16 @@ mod tests {
         }
         let said = short(&sections(&comparison)[0]);
         said.split(". Larger").next().unwrap_or_default().to_owned()
+    }
+
+    #[test]
+    fn an_application_that_stays_down_is_no_application_without_an_outage() {
+        let never = Reading::NEVER;
+        assert_eq!(sentence("application_outage", &[never; 3]), "The application never worked again");
+        assert_eq!(
+            sentence("application_outage", &[Reading::Number(3.0), never, never]),
+            "The application worked again after 3.0 s with drop, never with reject and reset"
+        );
     }
 
     #[test]

@@ -101,6 +101,11 @@ pub(super) fn readings<'c>(cell: &'c Combination, measure: &'c str) -> impl Iter
     cell.runs.iter().filter(|run| run.counts).filter_map(move |run| run.readings.get(measure))
 }
 
+/// Returns whether a run that counts has no time for the outage of its applications.
+pub(super) fn lacks_an_outage(cell: &Combination) -> bool {
+    readings(cell, "application_outage").any(|reading| *reading == Reading::Nothing)
+}
+
 /// Lists the levels that differ by more than the noise, such as `drop from reset, reject`, or says why there are none.
 fn differs(differences: &[&Difference]) -> String {
     let larger = differences.iter().filter(|one| one.strength == Strength::Larger);
@@ -149,6 +154,9 @@ pub(super) fn introduction(comparison: &Comparison) -> Vec<String> {
             "{} of {made} runs do not count: their cut hit nothing or leaked, or the run was not completed.",
             made - counted
         ));
+    }
+    if comparison.cells.iter().any(lacks_an_outage) {
+        lines.push("Some runs have only a lower bound for an application's outage, or no figure. Its row leaves them out.".to_owned());
     }
     if let Some(stopped) = &comparison.stopped {
         lines.push(format!("Some runs are missing: {stopped}."));

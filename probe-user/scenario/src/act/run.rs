@@ -6,6 +6,7 @@ use super::{
 };
 use netsplit_model::{
     agent::Operation,
+    application::leaves_in_background,
     document::{Reported, Table},
     schema::{Key, some_of, text},
 };
@@ -46,6 +47,13 @@ fn keys() -> Vec<Key> {
 impl ClusterAction for RunProgram {
     fn in_words(&self, place: &str) -> String {
         format!("run {}{place}", self.0.join(" "))
+    }
+
+    fn warning(&self) -> Option<&'static str> {
+        leaves_in_background(&self.0).then_some(
+            "`&` leaves a command in the background. netsplit neither watches nor ends it, and this step can become the run's zero. \
+             For a load, write the command as `load` in a file for `--app`",
+        )
     }
 
     fn operation(&self, _: &StepContext<'_>) -> Result<Operation, String> {

@@ -24,6 +24,12 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
         Ok(vec![self.operation(context)?])
     }
 
+    /// Returns what the action does that its author may not expect, with the fix.
+    #[doc(hidden)]
+    fn warning(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Returns what a cluster must have for the action.
     fn needs(&self) -> Needs {
         self.server().map_or(Needs::Nothing, Needs::Server)

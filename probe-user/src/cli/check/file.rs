@@ -15,9 +15,11 @@ use netsplit_judge::{
     suite::{Suite, SuiteError, SuiteFile},
 };
 use netsplit_model::{
+    application::Application,
     cluster::Inventory,
     document::{self, LoadError, Problem, Rejected, Table, nearest},
     policy,
+    secrets::KNOWN,
     system::SystemFile,
 };
 
@@ -35,6 +37,8 @@ pub(super) enum FileKind {
     Suite,
     /// A system for `--system`: the file has `[system]`, and no `[[node]]` with a name.
     System,
+    /// An application for `--app`: the file has `url`, `probe`, `load`, `start` or `setup`.
+    Application,
 }
 
 /// Prints one line, such as `policy, 2 rules: its description`.
@@ -46,6 +50,7 @@ impl fmt::Display for Good {
             FileKind::Inventory => ("inventory", "node"),
             FileKind::Suite => ("suite", "section"),
             FileKind::System => ("system", "server"),
+            FileKind::Application => return write!(f, "application: {}", self.description),
         };
         let plural = if self.size == 1 { "" } else { "s" };
         write!(f, "{kind}")?;
@@ -79,23 +84,28 @@ impl FileKind {
 pub(super) struct Good {
     /// The kind of the file.
     pub(super) kind: FileKind,
-    /// The number of rules, steps, nodes, sections or servers in the file.
+    /// The number of rules, steps, nodes, sections or servers in the file. For an application, the number of its commands and URLs.
     pub(super) size: usize,
     /// The number of topologies in the policy. Missing if there are none.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) topologies: usize,
-    /// The description of the policy, the title of the scenario or suite, or the name of the cluster or the system.
+    /// The description of the policy, the title of the scenario or suite, or the name of the cluster, the system or the application.
     pub(super) description: String,
 }
 
 /// Checks a text of any kind. Loads scenarios and suites from their `file` as `run` does, with all files that they name. On stdin
 /// there is no folder to load them from.
 pub(super) fn check(name: &str, file: Option<&Path>, text: &str) -> Result<Good, SuiteError> {
+    // A mistake is shown with the lines around it.
+    KNOWN.learn(|secrets| secrets.add_scenario(text));
     let kind = document::read(name, text, |file| {
         if file.has("system") && has_nodes_of_a_lab(&file) {
             return Ok(FileKind::System);
         }
         let known = FileKind::TABLES.iter().find(|(table, _)| file.has(table));
+        if known.is_none() && Application::is_in(&file) {
+            return Ok(FileKind::Application);
+        }
         known.map(|(_, kind)| *kind).ok_or_else(|| file.problems().report(unknown(&file)))
     });
     let kind = kind.map_err(LoadError::from)?;
@@ -121,6 +131,7 @@ fn good(kind: FileKind, name: &str, text: &str) -> Result<Good, Rejected> {
         }
         FileKind::Scenario => {
             let scenario = Scenario::parse(name, "stdin", text)?;
+            scenario.warnings().for_each(|warning| say(&format!("{name}: {warning}")));
             Good { kind, size: scenario.steps.len(), topologies: 0, description: scenario.title }
         }
         FileKind::Inventory => {
@@ -141,6 +152,11 @@ fn good(kind: FileKind, name: &str, text: &str) -> Result<Good, Rejected> {
                 topologies: 0,
                 description: system.name.unwrap_or_else(of_file),
             }
+        }
+        FileKind::Application => {
+            let application = Application::parse(name, name.into(), text)?;
+            let size = application.commands().count();
+            Good { kind, size, topologies: 0, description: application.name }
         }
         FileKind::Suite => {
             let suite = SuiteFile::parse(name, text, None)?;
@@ -167,7 +183,7 @@ fn unknown(file: &Table<'_>) -> Problem {
     let help = match misspelt {
         Some((key, "system")) => format!("did you mean [system] where it says `{key}`?"),
         Some((key, meant)) => format!("did you mean [[{meant}]] where it says `{key}`?"),
-        None => "a policy has [[rule]] or [[topology]], a scenario [[step]], an inventory [[node]], a suite [[section]], a system [system]"
+        None => "a policy has [[rule]] or [[topology]], a scenario [[step]], an inventory [[node]], a suite [[section]], a system [system], an application `url`, `probe` or `load`"
             .to_owned(),
     };
     Problem::new("neither a policy nor a scenario nor an inventory nor a suite")

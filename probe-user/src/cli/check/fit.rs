@@ -3,12 +3,13 @@
 use std::{collections::BTreeSet, path::Path};
 
 use super::file::FileKind;
-use crate::cli::output::say;
+use crate::cli::{output::say, run::applications};
 use netsplit_judge::{
     scenario::{Impossible, PreparedScenario, Scenario},
     suite::{Suite, SuiteError},
 };
 use netsplit_model::{
+    application::Application,
     cluster::{Inventory, InventoryFile, lab_setting::is_of_sites},
     document::{LoadError, Problem, Problems},
     policy::{self, too_large},
@@ -34,6 +35,10 @@ pub(super) fn check(
     let problem = |Impossible { why, fix }| Problem::new(why).help(fix);
     let found: Vec<Problem> = match (kind, file) {
         (FileKind::Inventory | FileKind::System, _) | (FileKind::Suite, None) => Vec::new(),
+        (FileKind::Application, _) => {
+            let application = Application::parse(name, name.into(), text).map_err(LoadError::from)?;
+            applications::mistake(&application, cluster).into_iter().map(problem).collect()
+        }
         (FileKind::Policy, _) => {
             let policy = policy::parse(name, text).map_err(LoadError::from)?;
             notice(name, cluster, policy.names_of_a_system());

@@ -1,7 +1,7 @@
 //! `--dry-run`, and the question before a run on a cluster that netsplit did not make.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io::{self, IsTerminal},
 };
 
@@ -28,10 +28,12 @@ use netsplit_judge::{
 use netsplit_model::clients::BESIDE;
 use netsplit_model::{
     agent::{Agent, Refused, Request, StopCheck, TO_THE_END},
-    cluster::{Inventory, Sites},
+    application::Application,
+    cluster::Inventory,
     document::list_of,
     events::EventSink,
     policy::Roles,
+    secrets::KNOWN,
     system::{System, SystemFacts},
 };
 use netsplit_report::table::columns;
@@ -59,9 +61,46 @@ pub(in crate::cli) struct DryRun {
     clients: Vec<String>,
     /// What each scenario would do.
     scenarios: Vec<Briefing>,
+    /// The applications of `--app`. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    applications: Vec<BriefApplication>,
+}
+
+/// What each run would do with an application.
+#[derive(JsonSchema, Serialize)]
+struct BriefApplication {
+    /// The application's name.
+    name: String,
+    /// Where its commands and its probe run.
+    from: String,
+    /// Its commands and its URL by their keys, without passwords.
+    commands: BTreeMap<&'static str, String>,
 }
 
 impl DryRun {
+    fn with(self, applications: &[Application], cluster: &Inventory) -> Self {
+        let secrets = KNOWN.now();
+        let brief = |application: &Application| BriefApplication {
+            name: application.name.clone(),
+            from: application.from.clone().unwrap_or_else(|| cluster.written_from().to_string()),
+            commands: application
+                .commands()
+                .map(|(key, text)| (key, secrets.in_text(text).into_owned()))
+                .collect(),
+        };
+        Self { applications: applications.iter().map(brief).collect(), ..self }
+    }
+
+    /// Lists the applications with their commands. `words` stand before each.
+    fn lines_of_applications(&self, words: &str) -> Vec<String> {
+        let mut lines = Vec::new();
+        for BriefApplication { name, from, commands } in &self.applications {
+            lines.push(format!("{words} the application {name}, from {from}:"));
+            lines.extend(commands.iter().map(|(key, text)| format!("    {key}: {text}")));
+        }
+        lines
+    }
+
     fn of<'p>(
         scenarios: impl Iterator<Item = &'p PreparedScenario>,
         cluster: &Inventory,
@@ -85,6 +124,7 @@ impl DryRun {
             writes,
             clients,
             scenarios,
+            applications: Vec::new(),
         }
     }
 
@@ -139,17 +179,16 @@ fn commands_of(cluster: &Inventory) -> Vec<&'static str> {
 pub(super) fn dry_run<'p>(
     scenarios: impl Iterator<Item = &'p PreparedScenario>,
     cluster: &Inventory,
-    sites: Sites,
+    connector: &HostConnector,
     cutting: &Cutting,
     format: Format,
 ) -> miette::Result<ExitCode> {
     let (scenarios, roles): (Vec<_>, _) =
-        (scenarios.collect(), roles_now(cluster).map_err(refused)?.with_sites(sites));
+        (scenarios.collect(), roles_now(cluster).map_err(refused)?.with_sites(connector.sites()));
     let asks_hosts = |prepared: &&PreparedScenario| {
         needs_rehearsal(prepared.scenario(), cluster) || !prepared.policies_on(cluster).is_empty()
     };
     let writes = cluster.why_no_client().is_none();
-    let connector = HostConnector::default();
     let agent = if scenarios.iter().any(asks_hosts) {
         connector.connect(cluster, EventSink::discard()).map_err(refused)?
     } else if writes {
@@ -161,7 +200,7 @@ pub(super) fn dry_run<'p>(
         spare(cluster, &*agent)?;
     }
     rehearse_all(&scenarios, cluster, cutting, &roles, &*agent)?;
-    let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles);
+    let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles).with(&connector.applications, cluster);
     format.print(&dry_run, |_| in_words(&dry_run, width()))?;
     Ok(ExitCode::Success)
 }
@@ -225,6 +264,7 @@ fn in_words(dry_run: &DryRun, width: u16) -> String {
         lines.extend(columns(rows, width.saturating_sub(2)).lines().map(|line| format!("  {line}")));
     }
     lines.extend(dry_run.own_commands().map(|commands| format!("\nEach run runs {commands}.")));
+    lines.extend(dry_run.lines_of_applications("\nEach run uses"));
     let run = if dry_run.writes {
         let (clients, written) = (dry_run.clients.join(", "), dry_run.written("removes"));
         format!("The clients are {clients}.\nEach run also writes {written}. At its end, it")
@@ -248,7 +288,7 @@ pub(super) fn span(seconds: f64) -> String {
 pub(super) fn agreed<'p>(
     scenarios: impl Iterator<Item = &'p PreparedScenario>,
     cluster: &Inventory,
-    sites: Sites,
+    connector: &HostConnector,
     cutting: &Cutting,
     agent: &dyn Agent,
     yes: bool,
@@ -260,10 +300,10 @@ pub(super) fn agreed<'p>(
         Err(_) if yes => Roles::default(),
         roles => roles.map_err(refused)?,
     };
-    let roles = roles.with_sites(sites);
+    let roles = roles.with_sites(connector.sites());
     let scenarios: Vec<_> = scenarios.collect();
     rehearse_all(&scenarios, cluster, cutting, &roles, agent)?;
-    let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles);
+    let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles).with(&connector.applications, cluster);
     for line in summary(&dry_run, cluster) {
         say(&line);
     }
@@ -331,6 +371,7 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     lines.extend(dry_run.own_commands().map(|commands| format!("  run {commands}")));
     lines.extend(dry_run.writes.then(|| format!("  run these clients: {}", dry_run.clients.join(", "))));
     lines.extend(dry_run.writes.then(|| format!("  write {}", dry_run.written("remove"))));
+    lines.extend(dry_run.lines_of_applications("  use"));
     let follow =
         "Steps for a role, such as `@leader`, follow it. After a failover, they can affect any node.";
     lines.extend(dry_run.why_no_roles().is_none().then(|| follow.to_owned()));
@@ -380,6 +421,7 @@ pub(super) mod tests {
             leader: Some("pg1".to_owned()),
             writes: true,
             scenarios: vec![briefing],
+            applications: Vec::new(),
         }
     }
 
@@ -418,6 +460,18 @@ pub(super) mod tests {
         assert!(
             summary(&machine, &cluster(&["pg1", "pg2"])).concat().contains("stop etcd on @dcs (now etcd1)")
         );
+    }
+
+    #[test]
+    fn the_briefing_shows_applications_without_their_passwords() {
+        let shop = crate::cli::run::applications::tests::shop(
+            "from = 'ssh:app1'\nload = 'PGPASSWORD=brief-pw-1 pgbench'",
+        );
+        let cluster = cluster(&["pg1"]);
+        let dry_run = sample().with(&[shop], &cluster);
+        for said in [in_words(&dry_run, 120), summary(&dry_run, &cluster).join("\n")] {
+            assert!(said.contains("shop, from ssh:app1:\n    load: PGPASSWORD=*** pgbench"), "{said}");
+        }
     }
 
     #[test]

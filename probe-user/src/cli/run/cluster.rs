@@ -4,9 +4,13 @@ use std::sync::atomic::Ordering;
 
 use miette::miette;
 
-use super::{briefing::agreed, installed::setting_of_patroni};
+use super::{
+    applications::{self, ApplicationArgs},
+    briefing::agreed,
+    installed::setting_of_patroni,
+};
 use crate::cli::{
-    agent::{NO_LOGS, check_whereabouts},
+    agent::{HostConnector, NO_LOGS, check_whereabouts},
     cluster::{ClusterArgs, located, report},
     lab::{LabChoice, LikeArgs, Preset, SystemArgs, warnings::warn_of_settings},
     labs::{Labs, like},
@@ -21,6 +25,7 @@ use netsplit_model::{
     agent::Agent,
     cluster::{Inventory, InventoryFile, LocalConnection, lab_setting},
     cut::BackendChoice,
+    secrets::KNOWN,
 };
 
 /// The cluster, and the addresses on it that no cut may touch.
@@ -57,6 +62,8 @@ pub(in crate::cli) struct RunClusterArgs {
     /// With --lab or --like: give a node one of Patroni's tags, for example `pg3.nofailover=true`.
     #[arg(long, value_name = "NODE.TAG=VALUE", value_parser = Setting::tag, requires = "own_lab", conflicts_with = "system")]
     tag: Vec<Setting>,
+    #[command(flatten)]
+    pub(in crate::cli) applications: ApplicationArgs,
     /// Record no line of any log. Reports then quote none, and expectations about a log are not judged.
     #[arg(long)]
     no_logs: bool,
@@ -79,12 +86,18 @@ impl RunClusterArgs {
     ) -> miette::Result<(Vec<Labs<'s>>, Option<Occupied>)> {
         let cutting = self.protect.cutting(backend)?;
         NO_LOGS.store(self.no_logs, Ordering::Relaxed);
+        let applications = self.applications.all()?;
+        applications::reach(applications)?;
+        let with_applications = |mut labs: Labs<'s>| {
+            labs.applications = applications.to_vec();
+            labs
+        };
         let Some(options) = self.options(purpose)? else {
             let (inventory, occupied) = self.standing()?;
-            return Ok((vec![Labs::on(inventory, cutting, stop)], occupied));
+            return Ok((vec![with_applications(Labs::on(inventory, cutting, stop))], occupied));
         };
         warn_of_settings(&options);
-        let of = |options| Labs::of(options, cutting.clone(), stop);
+        let of = |options| with_applications(Labs::of(options, cutting.clone(), stop));
         let Some(count) = numbered else { return Ok((vec![of(options)], None)) };
         Ok(((1..=count).map(|number| of(options.numbered(number))).collect(), None))
     }
@@ -98,10 +111,16 @@ impl RunClusterArgs {
     ) -> miette::Result<bool> {
         let asked = labs.first().and_then(|labs| Some((labs, labs.given.as_ref()?, reserved?)));
         asked.map_or(Ok(true), |(labs, cluster, agent)| {
+            let mut applications = labs.applications.clone();
+            for application in labs.varied.values() {
+                if !applications.contains(application) {
+                    applications.push(application.clone());
+                }
+            }
             agreed(
                 scenarios,
                 cluster,
-                labs.sites(&LabNeeds::default()),
+                &HostConnector { sites: labs.sites(&LabNeeds::default()), applications },
                 &labs.cutting,
                 agent,
                 self.yes,
@@ -115,13 +134,20 @@ impl RunClusterArgs {
         self.protect.cutting(backend)
     }
 
-    /// Refuses scenarios with a name that the cluster does not have, or with cuts that do not fit. Asks no host, and makes no lab.
+    /// Refuses scenarios and applications with a name that the cluster does not have, or with cuts that do not fit. Asks no host, and makes no lab.
     pub(in crate::cli) fn refuse_mistakes<'p>(
         &self,
         scenarios: impl Iterator<Item = &'p PreparedScenario>,
     ) -> miette::Result<()> {
         let InventoryFile { inventory: cluster, sites } = self.planned_file()?;
         let mut scenarios: Vec<_> = scenarios.collect();
+        let mut with_clients = cluster.clone();
+        for scenario in scenarios.iter().map(|prepared| prepared.scenario()) {
+            // A refusal can quote a step.
+            KNOWN.learn(|secrets| secrets.add_scenario(&scenario.text));
+            with_clients = with_clients.with_clients(&scenario.clients);
+        }
+        applications::refuse_mistakes(self.applications.all()?, &with_clients)?;
         // A suite leaves such a scenario out.
         if let Some(system) = cluster.system.as_ref().filter(|_| scenarios.len() > 1) {
             scenarios.retain(|prepared| setting_of_patroni(prepared, system).is_none());

@@ -11,6 +11,7 @@ use netsplit_judge::{
 };
 use netsplit_lab::LabStatus;
 use netsplit_model::{
+    application,
     cluster::{Inventory, SiteTables},
     events::Event,
     policy::{self, PrintedPlan},
@@ -56,6 +57,7 @@ pub(super) fn documents() -> Vec<Document> {
         file("suite", "A netsplit suite (suite.toml)", read::<SuiteFile>),
         file("inventory", "A netsplit inventory", inventory),
         file("system", "A netsplit system (--system FILE)", read::<SystemFile>),
+        file("application", "A netsplit application (--app FILE)", application::schema),
         document("event", "A line of a run's events.jsonl", written::<Event>),
         document("result", "A run's result.json", written::<RunResult>),
         document("suite-journal", "A line of a suite's suite.jsonl", written::<SuiteJournalEntry>),

@@ -27,6 +27,7 @@ pub(super) fn pages() -> Vec<(String, String)> {
         ("suite", "Keys of `suite.toml`", "[Suites](../many-runs.md#suites)", Format::Toml),
         ("system", "Keys of a system", "[Systems](../systems.md)", Format::Toml),
         ("inventory", "Keys of an inventory", "[Hosts](../hosts.md#the-inventory)", Format::Toml),
+        ("application", "Keys of an application", "[Applications](../applications.md)", Format::Toml),
         ("result", "Fields of `result.json`", "[Reports](../reports.md)", Format::Json),
     ] {
         let schema = schema_of(name);

@@ -154,7 +154,7 @@ impl AllClients {
     pub fn of(clients: &[ClientResult], figures: &Figures) -> Option<Self> {
         let writers = clients.iter().filter(|client| client.acknowledged.is_some());
         (clients.len() > 1).then(|| Self {
-            outage_s: figures.outage.value,
+            outage_s: figures.outage_of_the_cluster().value,
             lost_writes: figures.lost_writes.value,
             outage_anywhere_s: clients.iter().filter_map(|client| client.outage).reduce(f64::max),
             lost_writes_anywhere: writers.map(|client| client.lost_writes).sum(),

@@ -62,6 +62,8 @@ impl Secrets {
 
     /// Adds a part of a word, unless the shell replaces it.
     fn add_value(&mut self, value: &str, word: &Word) {
+        // As in `psql "password='…'"`.
+        let value = value.strip_prefix('\'').and_then(|inner| inner.strip_suffix('\'')).unwrap_or(value);
         if let Some(variable) = value.strip_prefix("${") {
             if let Some((_, default)) = variable.trim_end_matches('}').split_once(":-") {
                 self.add_value(default, word);
@@ -70,7 +72,7 @@ impl Secrets {
         }
         // Single quotes inside double ones do not keep the shell from replacing `$NAME`.
         let is_quoted =
-            word.written.contains('\'') && !word.has_parts() && value.contains(char::is_lowercase);
+            word.written.ends_with('\'') && !word.has_parts() && value.contains(char::is_lowercase);
         if value.starts_with("$(") || value.starts_with(['$', '`']) && !is_quoted {
             return;
         }

@@ -137,7 +137,8 @@ fn is_called_password(before: &str, after: &str) -> bool {
 
 /// Returns whether a text ends with an option for a login and the user's name, as in `curl -u shop:`.
 fn ends_with_user(text: &str) -> bool {
-    let mut options = text.rsplit([' ', '=']).take(2).map(|word| word.trim_matches(['"', '\'', ',']));
+    let mut options =
+        text.rsplit([' ', '=', '"', '\'', ',', '\\', '\n']).filter(|word| !word.is_empty()).take(2);
     options.any(|word| {
         word.starts_with("-u") || word.starts_with('-') && (word.ends_with('u') || word.ends_with("-user"))
     })

@@ -1,13 +1,16 @@
 //! Ends a series of runs whose application does not start. A new lab would not mend that.
 
-use crate::verdict::RunResult;
+use crate::verdict::{RunResult, RunVerdict};
+use netsplit_record::ZeroFrom;
 
 /// How many runs in a row may fail so. A busy machine can cause one of them.
 const MOST: usize = 3;
 
-/// Returns whether a run had a healthy cluster, tried to start an application, and began no step.
+/// Returns whether a run had a healthy cluster, tried to start an application, and failed before any fault.
 pub(super) fn is_false_start(run: &RunResult) -> bool {
-    !run.has_begun() && !run.figures.applications.is_empty()
+    run.verdict == RunVerdict::Error
+        && run.metrics.zero == Some(ZeroFrom::Start)
+        && !run.figures.applications.is_empty()
 }
 
 /// The number of a worker's last runs that were false starts.

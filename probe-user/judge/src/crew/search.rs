@@ -210,11 +210,11 @@ impl Cause {
 
     /// Returns the cause of a run's ERROR.
     fn of_error(result: &RunResult, events: &[Event]) -> Self {
-        if result.has_begun() {
-            return Self::Unjudged;
-        }
         if is_false_start(result) {
             return Self::FalseStart;
+        }
+        if result.has_begun() {
+            return Self::Unjudged;
         }
         let nodes: Vec<_> = result.environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
         let has_written = events.iter().any(|event| event.kind() == EventKind::Write);

@@ -146,7 +146,7 @@ fn run_with(
     let (mut masked, mut stalls) = (None, None);
     let begin = |inventory: &Inventory| {
         let (recorder, scenario) =
-            kept::begin(directory, prepared.scenario(), inventory, cluster.connect.sites())?;
+            kept::begin(directory, prepared.scenario(), inventory, cluster.connect)?;
         (masked, stalls) = (Some(scenario), Some(stalls::watch(recorder.sink())));
         Ok::<_, RunError>(recorder)
     };

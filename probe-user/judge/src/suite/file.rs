@@ -65,7 +65,7 @@ pub fn scenario_names(folder: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-fn is_application(path: &Path) -> bool {
+pub(super) fn is_application(path: &Path) -> bool {
     let Ok(text) = document::load(path) else { return false };
     document::read("", &text, |file| Ok(Application::is_in(&file))).unwrap_or(false)
 }

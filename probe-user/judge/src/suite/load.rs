@@ -7,13 +7,14 @@ use std::{
 
 use super::{
     LeftOut, SUITE_FILE, SectionFile, SuiteFile,
-    file::{in_any_case, is_suite_file},
+    file::{in_any_case, is_application, is_suite_file},
     scenario_names,
 };
 use crate::verdict::name;
 use netsplit_model::{
     cluster::Inventory,
     document::{self, LoadError, list_of, nearest},
+    secrets::KNOWN,
 };
 use netsplit_scenario::{PreparedScenario, Scenario, UnusablePolicy};
 
@@ -138,6 +139,16 @@ fn read(folder: &Path, names: &[String]) -> Result<Vec<PreparedScenario>, SuiteE
 }
 
 fn prepare(file: &Path) -> Result<PreparedScenario, SuiteError> {
+    // A pipe can be read only once.
+    if file.is_file() {
+        if is_application(file) {
+            let source = io::Error::other("it is an application, and no scenario; write `--app` before it");
+            return Err(LoadError::Unreadable { path: file.to_owned(), source }.into());
+        }
+        // A mistake is shown with the lines around it.
+        let text = document::load(file)?;
+        KNOWN.learn(|secrets| secrets.add_scenario(&text));
+    }
     Ok(PreparedScenario::new(Scenario::load(file)?, folder_of(file))?)
 }
 

@@ -183,3 +183,15 @@ fn the_shipped_suites_fit_pods() {
         assert_eq!(suite.left_out.iter().map(|it| it.id.as_str()).collect::<Vec<_>>().join(" "), expected);
     }
 }
+
+#[test]
+fn an_application_in_a_folder_is_no_scenario() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let text = "title = 't'\nexpect = []\nstep = [{ run = ['sh', '-c', 'pgbench &'] }]";
+    fs::write(folder.path().join("a.toml"), text).expect("room");
+    fs::write(folder.path().join("shop.toml"), "load = 'pgbench'").expect("room");
+    let suite = Suite::load(&[folder.path().to_owned()]).expect("a good suite");
+    assert!(suite.scenarios().map(|one| one.scenario().warnings().count()).eq([1]));
+    let error = Suite::load(&[folder.path().join("shop.toml")]).expect_err("no scenario");
+    assert!(netsplit_model::causes::in_a_line(&error).contains("`--app`"));
+}

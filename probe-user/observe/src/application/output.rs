@@ -50,7 +50,7 @@ impl Output {
             let mut pipe = BufReader::new(pipe);
             while let Some(line) = next_line(&mut pipe) {
                 if !line.is_empty() {
-                    lock(&shared).add(line);
+                    lock(&shared).add(&line);
                 }
             }
         })?;
@@ -74,7 +74,7 @@ impl Output {
 }
 
 impl Lines {
-    fn add(&mut self, line: String) {
+    fn add(&mut self, line: &str) {
         if self.second_began.elapsed() >= Duration::from_secs(1) {
             self.second_began = Instant::now();
             self.in_this_second = 0;
@@ -83,12 +83,12 @@ impl Lines {
         if let Some(listener) = &self.listener
             && self.in_this_second <= MOST_LINES
         {
-            listener(line.clone());
+            listener(line.to_owned());
         }
         if self.last.len() == LAST_LINES {
             self.last.pop_front();
         }
-        self.last.push_back(line);
+        self.last.push_back(line.trim_start().to_owned());
     }
 }
 

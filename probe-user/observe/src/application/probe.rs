@@ -97,7 +97,7 @@ impl Probe {
         let outcome = match timeout(self.limit, command.shell_ended()).await {
             Ok(SUCCESS) => Outcome::Works,
             Ok(JobEnd::Exit(exit)) => Outcome::Fails(match command.output.last_lines().await.last() {
-                Some(line) => format!("{} ({exit})", shortened(line.trim(), LONGEST_QUOTE)),
+                Some(line) => format!("{} ({exit})", shortened(line, LONGEST_QUOTE)),
                 None => exit.to_string(),
             }),
             Ok(JobEnd::Unseen) => Outcome::OwnTrouble("netsplit's shell ended before the command".to_owned()),

@@ -43,7 +43,8 @@ impl Attempt<'_> {
         if !self.applications.is_empty() {
             self.wait(FALSE_START, |_| false)?;
         }
-        Ok(())
+        // A step can time the first fault, so the check before that fault must not have to wait.
+        self.check_applications()
     }
 
     /// Fails unless each application works steadily without a fault.

@@ -2,13 +2,14 @@
 
 use std::{fs, path::Path, sync::Arc};
 
-use super::{Connect, RunError};
+use super::RunError;
 use crate::{
     recorder::Recorder,
     verdict::{INVENTORY, SCENARIO},
 };
 use netsplit_model::{
-    cluster::{Inventory, InventoryFile},
+    application::Application,
+    cluster::{Inventory, InventoryFile, Sites},
     secrets::{KNOWN, Secrets},
 };
 use netsplit_scenario::{Check, Condition, Scenario, StepKind};
@@ -19,13 +20,13 @@ pub(super) fn begin(
     directory: &Path,
     scenario: &Scenario,
     inventory: &Inventory,
-    connect: &dyn Connect,
+    sites: Sites,
+    applications: &[Application],
 ) -> Result<(Recorder, Scenario), RunError> {
     let mut secrets = Secrets::default();
     secrets.add_inventory(inventory);
     secrets.add_scenario(&scenario.text);
-    let applications = connect.applications();
-    for application in &applications {
+    for application in applications {
         secrets.add_application(application);
     }
     // The run's progress and the journal of its suite have them, too.
@@ -39,10 +40,10 @@ pub(super) fn begin(
         fs::write(&path, text).map_err(|source| RunError::Keep { path, source })
     };
     keep(SCENARIO, &kept.text)?;
-    for application in &applications {
+    for application in applications {
         keep(&format!("app-{}.toml", application.name), &application.masked_file(&secrets))?;
     }
-    InventoryFile { inventory: inventory.clone(), sites: connect.sites() }
+    InventoryFile { inventory: inventory.clone(), sites }
         .without_passwords()
         .save(&directory.join(INVENTORY))?;
     Ok((recorder, kept))
@@ -66,4 +67,20 @@ fn masked(scenario: &Scenario, secrets: &Secrets) -> Scenario {
     let masked = (text != scenario.text).then(|| parse(&text)).flatten();
     let Scenario { id, file, accept, .. } = scenario.clone();
     masked.map_or_else(|| scenario.clone(), |masked| Scenario { id, accept, file, ..masked })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_keeps_each_application_without_its_passwords() {
+        let folder = tempfile::tempdir().unwrap();
+        let scenario = Scenario::parse("s", "s", "title = 't'\nexpect = []\nstep.wait = '1s'").unwrap();
+        let inventory = Inventory::parse(crate::fakes::INVENTORY, "x.toml").unwrap();
+        let shop = Application::parse("a", "shop.toml".into(), "load = 'mysql -pkept-pw-2'").unwrap();
+        begin(folder.path(), &scenario, &inventory, Sites::new(), &[shop]).unwrap();
+        let kept = fs::read_to_string(folder.path().join("app-shop.toml")).unwrap();
+        assert!(kept.contains("load = \"mysql -p***\""), "{kept}");
+    }
 }

@@ -144,9 +144,10 @@ fn run_with(
     progress: &mut dyn RunListener,
 ) -> Result<RunResult, RunError> {
     let (mut masked, mut stalls) = (None, None);
+    let applications = cluster.connect.applications();
     let begin = |inventory: &Inventory| {
         let (recorder, scenario) =
-            kept::begin(directory, prepared.scenario(), inventory, cluster.connect)?;
+            kept::begin(directory, prepared.scenario(), inventory, cluster.connect.sites(), &applications)?;
         (masked, stalls) = (Some(scenario), Some(stalls::watch(recorder.sink())));
         Ok::<_, RunError>(recorder)
     };

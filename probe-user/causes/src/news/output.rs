@@ -41,12 +41,12 @@ pub(crate) fn new_output(
         let text = &lines.quote.text;
         (Reverse((is_an_error(text), lines.last >= middle, signs::refuses(text))), lines.quote.line)
     });
-    let mut quoted = Vec::from_iter(said.map(|said| Words::of(said, &[])));
+    let mut known = Vec::from_iter(said.map(|said| Words::of(said, &[])));
     let mut quotes = Vec::new();
     for NewLines { quote, .. } in all.into_iter().take(MOST) {
         let words = Words::of(&quote.text, &[]);
-        if !quoted.iter().any(|other| words.are_like(other)) {
-            quoted.push(words);
+        if !known.iter().any(|other| words.are_like(other)) {
+            known.push(words);
             quotes.push(quote);
         }
     }

@@ -310,9 +310,26 @@ fn explain(harm: MapHarm, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::events::GapCause;
+    use netsplit_model::events::{Checkpoint, GapCause};
     use netsplit_record::{app, story::Story};
     use netsplit_scenario::Scenario;
+
+    #[test]
+    fn no_limit_lets_a_map_accept_an_application_that_stays_down() {
+        let scenario = Scenario::parse(
+            "s.toml",
+            "s",
+            "title = 't'\nexpect = []\n[[step]]\nwait = '1s'\n[accept]\noutage = 'any'",
+        )
+        .unwrap();
+        let story = Story::failover().application().probing(-8.0, 0.3, None).probing(0.5, 57.0, Some("500"));
+        let story = story.checked(40.4, Checkpoint::PutBack).checked(57.0, Checkpoint::End);
+        let result = RunResult::of("1", &scenario, &story.events);
+        assert!(!allows(&scenario.accept, MapHarm::LongOutage, &result.figures));
+        let reasons = explain(MapHarm::LongOutage, &result);
+        assert_eq!(reasons[0].0, "shop had not come back by the end.");
+        assert_eq!(reasons[1].1[0].setting, "shop");
+    }
 
     #[test]
     fn waits_on_a_busy_machine_are_no_harm_of_the_cut() {

@@ -153,8 +153,9 @@ fn false_start(events: &[Event]) -> Option<String> {
 /// Says which application does not work steadily.
 fn unsteady(events: &[Event]) -> Option<String> {
     let history = history(events);
-    let mut probed = history.applications.iter().filter(|application| application.plan.probe.is_some());
-    let name = probed.find(|application| application.has_worked_for(BootInstant::default()) < STEADY)?.name();
+    let mut with_probe = history.applications.iter().filter(|application| application.plan.probe.is_some());
+    let name =
+        with_probe.find(|application| application.has_worked_for(BootInstant::default()) < STEADY)?.name();
     let probes = events.iter().rev().filter_map(Event::after::<AppProbe>);
     let error = probes.filter(|probe| probe.application == name).find_map(|probe| probe.error.as_deref());
     let lines = events.iter().filter_map(Event::after::<AppLine>);

@@ -246,7 +246,7 @@ impl Life {
                 match probe.ask().await {
                     Outcome::Works => return self.report_probe(began, None),
                     Outcome::Fails(why) | Outcome::NoAnswer(why) | Outcome::OwnTrouble(why) => {
-                        *last_error = Some(why)
+                        *last_error = Some(why);
                     }
                 }
                 sleep(probe.period()).await;
@@ -279,7 +279,7 @@ impl Life {
     async fn watch_sockets(&self, start: Option<&Running>) {
         let Some(start) = start else { return };
         let report = |sockets| {
-            self.reporter.send(None, Source::Client, AppSockets { application: self.name(), sockets })
+            self.reporter.send(None, Source::Client, AppSockets { application: self.name(), sockets });
         };
         sockets::watch(start, &self.cluster, &self.route.hosts, report).await;
     }

@@ -35,7 +35,7 @@ impl RateLimit {
                 // `systemctl show` prints this for a unit without a limit of its own.
                 ("LogRateLimitBurst" | "LogRateLimitIntervalUSec", "0") => {}
                 ("RateLimitBurst" | "LogRateLimitBurst", burst) => {
-                    limit.burst = burst.parse().unwrap_or(limit.burst)
+                    limit.burst = burst.parse().unwrap_or(limit.burst);
                 }
                 ("RateLimitInterval" | "RateLimitIntervalSec" | "LogRateLimitIntervalUSec", interval) => {
                     limit.interval = span(interval).unwrap_or(limit.interval);

@@ -42,7 +42,7 @@ const DEBIAN_BPF_CORE: &str = "/usr/lib/rustlib/bpfel-unknown-none/lib";
 pub(crate) enum Group {
     /// To build the eBPF object.
     Ebpf,
-    /// The servers of Patroni's lab, and of the systems in `policies/systems`.
+    /// The servers of Patroni's lab and of the systems in `policies/systems`, and the manual's application.
     Servers,
     /// The servers of the demo: Patroni's lab, with one version of Patroni.
     Demo,
@@ -120,6 +120,7 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
             Group::Servers => {
                 needs.servers(patroni);
                 systems(needs);
+                application(needs);
             }
             Group::Demo => needs.servers(patroni.or(Some(netsplit_setup::patroni::DEFAULT))),
             Group::Procedure => needs.servers(patroni),
@@ -172,6 +173,14 @@ fn systems(needs: &mut Needs) {
     }
     if !Path::new("/usr/lib/python3/dist-packages/redis").is_dir() {
         needs.packages("the library of the manual's driver", &["python3-redis"]);
+    }
+}
+
+/// Adds the libraries of `docs/examples/applications/shop.py`.
+fn application(needs: &mut Needs) {
+    let libraries = Path::new("/usr/lib/python3/dist-packages");
+    if !libraries.join("sqlalchemy").is_dir() || !libraries.join("psycopg2").is_dir() {
+        needs.packages("the pool of the manual's application", &["python3-sqlalchemy", "python3-psycopg2"]);
     }
 }
 

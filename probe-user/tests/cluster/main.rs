@@ -14,6 +14,7 @@ mod real_hosts;
 mod terminal;
 
 mod actions;
+mod application;
 mod clients;
 mod compare;
 mod compose;

@@ -66,6 +66,6 @@ pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseco
 #[doc(hidden)]
 pub use {
     figures::{ApplicationResult, EarlyExit, Intervention, OutageEnd, PlaceResult},
-    history::{ActionDone, ApplicationHistory, Layout, LinksCut, Place, STEADY},
+    history::{ActionDone, ApplicationHistory, LONGEST_PROOF, Layout, LinksCut, Place, STEADY},
     rules::rules_in_words,
 };

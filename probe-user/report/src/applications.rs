@@ -32,6 +32,7 @@ pub(crate) fn need_a_look(figures: &Figures) -> bool {
     figures.applications.iter().any(|application| {
         application.end.as_ref().is_some_and(OutageEnd::needed_help)
             || !application.ended.is_empty()
+            || application.relapses > 0
             || has_stopped && application.is_undisturbed()
     })
 }

@@ -146,7 +146,8 @@ fn whose_outage(result: &RunResult) -> Option<String> {
     }
     // netsplit does not know whether a system's commands keep a connection.
     let has_commands = result.environment.as_ref().is_some_and(|on| on.kind().profile().is_probed_by_writes);
-    let whose = if has_commands && !client.starts_with(ANY_SITE) {
+    let whose = if (has_commands || !result.figures.applications.is_empty()) && !client.starts_with(ANY_SITE)
+    {
         format!("the client {client}")
     } else {
         client_in_words(client)
@@ -221,7 +222,13 @@ fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
     }
     let at_least = if rpo.at_least { "≥ " } else { "" };
     let number = |lost: Option<u64>| lost.map_or("unknown".to_owned(), |lost| format!("{at_least}{lost}"));
-    figure.value = vec![(number(lost(&|it| !it.beside && it.counts)), "from applications".to_owned())];
+    // A probe does not show what an application has lost.
+    let whose = if result.figures.applications.is_empty() {
+        "from applications"
+    } else {
+        "from netsplit's clients on the route"
+    };
+    figure.value = vec![(number(lost(&|it| !it.beside && it.counts)), whose.to_owned())];
     if !others.is_empty() {
         let whose = format!("from {}", in_a_row(others, "and"));
         figure.value.push((number(lost(&|it| !it.beside && !it.counts)), whose));

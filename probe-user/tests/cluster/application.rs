@@ -66,7 +66,7 @@ fn a_pool_stays_with_a_standby_unless_it_asks_for_the_primary() {
     let [shop, mended, bench] = [0, 1, 2].map(|index| &judged["figures"]["applications"][index]);
     assert_eq!(shop["end"]["by"], "nothing", "{output:?}");
     assert_eq!(shop["outage"]["accepted"], "no", "{output:?}");
-    assert_eq!(mended["end"]["by"], "cluster", "{output:?}");
+    assert_eq!(mended["outage"]["accepted"], "yes", "{output:?}");
 
     let mut causes = judged["causes"].as_array().unwrap().iter().map(Value::to_string);
     let cause = causes.find(|cause| cause.contains("shop was down")).unwrap_or_default();

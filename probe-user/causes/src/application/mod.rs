@@ -3,7 +3,7 @@
 mod connections;
 mod words;
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range, time::Duration};
 
 use crate::{Cause, Run, Subject, news::new_output};
 use connections::Stuck;
@@ -16,6 +16,9 @@ use netsplit_record::{ApplicationHistory, Outage};
 
 /// An application that comes back within this time after the cluster needs no explanation.
 const PROMPT: Duration = Duration::from_secs(3);
+
+/// The number of outages of one application that get a cause.
+const MOST_OUTAGES: usize = 2;
 
 /// What netsplit saw of an application while only that was down.
 struct Finding<'r> {
@@ -37,16 +40,27 @@ enum Reason {
     Unseen,
 }
 
-/// Returns a cause for each application that was down for clearly longer than the cluster. `stops` are the outages of all its groups.
+/// Returns the causes of the applications that were down for clearly longer than the cluster. `stops` are the outages of all its groups.
 pub fn of_applications(run: &Run<'_>, stops: &[Outage]) -> Vec<Cause> {
-    run.history.applications.iter().filter_map(|application| cause(run, application, stops)).collect()
+    // While the client `app` was not seen, the cluster can have had an outage, too.
+    let gaps = run.history.client(APP).into_iter().flat_map(|app| &app.gaps).filter(|gap| gap.is_long());
+    let mut others = stops.to_vec();
+    others.extend(gaps.map(|gap| Outage { begin: gap.since, end: gap.until, seen_until: gap.end() }));
+    let mut causes = Vec::new();
+    for application in &run.history.applications {
+        let mut own = application.stops();
+        own.retain(|stop| stop.seen_until > run.zero.at);
+        own.sort_by_key(|stop| Reverse((stop.end.is_none(), stop.length())));
+        own.truncate(MOST_OUTAGES);
+        own.sort_by_key(|stop| stop.begin);
+        let times = own.into_iter().filter_map(|outage| longest_without(outage, &others));
+        causes.extend(times.filter_map(|time| cause(run, application, &time)));
+    }
+    causes
 }
 
-fn cause(run: &Run<'_>, application: &ApplicationHistory, stops: &[Outage]) -> Option<Cause> {
+fn cause(run: &Run<'_>, application: &ApplicationHistory, time: &Range<BootInstant>) -> Option<Cause> {
     let name = application.name();
-    let own = application.stops().into_iter().filter(|stop| stop.seen_until > run.zero.at);
-    let outage = own.max_by_key(|stop| (stop.end.is_none(), stop.length()))?;
-    let time = longest_without(outage, stops)?;
     let length = time.end.since(time.start);
     let has_ended =
         application.ended.iter().any(|(at, ended)| ended.command == AppCommand::Start && *at < time.end);
@@ -69,8 +83,7 @@ fn cause(run: &Run<'_>, application: &ApplicationHistory, stops: &[Outage]) -> O
         Reason::Unseen
     };
     let app = run.history.client(APP).filter(|app| {
-        let is_hidden = app.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(time.start, time.end));
-        !is_hidden && app.acknowledged().any(|write| (time.start + length / 2..time.end).contains(&write.end))
+        app.acknowledged().any(|write| (time.start + length / 2..time.end).contains(&write.end))
     });
     let finding = Finding {
         name,
@@ -87,7 +100,7 @@ fn cause(run: &Run<'_>, application: &ApplicationHistory, stops: &[Outage]) -> O
         Cause::new("application", Subject::Application, finding.what(), finding.because(), events);
     // The report has the last lines of a process that has ended.
     if !has_ended {
-        cause.evidence = new_output(run, name, &time, finding.error);
+        cause.evidence = new_output(run, name, time, finding.error);
     }
     Some(cause.advising(finding.advice()))
 }

@@ -69,13 +69,21 @@ impl Finding<'_> {
                     SocketState::ClosedByPeer => "has to replace the connections that a server has closed.",
                 }
             }
+            _ if self.alone_for.is_some() && self.error.is_some_and(says_read_only) => {
+                "has to close a connection after this error, and to look for the primary again."
+            }
             _ if self.alone_for.is_some() => {
-                "or its way to the cluster. A faster failover does not shorten this time."
+                "has to change, or its way to the cluster. A faster failover does not shorten this time."
             }
             _ => return None,
         };
         advice(self.name, effect)
     }
+}
+
+/// Servers and drivers spell it in several ways.
+fn says_read_only(error: &str) -> bool {
+    error.to_lowercase().replace(['-', '_', ' '], "").contains("readonly")
 }
 
 impl fmt::Display for Stuck {

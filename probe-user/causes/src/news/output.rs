@@ -53,6 +53,14 @@ pub(crate) fn new_output(
     quotes
 }
 
+/// Java's loggers put the thread, the level and the class before ` - `. That would fill half of a quote.
+fn without_logger(text: &str) -> &str {
+    match text.split_once(" - ") {
+        Some((head, message)) if head.contains(']') && head.contains('.') && is_an_error(message) => message,
+        _ => text,
+    }
+}
+
 fn is_an_error(text: &str) -> bool {
     signs::are_telling(&signs::in_text(text)) || text.contains("Error:") || text.contains("Exception:")
 }
@@ -68,7 +76,7 @@ fn new_lines(run: &Run<'_>, name: &str, until: BootInstant) -> Vec<NewLines> {
         {
             continue;
         }
-        let text = of_line(&line.text);
+        let text = without_logger(&of_line(&line.text)).to_owned();
         let kind = kind_of(&text);
         if event.boot_ns < fault {
             known.insert(kind);

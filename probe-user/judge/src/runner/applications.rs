@@ -13,7 +13,9 @@ use netsplit_model::{
     events::{AppCommand, AppExit, AppLine, AppPlan, AppProbe, Environment, Event, StepMark},
     policy::Roles,
 };
-use netsplit_record::{ApplicationHistory, History, STEADY, WRITE_PAUSE, in_order, put_back, zero};
+use netsplit_record::{
+    ApplicationHistory, History, LONGEST_PROOF, STEADY, WRITE_PAUSE, in_order, put_back, zero,
+};
 
 /// How long an application may need to become steady, after its first good probe.
 const WARM_UP: Duration = Duration::from_secs(20);
@@ -83,9 +85,27 @@ impl Attempt<'_> {
         let quiet = at_most.min(STEADY + FALSE_START);
         if !self.wait(quiet, |events| awaited(events).is_empty())? {
             let names = awaited(self.live.events()).join(", ");
-            self.progress.notice(RunNotice::Waiting(&format!("waiting for {names} to work again")));
+            if !names.is_empty() {
+                self.progress.notice(RunNotice::Waiting(&format!("waiting for steady probes of {names}")));
+            }
             self.wait(at_most.saturating_sub(quiet), |events| awaited(events).is_empty())?;
         }
+        Ok(())
+    }
+
+    /// Waits at the end of the run, until each application is back for good or has had its time.
+    pub(super) fn let_applications_settle(&mut self) -> Result<(), EarlyEnd> {
+        if self.patience().is_none() {
+            return Ok(());
+        }
+        self.wait_for_applications(BootInstant::now(), Duration::MAX)?;
+        self.wait(2 * LONGEST_PROOF, |events| {
+            let history = history(events);
+            history
+                .applications
+                .iter()
+                .all(|application| is_down(application) || application.has_settled(&history))
+        })?;
         Ok(())
     }
 
@@ -112,6 +132,10 @@ fn history(events: &[Event]) -> History {
     zero(events).map(|zero| History::of(&in_order(events), zero)).unwrap_or_default()
 }
 
+fn is_down(application: &ApplicationHistory) -> bool {
+    application.stops().iter().any(|stop| stop.end.is_none() && stop.length() >= STEADY)
+}
+
 /// Returns the applications that are worth waiting for. Their time counts from the last change of the cluster.
 fn awaited(events: &[Event], from: BootInstant, patience: Duration, now: BootInstant) -> Vec<String> {
     let history = history(events);
@@ -122,13 +146,12 @@ fn awaited(events: &[Event], from: BootInstant, patience: Duration, now: BootIns
     let last_change = began.chain(ends).chain(put_back(&in_order(events))).max().unwrap_or(now);
     let deadline = last_change + patience;
     let is_awaited = |application: &&ApplicationHistory| {
-        let is_down = application.stops().iter().any(|stop| stop.end.is_none() && stop.length() >= STEADY);
         let has_ended = application.ended.iter().any(|(_, ended)| ended.command == AppCommand::Start);
         // A probe that hangs has no event yet.
         let is_fresh = application.probes.last().is_some_and(|last| now.since(last.end) < WRITE_PAUSE);
         let works_for = if is_fresh { application.has_worked_for(from) } else { Duration::ZERO };
         // It may be coming back, or may just have begun to fail.
-        let is_undecided = !is_down || !works_for.is_zero();
+        let is_undecided = !is_down(application) || !works_for.is_zero();
         application.plan.probe.is_some()
             && works_for < STEADY
             && (is_undecided || now < deadline && !has_ended)

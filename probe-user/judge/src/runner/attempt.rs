@@ -225,7 +225,7 @@ impl<'run> Attempt<'run> {
                 .check_containers()
                 .and_then(|()| self.watch_until_decided(|_| !is_aborted))
                 .and_then(|()| self.wait_for_recovery())
-                .and_then(|()| self.wait_for_applications(BootInstant::now(), Duration::MAX));
+                .and_then(|()| self.let_applications_settle());
         }
         self.sink.send(event(Checkpoint::End));
         let last_check = if is_complete && restored.is_ok() { LAST_CHECK } else { HASTY_CHECK };

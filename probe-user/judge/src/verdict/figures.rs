@@ -119,10 +119,18 @@ pub fn stranded_places(figures: &Figures) -> Option<String> {
 
 /// Lists the clients that have a number, each with that number.
 fn each(figures: &Figures, number: impl Fn(&Uncounted) -> Option<String>) -> Option<String> {
+    // Beside a real application, "an application" would mean that one.
+    let who = |client: &str| {
+        if figures.applications.is_empty() {
+            client_in_words(client)
+        } else {
+            format!("netsplit's client {client}")
+        }
+    };
     let all: Vec<_> = figures
         .uncounted
         .iter()
-        .filter_map(|met| Some(format!("{} {}", client_in_words(&met.client), number(met)?)))
+        .filter_map(|met| Some(format!("{} {}", who(&met.client), number(met)?)))
         .collect();
     (!all.is_empty()).then(|| all.join(", and "))
 }

@@ -75,7 +75,9 @@ impl NotStarted {
             Self::StartEnded(SUCCESS) => "let `start` run the application in the foreground".to_owned(),
             Self::StartEnded(_) => "correct `start`".to_owned(),
             Self::NeverWorked(_) if application.start.is_some() => {
-                format!("correct `{probe}`, or raise `within` if the application needs longer to start")
+                format!(
+                    "mend the application, or correct `{probe}`, or raise `within` if it needs longer to start"
+                )
             }
             Self::NeverWorked(_) if *place == Target::Local => {
                 format!("correct `{probe}`, start the application first, or add `start`")

@@ -26,6 +26,8 @@ pub struct ApplicationResult {
     pub probes: usize,
     /// How many of them failed.
     pub failed_probes: usize,
+    /// How often it failed again after it had worked, although the cluster had no further outage.
+    pub relapses: usize,
     /// Its commands that ended before the run did.
     pub ended: Vec<EarlyExit>,
 }
@@ -44,8 +46,7 @@ pub struct EarlyExit {
 }
 
 impl ApplicationResult {
-    fn of(application: &ApplicationHistory, run: (&History, Zero), limit: Option<f64>) -> Self {
-        let (_, zero) = run;
+    fn of(application: &ApplicationHistory, history: &History, zero: Zero, limit: Option<f64>) -> Self {
         let probes = || application.probes.iter().filter(|probe| probe.end > zero.at);
         let ended = application.ended.iter().map(|(at, ended)| EarlyExit {
             command: ended.command,
@@ -59,16 +60,21 @@ impl ApplicationResult {
             end: None,
             probes: probes().count(),
             failed_probes: probes().filter(|probe| probe.outcome == WriteOutcome::Failed).count(),
+            relapses: application.relapses(history).len(),
             ended: ended.collect(),
         };
         if application.plan.probe.is_none() {
             return result;
         }
-        let Rto { mut figure, end } = outage(run, limit);
+        let Rto { mut figure, end } = outage((&application.alone_in(history), zero), limit);
         result.end = end;
         // An application has to come back, whatever the limit is.
         let is_open = application.stops().iter().any(|stop| stop.end.is_none());
         let is_unseen = figure.value.is_none() || application.gaps.iter().any(|gap| gap.until.is_none());
+        if result.relapses > 1 && application.was_awaited && !is_unseen && !application.has_settled(history) {
+            result.end = Some(OutageEnd::Nothing);
+            figure.at_least = true;
+        }
         if result.is_down() && application.was_awaited {
             figure.accepted = Accepted::No;
         } else if is_open || is_unseen {
@@ -101,7 +107,9 @@ impl fmt::Display for ApplicationResult {
         let name = &self.name;
         let Some(outage) = &self.outage else { return write!(f, "{name} has no probe") };
         let Some(time) = outage.value.map(in_seconds) else { return write!(f, "{name} was not seen") };
-        if self.is_down() {
+        if self.is_down() && self.relapses > 1 {
+            write!(f, "{name} had not come back for good by the end")
+        } else if self.is_down() {
             write!(f, "{name} had not come back by the end")
         } else if let Some(help) = self.end.as_ref().and_then(OutageEnd::help) {
             write!(f, "{name} was down for {time}, and worked again only after {help}")
@@ -117,6 +125,11 @@ impl fmt::Display for ApplicationResult {
             )
         } else {
             write!(f, "{name} worked again after {time}")
+        }?;
+        match self.relapses {
+            0 => Ok(()),
+            1 => f.write_str("; it failed a second time while the cluster took writes"),
+            more => write!(f, "; it failed {more} more times while the cluster took writes"),
         }
     }
 }
@@ -127,7 +140,7 @@ impl Figures {
     pub fn add_applications(&mut self, history: &History, zero: Zero, accept: &Accept) {
         for application in &history.applications {
             let run = (&application.alone_in(history), zero);
-            let result = ApplicationResult::of(application, run, accept.outage_s());
+            let result = ApplicationResult::of(application, history, zero, accept.outage_s());
             if let Some(own) = &result.outage {
                 self.cluster_outage.get_or_insert_with(|| self.outage.clone());
                 if own.value > self.outage.value && result.end.is_some() {
@@ -139,6 +152,14 @@ impl Figures {
                 self.total_outage = self.total_outage.take().into_iter().chain(sum).reduce(worse);
             }
             self.applications.push(result);
+        }
+        // A client with a single outage has no sum of its own.
+        if let Some(total) = &mut self.total_outage
+            && self.cluster_outage.is_some()
+            && total.value < self.outage.value
+        {
+            total.value = self.outage.value;
+            total.at_least |= self.outage.at_least;
         }
     }
 

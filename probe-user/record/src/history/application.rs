@@ -13,6 +13,10 @@ use netsplit_model::{
 /// An application works when its probes have succeeded for this long. A pool with one bad connection fails only some requests.
 pub const STEADY: Duration = Duration::from_secs(5);
 
+/// How long an application that has failed must work at the end of a run: at least, and at most.
+const SHORTEST_PROOF: Duration = Duration::from_secs(15);
+pub const LONGEST_PROOF: Duration = Duration::from_secs(30);
+
 /// One application of a run.
 #[derive(Clone, Debug)]
 pub struct ApplicationHistory {
@@ -105,6 +109,33 @@ impl ApplicationHistory {
         };
         let first = self.probes.iter().rev().take_while(is_good).last();
         first.zip(self.probes.last()).map(|(first, last)| last.end.since(first.begin)).unwrap_or_default()
+    }
+
+    /// Returns for how long it had worked before each time that it failed again, after the cluster's last outage.
+    pub fn relapses(&self, run: &History) -> Vec<Duration> {
+        let fault = run.fault.map(|(begin, _)| begin).unwrap_or_default();
+        let back = run.stops_of_the_cluster().iter().map(|stop| stop.seen_until).fold(fault, Ord::max);
+        let writes = self.as_client().writes;
+        let failed = writes
+            .chunk_by(|one, next| one.outcome == next.outcome)
+            .filter(|same| same[0].outcome == WriteOutcome::Failed);
+        let times: Vec<_> = failed
+            .map(|same| same[0].begin..same[same.len() - 1].end)
+            .filter(|time| time.end > fault)
+            .collect();
+        times
+            .windows(2)
+            .filter(|pair| pair[1].start > back)
+            .map(|pair| pair[1].start.since(pair[0].end))
+            .collect()
+    }
+
+    /// Returns whether it has worked for long enough to be back for good: for twice as long as between any two of its failures.
+    pub fn has_settled(&self, run: &History) -> bool {
+        let has_failed = self.probes.iter().any(|probe| probe.outcome == WriteOutcome::Failed);
+        let proof = 2 * self.relapses(run).into_iter().max().unwrap_or_default();
+        !has_failed
+            || self.has_worked_for(BootInstant::default()) >= proof.clamp(SHORTEST_PROOF, LONGEST_PROOF)
     }
 
     /// Returns its outages of 2 s or more.

@@ -7,7 +7,7 @@ mod places;
 mod read;
 mod unseen;
 
-pub use application::{ApplicationHistory, STEADY};
+pub use application::{ApplicationHistory, LONGEST_PROOF, STEADY};
 pub use places::{ActionDone, Layout, LinksCut, Place};
 pub(crate) use read::writable_now;
 pub use read::{as_app, blind_spots, unseen};

@@ -37,7 +37,7 @@ const QUESTIONS: &[Question] = &[
     },
     Question {
         measure: "application_outage",
-        words: "the application worked again after",
+        words: "the application worked again:",
         none: "the application had no outage",
     },
     Question { measure: "stranded", words: "a place was stranded for", none: "no place was stranded" },
@@ -166,7 +166,7 @@ mod tests {
         assert_eq!(sentence("application_outage", &[never; 3]), "The application never worked again");
         assert_eq!(
             sentence("application_outage", &[Reading::Number(3.0), never, never]),
-            "The application worked again after 3.0 s with drop, never with reject and reset"
+            "The application worked again: 3.0 s with drop, never with reject and reset"
         );
     }
 

@@ -2,12 +2,13 @@
 
 use crate::{Paint, closing, lanes::lanes};
 use netsplit_judge::{
-    record::story::Story,
+    record::{app, story::Story},
     scenario::Scenario,
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_model::events::{
-    AppCommand, AppPeer, AppSocket, AppSockets, Checkpoint, EventKind, SocketEnd, SocketState, Source, State,
+    AppCommand, AppPeer, AppSocket, AppSockets, Checkpoint, EventKind, GapCause, SocketEnd, SocketState,
+    Source, State,
 };
 
 fn started() -> Story {
@@ -44,7 +45,19 @@ fn an_application_counts_for_the_rto_and_has_to_come_back() {
             None,
         );
     }
+    let failing_at = |seconds: &[f64]| {
+        seconds
+            .iter()
+            .fold(down_until(26.0), |story, at| story.probing(at + 0.2, at + 0.3, Some("status 500")))
+    };
     for (story, limit, verdict, words) in [
+        (
+            failing_at(&[34.0, 42.0, 50.0]),
+            "any",
+            NotAcceptable,
+            "for good by the end; it failed 3 more times",
+        ),
+        (failing_at(&[32.0, 38.0]), "any", Pass, "after 25.5 s; it failed 2 more times"),
         (
             down_until(32.5),
             "any",
@@ -95,6 +108,11 @@ fn the_summary_says_what_kept_an_application_down() {
         ),
         (connected(1.2, pg1(), SocketState::Retransmitting), "the kernel waits until +931 s."),
         (down_until(57.0).exited(1.0, AppCommand::Start), "Change: `shop` has to catch the error"),
+        (started().probing(0.5, 57.0, Some("READONLY")), "has to close a connection after this error"),
+        (
+            down_until(57.0).gap(50.0, Some(53.0), GapCause::Client, &app()),
+            "down for 24.8 s while the cluster took writes",
+        ),
         (
             logged,
             "«status 500».\n                Seen: «ERROR pool is empty» (shop; once at +50.8 s)\n                Change:",

@@ -146,7 +146,12 @@ mod tests {
             let mut shared = with_shared_definitions(whole.clone());
             assert!(document.name != "scenario" || lines(&shared) < lines(&whole) / 2, "{}", lines(&shared));
             let definitions = shared["$defs"].clone();
-            shared["$defs"].as_object_mut().unwrap().retain(|name, _| !name.starts_with(PREFIX));
+            if let Some(all) = shared.get_mut("$defs") {
+                all.as_object_mut().unwrap().retain(|name, _| !name.starts_with(PREFIX));
+            }
+            if whole.get("$defs").is_none() {
+                shared.as_object_mut().unwrap().remove("$defs");
+            }
             expand(&mut shared, &definitions);
             assert!(shared == whole, "{}", document.name);
         }

@@ -123,7 +123,8 @@ impl View {
     }
 
     /// Takes what is known of Patroni's setup. It decides what a healthy cluster looks like.
-    pub(crate) fn set_up(&mut self, patroni: &PatroniSetup) {
+    #[doc(hidden)]
+    pub fn set_up(&mut self, patroni: &PatroniSetup) {
         self.nofailover.clone_from(&patroni.nofailover);
         self.noloadbalance.clone_from(&patroni.noloadbalance);
         self.nostream.clone_from(&patroni.nostream);

@@ -105,7 +105,7 @@ pub(super) fn reachable(cluster: &Inventory) -> (Box<dyn Agent>, Vec<(Target, Re
 }
 
 /// Does the same for these hosts of the cluster.
-fn reachable_of(
+pub(super) fn reachable_of(
     hosts: &BTreeSet<Target>,
     cluster: &Inventory,
     events: &EventSink,

@@ -1,6 +1,8 @@
 //! `netsplit doctor`.
 
-use std::{collections::BTreeMap, path::PathBuf};
+mod health;
+
+use std::{collections::BTreeMap, path::PathBuf, sync::mpsc};
 
 use comfy_table::{Cell, Table};
 use schemars::JsonSchema;
@@ -8,7 +10,7 @@ use serde::Serialize;
 
 use super::{
     ExitCode,
-    agent::{agent_on, check_whereabouts, reachable, refused},
+    agent::{agent_on, check_whereabouts, hosts_of, reachable_of, refused},
     cluster::partly_located,
     output::{Format, listed, print, print_json, width},
 };
@@ -21,7 +23,7 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Target},
     cut::{BackendChoice, PlannedHooks},
-    events::NodeRole,
+    events::{EventSink, NodeRole},
     policy::{Direction, NodePlan, PlannedRule},
     secrets::KNOWN,
 };
@@ -80,10 +82,11 @@ pub(super) struct Report<'a> {
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let cluster = args.cluster.as_ref().map(|file| partly_located(&Inventory::load(file)?)).transpose()?;
+    let (sender, events) = mpsc::channel();
     let (agent, away) = match &cluster {
         Some(cluster) => {
             check_whereabouts(cluster.machines())?;
-            reachable(cluster)
+            reachable_of(&hosts_of(cluster), cluster, &EventSink::new(sender))
         }
         None => (agent_on(&[&args.on], None).map_err(refused)?, Vec::new()),
     };
@@ -100,6 +103,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         findings.extend(of_cluster);
         findings.extend(without_leader(cluster, &*agent).filter(|_| away.is_empty()));
         findings.extend(away.iter().map(|(host, why)| unreachable(host, why)));
+        health::check(cluster, &*agent, &events, &mut findings);
     } else {
         findings.extend(match &args.on {
             Target::Local => vec![servers()],

@@ -49,7 +49,7 @@ const FAULTS: &str = r#"(() => {
     for (const landmark of ["body > header", "main", "footer"]) {
         if (all(landmark).length !== 1) faults.push(`not one ${landmark}`);
     }
-    if (all("nav").length + Math.min(all("summary").length, 1) !== 1) faults.push("not one table of contents");
+    if (all("nav").length + Math.min(all("summary h2").length, 1) !== 1) faults.push("not one table of contents");
     if (!document.documentElement.lang) faults.push("no language");
     if (!document.title) faults.push("no title");
     const named = (id) => document.getElementById(id)?.textContent.trim();
@@ -320,6 +320,8 @@ fn a_suite_leads_to_the_pages_of_its_runs() {
         let file = link.strip_prefix("file://").unwrap();
         assert!(std::path::Path::new(file).is_file(), "{link}");
     }
+    assert!(reader.ask::<bool>("document.querySelector('.cover').getBoundingClientRect().bottom < 720"));
+    assert!(!reader.ask::<bool>("document.querySelector('.rows details p').checkVisibility()"));
     reader.click("#runs tbody a");
     reader.until("document.querySelector('h1')?.textContent === 'primary-isolation-7: PASS'");
 }

@@ -126,6 +126,17 @@ pub struct LeftOut {
     pub reason: String,
 }
 
+impl LeftOut {
+    /// The reason of a scenario that was not selected. Stored journals have these words, so they cannot change.
+    pub(super) const UNSELECTED: &str = "not selected by `--only`";
+
+    /// Returns whether the operator left the scenario out.
+    #[doc(hidden)]
+    pub fn is_unselected(&self) -> bool {
+        self.reason == Self::UNSELECTED
+    }
+}
+
 /// A section of a suite.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct SectionOutline {

@@ -200,7 +200,7 @@ impl Suite {
         }
         self.leave_out(|prepared| {
             let is_wanted = patterns.iter().any(|pattern| fits(pattern, &prepared.scenario().id));
-            (!is_wanted).then(|| "not selected by `--only`".to_owned())
+            (!is_wanted).then(|| LeftOut::UNSELECTED.to_owned())
         });
         Ok(self)
     }

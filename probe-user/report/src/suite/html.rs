@@ -3,10 +3,13 @@
 use maud::{Markup, html};
 
 use super::{
+    cover::{self, Fact, Remark},
     environment,
+    limits::Limits,
+    sentence::sentence,
     table::{
-        DIFFERS, HEADER, cells, decided_by, failures, healings, left_out, notes, reasons, repetition,
-        run_tone, runs, sections, summary, tone_of, unmet, worst,
+        DIFFERS, about_quotations, cells, decided_by, failures, healings, reasons, repetition, run_tone,
+        runs, sections, test_name, times, tone, tone_of, unmet, worst,
     },
 };
 use crate::{
@@ -14,17 +17,25 @@ use crate::{
     figures::in_html,
     html::{signature, table_of_facts},
     page::{Section, page, paragraphs, prose, table},
+    text::capitalised,
 };
 use netsplit_judge::{
     record::Metrics,
     suite::{ScenarioRecord, SuiteResult},
 };
 
+const HEADER: [&str; 7] = ["ID", "Test", "Result", "RTO", "RPO", "Split brain", "Verdict"];
+
 /// Returns the report as a self-contained page, with links to files in the same directory.
-pub(super) fn html(result: &SuiteResult) -> String {
+pub(super) fn html(result: &SuiteResult, limits: &Limits) -> String {
     let healings = healings(result);
-    let mut parts = vec![Section::new("table", "The table", tables(result))];
-    if !result.left_out.is_empty() {
+    let mut parts = vec![Section::new("table", "The table", tables(result, limits))];
+    let reasons = reasons(result);
+    if !reasons.is_empty() {
+        let lines = html! { ul { @for reason in &reasons { li { (prose(reason)) } } } };
+        parts.push(Section::new("notes", "Notes on the figures", lines));
+    }
+    if result.left_out.iter().any(|one| !one.is_unselected()) {
         parts.push(Section::new("left-out", "What was left out", not_tested(result)));
     }
     if !failures(result).is_empty() {
@@ -42,51 +53,90 @@ pub(super) fn html(result: &SuiteResult) -> String {
     if !result.labs.is_empty() {
         parts.push(Section::new("labs", "Labs", labs(result)));
     }
-    page(&format!("{}: {}", result.title, result.verdict), &header(result), &parts)
+    page(&format!("{}: {}", result.title, result.verdict), &header(result, limits), &parts)
 }
 
-fn header(result: &SuiteResult) -> Markup {
+fn header(result: &SuiteResult, limits: &Limits) -> Markup {
     let class = tone_of(result.verdict, &result.scenarios).class();
     html! {
-        h1 { (result.title) ": " span class=(class) { (result.verdict) } }
-        @if let Some(source) = &result.source { p.asked { "Source: " (prose(source)) } }
-        (in_html(&worst(result)))
-        @for reason in reasons(result) { p.change { (prose(&reason)) } }
-        div class={ "verdict " (class) } {
-            @for (index, line) in summary(result).iter().enumerate() {
-                p.told { @if index == 0 { strong class=(class) { (result.verdict) } } (line) "." }
+        div.cover {
+            h1 { (result.title) ": " span class=(class) { (result.verdict) } }
+            dl.facts { @for Fact { name, value } in cover::facts(result, limits) { dt { (name) } dd { (value) } } }
+            div class={ "verdict brief " (class) } {
+                @for (index, line) in cover::verdict(result).iter().enumerate() {
+                    p.told.sentence[index == 0] { (prose(&capitalised(line))) "." }
+                }
             }
-            @for line in left_out(result) { p.told { (prose(&line)) "." } }
+            (remarks(cover::NOT_PASSED, &cover::not_passed(result), with_verdict))
+            (remarks(cover::LOOSENED, &cover::loosened(result, limits), names))
+            (remarks(cover::HARMED, &cover::harmed(result), names))
+            (in_html(&worst(result)))
+            // The facts above already say what was tested.
+            (signature(&[]))
         }
-        @if let Some(description) = &result.description { (paragraphs(description)) }
-        @if let Some(begun) = result.begun { p.quiet { "Suite " code { (result.id) } ", begun " (format!("{begun:.0}")) "." } }
-        (signature(&result.environments))
     }
 }
 
-fn tables(result: &SuiteResult) -> Markup {
+fn remarks(title: &str, list: &[Remark<'_>], subject: fn(&[&ScenarioRecord]) -> Markup) -> Markup {
     html! {
+        @if !list.is_empty() {
+            h2 { (title) }
+            ul { @for remark in list { li { (subject(&remark.rows)) ": " (prose(&remark.sentence)) } } }
+        }
+    }
+}
+
+fn names(rows: &[&ScenarioRecord]) -> Markup {
+    html! { @for (index, one) in rows.iter().enumerate() { @if index > 0 { ", " } (link(decided_by(one), &one.id)) } }
+}
+
+fn with_verdict(rows: &[&ScenarioRecord]) -> Markup {
+    html! {
+        strong class=(tone(rows[0].verdict).class()) { (rows[0].verdict) } " " (names(rows))
+        @if let [one] = rows { ", " (prose(&test_name(one))) }
+    }
+}
+
+fn tables(result: &SuiteResult, limits: &Limits) -> Markup {
+    html! {
+        @if let Some(description) = &result.description { (paragraphs(description)) }
+        @if let Some(source) = &result.source { p { "Source: " (prose(source)) } }
+        @if let Some(note) = about_quotations(result) { p.quiet { (note) } }
         @for (title, scenarios) in sections(result) {
             @if let Some(title) = title { h3 { (title) } }
-            (table(title.unwrap_or("Scenarios"), &HEADER, &html! { @for one in scenarios { (row(one)) } }))
-            @for note in &notes(scenarios) { p.change { (prose(note)) } }
+            div.rows { (table(title.unwrap_or("Scenarios"), &HEADER, &html! { @for one in scenarios { (row(one, limits)) } })) }
         }
     }
 }
 
-fn row(one: &ScenarioRecord) -> Markup {
-    let [id, test, commands, claim, measured, figures @ .., mut verdict] = cells(one);
+fn row(one: &ScenarioRecord, limits: &Limits) -> Markup {
+    let [id, _, _, _, measured, figures @ .., mut verdict] = cells(one);
     verdict.retain(|word| word != DIFFERS);
     html! {
         tr {
             th scope="row" { (broken(&id)) }
-            @for lines in [test, commands, claim, measured] { td { (broken(&lines)) } }
-            @for lines in &figures { td.nowrap { (broken(lines)) } }
-            td class={ "nowrap " (tone_of(one.verdict, std::slice::from_ref(one)).class()) } {
+            td { (prose(&test_name(one))) @if one.row.is_some() { br; small.quiet { (one.id) } } }
+            td {
+                details { summary { (prose(&sentence(one))) } (details(one, &measured)) }
+                @if let Some(loosening) = limits.loosened_by(one) {
+                    small.change { "Loosened: " (loosening.limits.join(", ")) "." }
+                }
+            }
+            @for lines in &figures { td { (broken(lines)) } }
+            td class=(tone_of(one.verdict, std::slice::from_ref(one)).class()) {
                 (link(decided_by(one), &verdict.join(", ")))
                 @if one.differs { br; strong.change { (DIFFERS) } }
             }
         }
+    }
+}
+
+fn details(one: &ScenarioRecord, measured: &[String]) -> Markup {
+    html! {
+        p { b { "Measured: " } (prose(&measured.join("; "))) }
+        @if let Some(row) = &one.row { p { b { "The procedure's commands (quoted, not run): " } q { (prose(&row.commands)) } } }
+        @if let Some(claim) = &one.document { p { b { "The procedure's claim (quoted): " } q { (prose(claim)) } } }
+        @for deviation in &one.deviations { p.change { b { "Difference: " } (prose(deviation)) } }
     }
 }
 
@@ -119,6 +169,7 @@ fn all_runs(result: &SuiteResult) -> Markup {
         }
     };
     html! {
+        p { "Suite " code { (result.id) } ": " (times(result).join(". ")) "." }
         p.quiet {
             "The pictures begin at each run's first packet hit, or action, and are " (format!("{scale_s:.0}")) " s wide: "
             "the upper strip is when clients could not write, the middle one when no node led, the lower one when two nodes were writable."
@@ -143,7 +194,7 @@ fn labs(result: &SuiteResult) -> Markup {
 
 fn not_tested(result: &SuiteResult) -> Markup {
     let rows = html! {
-        @for one in &result.left_out {
+        @for one in result.left_out.iter().filter(|one| !one.is_unselected()) {
             tr {
                 th scope="row" { (one.row.as_ref().map_or("–", |row| &row.id)) }
                 td { (prose(one.row.as_ref().map_or(&one.title, |row| &row.test))) " (" (one.id) ")" }

@@ -1,10 +1,13 @@
 //! A suite's `report.md`.
 
 use super::{
+    cover::{self, Fact, Remark},
     environment,
+    limits::Limits,
+    sentence::sentence,
     table::{
-        HEADER, cells, decided_by, failures, healings, left_out, notes, reasons, repetition, runs, sections,
-        summary, unmet, worst,
+        about_quotations, cells, decided_by, failures, healings, notes, reasons, repetition, runs, sections,
+        test_name, times, unmet, worst,
     },
 };
 use crate::{
@@ -12,27 +15,42 @@ use crate::{
     figures,
     markdown::{self, row},
     table::plain,
-    text::{code, paragraphs},
+    text::{capitalised, code, paragraphs},
 };
 use netsplit_judge::suite::{ScenarioRecord, SuiteResult};
 
+const HEADER: [&str; 9] = [
+    "ID",
+    "Test",
+    "Commands (quoted, not run)",
+    "Claim (quoted)",
+    "Result",
+    "RTO",
+    "RPO",
+    "Split brain",
+    "Verdict",
+];
+
 /// Returns the report in Markdown, with links to files in the same directory.
-pub(super) fn markdown(result: &SuiteResult) -> String {
+pub(super) fn markdown(result: &SuiteResult, limits: &Limits) -> String {
     let item = |text: &String| format!("- {}", plain(text));
-    let mut lines = vec![format!("# {}: {}\n", plain(&result.title), result.verdict)];
-    lines.push(format!("{}\n", figures::in_markdown(&worst(result))));
-    let sentences = [reasons(result), summary(result), left_out(result)].concat();
-    lines.extend(sentences.iter().map(|line| format!("{}  ", plain(line))));
-    lines.push(String::new());
+    let mut lines = top(result, limits);
+    lines.push("## The table\n".to_owned());
     lines.extend(result.description.iter().map(|description| paragraphs(description)));
     lines.extend(result.source.iter().map(|source| format!("Source: *{}*\n", plain(source))));
-    lines.extend(result.begun.map(|begun| format!("Suite {}, begun {begun:.0}.\n", code(&result.id))));
+    lines.extend(about_quotations(result).map(|note| format!("{note}\n")));
     for (title, scenarios) in sections(result) {
-        lines.extend(title.map(|title| format!("## {}\n", plain(title))));
+        lines.extend(title.map(|title| format!("### {}\n", plain(title))));
         lines.push(format!("{}\n|{}", row(&HEADER), "---|".repeat(HEADER.len())));
         lines.extend(scenarios.iter().map(scenario));
         lines.push(String::new());
         lines.extend(notes(scenarios).iter().map(item));
+        lines.push(String::new());
+    }
+    let reasons = reasons(result);
+    if !reasons.is_empty() {
+        lines.push("## Notes on the figures\n".to_owned());
+        lines.extend(reasons.iter().map(item));
         lines.push(String::new());
     }
     let failures = failures(result);
@@ -52,7 +70,8 @@ pub(super) fn markdown(result: &SuiteResult) -> String {
         lines.push("\n## The cluster between scenarios\n".to_owned());
     }
     lines.extend(healings.iter().map(item));
-    lines.push("\n## Runs\n\n| Scenario | Verdict | Seconds | Waiting | Healing |".to_owned());
+    lines.push(format!("\n## Runs\n\nSuite {}: {}.\n", code(&result.id), plain(&times(result).join(". "))));
+    lines.push("| Scenario | Verdict | Seconds | Waiting | Healing |".to_owned());
     lines.push("|---|---|---:|---:|---:|".to_owned());
     for (one, run) in runs(result) {
         let directory = run.directory.as_deref();
@@ -76,9 +95,50 @@ pub(super) fn markdown(result: &SuiteResult) -> String {
     lines.join("\n") + "\n"
 }
 
+fn top(result: &SuiteResult, limits: &Limits) -> Vec<String> {
+    let mut lines = vec![format!("# {}: {}\n", plain(&result.title), result.verdict)];
+    for Fact { name, value } in cover::facts(result, limits) {
+        lines.push(format!("- **{name}:** {}", plain(&value)));
+    }
+    lines.push(String::new());
+    lines.extend(cover::verdict(result).iter().map(|line| format!("{}.  ", plain(&capitalised(line)))));
+    lines.extend(remarks(cover::NOT_PASSED, &cover::not_passed(result), with_verdict));
+    lines.extend(remarks(cover::LOOSENED, &cover::loosened(result, limits), names));
+    lines.extend(remarks(cover::HARMED, &cover::harmed(result), names));
+    lines.push(format!("\n{}\n", figures::in_markdown(&worst(result))));
+    lines
+}
+
+fn remarks(title: &str, list: &[Remark<'_>], subject: fn(&[&ScenarioRecord]) -> String) -> Vec<String> {
+    if list.is_empty() {
+        return Vec::new();
+    }
+    let mut lines = vec![format!("\n## {title}\n")];
+    lines.extend(
+        list.iter().map(|remark| format!("- {}: {}", subject(&remark.rows), plain(&remark.sentence))),
+    );
+    lines
+}
+
+fn names(rows: &[&ScenarioRecord]) -> String {
+    rows.iter().map(|one| linked(&plain(&one.id), decided_by(one))).collect::<Vec<_>>().join(", ")
+}
+
+fn with_verdict(rows: &[&ScenarioRecord]) -> String {
+    let subject = format!("**{}** {}", rows[0].verdict, names(rows));
+    if let [one] = rows { format!("{subject}, {}", plain(&test_name(one))) } else { subject }
+}
+
 fn scenario(one: &ScenarioRecord) -> String {
     let cell = |lines: Vec<String>| lines.iter().map(|line| plain(line)).collect::<Vec<_>>().join("<br>");
-    let [first @ .., verdict] = cells(one).map(cell);
+    let quotation = |text: Option<&String>| vec![text.map_or("–".to_owned(), |text| format!("“{text}”"))];
+    let mut columns = cells(one);
+    let [_, test, commands, claim, outcome, ..] = &mut columns;
+    test[0] = test_name(one);
+    *commands = quotation(one.row.as_ref().map(|row| &row.commands));
+    *claim = quotation(one.document.as_ref());
+    *outcome = vec![sentence(one)];
+    let [first @ .., verdict] = columns.map(cell);
     format!("| {} | {} |", first.join(" | "), linked(&verdict, decided_by(one)))
 }
 

@@ -2,11 +2,14 @@
 //!
 //! As for a single run, everything can be rebuilt from records: those of the runs, and the suite's journal.
 
+mod cover;
 mod environment;
 mod exposition;
 mod html;
 mod junit;
+mod limits;
 mod markdown;
+mod sentence;
 mod table;
 mod terminal;
 #[cfg(test)]
@@ -27,16 +30,20 @@ pub use exposition::exposition;
 pub use table::{run_tone, tone};
 pub use terminal::terminal;
 
+/// The results of the runs, by directory.
+type Runs = BTreeMap<String, RunResult>;
+
 /// Writes every report of a suite into its directory. The runs are by directory.
 pub fn write(
     directory: &Path,
     result: &SuiteResult,
     runs: &BTreeMap<String, RunResult>,
 ) -> Result<(), ReportError> {
+    let limits = limits::Limits::read(directory, result, runs);
     let files = [
         ("result.json", json(result)?),
-        ("report.md", markdown::markdown(result)),
-        ("report.html", html::html(result)),
+        ("report.md", markdown::markdown(result, &limits)),
+        ("report.html", html::html(result, &limits)),
         ("junit.xml", junit::junit(result, runs)?),
     ];
     write_files(directory, files)

@@ -9,7 +9,7 @@ use crate::{
 use netsplit_judge::{
     record::{Accepted, Figures},
     scenario::{ExpectationVerdict, Judgement},
-    suite::{Healing, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
+    suite::{Healing, LeftOut, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
     verdict::figures::{
         all_rows, compare, lost_elsewhere, lost_elsewhere_in_short, rows, stranded_places, two_pods,
     },
@@ -20,6 +20,19 @@ pub(super) const HEADER: [&str; 9] =
 
 /// The word beside the verdict of a row in which the cluster contradicts the procedure's observation.
 pub(super) const DIFFERS: &str = "DIFFERS";
+
+/// Says whose words the quotations are, if a row has any.
+pub(super) fn about_quotations(result: &SuiteResult) -> Option<&'static str> {
+    result.scenarios.iter().any(|one| one.row.is_some() || one.document.is_some()).then_some(
+        "The tests' names, commands and claims in quotation marks are quoted from the procedure. netsplit did not run those commands: \
+         it made each fault in its own way, which the report of the run shows.",
+    )
+}
+
+/// Returns what a row tests: the procedure's words as a quotation, or else the scenario's title.
+pub(super) fn test_name(one: &ScenarioRecord) -> String {
+    one.row.as_ref().map_or_else(|| one.title.clone(), |row| format!("“{}”", row.test))
+}
 
 pub fn tone(verdict: SuiteVerdict) -> Tone {
     match verdict {
@@ -198,7 +211,12 @@ pub(super) fn reasons(result: &SuiteResult) -> Vec<String> {
 
 /// Returns a sentence for each reason for which scenarios were left out, with their ids.
 pub(super) fn left_out(result: &SuiteResult) -> Vec<String> {
-    let reasons = result.left_out.iter().map(|one| (one.reason.as_str(), one.id.as_str()));
+    left_out_by_reason(&result.left_out)
+}
+
+/// Does the same for some of these scenarios.
+pub(super) fn left_out_by_reason<'r>(rows: impl IntoIterator<Item = &'r LeftOut>) -> Vec<String> {
+    let reasons = rows.into_iter().map(|one| (one.reason.as_str(), one.id.as_str()));
     let sentence =
         |(reason, scenarios): (&str, Vec<&str>)| format!("Left out: {} ({reason})", scenarios.join(", "));
     grouped(reasons).into_iter().map(sentence).collect()
@@ -231,6 +249,18 @@ pub(super) fn healings(result: &SuiteResult) -> Vec<String> {
 
 /// Summarises the suite: how many rows passed, how long it took, and how the time was spent.
 pub(super) fn summary(result: &SuiteResult) -> Vec<String> {
+    let mut lines = counts(result, result.left_out.len());
+    lines.extend(times(result));
+    lines.extend(early_end(result));
+    lines
+}
+
+pub(super) fn early_end(result: &SuiteResult) -> Option<String> {
+    result.reason.as_ref().map(|reason| format!("some scenarios were not run: {reason}"))
+}
+
+/// Counts the rows by their verdicts. The first line also has the number of those that were left out.
+pub(super) fn counts(result: &SuiteResult, left_out: usize) -> Vec<String> {
     let totals = &result.totals;
     let others = [
         (totals.not_acceptable, "not acceptable"),
@@ -244,7 +274,7 @@ pub(super) fn summary(result: &SuiteResult) -> Vec<String> {
     let mut rows = vec![format!("{} of {} rows passed", totals.passed, totals.scenarios)];
     rows.extend(others.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}")));
     let mut lines = vec![rows.join(", ")];
-    match result.left_out.len() {
+    match left_out {
         0 => {}
         1 => lines[0] += "; 1 more was left out and not tested",
         many => lines[0] = format!("{}; {many} more were left out and not tested", lines[0]),
@@ -262,6 +292,11 @@ pub(super) fn summary(result: &SuiteResult) -> Vec<String> {
             totals.runs_passed, totals.runs, result.repeat
         ));
     }
+    lines
+}
+
+/// Says how long the suite took, and how the time was spent.
+pub(super) fn times(result: &SuiteResult) -> Vec<String> {
     let time = &result.time;
     let side_by_side = match result.side_by_side {
         1 => String::new(),
@@ -270,7 +305,7 @@ pub(super) fn summary(result: &SuiteResult) -> Vec<String> {
     let labs = (time.labs_s >= 0.05)
         .then(|| format!(", making labs {:.1} s ({:.1} %)", time.labs_s, time.labs_percent()));
     let labs = labs.unwrap_or_default();
-    lines.push(format!(
+    let mut lines = vec![format!(
         "{} in all{side_by_side}: waiting for {} {:.1} s ({:.1} %){labs}, netsplit's own {:.1} s ({:.1} %)",
         minutes(time.wall_s),
         manager(result.environments.first()),
@@ -278,16 +313,13 @@ pub(super) fn summary(result: &SuiteResult) -> Vec<String> {
         time.waiting_percent(),
         time.own_s,
         time.own_percent
-    ));
+    )];
     let healing = runs(result).filter_map(|(_, run)| run.healing.as_ref());
     let healing: f64 = healing.chain(result.healing.as_ref()).map(|healing| healing.seconds).sum();
     if healing > 0.0 {
         lines.push(format!(
             "{healing:.1} s of the waiting were for the cluster to come back between scenarios"
         ));
-    }
-    if let Some(reason) = &result.reason {
-        lines.push(format!("some scenarios were not run: {reason}"));
     }
     lines
 }

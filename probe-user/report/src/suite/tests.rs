@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, fs};
 
 use jiff::Timestamp;
 
-use super::{exposition, html::html, junit::junit, markdown::markdown, terminal, write};
+use super::{exposition, junit::junit, limits::Limits, terminal, write};
 use crate::{Paint, directory::json, junit_rules::assert_accepted, prometheus::tests::assert_exposition};
 use netsplit_judge::{
     hunt::made_up_system,
@@ -41,6 +41,19 @@ within = "ttl + loop_wait"
 that = "new-leader"
 within = "ttl + 2 * loop_wait + 5s"
 "#;
+
+/// Returns the limits of a suite in which only the runs of `interrupted` have kept their scenarios.
+fn limits(result: &SuiteResult) -> Limits {
+    Limits::from_files(result, &interrupted().1, |_, _| Some(CUT.to_owned()))
+}
+
+fn html(result: &SuiteResult) -> String {
+    super::html::html(result, &limits(result))
+}
+
+fn markdown(result: &SuiteResult) -> String {
+    super::markdown::markdown(result, &limits(result))
+}
 
 fn run(id: &str, expectations: &str, story: &Story) -> RunResult {
     let scenario = Scenario::parse("s.toml", id, &format!("{CUT}{expectations}")).expect("a good scenario");
@@ -360,5 +373,7 @@ fn the_parts_of_the_time_add_up() {
 
 #[test]
 fn text_stays_text() {
-    crate::tests::text::assert_stays_text(&result().0, markdown);
+    let (result, _) = result();
+    let limits = limits(&result);
+    crate::tests::text::assert_stays_text(&result, |changed| super::markdown::markdown(changed, &limits));
 }

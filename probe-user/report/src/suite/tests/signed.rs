@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{exposition, html, interrupted, junit, markdown, outline, ran, run, terminal};
+use super::{Limits, exposition, html, interrupted, junit, markdown, outline, ran, run, terminal};
 use crate::{Paint, closing, directory::json, prometheus::tests::assert_exposition};
 use netsplit_judge::{
     record::story::Story,
@@ -30,6 +30,74 @@ fn suite(results: Vec<RunResult>, left_out: Vec<LeftOut>) -> (SuiteResult, BTree
 
 fn for_people(result: &SuiteResult) -> [String; 3] {
     [terminal(result, Paint::Plain, 150), markdown(result), html(result)]
+}
+
+#[test]
+fn the_top_has_the_facts_and_each_row_that_did_not_pass() {
+    let page = html(&super::result().0);
+    let (top, rest) = page.split_once("</header>").expect("a header");
+    for part in [
+        "main (pg1, pg2, pg3)",
+        "2026-09-21 14:13 UTC",
+        "patroni 4.1.5",
+        "split brain at most 0 s",
+        "but observed “1 of 83 lost”",
+        "Patroni 3.0.2 is not installed",
+        "late-1",
+        "Rows that loosen a limit",
+        "a split brain, lost writes",
+    ] {
+        assert!(top.contains(part), "{part}: {top}");
+    }
+    assert!(rest.contains("<summary>Clients could not write for 25.0 s"), "{rest}");
+    assert!(rest.contains("(quoted, not run): </b><q>iptables"), "{rest}");
+}
+
+#[test]
+fn rows_that_were_not_selected_are_one_number() {
+    let reason = "not selected by `--only`";
+    let rows = ["other-1", "other-2"].map(|id| LeftOut {
+        id: id.to_owned(),
+        title: String::new(),
+        row: None,
+        reason: reason.to_owned(),
+    });
+    let (result, _) = suite(vec![run("a", "", &Story::failover())], rows.into());
+    for report in [html(&result), markdown(&result)] {
+        assert!(
+            report.contains("passed; 2 more were not selected") && !report.contains("other-1"),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn a_row_loosens_what_it_would_inherit_whatever_most_rows_do() {
+    let text = |id: &str| {
+        let accept = match id {
+            "usual" => "",
+            "strict" => "accept.outage = '10s'",
+            "suite" => "accept.outage = '35s'",
+            _ => "accept = { outage = '60s', recovery = 'any' }",
+        };
+        format!("title = 'x'\nexpect = []\nstep.wait = '1s'\n{accept}")
+    };
+    let accept = |id: &str| Scenario::parse("s.toml", id, &text(id)).expect("a good scenario").accept;
+    let results = ["a", "b", "strict", "usual"].map(|id| {
+        let mut result = run(id, "", &Story::failover());
+        result.environment.as_mut().expect("an environment").accept = Some(accept(id).or(&accept("suite")));
+        result
+    });
+    let (result, runs) = suite(results.into(), Vec::new());
+    let limits = Limits::from_files(&result, &runs, |id, _| Some(text(id)));
+    let words = limits.in_words().expect("records");
+    assert!(words.starts_with("outage (RTO) at most 35 s (stricter in strict), "), "{words}");
+    let loosened: Vec<_> = result.scenarios.iter().map(|row| limits.loosened_by(row)).collect();
+    assert_eq!(loosened.iter().map(Option::is_some).collect::<Vec<_>>(), [true, true, false, false]);
+    assert_eq!(
+        loosened[0].as_ref().expect("looser").limits,
+        ["outage (RTO) at most 60 s", "recovery without a limit"]
+    );
 }
 
 #[test]
@@ -94,7 +162,7 @@ fn the_environment_stands_once_with_its_settings_and_its_differences() {
     let (result, _) = suite((1..).zip(["a", "b", "c", "d"]).map(on_hosts).collect(), Vec::new());
     assert_eq!(result.environments.len(), 2);
     let page = html(&result);
-    for once in ["Tested: the cluster", "6.1.0-test", "Linux 6.1.7", "Unix socket", "failsafe_mode: off"] {
+    for once in ["<dt>Cluster", "6.1.0-test", "Linux 6.1.7", "Unix socket", "failsafe_mode: off"] {
         assert_eq!(page.matches(once).count(), 1, "{once}: {page}");
     }
     let text = markdown(&result).replace('\\', "");

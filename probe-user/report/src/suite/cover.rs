@@ -1,0 +1,108 @@
+//! The top of a suite's report: all that a person has to know before signing it.
+
+use super::{
+    limits::Limits,
+    sentence::{figures_of, harms_of, sentence},
+    table::{counts, early_end, left_out_by_reason},
+};
+use crate::{text::grouped, verdict::end_with_help};
+use netsplit_judge::suite::{ScenarioRecord, SuiteResult, SuiteVerdict};
+
+pub(super) const NOT_PASSED: &str = "Rows that did not pass";
+pub(super) const LOOSENED: &str = "Rows that loosen a limit";
+pub(super) const HARMED: &str = "Rows that passed with harm";
+
+/// A sentence, and the rows of which it is true.
+pub(super) struct Remark<'r> {
+    pub rows: Vec<&'r ScenarioRecord>,
+    pub sentence: String,
+}
+
+fn remarks<'r>(each: impl Iterator<Item = (String, &'r ScenarioRecord)>) -> Vec<Remark<'r>> {
+    grouped(each).into_iter().map(|(sentence, rows)| Remark { rows, sentence }).collect()
+}
+
+/// A fact with its name.
+pub(super) struct Fact {
+    pub name: &'static str,
+    pub value: String,
+}
+
+/// Returns what was tested, when, and by which limits.
+pub(super) fn facts(result: &SuiteResult, limits: &Limits) -> Vec<Fact> {
+    let clusters = result.environments.iter().map(|on| {
+        let lab = if on.lab.is_some() { ", a lab that netsplit made" } else { "" };
+        format!("{} ({}){lab}", on.cluster, on.nodes.join(", "))
+    });
+    let versions = grouped(result.environments.iter().flat_map(|on| &on.versions)).into_iter().map(
+        |(program, texts)| {
+            let numbers = distinct(texts.into_iter().map(|text| version_number(text)));
+            format!("{program} {}", numbers.join(" and "))
+        },
+    );
+    let date = result.begun.map(|begun| begun.strftime("%Y-%m-%d %H:%M UTC").to_string());
+    let fact = |name, value: String| Fact {
+        name,
+        value: if value.is_empty() { "unknown".to_owned() } else { value },
+    };
+    vec![
+        fact("Cluster", distinct(clusters).join("; ")),
+        fact("Date", date.unwrap_or_default()),
+        fact("Versions", versions.collect::<Vec<_>>().join(", ")),
+        fact("Limits", limits.in_words().unwrap_or_default()),
+    ]
+}
+
+fn distinct<T: PartialEq>(values: impl Iterator<Item = T>) -> Vec<T> {
+    grouped(values.map(|value| (value, ()))).into_iter().map(|(value, _)| value).collect()
+}
+
+/// Returns `3.4.23` for `etcd Version: 3.4.23`, and the whole text if it has no such number.
+fn version_number(text: &str) -> &str {
+    let is_number =
+        |word: &&str| word.starts_with(|first: char| first.is_ascii_digit()) && word.contains('.');
+    text.split_whitespace().find(is_number).unwrap_or(text)
+}
+
+/// Returns the lines beside the verdict. Rows that were not selected are only counted.
+pub(super) fn verdict(result: &SuiteResult) -> Vec<String> {
+    let (unselected, unfit): (Vec<_>, Vec<_>) = result.left_out.iter().partition(|row| row.is_unselected());
+    let mut lines = counts(result, unfit.len());
+    match unselected.len() {
+        0 => {}
+        1 => lines[0] += "; 1 more was not selected",
+        many => lines[0] = format!("{}; {many} more were not selected", lines[0]),
+    }
+    lines.extend(early_end(result));
+    lines.extend(left_out_by_reason(unfit));
+    lines
+}
+
+/// Returns a remark for each row that did not pass. Those that were not run share one.
+pub(super) fn not_passed(result: &SuiteResult) -> Vec<Remark<'_>> {
+    let rows = result.scenarios.iter().filter(|row| row.verdict != SuiteVerdict::Pass);
+    let (waiting, judged): (Vec<_>, Vec<_>) = rows.partition(|row| row.verdict == SuiteVerdict::NotRun);
+    let judged = judged.into_iter().map(|row| Remark { rows: vec![row], sentence: sentence(row) });
+    judged.chain(remarks(waiting.into_iter().map(|row| (sentence(row), row)))).collect()
+}
+
+pub(super) fn loosened<'r>(result: &'r SuiteResult, limits: &Limits) -> Vec<Remark<'r>> {
+    remarks(result.scenarios.iter().filter_map(|row| {
+        let loosening = limits.loosened_by(row)?;
+        let because = loosening.because.map_or("No reason is given.".to_owned(), |text| format!("“{text}”"));
+        Some((format!("{}. {because}", loosening.limits.join(", ")), row))
+    }))
+}
+
+/// Returns the harm that `PASS` would hide.
+pub(super) fn harmed(result: &SuiteResult) -> Vec<Remark<'_>> {
+    let passed = result.scenarios.iter().filter(|row| row.verdict == SuiteVerdict::Pass);
+    remarks(passed.filter_map(|row| {
+        let mut harm: Vec<_> = harms_of(row).into_iter().map(str::to_owned).collect();
+        harm.extend(figures_of(row).find_map(end_with_help).map(ToString::to_string));
+        if harm.is_empty() {
+            return None;
+        }
+        Some((format!("{}.", harm.join(", ")), row))
+    }))
+}

@@ -85,6 +85,10 @@ fn cause(run: &Run<'_>, application: &ApplicationHistory, time: &Range<BootInsta
     let app = run.history.client(APP).filter(|app| {
         app.acknowledged().any(|write| (time.start + length / 2..time.end).contains(&write.end))
     });
+    // A pause of the cluster can be too short to be an outage, or be divided by a gap.
+    if app.is_none() && run.history.client(APP).is_some() && !has_ended {
+        return None;
+    }
     let finding = Finding {
         name,
         alone_for: app.is_some().then_some(length),

@@ -142,7 +142,10 @@ impl Figures {
             let run = (&application.alone_in(history), zero);
             let result = ApplicationResult::of(application, history, zero, accept.outage_s());
             if let Some(own) = &result.outage {
-                self.cluster_outage.get_or_insert_with(|| self.outage.clone());
+                let cluster = self.cluster_outage.get_or_insert_with(|| self.outage.clone());
+                if own.value > cluster.value && self.outage == *cluster {
+                    self.outage.rests_on.insert_str(0, "as to the cluster's own outage, ");
+                }
                 if own.value > self.outage.value && result.end.is_some() {
                     self.outage_of = Some(result.name.clone());
                 }

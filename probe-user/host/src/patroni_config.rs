@@ -128,6 +128,13 @@ impl PatroniConfig {
         path_on(self.target.as_ref()?, &self.path_in(key)?).ok()
     }
 
+    /// Returns the keys directly below a section. The empty name stands for the whole file.
+    #[doc(hidden)]
+    pub fn keys(&self, section: &str) -> Vec<String> {
+        let table = if section.is_empty() { Some(&self.content) } else { self.value(section) };
+        table.and_then(Value::as_object).map(|it| it.keys().cloned().collect()).unwrap_or_default()
+    }
+
     pub fn has(&self, section: &str) -> bool {
         self.value(section).is_some()
     }

@@ -23,7 +23,7 @@ use super::{
 use crate::tune::{
     Entry, JOURNAL, Question,
     answer::{Answer, State},
-    faults::outcomes,
+    faults::{confirmation, outcomes},
     model::{Bounds, Candidate, Goal},
     page,
     search::Search,
@@ -37,6 +37,8 @@ use netsplit_model::cluster::{LabFacts, lab_setting};
 use rounds::Rounds;
 
 const MOST_LABS: u32 = 16;
+
+const CONFIRMATION: &str = "confirm.toml";
 
 /// Find the smallest change of Patroni's and HAProxy's settings that meets your goals for a failover.
 ///
@@ -119,7 +121,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     say(&format!("recorded in {}", directory.display()));
     let ended =
         Rounds { twin: &options, labs, directory: &directory, stop: &stop }.run(&mut search, &mut journal);
-    let answer = Answer::of(&search);
+    let answer = answer_in(&directory, &search);
     let code = write_and_show(&answer, &directory, args.format)?;
     if answer.state != State::Unfinished {
         return Ok(code);
@@ -154,6 +156,7 @@ fn question(args: &Args, twin: Option<&Twin>, options: &Options) -> miette::Resu
         checks_assumed: twin.is_some_and(|it| it.section.is_none()),
         given: args.set.iter().map(ToString::to_string).collect(),
         lacks,
+        inventory: args.like.inventory().map(shell_word),
     })
 }
 
@@ -195,7 +198,8 @@ fn begin(
         let set = it.lab.set.iter().filter(|it| !it.starts_with(lab_setting::ROUND_TRIP)).cloned().collect();
         (
             it.goal,
-            it.today,
+            // The model of an earlier release can have other constants.
+            Candidate { fixed_s: 0.0, ..it.today },
             it.watchdog,
             it.edit_config.clone(),
             it.given.clone(),
@@ -231,7 +235,11 @@ fn read(directory: &Path) -> miette::Result<(Vec<Entry>, Search)> {
 }
 
 pub(super) fn show_again(directory: &Path, format: Format) -> miette::Result<ExitCode> {
-    write_and_show(&Answer::of(&read(directory)?.1), directory, format)
+    write_and_show(&answer_in(directory, &read(directory)?.1), directory, format)
+}
+
+fn answer_in(directory: &Path, search: &Search) -> Answer {
+    Answer::of(search).confirmed_by(&shell_word(&directory.join(CONFIRMATION)))
 }
 
 fn write_and_show(answer: &Answer, directory: &Path, format: Format) -> miette::Result<ExitCode> {
@@ -242,6 +250,10 @@ fn write_and_show(answer: &Answer, directory: &Path, format: Format) -> miette::
     ];
     let names = files.each_ref().map(|(name, _)| *name);
     netsplit_report::write_files(directory, files)?;
+    // The user may have adapted the file, as to another port of SSH.
+    if answer.confirm.is_some() && !directory.join(CONFIRMATION).exists() {
+        netsplit_report::write_files(directory, [(CONFIRMATION, confirmation(&answer.question.goal))])?;
+    }
     say_reports(directory, &names);
     Ok(code)
 }

@@ -33,6 +33,8 @@ pub(crate) struct Answer {
     pub patronictl: Option<String>,
     /// The line for `haproxy.cfg`.
     pub haproxy: Option<String>,
+    /// The command that measures the failover on the real cluster.
+    pub confirm: Option<String>,
     pub measured: Vec<Row>,
 }
 
@@ -51,6 +53,10 @@ pub(crate) const COLUMNS: [&str; 7] =
     ["settings", "dead", "isolated", "model's worst", "interruptions survived", "lost writes", "goals met"];
 
 pub(crate) const LEGEND: &str = "Outages and lost writes are those of the worst run. Lost writes include a client beside the old primary.";
+
+pub(crate) const LACKED: &str = "The real cluster can differ, because the twin lacked:";
+
+pub(crate) const CONFIRM: &str = "When the real cluster has these settings, confirm the outage there. Each run cuts its primary off, and causes a failover:";
 
 /// Names settings by what they change.
 pub(crate) fn name_of(changes: &[String]) -> String {
@@ -78,6 +84,26 @@ impl Row {
 
     fn most(&self, figure: fn(&Outcome) -> Option<f64>) -> Option<f64> {
         self.runs.iter().filter_map(figure).reduce(f64::max)
+    }
+
+    pub(crate) fn has_lost_writes(&self) -> bool {
+        self.most(|run| run.lost_writes).is_some_and(|it| it > 0.0)
+    }
+
+    /// Says in how many runs these writes were lost. A run that decided nothing counts only if it lost some.
+    fn losses(&self, figure: fn(&Outcome) -> Option<f64>) -> String {
+        let counts = |run: &&Outcome| run.met.is_some() || run.lost_writes.is_some_and(|it| it > 0.0);
+        let all: Vec<_> = self.runs.iter().filter(counts).map(figure).collect();
+        let losing = all.iter().flatten().filter(|it| **it > 0.0).count();
+        let unknown = all.iter().filter(|it| it.is_none()).count();
+        let mut parts = vec![format!("{losing} of {} runs", all.len())];
+        if losing > 0 {
+            parts.extend(self.most(figure).map(|most| format!("at most {most} in one run")));
+        }
+        if unknown > 0 {
+            parts.push(format!("unknown in {unknown}"));
+        }
+        parts.join(", ")
     }
 
     pub(crate) fn cells(&self) -> [String; 7] {
@@ -121,6 +147,7 @@ impl Answer {
             summary,
             patronictl: None,
             haproxy: None,
+            confirm: None,
             measured: Vec::new(),
         }
     }
@@ -216,6 +243,15 @@ impl Answer {
         Self { measured, ..answer }
     }
 
+    /// Adds the command that runs this scenario, a word for the shell, if there are settings to confirm.
+    pub(crate) fn confirmed_by(mut self, scenario: &str) -> Self {
+        if self.state == State::Found {
+            let inventory = self.question.inventory.as_deref().unwrap_or("inventory.toml");
+            self.confirm = Some(format!("netsplit run {scenario} --cluster {inventory} --repeat 5"));
+        }
+        self
+    }
+
     pub(crate) fn goal(&self) -> String {
         let Goal { outage_s, survive_s, no_lost_writes } = self.question.goal;
         let lost = if no_lost_writes { " No write is lost." } else { "" };
@@ -256,7 +292,11 @@ impl Answer {
             ));
         }
         parts.push([&[paint.bold(&self.summary[0])], &self.summary[1..]].concat().join("\n"));
+        if !self.measured.is_empty() && !self.question.lacks.is_empty() {
+            parts.push(format!("{LACKED}\n  {}", self.question.lacks.join("\n  ")));
+        }
         parts.extend(self.instructions().iter().map(|(place, line)| format!("{place}\n    {line}")));
+        parts.extend(self.confirm.iter().map(|line| format!("{CONFIRM}\n    {line}")));
         parts.join("\n\n") + "\n"
     }
 }
@@ -296,10 +336,14 @@ fn found(Question { goal, today, watchdog, .. }: &Question, best: &Candidate, ro
     if best.commits_wait != today.commits_wait {
         lines.push("Also remove `synchronous_commit` from patroni.yml, from `ALTER SYSTEM`, and from databases and roles, because those values win.".to_owned());
     }
-    if let Some(lost) = row.most(|run| run.lost_writes).filter(|it| *it > 0.0) {
+    if row.has_lost_writes() {
+        lines.push(format!("Acknowledged writes were LOST in {}.", row.losses(|run| run.lost_writes)));
         lines.push(format!(
-            "One run LOST {lost} acknowledged writes. `--no-lost-writes` looks for settings that lose none."
+            "Applications lost writes in {}. The client beside the old primary lost writes in {}.",
+            row.losses(|run| run.lost_by_applications),
+            row.losses(|run| Some(run.lost_writes? - run.lost_by_applications?))
         ));
+        lines.push("`--no-lost-writes` looks for settings that lose none.".to_owned());
     }
     if best.checks.is_none_or(|it| !it.shutdown_sessions) {
         lines.push("The outages are those of clients that give up after 2 s. Nothing ends the session of a client without a timeout, so it can hang for minutes.".to_owned());

@@ -56,6 +56,8 @@ pub(crate) struct Outcome {
     pub at_least: bool,
     /// The lost writes of all clients, also of those beside the old primary.
     pub lost_writes: Option<f64>,
+    /// The part of them that clients on the applications' route lost.
+    pub lost_by_applications: Option<f64>,
     pub split_brain_s: Option<f64>,
     pub reason: Option<String>,
 }
@@ -116,7 +118,7 @@ impl Case {
         let text = format!(
             r#"title = "The primary is {fault}, {delay_s:.1} s after it has renewed its key"
 step = [
-  {{ until = "leader-renewed", within = "2 * loop_wait + 10s" }},
+  {{ until = "leader-renewed", within = "2 * loop_wait + 10s", required = true }},
   {{ wait = {delay} }},
   {steps},
 ]
@@ -151,6 +153,10 @@ because = "These are the goals of the tuning."
             outage_s: figures.and_then(|it| it.outage.value),
             at_least: figures.is_some_and(|it| it.outage.at_least),
             lost_writes: figures.and_then(|it| lost.or(it.lost_writes.value)),
+            // With a limit, the figure is that of all clients.
+            lost_by_applications: figures
+                .filter(|it| it.lost_writes.limit.is_none())
+                .and_then(|it| it.lost_writes.value),
             split_brain_s: figures.and_then(|it| it.split_brain.value),
             reason: match (self.fault, run.verdict) {
                 (Fault::Interrupted, Some(RunVerdict::Fail)) => {
@@ -160,6 +166,29 @@ because = "These are the goals of the tuning."
             },
         }
     }
+}
+
+/// Returns the scenario that measures the failover on the real cluster. It leaves SSH open.
+pub(crate) fn confirmation(goal: &Goal) -> String {
+    let lost = if goal.no_lost_writes { "0" } else { "\"any\"" };
+    let outage_ms = (goal.outage_s * 1000.0).max(1.0);
+    let patience_s = goal.outage_s + 30.0;
+    format!(
+        r#"title = "The primary loses its network, except SSH"
+step = [
+  {{ until = "leader-renewed", within = "2 * loop_wait + 10s", required = true }},
+  {{ rule = [{{ node = "@leader", direction = "both", protocol = "any", action = "drop", except = [{{ protocol = "tcp", ports = [22] }}] }}] }},
+  {{ until = "writes-back", within = "{patience_s:.0}s" }},
+]
+expect = [{{ that = "writes-back", within = "{patience_s:.0}s" }}]
+
+[accept]
+outage = "{outage_ms:.0}ms"
+lost_writes = {lost}
+lost_writes_anywhere = {lost}
+because = "These are the goals of the tuning."
+"#
+    )
 }
 
 /// Reads the runs of a comparison, without those that an interrupt has cut short.

@@ -50,4 +50,7 @@ pub(crate) struct Question {
     pub given: Vec<String>,
     /// What the twin lacks, in words.
     pub lacks: Vec<String>,
+    /// The real cluster's inventory, as a word for the shell.
+    #[serde(default)]
+    pub inventory: Option<String>,
 }

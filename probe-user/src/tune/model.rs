@@ -12,13 +12,13 @@ const SILENT_HOST_S: f64 = 2.0;
 /// If the primary takes etcd's leader with it, etcd elects another one, and that starts the key's `ttl` again.
 const ETCD_ELECTION_S: f64 = 3.0;
 
-/// In failsafe mode, the standbys first ask the old primary, and wait this long for it.
-const FAILSAFE_S: f64 = 2.0;
+/// The standbys first ask the old primary, and wait this long for it.
+const OLD_PRIMARY_S: f64 = 2.0;
 
 /// The part of `retry_timeout` for which Patroni surely keeps trying to reach etcd.
 const RETRIED: f64 = 0.6;
 
-const COMMIT: &str = "postgresql.parameters.synchronous_commit";
+pub(crate) const COMMIT: &str = "postgresql.parameters.synchronous_commit";
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Goal {
@@ -80,20 +80,24 @@ pub(crate) fn real(seconds: u64) -> f64 {
     u32::try_from(seconds).map_or(f64::INFINITY, f64::from)
 }
 
+/// Returns whether this value of `synchronous_commit` is known to wait for a standby.
+pub(crate) fn commit_waits(value: &str) -> bool {
+    ["on", "true", "yes", "1", "remote_write", "remote_apply"].iter().any(|it| it.eq_ignore_ascii_case(value))
+}
+
 impl Candidate {
     pub(crate) fn of(lab: &Inventory) -> Self {
         let (set, setup) = (lab.lab.as_ref().map_or(&[][..], |it| &it.set), lab.setup());
         let value = |key| lab_setting::value(set, key);
         let is_node = |url: &String| lab.nodes.iter().any(|node| endpoint_address(url) == Some(node.address));
         let election_s = if lab.etcd.endpoints.iter().any(is_node) { ETCD_ELECTION_S } else { 0.0 };
-        let failsafe_s = if setup.failsafe == Some(true) { FAILSAFE_S } else { 0.0 };
         Self {
             timings: lab.timings.as_used_by(setup.version.as_deref()),
             checks: (value(lab_setting::ROUTE) != Some("hosts"))
                 .then(|| HaproxyChecks::of_lab(lab.timings, set)),
             synchronous_mode: setup.synchronous == Some(true),
-            commits_wait: !matches!(value(COMMIT), Some("local" | "off" | "false" | "no" | "0")),
-            fixed_s: PROMOTION_S + election_s + failsafe_s,
+            commits_wait: value(COMMIT).is_none_or(commit_waits),
+            fixed_s: PROMOTION_S + election_s + OLD_PRIMARY_S,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::answer::{Answer, COLUMNS, LEGEND, Row, State, outage};
+use super::answer::{Answer, COLUMNS, CONFIRM, LACKED, LEGEND, Row, State, outage};
 use netsplit_report::page::{Section, code, page, round_step, table};
 
 const LEFT: f64 = 56.0;
@@ -12,14 +12,21 @@ const BOTTOM: f64 = 330.0;
 
 pub(crate) fn html(answer: &Answer) -> String {
     let (title, lab) = (format!("Settings for {}", answer.question.cluster), &answer.question.lab);
+    let colour = match answer.state {
+        State::Found if answer.measured.iter().any(|row| row.chosen && row.has_lost_writes()) => "change",
+        State::Found => "pass",
+        _ => "fail",
+    };
     let header = html! {
         h1 { (title) }
         p.asked { (answer.goal()) }
-        div.verdict.(if answer.state == State::Found { "pass" } else { "fail" }) {
+        div.verdict.(colour) {
             p.sentence { (code(&answer.summary[0])) }
             @for line in &answer.summary[1..] { p.told { (code(line)) } }
         }
+        @if !answer.question.lacks.is_empty() { p { (LACKED) } ul { @for it in &answer.question.lacks { li { (code(it)) } } } }
         @for (place, line) in answer.instructions() { p { (code(&place)) br; code { (line) } } }
+        @if let Some(line) = &answer.confirm { p { (CONFIRM) br; code { (line) } } }
     };
     let rows = html! { @for (number, row) in (1..).zip(&answer.measured) {
         @let [name, cells @ ..] = row.cells();
@@ -28,7 +35,6 @@ pub(crate) fn html(answer: &Answer) -> String {
     let measured = html! { p { (answer.today()) } (table("Settings that were measured", &COLUMNS, &rows)) p.quiet { (LEGEND) } (plot(answer)) };
     let twin = html! {
         p { "Patroni " (lab.patroni) @for setting in lab.set.iter().chain(&lab.tags) { ", " code { (setting) } } "." }
-        @if !answer.question.lacks.is_empty() { p { "It lacks:" } ul { @for it in &answer.question.lacks { li { (code(it)) } } } }
     };
     let sections = [
         Section::new("measured", "What was measured", measured),

@@ -3,11 +3,12 @@
 use super::{
     Question,
     answer::{Answer, State},
-    faults::{Case, Fault, MOMENTS, Outcome},
+    faults::{Case, Fault, MOMENTS, Outcome, confirmation},
     model::{Bounds, Candidate, Goal, real},
     page,
     search::{Next, Search},
 };
+use netsplit_judge::scenario::{PreparedScenario, Scenario};
 use netsplit_lab::Options;
 use netsplit_report::Paint;
 
@@ -23,7 +24,8 @@ fn search(outage_s: f64, survive_s: f64, no_lost_writes: bool) -> Search {
         section: Some("writes".to_owned()),
         checks_assumed: false,
         given: Vec::new(),
-        lacks: Vec::new(),
+        lacks: vec!["the load".to_owned()],
+        inventory: Some("shop.toml".to_owned()),
     };
     Search { question, measured: Vec::new() }
 }
@@ -53,6 +55,7 @@ impl World {
             outage_s: Some(outage_s),
             at_least: false,
             lost_writes: Some(0.0),
+            lost_by_applications: Some(0.0),
             split_brain_s: None,
             reason: None,
         }
@@ -141,9 +144,9 @@ fn the_nearest_goals_are_possible_and_nearer_ones_are_not() {
         today.smallest_change(&goal, Bounds::NONE).is_some()
     };
     let nearest = Answer::excluded(&search(30.0, 20.0, false).question).summary.pop().unwrap();
-    assert!(nearest.ends_with("`--outage 73s --survive 20s`, or `--outage 30s --survive 7s`."), "{nearest}");
+    assert!(nearest.ends_with("`--outage 75s --survive 20s`, or `--outage 30s --survive 6s`."), "{nearest}");
     assert_eq!(
-        [(73.0, 20.0), (30.0, 7.0), (72.0, 20.0), (30.0, 8.0)].map(is_possible),
+        [(75.0, 20.0), (30.0, 6.0), (74.0, 20.0), (30.0, 7.0)].map(is_possible),
         [true, true, false, false]
     );
 }
@@ -152,8 +155,12 @@ fn the_nearest_goals_are_possible_and_nearer_ones_are_not() {
 fn every_case_is_a_valid_scenario() {
     for no_lost_writes in [false, true] {
         let Question { goal, today, .. } = search(35.0, 0.5, no_lost_writes).question;
+        let scenario = Scenario::parse("confirm", "confirm", &confirmation(&goal)).unwrap();
+        let confirm = PreparedScenario::new(scenario, std::path::Path::new("")).unwrap();
+        assert_eq!(confirm.mistakes(Some(&Options::default().inventory())), []);
         for case in Case::up_to(MOMENTS) {
             let prepared = case.variant(&goal, &today).unwrap().prepared;
+            assert!(format!("{prepared:?}").contains("required: true"), "the key must be seen renewed");
             assert_eq!(prepared.mistakes(Some(&Options::default().inventory())), []);
         }
     }
@@ -161,9 +168,35 @@ fn every_case_is_a_valid_scenario() {
 
 #[test]
 fn the_answer_has_the_figures_and_the_lines() {
-    let answer = Answer::of(&KIND.tune(search(27.0, 5.0, false)));
+    let answer = Answer::of(&KIND.tune(search(29.0, 5.0, false))).confirmed_by("out/confirm.toml");
     insta::assert_snapshot!(answer.terminal(Paint::Plain, 140));
     let page = page::html(&answer);
     assert!(page.contains("&lt;b&gt;shop") && !page.contains("<b>shop"));
     assert_eq!(page.matches("r=\"5\"").count(), answer.measured.len());
+}
+
+#[test]
+fn the_summary_counts_every_run_that_lost_writes_and_is_not_green() {
+    let mut done = KIND.tune(search(35.0, 5.0, false));
+    assert!(page::html(&Answer::of(&done)).contains("verdict pass"));
+    let best = done.measured.iter_mut().max_by_key(|it| it.runs.len()).unwrap();
+    for (run, lost) in best.runs.iter_mut().zip([149.0, 1.0, 134.0, 150.0, 2.0, 158.0, 146.0]) {
+        run.lost_writes = Some(lost);
+        run.lost_by_applications = Some(if lost < 3.0 { lost } else { 0.0 });
+    }
+    let page = page::html(&Answer::of(&done));
+    for words in [
+        "LOST in 7 of 15 runs, at most 158 in",
+        "Applications lost writes in 2 of 15 runs, at most 2 in",
+        "old primary lost writes in 5 of 15 runs, at most 158 in",
+    ] {
+        assert!(page.contains(words), "{words}");
+    }
+    assert!(!page.contains("verdict pass"));
+}
+
+#[test]
+fn only_known_values_let_a_commit_wait() {
+    let waits = ["OFF", "Local", "novel", "ON", "Remote_Apply"].map(super::model::commit_waits);
+    assert_eq!(waits, [false, false, false, true, true]);
 }

@@ -1,5 +1,7 @@
 //! Describes each `HAProxy` of a machine: by its files, and by what the running process says of itself.
 
+mod uncopied;
+
 use std::{
     collections::BTreeSet,
     fs,
@@ -42,6 +44,8 @@ fn described(mut machine: Node, files: HaproxyFiles, unknown: &mut Vec<String>) 
     config.resolve_servers(&resolve);
     let unread = config.unread.iter();
     unknown.extend(unread.map(|what| format!("in {} on {}, {what}", file.display(), machine.name)));
+    // These matter only to a twin, so they are not in `unknown`.
+    config.unread.extend(uncopied::uncopied(&text));
     let servers = config.sections.iter().flat_map(|section| section.servers.values());
     let mut servers: Vec<IpAddr> = servers.filter_map(|server| server.address).collect();
     if servers.is_empty() {

@@ -60,9 +60,15 @@ struct Proxy {
     section: String,
     checks: HaproxyChecks,
     is_pooled: bool,
+    /// What the sections on the way to the primary have, and a twin does not copy.
+    uncopied: Vec<String>,
 }
 
 impl LikeArgs {
+    pub(in crate::cli) fn inventory(&self) -> Option<&Path> {
+        self.like.as_deref()
+    }
+
     /// Returns the twin, if the command line asks for one. The first call reads the cluster, and prints what it has copied.
     pub(in crate::cli) fn twin(&self) -> miette::Result<Option<&Twin>> {
         if let Some(file) = self.like.as_ref().filter(|_| self.read.get().is_none()) {
@@ -151,7 +157,13 @@ fn proxy(agent: &dyn Agent, cluster: &Inventory, of_nodes: &[Discovered]) -> Opt
         let route =
             found.config.routes(&cluster.nodes, &preferred).into_iter().find(|it| it.role == "primary")?;
         let (section, checks) = route.checks();
-        Some(Proxy { section: section.to_owned(), checks, is_pooled: route.is_pooled() })
+        let frontends = found.config.sections.iter().filter(|it| it.backends.contains(&route.section.name));
+        let mut on_the_way = vec![section, &route.section.name];
+        on_the_way.extend(frontends.map(|it| it.name.as_str()));
+        // The agent lists them as `SECTION: WHAT`.
+        let mut uncopied = found.config.unread.clone();
+        uncopied.retain(|entry| entry.split_once(": ").is_some_and(|(name, _)| on_the_way.contains(&name)));
+        Some(Proxy { section: section.to_owned(), checks, is_pooled: route.is_pooled(), uncopied })
     })
 }
 

@@ -11,25 +11,44 @@ use super::{
     configured::{KEYS, kept, of_postgres},
     rest::answer,
 };
-use crate::access::Access;
+use crate::{access::Access, observe::postgres::inside::first_column};
 use netsplit_host::PatroniConfig;
 use netsplit_model::{agent::Survey, cluster::Node};
 
 const TAGS: [&str; 6] =
     ["clonefrom", "failover_priority", "nofailover", "noloadbalance", "nosync", "sync_priority"];
 
-/// Keys of a node's own file that can change a failover, and that a twin lacks.
-const OF_THE_FILE: [&str; 9] = [
-    "postgresql.before_stop",
-    "postgresql.pre_promote",
-    "postgresql.callbacks.on_role_change",
-    "postgresql.callbacks.on_start",
-    "postgresql.callbacks.on_stop",
-    "postgresql.parameters.archive_command",
-    "postgresql.recovery_conf.recovery_min_apply_delay",
-    "postgresql.recovery_conf.restore_command",
-    "watchdog.safety_margin",
+/// The keys of a node's own file that netsplit reads elsewhere, that only name places and logins, or that a running
+/// Patroni ignores there. All others are copied or named.
+const UNDERSTOOD: [(&str, &str); 4] = [
+    (
+        "",
+        "bootstrap ctl etcd etcd3 log loop_wait name namespace postgresql restapi retry_timeout scope tags ttl watchdog",
+    ),
+    (
+        "postgresql.",
+        "authentication bin_dir config_dir connect_address data_dir listen parameters pg_hba pg_ident pgpass \
+         callbacks recovery_conf use_slots use_unix_socket use_unix_socket_repl",
+    ),
+    ("postgresql.parameters.", "logging_collector unix_socket_directories"),
+    ("watchdog.", "device mode"),
 ];
+
+const COMMIT: &str = "postgresql.parameters.synchronous_commit";
+
+/// Lists the settings of databases and roles as `NAME=VALUE=OWNER`. Only `synchronous_commit` has its value.
+const OF_DATABASES_AND_ROLES: &str = "SELECT name || '=' \
+    || CASE name WHEN 'synchronous_commit' THEN split_part(entry, '=', 2) ELSE '' END || '=' \
+    || coalesce(nullif(concat_ws(' in ', 'the role ' || rolname, 'the database ' || datname), ''), 'all roles') \
+    FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase LEFT JOIN pg_roles r ON r.oid = setrole, \
+    unnest(setconfig) entry, lower(split_part(entry, '=', 1)) name";
+
+/// Reads the server's own value, which that of netsplit's role or database hides in `pg_settings`.
+const COMMIT_OF_THE_SERVER: &str =
+    "SELECT setting FROM pg_file_settings WHERE applied AND lower(name) = 'synchronous_commit'";
+
+const OF_ALTER_SYSTEM: &str =
+    "SELECT 'postgresql.parameters.' || name FROM pg_settings WHERE sourcefile LIKE '%postgresql.auto.conf'";
 
 /// Returns `None` if the node's Patroni does not answer.
 pub(crate) async fn survey(node: &Node, access: &Access, servers: &[SocketAddr]) -> Option<Survey> {
@@ -37,18 +56,65 @@ pub(crate) async fn survey(node: &Node, access: &Access, servers: &[SocketAddr])
     let (dynamic, cluster) = (answer(&api, "/config").await?, answer(&api, "/cluster").await?);
     let mut survey = sorted(&dynamic.into(), &cluster.into());
     if let Ok(file) = PatroniConfig::of(node) {
-        // The node's own file takes precedence for these switches.
-        let switches =
-            KEYS.into_iter().filter(|key| key.matches('.').count() == 1 && file.text(key).is_some());
-        survey.settings.extend(switches.map(|key| (key.to_owned(), file.flag(key).to_string())));
-        survey
-            .withheld
-            .extend(OF_THE_FILE.into_iter().filter(|key| file.text(key).is_some()).map(str::to_owned));
+        add_file(&mut survey, &file);
     }
     survey.settings.extend(of_postgres(node, access).await);
+    survey.withheld.extend(first_column(node, access, OF_ALTER_SYSTEM).await.unwrap_or_default());
+    for value in first_column(node, access, COMMIT_OF_THE_SERVER).await.unwrap_or_default() {
+        weaken_commit(&mut survey, &value);
+    }
+    // Without a socket, the answer is empty although nobody was asked.
+    if node.socket_dir.is_some()
+        && let Ok(rows) = first_column(node, access, OF_DATABASES_AND_ROLES).await
+    {
+        add_databases_and_roles(&mut survey, &rows);
+    } else {
+        survey
+            .withheld
+            .insert(format!("synchronous_commit of databases and roles (unknown on {})", node.name));
+    }
     survey.withheld.retain(|key| !survey.settings.contains_key(key));
     survey.round_trips = servers.iter().map(round_trip).collect();
     Some(survey)
+}
+
+/// Copies the switches for which a node's own file takes precedence, and names the keys that are not understood.
+fn add_file(survey: &mut Survey, file: &PatroniConfig) {
+    for key in KEYS {
+        if key.matches('.').count() == 1 && key != "postgresql.use_slots" && file.text(key).is_some() {
+            survey.settings.insert(key.to_owned(), file.flag(key).to_string());
+        }
+    }
+    let wholly_named = [("postgresql.callbacks.", ""), ("postgresql.recovery_conf.", "")];
+    for (above, understood) in UNDERSTOOD.into_iter().chain(wholly_named) {
+        for key in file.keys(above.trim_end_matches('.')) {
+            if !key.starts_with("log_") && !understood.split(' ').any(|it| it == key) {
+                survey.withheld.insert(format!("{above}{key}"));
+            }
+        }
+    }
+}
+
+/// Reads the rows of [`OF_DATABASES_AND_ROLES`]. All count, because netsplit does not know what applications use.
+fn add_databases_and_roles(survey: &mut Survey, rows: &[String]) {
+    for row in rows {
+        let [name, value, owner] = *row.splitn(3, '=').collect::<Vec<_>>() else { continue };
+        if name == "synchronous_commit" {
+            weaken_commit(survey, value);
+            survey.withheld.insert(format!("{name}={value} only for {owner}"));
+        } else {
+            survey.withheld.insert(format!("{name} of a database or role"));
+        }
+    }
+}
+
+/// Takes this value of `synchronous_commit` if it can lose more writes than the known one.
+fn weaken_commit(survey: &mut Survey, value: &str) {
+    const WEAKEST_FIRST: [&str; 6] = ["off", "false", "no", "0", "local", "remote_write"];
+    let strength = |word: &str| WEAKEST_FIRST.iter().take_while(|it| !it.eq_ignore_ascii_case(word)).count();
+    if strength(value) < strength(survey.settings.get(COMMIT).map_or("on", String::as_str)) {
+        survey.settings.insert(COMMIT.to_owned(), value.to_ascii_lowercase());
+    }
 }
 
 /// Divides the answers to `GET /config` and `GET /cluster` into harmless values, and the names of the rest.
@@ -91,6 +157,26 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_twin_gets_the_weakest_commit_of_all_databases_and_roles() {
+        let mut survey = Survey::default();
+        let rows = ["Local=the role a", "OFF=the database shop", "on=the role b"];
+        add_databases_and_roles(&mut survey, &rows.map(|it| format!("synchronous_commit={it}")));
+        assert_eq!(survey.settings[COMMIT], "off");
+        assert!(survey.withheld.contains("synchronous_commit=OFF only for the database shop"));
+    }
+
+    #[test]
+    fn a_twin_names_unknown_keys_of_the_file_and_ignores_its_use_slots() {
+        let mut survey = Survey::default();
+        let text = "name: a\nnovel: 1\npostgresql: {use_slots: false, pg_ctl_timeout: 9}";
+        add_file(&mut survey, &PatroniConfig::parsed(text, &[]));
+        assert_eq!(
+            json!([survey.settings, survey.withheld]),
+            json!([{}, ["novel", "postgresql.pg_ctl_timeout"]])
+        );
+    }
 
     #[test]
     fn nothing_that_leads_to_production_leaves_the_host() {

@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Seen, Twin, etcd_members, node_of, servers};
-use crate::cli::output::listed;
+use crate::{
+    cli::output::listed,
+    tune::model::{COMMIT, commit_waits},
+};
 use netsplit_lab::{Options, Setting, Settings};
 use netsplit_model::{
     accept::Accept,
@@ -17,12 +20,15 @@ use netsplit_model::{
     libpq,
 };
 
-const NEVER_COPIED: &str = "the data, the load, the hardware, TLS, etcd's timeouts, the distance of clients and HAProxy, and the versions of \
+const NEVER_COPIED: &str = "the data, the load, the hardware, TLS, the distance of clients and HAProxy, and the versions of \
     PostgreSQL, etcd and HAProxy";
+
+const STORE_TIMEOUTS: &str = "the store's timeouts: the twin's etcd has the default election timeout of 1 s. With a longer one, a failover \
+    takes longer if the primary's machine also leads etcd";
 
 pub(super) fn twin(seen: Seen) -> Twin {
     let (setup, plain) = (seen.cluster.setup(), Options::default());
-    let mut lacks = vec![NEVER_COPIED.to_owned()];
+    let mut lacks = vec![NEVER_COPIED.to_owned(), STORE_TIMEOUTS.to_owned()];
     let (timings, mut set) = of_patroni(&seen, &mut lacks);
     set.extend(machines(&seen, &mut lacks));
     set.extend(sites(&seen, &mut lacks));
@@ -56,9 +62,14 @@ fn of_patroni(seen: &Seen, lacks: &mut Vec<String>) -> (Timings, Vec<String>) {
     // A lab's default differs from Patroni's.
     let mut all = BTreeMap::from([("postgresql.use_pg_rewind".to_owned(), "false".to_owned())]);
     all.extend(surveys().rev().flat_map(|it| it.settings.clone()));
+    // Any node can become the primary.
+    if let Some(weak) = surveys().filter_map(|it| it.settings.get(COMMIT)).find(|it| !commit_waits(it)) {
+        all.insert(COMMIT.to_owned(), weak.clone());
+    }
     let differing: Vec<_> = all
         .iter()
-        .filter(|(key, value)| surveys().any(|it| it.settings.get(*key).is_some_and(|own| own != *value)))
+        .filter(|(key, value)| surveys().any(|it| it.settings.get(*key) != Some(*value)))
+        .filter(|(key, _)| surveys().any(|it| it.settings.contains_key(*key)))
         .map(|(key, _)| key)
         .collect();
     if !differing.is_empty() {
@@ -169,7 +180,9 @@ fn route(Seen { cluster, sites, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut 
         if hosts.is_some_and(|hosts| !hosts.contains(',')) || cluster.kubernetes.is_some() {
             lacks.push("the time in which the clients' address follows the primary: the twin's clients try all nodes".to_owned());
         }
-    } else if proxy.is_none() {
+    } else if let Some(proxy) = proxy {
+        lacks.extend(proxy.uncopied.iter().map(|entry| format!("of HAProxy's section {entry}")));
+    } else {
         lacks.push("HAProxy's checks, which netsplit cannot read: the twin has those of `--lab default`, unless you name them, as in `--set haproxy.inter=2s`".to_owned());
     }
     if by_haproxy

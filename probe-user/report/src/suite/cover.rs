@@ -89,7 +89,8 @@ pub(super) fn not_passed(result: &SuiteResult) -> Vec<Remark<'_>> {
 pub(super) fn loosened<'r>(result: &'r SuiteResult, limits: &Limits) -> Vec<Remark<'r>> {
     remarks(result.scenarios.iter().filter_map(|row| {
         let loosening = limits.loosened_by(row)?;
-        let because = loosening.because.map_or("No reason is given.".to_owned(), |text| format!("“{text}”"));
+        let because =
+            loosening.because.map_or("No reason is given.".to_owned(), |text| format!("Reason: {text}"));
         Some((format!("{}. {because}", loosening.limits.join(", ")), row))
     }))
 }
@@ -103,6 +104,9 @@ pub(super) fn harmed(result: &SuiteResult) -> Vec<Remark<'_>> {
         if harm.is_empty() {
             return None;
         }
-        Some((format!("{}.", harm.join(", ")), row))
+        let is_uncounted =
+            figures_of(row).flat_map(|figures| &figures.uncounted).any(|met| met.lost_writes > 0);
+        let note = if is_uncounted { " Clients that the limit does not count have lost writes." } else { "" };
+        Some((format!("{}.{note}", harm.join(", ")), row))
     }))
 }

@@ -15,7 +15,7 @@ pub(super) fn sentence(row: &ScenarioRecord) -> String {
     let clauses = match row.runs.iter().find(|run| run.verdict == row.verdict) {
         None => vec!["the suite ended before this row".to_owned()],
         Some(_) if row.verdict == SuiteVerdict::Pass => passed(row),
-        Some(run) => not_passed(run),
+        Some(run) => with_end_of_outage(not_passed(run), run),
     };
     let text = format!("{}.", clauses.join("; ").trim_end_matches('.'));
     let first_word = text.split([' ', ':', '.']).next().unwrap_or_default();
@@ -64,14 +64,26 @@ fn outage(figures: &Figures) -> String {
     }
 }
 
+/// Adds that the cluster did not end the outage itself, unless a clause has said it. The RTO is then only the fault's length.
+fn with_end_of_outage(mut clauses: Vec<String>, run: &RunRecord) -> Vec<String> {
+    if run.verdict <= SuiteVerdict::Fail
+        && let Some(end) = run.figures.as_ref().and_then(end_with_help)
+    {
+        let end = end.to_string();
+        if !clauses.iter().any(|clause| clause.contains(&end)) {
+            clauses.push(end);
+        }
+    }
+    clauses
+}
+
 fn not_passed(run: &RunRecord) -> Vec<String> {
     let failed: Vec<_> = unmet(run).filter(|judged| judged.verdict == ExpectationVerdict::Fail).collect();
     if run.verdict != SuiteVerdict::Fail || failed.is_empty() {
         return vec![run.reason.clone().unwrap_or_else(|| "the record has no reason".to_owned())];
     }
     // The reason of such a run has only the names of its expectations.
-    let mut clauses =
-        vec![format!("expected “{}”, but observed “{}”", failed[0].expected, failed[0].observed)];
+    let mut clauses = vec![format!("expected: {}; observed: {}", failed[0].expected, failed[0].observed)];
     match failed.len() - 1 {
         0 => {}
         1 => clauses.push("1 more expectation failed".to_owned()),

@@ -41,7 +41,7 @@ fn the_top_has_the_facts_and_each_row_that_did_not_pass() {
         "2026-09-21 14:13 UTC",
         "patroni 4.1.5",
         "split brain at most 0 s",
-        "but observed “1 of 83 lost”",
+        "observed: 1 of 83 lost",
         "Patroni 3.0.2 is not installed",
         "late-1",
         "Rows that loosen a limit",
@@ -145,6 +145,12 @@ fn an_outage_until_the_revert_is_not_called_acceptable_without_a_limit() {
     assert!(!of_run.contains("acceptable") && of_run.contains("no limit is set for the outage"), "{of_run}");
     for report in for_people(&suite(vec![result], Vec::new()).0) {
         assert!(report.contains("only after the cut was reverted. No limit was set"), "{report}");
+    }
+    for limit in ["10s", "60s"] {
+        let scenario = Scenario::parse("s.toml", "a", &format!("accept.outage = '{limit}'\n{text}"));
+        let result = RunResult::of("a", &scenario.expect("a good scenario"), &story.events);
+        let sentence = crate::suite::sentence::sentence(&suite(vec![result], Vec::new()).0.scenarios[0]);
+        assert_eq!(sentence.matches("only after the cut was reverted").count(), 1, "{sentence}");
     }
 }
 

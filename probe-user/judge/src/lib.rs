@@ -5,6 +5,8 @@
 //!
 //! It joins the crates for records, scenarios and causes, and reaches hosts by messages to an agent. It writes no reports; its callers do.
 
+#[doc(hidden)]
+pub mod against;
 pub mod compare;
 pub mod crew;
 // Shared with the agent's tests by path, because a crate does not export its test code.

@@ -5,6 +5,8 @@
 //! Each format is a pure function of a [`RunResult`](netsplit_judge::verdict::RunResult). This crate builds on `netsplit-model`
 //! and the judge's crates, and accesses no host.
 
+#[doc(hidden)]
+pub mod against;
 mod applications;
 mod causes;
 mod clients;

@@ -11,10 +11,14 @@ use super::{
     tune,
 };
 use netsplit_judge::{
-    compare::JOURNAL as COMPARISON, hunt::JOURNAL as HUNT, map::JOURNAL as MAP, suite::JOURNAL as SUITE,
+    against::{Side, changes},
+    compare::JOURNAL as COMPARISON,
+    hunt::JOURNAL as HUNT,
+    map::JOURNAL as MAP,
+    suite::JOURNAL as SUITE,
     verdict::rebuild,
 };
-use netsplit_report::{exposition, prometheus::Dialect, suite, terminal, trace_events, write};
+use netsplit_report::{against, exposition, prometheus::Dialect, suite, terminal, trace_events, write};
 
 /// Rebuild every report of a run, a suite, a comparison, a tuning, a hunt or a map from what was recorded.
 ///
@@ -22,12 +26,16 @@ use netsplit_report::{exposition, prometheus::Dialect, suite, terminal, trace_ev
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit report runs/20261122T120000Z-primary-5432-drop
+  netsplit report runs/tonight --against runs/signed
   netsplit report runs/20261122T120000Z-patroni-ha --format prometheus > netsplit.prom
   netsplit report runs/20261122T120000Z-primary-5432-drop --format trace > trace.json")]
 pub(super) struct Args {
     /// The run directory, a suite's, a comparison's, a tuning's, a hunt's, or a map's.
     #[arg(value_name = "DIR")]
     run: PathBuf,
+    /// Say what has changed since this earlier run or suite, and write no file. The exit code is 1 if something is worse, and else 0.
+    #[arg(long, value_name = "OLD")]
+    against: Option<PathBuf>,
     /// What to print.
     #[arg(long, value_enum, default_value = "table")]
     format: Format,
@@ -49,7 +57,10 @@ enum Format {
     Trace,
 }
 
-pub(super) fn run(Args { run: directory, format }: &Args) -> miette::Result<ExitCode> {
+pub(super) fn run(Args { run: directory, against, format }: &Args) -> miette::Result<ExitCode> {
+    if let Some(old) = against {
+        return against_earlier(directory, old, *format);
+    }
     let has = |journal| directory.join(journal).exists();
     if has(SUITE) {
         of_suite(directory, *format)
@@ -70,6 +81,22 @@ pub(super) fn run(Args { run: directory, format }: &Args) -> miette::Result<Exit
     } else {
         of_run(directory, *format)
     }
+}
+
+fn against_earlier(new: &Path, old: &Path, format: Format) -> miette::Result<ExitCode> {
+    let format = match format {
+        Format::Table => output::Format::Table,
+        Format::Json => output::Format::Json,
+        Format::OpenMetrics | Format::Prometheus | Format::Trace => {
+            return Err(miette!(
+                help = "use `--format table` or `--format json`",
+                "`--against` does not have this format"
+            ));
+        }
+    };
+    let found = changes(&Side::read(new)?, &Side::read(old)?)?;
+    format.print(&found, |_| against::terminal(&found))?;
+    Ok(if found.worse { ExitCode::ExpectationFailed } else { ExitCode::Success })
 }
 
 fn of_run(directory: &Path, format: Format) -> miette::Result<ExitCode> {

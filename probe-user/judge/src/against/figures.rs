@@ -1,0 +1,158 @@
+//! Compares the figures of one scenario.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Change, Difference, Measure, Noise, Trend, side::Run};
+use netsplit_record::{Accepted, Figure, Uncounted, WRITE_PAUSE};
+
+type Readings = BTreeMap<Measure, Figure>;
+
+/// Returns the changes of figures and their limits. Each new run is held against the worst old one.
+pub(super) fn changes(new: &[&Run], old: &[&Run], noise: Noise) -> Vec<Change> {
+    let with_sums = new
+        .iter()
+        .chain(old)
+        .any(|run| run.result.figures.total_outage.is_some() || run.result.figures.outages.is_some());
+    let [new, old] =
+        [new, old].map(|runs| runs.iter().map(|run| readings(run, with_sums)).collect::<Vec<_>>());
+    let measures: BTreeSet<_> = new.iter().chain(&old).flat_map(Readings::keys).collect();
+    let mut all = Vec::new();
+    for measure in measures {
+        let limit = |side: &[Readings]| side.iter().find_map(|run| run.get(measure)?.limit);
+        let allowed = limit(&new);
+        let is_measured = new.iter().any(|run| run.contains_key(measure));
+        // Chance decides these two, such as the node that a reader is connected to.
+        let is_ignored = matches!(measure, Measure::StaleReads | Measure::Latency) && allowed.is_none();
+        if let Some(before) = limit(&old)
+            && (is_measured || is_ignored)
+            && allowed.is_none_or(|allowed| allowed > before)
+        {
+            let difference =
+                Difference::LoosenedLimit { measure: measure.clone(), old: before, new: allowed };
+            all.push(Change { trend: Trend::Changed, difference });
+        }
+        if !is_ignored {
+            let each = new.iter().map(|run| against_all(measure, run.get(measure), &old, noise));
+            all.extend(each.max_by_key(|change| change.trend));
+        }
+    }
+    all
+}
+
+fn against_all(measure: &Measure, new: Option<&Figure>, earlier: &[Readings], noise: Noise) -> Change {
+    let against = |old: Option<&Figure>| {
+        let margin = margin(measure, value(old).unwrap_or(0.0).min(value(new).unwrap_or(0.0)), noise);
+        let difference =
+            Difference::Figure { measure: measure.clone(), old: old.cloned(), new: new.cloned(), margin };
+        Change { trend: trend(measure, new, old, margin), difference }
+    };
+    let mut figures = earlier.iter().map(|run| run.get(measure));
+    let known = figures.clone().filter(|old| value(*old).is_some());
+    known.map(against).min_by_key(|change| change.trend).unwrap_or_else(|| against(figures.next().flatten()))
+}
+
+fn value(figure: Option<&Figure>) -> Option<f64> {
+    figure?.value
+}
+
+/// Returns by how much a value can exceed the `smaller` one by chance.
+fn margin(measure: &Measure, smaller: f64, noise: Noise) -> f64 {
+    let pause = WRITE_PAUSE.as_secs_f64();
+    match measure {
+        Measure::Outages => 1.0,
+        Measure::Latency => smaller / 2.0,
+        // A client on a machine that dies can have one write on its way to the standbys.
+        Measure::UncountedLostWrites if smaller <= 0.0 => 1.0,
+        _ if measure.is_harm() && smaller <= 0.0 => 0.0,
+        _ if measure.counts_writes() => noise.writes(),
+        // The cluster's timings explain the length of an outage, but not that there is one.
+        _ if !measure.is_harm() && smaller < pause => pause,
+        _ => noise.seconds(),
+    }
+}
+
+fn trend(measure: &Measure, new: Option<&Figure>, old: Option<&Figure>, margin: f64) -> Trend {
+    let accepted = |figure: Option<&Figure>| figure.map_or(Accepted::Yes, |figure| figure.accepted);
+    let is_less_accepted = accepted(new) > accepted(old);
+    let Some((old, before)) = old.zip(value(old)) else {
+        // Early releases had only one client.
+        let is_of_new_client = matches!(measure, Measure::UncountedLostWrites | Measure::SeenThenLost);
+        let is_harm = measure.is_harm() && !is_of_new_client && value(new) > Some(0.0);
+        return if is_harm || is_less_accepted {
+            Trend::Worse
+        } else if accepted(new) < accepted(old) || value(new) > Some(0.0) {
+            Trend::Changed
+        } else {
+            Trend::Same
+        };
+    };
+    // If all clients count now, the RPO has their writes.
+    if new.is_none() && matches!(measure, Measure::UncountedLostWrites | Measure::SeenThenLost) {
+        return Trend::Changed;
+    }
+    let Some((new, after)) = new.zip(value(new)) else { return Trend::Worse };
+    if after > before + margin || (new.at_least && !old.at_least) {
+        return Trend::Worse;
+    }
+    let has_crossed = new.limit.is_some_and(|limit| (before > limit) != (after > limit));
+    if is_less_accepted {
+        return if has_crossed && after > before { Trend::Noise } else { Trend::Worse };
+    }
+    // A smaller lower bound says nothing about the real value.
+    if !new.at_least && (after < before - margin || (old.at_least && after <= before)) {
+        Trend::Better
+    } else if has_crossed || (measure.is_harm() && before <= 0.0 && after > 0.0) {
+        Trend::Noise
+    } else if old.at_least == new.at_least {
+        Trend::Same
+    } else {
+        Trend::Changed
+    }
+}
+
+fn exactly(count: u64) -> Figure {
+    let mut figure = Figure::unknown("");
+    figure.value = Some(f64::from(u32::try_from(count).unwrap_or(u32::MAX)));
+    figure.judge(None)
+}
+
+/// Returns all figures of a run, with those that a result leaves out because nothing was found.
+fn readings(run: &Run, with_sums: bool) -> Readings {
+    let figures = run.result.figures.clone();
+    let uncounted = |count: fn(&Uncounted) -> u64| exactly(figures.uncounted.iter().map(count).sum());
+    let mut all = Readings::from([
+        (Measure::Outage, figures.outage.clone()),
+        (Measure::LostWrites, figures.lost_writes),
+        (Measure::SplitBrain, figures.split_brain),
+        (Measure::StoredTwice, figures.stored_twice.unwrap_or_else(|| exactly(0))),
+        (Measure::FailedButStored, figures.failed_but_stored.unwrap_or_else(|| exactly(0))),
+    ]);
+    if run.result.clients.iter().any(|client| !client.counts) || !figures.uncounted.is_empty() {
+        all.insert(Measure::UncountedLostWrites, uncounted(|client| client.lost_writes));
+        all.insert(Measure::SeenThenLost, uncounted(|client| client.seen_then_lost));
+    }
+    if with_sums {
+        let count = u64::from(figures.outage.value >= Some(WRITE_PAUSE.as_secs_f64()));
+        all.insert(Measure::Outages, figures.outages.unwrap_or_else(|| exactly(count)));
+        all.insert(Measure::TotalOutage, figures.total_outage.unwrap_or_else(|| figures.outage.judge(None)));
+    }
+    let optional = [
+        (Measure::ClusterOutage, figures.cluster_outage),
+        (Measure::Stranded, figures.stranded),
+        (Measure::Diverged, figures.diverged),
+        (Measure::TwoHolders, figures.two_holders),
+        (Measure::TwoLabelled, figures.two_labelled),
+        (Measure::TwoEndpoints, figures.two_endpoints),
+        (Measure::StaleReads, figures.stale_reads),
+        (Measure::Latency, figures.latency),
+    ];
+    let applications =
+        figures.applications.into_iter().map(|one| (Measure::ApplicationOutage(one.name), one.outage));
+    all.extend(
+        optional.into_iter().chain(applications).filter_map(|(measure, figure)| Some((measure, figure?))),
+    );
+    for group in &run.result.groups {
+        all.insert(Measure::GroupOutage(group.name.to_string()), group.figures.outage.clone());
+    }
+    all
+}

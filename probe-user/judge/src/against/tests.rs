@@ -64,7 +64,7 @@ fn a_known_finding_hides_no_new_one() {
         |run| (run.grounds.recovery.holds, run.grounds.recovery_limit_s) = (Accepted::No, Some(9.0)),
         |run| {
             run.expectations =
-                vec![Judgement::new("e".to_owned(), ExpectationVerdict::Fail, String::new(), String::new())]
+                vec![Judgement::new("e".to_owned(), ExpectationVerdict::Fail, String::new(), String::new())];
         },
     ];
     for (place, add) in findings.into_iter().enumerate() {

@@ -6,7 +6,10 @@ use super::{
     table::{counts, early_end, left_out_by_reason},
 };
 use crate::{text::grouped, verdict::end_with_help};
-use netsplit_judge::suite::{ScenarioRecord, SuiteResult, SuiteVerdict};
+use netsplit_judge::{
+    record::OutageEnd,
+    suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
+};
 
 pub(super) const NOT_PASSED: &str = "Rows that did not pass";
 pub(super) const LOOSENED: &str = "Rows that loosen a limit";
@@ -101,6 +104,10 @@ pub(super) fn harmed(result: &SuiteResult) -> Vec<Remark<'_>> {
     remarks(passed.filter_map(|row| {
         let mut harm: Vec<_> = harms_of(row).into_iter().map(str::to_owned).collect();
         harm.extend(figures_of(row).find_map(end_with_help).map(ToString::to_string));
+        let applications = figures_of(row).flat_map(|figures| &figures.applications);
+        let helped = applications
+            .filter(|one| one.relapses > 0 || one.end.as_ref().is_some_and(OutageEnd::needed_help));
+        harm.extend(helped.map(ToString::to_string));
         if harm.is_empty() {
             return None;
         }

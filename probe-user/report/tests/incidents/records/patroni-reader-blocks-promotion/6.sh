@@ -1,1 +1,2 @@
+#!/bin/sh
 setsid psql -c "begin; select * from t; select pg_sleep(40)" >>bg.log 2>&1 </dev/null &

@@ -1,1 +1,2 @@
+#!/bin/sh
 psql -c "create table t(i int)"

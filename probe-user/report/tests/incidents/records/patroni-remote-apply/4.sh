@@ -1,1 +1,2 @@
+#!/bin/sh
 psql -c "set synchronous_commit=local" -c "truncate t"

@@ -1,6 +1,6 @@
 //! `--app`: the applications of the runs, and their mistakes that show before a lab is made.
 
-use std::{cell::OnceCell, fs, path::Path, process::Command};
+use std::{fs, path::Path, process::Command, sync::OnceLock};
 
 use miette::{IntoDiagnostic, WrapErr, miette};
 
@@ -26,7 +26,7 @@ pub(in crate::cli) struct ApplicationArgs {
     app: Vec<String>,
     /// A pipe can be read only once.
     #[arg(skip)]
-    read: OnceCell<Vec<Application>>,
+    read: OnceLock<Vec<Application>>,
 }
 
 impl ApplicationArgs {

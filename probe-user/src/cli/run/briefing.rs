@@ -382,8 +382,11 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     ));
     lines.push(format!(
         "Whatever the cluster does, each run reverts every cut and starts what it stopped within about {} of its first step.",
-        longest(|one| one.at_most_s)
-    ));
+        longest(|one| one.at_most_s) ));
+    if !dry_run.applications.is_empty() {
+        let longer = "The wait for an application adds to that time: up to 10 s more than its `within`, or than a longer `outage` in [accept].";
+        lines.push(longer.to_owned());
+    }
     lines
 }
 
@@ -469,6 +472,7 @@ pub(super) mod tests {
         );
         let cluster = cluster(&["pg1"]);
         let dry_run = sample().with(&[shop], &cluster);
+        assert!(summary(&dry_run, &cluster).last().unwrap().starts_with("The wait for an application adds"));
         for said in [in_words(&dry_run, 120), summary(&dry_run, &cluster).join("\n")] {
             assert!(said.contains("shop, from ssh:app1:\n    load: PGPASSWORD=*** pgbench"), "{said}");
         }

@@ -1,4 +1,4 @@
-//! What the commands of an application are told about the cluster.
+//! The variables that describe the cluster to an application's commands.
 
 use std::{collections::BTreeMap, path::Path};
 

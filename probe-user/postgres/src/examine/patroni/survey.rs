@@ -63,7 +63,7 @@ pub(crate) async fn survey(node: &Node, access: &Access, servers: &[SocketAddr])
     for value in first_column(node, access, COMMIT_OF_THE_SERVER).await.unwrap_or_default() {
         weaken_commit(&mut survey, &value);
     }
-    // Without a socket, the answer is empty although nobody was asked.
+    // Without a socket, `first_column` sends no query and returns no rows.
     if node.socket_dir.is_some()
         && let Ok(rows) = first_column(node, access, OF_DATABASES_AND_ROLES).await
     {

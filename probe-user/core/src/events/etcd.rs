@@ -61,6 +61,34 @@ pub struct LeaderLease {
 
 impl Payload for Option<LeaderLease> {}
 
+/// A term of Raft in which etcd has a leader.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct EtcdTerm {
+    /// The number of the term. Each election raises it.
+    pub term: u64,
+    /// The machine whose member leads etcd, or its address if the inventory lacks it. `null` if no member said that it leads.
+    pub leader: Option<String>,
+}
+
+impl Payload for EtcdTerm {
+    fn in_words(&self) -> String {
+        format!("{} leads etcd in term {}", self.leader.as_deref().unwrap_or("an unknown member"), self.term)
+    }
+}
+
+/// The `election-timeout` of a member of etcd.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct EtcdTimeout {
+    /// The timeout, in milliseconds.
+    pub election_ms: u64,
+}
+
+impl Payload for EtcdTimeout {
+    fn in_words(&self) -> String {
+        format!("election-timeout is {} ms", self.election_ms)
+    }
+}
+
 /// The key of a member in the DCS, where Patroni writes the member's state.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct MemberKey {

@@ -44,6 +44,8 @@ pub use client::{
 pub use cut::{Applied, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
+#[doc(hidden)]
+pub use etcd::{EtcdTerm, EtcdTimeout};
 pub use event::{Event, EventSink};
 pub use fault::{EndedBy, FaultEnded, LastingFault};
 pub use gap::{Checkpoint, Gap, GapCause, OrphanedActions, SeenAgain, Watched};
@@ -210,6 +212,12 @@ kinds! {
     /// The connections of an application have changed. netsplit looks once a second.
     #[doc(hidden)]
     AppSockets(AppSockets),
+    /// Who leads etcd. There is one such event at the beginning, and one after each election. netsplit looks once a second.
+    #[doc(hidden)]
+    EtcdTerm(EtcdTerm),
+    /// The election timeout of the member of etcd on the machine `node`, when netsplit began to watch.
+    #[doc(hidden)]
+    EtcdTimeout(EtcdTimeout),
 }
 
 /// A payload with its place in [`Observation`].

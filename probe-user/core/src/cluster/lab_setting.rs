@@ -1,5 +1,5 @@
-//! A lab's settings, each written as `KEY=VALUE`. Most of them are Patroni's dynamic configuration. Keys below `cluster`, `haproxy`
-//! and `client` are the lab's own.
+//! A lab's settings, each written as `KEY=VALUE`. Most of them are Patroni's dynamic configuration. Keys below `cluster`, `etcd`,
+//! `haproxy` and `client` are the lab's own.
 
 use std::collections::BTreeSet;
 
@@ -42,11 +42,71 @@ pub const ROUTE: &str = "client.route";
 /// `connect_timeout` in the clients' connection string, in seconds. The default is 0, which means no limit.
 pub const CONNECT_TIMEOUT: &str = "client.connect_timeout";
 
+/// The election timeout of etcd's members, such as `5s`.
+#[doc(hidden)]
+pub const ELECTION_TIMEOUT: &str = "etcd.election_timeout";
+
+/// The heartbeat interval of etcd's members, such as `500ms`.
+#[doc(hidden)]
+pub const HEARTBEAT_INTERVAL: &str = "etcd.heartbeat_interval";
+
+/// The timeouts of a member of etcd. The greater one of two has the slower elections.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct EtcdTimeouts {
+    pub election_ms: u32,
+    pub heartbeat_ms: u32,
+}
+
+impl EtcdTimeouts {
+    /// etcd's own defaults.
+    pub const DEFAULT: Self = Self { election_ms: 1000, heartbeat_ms: 100 };
+
+    /// Returns the timeouts of a lab with these settings.
+    pub fn of_lab(settings: &[String]) -> Self {
+        let read = |key| value(settings, key).and_then(etcd_timeout_ms);
+        Self {
+            election_ms: read(ELECTION_TIMEOUT).unwrap_or(Self::DEFAULT.election_ms),
+            heartbeat_ms: read(HEARTBEAT_INTERVAL).unwrap_or(Self::DEFAULT.heartbeat_ms),
+        }
+    }
+
+    /// Returns both timeouts as `--set` takes them.
+    pub fn settings(self) -> [String; 2] {
+        [
+            format!("{ELECTION_TIMEOUT}={}ms", self.election_ms),
+            format!("{HEARTBEAT_INTERVAL}={}ms", self.heartbeat_ms),
+        ]
+    }
+
+    /// Refuses a pair with which etcd does not start. The error names the fix.
+    pub fn check(self) -> Result<(), String> {
+        let Self { election_ms, heartbeat_ms } = self;
+        if election_ms / 5 >= heartbeat_ms {
+            return Ok(());
+        }
+        Err(format!(
+            "etcd needs an election timeout of at least 5 heartbeat intervals, but they are {election_ms} ms and \
+             {heartbeat_ms} ms; raise `{ELECTION_TIMEOUT}`, or lower `{HEARTBEAT_INTERVAL}`"
+        ))
+    }
+}
+
+/// Reads one of etcd's timeouts. etcd refuses more than 50 s.
+fn etcd_timeout_ms(value: &str) -> Option<u32> {
+    let ms = match value.strip_suffix("ms") {
+        Some(number) => number.parse().ok()?,
+        None => value.strip_suffix('s')?.parse::<u32>().ok()?.checked_mul(1000)?,
+    };
+    (1..=50_000).contains(&ms).then_some(ms)
+}
+
 /// The first words of all keys but the timings: Patroni's dynamic configuration, and the lab's own.
 pub const FIRST_WORDS: &[&str] = &[
     "check_timeline",
     "client",
     "cluster",
+    "etcd",
     "failsafe_mode",
     "haproxy",
     "ignore_slots",
@@ -71,7 +131,7 @@ pub const FIRST_WORDS: &[&str] = &[
 
 /// Returns whether the lab itself reads this key or setting, and not Patroni.
 pub fn is_own(key: &str) -> bool {
-    ["cluster.", "haproxy.", "client."].iter().any(|start| key.starts_with(start))
+    ["cluster.", "etcd.", "haproxy.", "client."].iter().any(|start| key.starts_with(start))
 }
 
 pub fn key(setting: &str) -> &str {
@@ -102,6 +162,11 @@ fn check_own(key: &str, value: &str) -> Result<(), String> {
     };
     let (is_valid, fix) = match key.split('.').collect::<Vec<_>>()[..] {
         ["haproxy", key] => return HaproxyChecks::check(key, value),
+        ["etcd", "election_timeout" | "heartbeat_interval"] => (
+            etcd_timeout_ms(value).is_some(),
+            "write whole seconds or milliseconds with their unit, from `1ms` to `50s`",
+        ),
+        ["etcd", ..] => return Err(format!("use `{ELECTION_TIMEOUT}` or `{HEARTBEAT_INTERVAL}`")),
         ["client", "route"] => (["haproxy", "hosts"].contains(&value), "write `haproxy` or `hosts`"),
         ["client", "connect_timeout"] => {
             (value.parse::<u16>().is_ok(), "write whole seconds, or 0 for no limit")

@@ -279,6 +279,7 @@ fn etcd(host: &str, book: &Playbook) -> String {
              ETCD_{prefix}TRUSTED_CA_FILE={FOLDER}/ca.crt\nETCD_{prefix}CLIENT_CERT_AUTH=true\n"
         )
     };
+    let timeouts = book.settings.etcd_timeouts();
     format!(
         "\
 ETCD_NAME={host}
@@ -287,10 +288,14 @@ ETCD_ADVERTISE_CLIENT_URLS=https://{own}:{for_clients}
 ETCD_LISTEN_PEER_URLS=https://{own}:{for_members}
 ETCD_INITIAL_ADVERTISE_PEER_URLS=https://{own}:{for_members}
 ETCD_INITIAL_CLUSTER={}
+ETCD_ELECTION_TIMEOUT={}
+ETCD_HEARTBEAT_INTERVAL={}
 ETCD_BCRYPT_COST=4
 GOGC=400
 {}{}",
         book.etcd_hosts().iter().map(|host| peer(host)).collect::<Vec<_>>().join(","),
+        timeouts.election_ms,
+        timeouts.heartbeat_ms,
         files(""),
         files("PEER_")
     )

@@ -186,12 +186,14 @@ impl Startup<'_, '_> {
                 });
             }
             let Err(pending) = ask().await else { return Ok(()) };
-            if self.progress.started.elapsed() > self.options.patience {
+            let patience =
+                self.options.patience.saturating_add(etcd::extra_patience(self.shape.etcd_timeouts));
+            if self.progress.started.elapsed() > patience {
                 let (daemon, host) = pending.blame;
                 let log = self.layout.on(host).log(daemon);
                 return Err(LabError::Timeout {
                     stage,
-                    waited_s: self.options.patience.as_secs(),
+                    waited_s: patience.as_secs(),
                     seen: pending.seen,
                     daemon: format!("{daemon} on {host}"),
                     tail: tail(&log),

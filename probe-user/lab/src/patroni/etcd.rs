@@ -1,7 +1,10 @@
 //! etcd's members, beside PostgreSQL or on machines of their own.
 
+use std::time::Duration;
+
 use super::{Shape, daemon::Daemon, servers::Servers};
 use crate::{Layout, layout::Machine};
+use netsplit_model::cluster::lab_setting::EtcdTimeouts;
 
 const CLIENT_PORT: u16 = 2379;
 
@@ -30,11 +33,16 @@ pub(crate) fn member(layout: &Layout, servers: &Servers, shape: &Shape, host: Ma
         ("--initial-cluster", initial_cluster(shape)),
         ("--initial-cluster-token", layout.name().to_string()),
         ("--initial-cluster-state", "new".to_owned()),
-        ("--heartbeat-interval", "100".to_owned()),
-        ("--election-timeout", "1000".to_owned()),
+        ("--heartbeat-interval", shape.etcd_timeouts.heartbeat_ms.to_string()),
+        ("--election-timeout", shape.etcd_timeouts.election_ms.to_string()),
     ];
     let args = options.into_iter().flat_map(|(option, value)| [option.into(), value.into()]).collect();
     Daemon { name: "etcd", host, program: servers.etcd.clone(), args }
+}
+
+/// Returns how much longer than usual a lab waits: for two elections, each after up to twice the timeout.
+pub(crate) fn extra_patience(timeouts: EtcdTimeouts) -> Duration {
+    4 * Duration::from_millis(timeouts.election_ms.saturating_sub(EtcdTimeouts::DEFAULT.election_ms).into())
 }
 
 fn initial_cluster(shape: &Shape) -> String {

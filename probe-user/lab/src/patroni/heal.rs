@@ -27,6 +27,7 @@ impl Lab {
         patience: Duration,
         stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<Healed, LabError> {
+        let patience = patience.saturating_add(etcd::extra_patience(self.shape().etcd_timeouts));
         within(&self.layout().target(LabMachine::Mon), || {
             network::runtime()?.block_on(async {
                 let probe = Probe::new(&self.shape());

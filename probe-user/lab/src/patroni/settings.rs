@@ -17,6 +17,8 @@ pub struct Settings {
     /// `cluster.round_trip=20ms` change the machines. `client.route=hosts` gives clients a list of all hosts instead of HAProxy, and
     /// `client.connect_timeout=SECONDS` is libpq's.
     ///
+    /// `etcd.election_timeout=5s` and `etcd.heartbeat_interval=500ms` change etcd's members.
+    ///
     /// With `--system`, it changes a variable of the file's `env`.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub dynamic: Vec<Setting>,
@@ -79,9 +81,14 @@ impl Settings {
         }
     }
 
-    /// Returns the first setting that is about the machines, `HAProxy` or the clients, and not about Patroni.
+    /// Returns the first setting that is about the machines, `HAProxy` or the clients, and not about Patroni or its store.
     pub fn beyond_patroni(&self) -> Option<&Setting> {
-        self.dynamic.iter().find(|setting| lab_setting::is_own(&setting.0))
+        self.dynamic.iter().find(|setting| lab_setting::is_own(&setting.0) && !setting.0.starts_with("etcd."))
+    }
+
+    #[doc(hidden)]
+    pub fn etcd_timeouts(&self) -> lab_setting::EtcdTimeouts {
+        lab_setting::EtcdTimeouts::of_lab(&self.texts())
     }
 
     pub(crate) fn texts(&self) -> Vec<String> {

@@ -7,7 +7,7 @@ use crate::{
     sites::{self, LabSite},
 };
 use netsplit_model::cluster::lab_setting::{
-    ETCD, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP, SITE, SITES_ROUND_TRIP,
+    ETCD, EtcdTimeouts, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP, SITE, SITES_ROUND_TRIP,
 };
 use netsplit_model::system::Word;
 use std::collections::BTreeMap;
@@ -17,6 +17,7 @@ pub(crate) struct Shape {
     pub nodes: Vec<Machine>,
     /// The machines with a member of etcd.
     pub etcd: Vec<Machine>,
+    pub etcd_timeouts: EtcdTimeouts,
     pub pgbouncer: bool,
     pub sites: Vec<LabSite>,
 }
@@ -36,7 +37,13 @@ impl Shape {
                 nodes.iter().copied().chain([LabMachine::Dcs.into()]).take(3).collect()
             }
         };
-        let mut shape = Self { nodes, etcd, pgbouncer: value(PGBOUNCER) == Some("true"), sites: Vec::new() };
+        let mut shape = Self {
+            nodes,
+            etcd,
+            etcd_timeouts: EtcdTimeouts::of_lab(&texts),
+            pgbouncer: value(PGBOUNCER) == Some("true"),
+            sites: Vec::new(),
+        };
         shape.sites = if sizes.is_empty() { named_sites(&texts) } else { shape.shared_by(&sizes) };
         for (site, proxy) in shape.sites.iter_mut().zip(Machine::proxies()) {
             site.proxy = site.client.map(|_| proxy);
@@ -113,6 +120,7 @@ impl Shape {
 
     pub(crate) fn check(&self, settings: &Settings) -> Result<(), String> {
         self.check_sites(settings)?;
+        self.etcd_timeouts.check()?;
         let (texts, tagged) = (settings.texts(), settings.by_node());
         let pairs = texts
             .iter()

@@ -55,6 +55,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     if let Some(setting) = args.settings.beyond_patroni() {
         miette::bail!(help = "`netsplit lab up` takes it", "`{setting}` is no setting of Patroni");
     }
+    args.settings.etcd_timeouts().check().map_err(|why| miette::miette!(why))?;
     let is_of_a_host = |tag: &String| BootedHosts::ALL.iter().any(|host| tag.starts_with(host));
     if let Some(tag) = args.settings.tags.iter().map(ToString::to_string).find(|tag| !is_of_a_host(tag)) {
         miette::bail!(help = "name pg1, pg2 or pg3", "`{tag}` is no tag of a host");

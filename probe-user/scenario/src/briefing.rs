@@ -63,6 +63,7 @@ pub struct BriefAction {
 impl Briefing {
     /// Goes through the steps with today's roles.
     pub fn of(prepared: &PreparedScenario, cluster: &Inventory, roles: &Roles) -> Self {
+        let prepared = &prepared.clone().accepting(&cluster.accept);
         let scenario = prepared.scenario();
         // At the first step that does something, today's leader becomes the old one.
         let old_leader = roles.old_leader.clone();
@@ -144,7 +145,8 @@ impl Briefing {
             steps.push(BriefStep { step: words, cuts: matches!(step.kind, StepKind::Apply(_)), on });
         }
         let all = scenario.steps.iter().filter(|step| step.is_for(&setup));
-        let at_most = latest_moments(all, Scope::of(cluster)).into_iter().max().unwrap_or_default();
+        let at_most =
+            latest_moments(all, Scope::of(cluster), &scenario.accept).into_iter().max().unwrap_or_default();
         Self {
             id: scenario.id.clone(),
             title: scenario.title.clone(),

@@ -3,18 +3,21 @@
 use std::time::Duration;
 
 use crate::{Check, Scenario, Scope, Step, StepKind, TimeOrigin};
-use netsplit_model::cluster::PatroniSetup;
+use netsplit_model::{accept::Accept, cluster::PatroniSetup};
 use netsplit_record::WRITE_PAUSE;
 
 /// Returns the latest moments at which each of these steps begins, and at which the last one ends, counted from the first step.
-pub(crate) fn latest_moments<'s>(steps: impl IntoIterator<Item = &'s Step>, on: Scope) -> Vec<Duration> {
+pub(crate) fn latest_moments<'s>(
+    steps: impl IntoIterator<Item = &'s Step>,
+    on: Scope,
+    accept: &Accept,
+) -> Vec<Duration> {
     let mut moments = vec![Duration::ZERO];
     let mut now = Duration::ZERO;
     for step in steps {
         // A cut cannot have lasted longer than all steps before.
         let scope = Scope { cut: Some(now), ..on };
-        let bound = step.bound().and_then(|bound| bound.evaluate(&scope).ok());
-        now = now.saturating_add(bound.unwrap_or_default());
+        now = now.saturating_add(step.longest(&scope, accept).unwrap_or_default());
         moments.push(now);
     }
     moments
@@ -33,7 +36,7 @@ pub(crate) fn latest_moments<'s>(steps: impl IntoIterator<Item = &'s Step>, on: 
 pub(crate) fn longest_outage(scenario: &Scenario, on: Scope, setup: &PatroniSetup) -> Duration {
     let steps = scenario.steps.iter().filter(|step| step.is_for(setup));
     let steps: Vec<&Step> = steps.skip_while(|step| !step.disturbs()).collect();
-    let moments = latest_moments(steps.iter().copied(), on);
+    let moments = latest_moments(steps.iter().copied(), on, &scenario.accept);
     let last_fault = steps.iter().rposition(|step| step.disturbs()).unwrap_or_default();
     // Without such a step, cuts last until the end.
     let revert =

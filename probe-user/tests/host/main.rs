@@ -5,6 +5,7 @@
 #[path = "../harness/terminal.rs"]
 mod terminal;
 
+mod against;
 mod check;
 mod examples;
 mod old_files;

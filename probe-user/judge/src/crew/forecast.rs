@@ -82,7 +82,7 @@ pub(super) fn guess(scenario: &Scenario, cluster: &Inventory) -> Duration {
     for step in scenario.steps.iter().filter(|step| step.is_for(&setup)) {
         // A cut cannot have lasted longer than all before it.
         let scope = Scope { cut: Some(sum), ..Scope::of(cluster) };
-        let bound = step.bound().and_then(|bound| bound.evaluate(&scope).ok()).unwrap_or_default();
+        let bound = step.longest(&scope, &scenario.accept.or(&cluster.accept)).unwrap_or_default();
         let certain = matches!(step.kind, StepKind::Wait(_));
         // A very long timeout, such as that of a reboot, says nothing about the usual time.
         let usual = bound.mul_f64(PART).min(cluster.detection());

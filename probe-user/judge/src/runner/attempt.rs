@@ -286,7 +286,7 @@ impl<'run> Attempt<'run> {
         match &step.kind {
             StepKind::Apply(apply) => self.apply(index, apply).map(|()| None),
             StepKind::Wait(span) => self.wait(self.span(span)?, |_| false).map(|_| None),
-            StepKind::Until(until) => self.until(until),
+            StepKind::Until(until) => self.until(until, self.longest(step)?),
             StepKind::Revert(name) => {
                 self.until_booted(LONGEST_BOOT, |this| this.cuts.revert(name.as_deref())).map(|()| None)
             }
@@ -331,7 +331,7 @@ impl<'run> Attempt<'run> {
             }
             _ => true,
         };
-        let bounds = rest.clone().take_while(keeps_it).filter_map(Step::bound);
+        let under_the_cut = rest.clone().take_while(keeps_it);
         // If no step reverts the cut, it stays in force while the run watches for the expectations.
         let stays = rest.clone().all(|step| keeps_it(&step));
         let checks = self.prepared.scenario().expectations.iter().map(|one| &one.check);
@@ -343,7 +343,9 @@ impl<'run> Attempt<'run> {
             watched += self.longest_wait_for_applications();
         }
         // A span that is not known yet depends on the length of an earlier cut.
-        bounds.map(|bound| self.span(bound).unwrap_or(DEFAULT_LEASE)).sum::<Duration>() + watched + MARGIN
+        under_the_cut.map(|step| self.longest(step).unwrap_or(DEFAULT_LEASE)).sum::<Duration>()
+            + watched
+            + MARGIN
     }
 
     /// Calls `ask` until nothing fails. It returns what failed, each with the reason. Gives up after `patience`, or if something fails for
@@ -373,8 +375,7 @@ impl<'run> Attempt<'run> {
         }
     }
 
-    fn until(&mut self, step: &UntilStep) -> Result<Option<String>, EarlyEnd> {
-        let mut within = self.span(&step.within)?;
+    fn until(&mut self, step: &UntilStep, mut within: Duration) -> Result<Option<String>, EarlyEnd> {
         let no_client = step.condition.needs_client() && self.inventory.why_no_client().is_some();
         if no_client && !self.cuts.in_force().is_empty() {
             within = within.min(self.waits.without_client);
@@ -501,12 +502,21 @@ impl<'run> Attempt<'run> {
     }
 
     fn span(&self, expression: &Expression) -> Result<Duration, EarlyEnd> {
-        let scope = if expression.needs_cut() {
+        expression.evaluate(&self.scope_for(expression)).map_err(|error| EarlyEnd::Failed(error.to_string()))
+    }
+
+    fn longest(&self, step: &Step) -> Result<Duration, EarlyEnd> {
+        let Some(bound) = step.bound() else { return Ok(Duration::ZERO) };
+        let accept = self.prepared.scenario().accept.or(&self.inventory.accept);
+        step.longest(&self.scope_for(bound), &accept).map_err(|error| EarlyEnd::Failed(error.to_string()))
+    }
+
+    fn scope_for(&self, expression: &Expression) -> Scope {
+        if expression.needs_cut() {
             Evidence::new(self.live.events(), self.inventory.timings).scope
         } else {
             Scope::of(self.inventory)
-        };
-        expression.evaluate(&scope).map_err(|error| EarlyEnd::Failed(error.to_string()))
+        }
     }
 
     /// Records a mark, and waits until the record has it. Later steps then see every event before it.

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use super::RunResult;
 use netsplit_model::{clients::client_in_words, clock::in_short_seconds, document::in_a_row};
-use netsplit_record::{Accepted, Figure, Figures, Uncounted, WRITE_PAUSE};
+use netsplit_record::{Accepted, Figure, Figures, OutageEnd, Uncounted, WRITE_PAUSE};
 
 /// A figure with its names.
 pub struct InWords<'f> {
@@ -15,6 +15,8 @@ pub struct InWords<'f> {
     /// The number, and what it rests on.
     pub figure: &'f Figure,
     unit: Unit,
+    /// What ended the outage, if the figure only says how long netsplit waited.
+    end: Option<&'f OutageEnd>,
 }
 
 #[derive(Clone, Copy)]
@@ -43,12 +45,24 @@ const UNLIMITED: [&str; 9] =
 
 /// Returns all three, in the same order for every report.
 pub fn rows(figures: &Figures) -> [InWords<'_>; 3] {
-    let row = |name, term, figure, unit| InWords { name, term, figure, unit };
+    let row = |name, term, figure, unit| InWords { name, term, figure, unit, end: None };
     [
-        row("clients could not write", RTO, &figures.outage, Unit::Seconds),
+        InWords {
+            end: cut_short_by(figures),
+            ..row("clients could not write", RTO, &figures.outage, Unit::Seconds)
+        },
         row("acknowledged writes lost", RPO, &figures.lost_writes, Unit::Count),
         row("two writable primaries", SPLIT_BRAIN, &figures.split_brain, Unit::Seconds),
     ]
+}
+
+/// Returns how the cluster's outage ended, if it decides the RTO, and the cluster was not seen to recover.
+fn cut_short_by(figures: &Figures) -> Option<&OutageEnd> {
+    let own = figures.outage_of_the_cluster();
+    if !own.at_least || own.accepted != figures.outage.accepted {
+        return None;
+    }
+    figures.outage_end.as_ref().filter(|end| end.needed_help())
 }
 
 /// Returns the three figures, and the others that a reader has to know: those that are too large or unknown under a limit, and those that
@@ -63,13 +77,14 @@ pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
     let more = more.into_iter().filter_map(|(name, term, figure, usual)| {
         let figure = figure.as_ref()?;
         let matters = figure.accepted != Accepted::Yes || figure.value.is_some_and(|value| value > usual);
-        matters.then_some(InWords { name, term, figure, unit: Unit::Seconds })
+        matters.then_some(InWords { name, term, figure, unit: Unit::Seconds, end: None })
     });
     let latency = figures.latency.iter().map(|figure| InWords {
         name: "99 % of writes took up to",
         term: LATENCY,
         figure,
         unit: Unit::Milliseconds,
+        end: None,
     });
     let diverged = figures.diverged.iter().filter(|it| it.accepted != Accepted::Yes || it.value > Some(0.0));
     let diverged = diverged.map(|figure| InWords {
@@ -77,6 +92,7 @@ pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
         term: DIVERGED,
         figure,
         unit: Unit::Count,
+        end: None,
     });
     let counts = [
         ("times that writes stopped", OUTAGES, &figures.outages, Unit::Count),
@@ -85,7 +101,7 @@ pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
         ("failed writes stored", NOT_FAILED, &figures.failed_but_stored, Unit::Count),
     ];
     let counts = counts.into_iter().filter_map(|(name, term, figure, unit)| {
-        Some(InWords { name, term, figure: figure.as_ref()?, unit })
+        Some(InWords { name, term, figure: figure.as_ref()?, unit, end: None })
     });
     rows(figures)
         .into_iter()
@@ -104,6 +120,7 @@ pub fn stranded_row(figures: &Figures) -> Option<InWords<'_>> {
         term: STRANDED,
         figure: figures.stranded.as_ref()?,
         unit: Unit::Seconds,
+        end: None,
     })
 }
 
@@ -192,7 +209,7 @@ pub fn harms(figures: &Figures) -> Vec<&'static str> {
 pub fn two_pods(figures: &Figures) -> Option<String> {
     let said = |what, figure: &Option<Figure>| {
         let figure = figure.as_ref().filter(|figure| figure.value.is_some_and(|value| value > 0.0))?;
-        let row = InWords { name: what, term: KUBERNETES, figure, unit: Unit::Seconds };
+        let row = InWords { name: what, term: KUBERNETES, figure, unit: Unit::Seconds, end: None };
         Some(format!("{what} for {}", row.value()))
     };
     let label = said("TWO PODS had the primary's label", &figures.two_labelled);
@@ -301,6 +318,15 @@ impl InWords<'_> {
     /// Explains why it is not acceptable, or not known to be.
     pub fn reason(&self) -> String {
         let Self { name, figure, .. } = self;
+        match (self.end, self.limit(), figure.accepted) {
+            (Some(end), Some(limit), Accepted::No) => {
+                return format!("no recovery within the limit of {limit}: {end}");
+            }
+            (Some(_), Some(limit), Accepted::Unknown) => {
+                return format!("the limit of {limit} for the outage was not decided: {}", figure.rests_on);
+            }
+            _ => {}
+        }
         let value = self.value();
         let limit = self.limit().filter(|_| figure.limit > Some(0.0));
         let limit = format!("{} is acceptable", limit.as_deref().unwrap_or("none"));

@@ -316,6 +316,13 @@ fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Rto {
             let step = format!("{{ until = \"writing\", within = \"{:.0}s\" }}", limit.ceil());
             Figure { rests_on: format!("{}; add the last step `{step}`", figure.rests_on), ..figure }
         }
+        (None, Accepted::Unknown) if let (Some(limit), Some(OutageEnd::Revert)) = (limit, &end) => {
+            let step = format!("{{ until = \"limits-decided\", within = \"{:.0}s\" }}", limit.ceil());
+            Figure {
+                rests_on: format!("{}; put the step `{step}` before the revert", figure.rests_on),
+                ..figure
+            }
+        }
         _ => figure,
     };
     Rto { figure, end }

@@ -43,7 +43,7 @@ impl Condition {
         let each = |of: fn(String) -> Watched| evidence.nodes.iter().cloned().map(of);
         match self {
             Self::LeaderLost | Self::NewLeader | Self::HasLeader => evidence.lead_sources(),
-            Self::WritesStopped | Self::WritesBack | Self::Writing => app().into(),
+            Self::WritesStopped | Self::WritesBack | Self::Writing | Self::LimitsDecided => app().into(),
             Self::MemberBack => member_sources(&evidence.events),
             Self::Healthy => {
                 let of_nodes = each(Watched::State).chain(each(Watched::Role));

@@ -4,13 +4,15 @@
 //! new action *on the cluster* (stop, kill, switchover, …) needs less: a file beside [`ActionStep`](crate::ActionStep), which the runner
 //! already knows.
 
+mod limits;
 mod schema;
 mod until;
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
-use crate::{ActionStep, Expression, When};
+use crate::{ActionStep, Expression, NotYetKnown, Scope, When};
 use netsplit_model::{
+    accept::Accept,
     cluster::PatroniSetup,
     document::{Problem, Reported, Table, Value, did_you_mean, not_a_name},
     events::StepMark,
@@ -74,6 +76,19 @@ impl Step {
             StepKind::Act(act) => Some(&act.timeout),
             StepKind::Apply(_) | StepKind::Revert(_) => None,
         }
+    }
+
+    /// Returns the longest time that the step takes in a run with these limits.
+    #[doc(hidden)]
+    pub fn longest(&self, scope: &Scope, accept: &Accept) -> Result<Duration, NotYetKnown> {
+        let Some(bound) = self.bound() else { return Ok(Duration::ZERO) };
+        let written = bound.evaluate(scope)?;
+        Ok(match &self.kind {
+            StepKind::Until(until) if until.condition == Condition::LimitsDecided => {
+                written.min(limits::longest_wait(accept))
+            }
+            _ => written,
+        })
     }
 
     /// Returns whether the step can keep clients from writing.

@@ -2,6 +2,7 @@
 
 use std::{fmt, time::Duration};
 
+use super::limits;
 use crate::{
     Evidence, Expression, Logged, NodeCondition,
     node_condition::{ConditionSpec, words},
@@ -55,9 +56,12 @@ pub enum Condition {
     Logged(Logged),
     /// Patroni has renewed the leader key since the step began.
     LeaderRenewed,
+    /// No harm goes on that is still within its limit in `[accept]`.
+    #[doc(hidden)]
+    LimitsDecided,
 }
 
-pub(super) const WORDS: [(&str, Condition); 9] = [
+pub(super) const WORDS: [(&str, Condition); 10] = [
     ("leader-lost", Condition::LeaderLost),
     ("new-leader", Condition::NewLeader),
     ("has-leader", Condition::HasLeader),
@@ -67,6 +71,7 @@ pub(super) const WORDS: [(&str, Condition); 9] = [
     ("member-back", Condition::MemberBack),
     ("healthy", Condition::Healthy),
     ("leader-renewed", Condition::LeaderRenewed),
+    ("limits-decided", Condition::LimitsDecided),
 ];
 
 /// The kind of an `until`, as named in scenario files.
@@ -110,7 +115,7 @@ impl Condition {
                 (_, Some(Role::LeaderOf(named))) => {
                     group.name.is_none_or(|name| name == *named).then_some(self)
                 }
-                (Self::Healthy | Self::Writing, _) => Some(self),
+                (Self::Healthy | Self::Writing | Self::LimitsDecided, _) => Some(self),
                 // The other groups may have had no outage.
                 (Self::WritesBack, _) if place > 0 => Some(&Self::Writing),
                 _ => (place == 0).then_some(self),
@@ -129,6 +134,7 @@ impl Condition {
             Self::Writing => writing(&in_order(events)).is_some(),
             Self::MemberBack => member_back(&in_order(events)).is_some(),
             Self::Healthy => lacks_now(&in_order(events), nodes).is_empty(),
+            Self::LimitsDecided => limits::are_decided(events),
             Self::LeaderRenewed => is_renewed(&in_order(events)),
             Self::Node(condition) => condition.now(&Evidence::new(events, timings)),
             Self::Logged(logged) => {

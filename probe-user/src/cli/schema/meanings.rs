@@ -82,6 +82,10 @@ const WAITS: &[(&str, &str)] = &[
         "leader-renewed",
         "Patroni logs that it has renewed the leader key, after this step began. So the next step begins at a known moment of Patroni's loop, up to half a second late. It needs the log level `INFO`.",
     ),
+    (
+        "limits-decided",
+        "Each outage and split brain has ended, or one has outlasted its limit in `[accept]`: `outage`, `total_outage`, `stranded` or `split_brain`. Put it before the step that ends a fault. It waits at most 5 s longer than the longest of these limits, and not at all without one.",
+    ),
     ("has-leader", "A node leads at this moment, so that `@leader` means one."),
     ("writes-stopped", "The client `app` has had no acknowledgement for 2 s."),
     ("writing", "The client `app` can write at this moment."),

@@ -146,11 +146,18 @@ fn an_outage_until_the_revert_is_not_called_acceptable_without_a_limit() {
     for report in for_people(&suite(vec![result], Vec::new()).0) {
         assert!(report.contains("only after the cut was reverted. No limit was set"), "{report}");
     }
-    for limit in ["10s", "60s"] {
+    for (limit, expected) in [
+        ("10s", "No recovery within the limit of 10.0 s: writes came back only after the cut was reverted."),
+        (
+            "60s",
+            "The limit of 60.0 s for the outage was not decided: writes came back only after the cut was reverted; \
+             put the step `{ until = \"limits-decided\", within = \"60s\" }` before the revert.",
+        ),
+    ] {
         let scenario = Scenario::parse("s.toml", "a", &format!("accept.outage = '{limit}'\n{text}"));
         let result = RunResult::of("a", &scenario.expect("a good scenario"), &story.events);
         let sentence = crate::suite::sentence::sentence(&suite(vec![result], Vec::new()).0.scenarios[0]);
-        assert_eq!(sentence.matches("only after the cut was reverted").count(), 1, "{sentence}");
+        assert_eq!(sentence, expected);
     }
 }
 

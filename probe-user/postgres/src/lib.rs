@@ -19,6 +19,7 @@ mod fake_host;
 mod fake_reporter;
 mod observe;
 mod postmaster;
+mod store_timeouts;
 mod system;
 #[cfg(test)]
 mod tests_of_moves;

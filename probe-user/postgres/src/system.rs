@@ -16,12 +16,13 @@ use crate::{
             inside::role_of,
         },
     },
+    store_timeouts,
 };
 use netsplit_host::{block_on, is_here, within};
 use netsplit_model::{
     agent::{CheckResult, Survey, Watching},
     clients::{ClientsOrder, ClusterIdentity},
-    cluster::{Inventory, Node, Observer, Server},
+    cluster::{Inventory, Node, Observer, Server, lab_setting},
     events::{Configured, NodeRole, Source, Trouble},
     policy::Roles,
 };
@@ -108,10 +109,23 @@ impl Observed for Postgres<'_> {
 
     fn survey(&self, node: &str, servers: &[SocketAddr]) -> Option<Survey> {
         let cluster = Some(&self.cluster).filter(|it| has_patroni(it))?;
-        let node = cluster.node(node)?;
-        within(&node.transport, || block_on(examine::survey(node, &Access::of(cluster), servers)))
-            .ok()?
-            .ok()?
+        let mut survey = match cluster.node(node) {
+            Some(node) => {
+                within(&node.transport, || block_on(examine::survey(node, &Access::of(cluster), servers)))
+                    .ok()?
+                    .ok()??
+            }
+            None => Survey::default(),
+        };
+        if let Some(timeouts) = store_timeouts::of_member(cluster.machine(node)?) {
+            survey
+                .settings
+                .insert(lab_setting::ELECTION_TIMEOUT.to_owned(), timeouts.election_ms.to_string());
+            survey
+                .settings
+                .insert(lab_setting::HEARTBEAT_INTERVAL.to_owned(), timeouts.heartbeat_ms.to_string());
+        }
+        Some(survey)
     }
 
     fn has_known_servers(&self) -> bool {

@@ -10,6 +10,10 @@ use super::{
 
 /// Returns the lab's setting that a key names. With `set.` before it, any word is a setting.
 pub(super) fn setting_of(key: &str) -> Option<&str> {
+    // Alone, this word is a slip for `etcd_members`.
+    if key == "etcd" {
+        return None;
+    }
     let first = key.split('.').next().unwrap_or_default();
     key.strip_prefix("set.").or(SETTINGS.contains(&first).then_some(key))
 }

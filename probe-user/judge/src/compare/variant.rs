@@ -236,7 +236,7 @@ impl Texts {
 
 fn no_such_place(key: &str) -> VariantError {
     let words = || LAB.into_iter().chain(["backend", "timings"]);
-    let help = match nearest(key, words().chain(SETTINGS.iter().copied())) {
+    let help = match nearest(key, words().chain(SETTINGS.iter().copied()).filter(|word| *word != key)) {
         Some(meant) => format!("did you mean `{meant}`?"),
         None if key.contains('.') => {
             "count steps, rules and expectations from 1, as in step.2.wait, rule.1.action or expect.1.within"

@@ -1,6 +1,7 @@
 //! `--like INVENTORY`: reads a real cluster, and describes a lab with the settings that decide its failover.
 
 mod copy;
+mod store;
 
 use std::{
     net::SocketAddr,
@@ -20,7 +21,10 @@ use netsplit_model::{
     agent::{Agent, Discovered, PatroniChoice, Request, Survey, TO_THE_END},
     at_once,
     causes::in_a_line,
-    cluster::{HaproxyChecks, Inventory, InventoryFile, Node, Server, Sites, lab_setting::NODE_NAMES},
+    cluster::{
+        HaproxyChecks, Inventory, InventoryFile, Node, Server, Sites, endpoint_address,
+        lab_setting::NODE_NAMES,
+    },
 };
 
 #[derive(Debug, clap::Args)]
@@ -50,6 +54,7 @@ struct Seen {
     sites: Sites,
     /// The answer of each node. Its round trips are to [`servers`].
     surveys: Vec<Option<Survey>>,
+    members: Vec<store::Member>,
     proxy: Option<Proxy>,
     pgbouncer_port: Option<u16>,
     /// What netsplit could not read, in words.
@@ -142,9 +147,39 @@ fn read(file: &Path) -> miette::Result<Seen> {
         .into());
     }
     unread.extend(silent.iter().map(|why| format!("the own settings of {why}")));
-    let surveys = answers.into_iter().map(Result::ok).collect();
+    let mut surveys: Vec<_> = answers.into_iter().map(Result::ok).collect();
+    let members = read_members(&cluster, &mut surveys, |machine| survey(machine).ok());
     let pgbouncer_port = found.iter().find_map(|it| Some(it.pgbouncer.as_ref()?.port));
-    Ok(Seen { proxy: proxy(&*agent, &cluster, &found), cluster, sites, surveys, pgbouncer_port, unread })
+    Ok(Seen {
+        proxy: proxy(&*agent, &cluster, &found),
+        cluster,
+        sites,
+        surveys,
+        members,
+        pgbouncer_port,
+        unread,
+    })
+}
+
+/// Takes the timeouts of etcd's members out of the nodes' surveys, and asks the members' other machines.
+fn read_members(
+    cluster: &Inventory,
+    of_nodes: &mut [Option<Survey>],
+    survey: impl Fn(&Node) -> Option<Survey>,
+) -> Vec<store::Member> {
+    let on_nodes: Vec<_> = of_nodes.iter_mut().map(|it| store::take_timeouts(it.as_mut()?)).collect();
+    // The nodes come first.
+    let machines = cluster.machines();
+    let member = |url: &String| {
+        let has_it = |machine: &&Node| machine.addresses().any(|own| Some(own) == endpoint_address(url));
+        let Some(place) = machines.iter().position(has_it) else {
+            return store::Member { name: url.clone(), timeouts: None };
+        };
+        let of_machine = || store::take_timeouts(&mut survey(machines[place])?);
+        let timeouts = on_nodes.get(place).copied().unwrap_or_else(of_machine);
+        store::Member { name: machines[place].name.clone(), timeouts }
+    };
+    cluster.etcd.endpoints.iter().map(member).collect()
 }
 
 fn proxy(agent: &dyn Agent, cluster: &Inventory, of_nodes: &[Discovered]) -> Option<Proxy> {
@@ -158,7 +193,7 @@ fn proxy(agent: &dyn Agent, cluster: &Inventory, of_nodes: &[Discovered]) -> Opt
             found.config.routes(&cluster.nodes, &preferred).into_iter().find(|it| it.role == "primary")?;
         let (section, checks) = route.checks();
         let frontends = found.config.sections.iter().filter(|it| it.backends.contains(&route.section.name));
-        let mut on_the_way = vec![section, &route.section.name];
+        let mut on_the_way = vec!["global", section, &route.section.name];
         on_the_way.extend(frontends.map(|it| it.name.as_str()));
         // The agent lists them as `SECTION: WHAT`.
         let mut uncopied = found.config.unread.clone();

@@ -42,6 +42,9 @@ fn misspelt(key: &str) -> Option<String> {
     fn last(key: &str) -> &str {
         key.rsplit('.').next().unwrap_or(key)
     }
+    if key == "etcd" {
+        return Some(format!("netsplit knows no setting `etcd`; did you mean `{}`?", lab_setting::ETCD));
+    }
     let known = || {
         lab_setting::FIRST_WORDS.iter().copied().chain(["ttl", "loop_wait", "retry_timeout"]).chain(NESTED)
     };

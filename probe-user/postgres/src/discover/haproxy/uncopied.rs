@@ -17,8 +17,12 @@ const UNDERSTOOD: &str = "bind,default_backend,description,log,log-format,mode,s
     http-check expect,http-check send,option dontlognull,option httpchk,option log-health-checks,option tcplog,\
     timeout check,timeout connect";
 
+/// The lines of `global` that only say how the process is started.
+const OF_THE_PROCESS: [&str; 8] =
+    ["chroot", "daemon", "gid", "group", "master-worker", "pidfile", "uid", "user"];
+
 /// The sections that have no way to PostgreSQL.
-const OTHER_SECTIONS: &str = "global acme cache crt-store fcgi-app http-errors log-forward log-profile mailers peers \
+const OTHER_SECTIONS: &str = "acme cache crt-store fcgi-app http-errors log-forward log-profile mailers peers \
     program resolvers ring traces userlist";
 
 type Checks = BTreeMap<String, String>;
@@ -53,7 +57,7 @@ pub(super) fn uncopied(text: &str) -> Vec<String> {
 
 fn sections(text: &str) -> Vec<Section> {
     let mut all: Vec<Section> = Vec::new();
-    let mut is_proxy = false;
+    let mut is_read = false;
     for line in text.lines().map(without_texts) {
         match *line.split_whitespace().collect::<Vec<_>>() {
             [kind @ ("defaults" | "frontend" | "backend" | "listen"), ref rest @ ..] => {
@@ -65,11 +69,16 @@ fn sections(text: &str) -> Vec<Section> {
                 };
                 let name = rest.first().copied().unwrap_or_default().to_owned();
                 all.push(Section { name, is_defaults, ..parent.cloned().unwrap_or_default() });
-                is_proxy = true;
+                is_read = true;
             }
-            [first, ..] if OTHER_SECTIONS.split(' ').any(|it| it == first) => is_proxy = false,
+            ["global"] => {
+                all.push(Section { name: "global".to_owned(), ..Section::default() });
+                is_read = true;
+            }
+            [first, ..] if OF_THE_PROCESS.contains(&first) => {}
+            [first, ..] if OTHER_SECTIONS.split(' ').any(|it| it == first) => is_read = false,
             ref words => {
-                if is_proxy && let Some(section) = all.last_mut() {
+                if is_read && let Some(section) = all.last_mut() {
                     section.read(words);
                 }
             }
@@ -151,7 +160,8 @@ mod tests {
 
     #[test]
     fn every_keyword_that_a_twin_lacks_is_named_without_its_value() {
-        let text = "defaults\n mode tcp\n default-server inter 3s slowstart 30s\n timeout check 1s\n\
+        let text = "global\n daemon\n spread-checks 50\n\
+            defaults\n mode tcp\n default-server inter 3s slowstart 30s\n timeout check 1s\n\
             listen writes\n option redispatch\n stats auth a:secret\n\
             server a a:1 check port 8008 agent-check agent-send \"my secret word\" # backup\n\
             server b b:1 check inter 10s rise 5 brand-new observe layer4\n\
@@ -160,6 +170,7 @@ mod tests {
         assert_eq!(
             uncopied(text),
             [
+                "global: spread-checks",
                 "writes: agent-check, agent-send, brand-new, observe, option redispatch, slowstart",
                 "writes: the servers' differences in inter, rise; all are like the first"
             ]

@@ -50,6 +50,11 @@ const COMMIT_OF_THE_SERVER: &str =
 const OF_ALTER_SYSTEM: &str =
     "SELECT 'postgresql.parameters.' || name FROM pg_settings WHERE sourcefile LIKE '%postgresql.auto.conf'";
 
+/// Names what the other files set, such as `postgresql.base.conf`. It leaves out defaults, logs, locales and paths.
+const OF_OTHER_FILES: &str = "SELECT name || ' in ' || regexp_replace(sourcefile, '.*/', '') FROM pg_settings \
+    WHERE sourcefile !~ '/postgresql(.auto)?.conf$' AND setting IS DISTINCT FROM boot_val \
+    AND category !~ 'Logging|Locale|File Locations|SSL' AND name <> 'synchronous_commit'";
+
 /// Returns `None` if the node's Patroni does not answer.
 pub(crate) async fn survey(node: &Node, access: &Access, servers: &[SocketAddr]) -> Option<Survey> {
     let api = access.rest(node);
@@ -60,6 +65,7 @@ pub(crate) async fn survey(node: &Node, access: &Access, servers: &[SocketAddr])
     }
     survey.settings.extend(of_postgres(node, access).await);
     survey.withheld.extend(first_column(node, access, OF_ALTER_SYSTEM).await.unwrap_or_default());
+    survey.withheld.extend(first_column(node, access, OF_OTHER_FILES).await.unwrap_or_default());
     for value in first_column(node, access, COMMIT_OF_THE_SERVER).await.unwrap_or_default() {
         weaken_commit(&mut survey, &value);
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Seen, Twin, etcd_members, node_of, servers};
+use super::{Seen, Twin, etcd_members, node_of, servers, store};
 use crate::{
     cli::output::listed,
     tune::model::{COMMIT, commit_waits},
@@ -23,14 +23,12 @@ use netsplit_model::{
 const NEVER_COPIED: &str = "the data, the load, the hardware, TLS, the distance of clients and HAProxy, and the versions of \
     PostgreSQL, etcd and HAProxy";
 
-const STORE_TIMEOUTS: &str = "the store's timeouts: the twin's etcd has the default election timeout of 1 s. With a longer one, a failover \
-    takes longer if the primary's machine also leads etcd";
-
 pub(super) fn twin(seen: Seen) -> Twin {
     let (setup, plain) = (seen.cluster.setup(), Options::default());
-    let mut lacks = vec![NEVER_COPIED.to_owned(), STORE_TIMEOUTS.to_owned()];
+    let mut lacks = vec![NEVER_COPIED.to_owned()];
     let (timings, mut set) = of_patroni(&seen, &mut lacks);
     set.extend(machines(&seen, &mut lacks));
+    set.extend(store::settings(&seen.members, &mut lacks));
     set.extend(sites(&seen, &mut lacks));
     set.extend(round_trips(&seen, &mut lacks));
     set.extend(route(&seen, &mut lacks));
@@ -239,7 +237,7 @@ mod tests {
     use super::*;
     use netsplit_model::{
         agent::Survey,
-        cluster::{Client, EtcdEndpoints, Inventory, Node, Target},
+        cluster::{Client, EtcdEndpoints, Inventory, Node, Target, lab_setting::EtcdTimeouts},
     };
 
     #[test]
@@ -261,7 +259,13 @@ mod tests {
             from: None,
             connect: None,
         };
+        let member = |name: &str, timeouts| store::Member { name: name.to_owned(), timeouts };
         let twin = twin(Seen {
+            members: vec![
+                member("east", Some(EtcdTimeouts::DEFAULT)),
+                member("west", None),
+                member("witness", Some(EtcdTimeouts { election_ms: 5000, heartbeat_ms: 1000 })),
+            ],
             cluster,
             sites: BTreeMap::from([("east".parse().unwrap(), east)]),
             surveys: vec![Some(survey), None],

@@ -57,6 +57,8 @@ pub(super) struct Labs<'s> {
     pub(super) applications: Vec<Application>,
     /// The further application of each job's id, if a comparison varies it.
     pub(super) varied: BTreeMap<String, Application>,
+    /// Whether a run on a lab begins only when the primary's machine also leads etcd.
+    pub(super) joins_leaders: bool,
 }
 
 /// A lab that was up before, or one that is made for this run only.
@@ -87,6 +89,7 @@ impl<'s> Labs<'s> {
             room: None,
             applications: Vec::new(),
             varied: BTreeMap::new(),
+            joins_leaders: false,
         }
     }
 
@@ -105,6 +108,7 @@ impl<'s> Labs<'s> {
             room: None,
             applications: Vec::new(),
             varied: BTreeMap::new(),
+            joins_leaders: false,
         }
     }
 
@@ -260,6 +264,12 @@ impl ClusterPool for Labs<'_> {
     ) -> Result<RunResult, RunError> {
         if !self.used.contains(cluster) {
             self.used.push(cluster.clone());
+        }
+        if self.joins_leaders
+            && let Some(lab) = self.lab(cluster)
+        {
+            // Only this variant can carry an error of another crate.
+            lab.join_leaders(self.stop).map_err(|error| RunError::Report(error.into()))?;
         }
         let mut inventory =
             self.inventory(cluster).unwrap_or_else(|| unreachable!("a run has a cluster")).clone();

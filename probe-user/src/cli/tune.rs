@@ -157,6 +157,7 @@ fn question(args: &Args, twin: Option<&Twin>, options: &Options) -> miette::Resu
         given: args.set.iter().map(ToString::to_string).collect(),
         lacks,
         inventory: args.like.inventory().map(shell_word),
+        leaders_together: options.can_join_leaders(),
     })
 }
 
@@ -195,11 +196,16 @@ fn begin(
         Lab::remove(&twin.numbered(number).name).map_err(report)?;
     }
     let essence = |it: &Question| {
-        let set = it.lab.set.iter().filter(|it| !it.starts_with(lab_setting::ROUND_TRIP)).cloned().collect();
+        let mut set = it.lab.set.clone();
+        set.retain(|setting| !setting.starts_with(lab_setting::ROUND_TRIP));
+        // The twin of an earlier release lacks etcd's timeouts.
+        if !search.question.leaders_together {
+            set.retain(|setting| !setting.starts_with("etcd."));
+        }
         (
             it.goal,
             // The model of an earlier release can have other constants.
-            Candidate { fixed_s: 0.0, ..it.today },
+            Candidate { fixed_s: 0.0, election: None, ..it.today },
             it.watchdog,
             it.edit_config.clone(),
             it.given.clone(),
@@ -212,6 +218,11 @@ fn begin(
         "the tuning in {} has other goals, another cluster or other settings",
         directory.display()
     );
+    if question.leaders_together && !search.question.leaders_together {
+        say(
+            "warning: this tuning goes on without etcd's timeouts, and its faults can miss etcd's leader; a new tuning has neither gap",
+        );
+    }
     say(&format!("going on after {} runs", search.measured.iter().map(|it| it.runs.len()).sum::<usize>()));
     Ok((Journal::reopen(directory, JOURNAL, entries)?, search))
 }
@@ -252,7 +263,10 @@ fn write_and_show(answer: &Answer, directory: &Path, format: Format) -> miette::
     netsplit_report::write_files(directory, files)?;
     // The user may have adapted the file, as to another port of SSH.
     if answer.confirm.is_some() && !directory.join(CONFIRMATION).exists() {
-        netsplit_report::write_files(directory, [(CONFIRMATION, confirmation(&answer.question.goal))])?;
+        netsplit_report::write_files(
+            directory,
+            [(CONFIRMATION, confirmation(&answer.question.goal, answer.question.leaders_together))],
+        )?;
     }
     say_reports(directory, &names);
     Ok(code)

@@ -4,11 +4,12 @@ use serde::Serialize;
 
 use super::{
     Question,
+    election::Election,
     faults::{Fault, Outcome},
-    model::{Candidate, Goal},
+    model::{Bounds, Candidate, Goal},
     search::{Measured, Next, Search},
 };
-use netsplit_model::clock::in_seconds;
+use netsplit_model::{clock::in_seconds, cluster::lab_setting::EtcdTimeouts};
 use netsplit_report::{Paint, table::ruled};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -56,7 +57,11 @@ pub(crate) const LEGEND: &str = "Outages and lost writes are those of the worst 
 
 pub(crate) const LACKED: &str = "The real cluster can differ, because the twin lacked:";
 
-pub(crate) const CONFIRM: &str = "When the real cluster has these settings, confirm the outage there. Each run cuts its primary off, and causes a failover:";
+const CONFIRM: &str = "When the real cluster has these settings, confirm the outage there. Each run cuts its primary off, and causes a failover:";
+
+const CONFIRM_TOGETHER: &str = "When the real cluster has these settings, confirm the outage there five times. Before each run, make \
+    the primary's machine lead etcd: `etcdctl member list` shows its ID, and `etcdctl --endpoints ALL move-leader ID` moves the leader. \
+    The run cuts etcd's leader off, which causes a failover. It fails if that machine is not the primary:";
 
 /// Names settings by what they change.
 pub(crate) fn name_of(changes: &[String]) -> String {
@@ -175,11 +180,22 @@ impl Answer {
         let nearest = format!(
             "The nearest goals that the model allows: `--outage {least_s}s --survive {survive_s}s`{other}."
         );
-        Self::new(
-            question,
-            State::Excluded,
-            vec![verdict.to_owned(), format!("{why} netsplit has measured nothing."), nearest],
-        )
+        let mut summary = match sufficient_timeouts(question) {
+            Some(timeouts) => vec![
+                "etcd's election timeout is too long for these goals.".to_owned(),
+                format!(
+                    "The model allows them with `ETCD_ELECTION_TIMEOUT={}` and `ETCD_HEARTBEAT_INTERVAL={}`. To measure \
+                     that, add `--set {}`. netsplit has measured nothing.",
+                    timeouts.election_ms,
+                    timeouts.heartbeat_ms,
+                    timeouts.settings().join(" --set ")
+                ),
+            ],
+            None => vec![verdict.to_owned(), format!("{why} netsplit has measured nothing.")],
+        };
+        summary.extend(today.election.map(cost_of_election));
+        summary.push(nearest);
+        Self::new(question, State::Excluded, summary)
     }
 
     pub(crate) fn of(search: &Search) -> Self {
@@ -222,6 +238,10 @@ impl Answer {
                 vec!["The tuning is not finished, so netsplit recommends nothing yet.".to_owned()],
             ),
         };
+        if question.leaders_together {
+            answer.summary.push("A run began only when the primary's machine also led etcd.".to_owned());
+        }
+        answer.summary.extend(today.election.map(cost_of_election));
         for row in &measured {
             if let Some(seconds) = row.most(|run| run.split_brain_s).filter(|it| *it > 0.0) {
                 answer.summary.push(format!(
@@ -247,9 +267,15 @@ impl Answer {
     pub(crate) fn confirmed_by(mut self, scenario: &str) -> Self {
         if self.state == State::Found {
             let inventory = self.question.inventory.as_deref().unwrap_or("inventory.toml");
-            self.confirm = Some(format!("netsplit run {scenario} --cluster {inventory} --repeat 5"));
+            // A failover can part the leaders.
+            let repeat = if self.question.leaders_together { "" } else { " --repeat 5" };
+            self.confirm = Some(format!("netsplit run {scenario} --cluster {inventory}{repeat}"));
         }
         self
+    }
+
+    pub(crate) fn how_to_confirm(&self) -> &'static str {
+        if self.question.leaders_together { CONFIRM_TOGETHER } else { CONFIRM }
     }
 
     pub(crate) fn goal(&self) -> String {
@@ -296,9 +322,32 @@ impl Answer {
             parts.push(format!("{LACKED}\n  {}", self.question.lacks.join("\n  ")));
         }
         parts.extend(self.instructions().iter().map(|(place, line)| format!("{place}\n    {line}")));
-        parts.extend(self.confirm.iter().map(|line| format!("{CONFIRM}\n    {line}")));
+        parts.extend(self.confirm.iter().map(|line| format!("{}\n    {line}", self.how_to_confirm())));
         parts.join("\n\n") + "\n"
     }
+}
+
+/// Returns the longest timeouts of etcd with which the model allows the goals. They are never below etcd's defaults.
+fn sufficient_timeouts(Question { goal, today, .. }: &Question) -> Option<EtcdTimeouts> {
+    let election = today.election?;
+    let mut shorter = (EtcdTimeouts::DEFAULT.election_ms..election.timeout_ms).step_by(500);
+    let election_ms = shorter.rfind(|&timeout_ms| {
+        today.with_election(Election { timeout_ms, ..election }).smallest_change(goal, Bounds::NONE).is_some()
+    })?;
+    Some(EtcdTimeouts { election_ms, heartbeat_ms: election_ms / 10 })
+}
+
+fn cost_of_election(election: Election) -> String {
+    let retries = if election.failsafe_mode {
+        ""
+    } else {
+        " Without `failsafe_mode`, `retry_timeout` must also outlast an election."
+    };
+    format!(
+        "With `etcd.election_timeout` at {} s, the model adds {} to the failover of a primary that also leads etcd.{retries}",
+        election.timeout_s(),
+        in_seconds(election.delay_s())
+    )
 }
 
 /// Says what met the goals, and at which price.

@@ -169,18 +169,22 @@ because = "These are the goals of the tuning."
 }
 
 /// Returns the scenario that measures the failover on the real cluster. It leaves SSH open.
-pub(crate) fn confirmation(goal: &Goal) -> String {
+///
+/// With `leaders_together`, it cuts etcd's leader and demands a new primary. So it cannot pass if the leaders are apart.
+pub(crate) fn confirmation(goal: &Goal, leaders_together: bool) -> String {
     let lost = if goal.no_lost_writes { "0" } else { "\"any\"" };
     let outage_ms = (goal.outage_s * 1000.0).max(1.0);
     let patience_s = goal.outage_s + 30.0;
+    let subject = if leaders_together { "etcd's leader, which must be the primary," } else { "The primary" };
+    let node = if leaders_together { "@etcd-leader" } else { "@leader" };
     format!(
-        r#"title = "The primary loses its network, except SSH"
+        r#"title = "{subject} loses its network, except SSH"
 step = [
   {{ until = "leader-renewed", within = "2 * loop_wait + 10s", required = true }},
-  {{ rule = [{{ node = "@leader", direction = "both", protocol = "any", action = "drop", except = [{{ protocol = "tcp", ports = [22] }}] }}] }},
+  {{ rule = [{{ node = "{node}", direction = "both", protocol = "any", action = "drop", except = [{{ protocol = "tcp", ports = [22] }}] }}] }},
   {{ until = "writes-back", within = "{patience_s:.0}s" }},
 ]
-expect = [{{ that = "writes-back", within = "{patience_s:.0}s" }}]
+expect = [{{ that = "new-leader", within = "{patience_s:.0}s" }}, {{ that = "writes-back", within = "{patience_s:.0}s" }}]
 
 [accept]
 outage = "{outage_ms:.0}ms"

@@ -4,6 +4,7 @@
 //! measurement is an ordinary comparison. `answer` and `page` say what was found. All of that is pure; `cli/tune.rs` runs it.
 
 pub(crate) mod answer;
+pub(crate) mod election;
 pub(crate) mod faults;
 pub(crate) mod model;
 pub(crate) mod page;
@@ -53,4 +54,7 @@ pub(crate) struct Question {
     /// The real cluster's inventory, as a word for the shell.
     #[serde(default)]
     pub inventory: Option<String>,
+    /// Whether the primary's machine also leads etcd when each run begins.
+    #[serde(default)]
+    pub leaders_together: bool,
 }

@@ -2,15 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use netsplit_model::cluster::{HaproxyChecks, Inventory, Timings, endpoint_address, lab_setting};
+use super::election::Election;
+use netsplit_model::cluster::{HaproxyChecks, Inventory, Timings, lab_setting};
 
 const PROMOTION_S: f64 = 2.0;
 
 /// A client that tries all nodes waits this long for the silent one.
 const SILENT_HOST_S: f64 = 2.0;
-
-/// If the primary takes etcd's leader with it, etcd elects another one, and that starts the key's `ttl` again.
-const ETCD_ELECTION_S: f64 = 3.0;
 
 /// The standbys first ask the old primary, and wait this long for it.
 const OLD_PRIMARY_S: f64 = 2.0;
@@ -38,6 +36,9 @@ pub(crate) struct Candidate {
     pub commits_wait: bool,
     /// The part of the worst outage that none of these settings changes.
     pub fixed_s: f64,
+    /// `None` if the primary's machine cannot lead etcd. Its delay is a part of `fixed_s`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub election: Option<Election>,
 }
 
 /// What runs have added to the goal.
@@ -89,16 +90,21 @@ impl Candidate {
     pub(crate) fn of(lab: &Inventory) -> Self {
         let (set, setup) = (lab.lab.as_ref().map_or(&[][..], |it| &it.set), lab.setup());
         let value = |key| lab_setting::value(set, key);
-        let is_node = |url: &String| lab.nodes.iter().any(|node| endpoint_address(url) == Some(node.address));
-        let election_s = if lab.etcd.endpoints.iter().any(is_node) { ETCD_ELECTION_S } else { 0.0 };
+        let election = Election::of(lab);
         Self {
             timings: lab.timings.as_used_by(setup.version.as_deref()),
             checks: (value(lab_setting::ROUTE) != Some("hosts"))
                 .then(|| HaproxyChecks::of_lab(lab.timings, set)),
             synchronous_mode: setup.synchronous == Some(true),
             commits_wait: value(COMMIT).is_none_or(commit_waits),
-            fixed_s: PROMOTION_S + election_s + OLD_PRIMARY_S,
+            fixed_s: fixed_s(election),
+            election,
         }
+    }
+
+    /// Returns the same settings on a cluster whose etcd has this election.
+    pub(crate) fn with_election(&self, election: Election) -> Self {
+        Self { fixed_s: fixed_s(Some(election)), election: Some(election), ..*self }
     }
 
     /// Returns the longest outage after the loss of the primary's host.
@@ -126,7 +132,18 @@ impl Candidate {
 
     /// Returns the longest interruption that causes no demotion.
     pub(crate) fn survives_s(&self) -> f64 {
-        survives_s(self.timings.retry_timeout)
+        self.survives_with(self.timings.retry_timeout)
+    }
+
+    fn survives_with(&self, retry_timeout: u64) -> f64 {
+        let retried_s = (real(retry_timeout) * RETRIED).floor();
+        self.election.map_or(retried_s, |election| election.survived_s(retried_s))
+    }
+
+    fn retry_timeout_for(&self, survive_s: f64) -> u64 {
+        (Timings::FAST.retry_timeout..u64::MAX)
+            .find(|it| self.survives_with(*it) >= survive_s)
+            .unwrap_or_default()
     }
 
     /// Returns the seconds of `ttl` that are left after two requests to etcd have failed.
@@ -184,7 +201,7 @@ impl Candidate {
 
     /// Returns the smallest change of these settings that meets the goal by the model, and is within the bounds.
     pub(crate) fn smallest_change(&self, goal: &Goal, bounds: Bounds) -> Option<Self> {
-        let retry = retry_timeout_for(goal.survive_s).max(bounds.retry_timeout);
+        let retry = self.retry_timeout_for(goal.survive_s).max(bounds.retry_timeout);
         let base = if goal.no_lost_writes {
             Self { synchronous_mode: true, commits_wait: true, ..*self }
         } else {
@@ -209,7 +226,7 @@ impl Candidate {
 
     /// Returns the shortest worst case of all settings that survive such an interruption.
     pub(crate) fn least_outage_s(&self, survive_s: f64) -> f64 {
-        let retry_timeout = retry_timeout_for(survive_s);
+        let retry_timeout = self.retry_timeout_for(survive_s);
         let timings =
             Timings { ttl: (1 + 2 * retry_timeout).max(Timings::FAST.ttl), loop_wait: 1, retry_timeout };
         self.faster_checks()
@@ -239,10 +256,6 @@ impl Candidate {
     }
 }
 
-fn survives_s(retry_timeout: u64) -> f64 {
-    (real(retry_timeout) * RETRIED).floor()
-}
-
-fn retry_timeout_for(survive_s: f64) -> u64 {
-    (Timings::FAST.retry_timeout..u64::MAX).find(|it| survives_s(*it) >= survive_s).unwrap_or_default()
+fn fixed_s(election: Option<Election>) -> f64 {
+    PROMOTION_S + election.map_or(0.0, Election::delay_s) + OLD_PRIMARY_S
 }

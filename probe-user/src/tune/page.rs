@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::answer::{Answer, COLUMNS, CONFIRM, LACKED, LEGEND, Row, State, outage};
+use super::answer::{Answer, COLUMNS, LACKED, LEGEND, Row, State, outage};
 use netsplit_report::page::{Section, code, page, round_step, table};
 
 const LEFT: f64 = 56.0;
@@ -26,7 +26,7 @@ pub(crate) fn html(answer: &Answer) -> String {
         }
         @if !answer.question.lacks.is_empty() { p { (LACKED) } ul { @for it in &answer.question.lacks { li { (code(it)) } } } }
         @for (place, line) in answer.instructions() { p { (code(&place)) br; code { (line) } } }
-        @if let Some(line) = &answer.confirm { p { (CONFIRM) br; code { (line) } } }
+        @if let Some(line) = &answer.confirm { p { (answer.how_to_confirm()) br; code { (line) } } }
     };
     let rows = html! { @for (number, row) in (1..).zip(&answer.measured) {
         @let [name, cells @ ..] = row.cells();

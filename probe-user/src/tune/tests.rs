@@ -9,7 +9,7 @@ use super::{
     search::{Next, Search},
 };
 use netsplit_judge::scenario::{PreparedScenario, Scenario};
-use netsplit_lab::Options;
+use netsplit_lab::{EtcdMembers, Options};
 use netsplit_report::Paint;
 
 fn search(outage_s: f64, survive_s: f64, no_lost_writes: bool) -> Search {
@@ -26,6 +26,7 @@ fn search(outage_s: f64, survive_s: f64, no_lost_writes: bool) -> Search {
         given: Vec::new(),
         lacks: vec!["the load".to_owned()],
         inventory: Some("shop.toml".to_owned()),
+        leaders_together: false,
     };
     Search { question, measured: Vec::new() }
 }
@@ -155,7 +156,7 @@ fn the_nearest_goals_are_possible_and_nearer_ones_are_not() {
 fn every_case_is_a_valid_scenario() {
     for no_lost_writes in [false, true] {
         let Question { goal, today, .. } = search(35.0, 0.5, no_lost_writes).question;
-        let scenario = Scenario::parse("confirm", "confirm", &confirmation(&goal)).unwrap();
+        let scenario = Scenario::parse("confirm", "confirm", &confirmation(&goal, false)).unwrap();
         let confirm = PreparedScenario::new(scenario, std::path::Path::new("")).unwrap();
         assert_eq!(confirm.mistakes(Some(&Options::default().inventory())), []);
         for case in Case::up_to(MOMENTS) {
@@ -199,4 +200,51 @@ fn the_summary_counts_every_run_that_lost_writes_and_is_not_green() {
 fn only_known_values_let_a_commit_wait() {
     let waits = ["OFF", "Local", "novel", "ON", "Remote_Apply"].map(super::model::commit_waits);
     assert_eq!(waits, [false, false, false, true, true]);
+}
+
+/// Returns a lab with etcd on its nodes, and an election timeout of 5 s.
+fn slow_etcd(more: &str) -> Options {
+    let mut options = Options { etcd: EtcdMembers::Three, ..Options::default() };
+    let set = ["etcd.election_timeout=5s"].into_iter().chain(more.split_whitespace());
+    options.settings.dynamic = set.map(|it| it.parse().unwrap()).collect();
+    options.set_timings(options.settings.timings(options.timings));
+    options
+}
+
+#[test]
+fn a_goal_that_the_election_timeout_excludes_names_that_setting() {
+    // A real cluster with these settings took 38.4 s.
+    let lab = slow_etcd("ttl=23 loop_wait=2 retry_timeout=9 haproxy.rise=1 failsafe_mode=true");
+    let question = Question { today: Candidate::of(&lab.inventory()), ..search(35.0, 5.0, false).question };
+    assert!(question.today.worst_s() >= 38.4);
+    assert_eq!(question.today.smallest_change(&question.goal, Bounds::NONE), None);
+    let summary = Answer::excluded(&question).summary.join(" ");
+    assert!(summary.contains("--set etcd.election_timeout=2000ms"), "{summary}");
+}
+
+#[test]
+fn an_election_shortens_the_interruption_that_a_primary_survives() {
+    let survives = |more| Candidate::of(&slow_etcd(more).inventory()).survives_s().to_string();
+    let all = ["", "failsafe_mode=true", "cluster.etcd=dcs", "ttl=60 retry_timeout=17"];
+    assert_eq!(all.map(survives), ["2", "6", "6", "10"]);
+}
+
+#[test]
+fn timeouts_that_etcd_refuses_are_refused() {
+    slow_etcd("etcd.heartbeat_interval=1s").check().unwrap();
+    slow_etcd("etcd.heartbeat_interval=1001ms").check().unwrap_err();
+    for value in ["5000", "0s", "51s", "4294968s"] {
+        format!("etcd.election_timeout={value}").parse::<netsplit_lab::Setting>().unwrap_err();
+    }
+}
+
+#[test]
+fn a_confirmation_needs_both_leaders_on_one_machine() {
+    let mut asked = search(35.0, 5.0, false);
+    asked.question.leaders_together = slow_etcd("").can_join_leaders();
+    let text = confirmation(&asked.question.goal, true);
+    assert!(text.contains("@etcd-leader") && text.contains("new-leader"));
+    Scenario::parse("confirm", "confirm", &text).unwrap();
+    let words = Answer::of(&KIND.tune(asked)).confirmed_by("confirm.toml").terminal(Paint::Plain, 140);
+    assert!(words.contains("also led etcd") && words.contains("move-leader") && !words.contains("--repeat"));
 }

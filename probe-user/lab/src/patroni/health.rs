@@ -185,6 +185,10 @@ impl Probe {
         answer.is_ok_and(|answer| answer.status().is_success())
     }
 
+    pub(crate) async fn post(&self, url: &str, body: &serde_json::Value) -> Option<serde_json::Value> {
+        self.http.post(url).json(body).send().await.ok()?.json().await.ok()
+    }
+
     async fn get<T: for<'de> Deserialize<'de>>(&self, url: &str) -> Option<T> {
         self.http.get(url).send().await.ok()?.json().await.ok()
     }

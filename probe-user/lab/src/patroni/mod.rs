@@ -9,6 +9,7 @@ mod haproxy;
 mod heal;
 mod health;
 mod inventory;
+mod leaders;
 mod machines;
 mod pgbouncer;
 pub(crate) mod servers;

@@ -127,6 +127,9 @@ impl Rounds<'_> {
             .iter()
             .map(|it| Labs::of(options.numbered(*it), Cutting::default(), self.stop))
             .collect();
+        for lab in &mut labs {
+            lab.joins_leaders = question.leaders_together;
+        }
         let (directory, mut progress) = (self.directory.join(&share.folder), Progress { name, output });
         let comparison =
             compare::run(&settings, &variants, &directory, &mut pools(&mut labs), self.stop, &mut progress)?;

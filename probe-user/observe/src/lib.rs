@@ -10,6 +10,8 @@
 //! | `etcd` | the leader key, the members' keys, and `patronictl list`, which is computed from them | outside | watch | 1 s |
 //! | | the same by `GET /cluster` of every node, while no member of etcd answers | outside | 500 ms | 10 s |
 //! | | the remaining lifetime of the leader key, only for a live view | outside | 1 s | 1 s |
+//! | | the term of Raft, and after an election who leads etcd | outside | 1 s | 1 s |
+//! | | each member's election timeout | its process | once | – |
 //! | `postgres_port` | each node's PostgreSQL port | outside | 1 s; 250 ms while it serves no client | 1 s |
 //! | `open_session` | a session with each PostgreSQL that is kept open | outside | 1 s | never |
 //! | `postgres_inside` | each PostgreSQL's own state, whether it streams, and the standbys that stream from it | Unix socket | 200 ms | 1 s; then it is unseen |

@@ -1,5 +1,6 @@
 //! Writes the command that measures a piece of advice: a comparison on labs that resemble the run's cluster.
 
+use crate::store_election::StoreElection;
 use netsplit_causes::{Advice, Run};
 use netsplit_model::{
     cluster::{LocalConnection, Timings, lab_setting},
@@ -85,6 +86,12 @@ fn lab_options(run: &Run<'_>, varied: &str, with: &[String]) -> Vec<String> {
         }
     }
     let mut settings = lab.map_or_else(|| known_settings(run), |lab| lab.set.clone());
+    if lab.is_none()
+        && let Some(timeout) = StoreElection::find(run).and_then(|election| election.raised_timeout())
+    {
+        words.extend(["--etcd".to_owned(), "3".to_owned()]);
+        settings.push(format!("{}={}ms", lab_setting::ELECTION_TIMEOUT, timeout.as_millis()));
+    }
     for (key, is, usual) in [
         ("ttl", timings.ttl, preset.ttl),
         ("loop_wait", timings.loop_wait, preset.loop_wait),

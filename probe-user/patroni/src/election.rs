@@ -6,6 +6,7 @@ use crate::{
     Said,
     command::{self, Varied},
     log,
+    store_election::{StoreElection, false_renewals_until},
 };
 use netsplit_causes::{Advice, Cause, PhaseState, Run, Subject, earlier, fatal, lasted, later, synchronous};
 use netsplit_model::{
@@ -115,7 +116,7 @@ pub(crate) fn not_synchronous(run: &Run<'_>) -> Option<Cause> {
 }
 
 /// The leader when the outage began, and the event that shows the end of its key during the outage.
-fn old_leader<'r>(run: &Run<'r>) -> Option<(String, Option<&'r Event>)> {
+pub(crate) fn old_leader<'r>(run: &Run<'r>) -> Option<(String, Option<&'r Event>)> {
     let outage = run.outage()?;
     let old = run.view(outage.begin).holder()?.to_owned();
     let mut keys = run
@@ -127,7 +128,12 @@ fn old_leader<'r>(run: &Run<'r>) -> Option<(String, Option<&'r Event>)> {
 
 /// Returns the entries that show a renewal after this moment. Patroni logs one at the end of its round, which can hang. So the first entry
 /// can be about an earlier renewal.
-fn renewals_since<'r>(run: &Run<'r>, node: &str, from: BootInstant) -> impl Iterator<Item = Said<'r>> {
+pub(crate) fn renewals_since<'r>(
+    run: &Run<'r>,
+    node: &str,
+    from: BootInstant,
+) -> impl Iterator<Item = Said<'r>> {
+    let from = false_renewals_until(run, node, from).unwrap_or(from);
     let hangs_until = later(from, 2 * run.environment.timings.retry_timeout);
     let mut all = log(run)
         .filter(move |said| {
@@ -168,7 +174,12 @@ pub(crate) fn key_was_kept(run: &Run<'_>) -> Option<Cause> {
     let in_a_chain =
         |last, next| if (last..=later(last, timings.ttl).min(until)).contains(&next) { next } else { last };
     let last_renewal = renewals.fold(outage.begin, in_a_chain);
-    let because = if last.is_none() || last_renewal <= last_round || later(last_renewal, ELECTION) < renewed {
+    let is_by_election = StoreElection::find(run).is_some_and(|election| election.explains_all());
+    let has_stopped_early = later(last_renewal, ELECTION) < renewed && !is_by_election;
+    let because = if last.is_none() || last_renewal <= last_round || has_stopped_early {
+        if is_by_election {
+            return None;
+        }
         format!("The leader key of {old} stayed for longer than `ttl`, so no standby could take over.")
     } else if gone.is_some() {
         format!("Patroni on {old} kept renewing its leader key until {}.", run.when(last_renewal))
@@ -214,7 +225,7 @@ pub(crate) fn key_had_to_expire(run: &Run<'_>) -> Option<Cause> {
 }
 
 /// Returns whether a key that was gone at this moment had expired. Otherwise its Patroni has given it up, or may have.
-fn has_expired(run: &Run<'_>, old: &str, gone: BootInstant) -> bool {
+pub(crate) fn has_expired(run: &Run<'_>, old: &str, gone: BootInstant) -> bool {
     let timings = run.environment.timings;
     // The last renewal was one `ttl` ago. Patroni has done nothing since then, except for ending that round.
     let silent_since = later(earlier(gone, timings.ttl), timings.loop_wait + 2);
@@ -229,11 +240,19 @@ fn has_expired(run: &Run<'_>, old: &str, gone: BootInstant) -> bool {
             && event.boot_ns.since(gone).max(gone.since(event.boot_ns)).as_secs() < 3
     });
     // A Patroni that answers may have worked, unless its log shows the opposite.
-    let has_log = log(run).any(|said| said.node == old)
-        && run.evidence.coverage.hiding(&[Watched::Log(old.to_owned())], silent_since, gone).is_none();
-    let is_silent =
-        run.last::<RestState>(old, earlier(gone, ELECTION)).is_some_and(|(_, rest)| rest.status().is_none());
-    fault <= silent_since && !worked && !has_ended && (has_log || is_silent)
+    let is_known = has_log(run, old, silent_since, gone) || is_silent(run, old, gone);
+    fault <= silent_since && !worked && !has_ended && is_known
+}
+
+/// Returns whether the record has all that a node's Patroni logged in this time.
+pub(crate) fn has_log(run: &Run<'_>, node: &str, from: BootInstant, to: BootInstant) -> bool {
+    log(run).any(|said| said.node == node)
+        && run.evidence.coverage.hiding(&[Watched::Log(node.to_owned())], from, to).is_none()
+}
+
+/// Returns whether a node's Patroni did not answer shortly before this moment.
+pub(crate) fn is_silent(run: &Run<'_>, node: &str, at: BootInstant) -> bool {
+    run.last::<RestState>(node, earlier(at, ELECTION)).is_some_and(|(_, rest)| rest.status().is_none())
 }
 
 /// Patroni requires `ttl` ≥ 20 and `loop_wait` + 2 × `retry_timeout` ≤ `ttl`.
@@ -253,6 +272,12 @@ fn shorter_ttl(run: &Run<'_>, timings: Timings) -> Option<Advice> {
         let [now, then] = [timings.ttl, ttl].map(|ttl| ttl - timings.loop_wait);
         effect =
             format!("{effect} A primary that hangs for {then} s can then lose the lead, instead of {now} s.");
+    }
+    if let Some(election) = StoreElection::find(run)
+        && election.explains_all()
+    {
+        effect =
+            format!("{effect} etcd's election comes on top of any `ttl`: here {}.", election.cost_in_words());
     }
     command::advice(
         run,

@@ -14,6 +14,7 @@ mod recovery;
 mod replication;
 mod route;
 mod start;
+mod store_election;
 
 pub use answers::{is_as_expected, judge_answer};
 pub use facts::facts;
@@ -47,10 +48,11 @@ impl Explained for Patroni {
     }
 }
 
-const CAUSES: [Finder; 10] = [
+const CAUSES: [Finder; 11] = [
     demotion::without_the_store,
     election::key_was_kept,
     election::key_had_to_expire,
+    store_election::restarted_the_lease,
     election::refusals,
     election::not_synchronous,
     replication::wait_for_a_standby,

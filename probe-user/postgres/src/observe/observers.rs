@@ -7,11 +7,11 @@ use super::{
         port::PortObserver, stopping::ShutdownObserver,
     },
 };
-use crate::{access::Access, system::has_patroni};
+use crate::{access::Access, store_timeouts, system::has_patroni};
 use netsplit_host::{is_here, is_own};
 use netsplit_model::{
     cluster::{Inventory, Node},
-    events::Watched,
+    events::{EtcdTimeout, Source, Watched},
 };
 use netsplit_observe::{InsideObservers, ObserveError, Observers, Reporter};
 
@@ -51,6 +51,7 @@ fn of_patroni(
         if with_lease {
             observers.add(etcd::Lease::new(reporter, inventory, gateways.clone()), etcd::Lease::run);
         }
+        observers.add(etcd::Terms::new(reporter, inventory, gateways.clone()), etcd::Terms::run);
         observers.add(etcd::Keys::new(reporter, inventory, access, gateways), etcd::Keys::run);
     }
     Ok(())
@@ -66,7 +67,21 @@ pub(crate) fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access
         inside.watched.push(Watched::Proxy);
         inside.observers.add(servers, haproxy::Servers::run);
     }
+    if has_patroni(inventory) && !inventory.etcd.endpoints.is_empty() {
+        report_etcd_timeouts(reporter, inventory);
+    }
     inside
+}
+
+fn report_etcd_timeouts(reporter: &Reporter, inventory: &Inventory) {
+    for machine in inventory.with_lab_machines().machines() {
+        if is_here(&machine.transport)
+            && let Some(timeouts) = store_timeouts::of_member(machine)
+        {
+            let timeout = EtcdTimeout { election_ms: timeouts.election_ms.into() };
+            reporter.send(Some(&machine.name), Source::Etcd, timeout);
+        }
+    }
 }
 
 fn of_postgres(

@@ -13,7 +13,7 @@ use netsplit_record::story::Story;
 use netsplit_scenario::Scenario;
 
 const DEMOTING: &str = "demoting self because DCS is not accessible and I was a leader";
-const RENEWS: &str = "no action. I am (pg1), the leader with the lock";
+pub(super) const RENEWS: &str = "no action. I am (pg1), the leader with the lock";
 
 fn judged(story: &Story, expected: &str) -> RunResult {
     let text = format!("title = 't'\n[[step]]\nwait = '1s'\n[[expect]]\n{expected}");
@@ -58,7 +58,7 @@ fn failing(mut story: Story, from: u8, to: u8, words: &str) -> Story {
     story
 }
 
-fn with_timings(mut story: Story, timings: Timings) -> Story {
+pub(super) fn with_timings(mut story: Story, timings: Timings) -> Story {
     for event in &mut story.events {
         if let Observation::Environment(on) = &mut event.observation {
             on.after.timings = timings;

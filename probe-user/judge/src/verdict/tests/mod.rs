@@ -8,4 +8,5 @@ mod missing;
 mod places;
 mod shapes;
 mod speed;
+mod store_election;
 mod systems;

@@ -45,6 +45,8 @@ pub(super) struct Range {
 pub(super) struct Header {
     #[serde(deserialize_with = "number")]
     pub(super) revision: i64,
+    #[serde(default, deserialize_with = "number")]
+    pub(super) raft_term: i64,
 }
 
 /// One frame of a watch: a result, or the reason for its end.

@@ -76,15 +76,34 @@ impl Gateway {
 
     /// Returns the endpoint's address if its member leads etcd.
     pub(crate) async fn as_leader(&self) -> Option<IpAddr> {
-        let leads = if let Ok(status) = self.ask::<Value>("/maintenance/status", &json!({})).await {
-            status["leader"].is_string() && status["leader"] == status["header"]["member_id"]
-        } else {
-            // Some releases of 3.5 and 3.6 give the status only to the role `root`. The metrics need no login.
-            let metrics =
-                async { self.http.get(format!("{}/metrics", self.endpoint)).send().await?.text().await };
-            self.in_time(metrics).await.ok()?.ok()?.lines().any(|line| line == "etcd_server_is_leader 1")
-        };
-        endpoint_address(&self.endpoint).filter(|_| leads)
+        if self.leads().await { self.address() } else { None }
+    }
+
+    /// Returns whether its member says that it leads etcd.
+    pub(super) async fn leads(&self) -> bool {
+        if let Ok(status) = self.ask::<Value>("/maintenance/status", &json!({})).await {
+            return status["leader"].is_string() && status["leader"] == status["header"]["member_id"];
+        }
+        // Some releases of 3.5 and 3.6 give the status only to the role `root`. The metrics need no login.
+        let metrics =
+            async { self.http.get(format!("{}/metrics", self.endpoint)).send().await?.text().await };
+        let Ok(Ok(metrics)) = self.in_time(metrics).await else { return false };
+        metrics.lines().any(|line| line == "etcd_server_is_leader 1")
+    }
+
+    /// Returns the term of Raft in which the quorum answers a read of this key.
+    pub(super) async fn term(&self, key: &str) -> Result<u64, Unanswered> {
+        let range = self.range(key, &format!("{key}\0")).await?;
+        Ok(range.header.raft_term.unsigned_abs())
+    }
+
+    pub(super) fn address(&self) -> Option<IpAddr> {
+        endpoint_address(&self.endpoint)
+    }
+
+    /// Returns the name or the address in its URL.
+    pub(super) fn host(&self) -> Option<String> {
+        Url::parse(&self.endpoint).ok()?.host_str().map(str::to_owned)
     }
 
     /// Returns all members.

@@ -14,7 +14,7 @@
 //! answers, `fallback` asks Patroni.
 //!
 //! For a live view, `lease` also reads the leader key's remaining lifetime every second
-//! ([`LeaderLease`](netsplit_model::events::LeaderLease)).
+//! ([`LeaderLease`](netsplit_model::events::LeaderLease)). `term` reports each election in etcd.
 //!
 //! Patroni uses the same gateway. The observer shows etcd the certificate and the login that this host's Patroni has.
 
@@ -24,10 +24,12 @@ mod gateway;
 mod keys;
 mod lease;
 mod list;
+mod term;
 mod watch;
 
 pub(crate) use answers::EtcdMember;
 pub(crate) use gateway::{Gateway, gateways};
 pub(crate) use keys::KeySpace;
 pub(in crate::observe) use lease::Lease;
+pub(in crate::observe) use term::Terms;
 pub(in crate::observe) use watch::Keys;

@@ -9,10 +9,11 @@ pub(crate) mod fake;
 mod link;
 mod listener;
 mod loss;
+mod state;
 
 use std::{
     env,
-    sync::{Arc, LazyLock, Mutex, atomic::Ordering},
+    sync::{Arc, LazyLock, Mutex},
     thread,
     time::{Duration, Instant},
 };
@@ -35,6 +36,7 @@ use netsplit_model::{
     lock,
     wire::{Hello, ToAgent},
 };
+use state::{Release, Watch};
 
 /// How many questions for the time make an estimate.
 const EXCHANGES: usize = 30;
@@ -203,7 +205,7 @@ impl Session {
 
     /// Notes that the host goes down on purpose. The end of the connection then means the end of the host's servers.
     pub(crate) fn goes_down(&self) {
-        self.link.goes_down.store(true, Ordering::Relaxed);
+        lock(&self.link.state).release(Release::HostGoesDown);
     }
 
     /// Returns whether the connection has ended by itself, and the record does not say why yet.
@@ -243,7 +245,7 @@ impl Session {
     pub(crate) fn hang_up(&self) {
         // Otherwise the agent would wait for a new connection.
         let _ = self.link.ask(Request::EndWatch { last_check: Duration::ZERO }, &|| false);
-        self.link.hung_up.store(true, Ordering::Relaxed);
+        lock(&self.link.state).release(Release::HungUp);
         drop(lock(&self.link.input).take());
         self.wait_for_end();
     }
@@ -255,11 +257,11 @@ impl Session {
 
     /// Ends the connections to an agent that does not answer, because another one has taken its place.
     pub(crate) fn give_up(&self) {
-        self.link.given_up.store(true, Ordering::Relaxed);
+        lock(&self.link.state).release(Release::GivenUp);
         lock(&self.carriers).kill();
         wait_until(SOON, GLANCE, || !self.listens());
         // Another process may keep the pipes open, such as the master of a shared SSH connection.
-        self.link.has_ended(self.connections());
+        self.link.handle_disconnect(self.connections());
     }
 
     fn listens(&self) -> bool {
@@ -308,11 +310,12 @@ impl Agent for Session {
             return Err(Refused::of(RefusalReason::Host, lacks));
         }
         if matches!(request, Request::Watch(_)) {
-            self.link.watches.store(true, Ordering::Relaxed);
-            self.link.ends_watch.store(false, Ordering::Relaxed);
+            lock(&self.link.state).watch = Watch::Running;
         }
         let ends_watch = matches!(request, Request::EndWatch { .. });
-        self.link.ends_watch.fetch_or(ends_watch, Ordering::Relaxed);
+        if ends_watch {
+            lock(&self.link.state).watch.ask_to_end();
+        }
         let mut answer = self.link.ask(request, stop).map_err(|refused| match &self.no_sudo {
             // Without privileges, the agent may not have seen the servers.
             Some(why) if may_need_privileges => {
@@ -323,7 +326,7 @@ impl Agent for Session {
         })?;
         if ends_watch {
             // All events of the observers have come before this answer.
-            self.link.watches.store(false, Ordering::Relaxed);
+            lock(&self.link.state).watch = Watch::Ended;
         }
         // The agent names the fix for a machine where netsplit is installed.
         if let Answer::Findings(found) = &mut answer {
@@ -337,7 +340,7 @@ impl Agent for Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        self.link.over.store(true, Ordering::Relaxed);
+        lock(&self.link.state).is_closed = true;
         // The agent sees the end of its input, undoes everything, and ends. Its last events arrive before that.
         drop(lock(&self.link.input).take());
         let end = Instant::now() + LAST_WORDS;

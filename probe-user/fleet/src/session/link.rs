@@ -6,14 +6,13 @@ use std::{
     process::ChildStdin,
     sync::{
         Mutex, MutexGuard,
-        atomic::{AtomicBool, Ordering},
         mpsc::{self, Receiver, RecvTimeoutError, Sender},
     },
     thread,
     time::{Duration, Instant},
 };
 
-use super::{FEW, GLANCE, Order, SOON, listener::Inbox};
+use super::{FEW, GLANCE, Order, SOON, listener::Inbox, state::State};
 use crate::clock::{Ahead, Exchange, best};
 use netsplit_model::{
     agent::{Answer, RefusalReason, Refused, Request, StopCheck},
@@ -57,15 +56,7 @@ pub(super) struct Link {
     waiting: Mutex<Waiting>,
     pub(super) ahead: Mutex<Ahead>,
     pub(super) last_message: Mutex<BootInstant>,
-    pub(super) over: AtomicBool,
-    /// Whether the agent was asked to watch. Otherwise the record lacks nothing if the connection ends.
-    pub(super) watches: AtomicBool,
-    /// Whether it was asked to end that.
-    pub(super) ends_watch: AtomicBool,
-    /// Whether the record says that the session has ended, or another agent takes its place.
-    pub(super) given_up: AtomicBool,
-    pub(super) goes_down: AtomicBool,
-    pub(super) hung_up: AtomicBool,
+    pub(super) state: Mutex<State>,
     /// Since when the host is not watched, if the connection ended by itself, and the record does not say why yet.
     pub(super) lost: Mutex<Option<BootInstant>>,
 }
@@ -113,12 +104,7 @@ impl Link {
             waiting: Mutex::default(),
             ahead: Mutex::new(Ahead::UNKNOWN),
             last_message: Mutex::new(BootInstant::now()),
-            over: AtomicBool::new(false),
-            watches: AtomicBool::new(false),
-            ends_watch: AtomicBool::new(false),
-            given_up: AtomicBool::new(false),
-            goes_down: AtomicBool::new(false),
-            hung_up: AtomicBool::new(false),
+            state: Mutex::default(),
             lost: Mutex::default(),
         }
     }
@@ -149,9 +135,7 @@ impl Link {
     }
 
     pub(super) fn is_given_up(&self) -> bool {
-        [&self.given_up, &self.goes_down, &self.hung_up, &self.over]
-            .iter()
-            .any(|it| it.load(Ordering::Relaxed))
+        lock(&self.state).is_given_up()
     }
 
     /// Returns whether a question for the time is overdue, and not because old events fill a slow connection.
@@ -280,7 +264,7 @@ impl Link {
     /// Compares the clocks and confirms the agent's lines, until the session is over.
     pub(super) fn keep_comparing(&self) {
         let mut due = Instant::now() + PACE;
-        while !self.over.load(Ordering::Relaxed) {
+        while !lock(&self.state).is_closed {
             if Instant::now() >= due {
                 let sign = lock(&self.inbox).sign;
                 // After a failure, the session may go on over another connection.

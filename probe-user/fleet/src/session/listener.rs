@@ -76,7 +76,7 @@ impl Link {
                 Err(error) => self.trouble(format!("a message of the agent cannot be read: {error}")),
             }
         }
-        self.has_ended(connection);
+        self.handle_disconnect(connection);
     }
 
     /// Handles a message that came at this moment, on both clocks of this host.

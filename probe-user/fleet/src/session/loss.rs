@@ -1,8 +1,11 @@
 //! What the record says of a host whose agent can no longer speak for it.
 
-use std::{sync::atomic::Ordering, thread, time::Duration};
+use std::{thread, time::Duration};
 
-use super::{GLANCE, Link};
+use super::{
+    GLANCE, Link,
+    state::{Disconnect, Release},
+};
 use netsplit_model::{
     agent::{Request, TO_THE_END},
     clock::BootInstant,
@@ -18,22 +21,19 @@ const FIRST_LOOK: Duration = Duration::from_millis(250);
 
 impl Link {
     /// Handles the end of a connection. Does nothing if the session has a newer one, or if that was done before.
-    pub(super) fn has_ended(&self, connection: usize) {
+    pub(super) fn handle_disconnect(&self, connection: usize) {
         let newest = lock(&self.newest);
         if *newest != connection || std::mem::replace(&mut lock(&self.inbox).ended, connection) == connection
         {
             return;
         }
         self.tell_late();
-        let [goes_down, hung_up, over, ends_watch] =
-            [&self.goes_down, &self.hung_up, &self.over, &self.ends_watch]
-                .map(|it| it.load(Ordering::Relaxed));
-        if goes_down {
-            self.tell_down(self.last());
-        } else if hung_up {
-            self.tell_unseen();
-        } else if !over || ends_watch {
-            *lock(&self.lost) = Some(self.last());
+        let meaning = lock(&self.state).meaning_of_disconnect();
+        match meaning {
+            Disconnect::ServersDown => self.tell_down(self.last()),
+            Disconnect::ServersUnseen => self.tell_unseen(),
+            Disconnect::Lost => *lock(&self.lost) = Some(self.last()),
+            Disconnect::Harmless => {}
         }
         drop(lock(&self.input).take());
         let mut waiting = self.waiting();
@@ -44,8 +44,9 @@ impl Link {
     /// Returns by when the connection was lost, and forgets it. Returns `None` if the record lacks nothing.
     pub(super) fn take_loss(&self) -> Option<BootInstant> {
         let since = lock(&self.lost).take()?;
-        self.given_up.store(true, Ordering::Relaxed);
-        self.watches.load(Ordering::Relaxed).then_some(since)
+        let mut state = lock(&self.state);
+        state.release(Release::GivenUp);
+        state.watch.owes_events().then_some(since)
     }
 
     /// Records a gap of those things that the agent has watched for a run. Returns whether there are any.
@@ -83,7 +84,8 @@ impl Link {
         let inbox = lock(&self.inbox);
         // If the agent has begun a gap of its own, its end also ends the earlier one.
         of.retain(|one| !inbox.open_gaps.contains(one));
-        if !of.is_empty() && !self.is_given_up() && !self.ends_watch.load(Ordering::Relaxed) {
+        let state = *lock(&self.state);
+        if !of.is_empty() && !state.is_given_up() && !state.watch.was_asked_to_end() {
             // A gap of this agent would begin after its last report.
             let seen = Event::now(None, Source::Agent, None, SeenAgain { of });
             self.events.send(seen.seen_at(inbox.reported));

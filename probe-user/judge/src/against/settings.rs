@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{SettingChange, side::Row};
 use crate::verdict::RunResult;
-use netsplit_model::events::{Configured, Event};
+use netsplit_model::events::{Configured, EtcdTimeout, Event};
 
 /// The parts of an environment that differ between runs on one cluster, or that are added under another name.
 const LEFT_OUT: [&str; 8] =
@@ -25,6 +25,10 @@ pub(super) fn recorded(result: &RunResult, events: &[Event]) -> BTreeMap<String,
     }
     let mut read = BTreeSet::new();
     for event in events {
+        if let (Some(timeout), Some(machine)) = (event.after::<EtcdTimeout>(), &event.node) {
+            all.entry(format!("etcd's election-timeout on {machine}"))
+                .or_insert(timeout.election_ms.to_string());
+        }
         let Some(configured) = event.after::<Configured>() else { continue };
         // Later events show what the scenario has changed.
         if !read.insert(&event.node) {

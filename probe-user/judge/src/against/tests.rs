@@ -4,6 +4,7 @@ use super::{
     *,
 };
 use crate::{suite::SuiteVerdict, verdict::RunResult};
+use netsplit_model::events::{EtcdTimeout, Source};
 use netsplit_record::{Accepted, story::Story};
 use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario};
 
@@ -127,4 +128,14 @@ fn results_of_different_things_are_refused() {
     let other = Side { subject: Some("other".to_owned()), ..outage(22.0) };
     assert!(matches!(changes(&outage(22.0), &suite), Err(AgainstError::RunAndSuite)));
     assert!(matches!(changes(&outage(22.0), &other), Err(AgainstError::Different { .. })));
+}
+
+#[test]
+fn a_changed_election_timeout_is_named() {
+    let with = |election_ms| {
+        judged(down_until(22.0).tell(-9.0, "pg1", Source::Etcd, EtcdTimeout { election_ms }), "30s")
+    };
+    let settings = changes(&with(5000), &with(1000)).unwrap().settings;
+    assert_eq!(settings[0].name, "etcd's election-timeout on pg1");
+    assert_eq!(settings[0].new.as_deref(), Some("5000"));
 }

@@ -9,6 +9,12 @@
 // All output goes through `cli::output`.
 #![warn(clippy::print_stderr)]
 
+mod agents;
 pub mod cli;
 mod client;
+mod discover;
+mod error;
+mod pool;
 mod tune;
+mod twin;
+mod words;

@@ -12,11 +12,14 @@ use during::During;
 
 use super::{
     ExitCode,
-    agent::{agent_on, check_whereabouts, refused, why_nft},
-    output::{Format, listed, print, print_json, say, width},
+    output::{Format, print, print_json, say, width},
     planned::{PolicyArgs, in_force, plan_table},
     protect::ProtectArgs,
     revert::revert_command,
+};
+use crate::{
+    agents::{agent_on, check_whereabouts, refused, why_nft},
+    words::listed,
 };
 use netsplit_model::{
     agent::{Agent, Refused, Request, TO_THE_END},

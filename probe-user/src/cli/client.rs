@@ -5,19 +5,22 @@ use std::{ffi::OsString, num::NonZeroUsize, time::Duration};
 use miette::{IntoDiagnostic, Report, bail, miette};
 
 use super::{
-    ExitCode, HostCannot, apply,
+    ExitCode, apply,
     interrupt::Interrupt,
     output::{Format, say, width},
     run::ProgressOutput,
 };
-use crate::client::{
-    baseline,
-    cases::{Choice, Plan},
-    job::{Job, Trouble},
-    result::Tried,
-    runs::{run as run_once, run_all},
-    servers::{Server, host_and_port},
-    table::span,
+use crate::{
+    client::{
+        baseline,
+        cases::{Choice, Plan},
+        job::{Job, Trouble},
+        result::Tried,
+        runs::{run as run_once, run_all},
+        servers::{Server, host_and_port},
+        table::span,
+    },
+    error::HostCannot,
 };
 
 /// Show what a program does when its server's packets are dropped, rejected or reset. Needs no root.

@@ -1,14 +1,15 @@
 //! Selects the cluster for a command: one with an inventory, or a lab that is up.
 
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
 
-use super::{HostCannot, agent::refused, output::say};
+use super::output::say;
+use crate::{
+    agents::{NEW_POD, refused},
+    error::HostCannot,
+};
 use netsplit_fleet::kubernetes;
 use netsplit_lab::{LabError, LabName, Layout};
 use netsplit_model::cluster::Inventory;
-
-/// How long a command waits for a pod that has no address yet.
-const NEW_POD: Duration = Duration::from_secs(10);
 
 /// The cluster. `--name` means a lab, here as in `netsplit lab`.
 #[derive(Debug, clap::Args)]
@@ -47,11 +48,6 @@ impl LabArgs {
     pub(super) fn chosen(&self) -> Result<LabName, LabError> {
         netsplit_lab::choose(self.name.as_ref())
     }
-}
-
-/// Returns the inventory with the addresses that its pods have today. Fails if one has none.
-pub(super) fn located(cluster: &Inventory) -> miette::Result<Inventory> {
-    kubernetes::locate(cluster, NEW_POD).map_err(refused)
 }
 
 /// Does the same for a command that can do without some pods, and names those that have no address.

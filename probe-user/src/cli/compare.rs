@@ -13,9 +13,12 @@ use super::{
     cluster::report,
     interrupt::Interrupt,
     lab::warnings::warnings,
-    labs::{like, not_removed, pools},
-    output::{listed, print, print_json, print_lines, print_painted, say, say_reports, width},
+    output::{not_removed, print, print_json, print_lines, print_painted, say, say_reports, width},
     run::{ProgressOutput, RunClusterArgs, applications, complete, directory, reserve},
+};
+use crate::{
+    pool::{like, pools},
+    words::listed,
 };
 use netsplit_judge::{
     compare::{self, Comparison, ComparisonSettings, Factor, Variant, check_factors, variants},
@@ -129,7 +132,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         complete(scenarios.clone(), standing, reserved.as_deref())?;
         check_needs(&variants, standing)?;
         if let Some(why) = scenarios.clone().find_map(super::pods::unmet_in_pods(standing)?) {
-            return Err(super::HostCannot::new(format!("the comparison cannot run: {why}"), None).into());
+            return Err(
+                crate::error::HostCannot::new(format!("the comparison cannot run: {why}"), None).into()
+            );
         }
     }
     if !args.cluster.agrees(scenarios, &labs, reserved.as_deref())? {

@@ -10,9 +10,12 @@ use serde::Serialize;
 
 use super::{
     ExitCode,
-    agent::{agent_on, check_whereabouts, hosts_of, reachable_of, refused},
     cluster::partly_located,
-    output::{Format, listed, print, print_json, width},
+    output::{Format, print, print_json, width},
+};
+use crate::{
+    agents::{agent_on, check_whereabouts, hosts_of, reachable_of, refused},
+    words::listed,
 };
 use netsplit_agent::backend::kernels::{MILESTONES, Milestone, OLDEST, Release};
 use netsplit_model::system::System;

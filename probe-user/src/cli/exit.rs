@@ -1,10 +1,12 @@
 //! The exit codes. Scripts rely on them.
 
-use std::fmt;
-
 use miette::Diagnostic;
 
-use netsplit_model::causes::{Failure, full_disk};
+use crate::{
+    agents::{joined, refused},
+    error::HostCannot,
+};
+use netsplit_model::{agent::Refused, causes::full_disk};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -48,29 +50,29 @@ impl From<ExitCode> for std::process::ExitCode {
 #[error("interrupted before a run began")]
 pub(super) struct Interrupted;
 
-/// An error because this host cannot do what was asked: exit code 3.
-#[derive(Debug, Diagnostic)]
-pub(super) struct HostCannot {
-    /// The failure; `source()` returns its causes.
-    error: Failure,
-    #[help]
-    help: Option<String>,
+/// Returns success if nothing failed, or else one error for everything that did.
+pub(super) fn outcome(failed: Vec<Refused>) -> miette::Result<ExitCode> {
+    joined(failed).map_or(Ok(ExitCode::Success), |one| Err(refused(one)))
 }
 
-impl HostCannot {
-    pub(super) fn new(error: impl Into<Failure>, help: Option<String>) -> Self {
-        Self { error: error.into(), help }
-    }
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::agent::RefusalReason;
 
-impl fmt::Display for HostCannot {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.error.fmt(f)
-    }
-}
-
-impl std::error::Error for HostCannot {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        self.error.source()
+    #[test]
+    fn several_failures_are_one_error() {
+        let refusal = |reason, said: &str| Refused::of(reason, said.to_owned());
+        let (unknown, down) =
+            (refusal(RefusalReason::NoSuchCut, "no cut"), refusal(RefusalReason::Host, "db1: down"));
+        for (failed, code, words) in [
+            (vec![unknown.clone()], ExitCode::Usage, "no cut"),
+            (vec![unknown.clone(), unknown.clone()], ExitCode::Usage, "no cut\nno cut"),
+            (vec![unknown, down], ExitCode::HostCannot, "no cut\ndb1: down"),
+        ] {
+            let report = outcome(failed).unwrap_err();
+            assert_eq!((ExitCode::of(&report), report.to_string().as_str()), (code, words));
+        }
+        assert_eq!(outcome(Vec::new()).unwrap(), ExitCode::Success);
     }
 }

@@ -13,9 +13,12 @@ use sites::BySite;
 
 use super::{
     ExitCode,
-    agent::{check_whereabouts, this_machine},
-    output::{Format, listed, print, print_json, say, width},
+    output::{Format, print, print_json, say, width},
     planned::{PolicyArgs, in_force, plan_table},
+};
+use crate::{
+    agents::{check_whereabouts, this_machine},
+    words::listed,
 };
 use netsplit_model::{
     agent::{Request, TO_THE_END},

@@ -11,10 +11,10 @@ use super::{
     ExitCode,
     apply::span,
     interrupt::Interrupt,
-    labs::pools,
-    output::{Format, listed, say_reports, width},
+    output::{Format, say_reports, width},
     run::{ProgressOutput, RunClusterArgs, applications, directory, reserve},
 };
+use crate::{pool::pools, words::listed};
 use netsplit_judge::{
     crew::{ClusterPool, about},
     hunt::{self, HuntListener, HuntNotice, HuntResult, HuntSettings, Trial, finds},

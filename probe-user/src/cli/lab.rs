@@ -2,19 +2,19 @@
 
 mod choice;
 mod hosts;
+mod like;
 mod setup;
 mod status;
 pub(super) mod system;
-mod twin;
 mod up;
 pub(super) mod warnings;
 
 use std::ffi::OsString;
 
-pub(super) use choice::{LabChoice, Preset, set_etcd};
+pub(super) use choice::{LabChoice, Preset};
 use clap::Subcommand;
+pub(super) use like::LikeArgs;
 pub(super) use system::{SystemArgs, load as load_system};
-pub(super) use twin::{LikeArgs, Twin};
 use up::Name;
 
 use super::{

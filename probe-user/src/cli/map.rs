@@ -11,13 +11,16 @@ use std::{
 use miette::IntoDiagnostic;
 
 use super::{
-    ExitCode, HostCannot,
+    ExitCode,
     apply::span,
     hunt::check_may_destroy,
     interrupt::Interrupt,
     output::{Format, say, say_reports, width},
-    room::{Room, WatchedBy},
     run::{ProgressOutput, RunClusterArgs, applications, directory, reserve},
+};
+use crate::{
+    error::HostCannot,
+    pool::{Room, WatchedBy},
 };
 use netsplit_judge::{
     crew::{ClusterPool, about},

@@ -2,7 +2,6 @@
 //!
 //! Data goes to stdout, messages go to stderr; scripts read the [`ExitCode`].
 
-mod agent;
 mod apply;
 mod check;
 mod client;
@@ -18,7 +17,6 @@ mod help;
 mod hunt;
 mod interrupt;
 mod lab;
-mod labs;
 mod log;
 mod man;
 mod map;
@@ -28,7 +26,6 @@ mod pods;
 mod protect;
 mod report;
 mod revert;
-mod room;
 mod run;
 mod schema;
 mod status;
@@ -45,7 +42,6 @@ use netsplit_model::visible::visible;
 
 pub use examples::say_where_examples_are;
 pub use exit::ExitCode;
-use exit::HostCannot;
 #[doc(hidden)]
 pub use log::log_filter;
 pub use output::say_error;

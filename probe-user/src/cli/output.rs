@@ -54,6 +54,11 @@ pub(super) fn say_reports(directory: &Path, names: &[&str]) {
     say(&format!("reports: {}", paths.join("\n         ")));
 }
 
+/// Says that a lab is left over, and how to remove it.
+pub(super) fn not_removed(lab: &str, error: &str) -> String {
+    format!("the lab {lab} cannot be removed: {error}; `netsplit lab down --name {lab}` tries again")
+}
+
 /// Does the same as [`say`], with colors if stderr is a terminal.
 pub(super) fn say_painted(draw: impl Fn(Paint) -> String) {
     let _ = writeln!(io::stderr(), "{}", painted(colors(&io::stderr()), draw));
@@ -76,11 +81,6 @@ pub(super) fn print(text: &str) -> miette::Result<()> {
 
 pub(super) fn print_lines(lines: impl IntoIterator<Item = impl fmt::Display>) -> miette::Result<()> {
     print(&lines.into_iter().map(|line| line.to_string() + "\n").collect::<String>())
-}
-
-/// Lists values in a line.
-pub(super) fn listed(values: impl IntoIterator<Item = impl fmt::Display>, separator: &str) -> String {
-    values.into_iter().map(|value| value.to_string()).collect::<Vec<_>>().join(separator)
 }
 
 /// Does the same as [`print()`], with colors if stdout is a terminal.

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use comfy_table::Row;
 
-use super::output::say;
 use super::{
-    agent::{look_up, look_up_in_passing, refused, roles_of},
-    cluster::{ClusterArgs, located, report},
+    cluster::{ClusterArgs, report},
+    output::say,
 };
+use crate::agents::{located, look_up, look_up_in_passing, refused, roles_of};
 use netsplit_lab::LabError;
 use netsplit_model::{
     agent::{RefusalReason, Refused},

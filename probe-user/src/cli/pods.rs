@@ -1,6 +1,6 @@
 //! The options for pods, which every verb takes, and the cuts that need them.
 
-use super::{HostCannot, agent::refused};
+use crate::{agents::refused, error::HostCannot};
 use netsplit_agent::backend::Capabilities as Abilities;
 use netsplit_fleet::kubernetes::{PodOptions, lacks_ebpf};
 use netsplit_judge::scenario::PreparedScenario;

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, iter, path::PathBuf};
 
-use super::{
-    ExitCode,
-    agent::{ask_hosts, chosen_hosts, cuts_on, joined, outcome},
-    output::{listed, say},
+use super::{ExitCode, exit::outcome, output::say};
+use crate::{
+    agents::{ask_hosts, chosen_hosts, cuts_on, joined},
+    words::listed,
 };
 use netsplit_model::{
     agent::{Agent, OtherHosts, PutBack, RefusalReason, Refused, Removed, Request, TO_THE_END},

@@ -24,11 +24,13 @@ use progress::RunProgress;
 
 use super::{
     ExitCode,
-    agent::{HostConnector, this_machine, why_nft},
     cluster::report,
     interrupt::Interrupt,
-    labs::{Labs, pools, standing_lab, write_reports},
     output::{Format, say},
+};
+use crate::{
+    agents::{HostConnector, this_machine, why_nft},
+    pool::{Labs, pools, standing_lab, write_reports},
 };
 use netsplit_judge::{
     crew::{ClusterPool, GoOn},
@@ -219,7 +221,7 @@ fn fit(suite: &mut Suite, cluster: &mut Inventory, reserved: Option<&dyn Agent>)
     }
     if fitted && suite.sections.is_empty() {
         let why = "no scenario can run with NET_ADMIN alone".to_owned();
-        return Err(super::HostCannot::new(why, Some("add `--capabilities ebpf`".to_owned())).into());
+        return Err(crate::error::HostCannot::new(why, Some("add `--capabilities ebpf`".to_owned())).into());
     }
     miette::ensure!(
         !suite.sections.is_empty(),

@@ -11,9 +11,13 @@ use serde::Serialize;
 
 use super::{
     ExitCode,
-    agent::{ask_hosts, chosen_hosts, cuts_on, outcome},
-    output::{listed, print, print_json, say, width},
+    exit::outcome,
+    output::{print, print_json, say, width},
     revert::about_other_hosts,
+};
+use crate::{
+    agents::{ask_hosts, chosen_hosts, cuts_on},
+    words::listed,
 };
 use netsplit_model::{
     agent::{PutBack, Request, TO_THE_END},

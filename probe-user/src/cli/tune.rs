@@ -16,17 +16,21 @@ use super::{
     cluster::report,
     examples::shell_word,
     interrupt::Interrupt,
-    lab::{LabChoice, LikeArgs, Preset, Twin, warnings::warn_of_settings},
-    output::{Format, listed, say, say_reports, width},
+    lab::{LabChoice, LikeArgs, Preset, warnings::warn_of_settings},
+    output::{Format, say, say_reports, width},
     run::directory,
 };
-use crate::tune::{
-    Entry, JOURNAL, Question,
-    answer::{Answer, State},
-    faults::{confirmation, outcomes},
-    model::{Bounds, Candidate, Goal},
-    page,
-    search::Search,
+use crate::{
+    tune::{
+        Entry, JOURNAL, Question,
+        answer::{Answer, State},
+        faults::{confirmation, outcomes},
+        model::{Bounds, Candidate, Goal},
+        page,
+        search::Search,
+    },
+    twin::Twin,
+    words::listed,
 };
 use netsplit_judge::{
     compare,

@@ -18,12 +18,14 @@ use std::{
 use miette::{IntoDiagnostic, WrapErr};
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::cli::{
-    ExitCode,
-    agent::refused,
-    interrupt::Interrupt,
-    output::say,
-    revert::{packets, revert_words},
+use crate::{
+    agents::refused,
+    cli::{
+        ExitCode,
+        interrupt::Interrupt,
+        output::say,
+        revert::{packets, revert_words},
+    },
 };
 use netsplit_agent::cut::watch_enforcement;
 use netsplit_model::{

@@ -4,7 +4,7 @@ use std::iter::once;
 
 use comfy_table::Row;
 
-use crate::cli::output::listed;
+use crate::words::listed;
 use netsplit_model::explain::{Cell, Matrix, Party, Reachability};
 use netsplit_report::table::columns;
 

@@ -1,6 +1,7 @@
 //! Makes the options of a lab from what a command line says.
 
-use super::{Twin, report};
+use super::report;
+use crate::{pool::set_etcd, twin::Twin};
 use netsplit_lab::{EtcdMembers, LabName, Options, Settings, SystemOptions};
 use netsplit_model::cluster::{LocalConnection, Timings, lab_setting};
 
@@ -61,17 +62,5 @@ impl LabChoice<'_> {
         options.set_timings(timings);
         options.check().map_err(report)?;
         Ok(options)
-    }
-}
-
-/// Gives a lab this number of etcd members. If it has that number already, they stay on their machines.
-pub(in crate::cli) fn set_etcd(options: &mut Options, members: u8) {
-    if options.inventory().etcd.endpoints.len() != usize::from(members) {
-        options.settings.dynamic.retain(|it| {
-            let setting = it.to_string();
-            let key = lab_setting::key(&setting);
-            key != lab_setting::ETCD && !(key.starts_with(lab_setting::ROUND_TRIP) && key.contains(".dcs"))
-        });
-        options.etcd = if members == 3 { EtcdMembers::Three } else { EtcdMembers::One };
     }
 }

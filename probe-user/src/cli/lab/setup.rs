@@ -5,7 +5,10 @@ use std::path::PathBuf;
 use miette::IntoDiagnostic;
 
 use super::{ExitCode, print, say, system};
-use crate::cli::{examples, exit::HostCannot, interrupt::Interrupt};
+use crate::{
+    cli::{examples, interrupt::Interrupt},
+    error::HostCannot,
+};
 use netsplit_lab::setup::{Installer, Needs, SetupError, System, patroni};
 
 /// Install the servers that a lab runs: PostgreSQL, etcd, HAProxy and Patroni.

@@ -4,9 +4,10 @@ use std::{fs, path::Path, process::Command, sync::OnceLock};
 
 use miette::{IntoDiagnostic, WrapErr, miette};
 
-use crate::cli::{
-    agent::{agent_on, refused},
-    output::{listed, say},
+use crate::{
+    agents::{agent_on, refused},
+    cli::{examples::shell_word, output::say},
+    words::listed,
 };
 use netsplit_judge::scenario::Impossible;
 use netsplit_model::{
@@ -144,7 +145,7 @@ pub(in crate::cli) fn say_how_to_repeat(all: &[Application]) {
     if all.is_empty() {
         return;
     }
-    let options = all.iter().map(|one| format!("--app '{}'", one.argument().replace('\'', r"'\''")));
+    let options = all.iter().map(|one| format!("--app {}", shell_word(Path::new(&one.argument()))));
     say(&format!("to repeat a run, give its scenario to `netsplit run` with {}", listed(options, " ")));
 }
 

@@ -16,10 +16,13 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::dependents::{spare, spare_in};
-use crate::cli::{
-    ExitCode,
-    agent::{HostConnector, reachable, refused, roles_of, this_machine},
-    output::{Format, listed, say, width},
+use crate::{
+    agents::{HostConnector, reachable, refused, roles_of, this_machine},
+    cli::{
+        ExitCode,
+        output::{Format, say, width},
+    },
+    words::listed,
 };
 use netsplit_judge::{
     runner::{Connect, Cutting, needs_rehearsal, observer_warning, rehearse, rehearse_steps},

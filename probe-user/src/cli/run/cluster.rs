@@ -9,12 +9,14 @@ use super::{
     briefing::agreed,
     installed::setting_of_patroni,
 };
-use crate::cli::{
-    agent::{HostConnector, NO_LOGS, check_whereabouts},
-    cluster::{ClusterArgs, located, report},
-    lab::{LabChoice, LikeArgs, Preset, SystemArgs, warnings::warn_of_settings},
-    labs::{Labs, like},
-    protect::ProtectArgs,
+use crate::{
+    agents::{HostConnector, NO_LOGS, check_whereabouts, located},
+    cli::{
+        cluster::{ClusterArgs, report},
+        lab::{LabChoice, LikeArgs, Preset, SystemArgs, warnings::warn_of_settings},
+        protect::ProtectArgs,
+    },
+    pool::{Labs, like},
 };
 use netsplit_judge::{
     runner::Cutting,

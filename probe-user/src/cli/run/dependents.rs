@@ -1,9 +1,9 @@
 //! Refuses a run whose clients would disturb what depends on the database, such as a subscriber.
 
 use super::{inspect::with_fix, reserve::no_run};
-use crate::cli::{
-    agent::{reachable, refused},
-    output::say,
+use crate::{
+    agents::{reachable, refused},
+    cli::output::say,
 };
 use netsplit_judge::scenario::PreparedScenario;
 use netsplit_model::{

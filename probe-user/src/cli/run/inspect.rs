@@ -6,7 +6,10 @@ use std::{
 };
 
 use super::reserve::no_run;
-use crate::cli::{agent::refused, doctor::joined, exit::Interrupted, output::say};
+use crate::{
+    agents::refused,
+    cli::{doctor::joined, exit::Interrupted, output::say},
+};
 use netsplit_model::{
     agent::{Ability, Agent, CheckResult, Request, StopCheck, TO_THE_END},
     cluster::{Inventory, Timings},

@@ -1,10 +1,9 @@
 //! Says before the first run of a suite which programs its labs lack.
 
-use crate::cli::{
-    HostCannot,
-    cluster::report,
-    labs::{like, with_help},
-    output::say,
+use crate::{
+    cli::{cluster::report, output::say},
+    error::HostCannot,
+    pool::{like, with_help},
 };
 use netsplit_judge::{scenario::PreparedScenario, suite::Suite};
 use netsplit_lab::Options;

@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::{briefing::span, dependents::spare, inspect::inspect};
-use crate::cli::{
-    HostCannot,
-    agent::{is_in, reachable},
-    doctor::unreachable,
-    labs::Labs,
-    output::{listed, say},
-    revert::revert_command,
+use crate::{
+    agents::{is_in, reachable},
+    cli::{doctor::unreachable, output::say, revert::revert_command},
+    error::HostCannot,
+    pool::Labs,
+    words::listed,
 };
 use netsplit_agent::scripts_left;
 use netsplit_fleet::this_run;
@@ -113,7 +112,7 @@ fn in_force(cuts: &[CutStatus], cluster: &Inventory, now: BootInstant) -> (Strin
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::agent::namespace_of;
+    use crate::agents::namespace_of;
     use netsplit_model::cluster::{LabFacts, LocalConnection, Node, Timings};
 
     fn cluster(places: &[&str]) -> Inventory {

@@ -6,7 +6,10 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::reserve::no_run;
-use crate::cli::{agent::agent_on, discover::ask, output::say};
+use crate::{
+    agents::{agent_on, discover_chosen},
+    cli::output::say,
+};
 use netsplit_judge::scenario::PreparedScenario;
 use netsplit_model::{
     agent::{Agent, Discovered, PatroniChoice},
@@ -63,10 +66,10 @@ pub(in crate::cli) fn complete<'p>(
 fn settings_of(node: &Node, reserved: Option<&dyn Agent>) -> Result<PatroniSetup, String> {
     let (place, choice) = (&node.transport, PatroniChoice::of(node));
     let found = if let Some(agent) = reserved {
-        ask(agent, place, &choice)
+        discover_chosen(agent, place, &choice)
     } else {
         say(&format!("asking Patroni on {} for settings that the inventory lacks", node.name));
-        agent_on(&[place], None).and_then(|agent| ask(&*agent, place, &choice))
+        agent_on(&[place], None).and_then(|agent| discover_chosen(&*agent, place, &choice))
     };
     let Discovered { cluster, refusal, .. } = found.map_err(|refused| in_a_line(&refused))?;
     match refusal {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use super::progress::ProgressOutput;
-use crate::cli::output::listed;
+use crate::words::listed;
 use netsplit_judge::{
     crew::{CrewListener, CrewNotice, Forecast, about},
     runner::RunNotice,

@@ -3,12 +3,9 @@
 use std::path::Path;
 
 use crate::{
-    cli::{
-        HostCannot,
-        compare::in_words,
-        labs::{Labs, not_removed, pools},
-        run::ProgressOutput,
-    },
+    cli::{compare::in_words, output::not_removed, run::ProgressOutput},
+    error::HostCannot,
+    pool::{Labs, pools},
     tune::{
         Entry, Question,
         answer::{name_of, outage_in_words},

@@ -11,12 +11,10 @@ use jiff::Zoned;
 use miette::IntoDiagnostic;
 
 use super::hosts::{self, HostReport, PERIOD};
-use crate::cli::{
-    HostCannot,
-    agent::{agent_here, check_whereabouts, namespace_of, reachable, this_machine},
-    cluster::partly_located,
-    output::say,
-    run::spare,
+use crate::{
+    agents::{agent_here, check_whereabouts, namespace_of, reachable, this_machine},
+    cli::{cluster::partly_located, output::say, run::spare},
+    error::HostCannot,
 };
 use netsplit_fleet::kubernetes::{ApiWatch, PodLogs, SeenAddresses};
 use netsplit_judge::record::Transition;

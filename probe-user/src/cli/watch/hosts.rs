@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use crate::cli::agent::hosts_of;
+use crate::agents::hosts_of;
 use netsplit_fleet::{FleetMember, kubernetes::SeenAddresses};
 use netsplit_model::{
     agent::{RefusalReason, Refused, Request, TO_THE_END, Watching},

@@ -1,9 +1,5 @@
 //! Switches the terminal to a full screen, and restores it afterwards.
 
-#[cfg(test)]
-#[path = "../../../tests/harness/terminal.rs"]
-mod pty;
-
 use std::{
     fs::File,
     io::{self, IsTerminal, Read, Seek, SeekFrom, Stdout, Write},
@@ -214,7 +210,7 @@ mod tests {
         let name = "cli::watch::terminal::tests::a_panic_gives_the_terminal_back_and_is_reported";
         command.args(["--exact", name, "--nocapture"]);
         command.env(INSIDE, "1").env("RUST_BACKTRACE", "0").env("TERM", "xterm");
-        let mut terminal = pty::Terminal::start(command, (100, 50));
+        let mut terminal = netsplit_fakes::terminal::Terminal::start(command, (100, 50));
         terminal.wait_for("the screen", Duration::from_secs(20), |text| text.contains("all is well"));
         terminal.press(b"x");
         assert_eq!(terminal.code(Duration::from_secs(20)), Some(101), "a test that fails");

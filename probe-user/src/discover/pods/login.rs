@@ -4,14 +4,14 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::Value;
 
 use super::{DiscoveredCluster, PodSearch, secrets::secrets_of};
-use crate::cli::output::say;
+use crate::discover::Notify;
 use netsplit_fleet::kubernetes::{Kubectl, PodObject};
 use netsplit_model::{agent::FoundInPod, causes::in_a_line, cluster::Client, libpq::Settings};
 
 const LOGIN: &str = "[postgres]\nuser = \"postgres\"\npassword = \"PASSWORD\"\ndatabase = \"postgres\"";
 
 impl PodSearch {
-    pub(in crate::cli::discover) fn describe_login(&self, found: &mut DiscoveredCluster) {
+    pub(in crate::discover) fn describe_login(&self, found: &mut DiscoveredCluster, notify: Notify<'_>) {
         let refusal = self.nodes().find_map(|(pod, seen)| Some((pod, seen.pod.no_login.as_ref()?)));
         let Some(((pod, why), cluster)) =
             refusal.zip(found.cluster.as_mut().filter(|it| it.postgres.is_none()))
@@ -34,7 +34,7 @@ impl PodSearch {
         let from = cluster.client.take().and_then(|it| it.from);
         let connect = match login_of(pod) {
             Ok((secret, login)) => {
-                say(&format!(
+                notify(&format!(
                     "took the applications' login from the Secret {secret}: the inventory has its password, and records do not"
                 ));
                 let reads = cluster.kubernetes.iter_mut().filter_map(|it| it.reads.as_mut());

@@ -5,12 +5,13 @@ use std::{collections::BTreeSet, net::IpAddr};
 use miette::miette;
 
 use super::{
-    places::{ask, candidates, enter, machine_at, names_at},
+    Context,
+    places::{candidates, enter, machine_at, names_at},
     unlisted::{Trace, is_same, traces},
 };
-use crate::cli::{
-    agent::{GUESS, agent_at_guess},
-    output::{listed, say},
+use crate::{
+    agents::{GUESS, discover_chosen},
+    words::listed,
 };
 use netsplit_model::{
     agent::{Discovered, FoundHaproxy, FoundPgbouncer, PatroniChoice},
@@ -119,7 +120,7 @@ impl DiscoveredCluster {
     }
 
     /// Looks for nodes on the machines that PostgreSQL, `HAProxy` and etcd name, until Patroni's REST API on one lists the members.
-    pub(super) fn look_for_peers(&mut self) {
+    pub(super) fn look_for_peers(&mut self, context: &Context<'_>) {
         let mut tried = BTreeSet::new();
         while !self.is_listed
             && let Some(first) = self.first_asked()
@@ -136,7 +137,8 @@ impl DiscoveredCluster {
             let Some(machine) = peer.or_else(other) else { return };
             tried.insert(machine.address);
             let names = || names_at(machine.address, &self.names);
-            let entered = enter(&machine, &candidates(&first, &machine, &self.neighbours, names), cluster);
+            let entered =
+                enter(&machine, &candidates(&first, &machine, &self.neighbours, names), cluster, context);
             // `enter` returns only nodes of this cluster.
             if let Ok((_, seen)) = entered {
                 let _ = self.add(seen);
@@ -145,17 +147,17 @@ impl DiscoveredCluster {
     }
 
     /// Asks the members that were only listed.
-    pub(super) fn look_for_others(&mut self) {
+    pub(super) fn look_for_others(&mut self, context: &Context<'_>) {
         let Some(first) = self.first_asked() else { return };
         let nodes = self.cluster.iter().flat_map(|cluster| &cluster.nodes);
         let others: Vec<Node> = nodes.filter(|node| !self.asked.contains(&node.name)).cloned().collect();
         for node in others {
-            self.look_for(&first, node);
+            self.look_for(&first, node, context);
         }
     }
 
     /// Asks a node, which is most often reached as the first one was.
-    fn look_for(&mut self, first: &Node, node: Node) {
+    fn look_for(&mut self, first: &Node, node: Node, context: &Context<'_>) {
         let names = || names_at(node.address, &self.names);
         let candidates = candidates(first, &node, &self.neighbours, names);
         let choice = self
@@ -165,8 +167,12 @@ impl DiscoveredCluster {
             .unwrap_or_default();
         let (mut why, mut patience) = ("no target leads there".to_owned(), GUESS);
         let found = candidates.iter().find_map(|target| {
-            say(&format!("asking {target}, which may be {}", node.name));
-            match agent_at_guess(target, &mut patience).and_then(|agent| ask(&*agent, target, &choice)) {
+            context.notify(&format!("asking {target}, which may be {}", node.name));
+            match context
+                .hosts
+                .guessed(target, &mut patience)
+                .and_then(|agent| discover_chosen(&*agent, target, &choice))
+            {
                 Ok(seen) if seen.cluster.nodes.first().is_some_and(|own| own.name == node.name) => Some(seen),
                 Ok(seen) => {
                     if seen.cluster.nodes.is_empty() {
@@ -202,7 +208,7 @@ impl DiscoveredCluster {
     }
 
     /// Looks for the nodes that Patroni did not list. It no longer lists a node that has been down for longer than the ttl.
-    pub(super) fn look_for_unlisted(&mut self) {
+    pub(super) fn look_for_unlisted(&mut self, context: &Context<'_>) {
         let Some(first) = self.first_asked() else { return };
         let Some(cluster) = &self.cluster else { return };
         for Trace { node, seen } in traces(cluster, &self.haproxies, &self.slots) {
@@ -215,7 +221,7 @@ impl DiscoveredCluster {
                 self.unknown.push(unknown);
                 continue;
             };
-            say(&format!("Patroni did not list {}, but {seen}", node.name));
+            context.notify(&format!("Patroni did not list {}, but {seen}", node.name));
             let (name, postgres_port, rest_port) = (node.name.clone(), first.postgres_port, first.rest_port);
             let node = Node { postgres_port, rest_port, ..node };
             if let Some(cluster) = &mut self.cluster
@@ -224,7 +230,7 @@ impl DiscoveredCluster {
                 cluster.nodes.push(node.clone());
                 cluster.nodes.sort_by(|one, other| one.name.cmp(&other.name));
             }
-            self.look_for(&first, node);
+            self.look_for(&first, node, context);
             if !self.asked.contains(&name) {
                 let rest = if first.rest_address.is_some_and(|address| address != first.address) {
                     "`rest_address` is missing: cuts that name this node leave its REST API open until you add it. "
@@ -242,7 +248,7 @@ impl DiscoveredCluster {
     }
 
     /// Looks for the machines of etcd that are not nodes. They are most often reached as the nodes are.
-    pub(super) fn look_for_etcd(&mut self) {
+    pub(super) fn look_for_etcd(&mut self, context: &Context<'_>) {
         let Some(first) = self.first_asked() else { return };
         let Some(cluster) = &mut self.cluster else { return };
         let mut machines = std::mem::take(&mut cluster.etcd.on);
@@ -253,7 +259,7 @@ impl DiscoveredCluster {
             let mut guesses = candidates(&first, machine, &self.neighbours, names);
             // An ephemeral container cannot be removed, so netsplit enters such a pod only if the operator names it.
             guesses.retain(|target| target.pod().is_none());
-            enter(machine, &[guesses, self.others.clone()].concat(), cluster)
+            enter(machine, &[guesses, self.others.clone()].concat(), cluster, context)
         });
         let mut nodes = Vec::new();
         for (machine, entered) in machines.into_iter().zip(entered) {

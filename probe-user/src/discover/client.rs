@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use crate::cli::output::listed;
+use crate::words::listed;
 use netsplit_model::{
     agent::FoundPgbouncer,
     cluster::{Inventory, Node},

@@ -2,19 +2,15 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use super::{is_same_machine, search::DiscoveredCluster};
-use crate::cli::output::{listed, say};
+use super::{Notify, places::is_same_machine, search::DiscoveredCluster};
+use crate::words::listed;
 use netsplit_model::{
     agent::FoundHaproxy,
     cluster::{Client, HaproxyEndpoints, HaproxyRoute, Inventory, Node},
 };
 
 /// Returns the inventory's address of the node that also has `address`. `held` are all addresses of the nodes' hosts, each with its node.
-pub(in crate::cli) fn known_as(
-    address: IpAddr,
-    held: &[(IpAddr, String)],
-    cluster: &Inventory,
-) -> Option<IpAddr> {
+pub(crate) fn known_as(address: IpAddr, held: &[(IpAddr, String)], cluster: &Inventory) -> Option<IpAddr> {
     let mut holders = held.iter().filter(|(held, _)| *held == address).map(|(_, node)| node);
     // The bridge of docker has the same address on all hosts.
     let node = holders.next().filter(|first| holders.all(|other| other == *first))?;
@@ -33,7 +29,11 @@ impl DiscoveredCluster {
 
     /// Adds the `HAProxy` through which clients reach the nodes, and makes netsplit's client write through it, too. `preferred` are the
     /// sections that the operator has named.
-    pub(super) fn describe_haproxy(&mut self, preferred: &[String]) -> miette::Result<()> {
+    pub(super) fn describe_haproxy(
+        &mut self,
+        preferred: &[String],
+        notify: Notify<'_>,
+    ) -> miette::Result<()> {
         let Some(cluster) = &mut self.cluster else { return Ok(()) };
         let mut all: Vec<(Node, &FoundHaproxy, HaproxyEndpoints)> = Vec::new();
         let (mut fitting, mut said, mut unused) = (Vec::new(), Vec::new(), Vec::new());
@@ -94,7 +94,7 @@ impl DiscoveredCluster {
             );
         }
         for line in said {
-            say(&format!("HAProxy on {}: {line}", first.name));
+            notify(&format!("HAProxy on {}: {line}", first.name));
             note = format!("{note}\nIn HAProxy, {line}.");
         }
         self.notes.push(("[haproxy]".to_owned(), note));
@@ -176,7 +176,7 @@ mod tests {
                 haproxies: machines.into_iter().map(found).collect(),
                 ..DiscoveredCluster::default()
             };
-            found.describe_haproxy(&[]).expect("no section is named");
+            found.describe_haproxy(&[], &|_| ()).expect("no section is named");
             let cluster = found.cluster.expect("a cluster");
             assert_eq!(cluster.written_to(), connect);
             assert!(has_client_of_haproxy(&cluster));
@@ -215,7 +215,7 @@ mod tests {
             };
             found.readdress_servers();
             let preferred: Vec<_> = preferred.iter().map(|name| (*name).to_owned()).collect();
-            found.describe_haproxy(&preferred).map(|()| found).map_err(|error| error.to_string())
+            found.describe_haproxy(&preferred, &|_| ()).map(|()| found).map_err(|error| error.to_string())
         };
         for (preferred, port, said) in
             [(&[][..], 5436, "took `direct` (port 5436"), (&["pooled"], 5433, "not `direct` (port 5436")]

@@ -8,14 +8,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{ExitCode, HostCannot};
+use crate::error::HostCannot;
 use netsplit_agent::{Local, ServiceManager, Systemd};
 use netsplit_fleet::{Fleet, FleetMember, kubernetes};
 use netsplit_judge::runner::Connect;
 use netsplit_lab::{LabName, LabServices};
 use netsplit_model::policy::{Found, Lookup};
 use netsplit_model::{
-    agent::{Agent, Discovered, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END},
+    agent::{
+        Agent, Discovered, HostFacts, NamespaceId, PatroniChoice, RefusalReason, Refused, Request, TO_THE_END,
+    },
     application::Application,
     at_once,
     causes::in_a_line,
@@ -27,10 +29,13 @@ use netsplit_model::{
 };
 
 /// How long a host may take to accept a connection, if it is only a guess that this host is the right one.
-pub(super) const GUESS: Duration = Duration::from_secs(10);
+pub(crate) const GUESS: Duration = Duration::from_secs(10);
 
 /// The same for its other names, after one has timed out. Most often, they lead to the same address.
 const OTHER_NAME: Duration = Duration::from_secs(3);
+
+/// How long a command waits for a pod that has no address yet.
+pub(crate) const NEW_POD: Duration = Duration::from_secs(10);
 
 /// Connects to the hosts of a cluster.
 #[derive(Default)]
@@ -40,7 +45,7 @@ pub(crate) struct HostConnector {
 }
 
 /// Whether the user has asked for records without logs.
-pub(super) static NO_LOGS: AtomicBool = AtomicBool::new(false);
+pub(crate) static NO_LOGS: AtomicBool = AtomicBool::new(false);
 
 impl Connect for HostConnector {
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent>, Refused> {
@@ -91,7 +96,7 @@ fn without_logs(mut event: Event) -> Option<Event> {
 }
 
 /// Returns this machine's agent for a cluster, with the service manager of the lab or of this machine.
-pub(super) fn agent_here(cluster: &Inventory, events: &EventSink) -> Local {
+pub(crate) fn agent_here(cluster: &Inventory, events: &EventSink) -> Local {
     let services = match LabName::of(cluster) {
         Some(name) => Some(Arc::new(LabServices::of(name)) as Arc<dyn ServiceManager>),
         None => Systemd::of_this_host().map(|systemd| Arc::new(systemd) as Arc<dyn ServiceManager>),
@@ -100,12 +105,12 @@ pub(super) fn agent_here(cluster: &Inventory, events: &EventSink) -> Local {
 }
 
 /// Connects to those hosts of a cluster that can be reached. Returns why the others cannot.
-pub(super) fn reachable(cluster: &Inventory) -> (Box<dyn Agent>, Vec<(Target, Refused)>) {
+pub(crate) fn reachable(cluster: &Inventory) -> (Box<dyn Agent>, Vec<(Target, Refused)>) {
     reachable_of(&hosts_of(cluster), cluster, &EventSink::discard())
 }
 
 /// Does the same for these hosts of the cluster.
-pub(super) fn reachable_of(
+pub(crate) fn reachable_of(
     hosts: &BTreeSet<Target>,
     cluster: &Inventory,
     events: &EventSink,
@@ -122,7 +127,7 @@ pub(super) fn reachable_of(
 }
 
 /// Returns the other hosts that a run or a live view needs.
-pub(super) fn hosts_of(cluster: &Inventory) -> BTreeSet<Target> {
+pub(crate) fn hosts_of(cluster: &Inventory) -> BTreeSet<Target> {
     let machines = cluster.machines().into_iter().map(|machine| &machine.transport);
     let clients = cluster.clients.iter().filter(|_| cluster.why_no_client().is_none());
     let clients: Vec<Target> = clients.filter_map(DeclaredClient::target).collect();
@@ -131,7 +136,7 @@ pub(super) fn hosts_of(cluster: &Inventory) -> BTreeSet<Target> {
 
 /// Returns the targets of `--on`, or else the hosts of the inventory that `--cluster` names. This machine is one of them if a part of the
 /// cluster is here.
-pub(super) fn chosen_hosts(on: &[Target], inventory: Option<&Path>) -> miette::Result<Vec<Target>> {
+pub(crate) fn chosen_hosts(on: &[Target], inventory: Option<&Path>) -> miette::Result<Vec<Target>> {
     let Some(file) = inventory else { return Ok(on.to_vec()) };
     let cluster = Inventory::load(file)?;
     kubernetes::check_server(&cluster).map_err(refused)?;
@@ -141,7 +146,7 @@ pub(super) fn chosen_hosts(on: &[Target], inventory: Option<&Path>) -> miette::R
 
 /// Returns an agent that can cut on these targets, and neither watches nor acts. If a cluster is given, its nodes have to be at their
 /// addresses.
-pub(super) fn agent_on(targets: &[&Target], cluster: Option<&Inventory>) -> Result<Box<dyn Agent>, Refused> {
+pub(crate) fn agent_on(targets: &[&Target], cluster: Option<&Inventory>) -> Result<Box<dyn Agent>, Refused> {
     let events = EventSink::discard();
     let hosts = other_hosts(targets.iter().copied());
     if hosts.is_empty() {
@@ -157,7 +162,7 @@ pub(super) fn agent_on(targets: &[&Target], cluster: Option<&Inventory>) -> Resu
 
 /// Returns the agent of a place that is only a guess. Gives up early: if a firewall drops the packets to a host, ssh waits for minutes.
 /// `patience` is [`GUESS`] at first, and becomes shorter when a connection times out.
-pub(super) fn agent_at_guess(target: &Target, patience: &mut Duration) -> Result<Box<dyn Agent>, Refused> {
+pub(crate) fn agent_at_guess(target: &Target, patience: &mut Duration) -> Result<Box<dyn Agent>, Refused> {
     if target.is_here() {
         return Ok(this_machine());
     }
@@ -173,7 +178,7 @@ pub(super) fn agent_at_guess(target: &Target, patience: &mut Duration) -> Result
 ///
 /// `ask` also gets the network namespaces and containers to which the targets limit the request. Without any, it is about the whole
 /// host.
-pub(super) fn ask_hosts<T: Send>(
+pub(crate) fn ask_hosts<T: Send>(
     targets: &[Target],
     ask: impl Fn(&dyn Agent, &[Target]) -> Result<T, Refused> + Sync,
 ) -> (Vec<(Target, T)>, Vec<Refused>) {
@@ -193,7 +198,7 @@ pub(super) fn ask_hosts<T: Send>(
 }
 
 /// Returns the cuts on a host. If places are given, returns only the cuts that are in force there.
-pub(super) fn cuts_on(agent: &dyn Agent, places: &[Target]) -> Result<Vec<CutStatus>, Refused> {
+pub(crate) fn cuts_on(agent: &dyn Agent, places: &[Target]) -> Result<Vec<CutStatus>, Refused> {
     let mut cuts: Vec<CutStatus> = agent.call(Request::Status, TO_THE_END)?;
     if places.is_empty() {
         return Ok(cuts);
@@ -209,7 +214,7 @@ pub(super) fn cuts_on(agent: &dyn Agent, places: &[Target]) -> Result<Vec<CutSta
 }
 
 /// Returns a function that says whether a cut is in the network namespace of one of these places.
-pub(super) fn is_in(places: &[Target]) -> impl Fn(&CutStatus) -> bool {
+pub(crate) fn is_in(places: &[Target]) -> impl Fn(&CutStatus) -> bool {
     // A namespace can have several names. One without a name is called by its number.
     let ids: Vec<NamespaceId> = places.iter().filter_map(namespace_of).collect();
     let numbers = ids.iter().map(|(_, number)| Target::Netns(number.to_string()));
@@ -218,17 +223,36 @@ pub(super) fn is_in(places: &[Target]) -> impl Fn(&CutStatus) -> bool {
 }
 
 /// Asks an agent what it finds out about the cluster at a target.
-pub(super) fn discover(agent: &dyn Agent, target: &Target) -> Result<Discovered, Refused> {
+pub(crate) fn discover(agent: &dyn Agent, target: &Target) -> Result<Discovered, Refused> {
     agent.call::<Box<Discovered>>(Request::Discover(target.clone()), TO_THE_END).map(|seen| *seen)
 }
 
+/// Asks an agent what it finds out about the cluster of the chosen Patroni at a target.
+pub(crate) fn discover_chosen(
+    agent: &dyn Agent,
+    target: &Target,
+    choice: &PatroniChoice,
+) -> Result<Discovered, Refused> {
+    if *choice == PatroniChoice::default() {
+        return discover(agent, target);
+    }
+    agent
+        .call::<Box<Discovered>>(Request::DiscoverChosen(target.clone(), choice.clone()), TO_THE_END)
+        .map(|seen| *seen)
+}
+
+/// Returns the inventory with the addresses that its pods have today. Fails if one has none.
+pub(crate) fn located(cluster: &Inventory) -> miette::Result<Inventory> {
+    kubernetes::locate(cluster, NEW_POD).map_err(refused)
+}
+
 /// Returns the agent of this machine, for commands that cut and do not watch.
-pub(super) fn this_machine() -> Box<dyn Agent> {
+pub(crate) fn this_machine() -> Box<dyn Agent> {
     Box::new(Local::without_cluster(EventSink::discard()))
 }
 
 /// Refuses a node on this machine whose address is not there. The agents of other hosts do so when they are connected.
-pub(super) fn check_whereabouts<'n>(nodes: impl IntoIterator<Item = &'n Node>) -> miette::Result<()> {
+pub(crate) fn check_whereabouts<'n>(nodes: impl IntoIterator<Item = &'n Node>) -> miette::Result<()> {
     let nodes = nodes.into_iter().filter(|node| node.transport.is_here()).cloned().collect();
     let misplaced: Option<Misplaced> =
         this_machine().call(Request::Locate(nodes), TO_THE_END).map_err(refused)?;
@@ -236,18 +260,18 @@ pub(super) fn check_whereabouts<'n>(nodes: impl IntoIterator<Item = &'n Node>) -
 }
 
 /// Identifies a target's network namespace on this machine, if it exists.
-pub(super) fn namespace_of(target: &Target) -> Option<NamespaceId> {
+pub(crate) fn namespace_of(target: &Target) -> Option<NamespaceId> {
     this_machine().call(Request::Identify(target.clone()), TO_THE_END).ok()
 }
 
 /// Asks a target, or Kubernetes, for what a policy needs.
-pub(super) fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
+pub(crate) fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
     let ask = || agent_on(&[on], None)?.call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END);
     kubernetes::look_up(on, lookup).unwrap_or_else(ask).map_err(|refused| in_a_line(&refused))
 }
 
 /// Does the same for a machine that the command need not enter. It gives up early, and puts no agent into a pod.
-pub(super) fn look_up_in_passing(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
+pub(crate) fn look_up_in_passing(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
     if on.pod().is_some() {
         return Err("`apply` asks a pod only with `all_addresses = true`".to_owned());
     }
@@ -258,7 +282,7 @@ pub(super) fn look_up_in_passing(on: &Target, lookup: &Lookup) -> Result<Vec<Fou
 
 /// Returns which node has which role, as it is seen from outside. If the inventory has no `[observer]`, and one node cannot say that, asks
 /// the next one.
-pub(super) fn roles_of(cluster: &Inventory) -> Result<Roles, Refused> {
+pub(crate) fn roles_of(cluster: &Inventory) -> Result<Roles, Refused> {
     let ask = |transport: &Target| {
         let observer = Some(Observer { transport: transport.clone() });
         let (cluster, events) = (Inventory { observer, ..cluster.clone() }, EventSink::discard());
@@ -315,7 +339,7 @@ fn connect(
 }
 
 /// Returns why `auto` has chosen nft although eBPF comes first; `None` if it has not.
-pub(super) fn why_nft(agent: &dyn Agent, choice: BackendChoice) -> miette::Result<Option<String>> {
+pub(crate) fn why_nft(agent: &dyn Agent, choice: BackendChoice) -> miette::Result<Option<String>> {
     if choice != BackendChoice::Auto {
         return Ok(None);
     }
@@ -324,7 +348,7 @@ pub(super) fn why_nft(agent: &dyn Agent, choice: BackendChoice) -> miette::Resul
 }
 
 /// Makes one refusal of several, with a line for each.
-pub(super) fn joined(mut failed: Vec<Refused>) -> Option<Refused> {
+pub(crate) fn joined(mut failed: Vec<Refused>) -> Option<Refused> {
     if failed.len() < 2 {
         return failed.pop();
     }
@@ -334,13 +358,8 @@ pub(super) fn joined(mut failed: Vec<Refused>) -> Option<Refused> {
     Some(Refused::of(if of_host { RefusalReason::Host } else { RefusalReason::Request }, lines.join("\n")))
 }
 
-/// Returns success if nothing failed, or else one error for everything that did.
-pub(super) fn outcome(failed: Vec<Refused>) -> miette::Result<ExitCode> {
-    joined(failed).map_or(Ok(ExitCode::Success), |one| Err(refused(one)))
-}
-
 /// Converts an agent's refusal to an error with its help and its exit code.
-pub(super) fn refused(refused: Refused) -> miette::Report {
+pub(crate) fn refused(refused: Refused) -> miette::Report {
     match refused.reason {
         RefusalReason::Host | RefusalReason::Namespace => HostCannot::new(refused, None).into(),
         _ => miette::Report::from_err(refused),
@@ -362,21 +381,5 @@ mod tests {
         };
         let event = Event::now(None, Source::Client, None, ended(vec!["aborted".to_owned()]));
         assert_eq!(without_logs(event).unwrap().after(), Some(&ended(Vec::new())));
-    }
-
-    #[test]
-    fn several_failures_are_one_error() {
-        let refusal = |reason, said: &str| Refused::of(reason, said.to_owned());
-        let (unknown, down) =
-            (refusal(RefusalReason::NoSuchCut, "no cut"), refusal(RefusalReason::Host, "db1: down"));
-        for (failed, code, words) in [
-            (vec![unknown.clone()], ExitCode::Usage, "no cut"),
-            (vec![unknown.clone(), unknown.clone()], ExitCode::Usage, "no cut\nno cut"),
-            (vec![unknown, down], ExitCode::HostCannot, "no cut\ndb1: down"),
-        ] {
-            let report = outcome(failed).unwrap_err();
-            assert_eq!((ExitCode::of(&report), report.to_string().as_str()), (code, words));
-        }
-        assert_eq!(outcome(Vec::new()).unwrap(), ExitCode::Success);
     }
 }

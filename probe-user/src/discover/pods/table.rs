@@ -7,14 +7,14 @@ use super::{
     objects::{cluster_label, has_label, target_of},
     services::{Route, Routes},
 };
-use crate::cli::output::{listed, say};
+use crate::{discover::Notify, words::listed};
 use netsplit_model::cluster::{Client, Inventory, Kubernetes, Node, Store};
 
 const SYSTEM: &str = "No Patroni runs in these pods, so netsplit asks each node by SQL which role it has. `failover` is assumed: write how \
     long a failover may take in your cluster.";
 
 impl PodSearch {
-    pub(in crate::cli::discover) fn describe_kubernetes(&self, found: &mut DiscoveredCluster) {
+    pub(in crate::discover) fn describe_kubernetes(&self, found: &mut DiscoveredCluster, notify: Notify<'_>) {
         let Some(cluster) = &mut found.cluster else { return };
         let mut unknown = Vec::new();
         let mut routes = self.routes(cluster);
@@ -23,7 +23,7 @@ impl PodSearch {
         let is_store = cluster.patroni.store == Some(Store::Kubernetes);
         let writes = routes.to_primary(primary_label.as_deref(), is_store.then_some(&*of_patroni));
         let (writes, reads) =
-            (first_of(writes, "the primary"), first_of(routes.to_standbys(), "the standbys"));
+            (first_of(writes, "the primary", notify), first_of(routes.to_standbys(), "the standbys", notify));
         if writes.is_none() {
             let why =
                 self.around.refusal.as_deref().unwrap_or("none leads only there, and to PostgreSQL's port");
@@ -117,18 +117,18 @@ fn only<T>(mut all: impl Iterator<Item = T>) -> Option<T> {
 }
 
 /// Returns the first route, and says which others there are.
-fn first_of(routes: Vec<Route>, to: &str) -> Option<Route> {
+fn first_of(routes: Vec<Route>, to: &str, notify: Notify<'_>) -> Option<Route> {
     if let [taken, others @ ..] = &routes[..]
         && !others.is_empty()
     {
         let others = listed(others.iter().map(|route| &route.service), " or ");
-        say(&format!("several Services lead to {to}: took {}, not {others}", taken.service));
+        notify(&format!("several Services lead to {to}: took {}, not {others}", taken.service));
     }
     routes.into_iter().next()
 }
 
 /// Keeps what the operator has added to the inventory of the same pods.
-pub(in crate::cli::discover) fn keep_old_keys(cluster: &mut Inventory, old: &Inventory) {
+pub(in crate::discover) fn keep_old_keys(cluster: &mut Inventory, old: &Inventory) {
     let Some(table) = &mut cluster.kubernetes else { return };
     cluster.postgres.clone_from(&old.postgres);
     if let Some((system, before)) = cluster.system.as_mut().zip(old.system.as_ref()) {

@@ -5,12 +5,13 @@ use std::net::IpAddr;
 use miette::miette;
 
 use super::{
-    places::{ask, candidates, names_at},
+    Context,
+    places::{candidates, names_at},
     search::DiscoveredCluster,
 };
-use crate::cli::{
-    agent::{GUESS, agent_at_guess, agent_on, refused},
-    output::{listed, say},
+use crate::{
+    agents::{GUESS, discover_chosen, refused},
+    words::listed,
 };
 use netsplit_model::{
     agent::{Discovered, FoundPatroni, PatroniChoice},
@@ -26,21 +27,25 @@ impl DiscoveredCluster {
         targets: &[Target],
         wanted: Option<&str>,
         old: Option<&Inventory>,
+        context: &Context<'_>,
     ) -> miette::Result<()> {
         let mut passed_over = Vec::new();
         for target in targets {
-            say(&format!("asking {target}"));
+            context.notify(&format!("asking {target}"));
             let known = self.cluster.as_ref().map(Inventory::scope_and_group);
             let choice = PatroniChoice {
                 required: wanted.map(|wanted| known.clone().unwrap_or_else(|| wanted.to_owned())),
                 preferred: known.or(old.map(Inventory::scope_and_group)).into_iter().collect(),
             };
-            let seen =
-                agent_on(&[target], None).and_then(|agent| ask(&*agent, target, &choice)).map_err(refused)?;
+            let seen = context
+                .hosts
+                .known(target, None)
+                .and_then(|agent| discover_chosen(&*agent, target, &choice))
+                .map_err(refused)?;
             match choice.among(&seen.patronis)[..] {
                 [taken] if seen.patronis.len() > 1 => {
                     let others = seen.patronis.iter().filter(|other| *other != taken);
-                    say(&format!(
+                    context.notify(&format!(
                         "several Patronis run on {target}: took {taken}, not {}",
                         listed(others, " or ")
                     ));
@@ -49,7 +54,7 @@ impl DiscoveredCluster {
                 ref several @ [_, _, ..] if self.cluster.is_none() => return Err(undecided(target, several)),
                 _ => {}
             }
-            let (target, seen) = self.at_own_address(target, seen, &choice);
+            let (target, seen) = self.at_own_address(target, seen, &choice, context);
             if seen.cluster.nodes.is_empty() {
                 self.others.push(target);
             }
@@ -76,6 +81,7 @@ impl DiscoveredCluster {
         target: &Target,
         mut seen: Discovered,
         choice: &PatroniChoice,
+        context: &Context<'_>,
     ) -> (Target, Discovered) {
         let machine = seen.cluster.nodes.first().or(seen.haproxies.first().map(|haproxy| &haproxy.machine));
         let machine = machine.filter(|machine| !machine.address.is_loopback()).cloned();
@@ -89,8 +95,10 @@ impl DiscoveredCluster {
         } else {
             "an additional address, which may be a virtual one"
         };
-        say(&format!("{target} leads to {name} by {entry}, {what}; looking for the machine's own address"));
-        let why = match enter_directly(&machine, &seen.names, choice) {
+        context.notify(&format!(
+            "{target} leads to {name} by {entry}, {what}; looking for the machine's own address"
+        ));
+        let why = match enter_directly(&machine, &seen.names, choice, context) {
             Ok(found) => return found,
             Err(why) => why,
         };
@@ -121,11 +129,16 @@ fn enter_directly(
     machine: &Node,
     names: &[(IpAddr, String)],
     choice: &PatroniChoice,
+    context: &Context<'_>,
 ) -> Result<(Target, Discovered), String> {
     let (mut why, mut patience) = ("no target leads there".to_owned(), GUESS);
     for target in candidates(machine, machine, &[], || names_at(machine.address, names)) {
-        say(&format!("asking {target}, which may be {}", machine.name));
-        match agent_at_guess(&target, &mut patience).and_then(|agent| ask(&*agent, &target, choice)) {
+        context.notify(&format!("asking {target}, which may be {}", machine.name));
+        match context
+            .hosts
+            .guessed(&target, &mut patience)
+            .and_then(|agent| discover_chosen(&*agent, &target, choice))
+        {
             Ok(seen) if seen.movable_entry.is_none() && seen.addresses.contains(&machine.address) => {
                 return Ok((target, seen));
             }

@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use netsplit_model::cluster::{Pod, Target, TargetError};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::cli::discover) enum Named {
+pub(crate) enum Named {
     Target(Target),
     /// `pods:[NAMESPACE/]SELECTOR`, with a selector as for `kubectl get pods --selector`.
     Pods {
@@ -18,14 +18,14 @@ pub(in crate::cli::discover) enum Named {
 
 impl Named {
     /// Returns the target, unless it is in Kubernetes.
-    pub(in crate::cli::discover) fn without_kubectl(&self) -> Option<&Target> {
+    pub(in crate::discover) fn without_kubectl(&self) -> Option<&Target> {
         match self {
             Self::Target(Target::Pod(_)) | Self::Pods { .. } | Self::Compose(_) => None,
             Self::Target(target) => Some(target),
         }
     }
 
-    pub(in crate::cli::discover) fn project(&self) -> Option<&str> {
+    pub(in crate::discover) fn project(&self) -> Option<&str> {
         if let Self::Compose(project) = self { Some(project) } else { None }
     }
 }

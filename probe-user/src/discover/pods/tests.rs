@@ -79,7 +79,8 @@ fn patroni(pod: &PodObject, scope: &str, label: &str) -> Discovered {
 
 /// Returns the search for a selector that fits all these pods.
 fn selecting(all: &[PodObject], services: Vec<services::Service>) -> PodSearch {
-    let named = databases_among(all, &"pods:shop/x=y".parse().expect("pods"), false).expect("one cluster");
+    let named =
+        databases_among(all, &"pods:shop/x=y".parse().expect("pods"), false, &|_| ()).expect("one cluster");
     PodSearch {
         named,
         all: all.to_vec(),
@@ -101,9 +102,9 @@ fn discovered(
     search.ask_by(enter).expect("one cluster");
     let mut found = DiscoveredCluster::default();
     search.add_to(&mut found).expect("a node");
-    search.complete(&mut found);
-    search.describe_kubernetes(&mut found);
-    search.describe_login(&mut found);
+    search.complete(&mut found, &|_| ());
+    search.describe_kubernetes(&mut found, &|_| ());
+    search.describe_login(&mut found, &|_| ());
     let text = found.cluster.expect("a cluster").written("Found.", &found.notes).expect("TOML");
     assert!(!text.contains("ssh:HOST"), "{text}");
     let mut entered = entered.into_inner().expect("a list");
@@ -290,8 +291,8 @@ fn a_service_for_one_pod_is_no_route_and_a_headless_one_has_a_name() {
 #[test]
 fn two_clusters_are_refused_with_a_fix() {
     let all = ["one", "two"].map(|name| pod(name, 1, "", &format!("cluster-name={name}"), &["db"]));
-    let error =
-        databases_among(&all, &"pods:shop/app=pg".parse().expect("pods"), false).expect_err("two clusters");
+    let error = databases_among(&all, &"pods:shop/app=pg".parse().expect("pods"), false, &|_| ())
+        .expect_err("two clusters");
     assert!(error.help().expect("a fix").to_string().contains("`pods:shop/app=pg,cluster-name=two`"));
 
     let all = [pod("one", 1, "", "", &["db"]), pod("two", 2, "", "", &["db"])];

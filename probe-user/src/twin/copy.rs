@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Seen, Twin, etcd_members, node_of, servers, store};
 use crate::{
-    cli::output::listed,
     tune::model::{COMMIT, commit_waits},
+    words::listed,
 };
 use netsplit_lab::{Options, Setting, Settings};
 use netsplit_model::{
@@ -209,7 +209,7 @@ fn route(Seen { cluster, sites, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut 
     set
 }
 
-pub(super) fn in_words(Twin { options, of, lacks, .. }: &Twin) -> String {
+pub(crate) fn in_words(Twin { options, of, lacks, .. }: &Twin) -> String {
     let Timings { ttl, loop_wait, retry_timeout } = options.timings;
     let names = of.nodes.iter().zip(NODE_NAMES).map(|(node, name)| {
         if node.name == name { name.to_owned() } else { format!("{} as {name}", node.name) }

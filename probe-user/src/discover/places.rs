@@ -2,30 +2,14 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use crate::cli::{
-    agent::{GUESS, agent_at_guess, discover},
-    output::say,
-};
+use super::Context;
+use crate::agents::{GUESS, discover_chosen};
 use netsplit_agent::host::names_of;
 use netsplit_model::{
-    agent::{Agent, Discovered, PatroniChoice, Refused, Request, TO_THE_END},
+    agent::{Discovered, PatroniChoice, Request, TO_THE_END},
     causes::in_a_line,
     cluster::{Inventory, Misplaced, Node, Pod, SshHost, Target},
 };
-
-/// Asks an agent what it finds out about the cluster of the chosen Patroni at a target.
-pub(in crate::cli) fn ask(
-    agent: &dyn Agent,
-    target: &Target,
-    choice: &PatroniChoice,
-) -> Result<Discovered, Refused> {
-    if *choice == PatroniChoice::default() {
-        return discover(agent, target);
-    }
-    agent
-        .call::<Box<Discovered>>(Request::DiscoverChosen(target.clone(), choice.clone()), TO_THE_END)
-        .map(|seen| *seen)
-}
 
 /// Finds the target that leads to a machine, and asks the machine: a node that `cluster` lacks, or a machine without Patroni. Returns the
 /// reason if no target is found.
@@ -33,6 +17,7 @@ pub(super) fn enter(
     machine: &Node,
     candidates: &[Target],
     cluster: &Inventory,
+    context: &Context<'_>,
 ) -> Result<(Target, Discovered), String> {
     let is_new = |seen: &Inventory| {
         let lacks = |own: &Node| {
@@ -42,11 +27,14 @@ pub(super) fn enter(
     };
     let (mut why, mut patience) = ("no target leads there".to_owned(), GUESS);
     for target in candidates {
-        say(&format!("asking {target}, which may be {}", machine.name));
+        context.notify(&format!("asking {target}, which may be {}", machine.name));
         let there = Node { transport: target.clone(), ..machine.clone() };
-        let asked = agent_at_guess(target, &mut patience).and_then(|agent| {
+        let asked = context.hosts.guessed(target, &mut patience).and_then(|agent| {
             let misplaced: Option<Misplaced> = agent.call(Request::Locate(vec![there]), TO_THE_END)?;
-            Ok((misplaced, ask(&*agent, target, &PatroniChoice::in_cluster(cluster, &machine.name))?))
+            Ok((
+                misplaced,
+                discover_chosen(&*agent, target, &PatroniChoice::in_cluster(cluster, &machine.name))?,
+            ))
         });
         match asked {
             Ok((None, seen)) if is_new(&seen.cluster) => return Ok((target.clone(), seen)),
@@ -99,6 +87,11 @@ pub(super) fn candidates(
         }
         Target::Local => by_ssh(&SshHost { user: None, host: String::new(), port: None }),
     }
+}
+
+/// Returns whether two entries mean the same machine. Two clusters may have the same names.
+pub(super) fn is_same_machine(one: &Node, other: &Node) -> bool {
+    one.address == other.address || one.transport == other.transport
 }
 
 /// Returns a name without its domain, which many operators do not write.

@@ -9,10 +9,10 @@ use super::{
     objects::{address_of, cluster_label, target_of, why_no_database},
     services::{SERVICE_NAME, Service, Slice},
 };
-use crate::cli::{
-    agent::refused,
-    discover::Args,
-    output::{listed, say},
+use crate::{
+    agents::refused,
+    discover::{Notify, Query},
+    words::listed,
 };
 use netsplit_fleet::kubernetes::{Kubectl, PodObject, PodOptions};
 use netsplit_model::cluster::{Inventory, Kubernetes, Node, Target};
@@ -46,18 +46,22 @@ impl Around {
 
 impl PodSearch {
     /// Lists the named pods, and enters none. Returns `None` if the operator has named no pod.
-    pub(in crate::cli::discover) fn of(args: &Args, old: Option<&Inventory>) -> miette::Result<Option<Self>> {
-        let mut search = Self { wanted: args.patroni.clone(), ..Self::default() };
-        for named in &args.targets {
+    pub(in crate::discover) fn of(
+        query: &Query,
+        old: Option<&Inventory>,
+        notify: Notify<'_>,
+    ) -> miette::Result<Option<Self>> {
+        let mut search = Self { wanted: query.patroni.clone(), ..Self::default() };
+        for named in &query.targets {
             search.finds_siblings |= matches!(named, Named::Target(Target::Pod(_)));
-            for pod in pods_of(named, args.patroni.is_some())? {
+            for pod in pods_of(named, query.patroni.is_some(), notify)? {
                 if !search.named.iter().any(|known| target_of(known) == target_of(&pod)) {
                     search.named.push(pod);
                 }
             }
         }
         let Some(first) = search.named.first() else {
-            return match args.container {
+            return match query.container {
                 Some(_) => {
                     Err(miette!(help = "name pods, or leave it out", "`--container` is only for pods"))
                 }
@@ -65,7 +69,7 @@ impl PodSearch {
             };
         };
         let has = |name: &String| first.spec.containers.iter().any(|container| container.name == *name);
-        if let Some(name) = args.container.as_ref().filter(|name| !has(name)) {
+        if let Some(name) = query.container.as_ref().filter(|name| !has(name)) {
             let names = listed(first.spec.containers.iter().map(|container| &container.name), ", ");
             return Err(miette!(
                 help = format!("it has {names}"),
@@ -86,7 +90,7 @@ impl PodSearch {
         let old = old.and_then(|old| old.kubernetes.clone()).unwrap_or_default();
         search.table = Kubernetes {
             server: Some(kubectl.server()).filter(|server| !server.is_empty()),
-            container: args.container.clone().or(old.container),
+            container: query.container.clone().or(old.container),
             image: PodOptions::get().image.clone().or(old.image),
             ..old
         };
@@ -95,24 +99,29 @@ impl PodSearch {
 }
 
 /// Returns the pods that one word names. If `is_chosen`, the operator has said which of several clusters is meant.
-fn pods_of(named: &Named, is_chosen: bool) -> miette::Result<Vec<PodObject>> {
+fn pods_of(named: &Named, is_chosen: bool, notify: Notify<'_>) -> miette::Result<Vec<PodObject>> {
     let pods = all_pods_of(named)?;
-    if matches!(named, Named::Pods { .. }) { databases_among(&pods, named, is_chosen) } else { Ok(pods) }
+    if matches!(named, Named::Pods { .. }) {
+        databases_among(&pods, named, is_chosen, notify)
+    } else {
+        Ok(pods)
+    }
 }
 
 /// Returns the nodes of a system that a file describes: each pod that these words name. It enters none.
-pub(in crate::cli::discover) fn nodes_in_pods(
-    args: &Args,
+pub(in crate::discover) fn nodes_in_pods(
+    query: &Query,
     unknown: &mut Vec<String>,
+    notify: Notify<'_>,
 ) -> miette::Result<(Vec<Node>, Option<Kubernetes>)> {
     let (mut nodes, mut table) = (Vec::new(), None);
-    for named in &args.targets {
+    for named in &query.targets {
         for pod in all_pods_of(named)? {
             let (target, containers) = (target_of(&pod), &pod.spec.containers);
             if let Some(name) =
-                args.container.as_ref().filter(|name| containers.iter().all(|it| it.name != **name))
+                query.container.as_ref().filter(|name| containers.iter().all(|it| it.name != **name))
             {
-                say(&format!("leaving out {target}: it has no container `{name}`"));
+                notify(&format!("leaving out {target}: it has no container `{name}`"));
                 continue;
             }
             let Some(address) = address_of(&pod) else {
@@ -125,7 +134,7 @@ pub(in crate::cli::discover) fn nodes_in_pods(
             table.get_or_insert_with(|| Kubernetes {
                 server: Some(Kubectl { namespace: Some(pod.metadata.namespace.clone()) }.server())
                     .filter(|it| !it.is_empty()),
-                container: args.container.clone(),
+                container: query.container.clone(),
                 image: PodOptions::get().image.clone(),
                 ..Kubernetes::default()
             });
@@ -171,11 +180,12 @@ pub(super) fn databases_among(
     pods: &[PodObject],
     named: &Named,
     is_chosen: bool,
+    notify: Notify<'_>,
 ) -> miette::Result<Vec<PodObject>> {
     let mut databases = Vec::new();
     for pod in pods {
         match why_no_database(pod, pods) {
-            Some(why) => say(&format!("leaving out {}: {why}", target_of(pod))),
+            Some(why) => notify(&format!("leaving out {}: {why}", target_of(pod))),
             None => databases.push(pod.clone()),
         }
     }

@@ -1,6 +1,6 @@
 //! Chooses the timeouts of a twin's etcd from those of the real members. Pure.
 
-use crate::cli::output::listed;
+use crate::words::listed;
 use netsplit_model::{
     agent::Survey,
     cluster::lab_setting::{ELECTION_TIMEOUT, EtcdTimeouts, HEARTBEAT_INTERVAL},

@@ -3,52 +3,58 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
-    path::Path,
 };
 
 use miette::miette;
 
-use super::{Args, Named, compose, pods::nodes_in_pods, search::DiscoveredCluster};
-use crate::cli::{
-    agent::{agent_on, discover, refused},
-    lab::system::load_by,
-    output::{listed, say},
+use super::{
+    Context, DescribedSystem, Named, Query, compose, pods::nodes_in_pods, search::DiscoveredCluster,
 };
-use netsplit_agent::{Local, host::Process};
+use crate::{
+    agents::{discover, refused},
+    words::listed,
+};
+use netsplit_agent::host::Process;
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     cluster::{Inventory, Node, Target, Timings},
-    events::{EventSink, NodeRole},
-    system::{System, SystemFile},
+    events::NodeRole,
+    system::System,
 };
 
 const LOGIN: &str = "netsplit needs a login that works over the network:\n[postgres]\nuser = \"postgres\"\npassword = \"PASSWORD\"\ndatabase = \"postgres\"";
 
-pub(super) fn find(args: &Args, file: &Path, old: Option<Inventory>) -> miette::Result<DiscoveredCluster> {
-    let system = load_by(file, SystemFile::load_without_lab)?;
-    let (had_witnesses, system) = (!system.witnesses.is_empty(), without_lab(system));
+pub(super) fn find(
+    query: &Query,
+    described: &DescribedSystem,
+    old: Option<Inventory>,
+    context: &Context<'_>,
+) -> miette::Result<DiscoveredCluster> {
+    let DescribedSystem { file, system } = described;
+    let (had_witnesses, system) = (!system.witnesses.is_empty(), without_lab(system.clone()));
     let cluster =
         |nodes| Inventory { system: Some(system.clone()), ..Inventory::new("", Timings::none(), nodes) };
     let mut found = DiscoveredCluster::default();
-    let (mut nodes, kubernetes) = nodes_in_pods(args, &mut found.unknown)?;
-    let mut targets: Vec<_> = args.targets.iter().filter_map(Named::without_kubectl).cloned().collect();
+    let (mut nodes, kubernetes) = nodes_in_pods(query, &mut found.unknown, context.notify)?;
+    let mut targets: Vec<_> = query.targets.iter().filter_map(Named::without_kubectl).cloned().collect();
     let mut guessed = Vec::new();
-    for project in args.targets.iter().filter_map(Named::project) {
+    for project in query.targets.iter().filter_map(Named::project) {
         guessed.extend(compose::running(project, &mut found.unknown)?);
     }
     targets.extend(guessed.iter().cloned());
     let mut machines = Vec::new();
     for target in targets {
-        say(&format!("asking {target}"));
+        context.notify(&format!("asking {target}"));
         let node = Node::new(&name_of(&target), target.clone(), Ipv4Addr::LOCALHOST.into());
-        let seen = discover(&*agent_for(&target, &cluster(vec![node.clone()]))?, &target).map_err(refused)?;
+        let seen = discover(&*agent_for(&target, &cluster(vec![node.clone()]), context)?, &target)
+            .map_err(refused)?;
         found.way_in.extend(seen.way_in);
         machines.push((node, seen.addresses));
     }
     found.way_in.dedup();
     for (place, (node, _)) in machines.iter().enumerate() {
         match &addresses_of(place, &machines)[..] {
-            [] => say(&format!("leaving out {}: it has no address of its own", node.transport)),
+            [] => context.notify(&format!("leaving out {}: it has no address of its own", node.transport)),
             [address, others @ ..] => {
                 if !others.is_empty() {
                     let unknown = format!(
@@ -66,10 +72,10 @@ pub(super) fn find(args: &Args, file: &Path, old: Option<Inventory>) -> miette::
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
     nodes.dedup_by(|one, other| one.transport == other.transport);
     let mut all = Inventory { kubernetes, ..cluster(nodes) };
-    let roles = leave_out_strangers(&mut all, &guessed, &mut found.unknown);
+    let roles = leave_out_strangers(&mut all, &guessed, &mut found.unknown, context);
     if all.nodes.is_empty() {
         let help = "`role` has to print a role in each node, or [system.server] has to name a program that runs there";
-        return Err(miette!(help = help, "{} has no node of this system", listed(&args.targets, " ")));
+        return Err(miette!(help = help, "{} has no node of this system", listed(&query.targets, " ")));
     }
     // With shards, `none` can also mean a node of another one.
     if all.groups().is_empty()
@@ -95,7 +101,7 @@ pub(super) fn find(args: &Args, file: &Path, old: Option<Inventory>) -> miette::
     found.notes.push(("[system]".to_owned(), format!("The system, from {}.", file.display())));
     found.cluster = Some(all);
     if let Some(old) = old {
-        found.keep_old_tables(old);
+        found.keep_old_tables(old, context.notify);
     }
     Ok(found)
 }
@@ -121,11 +127,11 @@ fn name_of(target: &Target) -> String {
     }
 }
 
-fn agent_for(target: &Target, cluster: &Inventory) -> miette::Result<Box<dyn Agent>> {
+fn agent_for(target: &Target, cluster: &Inventory, context: &Context<'_>) -> miette::Result<Box<dyn Agent>> {
     if target.is_here() {
-        return Ok(Box::new(Local::of(cluster.clone(), None, EventSink::discard())));
+        return Ok(context.hosts.here(cluster));
     }
-    agent_on(&[target], Some(cluster)).map_err(refused)
+    context.hosts.known(target, Some(cluster)).map_err(refused)
 }
 
 /// Returns the addresses by which the others may reach a machine, the most likely first: the one nearest to an address of another machine.
@@ -162,6 +168,7 @@ fn leave_out_strangers(
     cluster: &mut Inventory,
     guessed: &[Target],
     unknown: &mut Vec<String>,
+    context: &Context<'_>,
 ) -> BTreeMap<String, NodeRole> {
     let whole = cluster.clone().spelled_out();
     if !whole.nodes.iter().any(|node| node.transport.is_here())
@@ -172,7 +179,7 @@ fn leave_out_strangers(
     {
         return BTreeMap::new();
     }
-    let agent: &dyn Agent = &Local::of(whole.clone(), None, EventSink::discard());
+    let agent = context.hosts.here(&whole);
     let roles: BTreeMap<String, NodeRole> = agent.call(Request::NodeRoles, TO_THE_END).unwrap_or_default();
     for node in whole.nodes.iter().filter(|node| guessed.contains(&node.transport)) {
         let role = roles.get(&node.name);
@@ -191,7 +198,7 @@ fn leave_out_strangers(
                 let why = role.map_or("no server of the system runs there".to_owned(), |role| {
                     format!("its role is {role}")
                 });
-                say(&format!("leaving out {}: {why}", node.transport));
+                context.notify(&format!("leaving out {}: {why}", node.transport));
                 cluster.nodes.retain(|other| other.name != node.name);
             }
         }

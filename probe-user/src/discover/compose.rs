@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 
 use miette::miette;
 
-use crate::cli::output::say;
+use super::Notify;
 use netsplit_agent::host::{Process, containers_of_project};
 use netsplit_model::cluster::{Node, Server, Target};
 
@@ -25,7 +25,11 @@ pub(super) fn running(project: &str, unknown: &mut Vec<String>) -> miette::Resul
 }
 
 /// Returns the containers with Patroni, and then those with etcd or `HAProxy`.
-pub(super) fn with_patroni(project: &str, unknown: &mut Vec<String>) -> miette::Result<Vec<Target>> {
+pub(super) fn with_patroni(
+    project: &str,
+    unknown: &mut Vec<String>,
+    notify: Notify<'_>,
+) -> miette::Result<Vec<Target>> {
     let mut found = Vec::new();
     for target in running(project, unknown)? {
         let machine = Node::new(&target.to_string(), target.clone(), Ipv4Addr::LOCALHOST.into());
@@ -33,7 +37,7 @@ pub(super) fn with_patroni(project: &str, unknown: &mut Vec<String>) -> miette::
         let may_run = |server: &Server| !Process::all(*server, &machine).is_ok_and(|all| all.is_empty());
         match [Server::Patroni, Server::Etcd, Server::Haproxy].iter().position(may_run) {
             Some(rank) => found.push((rank, target)),
-            None => say(&format!("leaving out {target}: it runs neither Patroni, nor etcd, nor HAProxy")),
+            None => notify(&format!("leaving out {target}: it runs neither Patroni, nor etcd, nor HAProxy")),
         }
     }
     found.sort();

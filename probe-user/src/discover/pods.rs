@@ -12,14 +12,14 @@ mod tests;
 
 use miette::miette;
 
-use super::{places::ask, search::DiscoveredCluster};
-use crate::cli::{
-    agent::{agent_on, refused},
-    output::{listed, say},
+use super::{Context, Notify, search::DiscoveredCluster};
+use crate::{
+    agents::{discover_chosen, refused},
+    words::listed,
 };
 use list::Around;
 pub(super) use list::nodes_in_pods;
-pub(super) use named::Named;
+pub(crate) use named::Named;
 use netsplit_fleet::kubernetes::PodObject;
 use netsplit_model::{
     agent::{Discovered, PatroniChoice, RefusalReason, Refused},
@@ -52,11 +52,11 @@ pub(super) struct PodSearch {
 
 impl PodSearch {
     /// Asks the named pods, and then those to which their answers lead.
-    pub(super) fn ask(&mut self) -> miette::Result<()> {
+    pub(super) fn ask(&mut self, context: &Context<'_>) -> miette::Result<()> {
         let choice = PatroniChoice { required: None, preferred: self.wanted.iter().cloned().collect() };
         self.ask_by(|search, pod| {
             let target = target_of(pod);
-            say(&format!("asking {target}"));
+            context.notify(&format!("asking {target}"));
             let (container, image) = (search.unusual_container(pod), search.table.image.clone());
             // The fleet reads these two keys from an inventory.
             let node = address_of(pod).map(|address| Node::new(&pod.metadata.name, target.clone(), address));
@@ -64,7 +64,7 @@ impl PodSearch {
                 kubernetes: Some(Kubernetes { container, image, ..Kubernetes::default() }),
                 ..Inventory::new("", Timings::none(), vec![node])
             });
-            ask(&*agent_on(&[&target], alone.as_ref())?, &target, &choice)
+            discover_chosen(&*context.hosts.known(&target, alone.as_ref())?, &target, &choice)
         })
     }
 
@@ -207,7 +207,7 @@ impl PodSearch {
     }
 
     /// Gives each node its pod, and says which pods and members are left out.
-    pub(super) fn complete(&self, found: &mut DiscoveredCluster) {
+    pub(super) fn complete(&self, found: &mut DiscoveredCluster, notify: Notify<'_>) {
         let Some(cluster) = &mut found.cluster else { return };
         let (mut nodes, mut members): (Vec<_>, Vec<_>) =
             std::mem::take(&mut cluster.nodes).into_iter().partition(|node| found.asked.contains(&node.name));
@@ -226,7 +226,7 @@ impl PodSearch {
             let first = self.first().map(|(_, first)| first);
             let (why, is_foreign) = why_no_node(answer, first);
             if member.is_none() && (is_foreign || !self.nodes().any(|(node, _)| is_alike(node, pod))) {
-                say(&format!("leaving out {target}: {why}"));
+                notify(&format!("leaving out {target}: {why}"));
                 continue;
             }
             let Some(address) = address_of(pod) else {

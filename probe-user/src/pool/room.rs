@@ -26,7 +26,7 @@ const CALM_SHARE: f64 = 0.25;
 const WINDOW: Duration = Duration::from_secs(3);
 
 /// The room on this machine's processors, which several labs share.
-pub(super) struct Room {
+pub(crate) struct Room {
     watched_by: WatchedBy,
     under_way: AtomicU32,
     /// The beginning of the current measurement. The run that waits longest holds it.
@@ -35,7 +35,7 @@ pub(super) struct Room {
 
 /// How netsplit watches a lab.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum WatchedBy {
+pub(crate) enum WatchedBy {
     /// Each look and each write starts a program, so the runs cause the load.
     Commands,
     /// netsplit keeps its connections, so the servers cause most of the load.
@@ -62,7 +62,7 @@ impl Load {
 }
 
 /// A run that is under way, until this is dropped.
-pub(super) struct Turn<'r>(&'r Room);
+pub(crate) struct Turn<'r>(&'r Room);
 
 /// The ticks of all processors so far.
 #[derive(Clone, Copy)]
@@ -101,12 +101,12 @@ fn own_ticks() -> f64 {
 }
 
 impl Room {
-    pub(super) fn new(watched_by: WatchedBy) -> Self {
+    pub(crate) fn new(watched_by: WatchedBy) -> Self {
         Self { watched_by, under_way: AtomicU32::new(0), since: Mutex::new(Sample::now()) }
     }
 
     /// Waits until a further run fits, or until `stop` returns true. A single run always fits.
-    pub(super) fn enter(&self, stop: &dyn Fn() -> bool) -> Turn<'_> {
+    pub(crate) fn enter(&self, stop: &dyn Fn() -> bool) -> Turn<'_> {
         let mut since = lock(&self.since);
         // A run that has just ended was a part of the measured load.
         let mut measured = self.under_way.load(Ordering::Relaxed) + u32::from(since.at.elapsed() >= WINDOW);

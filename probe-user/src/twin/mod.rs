@@ -1,43 +1,35 @@
-//! `--like INVENTORY`: reads a real cluster, and describes a lab with the settings that decide its failover.
+//! Reads a real cluster, and describes a lab with the settings that decide its failover.
 
 mod copy;
 mod store;
+#[cfg(test)]
+mod tests;
 
 use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
-    sync::OnceLock,
 };
 
-use crate::cli::{
-    HostCannot,
-    agent::{discover, reachable},
-    cluster::located,
-    discover::{ask, known_as},
-    output::{listed, say},
+use crate::{
+    agents::{discover, discover_chosen, located},
+    discover::known_as,
+    error::HostCannot,
+    words::listed,
 };
+pub(crate) use copy::in_words;
 use netsplit_lab::Options;
 use netsplit_model::{
-    agent::{Agent, Discovered, PatroniChoice, Request, Survey, TO_THE_END},
+    agent::{Agent, Discovered, PatroniChoice, Refused, Request, Survey, TO_THE_END},
     at_once,
     causes::in_a_line,
     cluster::{
-        HaproxyChecks, Inventory, InventoryFile, Node, Server, Sites, endpoint_address,
+        HaproxyChecks, Inventory, InventoryFile, Node, Server, Sites, Target, endpoint_address,
         lab_setting::NODE_NAMES,
     },
 };
 
-#[derive(Debug, clap::Args)]
-pub(in crate::cli) struct LikeArgs {
-    /// Make the lab a twin of the Patroni cluster in this inventory. netsplit only reads that cluster.
-    #[arg(long, value_name = "INVENTORY")]
-    like: Option<PathBuf>,
-    #[arg(skip)]
-    read: OnceLock<Box<Twin>>,
-}
-
 #[derive(Debug)]
-pub(in crate::cli) struct Twin {
+pub(crate) struct Twin {
     pub options: Options,
     /// The real cluster.
     pub of: Inventory,
@@ -45,6 +37,13 @@ pub(in crate::cli) struct Twin {
     pub section: Option<String>,
     /// What the twin lacks, in words.
     pub lacks: Vec<String>,
+}
+
+/// The real cluster, as its inventory describes it.
+pub(crate) struct Original {
+    file: PathBuf,
+    pub cluster: Inventory,
+    sites: Sites,
 }
 
 /// What the real cluster has answered.
@@ -69,42 +68,38 @@ struct Proxy {
     uncopied: Vec<String>,
 }
 
-impl LikeArgs {
-    pub(in crate::cli) fn inventory(&self) -> Option<&Path> {
-        self.like.as_deref()
-    }
-
-    /// Returns the twin, if the command line asks for one. The first call reads the cluster, and prints what it has copied.
-    pub(in crate::cli) fn twin(&self) -> miette::Result<Option<&Twin>> {
-        if let Some(file) = self.like.as_ref().filter(|_| self.read.get().is_none()) {
-            let twin = copy::twin(read(file)?);
-            say(&copy::in_words(&twin));
-            self.read.get_or_init(|| Box::new(twin));
-        }
-        Ok(self.read.get().map(AsRef::as_ref))
+impl Original {
+    /// Reads an inventory. Fails if its cluster cannot have a twin.
+    pub(crate) fn load(file: &Path) -> miette::Result<Self> {
+        let InventoryFile { inventory: written, sites } = InventoryFile::load(file)?;
+        miette::ensure!(
+            written.profile().knows(Server::Patroni),
+            help = "`--system FILE` makes the lab of another system",
+            "only a cluster under Patroni can have a twin, and {} describes another system",
+            file.display()
+        );
+        miette::ensure!(
+            (2..=NODE_NAMES.len()).contains(&written.nodes.len()),
+            help = "name 2 to 7 of the cluster's nodes in a copy of the inventory",
+            "a twin has 2 to 7 nodes, but {} names {}",
+            file.display(),
+            written.nodes.len()
+        );
+        let cluster = located(&written)?.with_lab_machines().into_owned();
+        Ok(Self { file: file.to_owned(), cluster, sites })
     }
 }
 
-fn read(file: &Path) -> miette::Result<Seen> {
-    let InventoryFile { inventory: written, sites } = InventoryFile::load(file)?;
-    miette::ensure!(
-        written.profile().knows(Server::Patroni),
-        help = "`--system FILE` makes the lab of another system",
-        "only a cluster under Patroni can have a twin, and {} describes another system",
-        file.display()
-    );
-    miette::ensure!(
-        (2..=NODE_NAMES.len()).contains(&written.nodes.len()),
-        help = "name 2 to 7 of the cluster's nodes in a copy of the inventory",
-        "a twin has 2 to 7 nodes, but {} names {}",
-        file.display(),
-        written.nodes.len()
-    );
-    let mut cluster = located(&written)?.with_lab_machines().into_owned();
-    say(&format!("reading the cluster `{}`", cluster.name()));
-    let (agent, unreached) = reachable(&cluster);
+/// Asks the real cluster for its settings, and returns its twin. `unreached` are the hosts that the agent lacks.
+pub(crate) fn read(
+    original: Original,
+    agent: &dyn Agent,
+    unreached: &[(Target, Refused)],
+) -> miette::Result<Twin> {
+    let Original { file, mut cluster, sites } = original;
     let mut unread = Vec::new();
-    let found = at_once(&cluster.nodes, |node| ask(&*agent, &node.transport, &PatroniChoice::of(node)));
+    let found =
+        at_once(&cluster.nodes, |node| discover_chosen(agent, &node.transport, &PatroniChoice::of(node)));
     let found: Vec<Discovered> = found.into_iter().flatten().collect();
     let mut live = found.iter().map(|it| &it.cluster).filter(|it| it.patroni.version.is_some());
     if let Some(first) = live.next() {
@@ -150,15 +145,15 @@ fn read(file: &Path) -> miette::Result<Seen> {
     let mut surveys: Vec<_> = answers.into_iter().map(Result::ok).collect();
     let members = read_members(&cluster, &mut surveys, |machine| survey(machine).ok());
     let pgbouncer_port = found.iter().find_map(|it| Some(it.pgbouncer.as_ref()?.port));
-    Ok(Seen {
-        proxy: proxy(&*agent, &cluster, &found),
+    Ok(copy::twin(Seen {
+        proxy: proxy(agent, &cluster, &found),
         cluster,
         sites,
         surveys,
         members,
         pgbouncer_port,
         unread,
-    })
+    }))
 }
 
 /// Takes the timeouts of etcd's members out of the nodes' surveys, and asks the members' other machines.

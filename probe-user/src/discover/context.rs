@@ -1,0 +1,54 @@
+//! How a search reaches agents, and who hears of its progress.
+
+use std::time::Duration;
+
+use crate::agents::{agent_at_guess, agent_on};
+use netsplit_agent::Local;
+use netsplit_model::{
+    agent::{Agent, Refused},
+    cluster::{Inventory, Target},
+    events::EventSink,
+};
+
+/// The receiver of notices for the operator. Several threads can call it at the same time.
+pub(crate) type Notify<'a> = &'a (dyn Fn(&str) + Sync);
+
+pub(crate) struct Context<'a> {
+    pub hosts: &'a dyn Hosts,
+    pub notify: Notify<'a>,
+}
+
+impl Context<'_> {
+    pub(super) fn notify(&self, notice: &str) {
+        (self.notify)(notice);
+    }
+}
+
+/// A source of agents. A search learns only from its answers which hosts it has to ask next.
+pub(crate) trait Hosts: Sync {
+    /// Connects to a target that is known, as [`agent_on`] does.
+    fn known(&self, target: &Target, cluster: Option<&Inventory>) -> Result<Box<dyn Agent>, Refused>;
+
+    /// Connects to a target that may not exist, as [`agent_at_guess`] does.
+    fn guessed(&self, target: &Target, patience: &mut Duration) -> Result<Box<dyn Agent>, Refused>;
+
+    /// Returns this machine's agent for a cluster.
+    fn here(&self, cluster: &Inventory) -> Box<dyn Agent>;
+}
+
+/// This machine, and the hosts behind SSH and `kubectl`.
+pub(crate) struct RealHosts;
+
+impl Hosts for RealHosts {
+    fn known(&self, target: &Target, cluster: Option<&Inventory>) -> Result<Box<dyn Agent>, Refused> {
+        agent_on(&[target], cluster)
+    }
+
+    fn guessed(&self, target: &Target, patience: &mut Duration) -> Result<Box<dyn Agent>, Refused> {
+        agent_at_guess(target, patience)
+    }
+
+    fn here(&self, cluster: &Inventory) -> Box<dyn Agent> {
+        Box::new(Local::of(cluster.clone(), None, EventSink::discard()))
+    }
+}

@@ -1,0 +1,201 @@
+//! Makes the text of the inventory, and keeps what the operator has written in the old one.
+
+use miette::IntoDiagnostic;
+
+use super::{
+    Named, Notify, client::path_through, haproxy::has_client_of_haproxy, places::is_same_machine, pods,
+    search::DiscoveredCluster,
+};
+use crate::words::listed;
+use netsplit_model::cluster::{Inventory, Node, Protected, SiteTables, Sites};
+
+impl DiscoveredCluster {
+    /// Returns the tables of the old sites, if the cluster still has their machines.
+    pub(super) fn kept_sites(&self, sites: &Sites) -> miette::Result<String> {
+        if let Some(mistake) = self.cluster.iter().flat_map(|cluster| cluster.mistakes_of_sites(sites)).next()
+        {
+            miette::bail!(
+                help = "correct the sites in the old inventory, or delete it",
+                "`--force` cannot keep the sites: {}",
+                mistake.why
+            );
+        }
+        SiteTables::text(sites).into_diagnostic()
+    }
+
+    /// Keeps what only the operator knows of the cluster.
+    pub(super) fn keep_old_tables(&mut self, mut old: Inventory, notify: Notify<'_>) {
+        let Some(cluster) = &mut self.cluster else { return };
+        let is_known = |node: &Node| old.nodes.iter().any(|known| is_same_machine(known, node));
+        if old.scope_and_group() != cluster.scope_and_group() || !cluster.nodes.iter().any(is_known) {
+            if old.client.is_some() || !old.clients.is_empty() || !old.accept.is_default() {
+                notify(
+                    "not keeping [accept] and [client], because the old inventory is about a cluster with another scope or other nodes",
+                );
+            }
+            return;
+        }
+        // The operator has not written this client, and it would keep the port of another section.
+        let port = |cluster: &Inventory| cluster.haproxy.as_ref().map(|haproxy| haproxy.primary.port());
+        if has_client_of_haproxy(&old)
+            && port(&old) != port(cluster)
+            && let (Some(old), Some(found)) = (&mut old.client, &cluster.client)
+        {
+            old.connect.clone_from(&found.connect);
+        }
+        pods::keep_old_keys(cluster, &old);
+        cluster.accept = old.accept;
+        cluster.virtual_address = old.virtual_address;
+        cluster.clients = old.clients;
+        let found = cluster.client.take();
+        if let (Some(old), Some(found)) = (&old.client, &found)
+            && old != found
+        {
+            let route = if cluster.haproxy.is_some() { "HAProxy" } else { "the Service" };
+            notify(&format!(
+                "keeping [client] as it was; through {route}, it would be: connect = \"{}\"",
+                found.connect
+            ));
+        }
+        cluster.client = old.client.or(found);
+    }
+
+    /// Prepares the lines of `[client]` for applications that use the virtual address or the nodes' pgbouncers. Whether they do is unknown.
+    pub(super) fn describe_client(&mut self, notify: Notify<'_>) {
+        let needs_client =
+            |cluster: &&Inventory| cluster.client.is_none() && cluster.why_no_client().is_none();
+        let Some(cluster) = self.cluster.as_ref().filter(needs_client) else { return };
+        let Some((path, note)) = path_through(self.virtual_address, &self.pgbouncers, cluster) else {
+            return;
+        };
+        notify(&format!(
+            "found {path}: if your applications use it, remove the `#` before `[client]` and `connect` in the inventory, so \
+             that runs test this path"
+        ));
+        self.notes.push(("[client]".to_owned(), note));
+    }
+
+    /// Says which members run at one address, as those of a trial on a single host do.
+    pub(super) fn describe_shared_addresses(&self, notify: Notify<'_>) {
+        let nodes = self.cluster.as_ref().map_or(&[][..], |cluster| &cluster.nodes);
+        for (index, node) in nodes.iter().enumerate() {
+            if let Some(earlier) = nodes[..index].iter().find(|earlier| earlier.address == node.address) {
+                notify(&format!(
+                    "{} and {} have the same address, {}: netsplit tells nodes apart by their addresses, so no command accepts this \
+                     inventory before each has its own",
+                    earlier.name, node.name, node.address
+                ));
+            }
+        }
+    }
+
+    pub(super) fn written(&mut self, targets: &[Named]) -> miette::Result<String> {
+        let Some(cluster) = &mut self.cluster else { return Ok(String::new()) };
+        cluster.virtual_address = self.virtual_address.or(cluster.virtual_address);
+        for node in &mut cluster.nodes {
+            node.rest_address.take_if(|address| *address == node.address);
+        }
+        // The inventory need not list netsplit's own sessions between nodes, because netsplit protects them by itself.
+        let is_node =
+            |way: &&Protected| cluster.machines().iter().any(|node| way.addresses.contains(&node.address));
+        cluster.protect = self.way_in.iter().filter(|way| !is_node(way)).copied().collect();
+        let passwords = if self.has_password {
+            "It has the applications' password."
+        } else {
+            "netsplit added no passwords: they stay on the hosts."
+        };
+        let title = format!(
+            "The cluster `{}`, as `netsplit discover {}` found it. {passwords}",
+            full_name(cluster),
+            listed(targets, " ")
+        );
+        cluster.written(&title, &self.notes).into_diagnostic()
+    }
+
+    pub(super) fn in_words(&self) -> String {
+        let Some(cluster) = &self.cluster else { return "nothing".to_owned() };
+        let service = cluster.kubernetes.as_ref().and_then(|table| table.service.as_ref());
+        let service = service.map(|name| format!(", the Service {name}")).unwrap_or_default();
+        let nodes = format!("`{}`, {} {}", full_name(cluster), cluster.nodes.len(), cluster.profile().nodes);
+        if !cluster.profile().has("[patroni]") {
+            return nodes + &service;
+        }
+        let store = match cluster.etcd.endpoints.len() {
+            0 => cluster.store_in_words(),
+            1 => "etcd with one member".to_owned(),
+            members => format!("etcd with {members} members"),
+        };
+        let version = cluster.patroni.version.as_deref().unwrap_or("of unknown version");
+        let haproxy = if cluster.haproxy.is_some() { ", HAProxy" } else { "" };
+        format!("{nodes} {version}, {store}{haproxy}{service}")
+    }
+}
+
+fn full_name(cluster: &Inventory) -> String {
+    if cluster.citus_group.is_some() { cluster.scope_and_group() } else { cluster.name().to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::cluster::{Client, HaproxyEndpoints, Target, Timings};
+
+    #[test]
+    fn a_new_inventory_keeps_what_the_operator_wrote() {
+        use netsplit_model::accept::Accept;
+
+        let client = |port| Client { connect: format!("host=10.0.0.9 port={port}"), from: None };
+        let cluster = |scope, host: &str, last, client| {
+            let node = Node::new("db1", host.parse().expect("a target"), [10, 0, 0, last].into());
+            Inventory { client, ..Inventory::new(scope, Timings::DEFAULT, vec![node]) }
+        };
+        let mut accept = Accept::default();
+        accept.outage = Some("60s".parse().expect("a limit"));
+        let cluster = |scope, host, last, client| Box::new(cluster(scope, host, last, client));
+        let same = |client| cluster("main", "ssh:db1", 1, client);
+        for (old, found, is_kept, expected) in [
+            (same(Some(client(6432))), None, true, Some(client(6432))),
+            (same(Some(client(6432))), Some(client(5000)), true, Some(client(6432))),
+            (same(None), Some(client(5000)), true, Some(client(5000))),
+            // The operator calls the host by another name, or it has another address.
+            (cluster("main", "ssh:dba@db1", 1, Some(client(6432))), None, true, Some(client(6432))),
+            (cluster("main", "ssh:db1", 9, Some(client(6432))), None, true, Some(client(6432))),
+            // Another cluster.
+            (cluster("test", "ssh:db1", 1, Some(client(6432))), None, false, None),
+            (
+                cluster("main", "ssh:test1", 9, Some(client(6432))),
+                Some(client(5000)),
+                false,
+                Some(client(5000)),
+            ),
+        ] {
+            let old = Inventory { accept: accept.clone(), ..*old };
+            let mut found = DiscoveredCluster { cluster: Some(*same(found)), ..DiscoveredCluster::default() };
+            found.keep_old_tables(old.clone(), &|_| ());
+            let text = found.written(&[Named::Target(Target::Local)]);
+            let written = Inventory::parse(&text.expect("TOML"), "x.toml").expect("a good inventory");
+            assert_eq!((written.accept == accept, written.client), (is_kept, expected), "{old:?}");
+        }
+    }
+
+    #[test]
+    fn a_client_that_discover_wrote_follows_the_section() {
+        let cluster = |port, more: &str| Inventory {
+            haproxy: Some(HaproxyEndpoints::at(([10, 0, 0, 9], port).into())),
+            client: Some(Client { connect: format!("host=10.0.0.9 port={port}{more}"), from: None }),
+            ..Inventory::new(
+                "main",
+                Timings::DEFAULT,
+                vec![Node::new("db1", Target::Local, [10, 0, 0, 1].into())],
+            )
+        };
+        for (more, expected) in
+            [("", "host=10.0.0.9 port=5000"), (" user=shop", "host=10.0.0.9 port=5010 user=shop")]
+        {
+            let mut found =
+                DiscoveredCluster { cluster: Some(cluster(5000, "")), ..DiscoveredCluster::default() };
+            found.keep_old_tables(cluster(5010, more), &|_| ());
+            assert_eq!(found.cluster.expect("a cluster").written_to(), expected);
+        }
+    }
+}

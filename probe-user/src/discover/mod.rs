@@ -1,0 +1,122 @@
+//! Finds a cluster from some of its machines, and returns its inventory.
+
+mod client;
+mod compose;
+mod context;
+mod described;
+mod haproxy;
+mod inventory;
+mod named;
+mod places;
+mod pods;
+mod search;
+#[cfg(test)]
+mod tests;
+mod unlisted;
+
+use std::{collections::BTreeSet, path::PathBuf};
+
+use context::Notify;
+pub(crate) use context::{Context, RealHosts};
+pub(crate) use haproxy::known_as;
+use netsplit_model::{
+    cluster::{Inventory, InventoryFile, Sites, Target},
+    system::System,
+};
+pub(crate) use pods::Named;
+use pods::PodSearch;
+use search::DiscoveredCluster;
+
+/// Where the search begins, and what it takes if there is a choice.
+#[derive(Default)]
+pub(crate) struct Query {
+    pub targets: Vec<Named>,
+    /// The Patroni to take if a host has several.
+    pub patroni: Option<String>,
+    /// The sections of `haproxy.cfg` to take if several fit.
+    pub haproxy: Vec<String>,
+    /// The system to look for, in place of PostgreSQL.
+    pub system: Option<DescribedSystem>,
+    /// The container of each pod in which the database runs.
+    pub container: Option<String>,
+}
+
+/// A system, and the file that describes it.
+pub(crate) struct DescribedSystem {
+    pub file: PathBuf,
+    pub system: System,
+}
+
+/// The result of a search.
+#[derive(Debug)]
+pub(crate) struct Discovery {
+    /// The text of the inventory's file.
+    pub inventory: String,
+    /// The cluster in one line.
+    pub summary: String,
+    /// What netsplit could not find out.
+    pub unknown: Vec<String>,
+}
+
+/// Finds the cluster. Keeps the operator's tables of the `old` inventory, if that is about the same cluster.
+pub(crate) fn find(
+    query: &Query,
+    old: Option<InventoryFile>,
+    context: &Context<'_>,
+) -> miette::Result<Discovery> {
+    let (old, sites) = old.map_or((None, Sites::new()), |mut file| {
+        file.inventory.remove_clients_of(&file.sites);
+        (Some(file.inventory), file.sites)
+    });
+    let mut found = match &query.system {
+        Some(system) => described::find(query, system, old, context)?,
+        None => find_postgres(query, old, context)?,
+    };
+    found.describe_shared_addresses(context.notify);
+    let inventory = found.written(&query.targets)? + &found.kept_sites(&sites)?;
+    // netsplit may have asked a host twice.
+    let mut distinct = BTreeSet::new();
+    found.unknown.retain(|unknown| distinct.insert(unknown.clone()));
+    Ok(Discovery { inventory, summary: found.in_words(), unknown: found.unknown })
+}
+
+fn find_postgres(
+    query: &Query,
+    old: Option<Inventory>,
+    context: &Context<'_>,
+) -> miette::Result<DiscoveredCluster> {
+    let mut found = DiscoveredCluster::default();
+    let mut pods = PodSearch::of(query, old.as_ref(), context.notify)?;
+    if let Some(pods) = &mut pods {
+        pods.ask(context)?;
+        pods.add_to(&mut found)?;
+    }
+    let mut hosts: Vec<Target> = query.targets.iter().filter_map(Named::without_kubectl).cloned().collect();
+    for project in query.targets.iter().filter_map(Named::project) {
+        hosts.extend(compose::with_patroni(project, &mut found.unknown, context.notify)?);
+    }
+    found.ask_named(&hosts, query.patroni.as_deref(), old.as_ref(), context)?;
+    if let Some(pods) = &pods {
+        pods.complete(&mut found, context.notify);
+    } else {
+        found.look_for_peers(context);
+        found.look_for_others(context);
+    }
+    found.readdress_servers();
+    found.look_for_unlisted(context);
+    found.look_for_etcd(context);
+    found.readdress_servers();
+    found.describe_haproxy(&query.haproxy, context.notify)?;
+    if let Some(pods) = &pods {
+        pods.describe_kubernetes(&mut found, context.notify);
+    }
+    if let Some(old) = old {
+        found.keep_old_tables(old, context.notify);
+    }
+    if let Some(pods) = &pods {
+        pods.describe_login(&mut found, context.notify);
+    }
+    found.describe_client(context.notify);
+    found.describe_refusals();
+    Ok(found)
+}

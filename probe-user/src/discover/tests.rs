@@ -1,0 +1,110 @@
+//! Whole searches among fake hosts.
+
+use std::{sync::Mutex, time::Duration};
+
+use super::{context::Hosts, *};
+use crate::error::HostCannot;
+use netsplit_model::{
+    agent::{Agent, Answer, Discovered, RefusalReason, Refused, Request, StopCheck},
+    cluster::{Node, Timings},
+    system::SystemFile,
+};
+
+/// The answers of the nodes that are up.
+#[derive(Clone)]
+struct FakeHosts(Vec<Discovered>);
+
+impl Agent for FakeHosts {
+    fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+        let (Request::Discover(target) | Request::DiscoverChosen(target, _)) = &request else {
+            panic!("unexpected: {request:?}")
+        };
+        match self.0.iter().find(|seen| seen.cluster.nodes[0].transport == *target) {
+            Some(seen) => Ok(Answer::Discovered(Box::new(seen.clone()))),
+            None => Err(Refused::of(RefusalReason::Host, "it is down".to_owned())),
+        }
+    }
+}
+
+impl Hosts for FakeHosts {
+    fn known(&self, _: &Target, _: Option<&Inventory>) -> Result<Box<dyn Agent>, Refused> {
+        Ok(Box::new(self.clone()))
+    }
+
+    fn guessed(&self, target: &Target, _: &mut Duration) -> Result<Box<dyn Agent>, Refused> {
+        self.known(target, None)
+    }
+
+    fn here(&self, _: &Inventory) -> Box<dyn Agent> {
+        Box::new(self.clone())
+    }
+}
+
+fn target(number: u8) -> Target {
+    Target::Netns(format!("db{number}"))
+}
+
+/// Returns the answer of one of three nodes. It knows only the names and addresses of the others.
+fn answer(scope: &str, number: u8) -> Discovered {
+    let listed = |last| Node::new(&format!("db{last}"), Target::Local, [192, 0, 2, last].into());
+    let mut nodes =
+        vec![Node { transport: target(number), data_dir: Some("/data".into()), ..listed(number) }];
+    nodes.extend((1..=3).filter(|other| *other != number).map(listed));
+    let mut cluster = Inventory::new(scope, Timings::FAST, nodes);
+    cluster.patroni.failsafe = Some(false);
+    Discovered {
+        addresses: vec![listed(number).address],
+        unknown: vec!["the watchdog".to_owned()],
+        ..Discovered::of(cluster)
+    }
+}
+
+fn naming(numbers: &[u8]) -> Query {
+    Query { targets: numbers.iter().copied().map(target).map(Named::Target).collect(), ..Query::default() }
+}
+
+#[test]
+fn one_node_leads_to_the_others_and_a_node_that_is_down_stays_in_the_inventory() {
+    let hosts = &FakeHosts(vec![answer("shop", 1), answer("shop", 2)]);
+    let notices = Mutex::new(Vec::new());
+    let notify = &|notice: &str| notices.lock().unwrap().push(notice.to_owned());
+    let found = find(&naming(&[2]), None, &Context { hosts, notify }).unwrap();
+    assert_eq!(
+        *notices.lock().unwrap(),
+        ["asking netns:db2", "asking netns:db1, which may be db1", "asking netns:db3, which may be db3"]
+    );
+    assert_eq!(
+        found.unknown,
+        ["the watchdog", "what only db3 itself can say, such as its `socket_dir`: it is down"]
+    );
+    let cluster = Inventory::parse(&found.inventory, "found.toml").unwrap();
+    let nodes: Vec<_> =
+        cluster.nodes.into_iter().map(|node| (node.transport, node.data_dir.is_some())).collect();
+    assert_eq!(nodes, [(target(1), true), (target(2), true), (target(3), false)]);
+    assert!(found.summary.starts_with("`shop`, 3 "), "{}", found.summary);
+}
+
+#[test]
+fn named_targets_have_to_answer_and_to_be_of_one_cluster() {
+    let hosts = &FakeHosts(vec![answer("shop", 1), answer("billing", 2)]);
+    let context = Context { hosts, notify: &|_| () };
+    let mixed = find(&naming(&[1, 2]), None, &context).unwrap_err();
+    assert_eq!(mixed.to_string(), "db2 belongs to the cluster `billing`, and the first node to `shop`");
+    assert!(!mixed.is::<HostCannot>());
+    assert!(find(&naming(&[1, 3]), None, &context).unwrap_err().is::<HostCannot>());
+}
+
+#[test]
+fn a_described_system_has_a_node_for_each_target_with_an_address() {
+    let hosts =
+        &FakeHosts(vec![answer("", 1), Discovered { addresses: Vec::new(), ..answer("", 2) }, answer("", 3)]);
+    let text = "[system]\nkind = 'commands'\nfailover = '5s'\nserver.s.start = 's'";
+    let mut system = SystemFile::parse(text, "mine.toml").unwrap();
+    system.server.clear();
+    let query =
+        Query { system: Some(DescribedSystem { file: "mine.toml".into(), system }), ..naming(&[3, 2, 1]) };
+    let found = find(&query, None, &Context { hosts, notify: &|_| () }).unwrap();
+    let cluster = Inventory::parse(&found.inventory, "found.toml").unwrap();
+    let nodes: Vec<_> = cluster.nodes.iter().map(|node| format!("{} {}", node.name, node.address)).collect();
+    assert_eq!(nodes, ["db1 192.0.2.1", "db3 192.0.2.3"]);
+}

@@ -4,10 +4,9 @@ use maud::{Markup, html};
 
 use crate::{
     Paint, Tone,
-    markdown::row,
     page::{code, figure, table},
     summary::length,
-    table::plain,
+    table::{plain, row},
     text::with_code,
     timeline::signed,
 };

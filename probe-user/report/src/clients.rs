@@ -3,9 +3,9 @@
 use maud::{Markup, html};
 
 use crate::{
-    Paint, Tone, markdown,
+    Paint, Tone,
     page::table,
-    table::{columns, plain},
+    table::{columns, plain, row},
     text::grouped,
 };
 use netsplit_judge::{
@@ -112,21 +112,14 @@ pub(super) fn in_markdown(result: &RunResult) -> Vec<String> {
     if result.clients.is_empty() {
         return Vec::new();
     }
-    let mut lines =
-        vec![format!("## Clients\n\n{}\n|---|---|---|---:|---:|---|---|", markdown::row(&HEADER))];
-    lines.extend(
-        result.clients.iter().map(|client| markdown::row(&cells(client).each_ref().map(String::as_str))),
-    );
+    let mut lines = vec![format!("## Clients\n\n{}\n|---|---|---|---:|---:|---|---|", row(&HEADER))];
+    lines.extend(result.clients.iter().map(|client| row(&cells(client).each_ref().map(String::as_str))));
     lines.push(String::new());
     lines.extend(cut_off(result).iter().map(|sentence| format!("{}\n", plain(sentence))));
     let rows: Vec<_> =
-        speeds(result).iter().map(|row| markdown::row(&row.each_ref().map(String::as_str))).collect();
+        speeds(result).iter().map(|speed| row(&speed.each_ref().map(String::as_str))).collect();
     if !rows.is_empty() {
-        lines.push(format!(
-            "{SPEED}:\n\n{}\n|---|---:|---:|---:|\n{}\n",
-            markdown::row(&SPEEDS),
-            rows.join("\n")
-        ));
+        lines.push(format!("{SPEED}:\n\n{}\n|---|---:|---:|---:|\n{}\n", row(&SPEEDS), rows.join("\n")));
     }
     lines
 }

@@ -1,7 +1,6 @@
 //! Writes reports into the directory of a run, a suite, a comparison or a hunt.
 
 use std::{
-    collections::BTreeMap,
     fmt::Write,
     fs, io,
     path::{Path, PathBuf},
@@ -9,12 +8,8 @@ use std::{
 
 use serde::Serialize;
 
-use crate::{html::html, junit::junit, markdown::markdown};
-use netsplit_judge::{
-    journal::JournalError,
-    verdict::{RunResult, rebuild},
-};
-use netsplit_model::{causes::Failure, events::Event, visible::visible};
+use netsplit_judge::journal::JournalError;
+use netsplit_model::{causes::Failure, visible::visible};
 
 /// Why reports could not be written or rebuilt.
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
@@ -68,41 +63,6 @@ pub fn write_files(
         let path = directory.join(name);
         fs::write(&path, visible(&text).as_bytes()).map_err(|source| ReportError::Write { path, source })
     })
-}
-
-/// Writes every report of a run into its directory.
-///
-/// `events` are the events that the result was judged by; the HTML page draws them.
-pub fn write(directory: &Path, result: &RunResult, events: &[Event]) -> Result<(), ReportError> {
-    let files = [
-        ("result.json", json(result)?),
-        ("report.md", markdown(result)),
-        ("report.html", html(result, events)),
-        ("junit.xml", junit(result)?),
-    ];
-    write_files(directory, files)
-}
-
-/// Judges each of these runs again, and rebuilds its reports. Returns the runs by directory, each once. `seen` receives the
-/// events of each run. Leaves out runs whose record cannot be read.
-pub(super) fn rebuild_runs<'n>(
-    directory: &Path,
-    names: impl IntoIterator<Item = &'n str>,
-    mut seen: impl FnMut(&str, &[Event]),
-) -> Result<BTreeMap<String, RunResult>, ReportError> {
-    let mut runs = BTreeMap::new();
-    for name in names {
-        if runs.contains_key(name) {
-            continue;
-        }
-        let place = directory.join(name);
-        if let Ok((result, events)) = rebuild(&place) {
-            write(&place, &result, &events)?;
-            seen(name, &events);
-            runs.insert(name.to_owned(), result);
-        }
-    }
-    Ok(runs)
 }
 
 #[cfg(test)]

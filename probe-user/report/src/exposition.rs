@@ -162,9 +162,6 @@ fn seconds(out: &mut Exposition, runs: &Runs<'_>) {
     }
 }
 
-/// A service, and how long its clients met timeouts, refusals and resets.
-pub(crate) type Met = (&'static str, [Option<f64>; 3]);
-
 /// Adds the failures that clients of the affected nodes saw.
 fn clients(out: &mut Exposition, runs: &Runs<'_>) {
     let met = runs.iter().flat_map(|(labels, run)| {

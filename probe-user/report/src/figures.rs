@@ -1,30 +1,18 @@
 //! The three figures in the form that reports show: those of one run, or the worst of several.
 
+mod basis;
+mod run;
+
 use maud::{Markup, html};
 
-use super::{
-    Paint, Tone,
-    directory::link,
-    html::anchor,
-    numbers::OF_FIGURES,
-    page::code,
-    table::plain,
-    text::capitalised,
-    verdict::{end_in_the_verdict, has_applications_in_the_verdict},
-};
+use super::{Paint, Tone, directory::link, page::code, table::plain, text::capitalised};
 use netsplit_judge::{
-    causes::Loss,
-    record::{Accepted, ClientResult, Figure, Figures, PlaceResult, WRITE_PAUSE},
-    verdict::{
-        RunResult,
-        figures::{InWords, all_rows, compare, harms, lost_elsewhere, rows, waited_longer},
-    },
+    record::{Accepted, Figures, PlaceResult},
+    verdict::figures::{InWords, all_rows, compare, lost_elsewhere, rows, waited_longer},
 };
-use netsplit_model::{
-    clients::{ANY_SITE, client_in_words},
-    clock::in_seconds,
-    document::in_a_row,
-};
+
+pub(crate) use basis::Basis;
+pub(crate) use run::of_run;
 
 fn tone(row: &InWords<'_>) -> Tone {
     match row.figure.accepted {
@@ -78,108 +66,20 @@ impl ReportFigure {
         parts.collect::<Vec<_>>().join(", ")
     }
 
+    fn add_note(&mut self, also: String) {
+        self.note = if self.needed { format!("{}; {also}", self.note) } else { also };
+        self.needed = true;
+    }
+
     /// Adds what clients met that the figure does not contain.
     fn with(mut self, also: Option<String>) -> Self {
         let Some(also) = also else { return self };
-        self.note = if self.needed { format!("{}; {also}", self.note) } else { also };
-        self.needed = true;
+        self.add_note(also);
         if self.tone == Tone::Good {
             self.tone = Tone::Change;
         }
         self
     }
-}
-
-/// Returns the figures of one run. The three main ones link to their details on its page.
-pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
-    let mut links = OF_FIGURES.iter().map(|number| format!("#{}", anchor(number)));
-    let mut waited = waited_longer(&result.figures);
-    let mut whose = whose_outage(result)
-        .into_iter()
-        .chain(by_site(&result.figures))
-        .reduce(|one, other| format!("{one}; {other}"));
-    let did_harm = !harms(&result.figures).is_empty();
-    let in_the_verdict = end_in_the_verdict(result).map(ToString::to_string);
-    let each = all_rows(&result.figures).map(|row| {
-        let Figure { value, at_least, rests_on, accepted, .. } = row.figure;
-        let is_of_an_application =
-            *row.figure == result.figures.outage && !result.figures.outage_of_the_cluster().at_least;
-        let is_said = in_the_verdict.as_ref().is_some_and(|end| rests_on.starts_with(end))
-            || is_of_an_application && has_applications_in_the_verdict(result);
-        let is_open = *at_least && !is_said
-            || value.is_none()
-            || row.is_about_latency()
-            || row.is_about_copies()
-            || row.shows_surplus();
-        let limit =
-            row.limit().filter(|_| value.is_some_and(|value| value > 0.0 || *accepted != Accepted::Yes));
-        let limit = limit.map(|limit| format!("the limit is {limit}"));
-        let places = PlaceResult::in_words(&result.figures.places).filter(|_| row.is_about_places());
-        let note: Vec<_> = whose
-            .take()
-            .into_iter()
-            .chain(places)
-            .chain(limit)
-            .chain(is_open.then(|| rests_on.clone()))
-            .collect();
-        let figure =
-            ReportFigure::of(&row, note.join("; "), !note.is_empty(), links.next().unwrap_or_default());
-        // The outage comes first.
-        let figure = figure.with(waited.take());
-        let figure = ReportFigure { tone: figure.tone, ..figure.with(by_groups(result, &row)) };
-        let mut figure = if row.is_about_lost_writes() { by_clients(figure, result) } else { figure };
-        // Green says that all is well. Nothing says that of an outage without a limit, or of a run that did harm.
-        let is_unjudged = row.figure.limit.is_none() && *value >= Some(WRITE_PAUSE.as_secs_f64());
-        if figure.tone == Tone::Good && (is_unjudged || did_harm) {
-            figure.tone = Tone::Step;
-        }
-        figure
-    });
-    each.collect()
-}
-
-/// Names the client behind the RTO, and how its outage ended, unless the verdict or the reason of a lower bound says that.
-fn whose_outage(result: &RunResult) -> Option<String> {
-    let client = result.figures.outage_of.as_ref()?;
-    if result.figures.applications.iter().any(|application| application.name == *client) {
-        return Some(format!("for the application {client}"));
-    }
-    // netsplit does not know whether a system's commands keep a connection.
-    let has_commands = result.environment.as_ref().is_some_and(|on| on.kind().profile().is_probed_by_writes);
-    let whose = if (has_commands || !result.figures.applications.is_empty()) && !client.starts_with(ANY_SITE)
-    {
-        format!("the client {client}")
-    } else {
-        client_in_words(client)
-    };
-    Some(match &result.figures.outage_end {
-        Some(end) if !result.figures.outage.at_least && end_in_the_verdict(result).is_none() => {
-            format!("for {whose}; {end}")
-        }
-        _ => format!("for {whose}"),
-    })
-}
-
-/// Returns the longest outage of each site, unless none had one.
-fn by_site(figures: &Figures) -> Option<String> {
-    let sites = || figures.places.iter().filter(|place| place.is_site);
-    sites().find(|site| site.outage.is_none_or(|seconds| seconds >= WRITE_PAUSE.as_secs_f64()))?;
-    let each = sites().map(|site| match site.outage {
-        Some(seconds) if site.outage_at_least => format!("{} at least {}", site.name, in_seconds(seconds)),
-        Some(seconds) => format!("{} {}", site.name, in_seconds(seconds)),
-        None => format!("{} unknown", site.name),
-    });
-    Some(each.collect::<Vec<_>>().join(", "))
-}
-
-/// Returns one of the three figures for each group, unless all are 0.
-fn by_groups(result: &RunResult, row: &InWords<'_>) -> Option<String> {
-    let place = rows(&result.figures).iter().position(|one| one.term == row.term)?;
-    let each =
-        result.groups.iter().map(|group| format!("{} {}", group.name, rows(&group.figures)[place].value()));
-    let each =
-        each.reduce(|one, other| format!("{one}, {other}")).filter(|_| row.figure.value != Some(0.0))?;
-    Some(format!("by group: {each}"))
 }
 
 /// Returns the figures of a run whose result is not at hand. Each links to its page.
@@ -191,62 +91,6 @@ pub(super) fn of_find(figures: &Figures, page: &str) -> Vec<ReportFigure> {
             .with(PlaceResult::in_words(&figures.places).filter(|_| row.is_about_places()))
     });
     each.collect()
-}
-
-/// Divides the lost writes by the clients that lost them, if others than the applications did.
-fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
-    let rpo = &result.figures.lost_writes;
-    let lost = |wanted: &dyn Fn(&ClientResult) -> bool| {
-        result
-            .clients
-            .iter()
-            .filter(|it| wanted(it))
-            .filter_map(|it| it.lost_writes)
-            .reduce(|one, other| one + other)
-    };
-    let losers = || result.clients.iter().filter(|client| client.lost_writes > Some(0));
-    let mut nodes: Vec<_> = losers().filter(|it| it.beside).filter_map(|it| it.machine.as_deref()).collect();
-    nodes.sort_unstable();
-    nodes.dedup();
-    let others: Vec<_> =
-        losers().filter(|it| !it.beside && !it.counts).map(|it| client_in_words(&it.name)).collect();
-    let was_seen = result.clients.iter().any(|client| client.seen_then_lost > Some(0));
-    let gone = if lost(&|_| true) == Some(0) && !rpo.at_least {
-        "clients had read rows that were never acknowledged, and that are gone"
-    } else {
-        "clients had read rows that are gone"
-    };
-    let mut figure = figure.with(was_seen.then(|| gone.to_owned()));
-    if nodes.is_empty() && others.is_empty() {
-        return figure;
-    }
-    let at_least = if rpo.at_least { "≥ " } else { "" };
-    let number = |lost: Option<u64>| lost.map_or("unknown".to_owned(), |lost| format!("{at_least}{lost}"));
-    // A probe does not show what an application has lost.
-    let whose = if result.figures.applications.is_empty() {
-        "from applications"
-    } else {
-        "from netsplit's clients on the route"
-    };
-    figure.value = vec![(number(lost(&|it| !it.beside && it.counts)), whose.to_owned())];
-    if !others.is_empty() {
-        let whose = format!("from {}", in_a_row(others, "and"));
-        figure.value.push((number(lost(&|it| !it.beside && !it.counts)), whose));
-    }
-    if !nodes.is_empty() {
-        let is_replaced = |loss: &Loss| {
-            loss.node.as_deref() == Some(nodes[0]) && loss.led_without.iter().any(|it| it != nodes[0])
-        };
-        let old =
-            if nodes.len() == 1 && result.losses.iter().any(is_replaced) { ", the old primary" } else { "" };
-        let whose = format!("from a client on {} itself{old}", in_a_row(nodes, "and"));
-        figure.value.push((number(lost(&|it| it.beside)), whose));
-    }
-    let is_left_out = result.figures.uncounted.iter().any(|met| met.lost_writes > 0);
-    figure.with(
-        is_left_out
-            .then(|| "only the first number counts, unless [accept] has `lost_writes_anywhere`".to_owned()),
-    )
 }
 
 /// Returns the worst of each figure over several runs. Each run has its name, its directory and its figures. Empty without runs.

@@ -2,7 +2,7 @@
 
 use crate::{
     Tone,
-    lanes::{DerivedState, MarkPlace},
+    lane_input::{DerivedState, MarkPlace},
 };
 use netsplit_judge::record::{KubernetesView, PrimaryMark, TransitionKind};
 use netsplit_model::events::{

@@ -5,7 +5,7 @@ use crate::{
     html::facts_of_run,
     numbers,
     summary::{Summary, cited, proposed},
-    table::plain,
+    table::{plain, row},
     text::{code, paragraphs, with_code},
     timeline::{Line, signed, timeline, together},
     verdict::expectation_sign,
@@ -90,9 +90,4 @@ fn summary(result: &RunResult) -> Vec<String> {
 pub(super) fn environment(facts: &[(String, String)]) -> String {
     let rows: Vec<_> = facts.iter().map(|(name, value)| row(&[name, value])).collect();
     format!("\n## Environment\n\n| | |\n|---|---|\n{}", rows.join("\n"))
-}
-
-/// Returns a row of a table, with its cells escaped.
-pub(super) fn row(cells: &[&str]) -> String {
-    format!("| {} |", cells.iter().copied().map(plain).collect::<Vec<_>>().join(" | "))
 }

@@ -71,6 +71,11 @@ pub(crate) fn plain(text: &str) -> String {
     plain
 }
 
+/// Returns a row of a Markdown table, with its cells escaped.
+pub(crate) fn row(cells: &[&str]) -> String {
+    format!("| {} |", cells.iter().copied().map(plain).collect::<Vec<_>>().join(" | "))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,16 +10,9 @@ pub(crate) mod text;
 use proptest::prelude::*;
 
 use crate::{
-    Paint, closing,
-    directory::json,
-    exposition,
-    html::{anchor, html},
-    junit::junit,
-    junit_rules::assert_accepted,
-    main_timeline,
-    markdown::markdown,
-    prometheus::tests::assert_exposition,
-    terminal, write,
+    Paint, closing, directory::json, exposition, html::html, junit::junit, junit_rules::assert_accepted,
+    main_timeline, markdown::markdown, number_row::anchor, prometheus::tests::assert_exposition, terminal,
+    write,
 };
 use netsplit_judge::{
     compare::MEASURES,

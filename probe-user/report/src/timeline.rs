@@ -1,6 +1,6 @@
 //! The timeline: transitions and steps as lines that a person reads.
 
-use crate::{kubernetes, system};
+use crate::{Tone, kubernetes, system};
 use netsplit_judge::{
     record::{RESOLUTION, Transition, TransitionKind, TwoHolders, TwoWritable},
     verdict::{RunResult, StepDoes},
@@ -18,48 +18,6 @@ pub struct Line {
     pub tone: Tone,
     pub subject: String,
     pub text: String,
-}
-
-/// The meaning of a line, which decides its colour and symbol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tone {
-    /// A cut was applied, hit or reverted.
-    Cut,
-    /// Something was lost.
-    Bad,
-    /// Something came back.
-    Good,
-    /// Something changed.
-    Change,
-    /// Two nodes accept writes.
-    Alarm,
-    /// A step of the scenario.
-    Step,
-}
-
-impl Tone {
-    pub fn symbol(self) -> &'static str {
-        match self {
-            Self::Cut => "✂",
-            Self::Bad => "▼",
-            Self::Good => "▲",
-            Self::Change => "◆",
-            Self::Alarm => "‼",
-            Self::Step => "·",
-        }
-    }
-
-    /// Returns the name of its CSS class.
-    pub(super) fn class(self) -> &'static str {
-        match self {
-            Self::Cut => "cut",
-            Self::Bad => "bad",
-            Self::Good => "good",
-            Self::Change => "change",
-            Self::Alarm => "alarm",
-            Self::Step => "step",
-        }
-    }
 }
 
 /// Returns the timeline of a run: its transitions, the steps that cause no transition of their own, and the gaps.

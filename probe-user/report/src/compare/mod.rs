@@ -17,8 +17,9 @@ use html::{Pictures, essence, html};
 
 use crate::{
     ReportError,
-    directory::{json, rebuild_runs, write_files},
+    directory::{json, write_files},
     lanes::lanes,
+    run::rebuild_runs,
 };
 use netsplit_judge::{
     compare::{Comparison, ComparisonJournalEntry, Run, read_journal},

@@ -6,11 +6,7 @@ use maud::{Markup, html};
 
 use crate::{page::table, system, text::grouped};
 use netsplit_judge::verdict::RunResult;
-use netsplit_model::{
-    cluster::LabFacts,
-    events::{Environment, HostSeen},
-    system::SystemFacts,
-};
+use netsplit_model::events::{Environment, HostSeen};
 
 pub(super) fn section(result: &RunResult) -> Markup {
     html! {
@@ -40,17 +36,6 @@ pub(crate) fn facts_of(environment: &Environment) -> Vec<(String, String)> {
     let mut rows = vec![row("cluster", cluster), row("kernel", environment.kernel.clone())];
     rows.extend(environment.versions.clone());
     rows.extend(system::facts(environment).into_iter().map(|(name, value)| row(name, value)));
-    rows
-}
-
-/// Returns the facts of a system that `[system]` describes, or of an inventory with only nodes.
-pub(crate) fn described(system: &SystemFacts, lab: Option<&LabFacts>) -> Vec<(&'static str, String)> {
-    let mut rows = Vec::from_iter(system.name.clone().map(|name| ("system", name)));
-    rows.push(("kind", system.kind.profile().word.to_owned()));
-    rows.extend(system.failover.map(|span| ("failover", span.to_string())));
-    rows.extend(lab.map(|lab| {
-        ("lab", if lab.set.is_empty() { "as in the system's file".to_owned() } else { lab.set.join(", ") })
-    }));
     rows
 }
 

@@ -26,8 +26,7 @@ use netsplit_judge::{
 };
 use netsplit_model::events::Event;
 
-pub(super) use environment::{described, facts, facts_of, facts_of_run, signature, table_of_facts};
-pub(super) use numbers::anchor;
+pub(super) use environment::{facts, facts_of, facts_of_run, signature, table_of_facts};
 
 /// Returns the report as a self-contained page. `events` are the events that the result was judged by.
 pub(super) fn html(result: &RunResult, events: &[Event]) -> String {

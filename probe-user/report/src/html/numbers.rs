@@ -4,7 +4,8 @@ use maud::{Markup, html};
 
 use super::{RunData, line_link};
 use crate::{
-    numbers::{Behind, NOTHING, rows},
+    number_row::{Behind, NOTHING, anchor},
+    numbers::rows,
     page::{figure, table},
     trace,
 };
@@ -26,11 +27,6 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
         p.quiet { "Seconds count from 0 s in the picture; «–» means that it did not happen, or could not be seen." }
         (table("Numbers", &["Number", ">Value", "Events behind it"], &rows))
     }
-}
-
-/// Returns the anchor of a number on the page, by its name in [`rows`].
-pub(crate) fn anchor(name: &str) -> String {
-    format!("number-{}", name.to_lowercase().replace(' ', "-").replace(['\'', ','], ""))
 }
 
 /// Links to the events: to each, or to the first and the last with the total number.

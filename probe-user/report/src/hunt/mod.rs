@@ -97,7 +97,7 @@ fn markdown(result: &HuntResult) -> String {
     lines.extend(
         map::rows(result)
             .iter()
-            .map(|row| crate::markdown::row(&row.iter().map(String::as_str).collect::<Vec<_>>())),
+            .map(|row| crate::table::row(&row.iter().map(String::as_str).collect::<Vec<_>>())),
     );
     lines.join("\n") + "\n"
 }

@@ -5,23 +5,12 @@ use super::{
     cluster::{ADDRESS, LEADER, WRITABLE},
     writes::WRITES,
 };
-use crate::{kubernetes, line_on, system, trace};
+use crate::{kubernetes, lane_input::MarkPlace, line_on, system, trace};
 use netsplit_judge::record::{Transition, TransitionKind};
 use netsplit_model::{
     events::{NodeRole, Payload, Writable},
     system::SystemKind,
 };
-
-/// The lane that has the marks for a kind of change, by its name.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum MarkPlace {
-    Cluster(&'static str),
-    Clients(&'static str),
-    /// A lane of the node that the change is about.
-    Node(&'static str),
-    /// The lane of that node's cut.
-    Cut,
-}
 
 /// Puts each transition on its lane. If the lane does not exist, only the timeline's table shows the transition.
 pub(super) fn place(lanes: &mut [Lane], record: &Record<'_>, transitions: &[Transition]) {

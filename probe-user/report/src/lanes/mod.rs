@@ -22,9 +22,9 @@ pub(crate) use model::{
     Band, BandKind, Bin, CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Mark, Plot, Point, Span,
 };
 
+pub(crate) use cluster::WRITABLE;
 #[cfg(test)]
 pub(crate) use marks::lane_of;
-pub(crate) use {cluster::WRITABLE, marks::MarkPlace, node::process, track::DerivedState};
 
 use netsplit_judge::record::{Coverage, View, Zero, by_group, in_order, transitions, zero};
 use netsplit_model::{

@@ -1,10 +1,10 @@
 //! The state of a node, as it says it and as others see it.
 
-use super::{DerivedState, Lane, Record, track::Tracks};
-use crate::{kubernetes, system};
+use super::{Lane, Record, track::Tracks};
+use crate::{kubernetes, lane_input::DerivedState, system};
 use netsplit_judge::record::View;
 use netsplit_model::{
-    events::{CommandResult, Event, EventKind, LaneState, Observation, State},
+    events::{CommandResult, Event, EventKind, LaneState, State},
     visible::in_short,
 };
 
@@ -44,15 +44,4 @@ fn command(event: &Event) -> Option<DerivedState> {
     let mut shown = DerivedState::new(EventKind::Command, &name, LaneState::new(state, words));
     shown.key.clone_from(&result.command);
     Some(shown)
-}
-
-/// Shows whether a server of this node runs. Each server has a lane.
-pub(crate) fn process(event: &Event, node: &str) -> Option<DerivedState> {
-    let Observation::Process(process) = &event.observation else { return None };
-    let shown = match process.after.pid {
-        Some(pid) => LaneState::new(State::Well, format!("runs as process {pid}")),
-        None => LaneState::new(State::Gone, "does not run"),
-    };
-    let name = format!("{} process", process.after.server);
-    (event.node.as_deref() == Some(node)).then(|| DerivedState::new(EventKind::Process, &name, shown))
 }

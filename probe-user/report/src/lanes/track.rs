@@ -3,24 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::{Lane, Record, Span, gaps};
+use crate::lane_input::DerivedState;
 use netsplit_judge::record::watched_by;
 use netsplit_model::events::{Event, EventKind, LaneState, Watched};
-
-/// A state of a lane that no event shows by itself.
-pub(crate) struct DerivedState {
-    /// The kind of event that decides the lane's place among the others.
-    about: EventKind,
-    /// What sets the lane apart from others of that kind.
-    pub(crate) key: String,
-    name: String,
-    shown: LaneState,
-}
-
-impl DerivedState {
-    pub(crate) fn new(about: EventKind, name: &str, shown: LaneState) -> Self {
-        Self { about, key: name.to_owned(), name: name.to_owned(), shown }
-    }
-}
 
 /// The lanes of a group, in the order of their kinds of event.
 pub(super) struct Tracks<'r> {

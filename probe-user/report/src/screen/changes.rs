@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::{Tone, line_on, system};
+use crate::{Tone, line_on, screen::system};
 use netsplit_judge::record::Transition;
 use netsplit_model::{
     clock::BootInstant,

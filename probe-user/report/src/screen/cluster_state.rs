@@ -8,7 +8,7 @@ use super::{
     cuts::{CutRow, Cuts},
     writes::Writes,
 };
-use crate::system;
+use crate::screen::system;
 use netsplit_judge::record::{Follower, Transition, View, named_by_group};
 use netsplit_model::{
     clock::BootInstant,
@@ -196,8 +196,7 @@ impl ClusterState {
 
     /// Returns whether the watch has just begun, and has not seen everything once.
     pub fn is_first_look(&self, now: BootInstant) -> bool {
-        let complete =
-            self.views().all(|(_, view)| system::of(self.cluster.kind()).is_seen(&self.cluster, view));
+        let complete = self.views().all(|(_, view)| system::is_seen(&self.cluster, view));
         !complete && now.since(self.start) < FIRST_LOOK
     }
 

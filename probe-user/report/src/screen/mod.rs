@@ -13,15 +13,16 @@ mod draw;
 mod look;
 mod now;
 mod scroll;
+mod system;
 #[cfg(test)]
 mod tests;
-pub(crate) mod words;
+mod words;
 mod writes;
 
 pub use cluster_state::ClusterState;
 pub use cuts::{CutRow, RuleRow};
 pub use draw::draw;
-pub(crate) use draw::{Cell, CellData, Column, ScreenData, roles};
+use draw::{Cell, CellData, Column, ScreenData, roles};
 pub use look::{ScreenLook, Signs};
 pub use now::Now;
 use scroll::Pane;

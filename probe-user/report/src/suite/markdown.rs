@@ -12,9 +12,8 @@ use super::{
 };
 use crate::{
     directory::link,
-    figures,
-    markdown::{self, row},
-    table::plain,
+    figures, markdown,
+    table::{plain, row},
     text::{capitalised, code, paragraphs},
 };
 use netsplit_judge::suite::{ScenarioRecord, SuiteResult};

@@ -19,7 +19,8 @@ use std::{collections::BTreeMap, path::Path};
 
 use crate::{
     ReportError,
-    directory::{json, rebuild_runs, write_files},
+    directory::{json, write_files},
+    run::rebuild_runs,
 };
 use netsplit_judge::{
     suite::{SuiteJournalEntry, SuiteResult, read_journal},

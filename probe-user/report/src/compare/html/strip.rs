@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::super::table::{Section, number, readings};
 use crate::{
     directory::link,
-    html::anchor,
+    number_row::anchor,
     page::{round_step, shortened},
 };
 use netsplit_judge::compare::{Combination, Measure, Named, Reading, Unit};

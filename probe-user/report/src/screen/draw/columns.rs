@@ -4,7 +4,7 @@ use super::{
     ScreenData,
     words::{cut_off, short, shorten, width},
 };
-use crate::{Tone, system};
+use crate::{Tone, screen::system};
 use netsplit_model::{cluster::Inventory, events::EventKind};
 
 /// A cell's text, and its tone if it needs emphasis.
@@ -76,8 +76,7 @@ pub(super) fn columns(cluster: &Inventory, room: usize, longest_name: usize) -> 
     let name = Column::new("node", longest_name.clamp(4, (room / 2).max(4)), u8::MAX, |at| {
         (shorten(&at.data.look.words(at.node), at.room, at.data.look.dots()), None)
     });
-    let mut columns: Vec<_> =
-        [name].into_iter().chain(system::of(cluster.kind()).columns(cluster, room >= WIDE)).collect();
+    let mut columns: Vec<_> = [name].into_iter().chain(system::columns(cluster, room >= WIDE)).collect();
     while total(&columns) > room && columns.len() > 1 {
         // Of equal columns, the last one goes first.
         let least = columns.iter().enumerate().rev().min_by_key(|(_, column)| column.priority);

@@ -6,7 +6,7 @@ use super::{
     Pane, ScreenData, ScreenLook, ScrollState,
     words::{cut_off, short, width},
 };
-use crate::{Tone, kubernetes, system};
+use crate::{Tone, kubernetes, screen::system};
 use netsplit_judge::record::PrimaryMark;
 
 /// Returns the line with the cluster, the time and the keys.

@@ -1,6 +1,6 @@
 //! The lanes of `HAProxy`: the node that it sends writes to, and what it sends to each node.
 
-use crate::lanes::DerivedState;
+use crate::lane_input::DerivedState;
 use netsplit_judge::record::View;
 use netsplit_model::events::{Event, EventKind, LaneState, State};
 

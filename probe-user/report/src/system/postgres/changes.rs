@@ -1,7 +1,7 @@
 //! The changes of PostgreSQL and `HAProxy`: their words, their lanes, and the events behind them.
 
 use super::lanes::{HAPROXY, SERVED};
-use crate::{Tone, lanes::MarkPlace};
+use crate::{Tone, lane_input::MarkPlace};
 use netsplit_judge::record::TransitionKind;
 use netsplit_model::events::{EventKind, InsideState, Payload, PortState};
 

@@ -3,21 +3,21 @@
 pub(crate) mod changes;
 pub(crate) mod lanes;
 pub(crate) mod numbers;
-pub(crate) mod screen;
 
 use crate::{
     Tone,
-    lanes::{DerivedState, MarkPlace},
-    numbers::Row,
-    postgres::{self, Postgres},
-    screen::Column,
-    system::Reported,
+    lane_input::{DerivedState, MarkPlace},
+    number_row::Row,
+    system::{
+        Reported,
+        postgres::{self, Postgres},
+    },
 };
 use netsplit_judge::{
     record::{TransitionKind, View},
     verdict::RunResult,
 };
-use netsplit_model::{cluster::Inventory, events::Event};
+use netsplit_model::events::Event;
 
 pub(crate) struct Patroni;
 
@@ -54,13 +54,5 @@ impl Reported for Patroni {
 
     fn programs(&self) -> &'static [&'static str] {
         &["patroni", "postgresql"]
-    }
-
-    fn is_seen(&self, cluster: &Inventory, view: &View) -> bool {
-        screen::is_seen(cluster, view)
-    }
-
-    fn columns(&self, _: &Inventory, is_wide: bool) -> Vec<Column> {
-        screen::columns(is_wide)
     }
 }

@@ -1,9 +1,6 @@
 //! The numbers of streams, sessions, connections and WAL timelines.
 
-use crate::{
-    exposition::Met,
-    numbers::{Behind, NOTHING, Row, count, met, seconds, summed},
-};
+use crate::number_row::{Behind, Met, NOTHING, Row, count, met, seconds, summed};
 use netsplit_judge::{
     record::{Metrics, TransitionKind},
     verdict::RunResult,

@@ -1,9 +1,6 @@
 //! The numbers of Patroni's REST API, and its words for the metrics of the leader.
 
-use crate::{
-    exposition::Met,
-    numbers::{Behind, Row, met, summed},
-};
+use crate::number_row::{Behind, Met, Row, met, summed};
 use netsplit_judge::{record::Metrics, verdict::RunResult};
 use netsplit_model::events::EventKind;
 

@@ -1,28 +1,24 @@
 //! The seam between the frame of all reports and what only some systems have. No other file of the frame names a product.
 //!
 //! A function that returns `None`, or nothing, leaves the case to the frame. The frame knows roles, writable nodes, commands, processes,
-//! clients and cuts.
+//! clients and cuts. The live screen has its own seam, `screen/system`.
 
-use ratatui::text::Span;
+mod described;
+mod patroni;
+mod postgres;
 
 use crate::{
     Tone,
-    exposition::Met,
-    html::described,
-    lanes::{DerivedState, MarkPlace, process},
-    numbers::Row,
-    patroni, postgres,
+    lane_input::{DerivedState, MarkPlace},
+    number_row::{Met, Row},
     prometheus::Labels,
-    screen::{Column, ScreenData, roles},
 };
 use netsplit_judge::{
-    record::{Follower, Metrics, TransitionKind, View},
+    record::{Metrics, TransitionKind, View},
     verdict::RunResult,
 };
 use netsplit_model::{
-    clock::BootInstant,
-    cluster::Inventory,
-    events::{Environment, Event, EventKind, Source},
+    events::{Environment, Event, EventKind},
     system::SystemKind,
 };
 
@@ -50,7 +46,7 @@ pub(crate) trait Reported {
 
     /// Returns what an event changes in a node's lanes. `view` has taken the event.
     fn node_lane(&self, view: &View, event: &Event, node: &str) -> Option<DerivedState> {
-        process(event, node).or_else(|| postgres::lanes::of_node(view, event, node))
+        described::process(event, node).or_else(|| postgres::lanes::of_node(view, event, node))
     }
 
     /// Returns whether the picture has a lane for the lost writes of `app`. Without a load balancer that asks the cluster's manager, an
@@ -72,17 +68,6 @@ pub(crate) trait Reported {
     /// Returns the programs whose versions are labels for Prometheus.
     fn programs(&self) -> &'static [&'static str] {
         &[]
-    }
-
-    /// Returns whether a live view has seen everything once.
-    fn is_seen(&self, cluster: &Inventory, view: &View) -> bool {
-        cluster.why_no_roles().is_some()
-            || cluster.nodes.iter().all(|node| view.roles.of(&node.name).is_some())
-    }
-
-    /// Returns the columns after a node's name.
-    fn columns(&self, cluster: &Inventory, _is_wide: bool) -> Vec<Column> {
-        roles::columns(cluster, Vec::new())
     }
 }
 
@@ -129,7 +114,7 @@ pub(crate) fn labels(environment: Option<&Environment>) -> Labels {
 /// Returns the system's rows in the table of the environment.
 pub(crate) fn facts(environment: &Environment) -> Vec<(&'static str, String)> {
     match &environment.system {
-        Some(system) => described(system, environment.lab.as_ref()),
+        Some(system) => described::facts(system, environment.lab.as_ref()),
         None => netsplit_patroni::facts(environment),
     }
 }
@@ -161,54 +146,5 @@ pub(crate) fn meanings(on: Option<&Environment>) -> &'static str {
             "The cluster has reacted when a node changed its role; a node is in service when it says that it leads or follows. "
         }
         _ => "",
-    }
-}
-
-/// What the live screen keeps for some systems.
-#[derive(Debug, Default)]
-pub(crate) struct Watched {
-    pub(crate) patroni: patroni::screen::Watched,
-    pub(crate) postgres: postgres::screen::Watched,
-}
-
-impl Watched {
-    pub(crate) fn take(&mut self, event: &Event) {
-        self.patroni.take(event);
-        self.postgres.take(event);
-    }
-
-    /// Says that a service beside the nodes does not answer, if that is so.
-    pub(crate) fn silence(&self, now: BootInstant) -> Option<String> {
-        self.postgres.silence(now)
-    }
-}
-
-/// Tells a live view what the inventory says of the system.
-pub(crate) fn set_up(follower: &mut Follower, cluster: &Inventory) {
-    follower.set_kind(cluster.kind());
-    follower.set_up(&cluster.patroni);
-}
-
-/// Returns whether an event shows that something is ill, or `None` if it does not show that. `view` has taken the event.
-pub(crate) fn is_ill(view: &View, event: &Event) -> Option<bool> {
-    patroni::screen::is_ill(event).or_else(|| postgres::screen::is_ill(view, event))
-}
-
-/// Returns whether the service that says who leads does not answer.
-pub(crate) fn is_leader_hidden(data: &ScreenData<'_>) -> bool {
-    patroni::screen::silence(data).is_some()
-}
-
-/// Returns what stands beside the leader's name on the screen, the most important part first.
-pub(crate) fn beside_leader(data: &ScreenData<'_>) -> Vec<Span<'static>> {
-    patroni::screen::beside_leader(data)
-}
-
-/// Returns the name of the service whose observer has a problem.
-pub(crate) fn observer(source: Source) -> Option<&'static str> {
-    match source {
-        Source::Etcd => Some("etcd"),
-        Source::Haproxy => Some("haproxy"),
-        _ => None,
     }
 }

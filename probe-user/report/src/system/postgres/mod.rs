@@ -3,16 +3,9 @@
 pub(crate) mod changes;
 pub(crate) mod lanes;
 pub(crate) mod numbers;
-pub(crate) mod screen;
-mod wal;
 
-use crate::{
-    numbers::Row,
-    screen::{Column, roles},
-    system::Reported,
-};
+use crate::{number_row::Row, system::Reported};
 use netsplit_judge::verdict::RunResult;
-use netsplit_model::cluster::Inventory;
 
 pub(crate) struct Postgres;
 
@@ -27,11 +20,5 @@ impl Reported for Postgres {
 
     fn programs(&self) -> &'static [&'static str] {
         &["postgresql"]
-    }
-
-    fn columns(&self, cluster: &Inventory, _: bool) -> Vec<Column> {
-        let mut own = screen::columns();
-        own.extend(cluster.haproxy.is_some().then(screen::haproxy_column));
-        roles::columns(cluster, own)
     }
 }

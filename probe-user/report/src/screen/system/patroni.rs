@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use ratatui::text::Span;
 
+use super::postgres;
 use crate::{
-    Tone, postgres,
+    Tone,
     screen::{
         Cell, CellData, Column, ScreenData,
         words::{short, width},
@@ -79,9 +80,9 @@ pub(crate) fn beside_leader(data: &ScreenData<'_>) -> Vec<Span<'static>> {
 /// Returns the columns after the node's name. A wide screen shows the REST API's answer in full.
 pub(crate) fn columns(is_wide: bool) -> Vec<Column> {
     let mut columns = vec![Column::new("role", 8, 8, listed_role), Column::new("state", 10, 1, listed_state)];
-    columns.extend(postgres::screen::columns());
+    columns.extend(postgres::columns());
     columns.push(Column::new("REST API", if is_wide { 22 } else { 13 }, 4, rest));
-    columns.push(postgres::screen::haproxy_column());
+    columns.push(postgres::haproxy_column());
     columns
 }
 

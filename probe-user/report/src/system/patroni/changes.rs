@@ -1,7 +1,7 @@
 //! The changes that only Patroni has: their words, their lanes, and the events behind them.
 
 use super::lanes::ROLE;
-use crate::{Tone, lanes::MarkPlace};
+use crate::{Tone, lane_input::MarkPlace};
 use netsplit_judge::record::TransitionKind;
 use netsplit_model::events::{EtcdState, EventKind, LeaderKey, MemberList, Payload, RestState};
 

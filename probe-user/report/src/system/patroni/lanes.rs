@@ -1,6 +1,6 @@
 //! The lane of a node's role in the DCS.
 
-use crate::lanes::DerivedState;
+use crate::lane_input::DerivedState;
 use netsplit_judge::record::View;
 use netsplit_model::events::{Event, EventKind, LaneState, State};
 

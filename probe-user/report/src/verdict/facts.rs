@@ -1,0 +1,179 @@
+//! Finds why a run has its verdict.
+
+use netsplit_judge::{
+    record::{Accepted, Figures, OutageEnd},
+    scenario::{ExpectationVerdict, Judgement},
+    verdict::{
+        RunResult, RunVerdict,
+        figures::{InWords, all_rows, harms},
+    },
+};
+
+/// A run's verdict, with what has decided it.
+pub(super) enum Finding<'r> {
+    Pass {
+        has_expectations: bool,
+        caveat: Option<Caveat>,
+    },
+    Unknown {
+        has_expectations: bool,
+        undecided: Vec<Criterion<'r>>,
+    },
+    NotAcceptable {
+        broken: Vec<Criterion<'r>>,
+    },
+    Fail {
+        first: &'r Judgement,
+    },
+    /// The result says FAIL, but has no expectation that failed.
+    FailWithoutExpectation {
+        reason: Option<&'r str>,
+    },
+    Invalid {
+        reason: Option<&'r str>,
+    },
+    Interrupted,
+    Error {
+        reason: Option<&'r str>,
+    },
+}
+
+/// What a reader has to know of a run that has passed.
+pub(super) enum Caveat {
+    /// The run did harm that passes only because the scenario allows it.
+    AllowedHarm { harms: Vec<&'static str> },
+    /// The run did harm of a kind that needs no permission.
+    HarmWithinLimits { harms: Vec<&'static str> },
+    /// Writes stopped several times, and that has no limit.
+    SeveralOutages,
+    /// An outage without a limit did not end by itself.
+    OutageNeededHelp,
+    /// An outage without a limit is only a lower bound.
+    OpenOutage,
+    /// None of the three figures is known.
+    NoFigures,
+}
+
+/// Something that has to be acceptable for a run to pass.
+pub(super) enum Criterion<'r> {
+    Figure { row: InWords<'r> },
+    Recovery,
+    NothingLeftBehind,
+    FaultLasted,
+}
+
+impl<'r> Finding<'r> {
+    pub(super) fn of(result: &'r RunResult) -> Self {
+        let has_expectations = !result.expectations.is_empty();
+        let reason = result.reason.as_deref();
+        match result.verdict {
+            RunVerdict::Pass => Self::Pass { has_expectations, caveat: gravest_caveat(&result.figures) },
+            RunVerdict::Unknown => {
+                Self::Unknown { has_expectations, undecided: criteria_judged(result, Accepted::Unknown) }
+            }
+            RunVerdict::NotAcceptable => {
+                Self::NotAcceptable { broken: criteria_judged(result, Accepted::No) }
+            }
+            RunVerdict::Fail => match first_failed(result) {
+                Some(first) => Self::Fail { first },
+                None => Self::FailWithoutExpectation { reason },
+            },
+            RunVerdict::Invalid => Self::Invalid { reason },
+            RunVerdict::Error if result.interrupted => Self::Interrupted,
+            RunVerdict::Error => Self::Error { reason },
+        }
+    }
+}
+
+fn gravest_caveat(figures: &Figures) -> Option<Caveat> {
+    let harms = harms(figures);
+    if !harms.is_empty() {
+        let has_lost_elsewhere = figures.uncounted.iter().any(|client| client.lost_writes > 0);
+        if has_lost_elsewhere || all_rows(figures).any(|row| row.needs_reason()) {
+            return Some(Caveat::AllowedHarm { harms });
+        }
+        return Some(Caveat::HarmWithinLimits { harms });
+    }
+    if has_unjudged_outages(figures) {
+        return Some(Caveat::SeveralOutages);
+    }
+    if any_outage_needed_help(figures) && figures.outage.limit.is_none() {
+        return Some(Caveat::OutageNeededHelp);
+    }
+    if has_open_outage(figures) {
+        return Some(Caveat::OpenOutage);
+    }
+    if figures.each().iter().all(|figure| figure.value.is_none()) {
+        return Some(Caveat::NoFigures);
+    }
+    None
+}
+
+fn any_outage_needed_help(figures: &Figures) -> bool {
+    let of_applications = figures.applications.iter().flat_map(|application| &application.end);
+    figures.outage_end.iter().chain(of_applications).any(OutageEnd::needed_help)
+}
+
+/// Returns the criteria that are unknown, or those that are not acceptable.
+fn criteria_judged(result: &RunResult, judged: Accepted) -> Vec<Criterion<'_>> {
+    let rows = all_rows(&result.figures).filter(|row| row.figure.accepted == judged);
+    let mut criteria: Vec<_> = rows.map(|row| Criterion::Figure { row }).collect();
+    if result.grounds.recovery_limit_s.is_some() && result.grounds.recovery.holds == judged {
+        criteria.push(Criterion::Recovery);
+    }
+    if judged == Accepted::No && !result.left_behind.is_empty() {
+        criteria.push(Criterion::NothingLeftBehind);
+    }
+    if criteria.is_empty() {
+        criteria.push(Criterion::FaultLasted);
+    }
+    criteria
+}
+
+fn first_failed(result: &RunResult) -> Option<&Judgement> {
+    if result.verdict != RunVerdict::Fail {
+        return None;
+    }
+    result.expectations.iter().find(|judgement| judgement.verdict == ExpectationVerdict::Fail)
+}
+
+/// Returns the expectations that did not pass, except for the one that the verdict names.
+pub(super) fn other_unmet(result: &RunResult) -> impl Iterator<Item = &Judgement> {
+    let first = first_failed(result);
+    let is_cut_short = result.interrupted || result.steps.iter().any(|step| step.to_s.is_none());
+    result.expectations.iter().filter(move |judgement| match judgement.verdict {
+        ExpectationVerdict::Pass => false,
+        ExpectationVerdict::Fail => first != Some(*judgement),
+        // A run that was cut short cannot judge them anyway.
+        ExpectationVerdict::Error => !is_cut_short,
+    })
+}
+
+/// Returns whether the outage can be longer than what was seen, and has no limit. Nothing then says that it is acceptable.
+pub(crate) fn has_open_outage(figures: &Figures) -> bool {
+    figures.outage.at_least && figures.outage.limit.is_none()
+}
+
+/// Returns whether there were several outages, and neither their number nor their sum has a limit.
+pub(super) fn has_unjudged_outages(figures: &Figures) -> bool {
+    figures.outages.is_some()
+        && figures.outages.iter().chain(&figures.total_outage).all(|it| it.limit.is_none())
+}
+
+/// Returns how the outage ended, if the cluster did not end it.
+pub(crate) fn end_with_help(figures: &Figures) -> Option<&OutageEnd> {
+    figures.outage_end.as_ref().filter(|end| end.needed_help())
+}
+
+/// Returns how the outage ended, if the verdict's own line says that.
+pub(crate) fn end_in_the_verdict(result: &RunResult) -> Option<&OutageEnd> {
+    if result.verdict == RunVerdict::Invalid || result.interrupted {
+        return None;
+    }
+    end_with_help(&result.figures)
+}
+
+pub(crate) fn has_applications_in_the_verdict(result: &RunResult) -> bool {
+    result.figures.cluster_outage.is_some()
+        && !matches!(result.verdict, RunVerdict::Invalid | RunVerdict::Error)
+}

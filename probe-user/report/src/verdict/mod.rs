@@ -1,0 +1,11 @@
+//! The verdicts of a run, of its expectations and of its edges. `facts` decides what to say, and `words` says it.
+
+mod facts;
+mod signs;
+#[cfg(test)]
+mod tests;
+mod words;
+
+pub(crate) use facts::{end_in_the_verdict, end_with_help, has_applications_in_the_verdict, has_open_outage};
+pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_word};
+pub(crate) use words::{NO_LIMIT, left_behind, sentence, unmet};

@@ -1,0 +1,47 @@
+//! The labels and colours of verdicts.
+
+use super::facts::has_unjudged_outages;
+use crate::{Tone, applications};
+use netsplit_judge::{
+    record::Figures,
+    scenario::ExpectationVerdict,
+    verdict::{RunResult, RunVerdict, figures::harms, proof::Proven},
+};
+
+pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
+    match result.verdict {
+        RunVerdict::Pass => ("PASS", tone_of_pass([&result.figures])),
+        RunVerdict::Unknown => ("UNKNOWN", Tone::Change),
+        RunVerdict::NotAcceptable => ("NOT ACCEPTABLE", Tone::Bad),
+        RunVerdict::Fail => ("FAIL", Tone::Bad),
+        RunVerdict::Invalid => ("INVALID", Tone::Change),
+        RunVerdict::Error => ("ERROR", Tone::Bad),
+    }
+}
+
+/// Returns the colour for runs that have passed. Lost writes and a split brain are never green.
+pub(crate) fn tone_of_pass<'f>(runs: impl IntoIterator<Item = &'f Figures>) -> Tone {
+    if runs.into_iter().all(|figures| {
+        harms(figures).is_empty() && !has_unjudged_outages(figures) && !applications::need_a_look(figures)
+    }) {
+        Tone::Good
+    } else {
+        Tone::Change
+    }
+}
+
+pub(crate) fn expectation_sign(verdict: ExpectationVerdict) -> (&'static str, Tone) {
+    match verdict {
+        ExpectationVerdict::Pass => ("✓", Tone::Good),
+        ExpectationVerdict::Fail => ("✗", Tone::Bad),
+        ExpectationVerdict::Error => ("?", Tone::Change),
+    }
+}
+
+pub(crate) fn edge_tone(proven: Proven) -> Tone {
+    match proven {
+        Proven::Confirmed => Tone::Good,
+        Proven::Partly | Proven::Unproven | Proven::NoTraffic => Tone::Change,
+        Proven::Leaked => Tone::Bad,
+    }
+}

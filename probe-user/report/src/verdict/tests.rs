@@ -1,0 +1,204 @@
+//! Tests each sentence of a verdict.
+
+use serde_json::json;
+
+use super::{sentence, unmet};
+use crate::{Paint, closing, html::html, markdown::markdown, terminal};
+use netsplit_judge::{
+    record::{Accepted, Figure, story::Story},
+    scenario::{ExpectationVerdict, Judgement, Scenario},
+    verdict::{RunResult, RunVerdict},
+};
+use netsplit_model::events::LeftBehind;
+
+/// A change to the result of a quiet run, and the sentence that follows from it.
+type Case = (fn(&mut RunResult), &'static str);
+
+fn judged(story: &Story, limits: &str) -> RunResult {
+    let text = format!("title = 't'\nexpect = []\nstep = [{{ wait = '1s' }}]\n{limits}");
+    RunResult::of("r", &Scenario::parse("s.toml", "s", &text).unwrap(), &story.events)
+}
+
+fn quiet_run() -> RunResult {
+    judged(&Story::healthy().writing(-8.0, 5.0).rows(5.5, &[]).over(6.0, 1, None), "")
+}
+
+fn outage() -> Story {
+    Story::healthy().writing(-8.0, 0.1).applied(0.0, "pg1").write(30.0, 29.9, "failed")
+}
+
+fn reverted(story: Story) -> Story {
+    story.reverted(30.2, "pg1").writing(31.0, 35.0).rows(35.5, &[]).over(36.0, 1, None)
+}
+
+fn expectation(verdict: ExpectationVerdict) -> Judgement {
+    let stored =
+        json!({ "name": "a", "verdict": verdict, "expected": "a new leader", "observed": "pg1 led" });
+    serde_json::from_value(stored).unwrap()
+}
+
+fn without_limit(run: &RunResult) -> Figure {
+    Figure { value: Some(2.0), limit: None, ..run.figures.outage.clone() }
+}
+
+fn assert_sentences(verdict: RunVerdict, cases: &[Case]) {
+    for (change, expected) in cases {
+        let mut run = quiet_run();
+        run.verdict = verdict;
+        run.reason = None;
+        change(&mut run);
+        assert_eq!(sentence(&run), *expected);
+    }
+}
+
+#[test]
+fn a_pass_names_its_caveat() {
+    assert_sentences(
+        RunVerdict::Pass,
+        &[
+            (|_| {}, "The scenario expects nothing, and what happened is acceptable."),
+            (
+                |run| run.expectations.push(expectation(ExpectationVerdict::Pass)),
+                "The cluster did what was expected, and what happened is acceptable.",
+            ),
+            (
+                |run| {
+                    run.figures.lost_writes.value = Some(1.0);
+                    run.figures.split_brain.value = Some(1.0);
+                    run.figures.outage.at_least = true;
+                },
+                "The scenario expects nothing, but it did harm that the scenario allows: lost writes and a split brain.",
+            ),
+            (
+                |run| run.figures.stranded = Some(without_limit(run)),
+                "The scenario expects nothing, but it did harm that breaks no limit: a stranded place.",
+            ),
+            (
+                |run| run.figures.outages = Some(without_limit(run)),
+                "The scenario expects nothing, but writes stopped several times, and the scenario sets no limit for that.",
+            ),
+            (
+                |run| run.figures.outage.at_least = true,
+                "The scenario expects nothing, but the outage can be longer than what was seen, and the scenario sets no limit for it.",
+            ),
+            (
+                |run| {
+                    run.figures.outage.value = None;
+                    run.figures.lost_writes.value = None;
+                    run.figures.split_brain.value = None;
+                },
+                "The scenario expects nothing, but outage, lost writes and split brain are unknown.",
+            ),
+        ],
+    );
+}
+
+#[test]
+fn a_pass_says_that_the_outage_ended_only_with_its_fault() {
+    let result = judged(&reverted(outage()), "");
+    assert_eq!(closing(&result, Paint::Plain).matches("came back only").count(), 1);
+    assert_eq!(
+        sentence(&result),
+        "The scenario expects nothing, and no limit is set for the outage. Writes came back only after the cut was reverted."
+    );
+}
+
+fn judge_split_brain_and_recovery(run: &mut RunResult, accepted: Accepted) {
+    run.figures.split_brain.accepted = accepted;
+    run.grounds.recovery_limit_s = Some(10.0);
+    run.grounds.recovery.holds = accepted;
+}
+
+fn leave_a_change(run: &mut RunResult) {
+    run.left_behind.push(LeftBehind { what: "paused".to_owned(), node: None, command: "resume".to_owned() });
+}
+
+#[test]
+fn a_verdict_names_the_criteria_that_decide() {
+    assert_sentences(
+        RunVerdict::Unknown,
+        &[
+            (
+                |run| judge_split_brain_and_recovery(run, Accepted::Unknown),
+                "The scenario expects nothing, but netsplit saw too little to judge the split brain and the recovery.",
+            ),
+            (
+                leave_a_change,
+                "The scenario expects nothing, but netsplit saw too little to judge whether the fault lasted.",
+            ),
+        ],
+    );
+    assert_sentences(
+        RunVerdict::NotAcceptable,
+        &[
+            (
+                |run| judge_split_brain_and_recovery(run, Accepted::No),
+                "No expectation failed, but two nodes were writable and the cluster did not recover in time, which is not acceptable.",
+            ),
+            (
+                leave_a_change,
+                "No expectation failed, but the run left changes behind, which is not acceptable.",
+            ),
+            (|_| {}, "No expectation failed, but the fault did not last, which is not acceptable."),
+        ],
+    );
+}
+
+#[test]
+fn other_verdicts_give_their_reason() {
+    assert_sentences(
+        RunVerdict::Fail,
+        &[(|run| run.reason = Some("not as expected".to_owned()), "The run is not as expected.")],
+    );
+    assert_sentences(
+        RunVerdict::Invalid,
+        &[(
+            |run| run.reason = Some("the cut leaked".to_owned()),
+            "The run shows nothing about the cluster: the cut leaked.",
+        )],
+    );
+    assert_sentences(
+        RunVerdict::Error,
+        &[
+            (|_| {}, "The run has no verdict: no reason was recorded."),
+            (|run| run.interrupted = true, "The run was interrupted, so it has no verdict."),
+        ],
+    );
+}
+
+#[test]
+fn each_unmet_expectation_is_named_once() {
+    let mut run = quiet_run();
+    run.verdict = RunVerdict::Fail;
+    run.expectations = vec![
+        expectation(ExpectationVerdict::Pass),
+        expectation(ExpectationVerdict::Error),
+        expectation(ExpectationVerdict::Fail),
+        expectation(ExpectationVerdict::Fail),
+    ];
+    run.expectations[3].limits_a_figure = true;
+    assert_eq!(sentence(&run), "The expectation «a new leader» was not met: pg1 led.");
+    let others: Vec<_> = unmet(&run).map(|(_, words)| words).collect();
+    assert_eq!(
+        others,
+        [
+            "The expectation «a new leader» could not be judged: pg1 led.",
+            "The expectation «a new leader» was not met."
+        ]
+    );
+}
+
+#[test]
+fn an_undecided_outage_shows_its_advice_once() {
+    let steps_are_over = outage().step(0.0, 0, "wait 30s", "begin").step(30.1, 0, "wait 30s", "end");
+    for (story, advice) in [(outage(), "put the step"), (steps_are_over, "add the last step")] {
+        let story = reverted(story);
+        let result = judged(&story, "accept.outage = '60s'");
+        assert_eq!(result.figures.outage.accepted, Accepted::Unknown);
+        assert_eq!(closing(&result, Paint::Plain).matches("came back only").count(), 1);
+        for report in [terminal(&result, Paint::Plain), markdown(&result), html(&result, &story.events)] {
+            assert_eq!(report.matches(advice).count(), 1, "{report}");
+            assert!(report.contains(&format!("the limit is 60.0 s; {advice}")), "{report}");
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! The sentences of a verdict.
+
+use std::fmt;
+
+use super::{
+    facts::{Caveat, Criterion, Finding, end_in_the_verdict, has_applications_in_the_verdict, other_unmet},
+    signs::expectation_sign,
+};
+use crate::{Tone, applications, text::capitalised};
+use netsplit_judge::{
+    scenario::{ExpectationVerdict, Judgement},
+    verdict::RunResult,
+};
+use netsplit_model::document::in_a_row;
+
+const NO_REASON: &str = "no reason was recorded";
+
+/// What is said of an outage that is not judged.
+pub(crate) const NO_LIMIT: &str = "No limit was set for it (`outage` in `[accept]`)";
+
+/// Returns the verdict's own line.
+pub(crate) fn sentence(result: &RunResult) -> String {
+    let mut sentences = vec![Finding::of(result).to_string()];
+    if let Some(end) = end_in_the_verdict(result) {
+        sentences.push(format!("{}.", capitalised(&end.to_string())));
+    }
+    if has_applications_in_the_verdict(result) {
+        sentences.extend(applications::sentences(&result.figures));
+    }
+    sentences.join(" ")
+}
+
+/// Returns a line for each change that the run could not undo, with the command that undoes it.
+pub(crate) fn left_behind(result: &RunResult) -> impl Iterator<Item = String> {
+    result.left_behind.iter().map(|left| format!("Left behind: {left}"))
+}
+
+/// Returns a sentence for each expectation that did not pass, except for the one that the verdict names.
+pub(crate) fn unmet(result: &RunResult) -> impl Iterator<Item = (Tone, String)> {
+    other_unmet(result).map(|judgement| {
+        let (_, tone) = expectation_sign(judgement.verdict);
+        (tone, not_met(judgement))
+    })
+}
+
+/// One sentence. It names a figure that decides, and leaves its value to the tile.
+impl fmt::Display for Finding<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Pass { has_expectations, caveat: None } => {
+                write!(f, "{}, and what happened is acceptable.", opening(*has_expectations))
+            }
+            Self::Pass { has_expectations, caveat: Some(caveat) } => {
+                write!(f, "{}, {caveat}.", opening(*has_expectations))
+            }
+            Self::Unknown { has_expectations, undecided } => {
+                let subjects = in_a_row(undecided.iter().map(subject), "and");
+                write!(f, "{}, but netsplit saw too little to judge {subjects}.", opening(*has_expectations))
+            }
+            Self::NotAcceptable { broken } => {
+                let breaches = in_a_row(broken.iter().map(breach), "and");
+                write!(f, "No expectation failed, but {breaches}, which is not acceptable.")
+            }
+            Self::Fail { first } => f.write_str(&not_met(first)),
+            Self::FailWithoutExpectation { reason } => {
+                write!(f, "The run is {}.", reason.unwrap_or(NO_REASON))
+            }
+            Self::Invalid { reason } => {
+                write!(f, "The run shows nothing about the cluster: {}.", reason.unwrap_or(NO_REASON))
+            }
+            Self::Interrupted => f.write_str("The run was interrupted, so it has no verdict."),
+            Self::Error { reason } => write!(f, "The run has no verdict: {}.", reason.unwrap_or(NO_REASON)),
+        }
+    }
+}
+
+/// The clause that follows the opening of a PASS.
+impl fmt::Display for Caveat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let listed = |harms: &[&str]| in_a_row(harms.iter().copied(), "and");
+        match self {
+            Self::AllowedHarm { harms } => {
+                write!(f, "but it did harm that the scenario allows: {}", listed(harms))
+            }
+            Self::HarmWithinLimits { harms } => {
+                write!(f, "but it did harm that breaks no limit: {}", listed(harms))
+            }
+            Self::SeveralOutages => {
+                f.write_str("but writes stopped several times, and the scenario sets no limit for that")
+            }
+            Self::OutageNeededHelp => f.write_str("and no limit is set for the outage"),
+            Self::OpenOutage => f.write_str(
+                "but the outage can be longer than what was seen, and the scenario sets no limit for it",
+            ),
+            Self::NoFigures => f.write_str("but outage, lost writes and split brain are unknown"),
+        }
+    }
+}
+
+fn opening(has_expectations: bool) -> &'static str {
+    if has_expectations { "The cluster did what was expected" } else { "The scenario expects nothing" }
+}
+
+/// Names a criterion that could not be judged.
+fn subject(criterion: &Criterion<'_>) -> &'static str {
+    match criterion {
+        Criterion::Figure { row } => row.subject().0,
+        Criterion::Recovery => "the recovery",
+        Criterion::NothingLeftBehind => "whether the run left changes behind",
+        Criterion::FaultLasted => "whether the fault lasted",
+    }
+}
+
+/// Says that a criterion is broken.
+fn breach(criterion: &Criterion<'_>) -> &'static str {
+    match criterion {
+        Criterion::Figure { row } => row.subject().1,
+        Criterion::Recovery => "the cluster did not recover in time",
+        Criterion::NothingLeftBehind => "the run left changes behind",
+        Criterion::FaultLasted => "the fault did not last",
+    }
+}
+
+fn not_met(judgement: &Judgement) -> String {
+    let Judgement { expected, observed, .. } = judgement;
+    if judgement.verdict != ExpectationVerdict::Fail {
+        format!("The expectation «{expected}» could not be judged: {observed}.")
+    } else if judgement.limits_a_figure {
+        // The figure has the number, and that of all clients.
+        format!("The expectation «{expected}» was not met.")
+    } else {
+        format!("The expectation «{expected}» was not met: {observed}.")
+    }
+}

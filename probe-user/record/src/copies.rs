@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{Accepted, Figure, TwoPrimaries, Write, checkpoint};
+use crate::{TwoPrimaries, Write, checkpoint};
 use netsplit_model::{
     clients::{APP, Session},
     clock::BootInstant,
-    document::in_a_row,
     events::{
         Checkpoint, ClientReady, ClientWrite, Environment, Event, NamedWrite, NodeRows, Rows, RowsKept,
         WriteOutcome,
@@ -72,48 +71,79 @@ impl<'e> Copies<'e> {
     }
 }
 
-/// Returns the number of writes that only some nodes have, although the cluster has had time to recover. `None` if no nodes were compared.
-///
-/// The figure is not judged yet, except that it is unknown if a node that should answer does not, or stays behind.
-#[expect(clippy::cast_precision_loss, reason = "a client writes ten rows a second")]
-pub(crate) fn diverged(ordered: &[&Event]) -> Option<Figure> {
+/// How the rows of the nodes differ, although the cluster has had time to recover.
+#[derive(Clone, Debug)]
+pub(crate) struct Divergence {
+    /// The number of writes that only some nodes have.
+    pub(crate) writes: usize,
+    /// The number of nodes, with the leader.
+    pub(crate) nodes: usize,
+    pub(crate) differences: Vec<Difference>,
+    pub(crate) doubts: Vec<Doubt>,
+    /// Whether a node that should answer does not, or stays behind.
+    pub(crate) is_in_doubt: bool,
+}
+
+/// A node that has diverged from the leader.
+#[derive(Clone, Debug)]
+pub(crate) struct Difference {
+    pub(crate) node: String,
+    pub(crate) leader: String,
+    pub(crate) only_on_node: usize,
+    pub(crate) only_on_leader: usize,
+}
+
+/// Why it is unknown whether a node has diverged.
+#[derive(Clone, Debug)]
+pub(crate) enum Doubt {
+    Behind { node: String, writes: usize },
+    Unread { node: String, why: String },
+    LeftOut { node: String, why: String },
+}
+
+/// Compares the rows of each node with the leader's. Returns `None` if no nodes were compared.
+pub(crate) fn diverged(ordered: &[&Event]) -> Option<Divergence> {
     let on = ordered.iter().find_map(|event| event.after::<Environment>())?;
     let copies =
         on.recovery().and(checkpoint(ordered, Checkpoint::PutBack)).and_then(|_| Copies::of(ordered))?;
     let is_physical = on.kind().profile().replays_a_log;
     let acknowledged: BTreeSet<_> = copies.writes.iter().map(|(client, write)| (*client, write.id)).collect();
     let counts = |row: &(&str, u64)| !is_physical || acknowledged.contains(row);
-    let (mut differing, mut said, mut doubts) = (BTreeSet::new(), Vec::new(), Vec::new());
-    let leader = copies.leader;
+    let (mut differing, mut differences, mut doubts) = (BTreeSet::new(), Vec::new(), Vec::new());
     for (node, rows) in copies.read() {
         let own: Vec<_> = rows.beyond(copies.kept).filter(counts).collect();
         let lacked: Vec<_> = copies.kept.beyond(rows).filter(counts).collect();
         if !own.is_empty() || copies.has_a_hole(rows) {
-            let has = (!own.is_empty()).then(|| format!("has {} that {leader} lacks", own.len()));
-            let lacks = (!lacked.is_empty()).then(|| format!("lacks {} that {leader} has", lacked.len()));
-            said.push(format!("{node} {}", in_a_row(has.into_iter().chain(lacks), "and")));
+            differences.push(Difference {
+                node: node.to_owned(),
+                leader: copies.leader.to_owned(),
+                only_on_node: own.len(),
+                only_on_leader: lacked.len(),
+            });
             differing.extend(own.into_iter().chain(lacked));
         } else if !lacked.is_empty() {
-            doubts.push((!is_physical, format!("{node} still lacked the last {} writes", lacked.len())));
+            doubts.push(Doubt::Behind { node: node.to_owned(), writes: lacked.len() });
         }
     }
     doubts.extend(copies.others.iter().filter_map(|(node, rows)| match rows {
-        NodeRows::Unread(why) => Some((true, format!("{node} was not read: {why}"))),
-        NodeRows::LeftOut(why) => Some((false, format!("{node} was not compared: {why}"))),
+        NodeRows::Unread(why) => Some(Doubt::Unread { node: (*node).to_owned(), why: why.clone() }),
+        NodeRows::LeftOut(why) => Some(Doubt::LeftOut { node: (*node).to_owned(), why: why.clone() }),
         _ => None,
     }));
-    // A cluster that has not recovered is not acceptable anyway.
-    let is_in_doubt =
-        checkpoint(ordered, Checkpoint::Healthy).is_some() && doubts.iter().any(|(counts, _)| *counts);
-    let at_least = !doubts.is_empty();
-    said.extend(doubts.into_iter().map(|(_, why)| why));
-    let rests_on = if said.is_empty() {
-        format!("all {} nodes have the same ids", copies.others.len() + 1)
-    } else {
-        said.join("; ")
+    let matters = |doubt: &Doubt| match doubt {
+        Doubt::Behind { .. } => !is_physical,
+        Doubt::Unread { .. } => true,
+        Doubt::LeftOut { .. } => false,
     };
-    let accepted = if is_in_doubt { Accepted::Unknown } else { Accepted::Yes };
-    Some(Figure { value: Some(differing.len() as f64), at_least, rests_on, limit: None, accepted })
+    // A cluster that has not recovered is not acceptable anyway.
+    let is_in_doubt = checkpoint(ordered, Checkpoint::Healthy).is_some() && doubts.iter().any(matters);
+    Some(Divergence {
+        writes: differing.len(),
+        nodes: copies.others.len() + 1,
+        differences,
+        doubts,
+        is_in_doubt,
+    })
 }
 
 /// Returns the times in which two nodes acknowledged writes that never reached each other.

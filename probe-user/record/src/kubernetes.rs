@@ -60,15 +60,6 @@ impl KubernetesView {
         let labelled = known.iter().filter(|(_, has_label)| *has_label).map(|(node, _)| (*node).clone());
         (!known.is_empty()).then(|| labelled.collect())
     }
-
-    /// Returns what the pods lack for a healthy cluster. The processes of a pod that was deleted by force can still answer for a moment.
-    pub(crate) fn lacks(&self) -> impl Iterator<Item = String> {
-        self.pods.iter().filter_map(|(node, pod)| match pod {
-            None => Some(format!("{node}: its pod is gone")),
-            Some(pod) if pod.terminating => Some(format!("{node}: its pod is being deleted")),
-            Some(pod) => pod.address.is_none().then(|| format!("{node}: its pod has no address yet")),
-        })
-    }
 }
 
 /// The times in which several pods had one mark, followed event by event.

@@ -1,8 +1,15 @@
 //! The record of a run: events as observers saw them, and the transitions that follow from them.
 //!
 //! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
+//! A module uses only those that stand before it here, also through the names that this file exports:
+//!
+//! 1. Single facts: `zero`, `marks`, `operations`, `spans`, `overlap`, `rules`, `transition`, `patroni`.
+//! 2. The cluster at one moment: `claims`, `kubernetes`, `view`.
+//! 3. What was seen over time: `digest`, `coverage`, `writes`, `clients`, `moves`, `copies`, `primaries`, `holders`.
+//! 4. The whole run: `transitions`, `history`.
+//! 5. What follows from it: `health`, `figures`, `metrics`, `groups`.
 
-mod baseline;
 mod claims;
 mod clients;
 mod copies;
@@ -14,8 +21,11 @@ mod health;
 mod history;
 mod holders;
 mod kubernetes;
+mod marks;
 mod metrics;
 mod moves;
+mod operations;
+mod overlap;
 pub mod patroni;
 mod primaries;
 mod rules;
@@ -26,7 +36,6 @@ pub mod story;
 mod story_of_applications;
 #[cfg(any(test, feature = "made-up"))]
 mod story_of_clients;
-mod system;
 #[cfg(test)]
 mod tests;
 mod transition;
@@ -35,7 +44,6 @@ mod view;
 mod writes;
 mod zero;
 
-pub use baseline::lacks_for_a_fault;
 pub use claims::Claims;
 pub use clients::ClientsMet;
 pub use coverage::{Coverage, RESOLUTION, Unseen, app, sources_of_lead, watched_by};
@@ -47,25 +55,31 @@ pub use figures::{
 pub use groups::{
     Group, by_group, in_any_group, leaders_of_groups, named_by_group, role_in_groups, transitions_of_all,
 };
-pub use health::{Health, checkpoint, clean_up, end_of_steps, health, put_back};
-pub use history::{ClientHistory, History, Read, RoleHistory, Write, as_app, blind_spots, unseen};
+pub use health::{Health, Hopeless, health, lacks_for_a_fault, lacks_now};
+pub use history::{ClientHistory, History, RoleHistory, as_app, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
 pub use kubernetes::{KubernetesView, MarkedTwice, PrimaryMark};
+pub use marks::{checkpoint, clean_up, end_of_steps, put_back};
 pub use metrics::{
     AllClients, Metrics, TwoHolders, TwoPods, TwoWritable, before, member_back, metrics, touched,
 };
 pub use moves::outdated_cuts;
+pub use operations::{Read, WRITE_PAUSE, Write};
+pub use overlap::TwoPrimaries;
 pub use patroni::traceback::{Traceback, traceback};
-pub use primaries::{TwoPrimaries, two_primaries};
-pub use system::{Hopeless, lacks_now};
+pub use primaries::two_primaries;
 pub use transition::{Transition, TransitionKind};
 pub use transitions::{FLAP, Follower, transitions};
 pub use view::{View, new_leader, setup};
-pub use writes::{Outage, WRITE_PAUSE, longest_wait_before, outages, stops, writing};
+pub use writes::{Outage, longest_wait_before, outages, stops, writing};
 pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseconds, own_probes, zero};
 #[doc(hidden)]
 pub use {
-    figures::{ApplicationResult, EarlyExit, Intervention, OutageEnd, PlaceResult},
-    history::{ActionDone, ApplicationHistory, LONGEST_PROOF, Layout, LinksCut, Place, STEADY},
+    figures::{ApplicationResult, EarlyExit, PlaceResult},
+    health::ClusterLack,
+    history::{
+        ActionDone, ApplicationHistory, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd, Place,
+        STEADY,
+    },
     rules::rules_in_words,
 };

@@ -2,23 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::{Coverage, checkpoint, copies::times_apart, history::writable_now};
+use crate::{Coverage, TwoPrimaries, checkpoint, copies::times_apart};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Checkpoint, Event, EventKind, NodeRole, Watched},
+    events::{Checkpoint, Event, EventKind, InsideState, NodeRole, Watched, Writable},
 };
-
-/// A time in which the same two or more nodes were writable, or held an address.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TwoPrimaries {
-    pub nodes: Vec<String>,
-    /// When the last of them became writable.
-    pub begin: BootInstant,
-    /// When one of them became read-only, or netsplit no longer saw it; `None` if neither happened.
-    pub end: Option<BootInstant>,
-    /// `end`, the beginning of a gap before it, or the last event of the run.
-    pub seen_until: BootInstant,
-}
 
 impl TwoPrimaries {
     /// Returns the part of this time that was seen, if the event ends it. After a gap, a node reports late that it is no longer writable.
@@ -110,4 +98,19 @@ impl Holders {
         let ended = std::mem::replace(&mut self.together, begun)?;
         Some(TwoPrimaries { end: Some(at), seen_until: at, ..ended })
     }
+}
+
+/// Returns the node that an event is about, and whether it is seen to be writable from now on. Returns `None` if the event does not
+/// change that.
+pub(crate) fn writable_now(event: &Event) -> Option<(&str, bool)> {
+    if let Some(state) = event.after::<Writable>() {
+        return Some((event.node.as_deref()?, *state == Writable::Yes));
+    }
+    let is_writable = match event.after()? {
+        InsideState::Answers(inside) => inside.writable(),
+        InsideState::Silent | InsideState::Unseen { .. } => false,
+        // The last answer is still valid.
+        InsideState::Refuses(_) => return None,
+    };
+    Some((event.node.as_deref()?, is_writable))
 }

@@ -2,16 +2,12 @@
 
 use std::time::Duration;
 
-use crate::{ClientHistory, Coverage, Unseen, Write, app, milliseconds};
+use crate::{Coverage, Unseen, WRITE_PAUSE, Write, app, milliseconds};
 use netsplit_model::{
     clients::Session,
     clock::BootInstant,
     events::{ClientWrite, Event, StepMark, WriteOutcome},
 };
-
-/// Writes have stopped when none was acknowledged for this long. Shorter pauses (a slow disk, a reconnect) are normal, and are
-/// only in `events.jsonl`.
-pub const WRITE_PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outage {
@@ -106,18 +102,6 @@ pub(crate) fn whole_waits<'w>(writes: impl IntoIterator<Item = &'w Write>) -> Ve
     let mut waits: Vec<Outage> = writes.into_iter().filter_map(|write| pace.add(write)).collect();
     waits.extend(pace.wait());
     waits
-}
-
-impl ClientHistory {
-    /// Returns every time that a session of the client waited for an acknowledgement, however short. A gap of the client is no wait.
-    pub fn waits(&self) -> Vec<(Session, Outage)> {
-        let of = |session| {
-            let seen =
-                whole_waits(self.writes_of(session)).into_iter().flat_map(|wait| wait.without(&self.gaps));
-            seen.map(move |wait| (session, wait))
-        };
-        of(Session::Kept).chain(of(Session::New)).collect()
-    }
 }
 
 /// Returns the last write of the client `app`, if it shows that clients can write now: it was acknowledged a moment ago, and sent after

@@ -140,10 +140,14 @@ fn unhealthy(result: &RunResult, groups: &[Group<'_>]) -> Option<String> {
     });
     let view = views.min_by_key(|view| view.healthy(&nodes))?;
     // Which node it is, and how far it came, depends on chance.
-    let story = match view.lacks_as_a_whole(&nodes).first() {
+    let story = match view.cluster_lacks(&nodes).first_mut() {
         Some(lack) => {
-            let words = lack.split(' ').map(|word| if nodes.contains(&word) { "a node" } else { word });
-            words.collect::<Vec<_>>().join(" ")
+            for name in lack.names_mut() {
+                if nodes.contains(&name.as_str()) {
+                    "a node".clone_into(name);
+                }
+            }
+            lack.to_string()
         }
         None if view.healthy(&nodes) => "it took longer".to_owned(),
         None => "a node did not take part again".to_owned(),

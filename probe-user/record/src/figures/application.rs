@@ -1,15 +1,17 @@
 //! The outages of applications, and how they count for the figures of a run.
 
-use std::fmt;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Accepted, Figure, Figures, OutageEnd, Rto, counts, outage};
-use crate::{ApplicationHistory, History, Zero};
+use super::{
+    Accepted, Figure, Figures,
+    basis::Basis,
+    counts,
+    rto::{Rto, outage},
+};
+use crate::{ApplicationHistory, History, OutageEnd, Zero};
 use netsplit_model::{
     accept::Accept,
-    clock::in_seconds,
     events::{AppCommand, AppExit, WriteOutcome},
 };
 
@@ -101,39 +103,6 @@ impl ApplicationResult {
     }
 }
 
-/// Says whether and when it worked again. The sentence begins with its name.
-impl fmt::Display for ApplicationResult {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = &self.name;
-        let Some(outage) = &self.outage else { return write!(f, "{name} has no probe") };
-        let Some(time) = outage.value.map(in_seconds) else { return write!(f, "{name} was not seen") };
-        if self.is_down() && self.relapses > 1 {
-            write!(f, "{name} had not come back for good by the end")
-        } else if self.is_down() {
-            write!(f, "{name} had not come back by the end")
-        } else if let Some(help) = self.end.as_ref().and_then(OutageEnd::help) {
-            write!(f, "{name} was down for {time}, and worked again only after {help}")
-        } else if outage.at_least || outage.accepted == Accepted::Unknown {
-            write!(f, "{name} was down for at least {time}; netsplit did not see all of its outage")
-        } else if self.is_undisturbed() {
-            write!(f, "{name} passed all {} probes", self.probes)
-        } else if self.end.is_none() {
-            write!(
-                f,
-                "{name} failed {} of {} probes, and worked again after {time}",
-                self.failed_probes, self.probes
-            )
-        } else {
-            write!(f, "{name} worked again after {time}")
-        }?;
-        match self.relapses {
-            0 => Ok(()),
-            1 => f.write_str("; it failed a second time while the cluster took writes"),
-            more => write!(f, "; it failed {more} more times while the cluster took writes"),
-        }
-    }
-}
-
 impl Figures {
     /// Adds the applications to the figures of netsplit's own clients.
     #[doc(hidden)]
@@ -144,7 +113,7 @@ impl Figures {
             if let Some(own) = &result.outage {
                 let cluster = self.cluster_outage.get_or_insert_with(|| self.outage.clone());
                 if own.value > cluster.value && self.outage == *cluster {
-                    self.outage.rests_on.insert_str(0, "as to the cluster's own outage, ");
+                    self.outage.rests_on = Basis::OfCluster { figure: cluster }.to_string();
                 }
                 if own.value > self.outage.value && result.end.is_some() {
                     self.outage_of = Some(result.name.clone());

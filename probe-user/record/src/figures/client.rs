@@ -5,12 +5,14 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Figure, OutageEnd, Speeds, stale_reads};
-use crate::{ClientHistory, History, Outage, Unseen, WRITE_PAUSE, Zero, milliseconds, writes::whole_waits};
+use super::{Figure, Speeds, basis::OutageBasis, stale_reads};
+use crate::{
+    ClientHistory, History, Outage, OutageEnd, Unseen, WRITE_PAUSE, Zero, milliseconds, writes::whole_waits,
+};
 use netsplit_model::{
     accept::Accept,
     clients::{Counts, Does, Patience, Session},
-    clock::{BootInstant, in_seconds},
+    clock::BootInstant,
     cluster::Target,
     events::{GapCause, Rows, WriteOutcome},
 };
@@ -158,13 +160,14 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
     if !is_on_a_route(client) && !history.is_meant_to_serve(client) {
         return None;
     }
-    let unknown = |why: &str| Some(Longest { figure: Figure::unknown(why), at_most: None, end: None });
+    let unknown =
+        |why: OutageBasis<'_>| Some(Longest { figure: Figure::unmeasured(why), at_most: None, end: None });
     let waits: Vec<_> = client.waits().into_iter().filter(|(_, wait)| wait.seen_until > zero.at).collect();
     let Some(&(session, longest)) = waits.iter().max_by_key(|(_, wait)| wait.length()) else {
         return match &client.unseen {
-            Some(why) => unknown(&format!("the client was not seen: {why}")),
+            Some(why) => unknown(OutageBasis::NeverSeen { why }),
             None if client.plan.is_some() && client.acknowledged().next().is_some() => None,
-            None => unknown("no write of the client was acknowledged"),
+            None => unknown(OutageBasis::NeverAcknowledged),
         };
     };
     let seconds = longest.seconds();
@@ -176,18 +179,21 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
         None if is_one_slow_connection(client, session, longest) => Some(OutageEnd::Cluster),
         None => Some(OutageEnd::of(longest, client, history)),
     };
-    let ending = end.as_ref().map(ToString::to_string).unwrap_or_default();
     let open = |figure| Some(Longest { figure, at_most: None, end: end.clone() });
     let hidden = at_most(client, zero.at)
         .filter(|(most, _)| most.is_none_or(|most| most > longest.length() + NEGLIGIBLE));
     if let Some((None, gap)) = hidden {
-        let what = if gap.cause == GapCause::NoAnswer { "" } else { "the client was not seen to the end: " };
-        return open(Figure::at_least(seconds, format!("{what}{}", gap.why)));
+        let why = if gap.cause == GapCause::NoAnswer {
+            OutageBasis::BehindCut { gap }
+        } else {
+            OutageBasis::EndUnseen { gap }
+        };
+        return open(Figure::at_least(seconds, why));
     }
-    if let Some(outage) = unfinished {
+    if let (Some(outage), Some(end)) = (unfinished, &end) {
         let is_later = longest.end.is_some_and(|end| end <= outage.begin);
-        let which = if is_later { "in a later outage, " } else { "" };
-        return open(Figure::at_least(seconds, format!("{which}{ending}")));
+        let why = if is_later { OutageBasis::LaterCutShort { end } } else { OutageBasis::CutShort { end } };
+        return open(Figure::at_least(seconds, why));
     }
     let is_within =
         |at: &BootInstant| longest.begin < *at && *at <= longest.end.unwrap_or(longest.seen_until);
@@ -198,11 +204,7 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
     let at_most = Some(milliseconds(most.as_secs_f64()));
     match hidden.filter(|_| most >= WRITE_PAUSE) {
         Some((_, gap)) => {
-            let most = in_seconds(most.as_secs_f64());
-            let why = format!(
-                "it can have been up to {most}, because the client was not seen all the time: {}",
-                gap.why
-            );
+            let why = OutageBasis::LongGap { at_most_s: most.as_secs_f64(), gap };
             // An outage that a gap hides may have lasted until the revert, too.
             let near = |at: &BootInstant| {
                 client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(*at, *at + WRITE_PAUSE))
@@ -211,10 +213,11 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
                 .filter(|_| !needed_revert && !history.reverts.iter().chain(&history.clean_up).any(near));
             Some(Longest { figure: Figure::at_least(seconds, why), at_most, end })
         }
-        None if needed_revert => open(Figure::at_least(seconds, ending)),
+        None if needed_revert && let Some(end) = &end => {
+            open(Figure::at_least(seconds, OutageBasis::CutShort { end }))
+        }
         None => {
-            let figure =
-                Figure::exactly(seconds, "the longest wait of netsplit's client for an acknowledgement");
+            let figure = Figure::exactly(seconds, OutageBasis::LongestWait);
             Some(Longest { figure, at_most, end })
         }
     }

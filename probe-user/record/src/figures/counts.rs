@@ -2,11 +2,15 @@
 
 #![expect(clippy::cast_precision_loss, reason = "a client writes ten rows a second")]
 
-use super::{ClientResult, Figure, client::is_on_a_route};
+use super::{
+    ClientResult, Figure,
+    basis::{Basis, CountBasis, Surplus, SurplusBasis},
+    client::is_on_a_route,
+};
 use crate::{ClientHistory, History, Outage, Unseen, Zero, milliseconds, writes::whole_waits};
 use netsplit_model::{
     accept::{Accept, CountLimit, TimeLimit},
-    clients::{Does, Session, client_in_words},
+    clients::{Does, Session},
     events::GapCause,
 };
 
@@ -16,7 +20,9 @@ pub(super) fn outages(run: Option<(&History, Zero)>, rto: &Figure, accept: &Acce
     let limits =
         [accept.outages.and_then(CountLimit::number), accept.total_outage.and_then(TimeLimit::seconds)];
     let Some((history, zero)) = run.filter(|_| rto.value.is_some()) else {
-        return limits.map(|limit| limit.map(|_| Figure::unknown(&rto.rests_on).judge(limit)));
+        return limits.map(|limit| {
+            limit.map(|_| Figure::unmeasured(Basis::Quoted { why: &rto.rests_on }).judge(limit))
+        });
     };
     let counted = history.behind_the_rto().filter(|it| is_on_a_route(it));
     let each =
@@ -24,11 +30,10 @@ pub(super) fn outages(run: Option<(&History, Zero)>, rto: &Figure, accept: &Acce
     let (count, sum) =
         each.fold((0, 0.0_f64), |(count, sum), own| (count.max(own.len()), sum.max(own.iter().sum())));
     // The RTO and the ground `coverage` have the reasons.
-    let unseen =
-        counted.clone().any(|it| it.unseen.is_some()).then_some("a client was not seen all the time");
-    let open = unseen.or(rto.at_least.then_some("the RTO is a lower bound"));
-    let figure = |value, open: Option<&str>, limit: Option<f64>| {
-        let exact = || Figure::exactly(value, "all times of 2 s or more without an acknowledgement");
+    let unseen = counted.clone().any(|it| it.unseen.is_some()).then_some(CountBasis::ClientUnseen);
+    let open = unseen.or(rto.at_least.then_some(CountBasis::RtoIsBound));
+    let figure = |value, open: Option<CountBasis>, limit: Option<f64>| {
+        let exact = || Figure::exactly(value, CountBasis::AllStops);
         (count > 1 || limit.is_some())
             .then(|| open.map_or_else(exact, |why| Figure::at_least(value, why)).judge(limit))
     };
@@ -54,28 +59,39 @@ pub(super) fn surplus(
 ) -> [Option<Figure>; 2] {
     let mut gaps = history.iter().flat_map(|history| &history.clients).flat_map(|client| &client.gaps);
     let lost = gaps.find(|gap| gap.cause == GapCause::Connection);
-    let figure =
-        |count: fn(&ClientResult) -> Option<u64>, limit: Option<CountLimit>, gap: Option<&Unseen>| {
-            let (mut writers, limit) =
-                (clients.iter().filter(|it| it.does == Does::Write), limit.and_then(CountLimit::number));
-            let sum = writers.clone().filter_map(count).reduce(|one, other| one + other);
-            let whose = |it: &ClientResult| {
-                Some(format!("{} from {}", count(it).filter(|own| *own > 0)?, client_in_words(&it.name)))
-            };
-            let mut said: Vec<_> = writers.clone().filter_map(whose).collect();
-            let unread = writers
-                .find(|it| count(it).is_none())
-                .map(|it| format!("the rows of {} were not read back", it.name));
-            let open = unread.or(gap.map(|gap| format!("not all writes were recorded: {}", gap.why)));
-            let at_least = open.is_some() && sum.is_some();
-            said.extend(open.or(sum.is_none().then(|| "no client wrote".to_owned())));
-            let rests_on =
-                if said.is_empty() { "the leader's rows after the run".to_owned() } else { said.join("; ") };
-            (limit.is_some() || sum > Some(0))
-                .then(|| Figure::new(sum.map(|sum| sum as f64), at_least, rests_on).judge(limit))
-        };
     [
-        figure(|it| it.stored_twice, accept.stored_twice, None),
-        figure(|it| it.failed_but_stored, accept.failed_but_stored, lost),
+        sum_of_writers(clients, |client| client.stored_twice, accept.stored_twice, None),
+        sum_of_writers(clients, |client| client.failed_but_stored, accept.failed_but_stored, lost),
     ]
+}
+
+/// Adds up one count of all clients that write. A `gap` makes the sum a lower bound.
+fn sum_of_writers(
+    clients: &[ClientResult],
+    count: fn(&ClientResult) -> Option<u64>,
+    limit: Option<CountLimit>,
+    gap: Option<&Unseen>,
+) -> Option<Figure> {
+    let writers = || clients.iter().filter(|client| client.does == Does::Write);
+    let limit = limit.and_then(CountLimit::number);
+    let sum = writers().filter_map(count).reduce(|one, other| one + other);
+    if limit.is_none() && sum.unwrap_or_default() == 0 {
+        return None;
+    }
+    let mut parts = Vec::new();
+    for client in writers() {
+        if let Some(writes @ 1..) = count(client) {
+            parts.push(SurplusBasis::Found { client: &client.name, writes });
+        }
+    }
+    let doubt = match writers().find(|client| count(client).is_none()) {
+        Some(unread) => Some(SurplusBasis::Unread { client: &unread.name }),
+        None => gap.map(|gap| SurplusBasis::Unrecorded { gap }),
+    };
+    parts.extend(doubt);
+    if parts.is_empty() {
+        parts.push(if sum.is_some() { SurplusBasis::NoneFound } else { SurplusBasis::NoWriter });
+    }
+    let at_least = doubt.is_some() && sum.is_some();
+    Some(Figure::new(sum.map(|sum| sum as f64), at_least, Surplus(&parts)).judge(limit))
 }

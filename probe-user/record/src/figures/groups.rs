@@ -1,6 +1,6 @@
 //! The figures of a run with several groups: the worst outage and split brain, and the sum of the losses.
 
-use super::{ClientResult, Figure, Figures, longest_wait};
+use super::{ClientResult, Figure, Figures, basis::Basis, longest_wait};
 use crate::{ClientHistory, History, Zero};
 use netsplit_model::{accept::Accept, system::Word};
 
@@ -87,6 +87,6 @@ fn joined(each: &[(Word, &Figure)], join: fn(f64, f64) -> f64) -> Option<Figure>
     let at_least = value.is_some() && each.iter().copied().any(|(_, figure)| is_open(figure));
     let is_alike = each.iter().copied().all(|(_, figure)| figure == worst);
     let rests_on =
-        if is_alike { worst.rests_on.clone() } else { format!("group {group}: {}", worst.rests_on) };
+        if is_alike { worst.rests_on.clone() } else { Basis::OfGroup { group, figure: worst }.to_string() };
     Some(Figure { value, at_least, rests_on, ..worst.clone() })
 }

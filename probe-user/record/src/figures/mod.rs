@@ -3,21 +3,28 @@
 //!
 //! A figure is a measurement, a lower bound, or unknown, and says what it rests on. It is never 0 merely because nothing was
 //! watched. The figures follow from a [`History`] alone, so they are the same for every system.
+//!
+//! The computations return the types of `basis`, and only `words` turns those into sentences.
 
 mod application;
+mod basis;
 mod client;
 mod counts;
-mod ending;
+mod figure;
 mod groups;
+mod losses;
+mod rto;
 mod speed;
+mod split_brain;
 mod stale;
 mod stranded;
 #[cfg(test)]
 mod tests;
+mod words;
 
 pub use application::{ApplicationResult, EarlyExit};
 pub use client::{ClientResult, CutOff, at_most, longest_wait};
-pub use ending::{Intervention, OutageEnd};
+pub use figure::{Accepted, Figure};
 pub use speed::{Speed, Speeds};
 pub use stale::stale_reads;
 pub use stranded::PlaceResult;
@@ -25,12 +32,17 @@ pub use stranded::PlaceResult;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ClientHistory, History, MarkedTwice, PrimaryMark, TwoPrimaries, Zero, milliseconds};
+use self::{
+    basis::{Basis, ReadBasis},
+    losses::{diverged, lost_writes},
+    rto::{Rto, outage},
+    split_brain::{split_brain, two_holders, two_pods},
+    stale::stalest,
+};
+use crate::{History, OutageEnd, PrimaryMark, Zero};
 use netsplit_model::{
     accept::{Accept, TimeLimit},
-    clients::{APP, Counts, Does, client_in_words},
-    clock::BootInstant,
-    events::Watched,
+    clients::Counts,
 };
 
 /// The three figures of a run: RTO, RPO and split brain.
@@ -121,69 +133,11 @@ pub struct Uncounted {
     pub seen_then_lost: u64,
 }
 
-/// One of the three figures of a run.
-#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
-pub struct Figure {
-    /// The measured value. `null` if it is unknown.
-    pub value: Option<f64>,
-    /// Whether the value is only a lower bound. The run ended or reverted its cut too early, or netsplit did not see everything.
-    pub at_least: bool,
-    /// How netsplit measured the value, or why the value is unknown or only a lower bound.
-    pub rests_on: String,
-    /// The largest acceptable value. `null` if every value is acceptable.
-    pub limit: Option<f64>,
-    /// Whether the value is acceptable.
-    pub accepted: Accepted,
-}
-
-/// Whether a value or a run is acceptable, from good to bad.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Accepted {
-    /// The value or the run is acceptable.
-    Yes,
-    /// netsplit did not see enough to say whether the value or the run is acceptable.
-    Unknown,
-    /// The value or the run is not acceptable.
-    No,
-}
-
-impl Figure {
-    /// Makes a figure that has no limit yet.
-    fn new(value: Option<f64>, at_least: bool, rests_on: impl Into<String>) -> Self {
-        Self { value, at_least, rests_on: rests_on.into(), limit: None, accepted: Accepted::Yes }
-    }
-
-    fn exactly(value: f64, rests_on: impl Into<String>) -> Self {
-        Self::new(Some(value), false, rests_on)
-    }
-
-    fn at_least(value: f64, why: impl Into<String>) -> Self {
-        Self::new(Some(value), true, why)
-    }
-
-    pub fn unknown(why: impl Into<String>) -> Self {
-        Self::new(None, false, why)
-    }
-
-    #[must_use]
-    pub fn judge(self, limit: Option<f64>) -> Self {
-        let accepted = match (self.value, limit) {
-            (_, None) => Accepted::Yes,
-            (None, _) => Accepted::Unknown,
-            (Some(value), Some(limit)) if value > limit => Accepted::No,
-            _ if self.at_least => Accepted::Unknown,
-            _ => Accepted::Yes,
-        };
-        Self { limit, accepted, ..self }
-    }
-}
-
 impl Figures {
     /// Calculates the figures of a run, and whether they are acceptable. `clients` must be of the same history. There is no history if
     /// nothing was recorded.
     pub fn of(run: Option<(&History, Zero)>, clients: &[ClientResult], accept: &Accept) -> Self {
-        let unknown = || Figure::unknown(NOTHING);
+        let unknown = || Figure::unmeasured(Basis::NothingRecorded);
         let Rto { figure: outage, end: outage_end } = match run {
             Some(run) => outage(run, accept.outage_s()),
             None => Rto { figure: unknown().judge(accept.outage_s()), end: None },
@@ -192,7 +146,7 @@ impl Figures {
             let writers = run.iter().flat_map(|(history, _)| history.clients.iter().zip(clients));
             let writers: Vec<_> =
                 writers.filter(|(client, _)| of(client.counts())).map(|(_, it)| it).collect();
-            run.map_or_else(|| Figure::unknown("no client wrote"), |run| lost_writes(run, &writers))
+            run.map_or_else(|| Figure::unmeasured(Basis::NoWriter), |run| lost_writes(run, &writers))
         };
         let counted = lost(&|counts| counts == Counts::Always).judge(accept.lost_writes());
         let anywhere = accept.lost_writes_anywhere().map(|limit| lost(&|_| true).judge(Some(limit)));
@@ -200,7 +154,7 @@ impl Figures {
         let anywhere = anywhere.filter(|anywhere| anywhere.accepted >= counted.accepted);
         let stale_reads = run
             .and_then(|(history, _)| stalest(history, clients))
-            .or_else(|| accept.stale_reads_s().map(|_| Figure::unknown("no client read")));
+            .or_else(|| accept.stale_reads_s().map(|_| Figure::unmeasured(ReadBasis::NoReader)));
         let [outages, total_outage] = counts::outages(run, &outage, accept);
         let [stored_twice, failed_but_stored] = counts::surplus(run.map(|run| run.0), clients, accept);
         let longest = run.and_then(|(history, zero)| longest_wait(history, zero));
@@ -272,158 +226,8 @@ impl Figures {
     }
 }
 
-const NOTHING: &str = "nothing was recorded";
-
 /// An uncounted client's outage is worth a word if it is longer than the RTO by this many seconds.
 const CLEARLY_LONGER_S: f64 = 3.0;
-
-/// The longest outage of the clients that count.
-struct Rto {
-    figure: Figure,
-    end: Option<OutageEnd>,
-}
-
-/// Returns the longest outage of the clients that count, and judges it.
-fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Rto {
-    let counted = history.behind_the_rto();
-    let outages: Vec<_> =
-        counted.filter_map(|it| Some((&it.name, client::outage(it, history, zero)?))).collect();
-    let at_most = outages.iter().try_fold(0.0, |most: f64, (_, longest)| Some(most.max(longest.at_most?)));
-    // One client's gap leaves the figure exact if it cannot hide more than another client has waited.
-    let seen = outages.iter().filter_map(|(_, longest)| longest.figure.value).fold(0.0, f64::max);
-    let stopped = outages.iter().rev().map(|(_, longest)| longest).filter(|longest| longest.end.is_some());
-    let deciding = stopped.max_by_key(|longest| {
-        let is_cut_short =
-            longest.at_most.is_none() && longest.end.as_ref().is_some_and(OutageEnd::needed_help);
-        (is_cut_short, longest.figure.value == Some(seen))
-    });
-    let end = deciding.and_then(|longest| longest.end.clone());
-    let settled = |client::Longest { figure, at_most, .. }| {
-        let is_shorter = figure.value < Some(seen) && at_most.is_some_and(|most| most <= seen);
-        Figure { at_least: figure.at_least && !is_shorter, ..figure }
-    };
-    let figures: Vec<_> = outages.into_iter().map(|(name, longest)| (name, settled(longest))).collect();
-    let figure = longest_of(&figures, history).judge(limit);
-    let figure = match (at_most.zip(limit), figure.accepted) {
-        (Some((most, limit)), Accepted::Unknown) if figure.value.is_some() && most <= limit => {
-            Figure { accepted: Accepted::Yes, ..figure }
-        }
-        (Some((most, limit)), Accepted::Yes) if most > limit => {
-            let rests_on = format!("a short gap of a client can hide a pause of {most:.1} s");
-            Figure { at_least: true, rests_on, accepted: Accepted::Unknown, ..figure }
-        }
-        (None, Accepted::Unknown) if let Some(limit) = limit.filter(|_| outlasts_steps(history)) => {
-            let step = format!("{{ until = \"writing\", within = \"{:.0}s\" }}", limit.ceil());
-            Figure { rests_on: format!("{}; add the last step `{step}`", figure.rests_on), ..figure }
-        }
-        (None, Accepted::Unknown) if let (Some(limit), Some(OutageEnd::Revert)) = (limit, &end) => {
-            let step = format!("{{ until = \"limits-decided\", within = \"{:.0}s\" }}", limit.ceil());
-            Figure {
-                rests_on: format!("{}; put the step `{step}` before the revert", figure.rests_on),
-                ..figure
-            }
-        }
-        _ => figure,
-    };
-    Rto { figure, end }
-}
-
-/// Returns whether a client that counts could not write when the clean-up began.
-fn outlasts_steps(history: &History) -> bool {
-    let counted = history.behind_the_rto();
-    history
-        .clean_up
-        .is_some_and(|at| counted.flat_map(ClientHistory::waits).any(|(_, wait)| wait.lasts_at(at)))
-}
-
-/// Returns the longest of these outages. It is a lower bound if any of them is.
-fn longest_of(outages: &[(&String, Figure)], history: &History) -> Figure {
-    let of = |name: &str, figure: &Figure| {
-        if outages.len() == 1 || name == APP {
-            figure.rests_on.clone()
-        } else {
-            format!("{} ({})", figure.rests_on, client_in_words(name))
-        }
-    };
-    let known = outages.iter().rev().filter_map(|(name, figure)| Some((*name, figure, figure.value?)));
-    let Some((name, longest, seconds)) = known.max_by(|one, other| one.2.total_cmp(&other.2)) else {
-        return outages.first().map_or_else(|| Figure::unknown(history.no_client), |(_, it)| it.clone());
-    };
-    let mut all = [(name, longest)].into_iter().chain(outages.iter().map(|(name, it)| (*name, it)));
-    match all.find(|(_, figure)| figure.at_least || figure.value.is_none()) {
-        Some((name, open)) => Figure::at_least(seconds, of(name, open)),
-        None if outages.len() == 1 => longest.clone(),
-        None => {
-            Figure::exactly(seconds, format!("the longest wait for an acknowledgement, of the client {name}"))
-        }
-    }
-}
-
-/// Returns the sum of the lost writes of these clients.
-#[expect(clippy::cast_precision_loss, reason = "a client writes ten rows a second")]
-fn lost_writes((history, zero): (&History, Zero), clients: &[&ClientResult]) -> Figure {
-    let writers: Vec<_> = clients.iter().filter(|client| client.does == Does::Write).collect();
-    if writers.is_empty() {
-        return Figure::unknown(history.no_client);
-    }
-    let Some(lost) = writers.iter().filter_map(|client| client.lost_writes).reduce(|one, other| one + other)
-    else {
-        return Figure::unknown(
-            history.unread.as_deref().unwrap_or("the client's rows were not read back after the run"),
-        );
-    };
-    let at_least = |why: String| Figure::at_least(lost as f64, why);
-    if let Some(unread) = writers.iter().find(|client| client.lost_writes.is_none()) {
-        return at_least(format!("the rows of {} were not read back after the run", unread.name));
-    }
-    if history.roles.two_writable.iter().any(|window| window.end.is_none()) {
-        let when = if history.roles.by_clients { "the clients ended" } else { "the rows were read back" };
-        return at_least(format!("two nodes were still writable when {when}"));
-    }
-    if let Some(node) = &history.roles.last_seen_writable {
-        let why =
-            "was writable when netsplit last saw it, and may still have been when the rows were read back";
-        return at_least(format!("{node} {why}"));
-    }
-    if let Some(why) =
-        writers.iter().find_map(|client| history.hides_losses(history.client(&client.name)?, zero.at))
-    {
-        return at_least(why);
-    }
-    let acknowledged: u64 = writers.iter().filter_map(|client| client.acknowledged).sum();
-    let names: Vec<_> = writers.iter().map(|client| client.name.as_str()).collect();
-    let of = if names.len() > 1 { format!(" of {}", names.join(", ")) } else { String::new() };
-    Figure::exactly(
-        lost as f64,
-        format!("{acknowledged} acknowledged writes{of}, looked for on the leader after the run"),
-    )
-}
-
-/// Says that netsplit did not see a client all the time, if that is so.
-fn not_seen(history: &History, client: &ClientResult) -> Option<String> {
-    let why = history.client(&client.name)?.unseen.as_ref()?;
-    Some(format!("{} was not seen all the time: {why}", client.name))
-}
-
-/// Returns the stalest read of all readers, if there are any.
-fn stalest(history: &History, clients: &[ClientResult]) -> Option<Figure> {
-    let readers = || clients.iter().filter(|client| client.does == Does::Read);
-    let blind = readers().find(|client| client.stalest_read.is_none());
-    let blind = blind.map(|client| format!("no read of {} had an answer", client.name));
-    let blind = blind.or_else(|| readers().find_map(|client| not_seen(history, client)));
-    let is_unread =
-        history.last_takeover.is_some() && readers().any(|client| client.seen_then_lost.is_none());
-    let blind = blind.or(is_unread.then(|| "it is unknown which writes the cluster kept".to_owned()));
-    let known = readers().filter_map(|client| Some((client.stalest_read?, &client.name)));
-    match (known.max_by(|one, other| one.0.total_cmp(&other.0)), blind) {
-        (None, blind) => blind.map(Figure::unknown),
-        (Some((seconds, _)), Some(why)) => Some(Figure::at_least(seconds, why)),
-        (Some((seconds, name)), None) => Some(Figure::exactly(
-            seconds,
-            format!("a read of {name} lacked a write that was acknowledged this long before"),
-        )),
-    }
-}
 
 /// `has_all_losses` says whether the RPO is that of all clients.
 fn uncounted(
@@ -445,95 +249,4 @@ fn uncounted(
         }
     });
     each.filter(|met| met.outage.is_some() || met.lost_writes > 0 || met.seen_then_lost > 0).collect()
-}
-
-fn split_brain((history, zero): (&History, Zero)) -> Figure {
-    let roles = &history.roles;
-    let windows: Vec<_> = roles.two_writable.iter().collect();
-    let open = "two nodes were still writable when the run ended";
-    let seen = overlap(&windows, &roles.unseen, open, history, zero);
-    match (seen, &roles.writable_in_a_copy) {
-        (Err(bound), _) => bound,
-        (Ok(_), Some(node)) if windows.is_empty() => {
-            let why = "and netsplit did not watch the cluster that this standby cluster replays";
-            Figure::unknown(format!("{node} was writable, {why}"))
-        }
-        (Ok(seconds), _) if roles.by_clients => Figure::exactly(
-            seconds,
-            format!("the role of all {} nodes, and a client beside each", roles.members),
-        ),
-        (Ok(seconds), _) => {
-            Figure::exactly(seconds, format!("all {} members were watched from inside", roles.members))
-        }
-    }
-}
-
-/// Nodes that cannot be compared do not spoil a verdict.
-fn diverged(history: &History, accept: &Accept) -> Option<Figure> {
-    let (figure, limit) = (history.diverged.clone()?, accept.split_brain_s().map(|_| 0.0));
-    let accepted = match limit {
-        None => Accepted::Yes,
-        Some(_) if figure.value > limit => Accepted::No,
-        Some(_) => figure.accepted,
-    };
-    Some(Figure { limit, accepted, ..figure })
-}
-
-fn two_holders((history, zero): (&History, Zero)) -> Option<Figure> {
-    let roles = &history.roles;
-    let windows: Vec<_> = roles.two_holders.as_ref()?.iter().map(|(_, window)| window).collect();
-    let unseen: Vec<_> = roles
-        .unseen_holders
-        .iter()
-        .map(|machine| format!("{machine} was not watched all the time"))
-        .collect();
-    let seen = overlap(&windows, &unseen, "two machines still held it when the run ended", history, zero);
-    Some(seen.map_or_else(
-        |bound| bound,
-        |seconds| Figure::exactly(seconds, "the addresses of all machines were watched"),
-    ))
-}
-
-fn two_pods(marked: &MarkedTwice, mark: PrimaryMark, (history, zero): (&History, Zero)) -> Option<Figure> {
-    let windows: Vec<_> = marked.windows().collect();
-    let has_gap = history
-        .kubernetes_gaps
-        .iter()
-        .any(|gap| (gap.of == Watched::Service) == (mark == PrimaryMark::Service));
-    let unseen = Vec::from_iter(has_gap.then(|| "the API server was not watched all the time".to_owned()));
-    let seen = overlap(&windows, &unseen, "it was still so when the run ended", history, zero);
-    let exactly = |seconds| Figure::exactly(seconds, "the API server was watched all the time");
-    marked.was_seen.then(|| seen.map_or_else(|bound| bound, exactly))
-}
-
-/// Returns the sum of these times in seconds, or the figure if that is only a lower bound or unknown. `open` is the reason if one of the
-/// times has no end.
-fn overlap(
-    windows: &[&TwoPrimaries],
-    unseen: &[String],
-    open: &str,
-    history: &History,
-    zero: Zero,
-) -> Result<f64, Figure> {
-    let lengths = windows.iter().map(|window| zero.seconds(window.seen_until) - zero.seconds(window.begin));
-    let seconds = milliseconds(lengths.fold(0.0, |sum, length| sum + length));
-    if !unseen.is_empty() {
-        let why = unseen.join("; ");
-        return Err(if seconds > 0.0 { Figure::at_least(seconds, why) } else { Figure::unknown(why) });
-    }
-    if windows.iter().any(|window| window.end.is_none()) {
-        return Err(Figure::at_least(seconds, open));
-    }
-    let lasts =
-        |at: &BootInstant| windows.iter().any(|window| window.begin < *at && *at <= window.seen_until);
-    if history.reverts.iter().any(lasts) {
-        return Err(Figure::at_least(seconds, "it ended only after the cut was reverted"));
-    }
-    if history.clean_up.iter().any(lasts) {
-        return Err(Figure::at_least(
-            seconds,
-            "it lasted when the steps ended, and netsplit then ended the fault",
-        ));
-    }
-    Ok(seconds)
 }

@@ -5,13 +5,12 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Figure;
-use crate::{ClientHistory, History, milliseconds};
-use netsplit_model::{
-    clients::{APP, client_in_words},
-    clock::BootInstant,
-    events::WriteOutcome,
+use super::{
+    Figure,
+    basis::{LatencyBasis, SlowestClient},
 };
+use crate::{ClientHistory, History, milliseconds};
+use netsplit_model::{clock::BootInstant, events::WriteOutcome};
 
 /// A shorter time has too few operations for a rate.
 const SHORTEST: Duration = Duration::from_millis(500);
@@ -127,15 +126,15 @@ fn is_slower(client: &ClientHistory, fault: Span, [before, under]: [Speed; 2]) -
 /// Returns the 99th percentile under the fault of the slowest client that counts, and judges it. Returns `None` if it has no limit, and no such
 /// client was clearly slower than before.
 pub(super) fn latency(history: Option<&History>, limit: Option<f64>) -> Option<Figure> {
-    let unknown = |why: &str| limit.map(|_| Figure::unknown(why).judge(limit));
+    let unknown = |why: LatencyBasis<'_>| limit.map(|_| Figure::unmeasured(why).judge(limit));
     let Some((history, fault)) = history.and_then(|history| Some((history, history.fault?))) else {
-        return unknown("nothing was done to the cluster");
+        return unknown(LatencyBasis::NoFault);
     };
     let writers = history.counted().filter(|it| !it.writes.is_empty());
     let mut all: Vec<_> = writers.map(|client| (client, Speeds::of(client, history))).collect();
     let mut gaps = all.iter().flat_map(|(client, _)| &client.gaps);
     if let Some(gap) = gaps.find(|gap| limit.is_some() && gap.is_long() && gap.overlaps(fault.0, fault.1)) {
-        return unknown(&format!("a client was not seen all the time: {}", gap.why));
+        return unknown(LatencyBasis::ClientUnseen { gap });
     }
     all.retain(|(client, speeds)| {
         let both = speeds.before.zip(speeds.under);
@@ -145,21 +144,17 @@ pub(super) fn latency(history: Option<&History>, limit: Option<f64>) -> Option<F
         all.iter().rev().map(|(client, it)| Some((it.under?.p99_ms?, client, it.before))).collect();
     let Some((p99_ms, client, before)) = known.into_iter().flatten().max_by_key(|(p99_ms, ..)| *p99_ms)
     else {
-        return unknown("a client that counts had no acknowledgement under the fault");
+        return unknown(LatencyBasis::NoAcknowledgement);
     };
-    // netsplit does not know whether a system's commands keep a connection.
-    let is_plain = client.name == APP && history.roles.by_clients;
-    let whose = if is_plain { "the application".to_owned() } else { client_in_words(&client.name) };
-    let mut said = vec![format!("under the fault, for {whose}")];
-    said.extend(before.and_then(|before| before.p99_ms).map(|p99_ms| format!("{p99_ms} ms before it")));
-    // The first client writes most often, so its rate shows most.
-    let rates = all.first().and_then(|(_, it)| it.before.zip(it.under));
-    said.extend(rates.map(|(before, under)| {
-        format!("writes went from {} to {} a second", before.per_second, under.per_second)
-    }));
+    let (_, of_first) = all.first()?;
     let then = client.writes.iter().filter(|write| fault.0 < write.end && write.begin < fault.1);
-    let others = then.filter(|write| write.outcome != WriteOutcome::Acknowledged).count();
-    said.extend((others > 0).then(|| format!("{others} more had no acknowledgement, and do not count")));
-    let rests_on = said.join("; ");
-    Some(Figure::exactly(milliseconds(Duration::from_millis(p99_ms).as_secs_f64()), rests_on).judge(limit))
+    let slowest = SlowestClient {
+        name: &client.name,
+        by_commands: history.roles.by_clients,
+        p99_before_ms: before.and_then(|before| before.p99_ms),
+        of_first,
+        unacknowledged: then.filter(|write| write.outcome != WriteOutcome::Acknowledged).count(),
+    };
+    let seconds = milliseconds(Duration::from_millis(p99_ms).as_secs_f64());
+    Some(Figure::exactly(seconds, LatencyBasis::Measured { slowest }).judge(limit))
 }

@@ -2,8 +2,13 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use super::{ClientResult, Figure, basis::ReadBasis};
 use crate::{ClientHistory, History, Read, Write};
-use netsplit_model::{clients::Session, clock::BootInstant, events::Rows};
+use netsplit_model::{
+    clients::{Does, Session},
+    clock::BootInstant,
+    events::Rows,
+};
 
 /// The writes of one session that a read has to show, in order.
 struct Due<'h> {
@@ -76,4 +81,30 @@ fn first_end(rows: &Rows, history: &History) -> Option<BootInstant> {
     let first =
         |writer: &ClientHistory| Some(writer.writes.iter().find(|it| rows.has(&writer.name, it.id))?.end);
     history.clients.iter().filter(|writer| rows.0.contains_key(&writer.name)).filter_map(first).min()
+}
+
+/// Returns the stalest read of all readers, if there are any.
+pub(super) fn stalest(history: &History, clients: &[ClientResult]) -> Option<Figure> {
+    let readers: Vec<_> = clients.iter().filter(|client| client.does == Does::Read).collect();
+    let known = readers.iter().filter_map(|client| Some((client.stalest_read?, &client.name)));
+    match (known.max_by(|one, other| one.0.total_cmp(&other.0)), doubt(history, &readers)) {
+        (None, why) => why.map(Figure::unmeasured),
+        (Some((seconds, _)), Some(why)) => Some(Figure::at_least(seconds, why)),
+        (Some((seconds, client)), None) => Some(Figure::exactly(seconds, ReadBasis::Stalest { client })),
+    }
+}
+
+/// Returns why a read may have been staler than the record shows.
+fn doubt<'a>(history: &'a History, readers: &[&'a ClientResult]) -> Option<ReadBasis<'a>> {
+    if let Some(reader) = readers.iter().find(|reader| reader.stalest_read.is_none()) {
+        return Some(ReadBasis::NoAnswer { client: &reader.name });
+    }
+    for reader in readers {
+        if let Some(why) = history.client(&reader.name).and_then(|client| client.unseen.as_deref()) {
+            return Some(ReadBasis::ClientUnseen { client: &reader.name, why });
+        }
+    }
+    let is_unread =
+        history.last_takeover.is_some() && readers.iter().any(|reader| reader.seen_then_lost.is_none());
+    is_unread.then_some(ReadBasis::KeptWritesUnknown)
 }

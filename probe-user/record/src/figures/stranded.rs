@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Figure, client::outage};
+use super::{Figure, basis::PlaceBasis, client::outage};
 use crate::{ClientHistory, History, Outage, Place, WRITE_PAUSE, Zero, milliseconds, spans::Spans};
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
@@ -46,8 +46,7 @@ pub(super) fn stranded(
 ) -> (Option<Figure>, Vec<PlaceResult>) {
     let places = run.map(|(history, _)| history.places()).unwrap_or_default();
     let Some((history, zero)) = run.filter(|_| places.len() > 1) else {
-        let why = "netsplit had no clients in two places; give sites a client, or add [[clients]]";
-        return (limit.map(|_| Figure::unknown(why).judge(limit)), Vec::new());
+        return (limit.map(|_| Figure::unmeasured(PlaceBasis::OnePlace).judge(limit)), Vec::new());
     };
     let excused: Vec<_> = places.iter().map(|place| excused(place, history)).collect();
     // A place behind the cut can go on writing to an old leader. That strands nobody.
@@ -84,10 +83,9 @@ pub(super) fn stranded(
     let unseen =
         places.iter().flat_map(|place| &place.clients).find_map(|client| unseen(client, history, zero));
     let figure = match (unseen, open) {
-        (Some(why), _) if longest == 0.0 => Figure::unknown(why),
-        (Some(why), _) => Figure::at_least(longest, why),
-        (None, Some(why)) => Figure::at_least(longest, why),
-        (None, None) => Figure::exactly(longest, format!("a client in each of {} places", places.len())),
+        (Some(why), _) if longest == 0.0 => Figure::unmeasured(why),
+        (Some(why), _) | (None, Some(why)) => Figure::at_least(longest, why),
+        (None, None) => Figure::exactly(longest, PlaceBasis::ClientInEach { places: places.len() }),
     };
     (Some(figure.judge(limit)), results)
 }
@@ -180,18 +178,21 @@ fn usual_delay(client: &ClientHistory, wait: Outage, history: &History) -> Durat
 }
 
 /// Returns why a place may have been stranded for longer than this wait.
-fn why_open(wait: Outage, history: &History) -> Option<&'static str> {
+fn why_open(wait: Outage, history: &History) -> Option<PlaceBasis<'static>> {
     if wait.end.is_none() {
-        Some("that had not ended when the run did")
+        Some(PlaceBasis::Unfinished)
     } else if history.reverts.iter().chain(&history.clean_up).any(|at| wait.lasts_at(*at)) {
-        Some("that lasted as long as the fault")
+        Some(PlaceBasis::AsLongAsFault)
     } else {
         None
     }
 }
 
 /// Returns why netsplit may have missed an outage of a client.
-fn unseen(client: &ClientHistory, history: &History, zero: Zero) -> Option<String> {
+fn unseen<'c>(client: &'c ClientHistory, history: &History, zero: Zero) -> Option<PlaceBasis<'c>> {
+    if let Some(why) = &client.unseen {
+        return Some(PlaceBasis::ClientUnseen { client: &client.name, why });
+    }
     let end = history.fault.map_or(zero.at, |(_, end)| end);
     let (mut last, mut is_silent) = (zero.at, false);
     let attempts: Spans =
@@ -200,6 +201,5 @@ fn unseen(client: &ClientHistory, history: &History, zero: Zero) -> Option<Strin
         is_silent |= from.since(last) > SILENCE + history.layout.extra_pause;
         last = last.max(to);
     }
-    let why = client.unseen.as_deref().or(is_silent.then_some("it made no attempt for a while"))?;
-    Some(format!("{} was not seen all the time: {why}", client.name))
+    is_silent.then_some(PlaceBasis::ClientSilent { client: &client.name })
 }

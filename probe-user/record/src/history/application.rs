@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::{ClientHistory, History, Write};
-use crate::{Coverage, Intervention, Outage, RESOLUTION, Unseen, WRITE_PAUSE, checkpoint};
+use super::{ClientHistory, History};
+use crate::{Coverage, Intervention, Outage, RESOLUTION, Unseen, WRITE_PAUSE, Write, checkpoint};
 use netsplit_model::{
     clients::Session,
     clock::BootInstant,

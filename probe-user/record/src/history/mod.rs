@@ -3,22 +3,25 @@
 //! Only `read` knows the events of a product. The types here, and the code that uses them, are the same for every system.
 
 mod application;
+mod ending;
 mod places;
 mod read;
 mod unseen;
 
 pub use application::{ApplicationHistory, LONGEST_PROOF, STEADY};
+pub use ending::{Intervention, OutageEnd};
 pub use places::{ActionDone, Layout, LinksCut, Place};
-pub(crate) use read::writable_now;
 pub use read::{as_app, blind_spots, unseen};
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use crate::{Figure, Intervention, MarkedTwice, TwoPrimaries, Unseen};
+use crate::{
+    MarkedTwice, Outage, Read, TwoPrimaries, Unseen, Write, copies::Divergence, writes::whole_waits,
+};
 use netsplit_model::{
     clients::{ClientPlan, Counts, Session},
     clock::BootInstant,
-    events::{GapCause, Rows, WriteOutcome},
+    events::{Rows, WriteOutcome},
 };
 
 /// The operations of all clients of a run, and the roles of its nodes.
@@ -37,7 +40,7 @@ pub struct History {
     pub unread: Option<String>,
     pub roles: RoleHistory,
     /// The writes that only some nodes have. `None` if no nodes were compared.
-    pub(crate) diverged: Option<Figure>,
+    pub(crate) diverged: Option<Divergence>,
     /// The times in which a cut was in force.
     pub cuts: Vec<(BootInstant, BootInstant)>,
     /// When the first cut or action began, and when the fault was over. `None` if nothing was done to the cluster.
@@ -84,33 +87,6 @@ pub struct ClientHistory {
     pub unseen: Option<String>,
     /// The times in which it did not work, or was not seen.
     pub gaps: Vec<Unseen>,
-}
-
-/// One attempt to write a numbered row.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Write {
-    pub id: u64,
-    pub session: Session,
-    pub begin: BootInstant,
-    pub end: BootInstant,
-    pub outcome: WriteOutcome,
-    /// The node that executed it, if that is known.
-    pub node: Option<String>,
-    /// The line of its event.
-    pub line: Option<usize>,
-}
-
-/// One read that had an answer.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Read {
-    pub begin: BootInstant,
-    pub end: BootInstant,
-    /// The rows that it saw.
-    pub rows: Rows,
-    /// The node that answered, if that is known.
-    pub node: Option<String>,
-    /// The line of its event.
-    pub line: Option<usize>,
 }
 
 /// Which nodes were writable, and which machines held an address that leads to the writable one.
@@ -167,18 +143,6 @@ impl History {
         })
     }
 
-    /// Returns why the client may have lost more writes than the record shows, or would have if it had worked: its acknowledgements were not
-    /// recorded, it did not write for a time before a takeover, or a takeover may still have been to come.
-    pub fn hides_losses(&self, client: &ClientHistory, zero: BootInstant) -> Option<String> {
-        let before_takeover =
-            |gap: &Unseen| self.last_takeover.is_some_and(|at| gap.is_long() && gap.overlaps(zero, at));
-        let gap = client.gaps.iter().find(|gap| gap.cause == GapCause::Connection || before_takeover(gap));
-        let early =
-            "the rows were read back before writes were seen again, and another node may still take over";
-        gap.map(|gap| format!("{} was not seen all the time: {}", client.name, gap.why))
-            .or_else(|| self.was_read_too_early.then(|| early.to_owned()))
-    }
-
     /// Returns whether a time without an acknowledgement is an outage of this client. It is none for a client beside a node if only the
     /// leader takes writes, and the lead has moved.
     pub fn has_outages(&self, client: &ClientHistory, zero: BootInstant) -> bool {
@@ -215,5 +179,15 @@ impl ClientHistory {
     /// Returns the writes of one of its sessions.
     pub fn writes_of(&self, session: Session) -> impl Iterator<Item = &Write> {
         self.writes.iter().filter(move |write| write.session == session)
+    }
+
+    /// Returns every time that a session of the client waited for an acknowledgement, however short. A gap of the client is no wait.
+    pub fn waits(&self) -> Vec<(Session, Outage)> {
+        let of = |session| {
+            let seen =
+                whole_waits(self.writes_of(session)).into_iter().flat_map(|wait| wait.without(&self.gaps));
+            seen.map(move |wait| (session, wait))
+        };
+        of(Session::Kept).chain(of(Session::New)).collect()
     }
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{ClientHistory, History, Write};
-use crate::View;
+use super::{ClientHistory, History};
+use crate::{View, Write};
 use netsplit_model::{
     clients::{ANY_SITE, APP, ClientPlan, Counts, Does},
     clock::BootInstant,

@@ -1,29 +1,29 @@
 //! Reads a [`History`] from the events of a run.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    ApplicationHistory, ClientHistory, History, Layout, Read, RoleHistory, Write,
+    ApplicationHistory, ClientHistory, History, Layout, RoleHistory,
     unseen::{hiding_two_writable, leads_after_the_clients},
 };
 use crate::{
-    Coverage, MarkedTwice, PrimaryMark, View, WRITE_PAUSE, Zero, ZeroFrom, app, checkpoint, clean_up,
+    Coverage, MarkedTwice, PrimaryMark, Read, View, WRITE_PAUSE, Write, Zero, ZeroFrom, app, checkpoint,
+    clean_up,
     copies::{diverged, uncompared},
     cut_ends,
     digest::follows_left_out,
     first_action,
     holders::two_holders,
+    operations::began,
+    primaries::writable_now,
     put_back, two_primaries,
 };
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
     events::{
-        Change, Checkpoint, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState, NamedWrite,
-        NodeRole, Observation, OfKind, Reverted, RowsUnread, Source, Watched, Writable,
+        Change, Checkpoint, ClientWrite, Environment, Event, EventKind, Gap, Inside, NamedWrite, NodeRole,
+        Observation, OfKind, Reverted, RowsUnread, Source, Watched, Writable,
     },
     system::SystemFacts,
 };
@@ -127,23 +127,6 @@ impl History {
             _ => {}
         }
     }
-}
-
-impl Write {
-    /// Reads the write that ended with this event.
-    pub fn of(event: &Event, write: &ClientWrite, session: Session) -> Self {
-        let &ClientWrite { id, outcome, took_ms, .. } = write;
-        let (node, line) = (event.node.clone(), event.line);
-        Self { id, session, begin: began(event, took_ms), end: event.boot_ns, outcome, node, line }
-    }
-
-    pub fn took(&self) -> Duration {
-        self.end.since(self.begin)
-    }
-}
-
-fn began(event: &Event, took_ms: u64) -> BootInstant {
-    event.boot_ns - Duration::from_millis(took_ms)
 }
 
 /// Returns when the lead last went from one node to another.
@@ -292,21 +275,6 @@ fn system<'e>(ordered: &[&'e Event]) -> Option<&'e SystemFacts> {
 fn unread(ordered: &[&Event]) -> Option<String> {
     let said = || ordered.iter().rev().find_map(|event| Some(event.after::<RowsUnread>()?.why.as_str()));
     system(ordered).and_then(SystemFacts::why_unread).or_else(said).map(str::to_owned)
-}
-
-/// Returns the node that an event is about, and whether it is seen to be writable from now on. Returns `None` if the event does not
-/// change that.
-pub(crate) fn writable_now(event: &Event) -> Option<(&str, bool)> {
-    if let Some(state) = event.after::<Writable>() {
-        return Some((event.node.as_deref()?, *state == Writable::Yes));
-    }
-    let is_writable = match event.after()? {
-        InsideState::Answers(inside) => inside.writable(),
-        InsideState::Silent | InsideState::Unseen { .. } => false,
-        // The last answer is still valid.
-        InsideState::Refuses(_) => return None,
-    };
-    Some((event.node.as_deref()?, is_writable))
 }
 
 /// Returns whether the run was on a standby cluster, which only replays another one.

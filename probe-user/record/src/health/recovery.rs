@@ -2,14 +2,12 @@
 
 use std::time::Duration;
 
-use crate::{Coverage, Unseen, View, WRITE_PAUSE, Write, app, lacks_now, stops, watched_by, writing};
+use super::{system::lack_of_writes, words::in_words};
+use crate::{Coverage, Unseen, View, WRITE_PAUSE, Write, app, checkpoint, stops, watched_by, writing};
 use netsplit_model::{
     clients::Session,
     clock::BootInstant,
-    events::{
-        Checkpoint, ClientWrite, EndedBy, Event, FaultEnded, GapCause, NodeRole, Reverted, StepMark, Watched,
-        WriteOutcome,
-    },
+    events::{Checkpoint, ClientWrite, Event, GapCause, NodeRole, Watched, WriteOutcome},
 };
 
 /// A cluster has recovered when it has stayed healthy for this long. It may react to the end of a fault only a moment later.
@@ -26,39 +24,6 @@ pub enum Health {
     Lacks(Vec<String>),
     /// netsplit does not see this part of it.
     Unseen(Unseen),
-}
-
-/// Returns when the last cut was reverted, or the last action done or undone.
-pub fn put_back(ordered: &[&Event]) -> Option<BootInstant> {
-    let changes = |event: &&&Event| {
-        event.after::<Reverted>().is_some()
-            || event.after::<FaultEnded>().is_some_and(|end| end.by == EndedBy::Other)
-            || event.after::<StepMark>().is_some_and(|mark| mark.action.is_some())
-    };
-    ordered.iter().rfind(changes).map(|event| event.boot_ns)
-}
-
-/// Returns the last mark of the steps, and of the watch after them. While steps go on, that is their last mark so far.
-pub fn end_of_steps<'e>(ordered: &[&'e Event]) -> Option<(BootInstant, &'e StepMark)> {
-    let before = ordered.iter().take_while(|event| event.after() != Some(&Checkpoint::PutBack));
-    let marks = before.filter_map(|event| Some((event.boot_ns, event.after::<StepMark>()?)));
-    marks.take_while(|(_, mark)| !mark.is_undo() && !mark.is_end_of_run()).last()
-}
-
-/// Returns when the steps ended, if a fault was still in force then, and netsplit's clean-up has ended it.
-pub fn clean_up(ordered: &[&Event]) -> Option<BootInstant> {
-    let (end, last) = end_of_steps(ordered).filter(|(_, last)| last.phase == "end")?;
-    let undoes =
-        |mark: &StepMark| mark.is_undo() && mark.action.as_ref().is_some_and(|it| it.outcome.is_some());
-    // By the error of its host's clock, the end of a cut can follow the step that has reverted it.
-    let reverts = |cut: &Reverted| cut.why == Reverted::REVERT && last.what != StepMark::REVERT;
-    let mut later = ordered.iter().rev().take_while(|event| event.boot_ns >= end);
-    later.any(|event| event.after().is_some_and(undoes) || event.after().is_some_and(reverts)).then_some(end)
-}
-
-/// Returns when the run has checked something.
-pub fn checkpoint(ordered: &[&Event], which: Checkpoint) -> Option<BootInstant> {
-    ordered.iter().find(|event| event.after() == Some(&which)).map(|event| event.boot_ns)
 }
 
 /// Returns whether the cluster would be healthy without the commands that have no result. On a machine that is too busy for the client,
@@ -108,20 +73,19 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
         return Health::Unseen(gap.clone());
     }
     let idle = coverage.gaps(&app()).find(is_present).filter(|_| writing(ordered).is_none()).cloned();
-    let lacks = if idle.is_some() { view.lacks(nodes) } else { lacks_now(ordered, nodes) };
+    let mut lacks = view.lacking(nodes);
+    if idle.is_none() {
+        lacks.extend(lack_of_writes(ordered, view.kind));
+    }
     let last_write = ordered.iter().rev().find_map(|event| event.after::<ClientWrite>());
     let is_acknowledged =
         !hangs && last_write.is_some_and(|write| write.outcome == WriteOutcome::Acknowledged);
     // No write has ended since the last step began, and none has failed.
-    if idle.is_none()
-        && !lacks.is_empty()
-        && is_acknowledged
-        && View::after(ordered.iter().copied()).healthy(nodes)
-    {
+    if idle.is_none() && !lacks.is_empty() && is_acknowledged && view.healthy(nodes) {
         return Health::Unsettled;
     }
     if !lacks.is_empty() {
-        return Health::Lacks(lacks);
+        return Health::Lacks(in_words(&lacks));
     }
     if let Some(gap) = idle {
         return Health::Unseen(gap);

@@ -2,10 +2,14 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use super::{
+    lack::{Lack, Unsteady},
+    words::in_words,
+};
 use crate::{ClientHistory, History, RESOLUTION, View, WRITE_PAUSE, Write, Zero, ZeroFrom};
 use netsplit_model::{
     clients::{APP, Counts, Does, Session},
-    clock::{BootInstant, in_seconds},
+    clock::BootInstant,
     events::{ClientReady, ClientWrite, Environment, Event, NamedWrite, WalPosition, WriteOutcome},
 };
 
@@ -18,10 +22,8 @@ const LONGEST_PROOF: Duration = Duration::from_secs(10);
 /// Returns, in words and with the fix, why no fault may begin at `now`. `ordered` must be in order.
 pub fn lacks_for_a_fault(ordered: &[&Event], nodes: &[&str], now: BootInstant) -> Vec<String> {
     let view = View::after(ordered.iter().copied());
-    let mut lacks = view.lacks(nodes);
-    lacks.extend(without_table(ordered, &view).into_iter().map(|node| {
-        format!("{node} has not received the clients' table. Check its replication, or leave it out of the inventory")
-    }));
+    let mut lacks = view.lacking(nodes);
+    lacks.extend(without_table(ordered, &view).into_iter().map(|node| Lack::NoTable { node }));
     let history = History::of(ordered, Zero { at: now, from: ZeroFrom::Start });
     let extra =
         ordered.iter().find_map(|event| event.after()).map(Environment::extra_pause).unwrap_or_default();
@@ -33,19 +35,21 @@ pub fn lacks_for_a_fault(ordered: &[&Event], nodes: &[&str], now: BootInstant) -
         else {
             continue;
         };
-        let words = last_error(ordered, &client.name)
-            .map(|error| format!(" (its last error: {error})"))
-            .unwrap_or_default();
-        let fix = view.kind.profile().slow_client;
-        lacks.push(format!("the client `{}` does not write steadily: {why}{words}. {fix}", client.name));
+        let last_error = last_error(ordered, &client.name);
+        lacks.push(Lack::UnsteadyClient { client: &client.name, why, last_error, kind: view.kind });
     }
-    lacks
+    in_words(&lacks)
 }
 
 /// Returns why a session is not steady. With an `extra` pause between its writes, one of them is enough.
-fn unsteady(client: &ClientHistory, session: Session, extra: Duration, now: BootInstant) -> Option<String> {
+fn unsteady(
+    client: &ClientHistory,
+    session: Session,
+    extra: Duration,
+    now: BootInstant,
+) -> Option<Unsteady<'_>> {
     if let Some(gap) = client.gaps.iter().find(|gap| gap.is_long() && gap.end() + RESOLUTION > now) {
-        return Some(gap.why.clone());
+        return Some(Unsteady::Gap(gap));
     }
     // A write that needs most of its time limit on a healthy cluster fails as soon as anything is slower.
     let timeout = client.plan.as_ref().and_then(|plan| plan.timeout.0);
@@ -53,29 +57,24 @@ fn unsteady(client: &ClientHistory, session: Session, extra: Duration, now: Boot
     let is_quick = |write: &&&Write| write.outcome == WriteOutcome::Acknowledged && write.took() < slow;
     let writes: Vec<_> = client.writes_of(session).collect();
     let (before, steady) = writes.split_at(writes.len() - writes.iter().rev().take_while(is_quick).count());
-    let last = writes.last().map(|write| now.since(write.end));
-    if last.is_none_or(|idle| idle >= WRITE_PAUSE + extra) {
-        return Some(last.map_or("no write has ended".to_owned(), |idle| {
-            format!("no write has ended for {}", seconds(idle))
-        }));
+    let Some(last) = writes.last() else { return Some(Unsteady::NoWrite) };
+    let idle = now.since(last.end);
+    if idle >= WRITE_PAUSE + extra {
+        return Some(Unsteady::Idle { length: idle });
     }
     let stop =
         client.waits().into_iter().rfind(|(of, wait)| *of == session && wait.is_stop()).map(|(_, wait)| wait);
     if let Some(stop) = stop.filter(|stop| now.since(stop.seen_until) < stop.length().min(LONGEST_PROOF)) {
-        return Some(format!("no write was acknowledged for {}", seconds(stop.length())));
+        return Some(Unsteady::RecentOutage { length: stop.length() });
     }
     let needed = if extra.is_zero() { IN_A_ROW } else { 1 };
     (steady.len() < needed).then(|| match before.last() {
         Some(write) if write.outcome == WriteOutcome::Acknowledged => {
-            format!("a write took {}", seconds(write.took()))
+            Unsteady::SlowWrite { took: write.took() }
         }
-        Some(_) => "a write was not acknowledged".to_owned(),
-        None => format!("it has written only {} times", steady.len()),
+        Some(_) => Unsteady::Unacknowledged,
+        None => Unsteady::TooFewWrites { count: steady.len() },
     })
-}
-
-fn seconds(span: Duration) -> String {
-    in_seconds(span.as_secs_f64())
 }
 
 fn last_error<'e>(ordered: &[&'e Event], client: &str) -> Option<&'e str> {

@@ -48,7 +48,7 @@ pub struct Intervention {
 
 impl OutageEnd {
     /// Finds how a client's outage ended. The last thing that netsplit did in it gets the credit, because the earlier ones were not enough.
-    pub(super) fn of(outage: Outage, client: &ClientHistory, history: &History) -> Self {
+    pub(crate) fn of(outage: Outage, client: &ClientHistory, history: &History) -> Self {
         let long_gaps = || client.gaps.iter().filter(|gap| gap.is_long());
         // A gap divides an outage into parts with the same end.
         let waits = client.waits().into_iter().map(|(_, wait)| wait);
@@ -85,7 +85,7 @@ impl OutageEnd {
     }
 
     /// Returns what netsplit had to do before the outage ended, as the words that follow "only after".
-    pub(super) fn help(&self) -> Option<String> {
+    pub(crate) fn help(&self) -> Option<String> {
         match self {
             Self::Revert => Some("the cut was reverted".to_owned()),
             Self::Step { step } => Some(format!("the step `{}`", in_short(step))),

@@ -1,25 +1,26 @@
 //! When PostgreSQL is healthy, under Patroni and under another manager.
 
-use crate::{
-    View,
-    system::{Healthy, Said},
+use super::{
+    lack::{ClusterLack, Lack, NodeLack},
+    system::Healthy,
 };
+use crate::View;
 use netsplit_model::events::{Inside, NodeRole, PortState, Streaming, WalReceiver};
 
 /// How Patroni lists a PostgreSQL that replays another one. Before version 3.0.4, it lists it as `running`.
 const REPLAYING: [&str; 2] = ["streaming", "in archive recovery"];
 
-pub(crate) struct Patroni;
+pub(super) struct Patroni;
 
 impl Healthy for Patroni {
-    fn cluster_lacks(&self, view: &View, nodes: &[&str], said: Said) -> Vec<String> {
-        view.lacks_under_patroni(nodes, said)
+    fn cluster_lacks(&self, view: &View, nodes: &[&str]) -> Vec<ClusterLack> {
+        view.lacks_under_patroni(nodes)
     }
 
     /// Returns all that one node lacks, in one line.
-    fn node_lacks(&self, view: &View, node: &str) -> Vec<String> {
-        let lacking = view.node_lacks(node, view.holder());
-        Vec::from_iter((!lacking.is_empty()).then(|| format!("{node}: {}", lacking.join(", "))))
+    fn node_lacks<'a>(&self, view: &'a View, node: &'a str) -> Vec<Lack<'a>> {
+        let lacks = view.node_lacks(node, view.holder());
+        if lacks.is_empty() { Vec::new() } else { vec![Lack::Node { node, lacks }] }
     }
 
     fn is_well(&self, view: &View, node: &str) -> bool {
@@ -34,16 +35,19 @@ impl Healthy for Patroni {
 }
 
 /// PostgreSQL under another manager.
-pub(crate) struct Postgres;
+pub(super) struct Postgres;
 
 impl Healthy for Postgres {
     /// Each PostgreSQL accepts clients, and each standby streams. A standby has its manager's name on the primary, so only its own word counts.
-    fn node_lacks(&self, view: &View, node: &str) -> Vec<String> {
-        let port = view.ports.get(node).filter(|port| **port != PortState::Accepts);
-        let port = port.map(|port| format!("{node}: its PostgreSQL port: {port}"));
-        let is_cut_off = view.roles.of(node) == Some(&NodeRole::Follower) && view.denies_streaming(node);
-        let stream = is_cut_off.then(|| format!("{node}: it does not stream"));
-        view.lacks_of_role(node).into_iter().chain(port).chain(stream).collect()
+    fn node_lacks<'a>(&self, view: &'a View, node: &'a str) -> Vec<Lack<'a>> {
+        let mut lacks = view.lacks_of_role(node);
+        if let Some(port) = view.ports.get(node).filter(|port| **port != PortState::Accepts) {
+            lacks.push(Lack::of_node(node, NodeLack::Port(port)));
+        }
+        if view.roles.of(node) == Some(&NodeRole::Follower) && view.denies_streaming(node) {
+            lacks.push(Lack::of_node(node, NodeLack::NotStreaming));
+        }
+        lacks
     }
 }
 
@@ -53,70 +57,69 @@ impl View {
         !self.unseen.contains(node) && self.receivers.get(node) == Some(&Some(WalReceiver::NotStreaming))
     }
 
-    /// Returns, in words, what this cluster lacks as a whole. In a healthy cluster one node holds the leader key and is the
+    /// Returns what this cluster lacks as a whole. In a healthy cluster one node holds the leader key and is the
     /// only writable one, a standby is synchronous if Patroni is set up for it,
     /// and etcd answers. In a healthy standby cluster no node is writable, and the leader replays the other cluster.
     /// Conditions that are not watched are ignored, but the leader key and every node must have been seen.
     /// Maintenance mode is ignored, too, because a scenario can switch it on and then wait for a healthy cluster.
-    fn lacks_under_patroni(&self, nodes: &[&str], said: Said) -> Vec<String> {
+    fn lacks_under_patroni(&self, nodes: &[&str]) -> Vec<ClusterLack> {
         let mut lacks = Vec::new();
         let leader = self.holder();
         match leader {
-            None if said == Said::Live && self.leader.is_none() => {}
-            None => lacks.push("no node holds the leader key".to_owned()),
+            None if self.leader.is_none() => lacks.push(ClusterLack::LeaderKeyUnread),
+            None => lacks.push(ClusterLack::LeaderKeyFree),
             Some(leader) if !nodes.contains(&leader) => {
-                lacks.push(format!("{leader} holds the leader key, but is not a node of the inventory"));
+                lacks.push(ClusterLack::LeaderOutsideInventory { leader: leader.to_owned() });
             }
             Some(_) => {}
         }
         if self.etcd == Some(false) {
-            lacks.push("etcd does not answer".to_owned());
+            lacks.push(ClusterLack::EtcdSilent);
         }
         lacks.extend(self.lacks_of_proxy());
         // Only a synchronous standby can take over. After a restart of its PostgreSQL, the leader needs some rounds to choose one.
         // In a standby cluster, Patroni ignores that setting.
         if self.synchronous_mode && !self.standby_cluster && self.synchronous().is_empty() {
-            lacks.push("no standby is synchronous".to_owned());
+            lacks.push(ClusterLack::NoSynchronousStandby);
         }
         let writable = self.writable();
         match (writable.as_slice(), leader) {
-            ([_, _, ..], _) if said == Said::Live => {}
-            ([_, _, ..], _) => lacks.push(format!("{} are writable", writable.join(" and "))),
+            ([_, _, ..], _) => lacks.push(ClusterLack::SeveralWritable { nodes: writable }),
             ([node], _) if self.standby_cluster => {
-                lacks.push(format!("{node} is writable, although this is a standby cluster"));
+                lacks.push(ClusterLack::WritableInStandbyCluster { node: node.clone() });
             }
             ([node], Some(leader)) if node != leader => {
-                lacks.push(format!("{node} is writable, but {leader} holds the leader key"));
+                lacks.push(ClusterLack::WritableWithoutKey { node: node.clone(), leader: leader.to_owned() });
             }
             ([], Some(leader)) if !self.standby_cluster && self.inside_now(leader).is_some() => {
-                lacks.push(format!("{leader} is not writable"));
+                lacks.push(ClusterLack::LeaderNotWritable { leader: leader.to_owned() });
             }
             _ => {}
         }
         lacks
     }
 
-    fn node_lacks(&self, node: &str, leader: Option<&str>) -> Vec<String> {
+    fn node_lacks(&self, node: &str, leader: Option<&str>) -> Vec<NodeLack<'_>> {
         let (key, rest) = (self.members.get(node), self.rest.get(node));
         if key.is_none() && rest.is_none() && !self.inside.contains_key(node) {
-            return vec!["not seen yet".to_owned()];
+            return vec![NodeLack::NotSeenYet];
         }
         let mut lacks = Vec::new();
         match key {
-            Some(None) => lacks.push("its member key is gone".to_owned()),
+            Some(None) => lacks.push(NodeLack::MemberKeyGone),
             Some(Some(key)) if key.state != "running" && !REPLAYING.contains(&&*key.state) => {
-                lacks.push(format!("its member key says {}", key.state));
+                lacks.push(NodeLack::MemberNotRunning { state: &key.state });
             }
             _ => {}
         }
         if let Some(rest) = rest.filter(|rest| rest.status() != Some(200)) {
-            lacks.push(format!("its REST API: {rest}"));
+            lacks.push(NodeLack::Rest(rest));
         }
         if let Some(port) = self.ports.get(node).filter(|port| **port != PortState::Accepts) {
-            lacks.push(format!("its PostgreSQL port: {port}"));
+            lacks.push(NodeLack::Port(port));
         }
         if !self.up_somewhere(node) {
-            lacks.push("HAProxy has it DOWN".to_owned());
+            lacks.push(NodeLack::DownInProxy);
         }
         // A standby that runs and does not stream yet would lose writes if it were promoted now. PostgreSQL shows the state only to some logins.
         let mut standbys = self.replication.values().flatten();
@@ -129,7 +132,7 @@ impl View {
         let is_unlisted = !is_listed && leader.is_some_and(is_watched);
         let streams = self.nostream.contains(node) || says_so && !is_unlisted;
         if !self.replication.is_empty() && leader.is_some_and(|leader| leader != node) && !streams {
-            lacks.push("it does not stream".to_owned());
+            lacks.push(NodeLack::NotStreaming);
         }
         // An old primary that was not rewound can stream the rest of its own timeline for a moment.
         let timeline = |node| Some(self.inside_now(node)?.as_ref()?.timeline);
@@ -138,10 +141,10 @@ impl View {
             .zip(leader.and_then(timeline))
             .filter(|(own, of_leader)| is_visible && own < of_leader)
         {
-            lacks.push(format!("it is still on WAL timeline {own}"));
+            lacks.push(NodeLack::OldTimeline { timeline: own });
         }
         if self.standby_cluster && leader == Some(node) && !self.replays(node) {
-            lacks.push("it does not replay the other cluster".to_owned());
+            lacks.push(NodeLack::NotReplaying);
         }
         lacks
     }

@@ -1,0 +1,116 @@
+//! The things that a cluster can lack.
+
+use std::time::Duration;
+
+use crate::Unseen;
+use netsplit_model::{
+    events::{CommandResult, NodeRole, PortState, RestState},
+    system::SystemKind,
+};
+
+/// One reason why a cluster is not healthy, or not ready for a fault.
+pub(super) enum Lack<'a> {
+    Cluster(ClusterLack),
+    Node {
+        node: &'a str,
+        lacks: Vec<NodeLack<'a>>,
+    },
+    /// The node is down, or its role is unknown.
+    NotUp {
+        node: &'a str,
+        role: &'a NodeRole,
+    },
+    /// The system's command `ready` does not succeed.
+    NotReady {
+        node: &'a str,
+        result: &'a CommandResult,
+    },
+    NoAcknowledgement {
+        error: Option<&'a str>,
+    },
+    /// The standby has not received the clients' table.
+    NoTable {
+        node: &'a str,
+    },
+    UnsteadyClient {
+        client: &'a str,
+        why: Unsteady<'a>,
+        last_error: Option<&'a str>,
+        kind: SystemKind,
+    },
+}
+
+impl<'a> Lack<'a> {
+    pub(super) fn of_node(node: &'a str, lack: NodeLack<'a>) -> Self {
+        Self::Node { node, lacks: vec![lack] }
+    }
+}
+
+/// What a cluster lacks that is no matter of a single node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ClusterLack {
+    NoLeader,
+    SeveralLeaders { nodes: Vec<String> },
+    LeaderKeyUnread,
+    LeaderKeyFree,
+    LeaderOutsideInventory { leader: String },
+    EtcdSilent,
+    NoPrimaryInProxy { leader: String, kind: SystemKind },
+    NoSynchronousStandby,
+    SeveralWritable { nodes: Vec<String> },
+    WritableInStandbyCluster { node: String },
+    WritableWithoutKey { node: String, leader: String },
+    LeaderNotWritable { leader: String },
+}
+
+impl ClusterLack {
+    /// Returns the names of the nodes that it is about, so that a caller can replace them.
+    pub fn names_mut(&mut self) -> Vec<&mut String> {
+        match self {
+            Self::NoLeader
+            | Self::LeaderKeyUnread
+            | Self::LeaderKeyFree
+            | Self::EtcdSilent
+            | Self::NoSynchronousStandby => Vec::new(),
+            Self::SeveralLeaders { nodes } | Self::SeveralWritable { nodes } => nodes.iter_mut().collect(),
+            Self::LeaderOutsideInventory { leader }
+            | Self::NoPrimaryInProxy { leader, .. }
+            | Self::LeaderNotWritable { leader } => vec![leader],
+            Self::WritableInStandbyCluster { node } => vec![node],
+            Self::WritableWithoutKey { node, leader } => vec![node, leader],
+        }
+    }
+}
+
+/// What is wrong with one node.
+pub(super) enum NodeLack<'a> {
+    NotSeenYet,
+    PodGone,
+    PodTerminating,
+    PodWithoutAddress,
+    MemberKeyGone,
+    MemberNotRunning {
+        state: &'a str,
+    },
+    Rest(&'a RestState),
+    Port(&'a PortState),
+    DownInProxy,
+    NotStreaming,
+    OldTimeline {
+        timeline: u32,
+    },
+    /// It leads a standby cluster, and does not replay the other cluster.
+    NotReplaying,
+}
+
+/// Why a client's session does not write steadily.
+pub(super) enum Unsteady<'a> {
+    Gap(&'a Unseen),
+    NoWrite,
+    Idle { length: Duration },
+    RecentOutage { length: Duration },
+    SlowWrite { took: Duration },
+    Unacknowledged,
+    TooFewWrites { count: usize },
+}

@@ -1,0 +1,17 @@
+//! What a cluster lacks to be healthy: now, before a fault, and after all was put back.
+//!
+//! The rules return the types of `lack`, and only `words` turns those into sentences.
+
+mod baseline;
+mod hopeless;
+mod lack;
+mod patroni;
+mod recovery;
+mod system;
+mod words;
+
+pub use baseline::lacks_for_a_fault;
+pub use hopeless::Hopeless;
+pub use lack::ClusterLack;
+pub use recovery::{Health, health};
+pub use system::lacks_now;

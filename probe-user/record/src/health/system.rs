@@ -1,0 +1,152 @@
+//! When a cluster is healthy. Runs, labs and the live view all ask this.
+
+use super::{
+    lack::{ClusterLack, Lack, NodeLack},
+    patroni::{Patroni, Postgres},
+    words::in_words,
+};
+use crate::{Coverage, View, app, writing};
+use netsplit_model::{
+    events::{ClientWrite, CommandResult, Event, GapCause},
+    system::SystemKind,
+};
+
+/// Returns what the cluster of these nodes lacks to be healthy after these events: what [its view lacks](View::lacks), and a fresh
+/// acknowledged write if a client writes. Commits can wait for a standby while everything else looks well. `ordered` must be in order.
+pub fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
+    let view = View::after(ordered.iter().copied());
+    let mut lacks = view.lacking(nodes);
+    lacks.extend(lack_of_writes(ordered, view.kind));
+    in_words(&lacks)
+}
+
+/// Returns the lack of a fresh acknowledged write, if a client writes.
+pub(super) fn lack_of_writes<'e>(ordered: &[&'e Event], kind: SystemKind) -> Option<Lack<'e>> {
+    let last = ordered.iter().rev().find_map(|event| event.after::<ClientWrite>())?;
+    let is_gone = Coverage::of(ordered)
+        .gaps(&app())
+        .any(|gap| gap.until.is_none() && gap.cause == GapCause::Connection);
+    if is_gone || writing(ordered).is_some() {
+        return None;
+    }
+    // The words of a system's own command show what is wrong with it.
+    let error = if kind.profile().is_probed_by_writes { last.error.as_deref() } else { None };
+    Some(Lack::NoAcknowledgement { error })
+}
+
+/// When a kind of system is healthy. The defaults need only the nodes' roles.
+pub(super) trait Healthy {
+    /// Returns what the cluster lacks that is no matter of a single node.
+    fn cluster_lacks(&self, view: &View, _nodes: &[&str]) -> Vec<ClusterLack> {
+        let of_roles = match view.roles.leaders()[..] {
+            [] if !view.roles.is_empty() && !view.roles.iter().any(|(_, role)| role.takes_writes()) => {
+                Some(ClusterLack::NoLeader)
+            }
+            [] | [_] => None,
+            ref several => Some(ClusterLack::SeveralLeaders {
+                nodes: several.iter().map(|&node| node.to_owned()).collect(),
+            }),
+        };
+        of_roles.into_iter().chain(view.lacks_of_proxy()).collect()
+    }
+
+    fn node_lacks<'a>(&self, view: &'a View, node: &'a str) -> Vec<Lack<'a>> {
+        view.lacks_of_role(node)
+    }
+
+    /// Returns whether the node leads or replicates.
+    fn is_well(&self, view: &View, node: &str) -> bool {
+        self.node_lacks(view, node).is_empty()
+    }
+}
+
+struct ByRoles;
+
+impl Healthy for ByRoles {}
+
+fn rules(kind: SystemKind) -> &'static dyn Healthy {
+    match kind {
+        SystemKind::Patroni => &Patroni,
+        SystemKind::Postgres => &Postgres,
+        SystemKind::Commands | SystemKind::Nodes => &ByRoles,
+    }
+}
+
+impl View {
+    /// Returns whether the cluster of these nodes is healthy: it lacks [nothing](Self::lacks).
+    pub fn healthy(&self, nodes: &[&str]) -> bool {
+        self.lacking(nodes).is_empty()
+    }
+
+    /// Returns, in words, what this cluster lacks to be healthy. Conditions that are not watched are ignored.
+    pub fn lacks(&self, nodes: &[&str]) -> Vec<String> {
+        in_words(&self.lacking(nodes))
+    }
+
+    /// Does the same without two writable nodes, which a live view shows by itself, and without a leader key that was not read yet.
+    pub fn lacks_for_a_live_view(&self, nodes: &[&str]) -> Vec<String> {
+        let mut lacks = self.lacking(nodes);
+        lacks.retain(|lack| {
+            !matches!(lack, Lack::Cluster(ClusterLack::SeveralWritable { .. } | ClusterLack::LeaderKeyUnread))
+        });
+        in_words(&lacks)
+    }
+
+    pub(super) fn lacking<'a>(&'a self, nodes: &[&'a str]) -> Vec<Lack<'a>> {
+        let rules = rules(self.kind);
+        let of_nodes = nodes.iter().flat_map(|node| rules.node_lacks(self, node));
+        let of_cluster = self.cluster_lacks(nodes).into_iter().map(Lack::Cluster);
+        self.lacks_of_pods().chain(of_cluster).chain(of_nodes).collect()
+    }
+
+    /// Returns what the cluster lacks that is no matter of a single node.
+    pub fn lacks_as_a_whole(&self, nodes: &[&str]) -> Vec<String> {
+        in_words(&self.cluster_lacks(nodes))
+    }
+
+    /// Returns the facts behind [`Self::lacks_as_a_whole`].
+    #[doc(hidden)]
+    pub fn cluster_lacks(&self, nodes: &[&str]) -> Vec<ClusterLack> {
+        rules(self.kind).cluster_lacks(self, nodes)
+    }
+
+    /// Returns what the pods lack. The processes of a pod that was deleted by force can still answer for a moment.
+    fn lacks_of_pods(&self) -> impl Iterator<Item = Lack<'_>> {
+        self.kubernetes.pods.iter().filter_map(|(node, pod)| {
+            let lack = match pod {
+                None => NodeLack::PodGone,
+                Some(pod) if pod.terminating => NodeLack::PodTerminating,
+                Some(pod) if pod.address.is_none() => NodeLack::PodWithoutAddress,
+                Some(_) => return None,
+            };
+            Some(Lack::of_node(node, lack))
+        })
+    }
+
+    pub(super) fn lacks_of_proxy(&self) -> Option<ClusterLack> {
+        let leader = self.unserved_leader()?.to_owned();
+        Some(ClusterLack::NoPrimaryInProxy { leader, kind: self.kind })
+    }
+
+    /// Returns whether the node serves as it does in a healthy cluster: it [takes part](Self::takes_part), and leads or replicates.
+    pub fn serves(&self, node: &str) -> bool {
+        rules(self.kind).is_well(self, node) && self.takes_part(node) && !self.unseen.contains(node)
+    }
+
+    /// In a healthy cluster, each node says a role, and `ready` succeeds on it.
+    pub(super) fn lacks_of_role<'a>(&'a self, node: &'a str) -> Vec<Lack<'a>> {
+        let mut lacks = Vec::new();
+        match self.roles.of(node) {
+            Some(role) if !role.is_up() => lacks.push(Lack::NotUp { node, role }),
+            None if !self.roles.is_empty() => lacks.push(Lack::of_node(node, NodeLack::NotSeenYet)),
+            _ => {}
+        }
+        let ready = self.commands.get(&(node.to_owned(), CommandResult::READY.to_owned()));
+        if let Some(result) = ready
+            && result.exit != Some(0)
+        {
+            lacks.push(Lack::NotReady { node, result });
+        }
+        lacks
+    }
+}

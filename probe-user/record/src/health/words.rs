@@ -1,0 +1,136 @@
+//! The sentences for what a cluster lacks.
+
+use std::{fmt, time::Duration};
+
+use super::lack::{ClusterLack, Lack, NodeLack, Unsteady};
+use netsplit_model::clock::in_seconds;
+
+pub(super) fn in_words(lacks: &[impl ToString]) -> Vec<String> {
+    lacks.iter().map(ToString::to_string).collect()
+}
+
+impl fmt::Display for Lack<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Cluster(lack) => lack.fmt(f),
+            Self::Node { node, lacks } => write!(f, "{node}: {}", in_words(lacks).join(", ")),
+            Self::NotUp { node, role } => write!(f, "{node} is {role}"),
+            Self::NotReady { node, result } => write!(f, "{node} is not ready: {}", result.outcome()),
+            Self::NoAcknowledgement { error: None } => {
+                f.write_str("the client's writes are not acknowledged")
+            }
+            Self::NoAcknowledgement { error: Some(error) } => {
+                write!(f, "the client's writes are not acknowledged ({error})")
+            }
+            Self::NoTable { node } => write!(
+                f,
+                "{node} has not received the clients' table. Check its replication, or leave it out of the inventory"
+            ),
+            Self::UnsteadyClient { client, why, last_error, kind } => {
+                write!(f, "the client `{client}` does not write steadily: {why}")?;
+                if let Some(error) = last_error {
+                    write!(f, " (its last error: {error})")?;
+                }
+                write!(f, ". {}", kind.profile().slow_client)
+            }
+        }
+    }
+}
+
+impl fmt::Display for ClusterLack {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoLeader => f.write_str("no node leads"),
+            Self::SeveralLeaders { nodes } => write!(f, "{} say that they lead", nodes.join(" and ")),
+            Self::LeaderKeyUnread | Self::LeaderKeyFree => f.write_str("no node holds the leader key"),
+            Self::LeaderOutsideInventory { leader } => {
+                write!(f, "{leader} holds the leader key, but is not a node of the inventory")
+            }
+            Self::EtcdSilent => f.write_str("etcd does not answer"),
+            Self::NoPrimaryInProxy { leader, kind } => {
+                write!(f, "{leader} {}, but HAProxy has no primary", kind.profile().lead.does)
+            }
+            Self::NoSynchronousStandby => f.write_str("no standby is synchronous"),
+            Self::SeveralWritable { nodes } => write!(f, "{} are writable", nodes.join(" and ")),
+            Self::WritableInStandbyCluster { node } => {
+                write!(f, "{node} is writable, although this is a standby cluster")
+            }
+            Self::WritableWithoutKey { node, leader } => {
+                write!(f, "{node} is writable, but {leader} holds the leader key")
+            }
+            Self::LeaderNotWritable { leader } => write!(f, "{leader} is not writable"),
+        }
+    }
+}
+
+impl fmt::Display for NodeLack<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotSeenYet => f.write_str("not seen yet"),
+            Self::PodGone => f.write_str("its pod is gone"),
+            Self::PodTerminating => f.write_str("its pod is being deleted"),
+            Self::PodWithoutAddress => f.write_str("its pod has no address yet"),
+            Self::MemberKeyGone => f.write_str("its member key is gone"),
+            Self::MemberNotRunning { state } => write!(f, "its member key says {state}"),
+            Self::Rest(rest) => write!(f, "its REST API: {rest}"),
+            Self::Port(port) => write!(f, "its PostgreSQL port: {port}"),
+            Self::DownInProxy => f.write_str("HAProxy has it DOWN"),
+            Self::NotStreaming => f.write_str("it does not stream"),
+            Self::OldTimeline { timeline } => write!(f, "it is still on WAL timeline {timeline}"),
+            Self::NotReplaying => f.write_str("it does not replay the other cluster"),
+        }
+    }
+}
+
+impl fmt::Display for Unsteady<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Gap(gap) => f.write_str(&gap.why),
+            Self::NoWrite => f.write_str("no write has ended"),
+            Self::Idle { length } => write!(f, "no write has ended for {}", seconds(*length)),
+            Self::RecentOutage { length } => write!(f, "no write was acknowledged for {}", seconds(*length)),
+            Self::SlowWrite { took } => write!(f, "a write took {}", seconds(*took)),
+            Self::Unacknowledged => f.write_str("a write was not acknowledged"),
+            Self::TooFewWrites { count } => write!(f, "it has written only {count} times"),
+        }
+    }
+}
+
+fn seconds(span: Duration) -> String {
+    in_seconds(span.as_secs_f64())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_lack_is_one_line() {
+        let behind = vec![NodeLack::DownInProxy, NodeLack::OldTimeline { timeline: 3 }];
+        for (lack, words) in [
+            (
+                Lack::Node { node: "a", lacks: behind },
+                "a: HAProxy has it DOWN, it is still on WAL timeline 3",
+            ),
+            (Lack::of_node("a", NodeLack::PodGone), "a: its pod is gone"),
+            (Lack::of_node("a", NodeLack::PodTerminating), "a: its pod is being deleted"),
+            (Lack::of_node("a", NodeLack::PodWithoutAddress), "a: its pod has no address yet"),
+            (Lack::NoAcknowledgement { error: None }, "the client's writes are not acknowledged"),
+            (
+                Lack::NoAcknowledgement { error: Some("full") },
+                "the client's writes are not acknowledged (full)",
+            ),
+        ] {
+            assert_eq!(lack.to_string(), words);
+        }
+    }
+
+    #[test]
+    fn a_live_view_leaves_out_a_leader_key_that_was_not_read() {
+        let mut view = crate::View::default();
+        assert_eq!(view.lacks(&[]), ["no node holds the leader key"]);
+        assert!(view.lacks_for_a_live_view(&[]).is_empty());
+        view.leader = Some(None);
+        assert_eq!(view.lacks_for_a_live_view(&[]), ["no node holds the leader key"]);
+    }
+}

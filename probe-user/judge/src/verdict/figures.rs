@@ -2,7 +2,10 @@
 
 use std::cmp::Ordering;
 
-use super::RunResult;
+use super::{
+    RunResult,
+    measure::{Measure, Unit},
+};
 use netsplit_model::{clients::client_in_words, clock::in_short_seconds, document::in_a_row};
 use netsplit_record::{Accepted, Figure, Figures, OutageEnd, Uncounted, WRITE_PAUSE};
 
@@ -14,45 +17,21 @@ pub struct InWords<'f> {
     pub term: &'static str,
     /// The number, and what it rests on.
     pub figure: &'f Figure,
-    unit: Unit,
+    measure: Measure,
     /// What ended the outage, if the figure only says how long netsplit waited.
     end: Option<&'f OutageEnd>,
 }
 
-#[derive(Clone, Copy)]
-enum Unit {
-    Seconds,
-    Milliseconds,
-    Count,
+fn row(measure: Measure, figure: &Figure) -> InWords<'_> {
+    InWords { name: measure.name(), term: measure.term(), figure, measure, end: None }
 }
-
-const RTO: &str = "RTO";
-const RPO: &str = "RPO";
-const SPLIT_BRAIN: &str = "split brain";
-const STRANDED: &str = "stranded";
-const DIVERGED: &str = "diverged";
-const STALE: &str = "stale reads";
-const LATENCY: &str = "latency";
-const OUTAGES: &str = "outages";
-const DOWNTIME: &str = "downtime";
-const TWICE: &str = "duplicates";
-const NOT_FAILED: &str = "false failures";
-const KUBERNETES: &str = "Kubernetes";
-
-/// The figures that have no limit by default.
-const UNLIMITED: [&str; 9] =
-    [RTO, STRANDED, STALE, LATENCY, KUBERNETES, OUTAGES, DOWNTIME, TWICE, NOT_FAILED];
 
 /// Returns all three, in the same order for every report.
 pub fn rows(figures: &Figures) -> [InWords<'_>; 3] {
-    let row = |name, term, figure, unit| InWords { name, term, figure, unit, end: None };
     [
-        InWords {
-            end: cut_short_by(figures),
-            ..row("clients could not write", RTO, &figures.outage, Unit::Seconds)
-        },
-        row("acknowledged writes lost", RPO, &figures.lost_writes, Unit::Count),
-        row("two writable primaries", SPLIT_BRAIN, &figures.split_brain, Unit::Seconds),
+        InWords { end: cut_short_by(figures), ..row(Measure::Outage, &figures.outage) },
+        row(Measure::LostWrites, &figures.lost_writes),
+        row(Measure::SplitBrain, &figures.split_brain),
     ]
 }
 
@@ -68,60 +47,27 @@ fn cut_short_by(figures: &Figures) -> Option<&OutageEnd> {
 /// Returns the three figures, and the others that a reader has to know: those that are too large or unknown under a limit, and those that
 /// show an effect of the run.
 pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
-    let more = [
-        ("age of the stalest read", STALE, &figures.stale_reads, WRITE_PAUSE.as_secs_f64()),
-        ("two holders of an address", "virtual address", &figures.two_holders, 0.0),
-        ("two pods labelled primary", KUBERNETES, &figures.two_labelled, 0.0),
-        ("Service led to two pods", KUBERNETES, &figures.two_endpoints, 0.0),
+    let others = [
+        (Measure::Stranded, &figures.stranded),
+        (Measure::Outages, &figures.outages),
+        (Measure::TotalOutage, &figures.total_outage),
+        (Measure::StoredTwice, &figures.stored_twice),
+        (Measure::FailedButStored, &figures.failed_but_stored),
+        (Measure::Diverged, &figures.diverged),
+        (Measure::Latency, &figures.latency),
+        (Measure::StaleReads, &figures.stale_reads),
+        (Measure::TwoHolders, &figures.two_holders),
+        (Measure::TwoLabelled, &figures.two_labelled),
+        (Measure::TwoEndpoints, &figures.two_endpoints),
     ];
-    let more = more.into_iter().filter_map(|(name, term, figure, usual)| {
-        let figure = figure.as_ref()?;
-        let matters = figure.accepted != Accepted::Yes || figure.value.is_some_and(|value| value > usual);
-        matters.then_some(InWords { name, term, figure, unit: Unit::Seconds, end: None })
-    });
-    let latency = figures.latency.iter().map(|figure| InWords {
-        name: "99 % of writes took up to",
-        term: LATENCY,
-        figure,
-        unit: Unit::Milliseconds,
-        end: None,
-    });
-    let diverged = figures.diverged.iter().filter(|it| it.accepted != Accepted::Yes || it.value > Some(0.0));
-    let diverged = diverged.map(|figure| InWords {
-        name: "writes on only some nodes",
-        term: DIVERGED,
-        figure,
-        unit: Unit::Count,
-        end: None,
-    });
-    let counts = [
-        ("times that writes stopped", OUTAGES, &figures.outages, Unit::Count),
-        ("all outages together", DOWNTIME, &figures.total_outage, Unit::Seconds),
-        ("writes stored twice", TWICE, &figures.stored_twice, Unit::Count),
-        ("failed writes stored", NOT_FAILED, &figures.failed_but_stored, Unit::Count),
-    ];
-    let counts = counts.into_iter().filter_map(|(name, term, figure, unit)| {
-        Some(InWords { name, term, figure: figure.as_ref()?, unit, end: None })
-    });
-    rows(figures)
-        .into_iter()
-        .chain(stranded_row(figures))
-        .chain(counts)
-        .chain(diverged)
-        .chain(latency)
-        .chain(more)
+    let others = others.into_iter().filter_map(|(measure, figure)| Some(row(measure, figure.as_ref()?)));
+    rows(figures).into_iter().chain(others.filter(InWords::matters))
 }
 
 /// Returns the figure of stranded places, if the run had several places or a limit for it.
 #[doc(hidden)]
 pub fn stranded_row(figures: &Figures) -> Option<InWords<'_>> {
-    Some(InWords {
-        name: "one place could not write",
-        term: STRANDED,
-        figure: figures.stranded.as_ref()?,
-        unit: Unit::Seconds,
-        end: None,
-    })
+    Some(row(Measure::Stranded, figures.stranded.as_ref()?))
 }
 
 /// Says which places were stranded, if any were.
@@ -207,13 +153,13 @@ pub fn harms(figures: &Figures) -> Vec<&'static str> {
 
 /// Says how long Kubernetes took two pods for the primary, if it did.
 pub fn two_pods(figures: &Figures) -> Option<String> {
-    let said = |what, figure: &Option<Figure>| {
+    let said = |what: &str, measure, figure: &Option<Figure>| {
         let figure = figure.as_ref().filter(|figure| figure.value.is_some_and(|value| value > 0.0))?;
-        let row = InWords { name: what, term: KUBERNETES, figure, unit: Unit::Seconds, end: None };
-        Some(format!("{what} for {}", row.value()))
+        Some(format!("{what} for {}", row(measure, figure).value()))
     };
-    let label = said("TWO PODS had the primary's label", &figures.two_labelled);
-    let service = said("the Service for writes led to TWO PODS", &figures.two_endpoints);
+    let label = said("TWO PODS had the primary's label", Measure::TwoLabelled, &figures.two_labelled);
+    let service =
+        said("the Service for writes led to TWO PODS", Measure::TwoEndpoints, &figures.two_endpoints);
     label.into_iter().chain(service).reduce(|label, service| format!("{label}, and {service}"))
 }
 
@@ -232,8 +178,18 @@ impl InWords<'_> {
         if self.figure.at_least { format!("≥ {number}") } else { number }
     }
 
+    /// Returns whether a reader has to know it. Some figures are there in most runs, and matter only above their usual value.
+    fn matters(&self) -> bool {
+        let usual = match self.measure {
+            Measure::StaleReads => WRITE_PAUSE.as_secs_f64(),
+            Measure::Diverged | Measure::TwoHolders | Measure::TwoLabelled | Measure::TwoEndpoints => 0.0,
+            _ => return true,
+        };
+        self.figure.accepted != Accepted::Yes || self.figure.value > Some(usual)
+    }
+
     fn number(&self, value: f64) -> String {
-        match self.unit {
+        match self.measure.unit() {
             Unit::Seconds if value == 0.0 => "0 s".to_owned(),
             Unit::Seconds if self.is_about_pods() => in_short_seconds(value),
             Unit::Seconds => format!("{value:.1} s"),
@@ -244,33 +200,35 @@ impl InWords<'_> {
 
     /// Returns whether it is more than the default allows: a lost write, or two writable nodes.
     pub fn needs_reason(&self) -> bool {
-        !UNLIMITED.contains(&self.term) && self.figure.value.is_some_and(|value| value > 0.0)
+        self.measure.has_default_limit() && self.figure.value.is_some_and(|value| value > 0.0)
     }
 
     /// Returns whether Kubernetes took two pods for the primary. That has no limit, and is an alarm.
     pub fn is_about_pods(&self) -> bool {
-        self.term == KUBERNETES
+        matches!(self.measure, Measure::TwoLabelled | Measure::TwoEndpoints)
     }
 
     pub fn is_about_reads(&self) -> bool {
-        self.term == STALE
+        self.measure == Measure::StaleReads
     }
 
     /// Returns what it measures as a noun, and the words for a value above its limit.
     pub fn subject(&self) -> (&'static str, &'static str) {
-        match self.term {
-            RTO if self.is_of_a_lost_application() => ("the outage", "an application stayed down"),
-            RTO => ("the outage", "the outage was too long"),
-            RPO => ("the lost writes", "acknowledged writes were lost"),
-            SPLIT_BRAIN => ("the split brain", "two nodes were writable"),
-            STRANDED => ("whether a place was stranded", "a place was stranded for too long"),
-            DIVERGED => ("whether the nodes agree", "nodes have diverged"),
-            OUTAGES => ("the number of outages", "writes stopped too often"),
-            DOWNTIME => ("the sum of the outages", "the outages together were too long"),
-            TWICE => ("whether writes are stored twice", "writes are stored twice"),
-            NOT_FAILED => ("whether failed writes are stored", "failed writes are stored"),
-            LATENCY => ("the latency", "writes were too slow"),
-            STALE => ("the age of reads", "reads were too old"),
+        match self.measure {
+            Measure::Outage if self.is_of_a_lost_application() => {
+                ("the outage", "an application stayed down")
+            }
+            Measure::Outage => ("the outage", "the outage was too long"),
+            Measure::LostWrites => ("the lost writes", "acknowledged writes were lost"),
+            Measure::SplitBrain => ("the split brain", "two nodes were writable"),
+            Measure::Stranded => ("whether a place was stranded", "a place was stranded for too long"),
+            Measure::Diverged => ("whether the nodes agree", "nodes have diverged"),
+            Measure::Outages => ("the number of outages", "writes stopped too often"),
+            Measure::TotalOutage => ("the sum of the outages", "the outages together were too long"),
+            Measure::StoredTwice => ("whether writes are stored twice", "writes are stored twice"),
+            Measure::FailedButStored => ("whether failed writes are stored", "failed writes are stored"),
+            Measure::Latency => ("the latency", "writes were too slow"),
+            Measure::StaleReads => ("the age of reads", "reads were too old"),
             _ => ("the virtual address", "two machines held one address"),
         }
     }
@@ -278,26 +236,27 @@ impl InWords<'_> {
     /// Only an application that stays down makes an outage unacceptable that is within its limit.
     fn is_of_a_lost_application(&self) -> bool {
         let Figure { value, limit, accepted, .. } = self.figure;
-        self.term == RTO && *accepted == Accepted::No && (limit.is_none() || value <= limit)
+        self.measure == Measure::Outage && *accepted == Accepted::No && (limit.is_none() || value <= limit)
     }
 
     pub fn is_about_lost_writes(&self) -> bool {
-        self.term == RPO
+        self.measure == Measure::LostWrites
     }
 
     /// Returns whether it counts the writes of nodes that have diverged.
     pub fn is_about_copies(&self) -> bool {
-        self.term == DIVERGED
+        self.measure == Measure::Diverged
     }
 
     /// Returns whether it shows writes that are stored although they should not be.
     pub fn shows_surplus(&self) -> bool {
-        [TWICE, NOT_FAILED].contains(&self.term) && self.figure.value > Some(0.0)
+        [Measure::StoredTwice, Measure::FailedButStored].contains(&self.measure)
+            && self.figure.value > Some(0.0)
     }
 
     #[doc(hidden)]
     pub fn is_about_places(&self) -> bool {
-        self.term == STRANDED
+        self.measure == Measure::Stranded
     }
 
     /// Returns whether it shows that a place was stranded.
@@ -307,7 +266,7 @@ impl InWords<'_> {
     }
 
     pub fn is_about_latency(&self) -> bool {
-        self.term == LATENCY
+        self.measure == Measure::Latency
     }
 
     /// Returns its limit, such as `20.0 s`. `None` if every value is acceptable.
@@ -332,7 +291,9 @@ impl InWords<'_> {
         let limit = format!("{} is acceptable", limit.as_deref().unwrap_or("none"));
         match figure.accepted {
             _ if self.is_of_a_lost_application() => figure.rests_on.clone(),
-            Accepted::Unknown if self.term == RTO && figure.limit.is_none() => figure.rests_on.clone(),
+            Accepted::Unknown if self.measure == Measure::Outage && figure.limit.is_none() => {
+                figure.rests_on.clone()
+            }
             Accepted::No => format!("{name}: {value}, and {limit}"),
             _ if figure.value.is_none() => format!("{name}: {value}, since {}", figure.rests_on),
             _ => format!("{name}: {value}, and {limit}; {}", figure.rests_on),
@@ -342,8 +303,9 @@ impl InWords<'_> {
 
 /// Returns the figures that every line must show: the outage always, the others unless they are 0.
 pub fn in_a_line(figures: &Figures) -> String {
-    let is_mentioned =
-        |row: &InWords<'_>| UNLIMITED.contains(&row.term) || row.needs_reason() || row.figure.value.is_none();
+    let is_mentioned = |row: &InWords<'_>| {
+        !row.measure.has_default_limit() || row.needs_reason() || row.figure.value.is_none()
+    };
     let is_calm = |row: &InWords<'_>| row.is_about_places() && row.figure.value == Some(0.0);
     let words = all_rows(figures)
         .filter(|row| is_mentioned(row) && !is_calm(row))

@@ -1,9 +1,10 @@
 //! Judges a run from its record.
 
 use super::{
-    Grounds, NOT_AS_EXPECTED, RunResult, RunVerdict, SCHEMA, deviation, figures,
+    Grounds, RunResult, RunVerdict, SCHEMA, deviation, figures,
     findings::{Findings, Judging},
     proof,
+    reason::{self, Reason},
     result::INTERRUPTED,
     steps::{EndMark, StepsAndCuts, answers, steps_and_cuts},
     troubles,
@@ -43,15 +44,14 @@ impl RunResult {
             is_aborted || grounds.coverage.holds != Accepted::Yes && figures.accepted() == Accepted::No;
         let judged = verdict(scenario, &record, &grounds, environment.map(|_| &setup), is_aborted)
             .or_else(|| unexpected(&expectations, is_decided));
-        let judged = match judged.unwrap_or_else(|| acceptance(&figures, &grounds)) {
-            (RunVerdict::Pass, _) if is_aborted => {
-                (RunVerdict::Unknown, Some("the run was aborted".to_owned()))
-            }
-            other => other,
-        };
+        let mut judged = judged.unwrap_or_else(|| acceptance(&figures, &grounds));
+        if is_aborted && judged.verdict == RunVerdict::Pass {
+            judged = Judged::new(RunVerdict::Unknown, Reason::Aborted);
+        }
         let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
         let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
-        let (verdict, reason) = with_left_behind(&left_behind, judged);
+        judged.add_left_behind(&left_behind);
+        let (verdict, reason) = (judged.verdict, reason::in_words(&judged.reasons));
         let Account { phases, losses, causes, explained_first } = account;
         let of_app = clients.iter().find(|client| client.name == APP);
         (metrics.all_clients, metrics.under_the_fault) =
@@ -95,45 +95,48 @@ impl RunResult {
 }
 
 /// A verdict, and why it is not `pass`.
-type Judged = (RunVerdict, Option<String>);
+struct Judged<'a> {
+    verdict: RunVerdict,
+    reasons: Vec<Reason<'a>>,
+}
+
+impl<'a> Judged<'a> {
+    fn new(verdict: RunVerdict, reason: Reason<'a>) -> Self {
+        Self { verdict, reasons: vec![reason] }
+    }
+
+    /// Includes the changes that the run could not undo: a run that leaves any is not acceptable, unless its verdict is worse already.
+    fn add_left_behind(&mut self, left: &'a [LeftBehind]) {
+        if !left.is_empty() && self.verdict.is_as_expected() {
+            self.verdict = RunVerdict::NotAcceptable;
+            self.reasons.extend(left.iter().map(Reason::LeftBehind));
+        }
+    }
+}
 
 /// Returns the verdict of a run that did what was expected.
-fn acceptance(figures: &Figures, grounds: &Grounds) -> Judged {
+fn acceptance<'a>(figures: &'a Figures, grounds: &'a Grounds) -> Judged<'a> {
     let accepted = grounds.accepted_with(figures);
     let verdict = match accepted {
-        Accepted::Yes => return (RunVerdict::Pass, None),
+        Accepted::Yes => return Judged { verdict: RunVerdict::Pass, reasons: Vec::new() },
         Accepted::Unknown => RunVerdict::Unknown,
         Accepted::No => RunVerdict::NotAcceptable,
     };
     let decided = figures::all_rows(figures).filter(|row| row.figure.accepted == accepted);
-    let others =
-        grounds.counted().filter(|ground| ground.holds == accepted).map(|ground| ground.said.clone());
-    let reasons: Vec<String> = decided.map(|row| row.reason()).chain(others).collect();
-    (verdict, Some(reasons.join("; ")))
-}
-
-/// Includes the changes that the run could not undo: a run that leaves any is not acceptable, unless its verdict is worse already.
-fn with_left_behind(left: &[LeftBehind], (verdict, reason): Judged) -> Judged {
-    if left.is_empty() || !verdict.is_as_expected() {
-        return (verdict, reason);
-    }
-    let whats = left.iter().map(|one| match &one.node {
-        Some(node) => format!("{} on {node}", one.what),
-        None => one.what.clone(),
-    });
-    let reasons: Vec<String> = reason.into_iter().chain(whats).collect();
-    (RunVerdict::NotAcceptable, Some(reasons.join("; ")))
+    let others = grounds.counted().filter(|ground| ground.holds == accepted).map(Reason::Ground);
+    Judged { verdict, reasons: decided.map(Reason::Figure).chain(others).collect() }
 }
 
 /// Returns the verdict of a run that shows nothing; else `None`.
-fn verdict(
-    scenario: &Scenario,
-    record: &StepsAndCuts,
-    grounds: &Grounds,
+fn verdict<'a>(
+    scenario: &'a Scenario,
+    record: &'a StepsAndCuts,
+    grounds: &'a Grounds,
     setup: Option<&Setup>,
     is_aborted: bool,
-) -> Option<Judged> {
-    let error = |reason: &str| Some((RunVerdict::Error, Some(reason.to_owned())));
+) -> Option<Judged<'a>> {
+    let error = |reason| Some(Judged::new(RunVerdict::Error, reason));
+    let invalid = |reason| Some(Judged::new(RunVerdict::Invalid, reason));
     // A step cannot start a server that something else has started.
     let mut failed =
         record.steps.iter().filter(|step| step.error.is_some()).filter_map(|it| scenario.steps.get(it.index));
@@ -141,53 +144,46 @@ fn verdict(
         && grounds.late_by_s.is_none()
         && failed.any(|step| matches!(&step.kind, StepKind::Act(act) if act.action.restores()));
     match &record.end {
-        EndMark::Missing => {
-            return error("the record ends before the run did: netsplit was killed, or the file is cut off");
-        }
-        EndMark::Failed(reason) if !was_undone => return error(reason),
+        EndMark::Missing => return error(Reason::RecordCutOff),
+        EndMark::Failed(reason) if !was_undone => return error(Reason::RunFailed { error: reason }),
         EndMark::Failed(_) | EndMark::Whole => {}
     }
     let Some(setup) = setup else {
-        return error("the record does not describe the cluster, so no time limit can be computed");
+        return error(Reason::NoEnvironment);
     };
     if grounds.baseline.holds == Accepted::No {
-        return error(&grounds.baseline.said);
+        return error(Reason::Ground(&grounds.baseline));
     }
     if grounds.fault.holds == Accepted::No {
-        return Some((RunVerdict::Invalid, Some(grounds.fault.said.clone())));
+        return invalid(Reason::Ground(&grounds.fault));
     }
     for step in scenario.steps.iter().filter(|step| step.is_for(setup)) {
         let StepKind::Apply(apply) = &step.kind else { continue };
         if let Some(leak) = proof::leak(&record.cuts, &apply.name) {
-            return Some((RunVerdict::Invalid, Some(leak)));
+            return invalid(leak);
         }
         let rules = || record.cuts.iter().filter(|cut| cut.name == apply.name);
         // A cut may have had no time for a hit.
         if apply.must_hit && !is_aborted && rules().all(|rule| rule.packets == rule.of_probes) {
-            let probed = rules().any(|rule| rule.of_probes > 0);
-            let none = if probed { "only netsplit's own probes and observers" } else { "none" };
-            let reason = format!(
-                "the cut `{}` had to hit packets but hit {none}, so it caused nothing of what followed",
-                apply.name
-            );
-            return Some((RunVerdict::Invalid, Some(reason)));
+            let has_hit_probes = rules().any(|rule| rule.of_probes > 0);
+            return invalid(Reason::NoHit { cut: &apply.name, has_hit_probes });
         }
     }
     None
 }
 
 /// Returns the verdict of a run that did not do what was expected. Unless it `is_decided` anyway, also of one for which that is unknown.
-fn unexpected(expectations: &[Judgement], is_decided: bool) -> Option<Judged> {
-    let names = |wanted: ExpectationVerdict| {
-        let named: Vec<_> =
-            expectations.iter().filter(|one| one.verdict == wanted).map(|one| one.name.as_str()).collect();
-        (!named.is_empty()).then(|| named.join(", "))
+fn unexpected(expectations: &[Judgement], is_decided: bool) -> Option<Judged<'_>> {
+    let names = |wanted: ExpectationVerdict| -> Vec<_> {
+        expectations.iter().filter(|one| one.verdict == wanted).map(|one| one.name.as_str()).collect()
     };
-    if let Some(names) = names(ExpectationVerdict::Fail) {
-        return Some((RunVerdict::Fail, Some(format!("{NOT_AS_EXPECTED}{names}"))));
+    let failed = names(ExpectationVerdict::Fail);
+    if !failed.is_empty() {
+        return Some(Judged::new(RunVerdict::Fail, Reason::NotAsExpected { expectations: failed }));
     }
-    if let Some(names) = names(ExpectationVerdict::Error).filter(|_| !is_decided) {
-        return Some((RunVerdict::Error, Some(format!("{names} could not be judged"))));
+    let unknown = names(ExpectationVerdict::Error);
+    if !unknown.is_empty() && !is_decided {
+        return Some(Judged::new(RunVerdict::Error, Reason::NotJudged { expectations: unknown }));
     }
     None
 }

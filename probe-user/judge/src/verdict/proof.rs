@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, slice, time::Duration};
 
-use super::{RuleResult, RunResult};
+use super::{RuleResult, RunResult, reason::Reason};
 use netsplit_model::{
     cut::Backend,
     events::{Applied, EdgeProbe, Event, ProbeMet, Reverted, Unenforced},
@@ -120,12 +120,11 @@ fn undisturbed_probes(planned: &[(&str, &PlannedEdge)], ordered: &[&Event]) -> V
 }
 
 /// Returns why the cut with this name has failed, if an edge of it leaked.
-pub(super) fn leak(records: &[RuleResult], name: &str) -> Option<String> {
+pub(super) fn leak<'a>(records: &'a [RuleResult], name: &'a str) -> Option<Reason<'a>> {
     let edges = records.iter().filter(|record| record.name == name).flat_map(|record| &record.edges);
     let leaked: Vec<_> = edges.filter(|edge| edge.verdict == EdgeVerdict::Leaked).collect();
     let first = leaked.first()?;
-    let more = if leaked.len() > 1 { format!(", and {} more", leaked.len() - 1) } else { String::new() };
-    Some(format!("`{name}` leaked on {first}{more}: {}", first.why))
+    Some(Reason::Leaked { cut: name, first, more: leaked.len() - 1 })
 }
 
 /// Returns the edges of all rules of a run, each with the description of its rule.

@@ -1,4 +1,4 @@
-//! Tests the decoder with frames that are built from descriptions. `probe-user/fuzz` tests it with arbitrary bytes.
+//! Tests the decoder with frames that are built from descriptions. `probe-user/testing/fuzz` tests it with arbitrary bytes.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

@@ -1,4 +1,4 @@
-//! Tests the fields of a RST. `probe-user/fuzz` checks whole answers with an independent decoder.
+//! Tests the fields of a RST. `probe-user/testing/fuzz` checks whole answers with an independent decoder.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

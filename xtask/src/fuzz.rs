@@ -101,7 +101,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
 fn campaign(target: Target, args: &Args, folder: &Path) -> Result<(), Failure> {
     let name = target.name();
     eprintln!("\n── {name}, for {} s", args.time.as_secs());
-    let package = crate::root().join("probe-user/fuzz");
+    let package = crate::root().join("probe-user/testing/fuzz");
     let committed = package.join("corpus").join(name);
     let program = folder.join(TRIPLE).join("fuzz").join(format!("fuzz-{name}"));
     let found = new_folder(folder.join("corpus").join(name))?;

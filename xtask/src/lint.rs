@@ -17,7 +17,7 @@ const OLDER: [&str; 5] = [
 ];
 
 /// The folders without source.
-const GENERATED: [&str; 4] = [".git", "probe-user/fuzz/corpus", "runs", "target"];
+const GENERATED: [&str; 4] = [".git", "probe-user/testing/fuzz/corpus", "runs", "target"];
 
 /// A program, its options, and which files it checks.
 type Check = (&'static str, &'static [&'static str], fn(&Path) -> bool);

@@ -156,7 +156,8 @@ fn put_back(change: &NotedChange, undo: bool, manager: &dyn ClusterManager) -> U
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{fake_host::Postmaster, holders::tests::OtherAgent, manager::Unused};
+    use crate::{holders::tests::OtherAgent, manager::Unused};
+    use netsplit_fakes::host::Postmaster;
     use netsplit_model::cluster::{Node, Server};
 
     #[test]

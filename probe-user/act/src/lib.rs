@@ -5,11 +5,6 @@
 mod context;
 mod error;
 mod exec;
-// Shared by path, because a crate does not export its test code.
-#[cfg(test)]
-#[path = "../../host/src/fakes.rs"]
-#[allow(dead_code, reason = "each crate uses its own part")]
-mod fake_host;
 mod holders;
 mod lasting;
 mod left_behind;

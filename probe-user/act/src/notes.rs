@@ -294,7 +294,7 @@ pub(crate) fn place_of(target: &Target) -> Target {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fake_host::INVENTORY;
+    use netsplit_fakes::host::INVENTORY;
 
     #[test]
     fn only_the_notes_of_killed_agents_are_found() {

@@ -109,7 +109,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::fake_host::Postmaster;
+    use netsplit_fakes::host::Postmaster;
 
     #[test]
     fn no_run_can_begin_without_postgresql() {

@@ -4,11 +4,6 @@
 //!
 //! It knows neither scenarios nor reports.
 
-// Shared by path, because a crate does not export its test code.
-#[cfg(test)]
-#[path = "../../host/src/fakes.rs"]
-#[allow(dead_code, reason = "each crate uses its own part")]
-mod fake_host;
 mod inspect;
 mod local;
 pub mod observe;

@@ -9,9 +9,6 @@ mod config_of_node;
 mod container;
 mod described;
 mod ended;
-#[cfg(test)]
-#[path = "fakes.rs"]
-mod fake_host;
 mod identify;
 mod in_pod;
 mod job;

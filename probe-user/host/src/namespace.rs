@@ -227,7 +227,7 @@ pub fn has_address(address: IpAddr) -> io::Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fake_host::INVENTORY;
+    use netsplit_fakes::host::INVENTORY;
     use netsplit_model::cluster::Inventory;
 
     #[test]

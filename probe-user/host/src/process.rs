@@ -382,7 +382,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::fake_host::Postmaster;
+    use netsplit_fakes::host::Postmaster;
 
     #[test]
     fn patroni_is_recognised_by_its_command_line() {

@@ -9,11 +9,6 @@
 pub mod against;
 pub mod compare;
 pub mod crew;
-// Shared with the agent's tests by path, because a crate does not export its test code.
-#[cfg(test)]
-#[path = "../../host/src/fakes.rs"]
-#[allow(dead_code, reason = "each crate uses its own part")]
-mod fakes;
 pub mod hunt;
 pub mod journal;
 #[doc(hidden)]

@@ -6,10 +6,6 @@
 
 pub mod agent;
 pub mod explain;
-// Shared by path, because a crate does not export its test code.
-#[cfg(test)]
-#[path = "../../core/src/policy/tests.rs"]
-mod plans;
 pub mod wire;
 
 #[doc(hidden)]

@@ -50,10 +50,6 @@ mod commands;
 #[doc(hidden)]
 pub mod connections;
 #[cfg(test)]
-#[path = "../../host/src/fakes.rs"]
-#[allow(dead_code, reason = "each crate uses its own part")]
-mod fake_host;
-#[cfg(test)]
 mod fakes;
 mod gaps;
 mod observers;

@@ -72,7 +72,8 @@ mod tests {
     use rustix::process::Signal;
 
     use super::*;
-    use crate::{fake_host::Postmaster, fakes};
+    use crate::fakes;
+    use netsplit_fakes::host::Postmaster;
 
     #[test]
     fn a_process_is_seen_to_run_to_end_and_to_be_another() {

@@ -8,15 +8,6 @@ mod access;
 mod act;
 mod discover;
 mod examine;
-// Shared by path, because a crate does not export its test code.
-#[cfg(test)]
-#[path = "../../host/src/fakes.rs"]
-#[allow(dead_code, reason = "each crate uses its own part")]
-mod fake_host;
-#[cfg(test)]
-#[path = "../../observe/src/fakes.rs"]
-#[allow(dead_code, reason = "each crate uses its own part")]
-mod fake_reporter;
 mod observe;
 mod postmaster;
 mod store_timeouts;
@@ -29,8 +20,6 @@ pub use access::probe_client;
 pub use act::PATRONI;
 pub use discover::{discover, discover_chosen, discover_machine};
 pub use examine::judge_log;
-#[cfg(test)]
-use netsplit_observe::Reporter;
 pub use observe::{
     patroni::log::{LogEntries, ServerLogs},
     postgres::clients::identity_now,

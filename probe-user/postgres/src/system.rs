@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn a_system_of_commands_gets_no_login_and_is_not_asked_by_sql() {
-        let cluster = crate::fake_reporter::system("role = 'true'");
+        let cluster = fakes::system("role = 'true'");
         let access = Access::of(&cluster);
         assert_eq!(access.postgres().get_user(), None);
         assert!(Members::of(&cluster, &access).is_none());
@@ -212,7 +212,7 @@ mod tests {
 
     #[test]
     fn the_log_of_a_node_is_followed_under_any_system() {
-        let (mut cluster, log) = (crate::fake_reporter::system(""), tempfile::NamedTempFile::new().unwrap());
+        let (mut cluster, log) = (fakes::system(""), tempfile::NamedTempFile::new().unwrap());
         cluster.nodes[0].patroni_log = Some(LogLocation::File(log.path().to_owned()));
         let (sender, events) = mpsc::channel();
         let watch = Watch::start(&cluster, EventSink::new(sender), Watching::Run).unwrap();

@@ -6,11 +6,6 @@ mod act;
 mod briefing;
 mod expectation;
 mod expression;
-// Shared by path, because a crate does not export its test code.
-#[cfg(test)]
-#[path = "../../host/src/fakes.rs"]
-#[allow(dead_code, reason = "each crate uses its own part")]
-mod fakes;
 mod lexer;
 mod mistakes;
 mod model;

@@ -15,9 +15,9 @@ use crate::{
     harness::{at_once, netsplit, netsplit_command, poll_until, run},
     real_hosts::{Hosts, address, etcd, standbys},
     systems,
-    terminal::Terminal,
     watch_lab::watch,
 };
+use netsplit_fakes::terminal::Terminal;
 
 /// Starts the servers of a node. As in many images, Patroni becomes the first process of the container. If it found no etcd, it would sleep
 /// for five seconds.

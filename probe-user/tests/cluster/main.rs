@@ -10,8 +10,6 @@ mod harness;
 mod kubernetes;
 #[path = "../harness/hosts/mod.rs"]
 mod real_hosts;
-#[path = "../harness/terminal.rs"]
-mod terminal;
 
 mod actions;
 mod application;

@@ -10,8 +10,8 @@ use std::{
 use crate::{
     fixture::TestLab,
     harness::{netsplit, netsplit_command},
-    terminal::Terminal,
 };
+use netsplit_fakes::terminal::Terminal;
 
 const NAME: &str = "watch";
 

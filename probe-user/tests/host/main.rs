@@ -2,9 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test ends where its surroundings fail it")]
 
-#[path = "../harness/terminal.rs"]
-mod terminal;
-
 mod against;
 mod check;
 mod examples;

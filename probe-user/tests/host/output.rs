@@ -8,7 +8,8 @@ use std::{
 
 use unicode_width::UnicodeWidthStr;
 
-use crate::{netsplit, terminal::Terminal};
+use crate::netsplit;
+use netsplit_fakes::terminal::Terminal;
 
 const PATIENCE: Duration = Duration::from_mins(2);
 

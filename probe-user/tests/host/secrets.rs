@@ -4,7 +4,8 @@ use std::{fs, time::Duration};
 
 use tempfile::TempDir;
 
-use crate::{netsplit, terminal::Terminal};
+use crate::netsplit;
+use netsplit_fakes::terminal::Terminal;
 
 /// The first password is an ordinary word. The error is so long that netsplit shortens it inside the second one.
 const SYSTEM: &str = r#"

@@ -4,7 +4,8 @@ use std::{fs, process::Command, time::Duration};
 
 use tempfile::TempDir;
 
-use crate::{netsplit, terminal::Terminal};
+use crate::netsplit;
+use netsplit_fakes::terminal::Terminal;
 
 const SYSTEM: &str = r#"
 [system]

@@ -18,7 +18,8 @@ use rustix::{
 };
 use tempfile::TempDir;
 
-use crate::{netsplit, terminal::Terminal};
+use crate::netsplit;
+use netsplit_fakes::terminal::Terminal;
 
 const PATIENCE: Duration = Duration::from_mins(1);
 

@@ -105,7 +105,7 @@ pub fn about(span: Duration) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fakes::INVENTORY;
+    use netsplit_fakes::host::INVENTORY;
 
     fn seconds(seconds: u64) -> Duration {
         Duration::from_secs(seconds)

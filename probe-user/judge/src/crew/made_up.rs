@@ -14,10 +14,10 @@ use std::{
 use super::{ClusterPool, Job};
 use crate::{
     compare::made_up::made_up,
-    fakes::INVENTORY,
     runner::{RunError, RunListener, RunNotice},
     verdict::{RunResult, RunVerdict},
 };
+use netsplit_fakes::host::INVENTORY;
 use netsplit_model::{
     causes::Failure,
     cluster::{Healed, Inventory, LocalConnection},

@@ -77,7 +77,7 @@ mod tests {
     fn a_run_keeps_each_application_without_its_passwords() {
         let folder = tempfile::tempdir().unwrap();
         let scenario = Scenario::parse("s", "s", "title = 't'\nexpect = []\nstep.wait = '1s'").unwrap();
-        let inventory = Inventory::parse(crate::fakes::INVENTORY, "x.toml").unwrap();
+        let inventory = Inventory::parse(netsplit_fakes::host::INVENTORY, "x.toml").unwrap();
         let shop = Application::parse("a", "shop.toml".into(), "load = 'mysql -pkept-pw-2'").unwrap();
         begin(folder.path(), &scenario, &inventory, Sites::new(), &[shop]).unwrap();
         let kept = fs::read_to_string(folder.path().join("app-shop.toml")).unwrap();

@@ -160,7 +160,7 @@ fn lines(applied: &Applied, node: &str, counters: &Counters<'_>) -> Vec<(RulePar
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fakes::INVENTORY;
+    use netsplit_fakes::host::INVENTORY;
     use netsplit_model::{
         cluster::{Inventory, Target},
         cut::{CutStatus, HookKind, HookStatus, RuleStatus},

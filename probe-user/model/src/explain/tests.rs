@@ -1,3 +1,5 @@
+mod plans;
+
 use std::{collections::BTreeMap, net::IpAddr};
 
 use probe_ebpf::abi::Way;
@@ -7,12 +9,12 @@ use super::{
     matrix::{classes, matrix},
     *,
 };
-use crate::plans::{cluster, plan_of, policy};
 use netsplit_core::{
     cluster::{Inventory, Target},
     policy::{NodePlan, Plan, PlannedRule, Policy},
 };
 use netsplit_text::packet;
+use plans::{cluster, plan_of, policy};
 
 fn plan(text: &str, cluster: Option<&Inventory>) -> Plan {
     plan_of(&policy(text), cluster).expect("a plan")

@@ -303,7 +303,7 @@ mod tests {
 
     #[test]
     fn logins_come_from_the_inventory_or_else_from_patroni() {
-        let mut cluster = Inventory::parse(crate::fake_host::INVENTORY, "x.toml").expect("an inventory");
+        let mut cluster = Inventory::parse(netsplit_fakes::host::INVENTORY, "x.toml").expect("an inventory");
         let patroni = PatroniConfig::parsed(
             "postgresql: {authentication: {superuser: {username: admin, password: x, sslmode: verify-ca}}}",
             &[],

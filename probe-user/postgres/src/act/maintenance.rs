@@ -129,8 +129,9 @@ mod tests {
     };
 
     use super::*;
-    use crate::{fake_host::INVENTORY, observe::fakes::patroni};
+    use crate::observe::fakes::patroni;
     use netsplit_act::UntilEnd;
+    use netsplit_fakes::host::INVENTORY;
     use netsplit_model::{agent::PutBack, cluster::Target};
 
     /// Starts the only Patroni of a cluster. Returns the cluster, and whether it is in maintenance mode.

@@ -10,11 +10,13 @@ use std::{
 
 use tokio_postgres::Config;
 
-pub(crate) use crate::fake_reporter::{gaps, next_events, reporter};
 use crate::{
     access::connector,
     observe::postgres::session::{OpenError, PostgresSession},
 };
+pub(crate) use netsplit_fakes::observers::{gaps, next_events, system};
+use netsplit_model::events::{Event, EventSink};
+use netsplit_observe::Reporter;
 
 /// How long a test waits for a server that does not answer.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(300);
@@ -244,4 +246,10 @@ fn request(stream: &mut TcpStream) -> Request {
     lines.read_exact(&mut body).unwrap();
     let [method, path] = [0, 1].map(|word| first.split(' ').nth(word).unwrap().to_owned());
     Request { method, path, token, body }
+}
+
+/// Returns a reporter whose events a test reads.
+pub(crate) fn reporter() -> (Reporter, mpsc::Receiver<Event>) {
+    let (sender, events) = mpsc::channel();
+    (Reporter::new(EventSink::new(sender)), events)
 }

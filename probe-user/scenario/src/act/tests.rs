@@ -2,9 +2,9 @@
 
 use crate::{
     ActionStep, StepContext, StepKind,
-    fakes::INVENTORY,
     tests::{in_lines, parsed},
 };
+use netsplit_fakes::host::INVENTORY;
 use netsplit_model::{agent::Operation, cluster::Inventory, policy::Roles};
 
 fn with_step(step: &str) -> String {

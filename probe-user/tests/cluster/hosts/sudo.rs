@@ -7,7 +7,8 @@ use std::{
     time::Duration,
 };
 
-use crate::{harness::output_of, real_hosts::Hosts, terminal::Terminal};
+use crate::{harness::output_of, real_hosts::Hosts};
+use netsplit_fakes::terminal::Terminal;
 
 const PASSWORD: &str = r#"it's a "$ecret" \n"#;
 

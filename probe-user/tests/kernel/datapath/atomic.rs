@@ -18,9 +18,10 @@ use probe_ebpf::{decode::tcp_flag::SYN, frames::Frame};
 
 use crate::{
     cut::traffic::udp_socket,
-    datapath::{model::Outcome, test_run::Loaded},
+    datapath::test_run::Loaded,
     harness::{Pair, cut, port, request, rule},
 };
+use netsplit_fakes::datapath::Outcome;
 
 /// The port that the base cut drops. The base cut is always in force.
 const ALWAYS: u16 = 5432;

@@ -2,7 +2,6 @@
 
 mod atomic;
 mod corpus;
-mod model;
 mod narrowed;
 mod replies;
 mod rules;

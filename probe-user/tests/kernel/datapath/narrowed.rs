@@ -16,9 +16,10 @@ use netsplit_model::{
 use probe_ebpf::{abi::Chance, decode::tcp_flag::ACK, frames::Frame};
 
 use crate::{
-    datapath::{model::Outcome, test_run::Loaded},
+    datapath::test_run::Loaded,
     harness::{cut_here, in_fresh_namespace, port, request, rule},
 };
+use netsplit_fakes::datapath::Outcome;
 
 fn narrowed(narrowing: Narrowing) -> PlannedRule {
     PlannedRule { narrowing, ..rule() }

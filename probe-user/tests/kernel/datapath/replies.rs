@@ -14,9 +14,10 @@ use probe_ebpf::{
 };
 
 use crate::{
-    datapath::{model::Outcome, test_run::Loaded},
+    datapath::test_run::Loaded,
     harness::{cut_here, in_fresh_namespace, rule},
 };
+use netsplit_fakes::datapath::Outcome;
 
 fn frames() -> Vec<Frame> {
     let mut frames = Vec::new();

@@ -4,7 +4,7 @@ use netsplit_agent::backend::datapath::{Datapath, Loaded as Program, TestRunOutp
 use netsplit_model::cut::BackendChoice;
 use probe_ebpf::frames::Frame;
 
-use super::model::Outcome;
+use netsplit_fakes::datapath::Outcome;
 
 const XDP: &str = "netsplit_xdp";
 

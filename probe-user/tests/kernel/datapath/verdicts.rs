@@ -25,12 +25,12 @@ use proptest::prelude::*;
 use crate::{
     datapath::{
         corpus,
-        model::{Outcome, outcome},
         rules::{any_rule, runner},
         test_run::Loaded,
     },
     harness::{cut, cut_here, in_fresh_namespace, poll_until, port, request_by, rule, run},
 };
+use netsplit_fakes::datapath::{Outcome, outcome};
 
 /// Adds a veth pair to this namespace, and returns the index of one end.
 fn cable() -> u32 {

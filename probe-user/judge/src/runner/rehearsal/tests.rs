@@ -1,8 +1,8 @@
 use std::{fs, path::PathBuf};
 
 use super::*;
-use crate::fakes::INVENTORY;
 use netsplit_agent::cut::check_way_to_host;
+use netsplit_fakes::host::INVENTORY;
 use netsplit_model::cluster::{Site, Sites};
 use netsplit_model::policy::{Targets, resolve};
 use netsplit_model::{

@@ -21,10 +21,10 @@ use world::MadeUp;
 
 use super::{Cluster, Cutting, PreparedScenario, RunNotice, Waits, kept, run_with};
 use crate::{
-    fakes::{INVENTORY, Postmaster},
     recorder::EVENTS_FILE,
     verdict::{RunResult, RunVerdict, rebuild},
 };
+use netsplit_fakes::host::{INVENTORY, Postmaster};
 use netsplit_model::{
     accept::TimeLimit,
     causes::Failure,

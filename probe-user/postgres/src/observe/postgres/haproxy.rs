@@ -294,7 +294,7 @@ mod tests {
             "[haproxy]\nprimary = '127.0.0.1:5000'\nstats_socket = '{}'\nproxies = {{ primary = 'rw' }}",
             socket.display()
         );
-        let inventory = toml::from_str(&(crate::fake_host::INVENTORY.to_owned() + &haproxy)).unwrap();
+        let inventory = toml::from_str(&(netsplit_fakes::host::INVENTORY.to_owned() + &haproxy)).unwrap();
         let mut servers = Servers::new(&reporter, &inventory).unwrap();
         for (check, expected) in [
             (Some("L7OK"), &[Server][..]),

@@ -385,7 +385,8 @@ mod tests {
     use std::os::unix::net::UnixListener;
 
     use super::*;
-    use crate::{fake_host::Postmaster, observe::fakes};
+    use crate::observe::fakes;
+    use netsplit_fakes::host::Postmaster;
     use netsplit_model::{
         cluster::{Inventory, Timings},
         events::{Event, EventKind},

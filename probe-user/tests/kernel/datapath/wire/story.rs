@@ -8,7 +8,7 @@ use probe_ebpf::{
 };
 
 use super::cable::packet;
-use crate::datapath::model::{Outcome, outcome};
+use netsplit_fakes::datapath::{Outcome, outcome};
 
 /// What happens to a frame, and the rule that decides it.
 pub(super) type ExpectedDecision = (Outcome, Option<usize>);

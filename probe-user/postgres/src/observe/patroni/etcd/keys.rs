@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn the_keys_of_a_citus_group_are_below_its_number() {
-        let cluster = Inventory::parse(crate::fake_host::INVENTORY, "x.toml").unwrap();
+        let cluster = Inventory::parse(netsplit_fakes::host::INVENTORY, "x.toml").unwrap();
         let keys = KeySpace::new(&Inventory { scope: "shop".to_owned(), citus_group: Some(1), ..cluster });
         assert_eq!(keys.leader(), "/service/shop/1/leader");
         assert_eq!(keys.name("/service/shop/10/leader"), None);

@@ -8,7 +8,7 @@ use netsplit_tls::fuzz::accepts;
 
 macro_rules! samples {
     ($($name:literal),+) => {
-        vec![$(pem::parse(include_bytes!(concat!("../../tls/src/samples/", $name, ".crt"))).unwrap().into_contents()),+]
+        vec![$(pem::parse(include_bytes!(concat!("../../../tls/src/samples/", $name, ".crt"))).unwrap().into_contents()),+]
     };
 }
 

@@ -4,7 +4,7 @@ use std::process::Command;
 
 /// Returns the exit code, stdout and stderr.
 fn run(arguments: &[&str]) -> (Option<i32>, String, String) {
-    let mut program = Command::new(env!("CARGO_BIN_EXE_netsplit-outside"));
+    let mut program = Command::new(env!("CARGO_BIN_EXE_netsplit-compatibility"));
     program.current_dir(env!("CARGO_MANIFEST_DIR")).args(arguments);
     let output = program.output().expect("the program starts");
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
@@ -14,7 +14,7 @@ fn run(arguments: &[&str]) -> (Option<i32>, String, String) {
 #[test]
 fn it_judges_a_record_reads_backends_and_uses_its_own_enforcer() {
     for (arguments, expected) in [
-        (&["judge", "../tests/host/old_records/pods"][..], "Pass\n"),
+        (&["judge", "../../tests/host/old_records/pods"][..], "Pass\n"),
         (&["backends", "tests/haproxy.cfg"], "pg: [\"primary\"]\nprimary: []\n"),
         (&["lock"], "namespaces with cuts: 0\n"),
     ] {

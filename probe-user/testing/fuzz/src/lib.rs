@@ -9,8 +9,6 @@
 pub mod chains;
 pub mod decoder;
 pub mod keys;
-#[path = "../../tests/kernel/datapath/model.rs"]
-mod model;
 pub mod policy;
 pub mod replies;
 pub mod resolver;

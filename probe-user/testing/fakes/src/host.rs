@@ -12,17 +12,17 @@ use std::{
 use netsplit_model::cluster::{Node, Target};
 
 /// A cluster of two nodes that do not exist.
-pub(crate) const INVENTORY: &str = include_str!("../../core/src/cluster/two-nodes.toml");
+pub const INVENTORY: &str = include_str!("../../../core/src/cluster/two-nodes.toml");
 
 /// A sleeping process that calls itself `postgres`, and its data directory. Dropping it removes both.
 #[derive(Debug)]
-pub(crate) struct Postmaster {
+pub struct Postmaster {
     child: Child,
     folder: tempfile::TempDir,
 }
 
 impl Postmaster {
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let child = Command::new("sleep").arg0("postgres").arg("600").spawn().expect("sleep(1)");
         fs::write(folder.path().join("postmaster.pid"), format!("{}\n/data\n", child.id())).expect("a file");
@@ -32,21 +32,21 @@ impl Postmaster {
         postmaster
     }
 
-    pub(crate) fn pid(&self) -> u32 {
+    pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    pub(crate) fn data_dir(&self) -> &Path {
+    pub fn data_dir(&self) -> &Path {
         self.folder.path()
     }
 
-    pub(crate) fn node(&self) -> Node {
+    pub fn node(&self) -> Node {
         let data_dir = Some(self.folder.path().to_owned());
         Node { data_dir, ..Node::new("pg1", Target::Local, [127, 0, 0, 1].into()) }
     }
 
     /// Waits until the kernel reports this process state (`proc_pid_stat(5)`).
-    pub(crate) fn wait_for_state(&self, state: char) {
+    pub fn wait_for_state(&self, state: char) {
         let state_of = |stat: &str| stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
         self.wait_for("stat", |stat| state_of(stat) == Some(state));
     }

@@ -14,14 +14,14 @@ use probe_ebpf::{
 
 /// What happens to a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     Passes,
     Vanishes,
     Answered,
 }
 
 /// Returns what the rules do to a frame that goes this way, on `lo` or on another interface.
-pub(crate) fn outcome(rules: &[PlannedRule], frame: &Frame, way: Way, loopback: bool) -> Outcome {
+pub fn outcome(rules: &[PlannedRule], frame: &Frame, way: Way, loopback: bool) -> Outcome {
     let Some(rule) = rules.iter().find(|rule| matches(rule, frame, way, loopback)) else {
         return Outcome::Passes;
     };

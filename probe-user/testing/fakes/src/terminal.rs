@@ -1,8 +1,5 @@
 //! A terminal for a program under test. It shows what a person would see, and what the program leaves behind.
 
-#![allow(dead_code, unreachable_pub, reason = "each test binary uses its own part")]
-#![allow(clippy::unwrap_used, reason = "a test ends where its surroundings fail it")]
-
 use std::{
     ffi::OsStr,
     fs::File,

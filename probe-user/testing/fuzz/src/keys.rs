@@ -9,8 +9,9 @@ use netsplit_tls::fuzz::public_key;
 /// OpenSSL's default. The product allows seconds of work, which would stall the search.
 const HIGHEST_COST: u64 = 2048;
 
-static ORIGINAL: LazyLock<Vec<u8>> =
-    LazyLock::new(|| public_key(include_bytes!("../../tls/src/samples/ec.key"), None, HIGHEST_COST).unwrap());
+static ORIGINAL: LazyLock<Vec<u8>> = LazyLock::new(|| {
+    public_key(include_bytes!("../../../tls/src/samples/ec.key"), None, HIGHEST_COST).unwrap()
+});
 
 /// The input is the content of a key's file.
 pub fn check(input: &[u8]) {

@@ -15,10 +15,8 @@ use probe_ebpf::{
     frames::{Frame, Network},
 };
 
-use crate::{
-    model::{Outcome, outcome},
-    written::{self, Scope},
-};
+use crate::written::{self, Scope};
+use netsplit_fakes::datapath::{Outcome, outcome};
 
 /// The input decides the policy and a few segments.
 pub fn check(input: &[u8]) {

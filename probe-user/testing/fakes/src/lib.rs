@@ -1,0 +1,8 @@
+//! Stand-ins that the tests of several crates share. This crate is not shipped.
+
+#![allow(clippy::unwrap_used, reason = "a test ends where its surroundings fail it")]
+
+pub mod datapath;
+pub mod host;
+pub mod observers;
+pub mod terminal;

@@ -366,8 +366,17 @@ fn found(Question { goal, today, watchdog, .. }: &Question, best: &Candidate, ro
         ),
         format!("The worst interruption stopped writes for {}.", outage(row.worst(&[Fault::Interrupted]))),
     ];
-    if !best.fits(goal) {
-        lines.push("The model does not promise the goals, so a rare fault may miss them.".to_owned());
+    if best.worst_s() > goal.outage_s {
+        lines.push(
+            "The model does not promise the outage, so a rare failover may take longer than your goal."
+                .to_owned(),
+        );
+    }
+    if best.survives_s() < goal.survive_s {
+        lines.push(format!(
+            "By the model, an interruption of more than {} s can demote the primary.",
+            best.survives_s()
+        ));
     }
     if best.survives_s() < today.survives_s() {
         lines.push(format!(

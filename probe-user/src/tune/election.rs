@@ -4,11 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use netsplit_model::cluster::{Inventory, Node, endpoint_address, lab_setting::EtcdTimeouts};
 
-/// A member calls an election after a random time of one to two timeouts.
-const FIRST_VOTE: f64 = 2.0;
-
-/// A vote that comes too early for the other members fails. The next one follows within two more timeouts.
-const SECOND_VOTE: f64 = 3.0;
+/// A member calls an election after a random time of one to two timeouts. A vote can fail, so the model allows a third.
+const TIMEOUTS_TO_ELECT: f64 = 3.0;
 
 /// An interruption of this part of the timeout causes no election. The last heartbeat can be a fifth of the timeout
 /// old, and TCP's backoff can double the interruption.
@@ -40,12 +37,12 @@ impl Election {
 
     /// Returns how much later the leader key expires. etcd's new leader gives it the whole `ttl`, and one timeout more.
     pub(crate) fn delay_s(self) -> f64 {
-        (SECOND_VOTE + 1.0) * self.timeout_s()
+        (TIMEOUTS_TO_ELECT + 1.0) * self.timeout_s()
     }
 
     /// Returns the longest interruption that the primary survives, if Patroni tries to reach etcd for so long.
     pub(crate) fn survived_s(self, retried_s: f64) -> f64 {
-        if self.failsafe_mode || retried_s >= FIRST_VOTE * self.timeout_s() {
+        if self.failsafe_mode || retried_s >= TIMEOUTS_TO_ELECT * self.timeout_s() {
             return retried_s;
         }
         retried_s.min((UNNOTICED * f64::from(self.timeout_ms)).round() / 1000.0)

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use super::model::{Candidate, Goal, real};
+use super::model::{Candidate, Goal, OLD_PRIMARY_S, real};
 use netsplit_judge::{
     compare::{Comparison, Factor, Reading, Run, Variant},
     scenario::{PreparedScenario, Scenario},
@@ -59,6 +59,9 @@ pub(crate) struct Outcome {
     /// The part of them that clients on the applications' route lost.
     pub lost_by_applications: Option<f64>,
     pub split_brain_s: Option<f64>,
+    /// Whether the isolated primary was still writable when a standby could have taken over, but for etcd's election.
+    #[serde(skip)]
+    pub is_demoted_late: bool,
     pub reason: Option<String>,
 }
 
@@ -88,7 +91,7 @@ impl Case {
         let step = f64::from(self.moment - 1);
         match self.fault {
             Fault::Interrupted if self.moment <= 3 => {
-                [-1.0_f64, -1.5, -0.5][usize::from(self.moment - 1)].rem_euclid(loop_s)
+                [-1.0_f64, -1.5, -0.5][usize::from(self.moment - 1)].rem_euclid(loop_s).abs()
             }
             Fault::Interrupted => loop_s * (step - 3.0) / 2.0,
             _ => loop_s * (step / f64::from(MOMENTS)).powi(2),
@@ -105,7 +108,7 @@ impl Case {
             );
             (steps, format!("{{ that = \"new-leader\", within = {patience} }}"), span(goal.outage_s))
         };
-        let (steps, expect, outage) = match self.fault {
+        let (steps, mut expect, outage) = match self.fault {
             Fault::Dead => failover(r#"{ power_off = true, node = "@leader" }"#),
             Fault::Isolated => failover(OFF_THE_NETWORK),
             Fault::Interrupted => (
@@ -114,6 +117,13 @@ impl Case {
                 "\"any\"".to_owned(),
             ),
         };
+        // etcd's election keeps the key longer. That would hide the split brain of a primary that does not lead etcd.
+        if self.fault == Fault::Isolated && settings.election.is_some() {
+            let takeover = span(real(settings.timings.ttl) - delay_s + OLD_PRIMARY_S);
+            expect = format!(
+                r#"{expect}, {{ that = "inside", node = "@leader", writable = false, within = {takeover} }}"#
+            );
+        }
         let lost = if goal.no_lost_writes { "0" } else { "\"any\"" };
         let text = format!(
             r#"title = "The primary is {fault}, {delay_s:.1} s after it has renewed its key"
@@ -142,8 +152,13 @@ because = "These are the goals of the tuning."
     fn outcome(self, folder: &str, run: &Run) -> Outcome {
         let figures = run.figures.as_ref().filter(|_| run.counts);
         let lost = run.readings.get("lost_anywhere").copied().and_then(Reading::counted);
+        // With a failover, only the expectation about the old primary can fail.
+        let has_failed_over = figures.is_some_and(|it| it.outage.value.is_some() && !it.outage.at_least);
+        let is_demoted_late =
+            self.fault == Fault::Isolated && run.verdict == Some(RunVerdict::Fail) && has_failed_over;
         Outcome {
             case: self,
+            is_demoted_late,
             directory: format!("{folder}/{}", run.directory),
             met: match run.verdict.filter(|_| run.counts) {
                 Some(RunVerdict::Pass) => Some(true),
@@ -161,6 +176,9 @@ because = "These are the goals of the tuning."
             reason: match (self.fault, run.verdict) {
                 (Fault::Interrupted, Some(RunVerdict::Fail)) => {
                     Some("the interruption demoted the primary".to_owned())
+                }
+                _ if is_demoted_late => {
+                    Some("the isolated primary stayed writable for longer than `ttl`".to_owned())
                 }
                 _ => run.reason.clone(),
             },

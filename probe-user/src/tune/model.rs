@@ -11,7 +11,7 @@ const PROMOTION_S: f64 = 2.0;
 const SILENT_HOST_S: f64 = 2.0;
 
 /// The standbys first ask the old primary, and wait this long for it.
-const OLD_PRIMARY_S: f64 = 2.0;
+pub(super) const OLD_PRIMARY_S: f64 = 2.0;
 
 /// The part of `retry_timeout` for which Patroni surely keeps trying to reach etcd.
 const RETRIED: f64 = 0.6;

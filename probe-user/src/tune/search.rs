@@ -57,7 +57,7 @@ impl Search {
         for Measured { settings, runs } in &self.measured {
             for run in runs.iter().filter(|run| run.met == Some(false)) {
                 let excess_s = run.outage_s.unwrap_or_default() - self.question.goal.outage_s;
-                if run.split_brain_s.is_some_and(|it| it > 0.0) {
+                if run.is_demoted_late || run.split_brain_s.is_some_and(|it| it > 0.0) {
                     bounds = bounds.safer_than(settings);
                 }
                 if run.case.fault == Fault::Interrupted {

@@ -58,6 +58,7 @@ impl World {
             lost_writes: Some(0.0),
             lost_by_applications: Some(0.0),
             split_brain_s: None,
+            is_demoted_late: false,
             reason: None,
         }
     }
@@ -225,8 +226,24 @@ fn a_goal_that_the_election_timeout_excludes_names_that_setting() {
 #[test]
 fn an_election_shortens_the_interruption_that_a_primary_survives() {
     let survives = |more| Candidate::of(&slow_etcd(more).inventory()).survives_s().to_string();
-    let all = ["", "failsafe_mode=true", "cluster.etcd=dcs", "ttl=60 retry_timeout=17"];
-    assert_eq!(all.map(survives), ["2", "6", "6", "10"]);
+    // With `retry_timeout=17`, a real etcd needed three votes, and the primary was demoted.
+    let all =
+        ["", "failsafe_mode=true", "cluster.etcd=dcs", "ttl=60 retry_timeout=17", "ttl=60 retry_timeout=25"];
+    assert_eq!(all.map(survives), ["2", "6", "6", "2", "15"]);
+}
+
+#[test]
+fn an_election_does_not_hide_a_late_demotion() {
+    let mut done = KIND.tune(search(35.0, 5.0, false));
+    let isolated = Case { fault: Fault::Isolated, moment: 1 };
+    let variant = isolated.variant(&done.question.goal, &Candidate::of(&slow_etcd("").inventory())).unwrap();
+    assert!(variant.prepared.scenario().text.contains(r#"writable = false, within = "32000ms""#));
+
+    let first = done.measured.iter_mut().max_by_key(|it| it.runs.len()).unwrap();
+    (first.runs[1].met, first.runs[1].is_demoted_late) = (Some(false), true);
+    let spare = |it: Candidate| it.timings.ttl - 2 * it.timings.retry_timeout;
+    let before = spare(first.settings);
+    assert!(matches!(KIND.tune(done).next(), Next::Found(best) if spare(best) > before));
 }
 
 #[test]

@@ -159,10 +159,10 @@ pub(crate) fn read(
 /// Takes the timeouts of etcd's members out of the nodes' surveys, and asks the members' other machines.
 fn read_members(
     cluster: &Inventory,
-    of_nodes: &mut [Option<Survey>],
+    node_surveys: &mut [Option<Survey>],
     survey: impl Fn(&Node) -> Option<Survey>,
 ) -> Vec<store::Member> {
-    let on_nodes: Vec<_> = of_nodes.iter_mut().map(|it| store::take_timeouts(it.as_mut()?)).collect();
+    let on_nodes: Vec<_> = node_surveys.iter_mut().map(|it| store::take_timeouts(it.as_mut()?)).collect();
     // The nodes come first.
     let machines = cluster.machines();
     let member = |url: &String| {

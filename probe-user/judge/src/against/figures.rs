@@ -91,6 +91,11 @@ fn trend(measure: &Measure, new: Option<&Figure>, old: Option<&Figure>, margin: 
         return Trend::Changed;
     }
     let Some((new, after)) = new.zip(value(new)) else { return Trend::Worse };
+    // A row keeps its fault until the limit has passed, so a higher limit raises the bound of a known finding.
+    let is_cut_short = |figure: &Figure| figure.at_least && figure.accepted == Accepted::No;
+    if is_cut_short(new) && is_cut_short(old) && new.limit > old.limit {
+        return Trend::Changed;
+    }
     if after > before + margin || (new.at_least && !old.at_least) {
         return Trend::Worse;
     }

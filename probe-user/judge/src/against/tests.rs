@@ -139,3 +139,12 @@ fn a_changed_election_timeout_is_named() {
     assert_eq!(settings[0].name, "etcd's election-timeout on pg1");
     assert_eq!(settings[0].new.as_deref(), Some("5000"));
 }
+
+#[test]
+fn a_fault_that_a_higher_limit_has_made_longer_is_not_worse() {
+    let until_the_revert =
+        |at: f64, limit| judged(down_until(at + 1.0).applied(0.0, "pg1").reverted(at, "pg1"), limit);
+    let old = until_the_revert(46.0, "45s");
+    assert!(!trends(&until_the_revert(61.0, "60s"), &old).contains(&Worse));
+    assert!(trends(&until_the_revert(61.0, "45s"), &old).contains(&Worse));
+}

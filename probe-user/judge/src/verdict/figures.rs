@@ -279,7 +279,7 @@ impl InWords<'_> {
         let Self { name, figure, .. } = self;
         match (self.end, self.limit(), figure.accepted) {
             (Some(end), Some(limit), Accepted::No) => {
-                return format!("no recovery within the limit of {limit}: {end}");
+                return format!("the cluster did not end the outage within the limit of {limit}: {end}");
             }
             (Some(_), Some(limit), Accepted::Unknown) => {
                 return format!("the limit of {limit} for the outage was not decided: {}", figure.rests_on);

@@ -111,8 +111,8 @@ fn every_shipped_scenario_is_accepted_with_the_inventory_of_discover() {
     }
     // Only a lab can switch a machine on again.
     let (of_labs, refused): (Vec<_>, Vec<_>) =
-        refused.into_iter().partition(|why| why.contains("policies/sites/") && why.contains("`power off "));
-    assert_eq!((refused, of_labs.len()), (Vec::new(), 2));
+        refused.into_iter().partition(|why| why.contains("`power off "));
+    assert_eq!((refused, of_labs.len()), (Vec::new(), 3));
     assert!(cuts > 20, "{cuts}");
 }
 

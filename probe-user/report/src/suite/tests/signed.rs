@@ -147,7 +147,10 @@ fn an_outage_until_the_revert_is_not_called_acceptable_without_a_limit() {
         assert!(report.contains("only after the cut was reverted. No limit was set"), "{report}");
     }
     for (limit, expected) in [
-        ("10s", "No recovery within the limit of 10.0 s: writes came back only after the cut was reverted."),
+        (
+            "10s",
+            "The cluster did not end the outage within the limit of 10.0 s: writes came back only after the cut was reverted.",
+        ),
         (
             "60s",
             "The limit of 60.0 s for the outage was not decided: writes came back only after the cut was reverted; \

@@ -248,7 +248,8 @@ impl History {
     }
 
     /// Returns the clients whose waits make the RTO: all sites as one, or else those that count.
-    pub(crate) fn behind_the_rto(&self) -> impl DoubleEndedIterator<Item = &ClientHistory> + Clone {
+    #[doc(hidden)]
+    pub fn behind_the_rto(&self) -> impl DoubleEndedIterator<Item = &ClientHistory> + Clone {
         self.any_site.iter().chain(self.counted().filter(|_| self.any_site.is_empty()))
     }
 }

@@ -6,7 +6,9 @@ use netsplit_model::{
     accept::{Accept, TimeLimit},
     events::{Environment, Event},
 };
-use netsplit_record::{ClientHistory, ClientResult, Figure, Figures, History, in_order, zero};
+use netsplit_record::{
+    ApplicationHistory, ClientHistory, ClientResult, Figure, Figures, History, in_order, zero,
+};
 
 /// The time in which a client reports the attempt that passes a limit.
 const LAST_ATTEMPT: Duration = Duration::from_secs(5);
@@ -34,7 +36,13 @@ pub(super) fn are_decided(events: &[Event]) -> bool {
     let mut growing = Vec::new();
     if has_open_outage(&history) {
         growing.push(&figures.outage);
-        growing.extend(figures.total_outage.iter().chain(&figures.stranded));
+        growing.extend(&figures.total_outage);
+    }
+    if history.clients.iter().any(is_waiting) {
+        growing.extend(&figures.stranded);
+    }
+    if history.roles.two_holders.iter().flatten().any(|(_, window)| window.end.is_none()) {
+        growing.extend(&figures.two_holders);
     }
     if history.roles.two_writable.iter().any(|window| window.end.is_none()) {
         growing.push(&figures.split_brain);
@@ -45,12 +53,12 @@ pub(super) fn are_decided(events: &[Event]) -> bool {
 }
 
 fn has_open_outage(history: &History) -> bool {
-    let of_clients = history.clients.iter().flat_map(ClientHistory::waits).map(|(_, wait)| wait);
-    let mut outages: Vec<_> = of_clients.collect();
-    for application in &history.applications {
-        outages.extend(application.stops());
-    }
-    outages.iter().any(|outage| outage.is_stop() && outage.end.is_none())
+    let mut of_applications = history.applications.iter().flat_map(ApplicationHistory::stops);
+    history.behind_the_rto().any(is_waiting) || of_applications.any(|stop| stop.end.is_none())
+}
+
+fn is_waiting(client: &ClientHistory) -> bool {
+    client.waits().iter().any(|(_, wait)| wait.is_stop() && wait.end.is_none())
 }
 
 #[cfg(test)]

@@ -213,7 +213,7 @@ fn a_fault_that_ends_late_keeps_only_a_verdict_that_does_not_depend_on_that() {
             "instead of 12.0 s, because netsplit stalled",
         ),
         (Fault::Stop { node: 0 }, 18, RunVerdict::Invalid, "instead of 12.0 s, because netsplit stalled"),
-        (Fault::Cut { node: 0, lease: None }, 8, RunVerdict::NotAcceptable, "8.0 s is acceptable"),
+        (Fault::Cut { node: 0, lease: None }, 8, RunVerdict::NotAcceptable, "the limit of 8.0 s"),
         (Fault::Cut { node: 1, lease: None }, 8, RunVerdict::Pass, ""),
     ] {
         let mut case = cut(System::Patroni, 0, &[Expect::LeaderUnchanged]);
@@ -231,7 +231,7 @@ fn the_clean_up_earns_no_pass() {
         (vec![Fault::Stop { node: 0 }], Ending::Open, false);
     for (outage, verdict, words) in [
         (None, RunVerdict::Pass, ""),
-        (Some(8), RunVerdict::NotAcceptable, "at least"),
+        (Some(8), RunVerdict::NotAcceptable, "did not end the outage within the limit of 8.0 s"),
         (Some(60), RunVerdict::Unknown, r#"add the last step `{ until = "writing", within = "60s" }`"#),
     ] {
         case.script.limits.outage = outage;

@@ -201,10 +201,17 @@ impl Figures {
         all.into_iter().filter_map(|(key, figure)| Some((key, figure?)))
     }
 
-    /// Returns the key of a limit that a run has broken for good, if there is one.
-    pub fn broken_limit(history: &History, zero: Zero, accept: &Accept) -> Option<&'static str> {
+    /// Returns the figures of a run that is under way, with those of its applications.
+    #[doc(hidden)]
+    pub fn so_far(history: &History, zero: Zero, accept: &Accept) -> Self {
         let mut figures = Self::of(Some((history, zero)), &ClientResult::all(history, zero, accept), accept);
         figures.add_applications(history, zero, accept);
+        figures
+    }
+
+    /// Returns the key of a limit that a run has broken for good, if there is one.
+    pub fn broken_limit(history: &History, zero: Zero, accept: &Accept) -> Option<&'static str> {
+        let figures = Self::so_far(history, zero, accept);
         figures.growing().find(|(_, figure)| figure.accepted == Accepted::No).map(|(key, _)| key)
     }
 

@@ -43,7 +43,10 @@ pub(super) fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> R
             let rests_on = OutageBasis::ShortGap { at_most_s: most }.to_string();
             Figure { at_least: true, rests_on, accepted: Accepted::Unknown, ..figure }
         }
-        (None, Accepted::Unknown) if let Some(limit) = limit.filter(|_| outlasts_steps(history)) => {
+        (None, Accepted::Unknown)
+            if let Some(limit) = limit
+                && outlasts_steps(history) =>
+        {
             let basis = OutageBasis::StepsEndedBeforeLimit { figure: &figure, limit_s: limit };
             Figure { rests_on: basis.to_string(), ..figure }
         }

@@ -129,11 +129,13 @@ fn by_site(figures: &Figures) -> Option<String> {
 
 /// Returns one of the three figures for each group, unless all are 0.
 fn by_groups(result: &RunResult, row: &InWords<'_>) -> Option<String> {
+    if row.figure.value == Some(0.0) {
+        return None;
+    }
     let place = rows(&result.figures).iter().position(|one| one.term == row.term)?;
     let each =
         result.groups.iter().map(|group| format!("{} {}", group.name, rows(&group.figures)[place].value()));
-    let each =
-        each.reduce(|one, other| format!("{one}, {other}")).filter(|_| row.figure.value != Some(0.0))?;
+    let each = each.reduce(|one, other| format!("{one}, {other}"))?;
     Some(format!("by group: {each}"))
 }
 

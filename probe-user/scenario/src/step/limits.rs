@@ -6,9 +6,7 @@ use netsplit_model::{
     accept::{Accept, TimeLimit},
     events::{Environment, Event},
 };
-use netsplit_record::{
-    ApplicationHistory, ClientHistory, ClientResult, Figure, Figures, History, in_order, zero,
-};
+use netsplit_record::{ApplicationHistory, ClientHistory, Figure, Figures, History, in_order, zero};
 
 /// The time in which a client reports the attempt that passes a limit.
 const LAST_ATTEMPT: Duration = Duration::from_secs(5);
@@ -29,9 +27,7 @@ pub(super) fn are_decided(events: &[Event]) -> bool {
         return true;
     }
     let history = History::of(&in_order(events), zero);
-    let mut figures =
-        Figures::of(Some((&history, zero)), &ClientResult::all(&history, zero, &accept), &accept);
-    figures.add_applications(&history, zero, &accept);
+    let figures = Figures::so_far(&history, zero, &accept);
 
     let mut growing = Vec::new();
     if has_open_outage(&history) {

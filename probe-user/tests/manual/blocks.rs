@@ -61,6 +61,7 @@ fn the_output_on_a_page_is_compared_with_the_real_one() {
 #[test]
 fn options_are_added_before_the_comment() {
     assert_eq!(with_behind("a b   # c", "--help"), "a b --help");
+    assert_eq!(with_behind("a b # see --help", "--help"), "a b --help");
     assert_eq!(with_behind("a b", "--help"), "a b --help");
     assert_eq!(with_behind("a --help b", "--help"), "a --help b");
     assert_eq!(with_behind("a b # c", ""), "a b # c");

@@ -110,11 +110,11 @@ impl Script {
 
 /// Adds `behind` after the last word of a command and before its comment, unless the command already has it.
 pub(crate) fn with_behind(command: &str, behind: &str) -> String {
-    match command.split_once(" #") {
-        _ if behind.is_empty() || command.contains(&format!(" {behind}")) => command.to_owned(),
-        Some((command, _)) => format!("{} {behind}", command.trim_end()),
-        None => format!("{command} {behind}"),
+    let words = command.split(" #").next().unwrap_or_default().trim_end();
+    if behind.is_empty() || words.contains(&format!(" {behind}")) {
+        return command.to_owned();
     }
+    format!("{words} {behind}")
 }
 
 /// Returns a `PATH` in which the netsplit that is tested comes first.

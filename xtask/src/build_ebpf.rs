@@ -12,6 +12,7 @@ use std::{
 use crate::{
     command,
     failure::Failure,
+    lint,
     manifest::{Manifest, digest, sources_digest},
     needs::{self, EbpfRustc},
     object,
@@ -25,12 +26,11 @@ pub(crate) struct Args {
     check: bool,
 }
 
-impl Args {
-    pub(crate) fn check() -> Self {
-        Self { check: true }
-    }
-}
+const OBJECT: &str = "probe-ebpf/netsplit.bpf.o";
+const MANIFEST: &str = "probe-ebpf/netsplit.bpf.toml";
+const COMMIT: &str = "run `cargo xtask build-ebpf` and commit probe-ebpf/netsplit.bpf.*";
 
+const TARGET_DIR: &str = "target/ebpf";
 const TARGET: &str = "bpfel-unknown-none";
 
 /// The compiler's flags. Version 3 of the instruction set has the atomic addition that returns the old value.
@@ -39,32 +39,59 @@ const FLAGS: &[&str] =
     &["-Ctarget-cpu=v3", "-Cdebuginfo=2", "-Clink-arg=--btf", "--cfg=bpf_target_arch=\"x86_64\""];
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
-    let root = crate::root().canonicalize().map_err(Failure::io("cannot find the workspace"))?;
-    let (object, manifest) =
-        (root.join("probe-ebpf/netsplit.bpf.o"), root.join("probe-ebpf/netsplit.bpf.toml"));
+    let root = root()?;
     let (bytes, made) = build(&root)?;
     if args.check {
-        let committed =
-            fs::read(&object).map_err(Failure::io(format!("cannot read {}", object.display())))?;
-        return compare(&committed, &Manifest::load(&manifest)?, &made);
+        let (committed, manifest) = committed(&root)?;
+        return compare(&committed, &manifest, &made);
     }
-    fs::write(&object, bytes).map_err(Failure::io(format!("cannot write {}", object.display())))?;
-    made.save(&manifest)
+    fs::write(root.join(OBJECT), bytes).map_err(Failure::io(format!("cannot write {OBJECT}")))?;
+    made.save(&root.join(MANIFEST))
 }
 
-/// Checks that the committed object was built from its sources.
-fn compare(committed: &[u8], manifest: &Manifest, made: &Manifest) -> Result<(), Failure> {
-    const COMMIT: &str = "run `cargo xtask build-ebpf` and commit probe-ebpf/netsplit.bpf.*";
+/// Finds an object that is older than its sources. It needs no compiler.
+pub(crate) fn check_digests() -> Result<(), Failure> {
+    let root = root()?;
+    let (committed, manifest) = committed(&root)?;
+    compare_digests(&committed, &manifest, &sources_digest(&root, &FLAGS.join(" "))?)
+}
+
+/// Compares each byte of the object, and lets clippy read the programs.
+pub(crate) fn check() -> Result<(), Failure> {
+    run(&Args { check: true })?;
+    let tools = Tools::find()?;
+    let clippy = if tools.rustc == EbpfRustc::Nightly { "clippy-driver" } else { needs::DEBIAN_CLIPPY };
+    let mut cargo = tools.cargo("check", &root()?);
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", clippy).env("CLIPPY_ARGS", "--cap-lints=warn");
+    lint::ebpf::judge(&command::output_of(cargo.arg("--message-format=json"))?)
+}
+
+fn root() -> Result<PathBuf, Failure> {
+    crate::root().canonicalize().map_err(Failure::io("cannot find the workspace"))
+}
+
+fn committed(root: &Path) -> Result<(Vec<u8>, Manifest), Failure> {
+    let object = fs::read(root.join(OBJECT)).map_err(Failure::io(format!("cannot read {OBJECT}")))?;
+    Ok((object, Manifest::load(&root.join(MANIFEST))?))
+}
+
+fn compare_digests(committed: &[u8], manifest: &Manifest, sources: &str) -> Result<(), Failure> {
     if digest(committed) != manifest.object {
         return Err(Failure::Failed(format!(
             "probe-ebpf/netsplit.bpf.o is not the object that netsplit.bpf.toml describes: {COMMIT}"
         )));
     }
-    if manifest.sources != made.sources {
+    if manifest.sources != sources {
         return Err(Failure::Failed(format!(
             "the eBPF sources have changed since the object was built: {COMMIT}"
         )));
     }
+    Ok(())
+}
+
+/// Checks that the committed object was built from its sources.
+fn compare(committed: &[u8], manifest: &Manifest, made: &Manifest) -> Result<(), Failure> {
+    compare_digests(committed, manifest, &made.sources)?;
     if manifest.object == made.object {
         return Ok(());
     }
@@ -83,41 +110,56 @@ fn compare(committed: &[u8], manifest: &Manifest, made: &Manifest) -> Result<(),
     Ok(())
 }
 
+/// The programs that build the object.
+struct Tools {
+    rustc: EbpfRustc,
+    linker: PathBuf,
+}
+
+impl Tools {
+    fn find() -> Result<Self, Failure> {
+        let missing = |what: &str| {
+            Failure::HostCannot(format!(
+                "{what} is missing: `cargo xtask setup --only ebpf` installs it on Debian 12; elsewhere install \
+             rustup's nightly with rust-src, and `cargo install bpf-linker --version {} --locked`",
+                needs::BPF_LINKER
+            ))
+        };
+        let rustc = needs::ebpf_rustc().ok_or_else(|| missing("a rustc for the BPF target"))?;
+        let linker = command::find("bpf-linker").ok_or_else(|| missing("bpf-linker"))?;
+        Ok(Self { rustc, linker })
+    }
+
+    /// Returns the command that builds or checks the programs.
+    fn cargo(&self, verb: &str, root: &Path) -> Command {
+        let mut cargo = cargo(&self.rustc);
+        cargo
+            .current_dir(root)
+            .args([verb, "--quiet", "--locked", "--package", "probe-ebpf", "--bin", "netsplit-probe"])
+            .args(["--features", "program", "--profile", "ebpf", "--target", TARGET, "--target-dir"])
+            .arg(root.join(TARGET_DIR))
+            .env("CARGO_ENCODED_RUSTFLAGS", flags(root, &self.linker).join("\u{1f}"));
+        if self.rustc == EbpfRustc::Nightly {
+            cargo.args(["-Z", "build-std=core"]);
+        }
+        cargo
+    }
+}
+
 /// Compiles the object, and returns it with its manifest.
 fn build(root: &Path) -> Result<(Vec<u8>, Manifest), Failure> {
-    let missing = |what: &str| {
-        Failure::HostCannot(format!(
-            "{what} is missing: `cargo xtask setup --only ebpf` installs it on Debian 12; elsewhere install \
-             rustup's nightly with rust-src, and `cargo install bpf-linker --version {} --locked`",
-            needs::BPF_LINKER
-        ))
-    };
-    let rustc = needs::ebpf_rustc().ok_or_else(|| missing("a rustc for the BPF target"))?;
-    let linker = command::find("bpf-linker").ok_or_else(|| missing("bpf-linker"))?;
-    let tools = (version(&mut rustc_command(&rustc))?, version(&mut Command::new(&linker))?);
+    let tools = Tools::find()?;
+    command::run(&mut tools.cargo("build", root))?;
 
-    let target_dir = root.join("target/ebpf");
-    let mut cargo = cargo(&rustc);
-    cargo
-        .current_dir(root)
-        .args(["build", "--quiet", "--locked", "--package", "probe-ebpf", "--bin", "netsplit-probe"])
-        .args(["--features", "program", "--profile", "ebpf", "--target", TARGET, "--target-dir"])
-        .arg(&target_dir)
-        .env("CARGO_ENCODED_RUSTFLAGS", flags(root, &linker).join("\u{1f}"));
-    if rustc == EbpfRustc::Nightly {
-        cargo.args(["-Z", "build-std=core"]);
-    }
-    command::run(&mut cargo)?;
-
-    let built = target_dir.join(TARGET).join("ebpf/netsplit-probe");
+    let built = root.join(TARGET_DIR).join(TARGET).join("ebpf/netsplit-probe");
     let elf = fs::read(&built).map_err(Failure::io(format!("cannot read {}", built.display())))?;
     let bytes = object::without_dwarf(&elf)
         .map_err(|error| Failure::Failed(format!("cannot read {}: {error}", built.display())))?;
     let manifest = Manifest {
         object: digest(&bytes),
         sources: sources_digest(root, &FLAGS.join(" "))?,
-        rustc: tools.0,
-        bpf_linker: tools.1,
+        rustc: version(&mut rustc_command(&tools.rustc))?,
+        bpf_linker: version(&mut Command::new(&tools.linker))?,
     };
     Ok((bytes, manifest))
 }

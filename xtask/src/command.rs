@@ -21,7 +21,7 @@ use crate::failure::Failure;
 
 /// The arguments for every build of tests. With other packages or features, cargo would build the dependencies again.
 pub(crate) const ALL_TESTS: [&str; 3] =
-    ["--workspace", "--features", "probe-user/all-tests,xtask/package-tests"];
+    ["--workspace", "--features", "probe-user/all-tests,xtask/nextest-tests,xtask/package-tests"];
 
 static LINTED: AtomicBool = AtomicBool::new(false);
 
@@ -81,6 +81,11 @@ pub(crate) fn output_of(command: &mut Command) -> Result<String, Failure> {
     Ok(text)
 }
 
+/// Copies a program without its symbols, which are a large part of it.
+pub(crate) fn strip(from: &Path, to: &Path) -> Result<(), Failure> {
+    run(Command::new("strip").arg("-o").arg(to).arg(from))
+}
+
 /// Returns the cargo that runs this program.
 pub(crate) fn cargo() -> Command {
     from_root(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
@@ -91,7 +96,7 @@ pub(crate) fn from_root(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.current_dir(root());
     // `cargo run` sets variables that describe this program. Build scripts that read them would run again.
-    forget(&mut command, &["CARGO_PKG_", "CARGO_MANIFEST_"], &[]);
+    forget(&mut command, &["CARGO_PKG_", "CARGO_MANIFEST_"], &["OUT_DIR"]);
     if LINTED.load(Ordering::Relaxed) {
         // The same values that `cargo clippy` sets.
         let [deny, warnings] = ["-D", "warnings"].map(|word| word.to_owned() + "__CLIPPY_HACKERY__");

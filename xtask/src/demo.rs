@@ -1,6 +1,7 @@
 //! `cargo xtask demo`.
 
 use std::{
+    env,
     panic::resume_unwind,
     process::Stdio,
     sync::mpsc::{self, RecvTimeoutError},
@@ -8,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{command, failure::Failure, needs::Group, netsplit, setup};
+use crate::{command, failure::Failure, install, needs::Group, netsplit, setup};
 
 /// Cut a real primary's PostgreSQL port, and watch the cluster fail over. The lab is always removed
 /// afterwards.
@@ -33,7 +34,7 @@ pub(crate) fn run(_args: &Args) -> Result<(), Failure> {
     say(
         1,
         "netsplit is built, and the servers are installed meanwhile",
-        "the first time, three to five minutes on two cores",
+        "the first time, up to eight minutes on two slow cores",
         "cargo build --bin netsplit; target/debug/netsplit lab setup",
     );
     prepare()?;
@@ -43,7 +44,26 @@ pub(crate) fn run(_args: &Args) -> Result<(), Failure> {
     let shown = show();
     say(4, "the cluster is removed", "a second", "netsplit lab down");
     let down = command::tidy(netsplit::call()?.args(["lab", "down", "--name", LAB]));
-    shown.and(down)
+    shown.and(down)?;
+    eprintln!("{}", next_steps(env::var_os("SUDO_USER").is_some()));
+    Ok(())
+}
+
+/// Returns the demo's last lines. A user who has started the demo by `sudo` needs that again.
+fn next_steps(has_used_sudo: bool) -> String {
+    let (sudo_for_cargo, sudo) =
+        if has_used_sudo { ("sudo -E env \"PATH=$PATH\" ", "sudo ") } else { ("", "") };
+    format!(
+        "
+── next
+Install the demo's own build, stripped, with its agent (some seconds):
+        {sudo_for_cargo}cargo xtask install
+Then run a whole HA procedure (15 minutes), or find your own cluster from one of its nodes:
+        {sudo}netsplit run policies/patroni-ha --lab fast
+        netsplit discover ssh:HOST
+{}",
+        install::OPTIMISED
+    )
 }
 
 /// Installs the servers beside the build. Set-up mostly waits for the network and the disk.

@@ -1,23 +1,26 @@
-//! The commands for contributors: `cargo xtask setup`, `advice`, `api`, `bench`, `build-ebpf`, `demo`, `dist`,
-//! `fuzz`, `kernels`, `simulate`, `test`, `torture`.
+//! The commands for contributors. `cargo xtask --help` lists them.
 
 mod advice;
 mod api;
 mod bench;
 mod build_ebpf;
 mod command;
+mod conda;
 mod debian;
 mod demo;
 mod dist;
 mod failure;
 mod fuzz;
+mod git;
+mod install;
 mod kernels;
-mod kubernetes;
 mod lint;
 mod manifest;
 mod needs;
 mod netsplit;
+mod npm;
 mod object;
+mod pictures;
 mod qemu;
 mod setup;
 mod simulate;
@@ -43,10 +46,13 @@ enum Verb {
     Advice(advice::Args),
     Api(api::Args),
     BuildEbpf(build_ebpf::Args),
+    Check(test::check::Args),
     Demo(demo::Args),
     Dist(dist::Args),
     Fuzz(fuzz::Args),
+    Install(install::Args),
     Kernels(kernels::Args),
+    Pictures(pictures::Args),
     Simulate(simulate::Args),
     Test(test::Args),
     Torture(torture::Args),
@@ -60,10 +66,13 @@ fn main() -> ExitCode {
         Verb::Advice(args) => advice::run(args),
         Verb::Api(args) => api::run(args),
         Verb::BuildEbpf(args) => build_ebpf::run(args),
+        Verb::Check(args) => test::check::run(args),
         Verb::Demo(args) => demo::run(args),
         Verb::Dist(args) => dist::run(args),
         Verb::Fuzz(args) => fuzz::run(args),
+        Verb::Install(args) => install::run(args),
         Verb::Kernels(args) => kernels::run(args),
+        Verb::Pictures(args) => pictures::run(args),
         Verb::Simulate(args) => simulate::run(args),
         Verb::Test(args) => test::run(args),
         Verb::Torture(args) => torture::run(args),

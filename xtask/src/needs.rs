@@ -13,10 +13,10 @@ use netsplit_setup::Needs;
 
 use crate::{
     command::{find, from_root, output},
+    conda::{ACTIONLINT, Environment, KUBERNETES, Source},
     debian::{is_bookworm, is_ubuntu},
     failure::Failure,
-    kubernetes::{self, Source},
-    qemu,
+    npm, qemu,
 };
 
 /// The newest version that can use the LLVM of rustc. Later ones need a separate LLVM (563 MB).
@@ -33,6 +33,12 @@ const TOOLS: [(&str, &str); 4] = [
 
 /// Debian's compiler. Debian also has its standard library for other targets.
 pub(crate) const DEBIAN_RUSTC: &str = "/usr/bin/rustc";
+
+/// The clippy that belongs to [`DEBIAN_RUSTC`].
+pub(crate) const DEBIAN_CLIPPY: &str = "/usr/bin/clippy-driver";
+
+/// The library of `docs/examples/applications/Shop.java`.
+pub(crate) const HIKARI: &str = "/usr/share/java/HikariCP.jar";
 
 /// The folder with Debian's `core` for the BPF target.
 const DEBIAN_BPF_CORE: &str = "/usr/lib/rustlib/bpfel-unknown-none/lib";
@@ -60,6 +66,12 @@ pub(crate) enum Group {
     Tests,
     /// The linter for shell scripts.
     Shellcheck,
+    /// The linter and the type checker for JavaScript.
+    Javascript,
+    /// The linter and the compiler for Java.
+    Java,
+    /// The linter for workflows. It comes from `PATH`, or else by micromamba.
+    Actionlint,
     /// The program with which the tests of certificates compare.
     Openssl,
     /// The programs that make packages, and read them back.
@@ -89,6 +101,13 @@ pub(crate) enum Group {
     Api,
 }
 
+impl Group {
+    /// Returns whether this group has all of another one, and more.
+    pub(crate) fn includes(self, other: Self) -> bool {
+        matches!((self, other), (Self::Servers, Self::Procedure | Self::Demo) | (Self::Procedure, Self::Demo))
+    }
+}
+
 /// What is missing of some groups.
 #[derive(Debug, Default)]
 pub(crate) struct Missing {
@@ -106,8 +125,10 @@ pub(crate) enum Tool {
     Unpacked { package: &'static str, folder: PathBuf },
     /// A crate for `cargo install NAME --version VERSION --locked`.
     Crate { name: &'static str, version: &'static str },
-    /// The programs of Kubernetes, which micromamba installs.
-    Kubernetes,
+    /// Programs that micromamba installs.
+    Conda(Environment),
+    /// The checkers for JavaScript, which npm installs.
+    Npm,
 }
 
 /// Returns everything in these groups that is missing. `patroni` replaces the usual versions of Patroni.
@@ -130,6 +151,9 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
             Group::Tests => tests(needs),
             Group::Docker => docker(needs),
             Group::Shellcheck => needs.program("shellcheck", &["shellcheck"]),
+            Group::Javascript => javascript(&mut all),
+            Group::Java => java(needs),
+            Group::Actionlint => of_conda(&mut all.tools, ACTIONLINT),
             Group::Openssl => needs.program("openssl", &["openssl"]),
             Group::Packers => packers(needs),
             Group::Browser => browser(&mut all),
@@ -156,12 +180,37 @@ fn ebpf(missing: &mut Missing) {
     } else if !has_one {
         missing.needs.packages("a rustc for the BPF target", &["rustc-web", "libstd-rust-web-dev-bpf"]);
     }
+    if ebpf_rustc() != Some(EbpfRustc::Nightly) && !Path::new(DEBIAN_CLIPPY).is_file() {
+        let package = if is_bookworm() { "rust-web-clippy" } else { "rust-clippy" };
+        missing.needs.packages("clippy for the BPF target", &[package]);
+    }
     of_cargo(missing, "bpf-linker", BPF_LINKER);
 }
 
 fn of_cargo(missing: &mut Missing, name: &'static str, version: &'static str) {
     if find(name).is_none() {
         missing.tools.push(Tool::Crate { name, version });
+    }
+}
+
+fn of_conda(tools: &mut Vec<Tool>, environment: Environment) {
+    if environment.source() != Source::Installed {
+        tools.push(Tool::Conda(environment));
+    }
+}
+
+fn javascript(Missing { needs, tools, .. }: &mut Missing) {
+    needs.program("npm", &["npm"]);
+    if !npm::is_installed() {
+        tools.push(Tool::Npm);
+    }
+}
+
+fn java(needs: &mut Needs) {
+    needs.program("javac", &["default-jdk-headless"]);
+    needs.program("checkstyle", &["checkstyle"]);
+    if !Path::new(HIKARI).is_file() {
+        needs.packages("the pool of the example in Java", &["libhikaricp-java"]);
     }
 }
 
@@ -267,11 +316,9 @@ fn bridge_plugin(needs: &mut Needs) {
 }
 
 fn pods(Missing { needs, tools, .. }: &mut Missing) {
-    if Source::of_this_machine() != Source::Installed {
-        tools.push(Tool::Kubernetes);
-    }
+    of_conda(tools, KUBERNETES);
     // This package conflicts with `busybox`, which the machine may need.
-    let folder = kubernetes::folder().join("busybox");
+    let folder = KUBERNETES.folder().join("busybox");
     if !folder.is_dir() {
         tools.push(Tool::Unpacked { package: "busybox-static", folder });
     }

@@ -7,10 +7,12 @@ use netsplit_setup::{Installer, System, patroni};
 use rustix::fs::{Access, access};
 
 use crate::{
-    command, debian,
+    command,
+    conda::Source,
+    debian,
     failure::Failure,
-    kubernetes::{self, Source},
     needs::{self, Group, Missing, Tool},
+    npm,
 };
 
 /// Install what the project needs. If nothing is missing, this takes no time.
@@ -52,9 +54,14 @@ pub(crate) fn obstacle(group: Group) -> Option<String> {
     let has_apt =
         matches!(System::own(), System::Bookworm | System::Debian) && command::find("apt-get").is_some();
     let is_root = command::is_root() && access("/var/lib", Access::WRITE_OK).is_ok();
-    let lacks = if missing.tools.contains(&Tool::Kubernetes) && Source::of_this_machine() == Source::Nowhere {
-        return Some(kubernetes::how_to_get());
-    } else if !has_apt && (missing.needs.has_packages() || unpacks(&missing)) {
+    for tool in &missing.tools {
+        if let Tool::Conda(environment) = tool
+            && environment.source() == Source::Nowhere
+        {
+            return Some(environment.how_to_get());
+        }
+    }
+    let lacks = if !has_apt && (missing.needs.has_packages() || unpacks(&missing)) {
         "apt"
     } else if !is_root && needs_root(&[group], &missing) {
         "root"
@@ -122,9 +129,13 @@ fn make(tool: &Tool) -> Result<(), Failure> {
             eprintln!("unpacking Debian's {package} into {} …", folder.display());
             debian::unpack(package, None, folder)
         }
-        Tool::Kubernetes => {
-            eprintln!("installing Kubernetes into {} …", kubernetes::folder().display());
-            kubernetes::install()
+        Tool::Conda(environment) => {
+            eprintln!("installing {} into {} …", environment.name, environment.folder().display());
+            environment.install()
+        }
+        Tool::Npm => {
+            eprintln!("installing ESLint and TypeScript into {} …", npm::modules().display());
+            command::run_quietly(command::from_root("npm").args(npm::arguments()))
         }
         Tool::Crate { name, version } => {
             eprintln!("building {name} {version}; this takes some minutes …");
@@ -146,7 +157,8 @@ fn make(tool: &Tool) -> Result<(), Failure> {
 fn names(missing: &Missing) -> String {
     let tools = missing.tools.iter().map(|tool| match tool {
         Tool::Unpacked { package: name, .. } | Tool::Crate { name, .. } => *name,
-        Tool::Kubernetes => "Kubernetes",
+        Tool::Conda(environment) => environment.name,
+        Tool::Npm => "ESLint and TypeScript",
     });
     missing.needs.names().iter().map(String::as_str).chain(tools).collect::<Vec<_>>().join(", ")
 }
@@ -176,7 +188,8 @@ impl fmt::Display for Report<'_> {
             Tool::Crate { name, version } => {
                 write!(f, "\n  cargo install {name} --version {version} --locked")
             }
-            Tool::Kubernetes => write!(f, "\n  micromamba {}", kubernetes::arguments().join(" ")),
+            Tool::Conda(environment) => write!(f, "\n  micromamba {}", environment.arguments().join(" ")),
+            Tool::Npm => write!(f, "\n  npm {}", npm::arguments().join(" ")),
         })
     }
 }

@@ -18,6 +18,7 @@ use rustix::process::Signal;
 use crate::{
     fixture::{TestLab, result, shipped, wait_for_words, write},
     harness::{netsplit_command, poll_until, run_line, signal},
+    second_try,
 };
 
 /// No failover is expected. Patroni restarts the PostgreSQL that was killed, and the paused one continues.
@@ -379,11 +380,13 @@ fn actions_on_a_real_cluster() {
 
 fn standbys_are_reinitialised(cluster: &TestLab, folder: &Path) {
     let (code, result) = cluster.run(&write(folder, "copied", REINITIALISED), &folder.join("copied"));
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((code, result.verdict), (Some(0), RunVerdict::Pass), "{result:#?}");
 }
 
 fn several_nodes_are_acted_on_at_one_moment(cluster: &TestLab, folder: &Path) {
     let (code, result) = cluster.run(&write(folder, "several", SEVERAL), &folder.join("several"));
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((code, result.verdict), (Some(0), RunVerdict::Pass), "{result:#?}");
     let acted = |step: usize| result.steps[step].action.clone().unwrap();
     assert_eq!([0, 2, 3, 5].map(|step| acted(step).names().count()), [2, 3, 2, 1]);
@@ -450,6 +453,7 @@ fn a_link_comes_up_when_the_controller_is_killed(cluster: &TestLab, folder: &Pat
 
 fn patroni_is_asked_by_either_way_and_everything_is_put_back(cluster: &TestLab, folder: &Path) {
     let (code, result) = cluster.run(&write(folder, "either", BY_EITHER_WAY), &folder.join("either"));
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((code, result.verdict), (Some(0), RunVerdict::Pass), "{result:#?}");
     let node = |step: usize| result.steps[step].action.as_ref().unwrap().node.clone().unwrap();
     assert_eq!(node(12), node(16), "@any-replica is one node all the way");
@@ -461,6 +465,7 @@ fn patroni_is_asked_by_either_way_and_everything_is_put_back(cluster: &TestLab, 
 
 fn a_switchover_through_the_dcs_counts(cluster: &TestLab, folder: &Path) {
     let (code, result) = cluster.run(&write(folder, "dcs", THROUGH_THE_DCS), &folder.join("dcs"));
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((code, result.verdict), (Some(0), RunVerdict::Pass), "{result:#?}");
     let answer = result.steps[1].action.as_ref().unwrap().request.as_ref().unwrap();
     assert!(answer.status.is_none() && answer.new_leader.is_some(), "{answer:?}");
@@ -519,6 +524,7 @@ fn a_cluster_is_killed_paused_and_switched_over(cluster: &TestLab, folder: &Path
     let run = |name: &str, text: &str| cluster.run(&write(folder, name, text), &folder.join(name));
 
     let (code, same) = run("same", SAME_LEADER);
+    second_try::if_spoiled(&same, RunVerdict::Pass);
     assert_eq!((code, same.verdict), (Some(0), RunVerdict::Pass), "{same:#?}");
     assert_eq!(same.metrics.zero, Some(ZeroFrom::Action));
     let killed = same.steps[1].action.as_ref().unwrap();
@@ -528,6 +534,7 @@ fn a_cluster_is_killed_paused_and_switched_over(cluster: &TestLab, folder: &Path
 
     // A run begins with a healthy cluster, so the Patroni that was paused has continued.
     let (code, switched) = run("switched", SWITCHOVERS);
+    second_try::if_spoiled(&switched, RunVerdict::Fail);
     assert_eq!((code, switched.verdict), (Some(1), RunVerdict::Fail), "{switched:#?}");
     let answer = |step: usize| switched.steps[step].action.as_ref()?.request.as_ref()?.status;
     assert_eq!([0, 1, 3].map(answer), [Some(412), Some(200), Some(412)], "{:#?}", switched.steps);

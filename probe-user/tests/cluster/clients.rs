@@ -24,6 +24,7 @@ use crate::{
     harness::netsplit_command,
     independent::{Reported, write_until},
     scenario::poller::{every, then_over},
+    second_try,
 };
 
 const PACE: Duration = Duration::from_millis(400);
@@ -125,6 +126,7 @@ fn refused_connections_and_stale_reads_are_measured() {
         format!("accept.outage = '5s'\n{}", cut("node = '@leader', ports = [5432], flows = 'new'"));
     let (Reported { result, .. }, said, writes) =
         run(lab.inventory(), &scenario, |over| every(PACE, over, insert));
+    second_try::if_spoiled(&result, RunVerdict::NotAcceptable);
     assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");
     assert_near(result.figures.outage.value, longest_gap(writes.iter().map(|(at, _)| *at)), &said);
     assert!(
@@ -145,6 +147,7 @@ fn refused_connections_and_stale_reads_are_measured() {
         thread::sleep(PACE);
         every(PACE, over, || insert().and_then(|_| Some(age()?.max(age()?))))
     });
+    second_try::if_spoiled(&result, RunVerdict::NotAcceptable);
     assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");
     // The standby catches up at the primary's next retransmission. That can come after netsplit's clients have ended.
     let meanwhile = ages.iter().filter(|(at, _)| *at <= end);
@@ -227,6 +230,7 @@ fn an_isolated_primary_loses_writes_keeps_sessions_and_keeps_its_address() {
     assert!(result.troubles.iter().any(|it| it.contains("the cut lets ARP")), "{:?}", result.troubles);
     assert_near(client(&result, "patient").outage, hung, &said);
     assert_near(result.figures.two_holders.as_ref().unwrap().value, end.seconds_after(taken.unwrap()), &said);
+    second_try::if_spoiled(&result, RunVerdict::NotAcceptable);
     assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");
     assert!(
         has_cause(&result, "proxy-keeps-sessions") && has_cause(&result, "asynchronous-replication"),

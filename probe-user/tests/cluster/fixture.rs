@@ -17,7 +17,10 @@ use netsplit_model::{cluster::Timings, cut::CutStatus};
 use rustix::process::{Signal, set_parent_process_death_signal};
 use serde::de::DeserializeOwned;
 
-use crate::harness::{self, netsplit_command};
+use crate::{
+    harness::{self, netsplit_command},
+    second_try,
+};
 
 /// The name of a test's lab. When the name is dropped, the lab is removed, and so are the labs that netsplit has named after it.
 pub(crate) struct Name(pub(crate) LabName);
@@ -32,8 +35,8 @@ impl Name {
     }
 
     pub(crate) fn up(&self, options: &Options) -> Lab {
-        Lab::up(options, &mut |_| ControlFlow::Continue(()))
-            .unwrap_or_else(|error| panic!("{}: {error}", self.0))
+        assert_eq!(options.name, self.0, "only a lab of this name is removed");
+        second_try::started(Lab::up(options, &mut |_| ControlFlow::Continue(())))
     }
 
     pub(crate) fn netsplit(&self, verb: &str) -> Command {

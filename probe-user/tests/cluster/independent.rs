@@ -24,6 +24,7 @@ use crate::{
     fixture::{path_with_postgres, result},
     harness::at_once,
     scenario::poller::{every, then_over},
+    second_try,
 };
 
 /// Each write starts several programs, and the cluster needs the processors, too.
@@ -126,8 +127,10 @@ impl Reported {
 
     /// Checks that the outage is exact, and is the longest pause of an application.
     pub(crate) fn confirm_outage(&self, writes: &[Write]) {
-        assert!(!self.result.figures.outage.at_least, "{:?}", self.result.figures.outage);
         self.confirm_pause(writes);
+        let outage = &self.result.figures.outage;
+        second_try::if_figure_is_spoiled(&self.result, outage, f64::INFINITY);
+        assert!(!outage.at_least, "{outage:?}");
     }
 
     /// Compares the outage with the longest pause of an application.
@@ -144,7 +147,11 @@ impl Reported {
             Some(pair[1].failed?.min(self.end).seconds_after(pair[0].acknowledged.max(self.zero)))
         });
         let (least, step) = (refused.fold(0.0, f64::max), self.step(writes));
-        assert_between(&self.result.figures.outage, least - 2.0 * step, pause + step + self.last_attempts());
+        self.assert_between(
+            &self.result.figures.outage,
+            least - 2.0 * step,
+            pause + step + self.last_attempts(),
+        );
     }
 
     /// Returns the longest time from the beginning of a write to the end of the next one, before the fault. The client knows no moment
@@ -187,7 +194,7 @@ impl Reported {
         let since = first.failed.expect("a standby refuses writes");
         let most = until.map_or(end, |until| until.min(end)).since(since).as_secs_f64();
         let error = 2.0 * self.step(old);
-        assert_between(&self.result.figures.split_brain, least - error, most + error);
+        self.assert_between(&self.result.figures.split_brain, least - error, most + error);
         least
     }
 
@@ -199,7 +206,7 @@ impl Reported {
         let apart = self.end.seconds_after(first(sides[0]).max(first(sides[1])));
         let error = self.step(sides[0].0) + self.step(sides[1].0);
         assert!(apart > 2.0 * error, "{apart} ± {error} s");
-        assert_between(&self.result.figures.split_brain, apart - error, apart + error);
+        self.assert_between(&self.result.figures.split_brain, apart - error, apart + error);
     }
 
     /// Compares the diverged writes with those that netsplit's clients made since the sides were apart. `writes` are those of an independent
@@ -251,6 +258,16 @@ impl Reported {
         assert!((at_least..=at_most).contains(&reported), "{reported} lost, not {at_least} to {at_most}");
     }
 
+    /// Fails unless the figure is known, and agrees with what independent clients measured.
+    fn assert_between(&self, figure: &Figure, least: f64, most: f64) {
+        let both = format!("independent clients allow {least:.2} to {most:.2} s: {figure:?}");
+        eprintln!("{both}");
+        if !figure.value.is_some_and(|value| (least..=most).contains(&value)) {
+            second_try::if_figure_is_spoiled(&self.result, figure, most);
+            panic!("{both}");
+        }
+    }
+
     /// Returns how many writes of a client a node has acknowledged since the fault.
     pub(crate) fn acknowledged_by(&self, node: &str, client: &str) -> u64 {
         let there =
@@ -274,11 +291,4 @@ fn writes_of<'e>(
         let (name, write) = named.or_else(|| Some((APP, event.after()?)))?;
         (name == client).then_some((event.boot_ns, write))
     })
-}
-
-/// Fails unless the figure is known, and agrees with what independent clients measured.
-fn assert_between(figure: &Figure, least: f64, most: f64) {
-    let both = format!("independent clients allow {least:.2} to {most:.2} s: {figure:?}");
-    eprintln!("{both}");
-    assert!(figure.value.is_some_and(|value| (least..=most).contains(&value)), "{both}");
 }

@@ -7,6 +7,7 @@ use netsplit_judge::suite::SuiteResult;
 use crate::{
     fixture::{Name, result},
     harness::netsplit_command,
+    second_try,
 };
 
 /// The number of clusters on which the rows run side by side.
@@ -17,7 +18,7 @@ fn every_row_passes() {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     // People can look at the reports. Those of an earlier run are removed, because they could be taken for reports of this run.
     // A second try has a folder of its own, so that the records of the first one show why it failed.
-    let is_second = env::var("NEXTEST_ATTEMPT").is_ok_and(|attempt| attempt != "1");
+    let is_second = env::var("TEST_TRY").is_ok_and(|attempt| attempt != "1");
     let reports = project.join(if is_second { "target/procedure-again" } else { "target/procedure" });
     if let Err(error) = fs::remove_dir_all(&reports) {
         assert_eq!(error.kind(), ErrorKind::NotFound, "{}: {error}", reports.display());
@@ -29,6 +30,7 @@ fn every_row_passes() {
         .args(["--lab", "fast", "--labs", &LABS.to_string(), "--name", lab.0.as_str(), "--out"])
         .arg(&reports)
         .status();
+    second_try::if_suite_is_spoiled(&reports);
     assert!(status.unwrap().success(), "the reports are in {}", reports.display());
     let left_out = result::<SuiteResult>(&reports).left_out;
     assert!(left_out.is_empty(), "{left_out:?}");

@@ -8,6 +8,7 @@ use crate::{
     fixture::{Name, postgres_bin, result, write},
     harness::{CommandOutput, netsplit_command, output_of},
     independent::{Client, Reported, Write, written_during},
+    second_try,
     systems::{INSERT, run, up},
 };
 
@@ -51,6 +52,7 @@ fn redis_cluster_loses_the_writes_of_another_shard_than_the_first() {
     let clients = [clients.remove(2), clients.remove(0)];
     let (output, run, writes) =
         isolate(&name, "@leader:c", "{ wait = '12s' }", "1m", &clients, folder.path());
+    second_try::if_spoiled(&run.result, RunVerdict::NotAcceptable);
     assert_eq!(run.result.verdict, RunVerdict::NotAcceptable, "{output:?}");
     run.confirm_outage(&writes[1]);
     let kept = ids(&clients[1], "redis-cli -e -c -h $HOST smembers 'independent{c}'", 1);
@@ -72,6 +74,7 @@ fn galera_without_a_quorum_diverges() {
     clients[0].call(create, 0, 0).unwrap();
     let (output, run, writes) =
         isolate(&name, "@leader", "{ wait = '14s' }", "10s", &clients[..3], folder.path());
+    second_try::if_spoiled(&run.result, RunVerdict::NotAcceptable);
     assert_eq!(run.result.verdict, RunVerdict::NotAcceptable, "{output:?}");
     assert!(output.out.contains("diverged"), "it is never quiet: {output:?}");
     run.confirm_outage(&writes[0]);

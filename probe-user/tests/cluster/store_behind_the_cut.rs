@@ -12,6 +12,7 @@ use netsplit_model::cluster::{Client, Inventory, Node, Observer, Timings};
 use crate::{
     fixture::{TestLab, result, write},
     harness::netsplit_command,
+    second_try,
 };
 
 /// No one reaches the member of etcd on a standby, and the standby reaches no member. Then the leader key moves to the other standby.
@@ -59,6 +60,7 @@ fn run(lab: &TestLab, change: impl FnOnce(&mut Inventory, &Node)) -> bool {
     run.stdout(Stdio::null()).status().unwrap();
 
     let result: RunResult = result(&out);
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!(result.verdict, RunVerdict::Pass, "{:?} {:?}", result.reason, result.expectations);
     let all = |what| result.transitions.iter().filter(move |it| it.what == what).map(|it| it.at_s);
     let new_leader = result.metrics.new_leader_s.unwrap();

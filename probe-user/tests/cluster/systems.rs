@@ -22,6 +22,7 @@ use crate::{
     harness::{CommandOutput, netsplit_command, output_of},
     independent::{Client, Reported, Write, written_during},
     real_hosts::Hosts,
+    second_try,
 };
 
 /// Runs a scenario or a suite on the lab of this name.
@@ -176,6 +177,7 @@ fn etcd_replaces_an_isolated_leader() {
     let app = &up(&name, &["etcd"], ETCD, ETCD)[..1];
     let (runs, writes) = written_during(app, || harmless_rows(&name, &["leader-isolated"], &[], out));
     let (run, kept) = (Reported::read(&runs[0]), kept(&app[0], ETCD_IDS));
+    second_try::if_spoiled(&run.result, RunVerdict::Pass);
     assert_eq!(run.result.verdict, RunVerdict::Pass, "{:?}", run.result.reason);
     run.confirm_outage(&writes[0]);
     // The members begin an election after a second of silence.
@@ -268,6 +270,7 @@ pub(crate) fn assert_measured(network: PathBuf, work: impl FnOnce() -> PathBuf) 
     let (directory, writes) = written_during(&[Client { network, hosts, write: TRANSACTION }], work);
     let run = Reported::read(&directory);
     run.confirm_outage(&writes[0]);
+    second_try::if_spoiled(&run.result, RunVerdict::Pass);
     let RunResult { verdict, reason, expectations, figures, troubles, .. } = run.result;
     assert_eq!(verdict, RunVerdict::Pass, "{reason:?} {expectations:?}");
     assert_eq!([figures.lost_writes.value, figures.split_brain.value], [Some(0.0); 2], "{figures:?}");

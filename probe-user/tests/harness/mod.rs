@@ -395,14 +395,21 @@ pub fn packets(guard: &Guard) -> u64 {
 }
 
 /// Waits until `done`, at most `limit`.
-pub fn poll_until(what: &str, limit: Duration, mut done: impl FnMut() -> bool) {
+pub fn poll_until(what: &str, limit: Duration, done: impl FnMut() -> bool) {
+    assert!(happens_within(limit, done), "not within {limit:?}: {what}");
+}
+
+/// Waits like [`poll_until`], and returns whether it happened.
+pub fn happens_within(limit: Duration, mut done: impl FnMut() -> bool) -> bool {
     let deadline = Instant::now() + limit;
     loop {
         let asked = Instant::now();
         if done() {
-            return;
+            return true;
         }
-        assert!(Instant::now() < deadline, "not within {limit:?}: {what}");
+        if Instant::now() >= deadline {
+            return false;
+        }
         // Some callers ask by running a program. That takes processor time from what they wait for.
         thread::sleep((asked.elapsed() * 3).clamp(Duration::from_millis(20), Duration::from_millis(300)));
     }

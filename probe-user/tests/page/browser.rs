@@ -263,13 +263,6 @@ impl Reader {
         self.mouse(selector, "mouseReleased", held);
     }
 
-    /// Stores a picture of the whole page, for people to look at.
-    pub(crate) fn screenshot(&self, name: &str) {
-        let size = self.call("Page.getLayoutMetrics", json!({}))["cssContentSize"].take();
-        let whole = json!({ "x": 0, "y": 0, "width": size["width"], "height": size["height"], "scale": 1 });
-        self.keep(name, "Page.captureScreenshot", json!({ "clip": whole, "captureBeyondViewport": true }));
-    }
-
     /// Prints the page to a PDF file, and returns the file's content.
     pub(crate) fn pdf(&self, name: &str) -> Vec<u8> {
         self.keep(name, "Page.printToPDF", json!({ "preferCSSPageSize": true, "printBackground": true }))

@@ -89,6 +89,7 @@ const FAULTS: &str = r#"(() => {
 fn every_page_is_complete_and_loads_nothing() {
     let reader = Reader::start();
     for (name, made, word) in all() {
+        made.keep_as(name);
         reader.width(1250);
         reader.said();
         reader.open(&made.page(), "");
@@ -324,27 +325,4 @@ fn a_suite_leads_to_the_pages_of_its_runs() {
     assert!(!reader.ask::<bool>("document.querySelector('.rows details p').checkVisibility()"));
     reader.click("#runs tbody a");
     reader.until("document.querySelector('h1')?.textContent === 'primary-isolation-7: PASS'");
-}
-
-#[test]
-#[ignore = "asserts nothing; with --ignored it makes pictures of the pages, for people to look at"]
-fn pictures_for_people() {
-    let looks = [
-        (records::failover(), "failover", 1250, "light"),
-        (records::failover(), "failover", 1250, "dark"),
-        (records::failed(), "failed", 400, "light"),
-        (records::long(), "long", 1250, "light"),
-        (records::suite(), "suite", 1250, "light"),
-        (records::comparison(), "comparison", 1250, "light"),
-        (records::map(3), "map", 1250, "dark"),
-        (records::map(7), "large-map", 1250, "light"),
-    ];
-    let reader = Reader::start();
-    for (made, name, width, scheme) in looks {
-        reader.medium("", scheme);
-        reader.width(width);
-        reader.open(&made.page(), "");
-        reader.settle();
-        reader.screenshot(&format!("{name}-{width}-{scheme}.png"));
-    }
 }

@@ -30,6 +30,13 @@ impl Made {
     pub(crate) fn page(&self) -> PathBuf {
         self.folder.path().join("report.html")
     }
+
+    /// Leaves a copy of the page for `cargo xtask pictures`, and for someone who looks into a failure.
+    pub(crate) fn keep_as(&self, name: &str) {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/tmp/pages");
+        fs::create_dir_all(&folder).unwrap();
+        fs::copy(self.page(), folder.join(name.replace(' ', "-")).with_extension("html")).unwrap();
+    }
 }
 
 fn run(events: &str, scenario: &str, verdict: RunVerdict) -> Made {

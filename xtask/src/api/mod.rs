@@ -24,7 +24,7 @@ use self::{
     listing::Listing,
     rustdoc::{Build, Crate},
 };
-use crate::{command, failure::Failure};
+use crate::{command, failure::Failure, git};
 
 /// The only crate that offers new items to programs.
 const KIT: &str = "netsplit_kit";
@@ -49,7 +49,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let mut released = match &args.against {
         Some(revision) => {
             let source = folder.join("source");
-            export(&commit(revision)?, &source)?;
+            export(&git::commit(revision, "--against")?, &source)?;
             facts::list(&describe(&source, Build::Into(&folder.join("before")))?, &Listing::default())
         }
         None => Listing::read(&listing_folder())?,
@@ -92,15 +92,6 @@ fn compare(released: &Listing, current: &Listing) -> Result<(), Failure> {
         "a program that uses these items can stop compiling: restore what was released\n\n{}",
         breaks.join("\n")
     )))
-}
-
-/// Returns the id of the commit that a revision names.
-fn commit(revision: &str) -> Result<String, Failure> {
-    let mut git = command::from_root("git");
-    git.args(["rev-parse", "--verify", "--quiet", "--end-of-options", &format!("{revision}^{{commit}}")]);
-    command::output(&mut git).ok_or_else(|| {
-        Failure::Failed(format!("git knows no commit `{revision}`: name the release with `--against`"))
-    })
 }
 
 /// Replaces a folder by the files of a commit.

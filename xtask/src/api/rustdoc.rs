@@ -21,7 +21,14 @@ pub(super) enum Build<'a> {
 
 /// Lets rustdoc describe these packages of a checkout.
 pub(super) fn describe(checkout: &Path, packages: &[String], build: Build) -> Result<Vec<Crate>, Failure> {
-    let folder = tempfile::tempdir().map_err(Failure::io("cannot make a folder for rustdoc"))?;
+    let cannot = || Failure::io("cannot make a folder for rustdoc");
+    let temporary = tempfile::tempdir().map_err(cannot())?;
+    let folder = match build {
+        // The script keeps the description of a library that was not built again.
+        Build::OfTests(_) => checkout.join("target/api/described"),
+        Build::Into(_) => temporary.path().to_owned(),
+    };
+    fs::create_dir_all(&folder).map_err(cannot())?;
     let mut cargo = command::cargo();
     match build {
         // Only for examples does cargo give rustdoc the built libraries. `cargo doc` would check them all again.
@@ -32,10 +39,10 @@ pub(super) fn describe(checkout: &Path, packages: &[String], build: Build) -> Re
             .args(packages.iter().flat_map(|package| ["--package", package])),
     };
     cargo.env("RUSTDOC", crate::root().join("xtask/src/api/rustdoc.sh"));
-    cargo.env("API_PACKAGES", packages.join(" ")).env("API_FOLDER", folder.path());
+    cargo.env("API_PACKAGES", packages.join(" ")).env("API_FOLDER", &folder);
     command::run(cargo.arg("--locked").current_dir(checkout))?;
     let read = |package: &String| {
-        let json = fs::read_to_string(folder.path().join(library_of(package) + ".json"));
+        let json = fs::read_to_string(folder.join(library_of(package) + ".json"));
         Crate::parse(&json.map_err(Failure::io(format!("rustdoc did not describe {package}")))?)
     };
     packages.iter().map(read).collect()

@@ -277,6 +277,6 @@ netsplit-core v0.1.0 (/c/probe-user/core) (*)";
 
 #[test]
 fn an_unknown_release_is_refused() {
-    let refusal = commit("--no-such-commit").unwrap_err().to_string();
+    let refusal = git::commit("--no-such-commit", "--against").unwrap_err().to_string();
     assert!(refusal.contains("git knows no commit `--no-such-commit`"), "{refusal}");
 }

@@ -1,6 +1,6 @@
 //! Builds the tests and netsplit for the guests.
 
-use std::{path::PathBuf, process::Command};
+use std::path::PathBuf;
 
 use crate::{
     command::{self, ALL_TESTS},
@@ -11,7 +11,7 @@ use crate::{
 ///
 /// They include real traffic and all packets of the corpus. Tests that wait for minutes are left out, because
 /// an emulated processor is about twenty times slower.
-pub(super) const TESTS: [&str; 24] = [
+pub(crate) const TESTS: [&str; 24] = [
     "cut::adding_up::a_delay_works",
     "cut::armed::a_cut_starts",
     "cut::close::a_connection",
@@ -68,12 +68,6 @@ fn is_about(message: &str, target: &str) -> bool {
 fn executable(message: &str) -> Option<PathBuf> {
     let (_, rest) = message.split_once(r#""executable":""#)?;
     rest.split_once('"').map(|(path, _)| PathBuf::from(path))
-}
-
-/// Copies a program without its debug information. That is the largest part, and would fill the guest's
-/// memory.
-pub(super) fn strip(from: &std::path::Path, to: &std::path::Path) -> Result<(), Failure> {
-    command::run(Command::new("strip").arg("-o").arg(to).arg(from))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use std::{
 };
 
 use super::{
-    binaries::{self, Binaries},
+    binaries::Binaries,
     image::{Image, Kernel},
 };
 use crate::{command, failure::Failure};
@@ -122,7 +122,7 @@ fn put_nft_of(root: &Path, image: &Image) -> Result<(), Failure> {
 }
 
 fn put_tests(root: &Path, kernel: &Kernel, binaries: &Binaries, tests: &[&str]) -> Result<(), Failure> {
-    binaries::strip(&binaries.tests, &root.join("bin/kernel-tests"))?;
+    command::strip(&binaries.tests, &root.join("bin/kernel-tests"))?;
     put_libraries(root, &binaries.tests)?;
     let skip = kernel.skips.iter().flat_map(|skip| ["--skip", skip]);
     let which: Vec<_> = tests.iter().copied().chain(skip).collect();
@@ -133,7 +133,7 @@ fn put_tests(root: &Path, kernel: &Kernel, binaries: &Binaries, tests: &[&str]) 
     copy_all(&crate::root().join("policies"), &checkout.join("policies"))?;
     let netsplit = inside(root, &binaries.netsplit);
     make_folder(netsplit.parent().unwrap_or(root))?;
-    binaries::strip(&binaries.netsplit, &netsplit)
+    command::strip(&binaries.netsplit, &netsplit)
 }
 
 /// Copies a program's libraries, and the dynamic loader, to the paths where the program expects them.

@@ -10,4 +10,6 @@ mod image;
 mod initramfs;
 mod run;
 
+#[cfg(all(test, feature = "nextest-tests"))]
+pub(crate) use binaries::TESTS;
 pub(crate) use run::{Args, run};

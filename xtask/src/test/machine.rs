@@ -4,7 +4,7 @@ use std::{fs, io, os::unix::net::UnixDatagram, path::Path, process::Command};
 
 use rustix::net::sockopt::set_socket_recv_buffer_size_force;
 
-use super::parts::Need;
+use super::part::Need;
 use crate::{command, debian, setup};
 
 /// A setting of the kernel that can forbid user namespaces to ordinary users.
@@ -134,8 +134,8 @@ mod tests {
 
     #[test]
     fn the_workflow_allows_user_namespaces_before_its_tests() {
-        let workflow = fs::read_to_string(crate::root().join(".github/workflows/test.yml")).unwrap();
-        let (before, _) = workflow.split_once("run: cargo xtask test").unwrap();
+        let workflow = fs::read_to_string(crate::root().join(".github/workflows/run.yml")).unwrap();
+        let (before, _) = workflow.split_once("run: ${{ inputs.command }}").unwrap();
         assert!(before.contains(&format!("run: echo {} > {}\n", APPARMOR.allows, APPARMOR.file())));
     }
 }

@@ -1,32 +1,34 @@
 //! Runs the phases of the tests, and says how long each took and what failed.
 
 use std::{
+    cmp::Reverse,
     fs,
     panic::resume_unwind,
     thread,
     time::{Duration, Instant},
 };
 
-use roxmltree::{Document, Node};
-
+use super::junit::{self, Outcome, TestCase};
 use crate::{
     command::{self, ALL_TESTS},
     failure::Failure,
     needs::tool_command,
 };
 
+/// nextest's exit code if a test did not pass.
+const TESTS_FAILED: u8 = 100;
+
 #[derive(Default)]
 pub(super) struct Phases {
     done: Vec<Took>,
-    tests: Vec<Took>,
-    /// The output of each test that failed.
-    why: Vec<String>,
+    /// Each try of each test.
+    tests: Vec<TestCase>,
 }
 
 struct Took {
     what: String,
     time: Duration,
-    well: bool,
+    outcome: Outcome,
 }
 
 impl Phases {
@@ -54,94 +56,79 @@ impl Phases {
         eprintln!("\n── {name}");
         let started = Instant::now();
         let done = work();
-        self.done.push(Took { what: name.to_owned(), time: started.elapsed(), well: done.is_ok() });
+        // A phase that was ended from outside has no result.
+        if !matches!(done, Err(Failure::Interrupted)) {
+            let outcome = if done.is_ok() { Outcome::Passed } else { Outcome::Failed };
+            self.done.push(Took { what: name.to_owned(), time: started.elapsed(), outcome });
+        }
         done
     }
 
-    /// Runs the tests that match a filter. `.config/nextest.toml` has the settings.
+    /// Runs the tests that match a filter. If some were spoiled and none has failed, it runs those once more.
     pub(super) fn nextest(&mut self, name: &str, filter: &str) -> Result<(), Failure> {
+        let before = self.tests.len();
+        let first = self.one_try(name, filter, 1);
+        let has_run_all = matches!(first, Err(Failure::Ended { code: TESTS_FAILED, .. }));
+        if has_run_all && let Some(spoiled) = junit::second_try(&self.tests[before..]) {
+            if let Some(phase) = self.done.last_mut() {
+                phase.outcome = Outcome::Spoiled;
+            }
+            return self.one_try("second try of spoiled tests", &spoiled, 2);
+        }
+        first
+    }
+
+    /// `.config/nextest.toml` has the settings.
+    fn one_try(&mut self, name: &str, filter: &str, number: u8) -> Result<(), Failure> {
         let report = crate::root().join("target/nextest/default/junit.xml");
         // If nextest cannot start, the report of an earlier run must not count.
         let _ = fs::remove_file(&report);
-        let done = self.phase(name, || {
-            command::run(
-                tool_command("cargo-nextest")?.args(["nextest", "run"]).args(ALL_TESTS).args(["-E", filter]),
-            )
-        });
-        let report = fs::read_to_string(report).unwrap_or_default();
-        if let Ok(report) = Document::parse(&report) {
-            self.tests.extend(times(&report));
-            self.why.extend(failures(&report));
-        }
+        let mut nextest = tool_command("cargo-nextest")?;
+        nextest
+            .args(["nextest", "run"])
+            .args(ALL_TESTS)
+            .args(["-E", filter])
+            .env("TEST_TRY", number.to_string());
+        let done = self.phase(name, || command::run(&mut nextest));
+        self.tests.extend(junit::read(&fs::read_to_string(report).unwrap_or_default()));
         done
     }
 
-    /// Prints how long each phase and the slowest tests took, and why tests failed.
+    /// Prints how long each phase and the slowest tests took, and why tests did not pass.
     pub(super) fn summary(&mut self, total: Duration) {
-        const SHOWN: usize = 10;
-        for (title, all, shown) in
-            [("the slowest tests", &mut self.tests, SHOWN), ("summary", &mut self.done, usize::MAX)]
-        {
-            all.sort_by_key(|took| std::cmp::Reverse(took.time));
-            if !all.is_empty() {
-                eprintln!("\n── {title}");
-            }
-            for Took { what, time, well } in all.iter().take(shown) {
-                let verdict = if *well { "ok" } else { "FAILED" };
-                eprintln!("{:>8.1} s  {verdict:<6}  {what}", time.as_secs_f64());
-            }
+        const SLOWEST: usize = 10;
+        const LINES: usize = 30;
+        self.tests.sort_by_key(|test| Reverse(test.time));
+        if !self.tests.is_empty() {
+            eprintln!("\n── the slowest tests");
+        }
+        for test in self.tests.iter().take(SLOWEST) {
+            print_row(test.time, test.outcome, &format!("{} {}", test.binary, test.name));
+        }
+        eprintln!("\n── summary");
+        self.done.sort_by_key(|phase| Reverse(phase.time));
+        for phase in &self.done {
+            print_row(phase.time, phase.outcome, &phase.what);
         }
         eprintln!("{:>8.1} s  in total", total.as_secs_f64());
-        for why in &self.why {
-            eprintln!("\n── FAILED {why}");
+        for test in self.tests.iter().filter(|test| test.outcome != Outcome::Passed) {
+            eprintln!("\n── {} {} {}", word(test.outcome), test.binary, test.name);
+            for line in test.message.lines().take(LINES) {
+                eprintln!("    {line}");
+            }
+            eprintln!("  repeat it alone: cargo xtask test --test {}", test.name);
         }
     }
 }
 
-/// Returns how long each test took, from nextest's report.
-fn times(report: &Document<'_>) -> Vec<Took> {
-    let took = report.descendants().filter(|node| node.has_tag_name("testcase")).filter_map(|case| {
-        let time = Duration::try_from_secs_f64(case.attribute("time")?.parse().ok()?).ok()?;
-        Some(Took { what: name(case)?, time, well: failure(case).is_none() })
-    });
-    took.collect()
+fn print_row(time: Duration, outcome: Outcome, what: &str) {
+    eprintln!("{:>8.1} s  {:<7}  {what}", time.as_secs_f64(), word(outcome));
 }
 
-/// Returns the name of each test that failed, and the beginning of its output.
-fn failures(report: &Document<'_>) -> Vec<String> {
-    const SHOWN: usize = 30;
-    let why = report.descendants().filter(|node| node.has_tag_name("testcase")).filter_map(|case| {
-        let said = failure(case)?.text().unwrap_or_default();
-        let said = said.lines().take(SHOWN).map(|line| format!("\n    {line}"));
-        Some(name(case)? + &said.collect::<String>())
-    });
-    why.collect()
-}
-
-fn name(case: Node<'_, '_>) -> Option<String> {
-    Some(format!("{} {}", case.attribute("classname")?, case.attribute("name")?))
-}
-
-fn failure<'a, 'input>(case: Node<'a, 'input>) -> Option<Node<'a, 'input>> {
-    case.children().find(|child| child.has_tag_name("failure"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_and_failures_are_read_from_a_junit_report() {
-        let report = r#"<testsuites><testsuite>
-            <testcase name="lease::ends" classname="kernel" time="1.5"/>
-            <testcase name="b" classname="host" time="0.1"><failure message="x">thread 'b' panicked
-at b.rs:1</failure></testcase>
-        </testsuite></testsuites>"#;
-        let report = Document::parse(report).unwrap();
-        let times = times(&report);
-        let rows: Vec<_> =
-            times.iter().map(|took| (took.what.as_str(), took.time.as_millis(), took.well)).collect();
-        assert_eq!(rows, [("kernel lease::ends", 1500, true), ("host b", 100, false)]);
-        assert_eq!(failures(&report), ["host b\n    thread 'b' panicked\n    at b.rs:1"]);
+fn word(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::Passed => "ok",
+        Outcome::Spoiled => "SPOILED",
+        Outcome::Failed => "FAILED",
     }
 }

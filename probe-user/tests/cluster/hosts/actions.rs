@@ -14,6 +14,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::{
     harness::{json, output_of, poll_until},
     real_hosts::Hosts,
+    second_try,
 };
 
 /// pg2 leads, and pg1 is the jump host to pg3. What is stopped at the end, the end of the run starts again.
@@ -114,6 +115,7 @@ fn servers_of_systemd_are_stopped_and_started_and_hosts_reboot() {
     haproxy_is_found_by_its_configuration(&hosts, inventory);
     fs::write(hosts.on_laptop("actions.toml"), ACTIONS).unwrap();
     let (run, result): (_, RunResult) = hosts.run(&["actions.toml"], "actions");
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((run.code, result.verdict), (Some(0), RunVerdict::Pass), "{run:?} {result:#?}");
     // pg1 was rebooted and pg2 lost its power, so nothing ran there while they were not watched.
     let unseen = &result.figures.split_brain.rests_on;
@@ -192,6 +194,7 @@ fn the_run_of_a_frozen_controller_is_ended(hosts: &Hosts) {
     assert!(revert.code == Some(0) && revert.err.contains("Patroni on pg1 runs again"), "{revert:?}");
     assert_eq!(hosts.on("pg1", &["systemctl", "is-active", "patroni"]), "active\n");
     let (next, result): (_, RunResult) = hosts.run(&["next.toml"], "next");
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!(result.verdict, RunVerdict::Pass, "{next:?}");
 
     netsplit(&format!("revert --all {inventory}")).data();

@@ -29,7 +29,7 @@ use crate::{
     fixture::wait_for_words,
     harness::{CommandOutput, at_once, output_of, poll_until},
     real_hosts::{Hosts, address},
-    systems,
+    second_try, systems,
 };
 
 /// A cut of the leader for some seconds.
@@ -81,6 +81,7 @@ impl Cluster {
     fn fails_over(&self, scenario: &str, out: &str) -> RunResult {
         let leader = self.hosts.leader("pg3");
         let (output, result): (_, RunResult) = self.hosts.run(&[scenario], out);
+        second_try::if_spoiled(&result, RunVerdict::Pass);
         assert_eq!((output.code, result.verdict), (Some(0), RunVerdict::Pass), "{output:?}");
         assert_ne!(self.hosts.leader("pg3"), leader);
         result
@@ -268,6 +269,7 @@ fn a_suite_is_watched(cluster: &Cluster) {
     };
 
     let (output, suite): (_, SuiteResult) = cluster.hosts.run(&["stopped.toml", "short.toml"], "suite");
+    second_try::if_suite_is_spoiled(&cluster.hosts.on_laptop("suite"));
     assert_eq!((output.code, suite.verdict), (Some(0), SuiteVerdict::Pass), "{output:?}");
 
     for (subject, what) in [
@@ -335,6 +337,7 @@ fn a_run_goes_on_over_new_connections(cluster: &Cluster) {
     let stop = &format!("[[step]]\nrun = ['sh', '-c', '{signals}']\n\n[[step]]\nwait");
     fs::write(cluster.hosts.on_laptop("silent.toml"), SHORT.replace("[[step]]\nwait", stop)).unwrap();
     let (output, result): (_, RunResult) = cluster.hosts.run(&["silent.toml"], "silent");
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((output.code, result.verdict), (Some(0), RunVerdict::Pass), "{output:?}");
     let events = read_events(&cluster.hosts.on_laptop("silent").join(EVENTS_FILE)).unwrap();
     let rows: Vec<_> = events.iter().filter_map(|event| Some(event.after::<ClientWrite>()?.id)).collect();

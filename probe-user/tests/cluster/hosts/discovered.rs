@@ -19,6 +19,7 @@ use crate::{
     harness::{output_of, poll_until},
     independent::Reported,
     real_hosts::{Hosts, Playbook},
+    second_try,
 };
 
 /// The primary loses every peer. With `failsafe_mode`, it gives up because it reaches no member.
@@ -119,6 +120,7 @@ fn a_hardened_cluster_is_found_from_one_node_and_tested() {
     // Patroni and pgbouncer use the Unix socket. So if PostgreSQL's port is cut, clients write on.
     let (ran, result): (_, RunResult) =
         hosts.run(&["policies/patroni-ha/primary-isolation-1.toml"], "by-pgbouncer");
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((ran.code, result.verdict), (Some(0), RunVerdict::Pass), "{ran:?}");
     assert!(result.expectations.iter().any(|one| one.name == "writes-continue"), "{result:#?}");
     assert!(ran.err.contains("from Patroni on pg1: `synchronous = false`"), "{ran:?}");
@@ -131,6 +133,7 @@ fn a_hardened_cluster_is_found_from_one_node_and_tested() {
     // Patroni's REST API asks for a certificate and a login.
     fs::write(hosts.on_laptop("maintenance.toml"), MAINTENANCE).unwrap();
     let (ran, result): (_, RunResult) = hosts.run(&["maintenance.toml"], "maintenance");
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((ran.code, result.verdict), (Some(0), RunVerdict::Pass), "{ran:?}");
     let events = read_events(&hosts.on_laptop("maintenance").join(EVENTS_FILE)).unwrap();
     let has_waiting_clients = |pooler: &PoolerState| pooler.waiting > Some(0);
@@ -181,10 +184,11 @@ fn an_isolated_primary_loses_writes(hosts: &Hosts) {
     fs::write(hosts.on_laptop("isolated.toml"), ISOLATED).unwrap();
     let ((run, result), seen) =
         client::seen_during(hosts, || hosts.run::<RunResult>(&["isolated.toml"], "isolated"));
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((run.code, result.verdict), (Some(0), RunVerdict::Pass), "{run:?}");
-    assert!(result.figures.each().iter().all(|figure| figure.value.is_some()), "{:?}", result.figures);
     let reported = Reported::read(&hosts.on_laptop("isolated"));
     seen.confirm(&reported);
+    assert!(result.figures.each().iter().all(|figure| figure.value.is_some()), "{:?}", result.figures);
 
     // All hosts of this test have the same clock.
     let clocks = &result.environment.as_ref().unwrap().hosts;
@@ -335,6 +339,7 @@ fn the_procedure_passes_on_a_hardened_cluster() {
     }
     copy_rows(&hosts);
     let (run, result): (_, SuiteResult) = hosts.run(&["some/rows"], "procedure");
+    second_try::if_suite_is_spoiled(&hosts.on_laptop("procedure"));
     let failed: Vec<_> = result.scenarios.iter().filter(|row| row.verdict != SuiteVerdict::Pass).collect();
     let why: Vec<_> = failed.iter().map(|row| (&row.id, row.verdict, &row.reason, &row.measured)).collect();
     let reports = failed.iter().flat_map(|row| &row.runs).filter_map(|run| run.directory.as_ref());
@@ -390,6 +395,7 @@ fn a_watchdog_resets_a_host_with_a_cut(hosts: &Hosts) {
     let text = shipped.replace("[[step]]\npause", cut).replace(healthy, &revert);
     fs::write(hosts.on_laptop("watchdog.toml"), text).unwrap();
     let (run, result): (_, RunResult) = hosts.run(&["watchdog.toml"], "watchdog");
+    second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((run.code, result.verdict), (Some(0), RunVerdict::Pass), "{run:?}");
     assert_eq!(result.figures.split_brain.value, Some(0.0), "{run:?}");
     assert!(result.troubles.iter().any(|it| it.contains("was reset; it is watched again")), "{run:?}");
@@ -493,7 +499,7 @@ fn problems_of_a_cluster_are_named() {
     let refusal = "no run can begin on `orders`: db-3: processes: Patroni does not run";
     assert!(run.code == Some(3) && run.complaint().contains(refusal), "{run:?}");
     hosts.on("pg3", &["systemctl", "start", "orders"]);
-    poll_until("pg3 streams again", Duration::from_mins(1), || hosts.streaming() == 2);
+    second_try::wait_for_servers("pg3 streams again", Duration::from_mins(1), || hosts.streaming() == 2);
 
     // One node is down. The others name it.
     hosts.kill("pg3");
@@ -513,7 +519,7 @@ fn problems_of_a_cluster_are_named() {
 
     // It is back, and a host has a certificate of another authority.
     hosts.boot(&["pg3"]);
-    poll_until("pg3 streams", Duration::from_mins(1), || hosts.streaming() == 2);
+    second_try::wait_for_servers("pg3 streams", Duration::from_mins(1), || hosts.streaming() == 2);
     hosts.give_foreign_certificate("pg3").unwrap();
     let found_from = |target: &str| {
         let found = netsplit(&["discover", target, "--force"]);

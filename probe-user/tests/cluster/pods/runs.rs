@@ -8,7 +8,7 @@ use netsplit_judge::{
 };
 use netsplit_model::events::{Applied, Gap, GapCause, Reverted, SeenAgain, ServiceState, Watched};
 
-use crate::{fixture::result, harness::output_of, kubernetes::Namespace};
+use crate::{fixture::result, harness::output_of, kubernetes::Namespace, second_try};
 
 /// The second cut must hit the standby's replication, or the run is invalid.
 const REPLACED: &str = r#"
@@ -100,6 +100,7 @@ fn rows_of_the_procedure_pass_or_are_left_out(pods: &Namespace<'_>) {
     let only = passing.iter().chain(&impossible).flat_map(|row| [" --only ", row]).collect::<String>();
     let output =
         pods.netsplit(&format!("run policies/patroni-ha --cluster inventory.toml --yes --out rows{only}"));
+    second_try::if_suite_is_spoiled(&pods.folder.join("rows"));
     assert_eq!(output.code, Some(0), "{}{}", output.err, output.out);
     let suite: SuiteResult = result(&pods.folder.join("rows"));
     let verdicts: Vec<_> = suite.scenarios.iter().map(|row| (row.id.as_str(), row.verdict)).collect();

@@ -23,6 +23,7 @@ use rustix::process::Signal;
 use crate::{
     fixture::{TestLab, report, result, shipped, write},
     harness::{netsplit, netsplit_command, output_of, poll_until, signal},
+    second_try,
 };
 
 #[test]
@@ -34,6 +35,7 @@ fn by_tcp_the_primary_is_lost_and_two_nodes_are_writable() {
     demo.arg("--cluster").arg(cluster.layout().inventory());
     let (output, seen) = seen_during(&cluster, || output_of(&mut demo));
     let judged: RunResult = result(&out);
+    second_try::if_spoiled(&judged, RunVerdict::Pass);
     assert_eq!((output.code, judged.verdict), (Some(0), RunVerdict::Pass), "{:#?}", judged.expectations);
     assert!(output.out.lines().chain(output.err.lines()).count() <= 60, "the demo is too long: {output:?}");
     assert!(judged.metrics.two_writable_primaries_s.is_some_and(|seconds| seconds > 5.0));
@@ -73,6 +75,7 @@ fn by_socket_there_is_no_failover_and_each_cut_ends() {
     a_cut_outlives_its_killed_run_until_its_lease_ends(&cluster, folder.path());
 
     let (code, judged) = cluster.run(&shipped(BY_SOCKET), &folder.path().join("run"));
+    second_try::if_spoiled(&judged, RunVerdict::Pass);
     assert_eq!((code, judged.verdict), (Some(0), RunVerdict::Pass), "{:#?}", judged.expectations);
 }
 

@@ -18,7 +18,10 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::Hosts;
-use crate::harness::{CommandOutput, at_once, output_of, poll_until};
+use crate::{
+    harness::{CommandOutput, at_once, output_of},
+    second_try,
+};
 
 const INVENTORY: &str = "inventory.toml";
 const SCOPE: &str = "main";
@@ -78,13 +81,15 @@ impl Hosts {
         });
         let start = |host: &&str| drop(self.on(host, &["systemctl", "enable", "--now", "patroni"]));
         start(&"pg2");
-        poll_until("pg2 leads", Duration::from_mins(1), || self.rest("pg2", "/primary").is_some());
+        second_try::wait_for_servers("pg2 leads", Duration::from_mins(1), || {
+            self.rest("pg2", "/primary").is_some()
+        });
         at_once(&["pg1", "pg3"], start);
         self.boot(&["ha"]);
         fs::write(self.file("ha", "/etc/haproxy/haproxy.cfg"), haproxy()).unwrap();
         self.on("ha", &["systemctl", "enable", "--now", "haproxy"]);
-        poll_until("two standbys", Duration::from_mins(1), || self.standbys() == 2);
-        poll_until("HAProxy leads to the leader", Duration::from_mins(1), || {
+        second_try::wait_for_servers("two standbys", Duration::from_mins(1), || self.standbys() == 2);
+        second_try::wait_for_servers("HAProxy leads to the leader", Duration::from_mins(1), || {
             let login = format!("host={} port=5000 user=postgres password={PASSWORD}", address("ha"));
             let ask = format!("psql -XAtqc 'select pg_is_in_recovery()' '{login}' || true");
             self.on("ha", &["sh", "-c", &ask]) == "f\n"

@@ -22,7 +22,10 @@ use rustix::{
     mount::{MoveMountFlags, OpenTreeFlags, move_mount, open_tree},
 };
 
-use crate::harness::{poll_until, run};
+use crate::{
+    harness::{poll_until, run},
+    second_try,
+};
 
 #[derive(Debug)]
 pub struct Hosts(hosts::BootedHosts);
@@ -55,17 +58,17 @@ impl Hosts {
     pub fn without_jump_host() -> Self {
         let programs = Path::new(env!("CARGO_BIN_EXE_netsplit")).parent().unwrap();
         let policies = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../policies"));
-        Self(hosts::BootedHosts::up(programs, policies).unwrap())
+        Self(second_try::started(hosts::BootedHosts::up(programs, policies)))
     }
 
     /// Starts the cluster `orders`, and waits until pg2 leads two standbys.
     pub fn play(&self, book: &Playbook) {
-        self.0.play(book).unwrap();
+        second_try::started(self.0.play(book));
     }
 
     /// Boots hosts that do not run, and waits until the operator can log in.
     pub fn boot(&self, hosts: &[&str]) {
-        self.0.boot(hosts).unwrap();
+        second_try::started(self.0.boot(hosts));
     }
 
     /// Returns a command that runs the real `netsplit` on the laptop as an ordinary user. It sees the shipped files below

@@ -1,18 +1,22 @@
-//! Checks the files in other languages than Rust: Python by ruff and mypy, and shell scripts by shellcheck.
+//! Checks the files in other languages than Rust, each by its usual linter and type checker.
+
+pub(crate) mod ebpf;
 
 use std::{
     fs,
     path::{Path, PathBuf},
+    process::Command,
 };
 
-use crate::{command, failure::Failure, needs};
+use crate::{command, conda::ACTIONLINT, failure::Failure, needs, npm};
 
 /// The files that are older than these checks. They stay as they are.
-const OLDER: [&str; 5] = [
+const OLDER: [&str; 6] = [
     ".ci/run",
     "docs/faults/meet.py",
     "probe-user/lab/src/hosts/world.sh",
     "probe-user/lab/src/patroni/watchdog.py",
+    "probe-user/report/src/page/script.js",
     "xtask/src/kernels/init.sh",
 ];
 
@@ -29,21 +33,64 @@ const PYTHON: [Check; 2] = [
 
 const SHELL: Check = ("shellcheck", &[], is_shell);
 
+const JAVASCRIPT: [Check; 2] = [
+    ("eslint", &["--max-warnings=0", "--config=xtask/src/lint/eslint.config.cjs"], is_javascript),
+    ("tsc", TSC, |file| is_javascript(file) && !is_test(file)),
+];
+
+/// The folders are those of `npm`.
+const TSC: &[&str] = &[
+    "--noEmit",
+    "--allowJs",
+    "--checkJs",
+    "--strict",
+    "--skipLibCheck",
+    "--module",
+    "node16",
+    "--baseUrl",
+    "target/tools-npm/node_modules",
+    "--typeRoots",
+    "target/tools-npm/node_modules/@types",
+];
+
+const JAVA: [Check; 2] = [
+    ("checkstyle", &["-c", "xtask/src/lint/checkstyle.xml"], is_java),
+    ("javac", &["-Xlint:all,-path", "-Werror", "-cp", needs::HIKARI, "-d", "target/javac"], is_java),
+];
+
+const WORKFLOWS: Check = ("actionlint", &[], is_workflow);
+
 pub(crate) fn python() -> Result<(), Failure> {
-    run(&PYTHON)
+    run(&PYTHON, needs::tool_command)
 }
 
 pub(crate) fn shell() -> Result<(), Failure> {
-    run(&[SHELL])
+    run(&[SHELL], needs::tool_command)
 }
 
-fn run(checks: &[Check]) -> Result<(), Failure> {
+pub(crate) fn javascript() -> Result<(), Failure> {
+    run(&JAVASCRIPT, |program| {
+        let mut command = command::from_root(npm::modules().join(".bin").join(program));
+        command.env("NODE_PATH", npm::modules());
+        Ok(command)
+    })
+}
+
+pub(crate) fn java() -> Result<(), Failure> {
+    run(&JAVA, needs::tool_command)
+}
+
+pub(crate) fn workflows() -> Result<(), Failure> {
+    run(&[WORKFLOWS], |program| Ok(command::from_root(ACTIONLINT.program(program))))
+}
+
+fn run(checks: &[Check], command_of: fn(&str) -> Result<Command, Failure>) -> Result<(), Failure> {
     let mut files = Vec::new();
     find(Path::new(""), &mut files)?;
     for &(program, options, concerns) in checks {
         let mut files = files.iter().filter(|file| concerns(file)).peekable();
         if files.peek().is_some() {
-            command::run(needs::tool_command(program)?.args(options).args(files))?;
+            command::run(command_of(program)?.args(options).args(files))?;
         }
     }
     Ok(())
@@ -68,6 +115,18 @@ fn find(folder: &Path, files: &mut Vec<PathBuf>) -> Result<(), Failure> {
 
 fn is_python(file: &Path) -> bool {
     is_written_in(file, "py", &["python", "python3"])
+}
+
+fn is_javascript(file: &Path) -> bool {
+    ["js", "cjs", "mjs"].iter().any(|extension| is_written_in(file, extension, &["node"]))
+}
+
+fn is_java(file: &Path) -> bool {
+    is_written_in(file, "java", &[])
+}
+
+fn is_workflow(file: &Path) -> bool {
+    file.starts_with(".github/workflows")
 }
 
 fn is_shell(file: &Path) -> bool {
@@ -104,9 +163,14 @@ mod tests {
             ("probe-user/tests/client.py", &["ruff"]),
             ("docs/examples/cut.sh", &["shellcheck"]),
             (".ci/run", &["shellcheck"]),
+            ("docs/examples/shop.mjs", &["eslint", "tsc"]),
+            ("probe-user/tests/client.js", &["eslint"]),
+            ("docs/examples/Shop.java", &["checkstyle", "javac"]),
+            (".github/workflows/test.yml", &["actionlint"]),
             ("LICENSE-MIT", &[]),
         ] {
-            let checks = PYTHON.iter().chain([&SHELL]).filter(|(_, _, concerns)| concerns(Path::new(file)));
+            let checks = [&PYTHON[..], &JAVASCRIPT, &JAVA, &[SHELL, WORKFLOWS]].into_iter().flatten();
+            let checks = checks.filter(|(_, _, concerns)| concerns(Path::new(file)));
             assert_eq!(checks.map(|(program, ..)| *program).collect::<Vec<_>>(), expected, "{file}");
         }
     }
@@ -115,7 +179,7 @@ mod tests {
     fn older_files_exist_and_are_left_alone() {
         let mut files = Vec::new();
         find(Path::new(""), &mut files).unwrap();
-        assert!(files.contains(&PathBuf::from("xtask/src/lint.rs")));
+        assert!(files.contains(&PathBuf::from("xtask/src/lint/mod.rs")));
         for older in OLDER {
             assert!(crate::root().join(older).exists() && !files.contains(&PathBuf::from(older)), "{older}");
         }

@@ -1,0 +1,169 @@
+//! Decides whether a stall or a late server explains why a test cannot go on. Such a test ends here, and gets a second try. In any other
+//! case, the test's own assertion follows, and its failure is final.
+
+use std::{path::Path, time::Duration};
+
+use netsplit_judge::{
+    record::{Accepted, Figure},
+    scenario::ExpectationVerdict,
+    suite::{SuiteResult, SuiteVerdict},
+    verdict::{RunResult, RunVerdict},
+};
+use netsplit_lab::LabError;
+use netsplit_model::events::GapCause;
+
+use crate::{fixture::result, harness::happens_within, spoiled::end_test};
+
+/// A stall of this many seconds can make the cluster itself miss a time limit: a lab's `retry_timeout` is three.
+const LONG_STALL: f64 = 2.0;
+
+/// Ends the test if a run lacks the expected verdict because it was spoiled.
+pub(crate) fn if_spoiled(run: &RunResult, expected: RunVerdict) {
+    if let Some(why) = why_spoiled(run, expected) {
+        end_test(&why);
+    }
+}
+
+/// Ends the test if some runs of a suite did not pass, and each of these was spoiled.
+pub(crate) fn if_suite_is_spoiled(directory: &Path) {
+    if !directory.join("result.json").exists() {
+        return;
+    }
+    let suite: SuiteResult = result(directory);
+    let runs = suite.scenarios.iter().flat_map(|row| &row.runs);
+    let mut reasons = Vec::new();
+    for run in runs.filter(|run| run.verdict != SuiteVerdict::Pass) {
+        let Some(folder) = &run.directory else { return };
+        let Some(why) = why_spoiled(&result(&directory.join(folder)), RunVerdict::Pass) else { return };
+        reasons.push(why);
+    }
+    if !reasons.is_empty() {
+        end_test(&reasons.join("\n"));
+    }
+}
+
+/// Ends the test if a stall has left a figure unknown, or only a true lower bound. An independent client allows at most `most`.
+pub(crate) fn if_figure_is_spoiled(run: &RunResult, figure: &Figure, most: f64) {
+    if is_figure_spoiled(run, figure, most) {
+        end_test(&format!("a stall hid a figure: {figure:?}"));
+    }
+}
+
+/// Returns what the start of a lab or of hosts has made.
+#[track_caller]
+pub(crate) fn started<T>(start: Result<T, LabError>) -> T {
+    match start {
+        Ok(made) => made,
+        Err(late @ (LabError::Timeout { .. } | LabError::Late { .. })) => end_test(&late.to_string()),
+        Err(error) => panic!("{error}: {error:?}"),
+    }
+}
+
+/// Waits for servers that the test itself has started. For anything that netsplit has to do, use `poll_until`.
+pub(crate) fn wait_for_servers(what: &str, limit: Duration, done: impl FnMut() -> bool) {
+    if !happens_within(limit, done) {
+        end_test(&format!("not within {limit:?}: {what}"));
+    }
+}
+
+fn why_spoiled(run: &RunResult, expected: RunVerdict) -> Option<String> {
+    if run.verdict == expected {
+        return None;
+    }
+    let stall = longest_stall(run);
+    let is_spoiled = match run.verdict {
+        RunVerdict::Pass => false,
+        RunVerdict::Unknown => stall.is_some(),
+        RunVerdict::Invalid => run.grounds.fault.holds == Accepted::No && run.grounds.late_by_s.is_some(),
+        RunVerdict::Error => {
+            run.grounds.baseline.holds == Accepted::No || stall.is_some() && has_unjudged_expectation(run)
+        }
+        RunVerdict::Fail | RunVerdict::NotAcceptable => {
+            expected == RunVerdict::Pass && stall >= Some(LONG_STALL)
+        }
+    };
+    is_spoiled
+        .then(|| format!("{}: {:?}, {:?}; longest stall: {stall:?} s", run.scenario, run.verdict, run.reason))
+}
+
+fn has_unjudged_expectation(run: &RunResult) -> bool {
+    run.expectations.iter().any(|judgement| judgement.verdict == ExpectationVerdict::Error)
+}
+
+fn is_figure_spoiled(run: &RunResult, figure: &Figure, most: f64) -> bool {
+    longest_stall(run).is_some() && figure.value.is_none_or(|value| figure.at_least && value <= most)
+}
+
+/// Returns the seconds of the longest time in which the machine did not let netsplit run.
+fn longest_stall(run: &RunResult) -> Option<f64> {
+    let stalls = run.grounds.gaps.iter().filter(|gap| gap.cause == GapCause::Stall);
+    stalls.filter_map(|gap| Some(gap.to_s? - gap.from_s)).reduce(f64::max)
+}
+
+mod tests {
+    use RunVerdict::{Error, Fail, Invalid, NotAcceptable, Pass, Unknown};
+    use netsplit_judge::verdict::rebuild;
+    use serde_json::json;
+
+    use super::*;
+
+    /// Returns a recorded run, with another verdict and at most one stall.
+    fn run(verdict: RunVerdict, stall: Option<f64>) -> RunResult {
+        let (mut run, _) = rebuild(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/page/sample")).unwrap();
+        let gap = |seconds| json!({"of": [], "from_s": 0, "to_s": seconds, "cause": "stall", "why": ""});
+        run.grounds.gaps = serde_json::from_value(stall.into_iter().map(gap).collect()).unwrap();
+        run.verdict = verdict;
+        run
+    }
+
+    #[test]
+    fn a_false_pass_gets_no_second_try() {
+        for expected in [Unknown, NotAcceptable, Fail, Invalid, Error] {
+            assert_eq!(why_spoiled(&run(Pass, Some(30.0)), expected), None);
+        }
+    }
+
+    #[test]
+    fn another_verdict_gets_one_only_if_a_stall_can_explain_it() {
+        for (verdict, stall, expected, is_spoiled) in [
+            (Unknown, Some(0.6), Pass, true),
+            (Unknown, None, Pass, false),
+            (Unknown, Some(0.6), Unknown, false),
+            (Fail, Some(3.0), Pass, true),
+            (Fail, Some(0.6), Pass, false),
+            (NotAcceptable, None, Pass, false),
+            (NotAcceptable, Some(3.0), Fail, false),
+            (Invalid, Some(3.0), Pass, false),
+            (Error, Some(3.0), Pass, false),
+        ] {
+            assert_eq!(
+                why_spoiled(&run(verdict, stall), expected).is_some(),
+                is_spoiled,
+                "{verdict:?} {stall:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_unsteady_cluster_and_a_late_fault_get_one() {
+        let (mut unsteady, mut late) = (run(Error, None), run(Invalid, None));
+        unsteady.grounds.baseline.holds = Accepted::No;
+        (late.grounds.fault.holds, late.grounds.late_by_s) = (Accepted::No, Some(4.0));
+        assert!(why_spoiled(&unsteady, Pass).is_some() && why_spoiled(&late, Pass).is_some());
+    }
+
+    #[test]
+    fn a_wrong_figure_gets_no_second_try() {
+        let (stalled, calm) = (run(Pass, Some(3.0)), run(Pass, None));
+        for (value, at_least, is_spoiled) in [
+            (None, false, true),
+            (Some(5.0), true, true),
+            (Some(5.0), false, false),
+            (Some(25.0), true, false),
+        ] {
+            let figure = Figure { value, at_least, ..calm.figures.outage.clone() };
+            assert_eq!(is_figure_spoiled(&stalled, &figure, 20.0), is_spoiled, "{figure:?}");
+            assert!(!is_figure_spoiled(&calm, &figure, 20.0));
+        }
+    }
+}

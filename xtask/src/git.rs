@@ -1,0 +1,24 @@
+//! Asks git about a checkout.
+
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use crate::{command, failure::Failure};
+
+/// Returns the id of the commit that a revision names. `option` is the one with which the user can name another.
+pub(crate) fn commit(revision: &str, option: &str) -> Result<String, Failure> {
+    let mut git = command::from_root("git");
+    git.args(["rev-parse", "--verify", "--quiet", "--end-of-options", &format!("{revision}^{{commit}}")]);
+    command::output(&mut git)
+        .ok_or_else(|| Failure::Failed(format!("git knows no commit `{revision}`: name one with `{option}`")))
+}
+
+/// Returns the files that differ from a commit, also new and deleted ones. A file that has moved counts in both places.
+pub(crate) fn changed_files(checkout: &Path, commit: &str) -> Result<Vec<PathBuf>, Failure> {
+    let git = |words: &[&str]| command::output_of(Command::new("git").current_dir(checkout).args(words));
+    let tracked = git(&["diff", "-z", "--name-only", "--no-renames", commit, "--"])?;
+    let untracked = git(&["ls-files", "-z", "--others", "--exclude-standard"])?;
+    Ok((tracked + &untracked).split_terminator('\0').map(PathBuf::from).collect())
+}

@@ -1,9 +1,6 @@
 //! Asks git about a checkout.
 
-use std::{
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::path::PathBuf;
 
 use crate::{command, failure::Failure};
 
@@ -16,9 +13,17 @@ pub(crate) fn commit(revision: &str, option: &str) -> Result<String, Failure> {
 }
 
 /// Returns the files that differ from a commit, also new and deleted ones. A file that has moved counts in both places.
-pub(crate) fn changed_files(checkout: &Path, commit: &str) -> Result<Vec<PathBuf>, Failure> {
-    let git = |words: &[&str]| command::output_of(Command::new("git").current_dir(checkout).args(words));
+pub(crate) fn changed_files(commit: &str) -> Result<Vec<PathBuf>, Failure> {
     let tracked = git(&["diff", "-z", "--name-only", "--no-renames", commit, "--"])?;
     let untracked = git(&["ls-files", "-z", "--others", "--exclude-standard"])?;
     Ok((tracked + &untracked).split_terminator('\0').map(PathBuf::from).collect())
+}
+
+/// Returns whether a file that git tracks differs from the last commit. A stray file does not count.
+pub(crate) fn has_edits() -> Result<bool, Failure> {
+    Ok(!git(&["status", "--porcelain", "--untracked-files=no"])?.is_empty())
+}
+
+fn git(words: &[&str]) -> Result<String, Failure> {
+    command::output_of(command::from_root("git").args(words))
 }

@@ -7,6 +7,7 @@ use netsplit_judge::{hunt::HuntResult, verdict::RunResult};
 use crate::{
     fixture::{Name, result},
     harness::netsplit_command,
+    spoiled,
 };
 
 #[test]
@@ -23,6 +24,9 @@ fn a_hunt_goes_on_in_its_directory() {
         result.runs
     };
     let first = hunt();
+    if first == 0 {
+        spoiled::end_test("the lab was not up before the time of the hunt was over");
+    }
     let all = hunt();
     assert!(first >= 1 && all > first, "{first} runs, then {all}");
 

@@ -117,11 +117,11 @@ fn is_python(file: &Path) -> bool {
     is_written_in(file, "py", &["python", "python3"])
 }
 
-fn is_javascript(file: &Path) -> bool {
+pub(crate) fn is_javascript(file: &Path) -> bool {
     ["js", "cjs", "mjs"].iter().any(|extension| is_written_in(file, extension, &["node"]))
 }
 
-fn is_java(file: &Path) -> bool {
+pub(crate) fn is_java(file: &Path) -> bool {
     is_written_in(file, "java", &[])
 }
 
@@ -130,7 +130,7 @@ fn is_workflow(file: &Path) -> bool {
 }
 
 fn is_shell(file: &Path) -> bool {
-    is_written_in(file, "sh", &["sh", "bash", "dash"])
+    ["sh", "bash"].iter().any(|extension| is_written_in(file, extension, &["sh", "bash", "dash"]))
 }
 
 /// A file without an extension names its interpreter in its first line.
@@ -162,6 +162,7 @@ mod tests {
             ("docs/examples/test_cut.py", &["ruff"]),
             ("probe-user/tests/client.py", &["ruff"]),
             ("docs/examples/cut.sh", &["shellcheck"]),
+            ("a.bash", &["shellcheck"]),
             (".ci/run", &["shellcheck"]),
             ("docs/examples/shop.mjs", &["eslint", "tsc"]),
             ("probe-user/tests/client.js", &["eslint"]),

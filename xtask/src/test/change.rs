@@ -21,16 +21,13 @@ pub(super) struct Change {
 impl Change {
     /// Returns what differs from a revision. Without one, returns what is not committed, or else the last commit.
     pub(super) fn find(since: Option<&str>) -> Result<Self, Failure> {
-        if let Some(since) = since {
-            return Self::since(since);
-        }
-        let uncommitted = Self::since("HEAD")?;
-        if uncommitted.files.is_empty() { Self::since("HEAD~1") } else { Ok(uncommitted) }
-    }
-
-    fn since(revision: &str) -> Result<Self, Failure> {
+        let revision = match since {
+            Some(revision) => revision,
+            None if git::has_edits()? => "HEAD",
+            None => "HEAD~1",
+        };
         let commit = git::commit(revision, "--since")?;
-        Ok(Self { since: revision.to_owned(), files: git::changed_files(crate::root(), &commit)? })
+        Ok(Self { since: revision.to_owned(), files: git::changed_files(&commit)? })
     }
 }
 

@@ -23,9 +23,14 @@ pub(crate) struct Args {
     dry_run: bool,
 }
 
+const SHOWN_FILES: usize = 5;
+
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let Change { since, files } = Change::find(args.since.as_deref())?;
     eprintln!("── files that differ from {since}: {}", files.len());
+    for file in files.iter().take(SHOWN_FILES) {
+        eprintln!("  {}", file.display());
+    }
     let (parts, slower): (Vec<_>, Vec<_>) = guarding(&files).partition(|part| is_fast(part));
     let tests = Tests::Matching(Workspace::read()?.affected_tests(&files));
     plan::run(Choice { parts, tests }, args.dry_run)?;
@@ -68,7 +73,7 @@ mod tests {
 
     #[test]
     fn a_part_that_guards_a_file_runs_or_is_named() {
-        assert!(parts("docs/examples/applications/Shop.java", true).contains(&"java"));
+        assert!(parts("anywhere/New.java", true).contains(&"java"));
         assert!(parts("probe-user/cut/src/lib.rs", true).contains(&"cuts"));
         assert_eq!(parts("probe-user/cut/src/lib.rs", false), ["kernels", "container-cuts"]);
         assert_eq!(parts("probe-user/fleet/src/lib.rs", false), ["ssh", "hosts", "pods"]);

@@ -50,7 +50,14 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
-    plan::run(args.choice(), args.dry_run)
+    let choice = args.choice();
+    if args.test.is_some() && !choice.parts.is_empty() && parts::filter(&choice.parts).is_none() {
+        return Err(Failure::Failed(format!(
+            "`{}` has no tests to choose from: leave out `--test`",
+            args.part.join(",")
+        )));
+    }
+    plan::run(choice, args.dry_run)
 }
 
 /// Runs one test of a part, with the part's set-up.

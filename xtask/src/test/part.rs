@@ -1,6 +1,6 @@
 //! One part of the checks and tests. `parts` lists them all.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 
@@ -40,6 +40,8 @@ pub(super) enum Weight {
 #[derive(Clone, Copy)]
 pub(super) enum Guards {
     Everything,
+    /// The files of a language, wherever they are.
+    Language(fn(&Path) -> bool),
     /// Folders and files, from the root of the checkout.
     Paths(&'static [&'static str]),
 }
@@ -84,6 +86,7 @@ impl Part {
     pub(super) fn guards_any(&self, files: &[PathBuf]) -> bool {
         match self.guards {
             Guards::Everything => true,
+            Guards::Language(is_in_it) => files.iter().any(|file| is_in_it(file)),
             Guards::Paths(paths) => files.iter().any(|file| paths.iter().any(|path| file.starts_with(path))),
         }
     }

@@ -84,6 +84,7 @@ fn wrong_names_are_refused() {
     for options in ["--part pod", "--with pods,", "--part pods --heavy", "--test a)|all(", "--test="] {
         parse(options).unwrap_err();
     }
+    run(&parse("--part java --test a --dry-run").unwrap()).unwrap_err();
 }
 
 #[test]

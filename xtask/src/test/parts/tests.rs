@@ -26,7 +26,12 @@ fn contributing_says_what_each_heavy_part_guards() {
     let row = |part: &Part| {
         let guarded = match part.guards {
             Guards::Everything => "every change".to_owned(),
-            Guards::Paths(paths) => format!("`{}`", paths.join("`, `").replace("probe-user/", "")),
+            Guards::Language(_) => "each file in that language".to_owned(),
+            Guards::Paths(paths) => {
+                let mut paths = paths.to_vec();
+                paths.retain(|path| !path.starts_with("probe-user/tests/"));
+                format!("`{}`", paths.join("`, `").replace("probe-user/", ""))
+            }
         };
         format!("| `{}` | {} | {guarded} |\n", part.name, part.what)
     };
@@ -38,7 +43,11 @@ fn contributing_says_what_each_heavy_part_guards() {
 /// Asks nextest for the real tests of the whole workspace.
 #[cfg(feature = "nextest-tests")]
 mod listed {
-    use std::{collections::BTreeMap, process::Command};
+    use std::{
+        collections::BTreeMap,
+        path::{Path, PathBuf},
+        process::Command,
+    };
 
     use serde_json::Value;
 
@@ -81,6 +90,9 @@ mod listed {
             let tests = list(&["-E", &filter]);
             assert!(!tests.is_empty(), "the part `{}` has no test", part.name);
             for test in tests {
+                if let Some(files) = possible_files(&test) {
+                    assert!(part.guards_any(&files), "`{}` does not guard its own test {test}", part.name);
+                }
                 parts_of.get_mut(&test).unwrap().push(part.name);
             }
         }
@@ -91,6 +103,13 @@ mod listed {
             let runs_in_guests = kernels::TESTS.iter().any(|name| ignored.contains(name));
             assert!(runs_in_guests || ignored == HELPER, "no part runs {ignored}");
         }
+    }
+
+    /// Returns the files that can have a test of `probe-user/tests`.
+    fn possible_files(test: &str) -> Option<Vec<PathBuf>> {
+        let modules = test.strip_prefix("probe-user::")?.replace("::", "/").replace(' ', "/");
+        let path = Path::new("probe-user/tests").join(modules);
+        Some(path.ancestors().map(|module| module.with_extension("rs")).collect())
     }
 
     /// cargo silently leaves out a test program whose features are not enabled.

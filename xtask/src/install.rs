@@ -20,7 +20,7 @@ pub(crate) struct Args {
 /// When the other build is worth its time.
 pub(crate) const OPTIMISED: &str = "\
 This build is not optimised. For several labs at once, runs of hours, or a slow link to your hosts,
-compile the optimised one: `cargo install --locked --path probe-user` (10 minutes on two cores).";
+compile the optimised one: `cargo install --locked --path probe-user` (15 minutes on two slow cores).";
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let folder = args.to.clone().map_or_else(default_folder, Ok)?;

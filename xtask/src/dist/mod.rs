@@ -118,6 +118,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn packages_and_the_bench_optimise_every_crate() {
+        let manifest: toml::Table = include_str!("../../../Cargo.toml").parse().unwrap();
+        let profiles = &manifest["profile"];
+        for (name, inherited) in profiles["release"]["package"].as_table().unwrap() {
+            let settings = profiles["shipped"]["package"].get(name).unwrap_or(inherited);
+            assert_eq!(settings["opt-level"].as_integer(), Some(3), "{name}");
+        }
+        assert_eq!(profiles["bench"]["inherits"].as_str(), Some("shipped"));
+    }
+
+    #[test]
     fn sha256sum_reads_the_checksums() {
         let folder = tempfile::tempdir().unwrap();
         for name in ["b.deb", "a.tar.gz"] {

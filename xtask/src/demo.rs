@@ -58,7 +58,7 @@ fn next_steps(has_used_sudo: bool) -> String {
 ── next
 Install the demo's own build, stripped, with its agent (some seconds):
         {sudo_for_cargo}cargo xtask install
-Then run a whole HA procedure (15 minutes), or find your own cluster from one of its nodes:
+Then run a whole HA procedure (about 15 minutes), or find your own cluster from one of its nodes:
         {sudo}netsplit run policies/patroni-ha --lab fast
         netsplit discover ssh:HOST
 {}",

@@ -24,6 +24,7 @@ compile the optimised one: `cargo install --locked --path probe-user` (15 minute
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let folder = args.to.clone().map_or_else(default_folder, Ok)?;
+    let folder = std::path::absolute(folder).map_err(Failure::io("cannot find the current folder"))?;
     // This finds a folder that cannot be written before the build does its work.
     let draft =
         fs::create_dir_all(&folder).and_then(|()| tempfile::tempdir_in(&folder)).map_err(|error| {
@@ -52,7 +53,7 @@ fn default_folder() -> Result<PathBuf, Failure> {
     Ok(env::home_dir().ok_or_else(no_home)?.join(".local/bin"))
 }
 
-/// Strips both programs into `draft`, and then moves them. So a failure leaves the old pair, and a running netsplit can be replaced.
+/// Strips both programs into `draft`, and then moves them. So a full disk leaves the old pair, and a running netsplit can be replaced.
 fn copy_stripped(built: &Path, draft: &Path, folder: &Path) -> Result<(), Failure> {
     for name in netsplit::PROGRAMS {
         command::strip(&built.join(name), &draft.join(name))?;

@@ -73,6 +73,8 @@ mod tests {
 
     #[test]
     fn a_part_that_guards_a_file_runs_or_is_named() {
+        assert!(parts("xtask/src/lint/checkstyle.xml", true).contains(&"java"));
+        assert!(parts("probe-user/tests/cluster/fixture.rs", false).contains(&"pods"));
         assert!(parts("anywhere/New.java", true).contains(&"java"));
         assert!(parts("probe-user/cut/src/lib.rs", true).contains(&"cuts"));
         assert_eq!(parts("probe-user/cut/src/lib.rs", false), ["kernels", "container-cuts"]);

@@ -6,6 +6,15 @@ use clap::ValueEnum;
 
 use crate::{failure::Failure, needs::Group};
 
+/// The helpers that the parts with clusters share.
+const SHARED_BY_CLUSTERS: [&str; 5] = [
+    "probe-user/tests/cluster/fixture.rs",
+    "probe-user/tests/cluster/independent.rs",
+    "probe-user/tests/cluster/second_try.rs",
+    "probe-user/tests/harness/documentation",
+    "probe-user/tests/harness/mod.rs",
+];
+
 pub(super) struct Part {
     /// Its name for `--part`.
     pub(super) name: &'static str,
@@ -40,7 +49,7 @@ pub(super) enum Weight {
 #[derive(Clone, Copy)]
 pub(super) enum Guards {
     Everything,
-    /// The files of a language, wherever they are.
+    /// The files of a language, wherever they are, and the settings of the linters.
     Language(fn(&Path) -> bool),
     /// Folders and files, from the root of the checkout.
     Paths(&'static [&'static str]),
@@ -84,9 +93,15 @@ impl Part {
     }
 
     pub(super) fn guards_any(&self, files: &[PathBuf]) -> bool {
+        let is_shared = |file: &PathBuf| SHARED_BY_CLUSTERS.iter().any(|path| file.starts_with(path));
+        if self.kind == Kind::Cluster && files.iter().any(is_shared) {
+            return true;
+        }
         match self.guards {
             Guards::Everything => true,
-            Guards::Language(is_in_it) => files.iter().any(|file| is_in_it(file)),
+            Guards::Language(is_in_it) => {
+                files.iter().any(|file| is_in_it(file) || file.starts_with("xtask/src/lint"))
+            }
             Guards::Paths(paths) => files.iter().any(|file| paths.iter().any(|path| file.starts_with(path))),
         }
     }

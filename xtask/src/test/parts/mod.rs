@@ -21,7 +21,7 @@ const CLIENT: Guards = Guards::Paths(&[
     "probe-user/host",
     "probe-user/observe/src/tcp",
     "probe-user/src/client",
-    "probe-user/tests/kernel/client",
+    "probe-user/tests/kernel",
 ]);
 
 /// The last part takes all tests that are left, so each test belongs to exactly one part.
@@ -283,7 +283,6 @@ pub(super) const PARTS: &[Part] = &[
             "probe-user/record",
             "probe-user/lab",
             "probe-user/judge/src/map",
-            "probe-user/tests/cluster/independent.rs",
             "probe-user/tests/cluster/lab/system.rs",
             "probe-user/tests/cluster/map.rs",
             "probe-user/tests/cluster/shapes.rs",
@@ -322,11 +321,7 @@ pub(super) const PARTS: &[Part] = &[
         what: "cuts in containers",
         kind: Kind::Kernel,
         weight: Weight::Heavy,
-        guards: Guards::Paths(&[
-            "probe-user/cut",
-            "probe-user/host",
-            "probe-user/tests/kernel/containers.rs",
-        ]),
+        guards: Guards::Paths(&["probe-user/cut", "probe-user/host", "probe-user/tests/kernel"]),
         needs: &[
             Privileges,
             TOOLS,
@@ -387,6 +382,7 @@ pub(super) const PARTS: &[Part] = &[
         weight: Weight::Quick,
         guards: Guards::Paths(&[
             "Cargo.lock",
+            "Cargo.toml",
             "probe-ebpf",
             "probe-user/act",
             "probe-user/agent",

@@ -121,8 +121,9 @@ fn node_took_no_writes(run: &Run<'_>) -> Option<Cause> {
     let clients =
         run.history.clients.iter().filter(|it| it.is_beside() && run.history.has_outages(it, run.zero.at));
     let waits = clients.flat_map(|client| client.waits().into_iter().map(move |(_, wait)| (client, wait)));
-    let (client, wait) =
-        waits.filter(|(_, wait)| wait.seen_until > run.zero.at).max_by_key(|(_, wait)| wait.length())?;
+    let (client, wait) = waits
+        .filter(|(_, wait)| wait.seen_until > run.history.start(run.zero))
+        .max_by_key(|(_, wait)| wait.length())?;
     let rto = run.wait.map(|wait| wait.outage.length()).unwrap_or_default();
     let node = client
         .plan

@@ -64,7 +64,8 @@ impl<'r> Run<'r> {
             evidence.coverage.hiding(&app(), from, to).is_none()
         };
         let stops = stops(events, &evidence.coverage).into_iter();
-        let outages = stops.filter(|outage| outage.seen_until > zero.at && is_whole(outage)).collect();
+        let outages =
+            stops.filter(|outage| outage.seen_until > history.start(zero) && is_whole(outage)).collect();
         let wait = rto.and(longest_wait(history, zero)).filter(|(.., outage)| !outage.length().is_zero());
         let wait = wait.map(|(client, session, outage)| Wait { client, session, outage });
         let run = Self {
@@ -207,7 +208,7 @@ impl<'r> Run<'r> {
         let pairs = held.iter().zip(held.iter().skip(1));
         let all =
             pairs.map(|((_, old), (event, new))| Takeover { old: &old.holder, new: &new.holder, event });
-        all.filter(|one| one.old != one.new && one.event.boot_ns >= self.zero.at).collect()
+        all.filter(|one| one.old != one.new && one.event.boot_ns >= self.history.start(self.zero)).collect()
     }
 
     /// Returns the first outage that overlaps a time.

@@ -4,6 +4,11 @@
 //! Without a table, no acknowledged write may be lost, two nodes may never be writable at the same time, the cluster must
 //! recover, and an outage may last for any time.
 
+mod limit;
+
+#[doc(hidden)]
+pub use limit::{ANY, Limit};
+
 use std::{fmt, str::FromStr, time::Duration};
 
 use jiff::SignedDuration;
@@ -151,41 +156,21 @@ impl Accept {
     /// Returns what is wrong with the table as a whole, and the fix.
     pub fn mistake(&self) -> Option<(&'static str, &'static str)> {
         let silent = self.because.as_deref().is_none_or(str::is_empty);
-        (silent && self.allows_more()).then_some((NO_REASON, REASON))
+        (silent && self.looser_than_default().next().is_some()).then_some((NO_REASON, REASON))
     }
 
-    /// Returns whether it allows more than the default.
-    fn allows_more(&self) -> bool {
-        self.lost_writes.is_some_and(|limit| limit != CountLimit::AtMost(0))
-            || self.split_brain.is_some_and(|limit| limit != TimeLimit::AtMost(Duration::ZERO))
+    fn looser_than_default(&self) -> impl Iterator<Item = &Limit> {
+        Limit::ALL.iter().filter(|limit| limit.set_in(self) > Some(limit.default))
     }
 
     /// Returns these limits, and those of `outer` where this table has no limit.
     #[must_use]
     pub fn or(&self, outer: &Self) -> Self {
-        let taken = Self {
-            lost_writes: outer.lost_writes.filter(|_| self.lost_writes.is_none()),
-            split_brain: outer.split_brain.filter(|_| self.split_brain.is_none()),
-            ..Self::default()
-        };
-        let reasons = [self.because.clone(), outer.because.clone().filter(|_| taken.allows_more())];
-        let reasons: Vec<String> = reasons.into_iter().flatten().collect();
-        Self {
-            outage: self.outage.or(outer.outage),
-            lost_writes: self.lost_writes.or(outer.lost_writes),
-            split_brain: self.split_brain.or(outer.split_brain),
-            lost_writes_anywhere: self.lost_writes_anywhere.or(outer.lost_writes_anywhere),
-            stale_reads: self.stale_reads.or(outer.stale_reads),
-            recovery: self.recovery.or(outer.recovery),
-            latency: self.latency.or(outer.latency),
-            outages: self.outages.or(outer.outages),
-            total_outage: self.total_outage.or(outer.total_outage),
-            stored_twice: self.stored_twice.or(outer.stored_twice),
-            failed_but_stored: self.failed_but_stored.or(outer.failed_but_stored),
-            stranded: self.stranded.or(outer.stranded),
-            abort: self.abort.or(outer.abort),
-            because: (!reasons.is_empty()).then(|| reasons.join(" ")),
+        let mut reasons = Vec::from_iter(self.because.as_deref());
+        if outer.looser_than_default().any(|limit| limit.set_in(self).is_none()) {
+            reasons.extend(outer.because.as_deref());
         }
+        Self { because: (!reasons.is_empty()).then(|| reasons.join(" ")), ..limit::merged(self, outer) }
     }
 
     /// Returns whether no limit is named.
@@ -195,27 +180,27 @@ impl Accept {
 
     /// Returns the longest acceptable outage in seconds; `None` for any.
     pub fn outage_s(&self) -> Option<f64> {
-        self.outage.unwrap_or(TimeLimit::Any).seconds()
+        Limit::OUTAGE.in_force(self)
     }
 
     /// Returns the largest acceptable number of lost writes; `None` for any.
     pub fn lost_writes(&self) -> Option<f64> {
-        self.lost_writes.unwrap_or(CountLimit::AtMost(0)).number()
+        Limit::LOST_WRITES.in_force(self)
     }
 
     /// Returns the largest acceptable number of lost writes of all clients; `None` for any.
     pub fn lost_writes_anywhere(&self) -> Option<f64> {
-        self.lost_writes_anywhere?.number()
+        Limit::LOST_WRITES_ANYWHERE.in_force(self)
     }
 
     /// Returns the largest acceptable age of a read in seconds; `None` for any.
     pub fn stale_reads_s(&self) -> Option<f64> {
-        self.stale_reads?.seconds()
+        Limit::STALE_READS.in_force(self)
     }
 
     /// Returns the largest acceptable 99th percentile of the writes under the fault in seconds; `None` for any.
     pub fn latency_s(&self) -> Option<f64> {
-        self.latency?.seconds()
+        Limit::LATENCY.in_force(self)
     }
 
     /// Returns how long a run waits for a healthy cluster after all is put back; `None` if it does not wait.
@@ -229,7 +214,7 @@ impl Accept {
 
     /// Returns the longest acceptable split brain in seconds; `None` for any.
     pub fn split_brain_s(&self) -> Option<f64> {
-        self.split_brain.unwrap_or(TimeLimit::AtMost(Duration::ZERO)).seconds()
+        Limit::SPLIT_BRAIN.in_force(self)
     }
 }
 

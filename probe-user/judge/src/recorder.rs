@@ -16,10 +16,7 @@ use std::{
 
 use netsplit_causes::{LineLimit, LogFilter};
 use netsplit_model::{
-    events::{
-        Change, Event, EventSink, LeaderUnseen, LogUnread, NOT_READ_BACK, Observation, OfKind, RowsUnread,
-        ServerLine, Trouble, UNREAD_LOG, UNSEEN_LEADER,
-    },
+    events::{Change, Event, EventSink, Observation, ServerLine, Trouble},
     lock,
     secrets::Secrets,
 };
@@ -309,7 +306,7 @@ pub fn read_events(path: &Path) -> Result<Vec<Event>, RecordError> {
             break;
         }
         match serde_json::from_slice(&text) {
-            Ok(event) => events.push(Event { line: Some(line), ..typed(event) }),
+            Ok(event) => events.push(Event { line: Some(line), ..Event::decoded(event) }),
             Err(_) if text.trim_ascii().is_empty() => {}
             Err(error) if !text.ends_with(b"\n") => {
                 tracing::warn!(path = %path.display(), line, %error, "the last event is incomplete and was \
@@ -320,22 +317,6 @@ pub fn read_events(path: &Path) -> Result<Vec<Event>, RecordError> {
     }
     events.sort_by_key(|event| event.boot_ns);
     Ok(events)
-}
-
-/// Gives an event of an older record the kind that it would have today.
-fn typed(event: Event) -> Event {
-    fn first<T: OfKind>(after: T) -> Observation {
-        T::observation(Change { before: None, after })
-    }
-    let observation = match event.after() {
-        Some(Trouble(said)) if let Some(why) = said.strip_prefix(NOT_READ_BACK) => {
-            first(RowsUnread { why: why.to_owned() })
-        }
-        Some(Trouble(said)) if let Some(why) = said.strip_prefix(UNREAD_LOG) => first(LogUnread::new(why)),
-        Some(Trouble(said)) if said == UNSEEN_LEADER => first(LeaderUnseen::default()),
-        _ => return event,
-    };
-    Event { observation, ..event }
 }
 
 #[cfg(test)]
@@ -470,18 +451,5 @@ mod tests {
         assert!(events.iter().all(|event| event.kind() != EventKind::Unknown));
         let lines = events.iter().map(|event| serde_json::to_string(event).unwrap() + "\n");
         assert_eq!(lines.collect::<String>(), fs::read_to_string(&path).unwrap());
-    }
-
-    #[test]
-    fn an_older_record_says_in_words_what_was_not_seen() {
-        let said = |words: String| typed(Event::now(None, Source::Client, None, Trouble(words)));
-        let unread = said(format!("{NOT_READ_BACK}no node leads"));
-        assert_eq!(unread.after(), Some(&RowsUnread { why: "no node leads".to_owned() }));
-        assert_eq!(said(format!("{UNREAD_LOG}no answer")).after(), Some(&LogUnread::new("no answer")));
-        assert_eq!(said(UNSEEN_LEADER.to_owned()).kind(), EventKind::LeaderUnseen);
-        for words in [format!("{NOT_READ_BACK}x"), format!("{UNREAD_LOG}x"), UNSEEN_LEADER.to_owned()] {
-            assert_eq!(said(words.clone()).trouble(), Some(words), "a report has the same words");
-        }
-        assert_eq!(said("no node leads".to_owned()).kind(), EventKind::Trouble);
     }
 }

@@ -75,11 +75,12 @@ pub use writes::{Outage, longest_wait_before, outages, stops, writing};
 pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseconds, own_probes, zero};
 #[doc(hidden)]
 pub use {
-    figures::{ApplicationResult, EarlyExit, PlaceResult},
+    figures::{ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, Severity},
     health::ClusterLack,
     history::{
         ActionDone, ApplicationHistory, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd, Place,
         STEADY,
     },
     rules::rules_in_words,
+    zero::{first_fault, fixed_zero},
 };

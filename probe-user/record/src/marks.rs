@@ -2,7 +2,7 @@
 
 use netsplit_model::{
     clock::BootInstant,
-    events::{Checkpoint, EndedBy, Event, FaultEnded, Reverted, StepMark},
+    events::{Checkpoint, EndedBy, Event, FaultEnded, Reverted, StepEffect, StepMark},
 };
 
 /// Returns when the last cut was reverted, or the last action done or undone.
@@ -24,11 +24,11 @@ pub fn end_of_steps<'e>(ordered: &[&'e Event]) -> Option<(BootInstant, &'e StepM
 
 /// Returns when the steps ended, if a fault was still in force then, and netsplit's clean-up has ended it.
 pub fn clean_up(ordered: &[&Event]) -> Option<BootInstant> {
-    let (end, last) = end_of_steps(ordered).filter(|(_, last)| last.phase == "end")?;
+    let (end, last) = end_of_steps(ordered).filter(|(_, last)| !last.begins())?;
     let undoes =
         |mark: &StepMark| mark.is_undo() && mark.action.as_ref().is_some_and(|it| it.outcome.is_some());
     // By the error of its host's clock, the end of a cut can follow the step that has reverted it.
-    let reverts = |cut: &Reverted| cut.why == Reverted::REVERT && last.what != StepMark::REVERT;
+    let reverts = |cut: &Reverted| cut.why == Reverted::REVERT && last.effect() != StepEffect::RevertAll;
     let mut later = ordered.iter().rev().take_while(|event| event.boot_ns >= end);
     later.any(|event| event.after().is_some_and(undoes) || event.after().is_some_and(reverts)).then_some(end)
 }

@@ -220,9 +220,10 @@ impl Metrics {
     }
 
     fn take_writes(&mut self, ordered: &[&Event], zero: Zero) {
+        let start = zero.or_first_fault(ordered);
         let outages: Vec<_> =
-            outages(ordered).into_iter().filter(|outage| outage.seen_until > zero.at).collect();
-        if let Some(outage) = outages.first() {
+            outages(ordered).into_iter().filter(|outage| outage.seen_until > start).collect();
+        if let Some(outage) = outages.iter().find(|outage| outage.seen_until > zero.at) {
             self.writes_stopped_s = Some(zero.seconds(outage.begin));
             self.writes_back_s = outage.end.map(|end| zero.seconds(end));
         }

@@ -479,3 +479,18 @@ fn a_standby_cluster_is_healthy_without_a_writable_node() {
     let unlisted = Story::standby_cluster().without(|event| event.kind() == EventKind::List);
     assert_eq!(reported(&unlisted.events), [""; 0], "HAProxy has no primary there, whatever is seen first");
 }
+
+#[test]
+fn an_action_under_a_cut_without_hits_is_the_zero() {
+    let quiet = Story::default().applied(1.0, "pg1");
+    for (story, at, from) in [
+        (quiet.clone(), 5.0, ZeroFrom::Action),
+        (quiet.clone().hit(30.0, "pg1", 29.0, 5), 5.0, ZeroFrom::Action),
+        (quiet.clone().hit(3.0, "pg1", 2.0, 5), 2.0, ZeroFrom::Hit),
+        (quiet.reverted(3.0, "pg1"), 1.0, ZeroFrom::Applied),
+        (Story::default().applied(8.0, "pg1").hit(10.0, "pg1", 9.0, 5), 9.0, ZeroFrom::Hit),
+    ] {
+        let zero = zero(&story.acted(5.0, 5.1, "pg2").events).expect("there are events");
+        assert_eq!((zero.at, zero.from), (boot(at), from));
+    }
+}

@@ -108,8 +108,7 @@ pub(crate) fn whole_waits<'w>(writes: impl IntoIterator<Item = &'w Write>) -> Ve
 /// the last step began. `events` must be in order.
 pub fn writing(events: &[&Event]) -> Option<Write> {
     let last = events.iter().rev().find_map(|event| Some(Write::of(event, event.after()?, Session::Kept)))?;
-    let step =
-        events.iter().rfind(|event| event.after::<StepMark>().is_some_and(|mark| mark.phase == "begin"));
+    let step = events.iter().rfind(|event| event.after::<StepMark>().is_some_and(StepMark::begins));
     let is_fresh = step.is_none_or(|step| last.begin > step.boot_ns)
         && events.last()?.boot_ns.since(last.end) < WRITE_PAUSE;
     (is_fresh && last.outcome == WriteOutcome::Acknowledged).then_some(last)

@@ -23,7 +23,7 @@ pub enum ZeroFrom {
     Hit,
     /// The first cut came into force. No cut hit a packet.
     Applied,
-    /// The first action on the cluster began. The run applied no cut.
+    /// An action on the cluster began: the first one under a cut that had hit nothing yet, or the first one of a run without cuts.
     Action,
     /// The first step began, or else the first event came. The run applied no cut and did no action.
     Start,
@@ -34,6 +34,11 @@ impl Zero {
     pub fn seconds(self, at: BootInstant) -> f64 {
         milliseconds(at.seconds_after(self.at))
     }
+
+    /// Returns the zero, or the first fault if that came earlier.
+    pub(crate) fn or_first_fault(self, ordered: &[&Event]) -> BootInstant {
+        first_fault(ordered).map_or(self.at, |begin| begin.min(self.at))
+    }
 }
 
 /// Rounds seconds to the millisecond.
@@ -41,22 +46,43 @@ pub fn milliseconds(seconds: f64) -> f64 {
     (seconds * 1e3).round() / 1e3
 }
 
-/// Returns the run's zero: the first packet hit, else the first cut in force, else the first action on the cluster, else the
-/// first step, else the first event.
+/// Returns the run's zero: the first packet hit, or an earlier action under a cut. Else it is the first cut in force, the first action on
+/// the cluster, the first step, or the first event.
 ///
 /// `None` only if there are no events at all. The order of `events` does not matter.
 pub fn zero(events: &[Event]) -> Option<Zero> {
-    let hit =
-        first_of_others(events).or_else(|| events.iter().flat_map(hits).filter_map(|hit| hit.first).min());
+    let of_probes = || events.iter().flat_map(hits).filter_map(|hit| hit.first).min();
     let applied =
         || events.iter().filter(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns).min();
-    let begins_a_step = |event: &&Event| event.after::<StepMark>().is_some_and(|mark| mark.phase == "begin");
+    let begins_a_step = |event: &&Event| event.after::<StepMark>().is_some_and(StepMark::begins);
     let first_step = || events.iter().filter(begins_a_step).map(|event| event.boot_ns).min();
     let start = || first_step().or_else(|| events.iter().map(|event| event.boot_ns).min());
-    hit.map(|at| Zero { at, from: ZeroFrom::Hit })
+    fixed_zero(events)
+        .or_else(|| of_probes().map(|at| Zero { at, from: ZeroFrom::Hit }))
         .or_else(|| applied().map(|at| Zero { at, from: ZeroFrom::Applied }))
         .or_else(|| first_action(events).map(|at| Zero { at, from: ZeroFrom::Action }))
         .or_else(|| start().map(|at| Zero { at, from: ZeroFrom::Start }))
+}
+
+/// Returns the zero if no later hit can move it.
+pub fn fixed_zero(events: &[Event]) -> Option<Zero> {
+    let hit = first_of_others(events).map(|at| Zero { at, from: ZeroFrom::Hit });
+    let action = first_action_under_a_cut(events).map(|at| Zero { at, from: ZeroFrom::Action });
+    hit.into_iter().chain(action).min_by_key(|zero| zero.at)
+}
+
+fn first_action_under_a_cut(events: &[Event]) -> Option<BootInstant> {
+    let count =
+        |kind, until| events.iter().filter(|event| event.kind() == kind && event.boot_ns <= until).count();
+    let steps = events.iter().filter_map(Event::after::<StepMark>).filter(|mark| !mark.is_undo());
+    let begins = steps.filter_map(|mark| Some(mark.action.as_ref()?.began));
+    begins.filter(|at| count(EventKind::Applied, *at) > count(EventKind::Reverted, *at)).min()
+}
+
+/// Returns when the first cut or action began.
+pub fn first_fault(ordered: &[&Event]) -> Option<BootInstant> {
+    let cut = ordered.iter().find(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns);
+    cut.into_iter().chain(first_action(ordered.iter().copied())).min()
 }
 
 /// Returns the first hit that cannot come from netsplit's own probes.

@@ -3,7 +3,7 @@
 use crate::text::grouped;
 use netsplit_judge::{
     against::{Change, Changes, Check, Difference, Measure, Noise, RowChanges, Trend},
-    record::{Accepted, Figure},
+    record::{Accepted, Figure, FigureUnit},
     suite::SuiteVerdict,
 };
 
@@ -98,12 +98,10 @@ fn figure(measure: &Measure, old: Option<&Figure>, new: Option<&Figure>, margin:
 }
 
 fn number(measure: &Measure, value: f64) -> String {
-    if measure.counts_writes() || *measure == Measure::Outages {
-        format!("{value:.0}")
-    } else if *measure == Measure::Latency || (value > 0.0 && value < 0.1) {
-        format!("{:.0} ms", value * 1e3)
-    } else {
-        format!("{value:.1} s")
+    match measure.kind().row().unit {
+        FigureUnit::Writes | FigureUnit::Times => format!("{value:.0}"),
+        FigureUnit::Seconds if value <= 0.0 || value >= 0.1 => format!("{value:.1} s"),
+        FigureUnit::Seconds | FigureUnit::Milliseconds => format!("{:.0} ms", value * 1e3),
     }
 }
 
@@ -111,23 +109,10 @@ fn name(measure: &Measure) -> String {
     let name = match measure {
         Measure::GroupOutage(group) => return format!("group {group} took no writes"),
         Measure::ApplicationOutage(application) => return format!("application {application} was down"),
-        Measure::Outage => "clients could not write",
         Measure::ClusterOutage => "the cluster took no writes",
-        Measure::Outages => "times that writes stopped",
-        Measure::TotalOutage => "all outages together",
-        Measure::LostWrites => "acknowledged writes lost",
         Measure::UncountedLostWrites => "writes lost by clients that do not count",
         Measure::SeenThenLost => "rows read and then lost",
-        Measure::SplitBrain => "two writable primaries",
-        Measure::Stranded => "one place could not write",
-        Measure::StoredTwice => "writes stored twice",
-        Measure::FailedButStored => "failed writes stored",
-        Measure::Diverged => "writes on only some nodes",
-        Measure::TwoHolders => "two holders of an address",
-        Measure::TwoLabelled => "two pods labelled primary",
-        Measure::TwoEndpoints => "Service led to two pods",
-        Measure::StaleReads => "age of the stalest read",
-        Measure::Latency => "99 % of writes took up to",
+        Measure::Figure(kind) => kind.row().name,
     };
     name.to_owned()
 }

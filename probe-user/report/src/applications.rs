@@ -19,6 +19,8 @@ pub(crate) fn sentences(figures: &Figures) -> Vec<String> {
             all.push(format!(
                 "{application}, also while clients could not write: check that its probe needs a write."
             ));
+        } else if !application.is_down() && application.end.as_ref().is_some_and(OutageEnd::needed_help) {
+            all.insert(0, format!("{application}."));
         } else {
             all.push(format!("{application}."));
         }

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 use super::{Paint, Tone, directory::link, page::code, table::plain, text::capitalised};
 use netsplit_judge::{
-    record::{Accepted, Figures, PlaceResult},
+    record::{Accepted, FigureKind, Figures, PlaceResult},
     verdict::figures::{InWords, all_rows, compare, lost_elsewhere, rows, waited_longer},
 };
 
@@ -20,14 +20,7 @@ fn tone(row: &InWords<'_>) -> Tone {
         Accepted::No => Tone::Bad,
         Accepted::Unknown => Tone::Change,
         // A lost write is not good news, even if a reason makes it acceptable.
-        Accepted::Yes
-            if row.figure.value.is_none()
-                || row.needs_reason()
-                || row.shows_surplus()
-                || row.shows_stranded() =>
-        {
-            Tone::Change
-        }
+        Accepted::Yes if row.figure.value.is_none() || row.shows_harm() => Tone::Change,
         // Nothing says that it is acceptable.
         Accepted::Yes
             if row.figure.limit.is_none()
@@ -88,7 +81,11 @@ pub(super) fn of_find(figures: &Figures, page: &str) -> Vec<ReportFigure> {
     let each = all_rows(figures).map(|row| {
         ReportFigure::of(&row, row.figure.rests_on.clone(), row.figure.at_least, page.to_owned())
             .with(also.next().flatten())
-            .with(PlaceResult::in_words(&figures.places).filter(|_| row.is_about_places()))
+            .with(if row.kind == FigureKind::Stranded {
+                PlaceResult::in_words(&figures.places)
+            } else {
+                None
+            })
     });
     each.collect()
 }
@@ -145,7 +142,7 @@ pub(super) fn worst<'r>(
     three.chain(worst_of_others(runs.clone())).collect()
 }
 
-/// Returns the worst runs in which a place was stranded, nodes diverged, or Kubernetes took two pods for the primary, if there are any.
+/// Returns the worst run of each further figure that shows harm, or is not known to be acceptable.
 fn worst_of_others<'r>(
     runs: impl Iterator<Item = (&'r str, Option<&'r str>, &'r Figures)>,
 ) -> Vec<ReportFigure> {
@@ -153,7 +150,8 @@ fn worst_of_others<'r>(
         runs.flat_map(|(name, directory, figures)| all_rows(figures).map(move |row| (row, name, directory)));
     let mut rows: Vec<_> = rows
         .filter(|(row, ..)| {
-            row.is_about_pods() || row.is_about_copies() || row.shows_surplus() || row.shows_stranded()
+            !FigureKind::MAIN.contains(&row.kind)
+                && (row.shows_harm() || row.figure.accepted != Accepted::Yes)
         })
         .collect();
     let value = |row: &InWords<'_>| row.figure.value.unwrap_or_default();

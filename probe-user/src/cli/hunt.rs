@@ -26,7 +26,8 @@ use netsplit_report::hunt::{terminal, write};
 /// Look for the cuts that hurt a cluster most: many short runs, each with one to three faults.
 ///
 /// A find is a run in which acknowledged writes are lost, two nodes are writable at the same time, clients cannot write for longer
-/// than a failover takes, or the cluster does not recover. Results that the inventory's `[accept]` allows are not reported as finds.
+/// than a failover takes, or the cluster does not recover. So is one that breaks another limit of the inventory's `[accept]`.
+/// Results that this table allows are not reported as finds.
 /// netsplit repeats a find to rule out an accident, and looks for the smallest scenario that still shows it. The hunt's directory
 /// has a report, a scenario for each find and the directory of each run.
 #[derive(Debug, clap::Args)]
@@ -36,7 +37,7 @@ use netsplit_report::hunt::{terminal, write};
     netsplit hunt --system policies/systems/redis-sentinel.toml --for 10m\n  \
     netsplit hunt --cluster staging.toml --may-destroy pg-staging\n  \
     netsplit hunt --lab fast --out runs/20261220T120000Z-hunt --for 1h\n\n\
-    Exit codes: 0 no find, 1 finds, 3 no run could be made, 130 interrupted")]
+    Exit codes: 0 no find, 1 finds, 3 no run could be made and judged, 130 interrupted")]
 pub(super) struct Args {
     /// How long to look.
     #[arg(long = "for", value_name = "SPAN", default_value = "30m", value_parser = span)]
@@ -156,7 +157,7 @@ impl HuntListener for HuntProgress {
 
 /// Describes what came of a run; `None` while it is under way.
 fn result_of(trial: &Trial) -> Option<String> {
-    let Some(outcome) = &trial.outcome else { return Some(format!("ERROR: {}", trial.error.as_ref()?)) };
+    let Some(outcome) = &trial.outcome else { return Some(format!("unknown: {}", trial.error.as_ref()?)) };
     Some(match &outcome.harm {
         Some(harm) => format!("{} ({})", harm.kind.to_string().to_uppercase(), in_a_line(&outcome.figures)),
         None => "no harm".to_owned(),

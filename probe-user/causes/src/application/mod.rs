@@ -49,7 +49,7 @@ pub fn of_applications(run: &Run<'_>, stops: &[Outage]) -> Vec<Cause> {
     let mut causes = Vec::new();
     for application in &run.history.applications {
         let mut own = application.stops();
-        own.retain(|stop| stop.seen_until > run.zero.at);
+        own.retain(|stop| stop.seen_until > run.history.start(run.zero));
         own.sort_by_key(|stop| Reverse((stop.end.is_none(), stop.length())));
         own.truncate(MOST_OUTAGES);
         own.sort_by_key(|stop| stop.begin);

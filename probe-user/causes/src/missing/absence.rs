@@ -6,7 +6,7 @@ use crate::Run;
 use netsplit_model::{
     clock::BootInstant,
     cluster::Server,
-    events::{Event, FaultEnded, LastingFault, ServerProcess, StepMark, Watched},
+    events::{Event, FaultEnded, LastingFault, ServerProcess, StepEffect, StepMark, Watched},
 };
 use netsplit_record::end_of_steps;
 use netsplit_scenario::StepKind;
@@ -84,16 +84,14 @@ fn of_process(run: &Run<'_>, event: &Event, process: &ServerProcess) -> Option<A
     Some(Absence { away: Away { machine, how: How::NotRunning(process.server) }, time })
 }
 
-/// The record's format fixes the first and the last word of such a step.
 fn of_kill(run: &Run<'_>, event: &Event, mark: &StepMark) -> Option<Vec<Absence>> {
     let action_of = |mark: &StepMark| match &run.scenario.steps.get(mark.index)?.kind {
         StepKind::Act(act) => Some(&act.action),
         _ => None,
     };
     let server = action_of(mark)?.server()?;
-    let is_deadly = ["SIGKILL", "SIGTERM"].iter().any(|signal| mark.what.ends_with(signal));
     let is_watched = run.all::<ServerProcess>().any(|(_, process)| process.server == server);
-    if !mark.what.starts_with("kill") || !is_deadly || is_watched || mark.error.is_some() {
+    if mark.effect() != StepEffect::Kill || is_watched || mark.error.is_some() {
         return None;
     }
     let (end, _) = end_of_steps(&run.evidence.events)?;

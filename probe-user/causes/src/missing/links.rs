@@ -7,14 +7,14 @@ use netsplit_model::events::CutLink;
 pub(super) enum Traffic {
     All,
     /// The record has no ports of servers. So this is a default, and a cut of a server on another port is not recognised.
-    Port(&'static str),
+    Port(u16),
     Any,
 }
 
-pub(super) const POSTGRES: Traffic = Traffic::Port("5432");
-pub(super) const PGBOUNCER: Traffic = Traffic::Port("6432");
-pub(super) const ETCD_CLIENTS: Traffic = Traffic::Port("2379");
-pub(super) const ETCD_PEERS: Traffic = Traffic::Port("2380");
+pub(super) const POSTGRES: Traffic = Traffic::Port(5432);
+pub(super) const PGBOUNCER: Traffic = Traffic::Port(6432);
+pub(super) const ETCD_CLIENTS: Traffic = Traffic::Port(2379);
+pub(super) const ETCD_PEERS: Traffic = Traffic::Port(2380);
 
 /// Returns whether one of these links stops that traffic between two machines, in one direction at least. A port is that of `other`.
 pub(super) fn is_cut(links: &[&CutLink], one: &str, other: &str, traffic: Traffic) -> bool {
@@ -22,9 +22,7 @@ pub(super) fn is_cut(links: &[&CutLink], one: &str, other: &str, traffic: Traffi
         let has_the_traffic = match (&link.traffic, traffic) {
             (None, _) | (_, Traffic::Any) => true,
             (Some(_), Traffic::All) => false,
-            (Some(words), Traffic::Port(port)) => {
-                link.to == other && words.split([' ', ',', ';']).any(|word| word == port)
-            }
+            (Some(_), Traffic::Port(port)) => link.to == other && link.has_tcp_port(port),
         };
         let is_between = [(one, other), (other, one)].contains(&(&link.from, &link.to));
         is_between && has_the_traffic && link.action.stops() && !link.partly

@@ -9,7 +9,7 @@ use crate::{
 };
 use netsplit_model::{
     clock::BootInstant,
-    events::{CommandResult, ServerLine},
+    events::{CommandResult, ServerLine, StepEffect},
 };
 
 /// The reason for a long outage can be logged this long before it begins.
@@ -45,9 +45,9 @@ pub(super) fn is_a_short_delay(series: &Series<'_>) -> bool {
     series.events.iter().all(|event| event.after().is_some_and(is_short))
 }
 
-/// A server that a step stops says once that it leaves. The record's format fixes the first word of such a step.
+/// A server that a step stops says once that it leaves.
 pub(super) fn is_of_an_orderly_stop(run: &Run<'_>, series: &Series<'_>) -> bool {
-    let mut stops = run.history.layout.actions.iter().filter(|action| action.what.starts_with("stop"));
+    let mut stops = run.history.layout.actions.iter().filter(|action| action.effect == StepEffect::Stop);
     stops.any(|stop| {
         stop.machines.iter().any(|machine| Some(machine.as_str()) == series.speaker.node)
             && series.events.iter().all(|event| (stop.began..stop.began + TO_NOTICE).contains(&event.boot_ns))

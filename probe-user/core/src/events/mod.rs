@@ -11,6 +11,7 @@ mod address;
 mod application;
 mod client;
 mod cut;
+mod decode;
 mod environment;
 mod etcd;
 mod event;
@@ -42,6 +43,8 @@ pub use client::{
     RowsUnread, TableRemoved, WriteOutcome,
 };
 pub use cut::{Applied, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
+#[doc(hidden)]
+pub use decode::StepEffect;
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
 #[doc(hidden)]

@@ -5,7 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Payload;
+use super::{Payload, StepEffect};
 use crate::clock::BootInstant;
 
 /// The beginning or the end of a step.
@@ -41,19 +41,20 @@ impl StepMark {
     /// The first word of a step that reverts cuts.
     pub const REVERT: &str = "revert";
 
-    /// Returns whether this is the mark after the last step. The record's format fixes its `what`.
+    /// Returns whether this is the mark after the last step.
     pub fn is_end_of_run(&self) -> bool {
-        self.what == Self::END_OF_RUN
+        self.effect() == StepEffect::EndOfRun
     }
 
-    /// Returns whether this mark is of the step that undoes the scenario's actions. The record's format fixes its `what`.
+    /// Returns whether this mark is of the step that undoes the scenario's actions.
     pub fn is_undo(&self) -> bool {
-        self.what == Self::UNDO
+        self.effect() == StepEffect::Undo
     }
 
     /// Returns whether a run can revert cuts right after this mark: in a step for that, or after its last step.
     pub fn may_begin_a_revert(&self) -> bool {
-        self.what.starts_with(Self::REVERT) || self.is_undo() || self.phase == "end"
+        matches!(self.effect(), StepEffect::RevertAll | StepEffect::RevertOne | StepEffect::Undo)
+            || !self.begins()
     }
 }
 

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::Noise;
 use crate::suite::SuiteVerdict;
-use netsplit_record::{Accepted, Figure};
+use netsplit_record::{Accepted, Figure, FigureKind};
 
 /// All that differs between two runs, or two suites.
 #[derive(Clone, Debug, Serialize)]
@@ -121,46 +121,26 @@ pub enum Check {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(tag = "kind", content = "name", rename_all = "kebab-case")]
 pub enum Measure {
-    Outage,
     ClusterOutage,
     GroupOutage(String),
     ApplicationOutage(String),
-    Outages,
-    TotalOutage,
-    LostWrites,
     UncountedLostWrites,
     SeenThenLost,
-    SplitBrain,
-    Stranded,
-    StoredTwice,
-    FailedButStored,
-    Diverged,
-    TwoHolders,
-    TwoLabelled,
-    TwoEndpoints,
-    StaleReads,
-    Latency,
+    #[serde(untagged)]
+    Figure(FigureKind),
 }
 
 impl Measure {
-    pub fn counts_writes(&self) -> bool {
-        matches!(
-            self,
-            Self::LostWrites
-                | Self::UncountedLostWrites
-                | Self::SeenThenLost
-                | Self::StoredTwice
-                | Self::FailedButStored
-                | Self::Diverged
-        )
+    /// Returns the figure that it is, or that it is a detail of.
+    pub fn kind(&self) -> FigureKind {
+        match self {
+            Self::ClusterOutage | Self::GroupOutage(_) | Self::ApplicationOutage(_) => FigureKind::Outage,
+            Self::UncountedLostWrites | Self::SeenThenLost => FigureKind::LostWrites,
+            Self::Figure(kind) => *kind,
+        }
     }
 
-    /// Returns whether every value above 0 is harm.
     pub(super) fn is_harm(&self) -> bool {
-        self.counts_writes()
-            || matches!(
-                self,
-                Self::SplitBrain | Self::Stranded | Self::TwoHolders | Self::TwoLabelled | Self::TwoEndpoints
-            )
+        self.kind().row().harm.is_some()
     }
 }

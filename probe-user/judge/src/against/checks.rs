@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Change, Check, Difference, Trend, change::has, side::Run};
+use crate::verdict::Criterion;
 use netsplit_record::{Accepted, OutageEnd};
 use netsplit_scenario::{ExpectationVerdict, Judgement};
 
@@ -66,10 +67,13 @@ fn outcomes(run: &Run) -> BTreeMap<Check, Outcome<'_>> {
     let mut add = |check, holds| all.insert(check, Outcome { holds, expectation: None });
     add(Check::FaultLasts, result.grounds.fault.holds);
     add(Check::HealthyForNextRun, seen(!run.lost_its_cluster));
-    add(Check::NothingLeftBehind, seen(result.left_behind.is_empty()));
     add(Check::WritesReturnUnaided, unaided(result.figures.outage_end.as_ref()));
-    if result.grounds.recovery_limit_s.is_some() {
-        add(Check::Recovers, result.grounds.recovery.holds);
+    for (criterion, holds) in result.assessment().all() {
+        match criterion {
+            Criterion::Recovery => add(Check::Recovers, *holds),
+            Criterion::NothingLeftBehind => add(Check::NothingLeftBehind, *holds),
+            Criterion::Figure(_) | Criterion::FaultLasted => continue,
+        };
     }
     for application in &result.figures.applications {
         let stays_up = application.relapses == 0 && application.ended.is_empty();

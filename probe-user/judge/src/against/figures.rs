@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Change, Difference, Measure, Noise, Trend, side::Run};
-use netsplit_record::{Accepted, Figure, Uncounted, WRITE_PAUSE};
+use netsplit_record::{Accepted, Figure, FigureKind, FigureUnit, Uncounted, WRITE_PAUSE};
 
 type Readings = BTreeMap<Measure, Figure>;
 
@@ -16,13 +16,16 @@ pub(super) fn changes(new: &[&Run], old: &[&Run], noise: Noise) -> Vec<Change> {
     let [new, old] =
         [new, old].map(|runs| runs.iter().map(|run| readings(run, with_sums)).collect::<Vec<_>>());
     let measures: BTreeSet<_> = new.iter().chain(&old).flat_map(Readings::keys).collect();
+    let mut measures = Vec::from_iter(measures);
+    measures.sort_by_key(|measure| (measure.kind(), !matches!(measure, Measure::Figure(_))));
     let mut all = Vec::new();
     for measure in measures {
         let limit = |side: &[Readings]| side.iter().find_map(|run| run.get(measure)?.limit);
         let allowed = limit(&new);
         let is_measured = new.iter().any(|run| run.contains_key(measure));
         // Chance decides these two, such as the node that a reader is connected to.
-        let is_ignored = matches!(measure, Measure::StaleReads | Measure::Latency) && allowed.is_none();
+        let is_ignored =
+            matches!(measure.kind(), FigureKind::StaleReads | FigureKind::Latency) && allowed.is_none();
         if let Some(before) = limit(&old)
             && (is_measured || is_ignored)
             && allowed.is_none_or(|allowed| allowed > before)
@@ -59,12 +62,12 @@ fn value(figure: Option<&Figure>) -> Option<f64> {
 fn margin(measure: &Measure, smaller: f64, noise: Noise) -> f64 {
     let pause = WRITE_PAUSE.as_secs_f64();
     match measure {
-        Measure::Outages => 1.0,
-        Measure::Latency => smaller / 2.0,
+        Measure::Figure(FigureKind::Outages) => 1.0,
+        Measure::Figure(FigureKind::Latency) => smaller / 2.0,
         // A client on a machine that dies can have one write on its way to the standbys.
         Measure::UncountedLostWrites if smaller <= 0.0 => 1.0,
         _ if measure.is_harm() && smaller <= 0.0 => 0.0,
-        _ if measure.counts_writes() => noise.writes(),
+        _ if measure.kind().row().unit == FigureUnit::Writes => noise.writes(),
         // The cluster's timings explain the length of an outage, but not that there is one.
         _ if !measure.is_harm() && smaller < pause => pause,
         _ => noise.seconds(),
@@ -123,38 +126,28 @@ fn exactly(count: u64) -> Figure {
 
 /// Returns all figures of a run, with those that a result leaves out because nothing was found.
 fn readings(run: &Run, with_sums: bool) -> Readings {
-    let figures = run.result.figures.clone();
+    let mut figures = run.result.figures.clone();
+    figures.stored_twice.get_or_insert_with(|| exactly(0));
+    figures.failed_but_stored.get_or_insert_with(|| exactly(0));
+    if with_sums {
+        figures.outages.get_or_insert_with(|| {
+            exactly(u64::from(figures.outage.value >= Some(WRITE_PAUSE.as_secs_f64())))
+        });
+        figures.total_outage.get_or_insert_with(|| figures.outage.clone().judge(None));
+    }
     let uncounted = |count: fn(&Uncounted) -> u64| exactly(figures.uncounted.iter().map(count).sum());
-    let mut all = Readings::from([
-        (Measure::Outage, figures.outage.clone()),
-        (Measure::LostWrites, figures.lost_writes),
-        (Measure::SplitBrain, figures.split_brain),
-        (Measure::StoredTwice, figures.stored_twice.unwrap_or_else(|| exactly(0))),
-        (Measure::FailedButStored, figures.failed_but_stored.unwrap_or_else(|| exactly(0))),
-    ]);
+    let mut all: Readings =
+        figures.all().map(|(kind, figure)| (Measure::Figure(kind), figure.clone())).collect();
     if run.result.clients.iter().any(|client| !client.counts) || !figures.uncounted.is_empty() {
         all.insert(Measure::UncountedLostWrites, uncounted(|client| client.lost_writes));
         all.insert(Measure::SeenThenLost, uncounted(|client| client.seen_then_lost));
     }
-    if with_sums {
-        let count = u64::from(figures.outage.value >= Some(WRITE_PAUSE.as_secs_f64()));
-        all.insert(Measure::Outages, figures.outages.unwrap_or_else(|| exactly(count)));
-        all.insert(Measure::TotalOutage, figures.total_outage.unwrap_or_else(|| figures.outage.judge(None)));
-    }
-    let optional = [
-        (Measure::ClusterOutage, figures.cluster_outage),
-        (Measure::Stranded, figures.stranded),
-        (Measure::Diverged, figures.diverged),
-        (Measure::TwoHolders, figures.two_holders),
-        (Measure::TwoLabelled, figures.two_labelled),
-        (Measure::TwoEndpoints, figures.two_endpoints),
-        (Measure::StaleReads, figures.stale_reads),
-        (Measure::Latency, figures.latency),
-    ];
-    let applications =
-        figures.applications.into_iter().map(|one| (Measure::ApplicationOutage(one.name), one.outage));
+    all.extend(figures.cluster_outage.map(|outage| (Measure::ClusterOutage, outage)));
     all.extend(
-        optional.into_iter().chain(applications).filter_map(|(measure, figure)| Some((measure, figure?))),
+        figures
+            .applications
+            .into_iter()
+            .filter_map(|one| Some((Measure::ApplicationOutage(one.name), one.outage?))),
     );
     for group in &run.result.groups {
         all.insert(Measure::GroupOutage(group.name.to_string()), group.figures.outage.clone());

@@ -95,7 +95,12 @@ impl Side {
         }
     }
 
-    pub(super) fn of_run(run: Run) -> Self {
+    /// Takes a run that is judged already.
+    pub fn of_result(result: RunResult, events: &[Event]) -> Self {
+        Self::of_run(Run::new(result, events, String::new()))
+    }
+
+    fn of_run(run: Run) -> Self {
         let (verdict, reason) = judge(Some(&run.result), None, None);
         let scenario = run.result.scenario.clone();
         let passed = usize::from(verdict == SuiteVerdict::Pass);

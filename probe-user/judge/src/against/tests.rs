@@ -1,6 +1,5 @@
 use super::{
     Trend::{Better, Changed, Noise, Worse},
-    side::Run,
     *,
 };
 use crate::{suite::SuiteVerdict, verdict::RunResult};
@@ -17,7 +16,7 @@ fn judged(story: Story, limit: &str) -> Side {
         .rows(90.5, &[])
         .over(91.0, 1, None)
         .events;
-    Side::of_run(Run::new(RunResult::of("run", &scenario, &events), &events, String::new()))
+    Side::of_result(RunResult::of("run", &scenario, &events), &events)
 }
 
 fn down_until(back: f64) -> Story {
@@ -147,4 +146,14 @@ fn a_fault_that_a_higher_limit_has_made_longer_is_not_worse() {
     let old = until_the_revert(46.0, "45s");
     assert!(!trends(&until_the_revert(61.0, "60s"), &old).contains(&Worse));
     assert!(trends(&until_the_revert(61.0, "45s"), &old).contains(&Worse));
+}
+
+#[test]
+fn a_measure_keeps_its_form_in_json() {
+    let measures =
+        [Measure::Figure(netsplit_record::FigureKind::StoredTwice), Measure::GroupOutage("a".to_owned())];
+    assert_eq!(
+        serde_json::to_string(&measures).unwrap(),
+        r#"[{"kind":"stored-twice"},{"kind":"group-outage","name":"a"}]"#
+    );
 }

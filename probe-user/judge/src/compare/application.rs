@@ -37,7 +37,7 @@ fn of_the_worst(figures: &Figures) -> Reading {
 /// A lower bound is no time. What only the clean-up has ended did not end during the steps.
 fn of_outage(outage: &Figure, end: Option<&OutageEnd>) -> Reading {
     match end {
-        Some(OutageEnd::Nothing | OutageEnd::CleanUp) => Reading::NEVER,
+        Some(end) if *end == OutageEnd::Nothing || end.includes(&OutageEnd::CleanUp) => Reading::NEVER,
         _ if outage.at_least => Reading::Nothing,
         _ => known(outage.value),
     }

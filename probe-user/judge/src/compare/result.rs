@@ -236,7 +236,6 @@ fn cell_of(
             && *of == cell
         {
             let result = results.get(directory);
-            let is_judged = |run: &RunResult| run.verdict.is_as_expected() || run.verdict == RunVerdict::Fail;
             runs.push(Run {
                 repetition: *repetition,
                 turn: *turn,
@@ -245,7 +244,7 @@ fn cell_of(
                 took_s: *took_s,
                 verdict: result.map(|result| result.verdict),
                 reason: error.clone().or_else(|| result?.reason.clone()),
-                counts: result.is_some_and(|result| is_judged(result) && !result.interrupted),
+                counts: result.is_some_and(|result| result.is_valid() && !result.interrupted),
                 figures: result.map(|result| result.figures.clone()),
                 readings: result.map(|result| readings(result, measures)).unwrap_or_default(),
             });

@@ -5,11 +5,15 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::system::Hunted;
-use crate::verdict::{RunResult, StepDoes, figures::compare};
-use netsplit_model::events::Event;
+use super::{
+    sentence,
+    system::{Hunted, hunted},
+};
+use crate::verdict::{Criterion, RunResult, StepDoes, figures::compare};
+use netsplit_model::{accept::TimeLimit, cluster::Inventory, events::Event};
 use netsplit_record::{
-    Accepted, Group, Outage, View, before, by_group, in_order, metrics, outages, two_primaries, zero,
+    FigureKind, Group, Outage, Severity, View, before, by_group, in_order, metrics, outages, two_primaries,
+    zero,
 };
 
 /// The worst harm that a run did to the cluster. Runs with the same kind and the same story are one find.
@@ -25,13 +29,14 @@ pub struct Harm {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HarmKind {
-    /// Acknowledged writes were lost, or only some nodes have them.
+    /// Acknowledged writes were lost. Or writes are on only some nodes, are stored twice, or are stored although they failed.
     LostWrites,
     /// The cluster did not become healthy again, although netsplit had undone everything.
     NotHealthy,
-    /// Two nodes were writable at the same time.
+    /// Two nodes were writable, or held a virtual address, at the same time.
     SplitBrain,
-    /// Clients could not write for longer than is acceptable. The default limit is the time that a failover takes.
+    /// Clients could not write for longer than is acceptable. The default limit is the time that a failover takes. Or they were
+    /// served too badly for another limit, which the story names.
     Outage,
 }
 
@@ -52,53 +57,83 @@ impl fmt::Display for Harm {
     }
 }
 
+impl HarmKind {
+    pub(super) fn nearest(severity: Severity) -> Self {
+        match severity {
+            Severity::WrongData => Self::LostWrites,
+            Severity::NoRecovery => Self::NotHealthy,
+            Severity::SplitBrain => Self::SplitBrain,
+            Severity::Outage | Severity::PartialOutage | Severity::StaleReads => Self::Outage,
+        }
+    }
+}
+
 impl Harm {
-    /// Returns the harm in a run's record; `None` if there was none. The run's last step waits for a healthy cluster.
-    pub(super) fn of(result: &RunResult, events: &[Event], hunted: &dyn Hunted) -> Option<Self> {
-        let (groups, figures) = (by_group(events), &result.figures);
-        // A story is that of the group in which its figure is worst.
-        let worst = |place| {
-            let each = groups.iter().zip(&result.groups).rev();
-            let worst = each.max_by(|(_, one), (_, other)| compare(&one.figures, &other.figures, place));
-            worst.map_or(events, |(group, _)| &group.events)
-        };
-        let (kind, story) = if figures.lost_writes.accepted == Accepted::No {
-            (HarmKind::LostWrites, losing(result, worst(1), hunted))
-        } else if figures.diverged.as_ref().is_some_and(|figure| figure.accepted == Accepted::No) {
-            (HarmKind::LostWrites, "Nodes have diverged: some have writes that others lack".to_owned())
-        } else if let Some(unhealthy) = unhealthy(result, &groups) {
-            (HarmKind::NotHealthy, unhealthy)
-        } else if figures.split_brain.accepted == Accepted::No {
-            (HarmKind::SplitBrain, splitting(&in_order(worst(2)), hunted))
-        } else if let Some(application) = figures.failed_application() {
-            let how = if application.is_down() { "did not come back" } else { "came back too late" };
-            (
-                HarmKind::Outage,
-                format!("The application {} {how}, although the cluster took writes", application.name),
-            )
-        } else if figures.outage.accepted == Accepted::No {
-            (HarmKind::Outage, blocking(&in_order(worst(0))))
-        } else if figures
-            .stranded
-            .as_ref()
-            .is_some_and(|it| it.limit.or(figures.outage.limit).is_some_and(|most| it.value > Some(most)))
+    /// Returns the worst harm in a run's record; `None` if none was seen. The run's last step waits for a healthy cluster.
+    pub(super) fn of(result: &RunResult, events: &[Event], cluster: &Inventory) -> Option<Self> {
+        let (groups, hunted) = (by_group(events), hunted(cluster.system_facts().as_ref()));
+        let worst = result.harm().first().map(|broken| Self {
+            kind: HarmKind::nearest(broken.severity()),
+            story: story(broken, result, &groups, &*hunted),
+        });
+        if !result.is_valid() || worst.as_ref().is_some_and(|harm| harm.kind == HarmKind::LostWrites) {
+            return worst;
+        }
+        if cluster.accept.recovery != Some(TimeLimit::Any)
+            && let Some(story) = unhealthy(result, &groups)
         {
-            (HarmKind::Outage, "A place was stranded: it could not write, while others could".to_owned())
-        } else if has_lost_elsewhere(result) {
-            (
-                HarmKind::LostWrites,
-                "Acknowledged writes are gone, but only those of clients that do not count".to_owned(),
-            )
-        } else if figures
+            return Some(Self { kind: HarmKind::NotHealthy, story });
+        }
+        worst.or_else(|| Self::of_uncounted_clients(result))
+    }
+
+    /// Holds the clients that do not count against the limits of those that do.
+    fn of_uncounted_clients(result: &RunResult) -> Option<Self> {
+        if has_lost_elsewhere(result) {
+            let story =
+                "Acknowledged writes are gone, but only those of clients that do not count".to_owned();
+            return Some(Self { kind: HarmKind::LostWrites, story });
+        }
+        let most = result.figures.outage.limit?;
+        let story = "A client without a timeout hung, while others could write".to_owned();
+        result
+            .figures
             .uncounted
             .iter()
-            .any(|met| met.outage.zip(figures.outage.limit).is_some_and(|(it, most)| it > most))
-        {
-            (HarmKind::Outage, "A client without a timeout hung, while others could write".to_owned())
-        } else {
-            return None;
-        };
-        Some(Self { kind, story })
+            .any(|met| met.outage > Some(most))
+            .then_some(Self { kind: HarmKind::Outage, story })
+    }
+}
+
+fn story(broken: &Criterion<'_>, result: &RunResult, groups: &[Group<'_>], hunted: &dyn Hunted) -> String {
+    // A story is that of the group in which its figure is worst.
+    let worst = |place| {
+        let each = groups.iter().zip(&result.groups).rev();
+        let worst = each.max_by(|(_, one), (_, other)| compare(&one.figures, &other.figures, place));
+        &*worst.map_or(&groups[0], |(group, _)| group).events
+    };
+    let kind = match broken {
+        Criterion::Figure(row) => row.kind,
+        Criterion::Recovery => {
+            return "The cluster did not recover in time (`recovery` in [accept])".to_owned();
+        }
+        Criterion::NothingLeftBehind | Criterion::FaultLasted => {
+            return "The run left changes behind".to_owned();
+        }
+    };
+    match kind {
+        FigureKind::Outage if let Some(application) = result.figures.failed_application() => {
+            let how = if application.is_down() { "did not come back" } else { "came back too late" };
+            format!("The application {} {how}, although the cluster took writes", application.name)
+        }
+        FigureKind::Outage => blocking(&in_order(worst(0))),
+        FigureKind::LostWrites => losing(result, worst(1), hunted),
+        FigureKind::SplitBrain => splitting(&in_order(worst(2)), hunted),
+        _ => sentence(format!(
+            "{} (`{}` in [accept])",
+            kind.row().breach,
+            kind.row().limit.map_or("", |limit| limit.key)
+        )),
     }
 }
 

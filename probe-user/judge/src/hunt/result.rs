@@ -11,7 +11,7 @@ use super::{
     scenario::FindFacts, system::hunted,
 };
 use netsplit_model::events::Environment;
-use netsplit_record::Figures;
+use netsplit_record::{Accepted, Figure, FigureKind, Figures};
 
 /// What a hunt tried and found.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -138,15 +138,21 @@ impl HuntResult {
     }
 }
 
+/// Returns the worst broken figure of a kind of harm.
+fn broken(figures: &Figures, harm: HarmKind) -> Option<(FigureKind, &Figure)> {
+    let all = figures.all().filter(|(kind, figure)| {
+        figure.accepted == Accepted::No && HarmKind::nearest(kind.row().severity) == harm
+    });
+    all.min_by_key(|(kind, _)| kind.row().severity)
+}
+
 fn find(index: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find {
     let &HarmTrials { harm, smallest, did, ran, .. } = found;
     let runs = found.trials.iter().filter(|trial| trial.recipe == *smallest);
     let worst =
         runs.filter_map(|trial| Some((trial, &trial.outcome.as_ref()?.figures))).max_by(|(_, a), (_, b)| {
-            let values = |figures: &Figures| match harm.kind {
-                HarmKind::LostWrites => figures.lost_writes.value,
-                HarmKind::SplitBrain => figures.split_brain.value,
-                HarmKind::NotHealthy | HarmKind::Outage => figures.outage.value,
+            let values = |figures: &Figures| {
+                broken(figures, harm.kind).map_or(&figures.outage, |(_, figure)| figure).value
             };
             values(a).partial_cmp(&values(b)).unwrap_or(std::cmp::Ordering::Equal)
         });
@@ -157,6 +163,14 @@ fn find(index: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find 
         lab: on.and_then(|on| on.lab.as_ref()),
         watchdog: on.is_some_and(|on| on.setup().watchdog == Some(true)),
         outage: on.and_then(|on| on.accept.as_ref()?.outage),
+        limit: broken(figures, harm.kind).filter(|(kind, _)| !FigureKind::MAIN.contains(kind)).and_then(
+            |(kind, figure)| {
+                Some(format!(
+                    "[accept]\n{}\nbecause = \"This is the limit of the hunt.\"",
+                    kind.row().limit?.line(figure.limit?)
+                ))
+            },
+        ),
     };
     let mut seen = HashSet::from([smallest]);
     let others = found.trials.iter().filter(|trial| seen.insert(&trial.recipe));

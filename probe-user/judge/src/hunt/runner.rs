@@ -9,10 +9,8 @@ use std::{
 use jiff::Timestamp;
 
 use super::{
-    Harm, HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Trial, TrialOutcome,
-    journal::tried,
-    read_journal,
-    system::{Hunted, hunted},
+    Harm, HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Trial, TrialOutcome, journal::tried,
+    read_journal, system::hunted,
 };
 use crate::{
     crew::{
@@ -27,7 +25,7 @@ use netsplit_model::{
     events::Event,
     lock,
 };
-use netsplit_record::{in_order, longest_wait_before, zero};
+use netsplit_record::{FigureKind, first_fault, in_order, longest_wait_before};
 use netsplit_scenario::LabNeeds;
 
 /// The part of its time that a hunt spends on confirming and shrinking its finds.
@@ -154,8 +152,9 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
     }
 
     fn outcome(&self, pool: &mut Pool, trial: &Trial) -> Result<TrialOutcome, NoOutcome> {
-        let inventory = pool
+        let inventory = &pool
             .inventory(&LabNeeds::default())
+            .cloned()
             .ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
         let hunted = hunted(inventory.system_facts().as_ref());
         let run = TrialRun {
@@ -165,11 +164,13 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
             id: &trial.directory(),
         };
         let (result, events) = run.on(pool, |full| _ = self.shared().broken.get_or_insert(full))?;
-        let outcome = TrialOutcome::of(&result, &events, &*hunted)?;
+        let environment = result.environment.clone();
+        let outcome =
+            TrialOutcome::of(result, &events, inventory).map_err(|why| Cause::Unjudged.with(why))?;
         let mut shared = self.shared();
         let is_recorded =
             shared.journal.entries().iter().any(|entry| matches!(entry, HuntJournalEntry::On(_)));
-        if !is_recorded && let Some(environment) = result.environment {
+        if !is_recorded && let Some(environment) = environment {
             shared.append(HuntJournalEntry::On(Box::new(environment)));
         }
         Ok(outcome)
@@ -193,16 +194,19 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
 }
 
 impl TrialOutcome {
-    /// Returns what a run showed.
-    fn of(result: &RunResult, events: &[Event], hunted: &dyn Hunted) -> Result<Self, NoOutcome> {
-        let steps_s = result.steps.iter().filter_map(|step| Some(step.to_s? - step.from_s)).sum();
-        let zero = zero(events)
-            .ok_or_else(|| Cause::Own(result.id.clone()).with("nothing was recorded".to_owned()))?;
-        let pause_s = longest_wait_before(&in_order(events), zero.at).as_secs_f64();
-        let harm = Harm::of(result, events, hunted);
-        if let Some(said) = hunted.unseen(&result.figures).filter(|_| harm.is_none()) {
-            return Err(Cause::Unjudged.with(said));
+    /// Returns what a run on a cluster showed, or why it shows neither harm nor that there is none.
+    #[doc(hidden)]
+    pub fn of(mut result: RunResult, events: &[Event], cluster: &Inventory) -> Result<Self, String> {
+        if let (None, Some(most)) = (cluster.accept.stranded, result.figures.outage.limit) {
+            result.figures.limit_by_default(FigureKind::Stranded, most);
         }
-        Ok(Self { harm, figures: result.figures.clone(), steps_s, pause_s })
+        let harm = Harm::of(&result, events, cluster);
+        if let (None, Some(doubt)) = (&harm, result.doubt()) {
+            return Err(doubt);
+        }
+        let steps_s = result.steps.iter().filter_map(|step| Some(step.to_s? - step.from_s)).sum();
+        let ordered = in_order(events);
+        let pause_s = longest_wait_before(&ordered, first_fault(&ordered).unwrap_or_default()).as_secs_f64();
+        Ok(Self { harm, figures: result.figures, steps_s, pause_s })
     }
 }

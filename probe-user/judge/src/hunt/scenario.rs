@@ -28,6 +28,8 @@ pub(super) struct FindFacts<'s> {
     pub(super) watchdog: bool,
     /// The longest outage that the hunt did not count as harm.
     pub(super) outage: Option<TimeLimit>,
+    /// The table `[accept]` that shows the harm, if no expectation can.
+    pub(super) limit: Option<String>,
 }
 
 impl Recipe {

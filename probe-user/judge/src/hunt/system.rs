@@ -21,7 +21,7 @@ use netsplit_model::{
     cluster::Inventory,
     system::{SystemFacts, Word},
 };
-use netsplit_record::{Figures, View};
+use netsplit_record::View;
 
 /// What a hunt has to know of a kind of system.
 pub(super) trait Hunted {
@@ -42,11 +42,6 @@ pub(super) trait Hunted {
 
     /// Returns the text of a scenario that does what the recipe says. With `facts`, it is the file of a find.
     fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> String;
-
-    /// Returns why a run without harm does not show that there is none.
-    fn unseen(&self, _figures: &Figures) -> Option<String> {
-        None
-    }
 
     /// Returns the system's own story of writes that were missing while two nodes were still writable.
     fn never_rejoined(&self) -> Option<&'static str> {

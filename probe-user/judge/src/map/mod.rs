@@ -9,6 +9,7 @@ mod flows;
 mod journal;
 mod layout;
 
+mod limits;
 mod outcome;
 mod result;
 mod runner;

@@ -1,32 +1,24 @@
 //! What a run of a map showed: its harms, or that the cluster survived, or why that is unknown.
 
-use std::time::Duration;
+use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Times;
+use super::{Times, limits};
 use crate::{
     hunt::sentence,
-    verdict::{RunResult, RunVerdict, StepDoes},
+    verdict::{Criterion, RunResult, StepDoes, figures::all_rows},
 };
 use netsplit_causes::{Advice, Cause, Subject};
-use netsplit_model::{
-    accept::{Accept, TimeLimit},
-    clients::Does,
-    cluster::Inventory,
-    events::Watched,
-};
-use netsplit_record::{Accepted, ApplicationResult, Figure, Figures, OutageEnd, WRITE_PAUSE};
-
-/// More outages than these in one run are harm, however short each is.
-pub(super) const MOST_OUTAGES: u8 = 3;
+use netsplit_model::{accept::Limit, cluster::Inventory, events::Watched};
+use netsplit_record::{Accepted, FigureKind, Figures, OutageEnd, Severity, WRITE_PAUSE};
 
 /// The kinds of harm, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MapHarm {
-    /// Acknowledged writes of any client were lost, or only some nodes have them.
+    /// Acknowledged writes of any client were lost. Or writes are on only some nodes, or broke `stored_twice` or `failed_but_stored`.
     LostWrites,
     /// Two nodes were writable, or held a virtual address, at the same time.
     SplitBrain,
@@ -35,7 +27,7 @@ pub enum MapHarm {
     /// Clients could not write for longer than is acceptable, and that lasted until the cut ended.
     OutageUntilHealed,
     /// Clients could not write for longer than is acceptable, and that ended before the cut did, or began after it. Or they lost
-    /// the cluster again and again.
+    /// the cluster again and again, or their writes broke `latency`.
     LongOutage,
     /// One place could not write while another one could.
     Stranded,
@@ -71,13 +63,14 @@ pub struct Outcome {
 impl Outcome {
     /// Returns what a run with a verdict showed. The run had the limits of `times`. The cut was on the `lo` of the machine `cut_inside`, so
     /// that it hit the client there itself.
-    pub(super) fn of(
-        result: &RunResult,
-        cluster: &Inventory,
-        times: Times,
-        cut_inside: Option<&str>,
-    ) -> Self {
-        let figures = &result.figures;
+    pub fn of(mut result: RunResult, cluster: &Inventory, times: Times, cut_inside: Option<&str>) -> Self {
+        for (kind, most) in limits::of_other_figures(cluster, times) {
+            result.figures.limit_by_default(kind, most);
+        }
+        if Limit::STRANDED.in_force(&cluster.accept).is_none() {
+            judge_places(&mut result, cut_inside);
+        }
+        let (result, figures) = (&result, &result.figures);
         let revert = result.steps.iter().find(|step| step.does == Some(StepDoes::Revert));
         let outage_reaches_the_end = match (revert, result.phases.first().zip(result.phases.last())) {
             _ if let Some(application) = figures.failed_application() => {
@@ -86,41 +79,27 @@ impl Outcome {
             (Some(revert), Some((first, last))) => first.from_s < revert.from_s && revert.from_s <= last.to_s,
             _ => figures.outage.at_least && figures.outage.accepted == Accepted::No,
         };
-        let limits = Limits::of(cluster, times);
-        let is_broken = |figure: &Figure| figure.accepted == Accepted::No;
-        let is_over =
-            |figure: &Option<Figure>, most: f64| figure.as_ref().and_then(|it| it.value) > Some(most);
-        let is_stale = limits.stale_reads.is_some_and(|most| is_over(&figures.stale_reads, most));
-        let flaps = is_over(&figures.outages, MOST_OUTAGES.into())
-            || is_over(&figures.total_outage, limits.total_outage);
-        let until_healed = is_broken(&figures.outage) && outage_reaches_the_end;
-        let (hit, places): (Vec<_>, Vec<_>) = figures
-            .places
-            .iter()
-            .filter(|it| it.stranded > 0.0)
-            .partition(|it| Some(&*it.name) == cut_inside);
-        // A place that is stranded when the cut ends would stay so.
-        let lasts = hit.is_empty()
-            && figures.stranded.as_ref().is_some_and(|figure| figure.at_least)
-            && !has_gap_of_a_client(result)
-            && !matches!(cluster.accept.stranded, Some(TimeLimit::AtMost(_)));
-        let is_stranded = places.iter().any(|place| lasts || place.stranded > limits.stranded);
-        let seen = [
-            (MapHarm::LostWrites, is_broken(&figures.lost_writes) || figures.diverged.iter().any(is_broken)),
-            (
-                MapHarm::SplitBrain,
-                is_broken(&figures.split_brain) || figures.two_holders.iter().any(is_broken),
-            ),
-            (MapHarm::NoRecovery, result.grounds.recovery.holds == Accepted::No),
-            (MapHarm::OutageUntilHealed, until_healed),
-            (MapHarm::LongOutage, !until_healed && (is_broken(&figures.outage) || flaps)),
-            (MapHarm::Stranded, is_stranded),
-            (MapHarm::StaleReads, is_stale),
-        ];
-        let harm: Vec<_> = seen.into_iter().filter(|(_, is_seen)| *is_seen).map(|(harm, _)| harm).collect();
+        let until_healed = figures.outage.accepted == Accepted::No && outage_reaches_the_end;
+        let nearest = |criterion: &Criterion<'_>| match criterion.severity() {
+            Severity::WrongData => MapHarm::LostWrites,
+            Severity::SplitBrain => MapHarm::SplitBrain,
+            Severity::NoRecovery => MapHarm::NoRecovery,
+            Severity::Outage if until_healed => MapHarm::OutageUntilHealed,
+            Severity::Outage => MapHarm::LongOutage,
+            Severity::PartialOutage => MapHarm::Stranded,
+            Severity::StaleReads => MapHarm::StaleReads,
+        };
+        let broken = result.harm();
+        // A map also shows the lost writes and the split brain that the inventory accepts.
+        let has_lost = figures.uncounted.iter().any(|client| client.lost_writes > 0);
+        let damage =
+            all_rows(figures).filter(|row| row.needs_reason() || row.is_about_lost_writes() && has_lost);
+        let mut shown: Vec<_> = damage.map(Criterion::Figure).chain(broken.iter().copied()).collect();
+        shown.sort_by_key(nearest);
+        let harm = Vec::from_iter(shown.iter().map(nearest).collect::<BTreeSet<_>>());
         let is_idle = result.cuts.iter().all(|rule| rule.packets == rule.of_probes);
         let (mut reasons, mut advice) = (Vec::new(), Vec::<Advice>::new());
-        for (because, changes) in harm.iter().flat_map(|harm| explain(*harm, result)) {
+        for (because, changes) in shown.iter().flat_map(|criterion| explain(criterion, result)) {
             if !reasons.contains(&because) {
                 reasons.push(because);
             }
@@ -131,12 +110,8 @@ impl Outcome {
             }
         }
         Self {
-            doubt: if harm.is_empty() {
-                doubt(result, &limits, !hit.is_empty())
-            } else {
-                other_cause(&harm, result, is_idle)
-            },
-            is_accepted: harm.iter().all(|harm| allows(&cluster.accept, *harm, figures)),
+            doubt: if broken.is_empty() { result.doubt() } else { other_cause(&harm, result, is_idle) },
+            is_accepted: broken.iter().all(|criterion| limits::accepts(&cluster.accept, criterion)),
             has_failover: result.metrics.new_leader_s.is_some(),
             is_idle,
             harm,
@@ -164,42 +139,18 @@ impl Outcome {
     }
 }
 
-/// The limits in seconds that the scenario of a run does not have: with one place, without a reader or with any gap, its verdict would be unknown.
-pub(super) struct Limits {
-    pub(super) stranded: f64,
-    pub(super) total_outage: f64,
-    /// Without a limit, stale reads are harm only for a reader that the inventory declares. Each standby that is cut off has them.
-    pub(super) stale_reads: Option<f64>,
-}
-
-impl Limits {
-    pub(super) fn of(cluster: &Inventory, times: Times) -> Self {
-        let usual = Duration::from_secs(times.stranded_s()).as_secs_f64();
-        let has_reader = cluster.clients.iter().any(|client| client.does == Does::Read);
-        let of_reader = if has_reader && cluster.accept.stale_reads.is_none() { Some(usual) } else { None };
-        Self {
-            stranded: cluster.accept.stranded.and_then(TimeLimit::seconds).unwrap_or(usual),
-            total_outage: 1.25 * Duration::from_secs(times.outage_s).as_secs_f64(),
-            stale_reads: cluster.accept.stale_reads_s().or(of_reader),
-        }
+/// Judges the stranded places by the map's own rules. The client on the machine `cut_inside` does not count.
+fn judge_places(result: &mut RunResult, cut_inside: Option<&str>) {
+    let has_gap = has_gap_of_a_client(result);
+    let Some(figure) = &mut result.figures.stranded else { return };
+    let stranded = result.figures.places.iter().filter(|place| place.stranded > 0.0);
+    let (hit, others): (Vec<_>, Vec<_>) = stranded.partition(|place| Some(&*place.name) == cut_inside);
+    if !hit.is_empty() && others.iter().all(|place| Some(place.stranded) <= figure.limit) {
+        figure.accepted = if has_gap { Accepted::Unknown } else { Accepted::Yes };
+    } else if !others.is_empty() && figure.at_least && !has_gap {
+        // A place that is stranded when the cut ends would stay so.
+        figure.accepted = Accepted::No;
     }
-}
-
-/// Returns why a run without harm does not show that there is none. If the cut `has_hit_a_place` itself, that place has made the figure of
-/// stranded places a bound.
-fn doubt(result: &RunResult, limits: &Limits, has_hit_a_place: bool) -> Option<String> {
-    if result.verdict != RunVerdict::Pass {
-        return Some(result.reason.clone().unwrap_or_else(|| "the run did not pass".to_owned()));
-    }
-    let is_open = |figure: &&Figure| figure.value.is_none() || figure.at_least;
-    if let Some(stranded) = result.figures.stranded.as_ref().filter(is_open)
-        && (!has_hit_a_place || has_gap_of_a_client(result))
-    {
-        return Some(format!("whether a place was stranded is unknown: {}", stranded.rests_on));
-    }
-    limits.stale_reads?;
-    let stale = result.figures.stale_reads.as_ref().filter(is_open)?;
-    Some(format!("whether reads were stale is unknown: {}", stale.rests_on))
 }
 
 /// Returns why something else than the cut may have done this harm. A busy machine makes clients wait, too. It is no excuse for lost
@@ -213,7 +164,7 @@ fn other_cause(harm: &[MapHarm], result: &RunResult, is_idle: bool) -> Option<St
     let why = if is_idle {
         "the cluster did not serve all clients, although the cut hit none of its packets"
     } else if has_only_short_outages && has_gap_of_a_client(result) {
-        "writes stopped several times, but a client also had trouble of its own"
+        "writes were slow or stopped several times, but a client also had trouble of its own"
     } else {
         return None;
     };
@@ -224,64 +175,41 @@ fn has_gap_of_a_client(result: &RunResult) -> bool {
     result.grounds.gaps.iter().flat_map(|gap| &gap.of).any(|of| matches!(of, Watched::Client(_)))
 }
 
-/// Returns whether the operator's limits allow a harm.
-fn allows(accept: &Accept, harm: MapHarm, figures: &Figures) -> bool {
-    let is_within =
-        |figure: &Figure, limit: Option<f64>| limit.is_none() || !figure.at_least && figure.value <= limit;
-    let is_any = |limit| limit == Some(TimeLimit::Any);
-    match harm {
-        MapHarm::LostWrites => {
-            let limit = if accept.lost_writes_anywhere.is_some() {
-                accept.lost_writes_anywhere()
-            } else {
-                accept.lost_writes()
-            };
-            is_within(&figures.lost_writes, limit)
-                && (limit.is_none() || figures.diverged.iter().all(|it| it.accepted != Accepted::No))
-        }
-        MapHarm::SplitBrain => [&figures.split_brain]
-            .into_iter()
-            .chain(&figures.two_holders)
-            .all(|it| is_within(it, accept.split_brain_s())),
-        MapHarm::NoRecovery => is_any(accept.recovery),
-        MapHarm::OutageUntilHealed | MapHarm::LongOutage => {
-            is_any(accept.outage) && !figures.applications.iter().any(ApplicationResult::is_down)
-        }
-        MapHarm::Stranded => is_any(accept.stranded),
-        MapHarm::StaleReads => false,
-    }
-}
-
 /// Returns what the run's account says of a harm: each reason, with the settings that would change it.
-fn explain(harm: MapHarm, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
+fn explain(broken: &Criterion<'_>, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
     let in_words = |it: &Cause| (format!("{} {}", it.what, it.because), Vec::from_iter(it.change.clone()));
     let about = |subject| -> Vec<_> {
         let causes = result.causes.iter().filter(|cause| cause.about == subject).take(1);
         causes.map(in_words).collect()
     };
-    let plain = |text: Option<String>| Vec::from_iter(text.map(|text| (sentence(text) + ".", Vec::new())));
+    let plain = |text: String| vec![(sentence(text) + ".", Vec::new())];
     let figures = &result.figures;
-    match harm {
-        MapHarm::LostWrites => {
-            let largest = result.losses.iter().max_by_key(|loss| loss.clients.values().sum::<u64>());
-            match largest {
-                Some(loss) => {
-                    vec![(format!("Acknowledged writes were lost. {}", loss.because), loss.changes.clone())]
-                }
-                None => plain(figures.diverged.as_ref().map(|figure| figure.rests_on.clone())),
-            }
+    let row = match broken {
+        Criterion::Figure(row) => row,
+        Criterion::Recovery => {
+            return [plain(result.grounds.recovery.said.clone()), about(Subject::Recovery)].concat();
         }
-        MapHarm::SplitBrain => about(Subject::SplitBrain),
-        MapHarm::NoRecovery => {
-            [plain(Some(result.grounds.recovery.said.clone())), about(Subject::Recovery)].concat()
+        Criterion::NothingLeftBehind | Criterion::FaultLasted => {
+            return result
+                .left_behind
+                .iter()
+                .flat_map(|left| plain(format!("left behind: {left}")))
+                .collect();
         }
-        MapHarm::OutageUntilHealed | MapHarm::LongOutage
-            if let Some(application) = figures.failed_application() =>
+    };
+    match row.kind {
+        FigureKind::LostWrites
+            if let Some(loss) =
+                result.losses.iter().max_by_key(|loss| loss.clients.values().sum::<u64>()) =>
         {
+            vec![(format!("Acknowledged writes were lost. {}", loss.because), loss.changes.clone())]
+        }
+        FigureKind::SplitBrain => about(Subject::SplitBrain),
+        FigureKind::Outage if let Some(application) = figures.failed_application() => {
             let causes = result.causes.iter().filter(|cause| cause.about == Subject::Application);
             [(format!("{application}."), Vec::new())].into_iter().chain(causes.map(in_words)).collect()
         }
-        MapHarm::OutageUntilHealed | MapHarm::LongOutage => {
+        FigureKind::Outage | FigureKind::Outages | FigureKind::TotalOutage => {
             let longest =
                 result.phases.iter().max_by(|a, b| (a.to_s - a.from_s).total_cmp(&(b.to_s - b.from_s)));
             let mut reasons =
@@ -294,16 +222,16 @@ fn explain(harm: MapHarm, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
             }
             reasons
         }
-        MapHarm::Stranded => {
+        FigureKind::Stranded => {
             let stranded = figures.places.iter().filter(|place| place.stranded > 0.0);
             let names: Vec<_> =
                 stranded.map(|place| format!("at {} for {:.0} s", place.name, place.stranded)).collect();
-            plain(Some(format!(
+            plain(format!(
                 "In this run, clients could not write {}, while those in another place could",
                 names.join(", ")
-            )))
+            ))
         }
-        MapHarm::StaleReads => plain(figures.stale_reads.as_ref().map(|figure| figure.rests_on.clone())),
+        _ => plain(format!("{}: {} ({})", row.name, row.value(), row.figure.rests_on)),
     }
 }
 
@@ -325,8 +253,9 @@ mod tests {
         let story = Story::failover().application().probing(-8.0, 0.3, None).probing(0.5, 57.0, Some("500"));
         let story = story.checked(40.4, Checkpoint::PutBack).checked(57.0, Checkpoint::End);
         let result = RunResult::of("1", &scenario, &story.events);
-        assert!(!allows(&scenario.accept, MapHarm::LongOutage, &result.figures));
-        let reasons = explain(MapHarm::LongOutage, &result);
+        let outage = result.assessment().judged(Accepted::No)[0];
+        assert!(!limits::accepts(&scenario.accept, &outage));
+        let reasons = explain(&outage, &result);
         assert_eq!(reasons[0].0, "shop had not come back by the end.");
         assert_eq!(reasons[1].1[0].setting, "shop");
     }

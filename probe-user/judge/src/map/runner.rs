@@ -10,11 +10,10 @@ use jiff::Timestamp;
 use toml_edit::Value;
 
 use super::{
-    End, Flow, JOURNAL, Layout, MapHarm, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Shape,
-    Survey, Surveyed, Tier,
+    End, Flow, JOURNAL, Layout, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Shape, Survey,
+    Surveyed, Tier,
     flows::Flows,
     journal::{last_settings, surveyed},
-    outcome::{Limits, MOST_OUTAGES},
     read_journal,
     scenario::CutScenario,
     search::Search,
@@ -26,7 +25,7 @@ use crate::{
     },
     hunt::{Refusal, check_sight},
     journal::{Journal, JournalError},
-    verdict::{RunVerdict, name},
+    verdict::name,
 };
 use netsplit_model::{
     accept::Accept,
@@ -352,41 +351,31 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         let cluster = cluster.ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
         let cut = CutScenario { survey: self.survey, shape, layout, times: trial.times };
         let run = TrialRun {
-            scenario: &cut.text("", None),
+            scenario: &cut.text(&cluster.accept, None, None),
             accept: &cluster.accept,
             directory: self.directory,
             id: &trial.directory,
         };
         let (result, _) = run.on(pool, |full| _ = self.shared().broken.get_or_insert(full))?;
-        if result.verdict == RunVerdict::Invalid {
-            return Err(
-                Cause::Unjudged.with(format!("the run is invalid: {}", result.reason.unwrap_or_default()))
-            );
-        }
         let cut_inside = match trial.shape {
             Shape::Flow(flow @ Flow { to: End::Machine(place), .. }, _) if flow.is_on_lo() => {
                 Some(&*layout.0[place].name)
             }
             _ => None,
         };
-        let mut outcome = Outcome::of(&result, &cluster, trial.times, cut_inside);
+        let (environment, is_valid) = (result.environment.clone(), result.is_valid());
+        let mut outcome = Outcome::of(result, &cluster, trial.times, cut_inside);
+        if !is_valid && let Some(doubt) = outcome.doubt {
+            return Err(Cause::Unjudged.with(doubt));
+        }
         if aimed.is_none() && outcome.is_idle && outcome.harm.is_empty() {
             outcome.doubt = Some(TURNED.to_owned());
         }
-        // With these limits, the scenario fails as long as the cut does this harm.
-        let (limits, mut more) = (Limits::of(&cluster, trial.times), Vec::new());
-        if outcome.harm.contains(&MapHarm::Stranded) {
-            more.push(format!("\nstranded = \"{}s\"", limits.stranded));
-        }
-        if outcome.harm.contains(&MapHarm::LongOutage) {
-            more.push(format!("\noutages = {MOST_OUTAGES}\ntotal_outage = \"{}s\"", limits.total_outage));
-        }
-        more.extend(limits.stale_reads.map(|most| format!("\nstale_reads = \"{most}s\"")));
-        let scenario = cut.text(&more.concat(), result.environment.as_ref());
+        let scenario = cut.text(&cluster.accept, Some(&outcome.figures), environment.as_ref());
         let mut shared = self.shared();
         let is_recorded =
             shared.journal.entries().iter().any(|entry| matches!(entry, MapJournalEntry::On(_)));
-        if !is_recorded && let Some(environment) = result.environment {
+        if !is_recorded && let Some(environment) = environment {
             shared.append(MapJournalEntry::On(Box::new(environment)));
         }
         Ok((outcome, scenario))

@@ -9,10 +9,16 @@ use toml_edit::{Array, Value};
 use super::{
     End, Flow, Layout, Link, SeenFlow, Shape, Survey,
     flows::{FIRST_EPHEMERAL, SSH},
+    limits,
     sets::has,
 };
 use crate::hunt::{CutAction, longest_outage};
-use netsplit_model::{accept::TimeLimit, cluster::Inventory, events::Environment};
+use netsplit_model::{
+    accept::{Accept, Limit, TimeLimit},
+    cluster::Inventory,
+    events::Environment,
+};
+use netsplit_record::{Accepted, Figures};
 
 /// A cut is never shorter. A stranded place shows only after some seconds.
 const SHORTEST_HOLD_S: u64 = 12;
@@ -69,20 +75,17 @@ pub(super) struct CutScenario<'s> {
 }
 
 impl CutScenario<'_> {
-    /// Returns the text of the scenario. `more_limits` are further lines of `[accept]`. With `on`, the text says which lab it needs.
-    pub(super) fn text(&self, more_limits: &str, on: Option<&Environment>) -> String {
-        let Times { outage_s, hold_s, after_s, recovery_s } = self.times;
+    /// Returns the text of the scenario. `own` has the limits of the inventory, and `seen` the figures of an earlier run. With
+    /// `on`, the text says which lab it needs.
+    pub(super) fn text(&self, own: &Accept, seen: Option<&Figures>, on: Option<&Environment>) -> String {
+        let Times { hold_s, after_s, .. } = self.times;
         let mut title = self.shape.in_words(self.layout);
         if let Shape::Flow(_, action) = self.shape {
             title = format!("{title}, by {}", action_name(*action));
         }
         let mut parts = vec![format!("title = {}\nexpect = []", Value::from(title))];
         parts.extend(on.and_then(lab));
-        parts.push(format!(
-            "[accept]\noutage = \"{outage_s}s\"\nlost_writes = 0\nlost_writes_anywhere = 0\nsplit_brain = \"0s\"\n\
-             recovery = \"{}s\"{more_limits}",
-            after_s + recovery_s
-        ));
+        parts.push(accept_table(&limits::of_a_run(own, self.times), seen));
         parts.extend(self.guard());
         parts.push("# Normal operation first, for comparison.\n[[step]]\nwait = \"1s\"".to_owned());
         // A cut of a port that has changed would look harmless.
@@ -196,6 +199,19 @@ impl CutScenario<'_> {
         };
         format!("node = {to}\nports = [{port}]\n{peers}")
     }
+}
+
+/// Returns the table `[accept]`. With the limits that a run has broken, the scenario fails as long as the cut does that harm.
+fn accept_table(limits: &Accept, seen: Option<&Figures>) -> String {
+    let mut lines = vec!["[accept]".to_owned()];
+    for limit in Limit::ALL {
+        let broken = seen.into_iter().flat_map(Figures::all).find(|(kind, figure)| {
+            figure.accepted == Accepted::No && kind.row().limit.is_some_and(|own| own.key == limit.key)
+        });
+        lines.extend(limit.set_in(limits).or_else(|| broken?.1.limit).map(|most| limit.line(most)));
+    }
+    lines.extend(limits.because.iter().map(|because| format!("because = {}", Value::from(because))));
+    lines.join("\n")
 }
 
 /// What the leader of a cluster says of itself.

@@ -246,7 +246,11 @@ fn a_scenario_cuts_the_same_kinds_of_machines_whichever_node_leads() {
     let now = layout(&cluster, &later);
     assert!(now.is_like(&first));
     for shape in [Tier::Flows, Tier::Links].into_iter().flat_map(|tier| survey.cuts(tier).shapes) {
-        let text = CutScenario { survey: &survey, shape: &shape, layout: &first, times }.text("", None);
+        let text = CutScenario { survey: &survey, shape: &shape, layout: &first, times }.text(
+            &cluster.accept,
+            None,
+            None,
+        );
         let prepared = prepare(&text, "one").unwrap_or_else(|error| panic!("{text}: {error}"));
         let targets = Targets { cluster: Some(&cluster), local: Target::Local };
         let plan = resolve(prepared.policies_on(&cluster)[0], &targets, &later)
@@ -278,7 +282,7 @@ fn a_switchover_can_bring_the_lead_back_beside_the_same_tags() {
     // No role of a policy means that standby, so the scenario names the machines, and checks the leader.
     let (survey, times) = (survey_of(first.clone(), Vec::new()), Times::of(&cluster, None));
     let text = CutScenario { survey: &survey, shape: &Shape::Links(vec![(0, 3)]), layout: &first, times }
-        .text("", None);
+        .text(&cluster.accept, None, None);
     assert!(text.contains("node = \"db2\"\nwithin") && text.contains("peers = [\"db1\"]"), "{text}");
     prepare(&text, "one").unwrap();
 }

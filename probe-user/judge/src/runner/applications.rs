@@ -10,7 +10,7 @@ use netsplit_model::{
     agent::Request,
     application::{ApplicationOrder, ProbeBy},
     clock::BootInstant,
-    events::{AppCommand, AppExit, AppLine, AppPlan, AppProbe, Environment, Event, StepMark},
+    events::{AppCommand, AppExit, AppLine, AppPlan, AppProbe, Environment, Event},
     policy::Roles,
 };
 use netsplit_record::{
@@ -117,14 +117,9 @@ impl Attempt<'_> {
         if names.is_empty() {
             return Ok(());
         }
-        let index = self.prepared.scenario().steps.len();
-        let what = format!("watch {}", names.join(", "));
-        let mark = StepMark { index, what, phase: "begin".to_owned(), ..StepMark::default() };
-        self.mark(mark.clone());
-        let waited = self.wait_for_applications(from, Duration::MAX);
-        let error = waited.as_ref().err().map(ToString::to_string);
-        self.mark(StepMark { phase: "end".to_owned(), error, ..mark });
-        waited
+        self.extra_step(format!("watch {}", names.join(", ")), |this| {
+            this.wait_for_applications(from, Duration::MAX)
+        })
     }
 }
 

@@ -202,17 +202,26 @@ impl<'run> Attempt<'run> {
         let cut = if is_cut { ", with the cut in force" } else { "" };
         let what = format!("watch for at most {left} s more{cut}, to decide {names}");
         self.progress.notice(RunNotice::Waiting(&what));
-        let (index, phase) = (scenario.steps.len(), "begin".to_owned());
-        let mark = StepMark { index, what, phase, ..StepMark::default() };
+        self.extra_step(what, |this| {
+            // Each window ends by itself. The first hit can move their beginning, so the time above is no limit.
+            while !this.wait(MARGIN, |events| open(events).is_none())? {}
+            Ok(())
+        })
+    }
+
+    /// Records a wait as a step after those of the scenario.
+    pub(super) fn extra_step(
+        &mut self,
+        what: String,
+        wait: impl FnOnce(&mut Self) -> Result<(), EarlyEnd>,
+    ) -> Result<(), EarlyEnd> {
+        let index = self.prepared.scenario().steps.len();
+        let mark = StepMark { index, what, phase: "begin".to_owned(), ..StepMark::default() };
         self.mark(mark.clone());
-        // Each window ends by itself. The first hit can move their beginning, so the time above is no limit.
-        let mut watched = Ok(false);
-        while matches!(watched, Ok(false)) {
-            watched = self.wait(MARGIN, |events| open(events).is_none());
-        }
-        let error = watched.as_ref().err().map(ToString::to_string);
+        let waited = wait(self);
+        let error = waited.as_ref().err().map(ToString::to_string);
         self.mark(StepMark { phase: "end".to_owned(), error, ..mark });
-        watched.map(drop)
+        waited
     }
 
     /// Restores the cluster, and ends the observers, even if the attempt failed. Only a complete attempt waits for hosts that boot.
@@ -418,7 +427,7 @@ impl<'run> Attempt<'run> {
             several => (None, several.iter().flatten().cloned().collect()),
         };
         let acted = Acted { began: BootInstant::now(), node, nodes: several, outcome: None, request: None };
-        if self.prepared.policies.iter().all(Option::is_none) {
+        if self.prepared.policies.iter().all(Option::is_none) || !cuts_have_ended(self.live.events()) {
             self.live.acted.get_or_insert(acted.began);
         }
         let acted = self.acted.insert(acted);

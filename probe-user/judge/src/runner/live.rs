@@ -6,8 +6,15 @@ use std::{
 };
 
 use crate::recorder::Recorder;
-use netsplit_model::{clock::BootInstant, events::Event, system::Word};
-use netsplit_record::{Digest, FLAP, Transition, TransitionKind, ZeroFrom, transitions_of_all, zero};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Applied, EdgeProbe, Event, EventKind},
+    system::Word,
+};
+use netsplit_record::{Digest, FLAP, Transition, TransitionKind, fixed_zero, transitions_of_all};
+
+/// A probe of a cut is in the record within this time.
+const PROBE: Duration = Duration::from_millis(1500);
 
 /// The receiver of a run's notices.
 pub trait RunListener {
@@ -60,6 +67,15 @@ pub(super) fn rest_after(events: &[Event]) -> Duration {
     Duration::from_millis(events.len() as u64 / 5000 * 500)
 }
 
+/// Returns whether a cut is in force whose probes are not in the record yet.
+fn awaits_probes(events: &[Event]) -> bool {
+    let mut edges = events.iter().filter_map(Event::after::<Applied>).flat_map(|cut| &cut.edges);
+    edges.any(|edge| edge.probe.is_ok())
+        && !events
+            .iter()
+            .any(|event| event.after::<EdgeProbe>().is_some() || event.kind() == EventKind::Reverted)
+}
+
 /// The events so far, and the transitions that were already reported.
 pub(super) struct LiveEvents<'run> {
     pub(super) recorder: &'run Recorder,
@@ -67,8 +83,10 @@ pub(super) struct LiveEvents<'run> {
     /// When the next search for transitions is due.
     due: BootInstant,
     reported: HashSet<(TransitionKind, String, Option<Word>, usize)>,
-    /// When the first action began, if the scenario has no cut whose first hit would be the zero.
+    /// When the first action began that can be the zero. The record has an action only when it has ended.
     pub(super) acted: Option<BootInstant>,
+    /// The zero that the listener has got. It gets no other one.
+    zero: Option<BootInstant>,
 }
 
 impl<'run> LiveEvents<'run> {
@@ -79,6 +97,7 @@ impl<'run> LiveEvents<'run> {
             due: BootInstant::default(),
             reported: HashSet::new(),
             acted: None,
+            zero: None,
         }
     }
 
@@ -99,13 +118,19 @@ impl<'run> LiveEvents<'run> {
     }
 
     fn report(&mut self, progress: &mut dyn RunListener, now: BootInstant) {
+        if self.zero.is_none()
+            && let Some(at) =
+                fixed_zero(self.events()).map(|zero| zero.at).into_iter().chain(self.acted).min()
+        {
+            // The hit can be that of a probe.
+            if now.since(at) < PROBE && awaits_probes(self.events()) {
+                return;
+            }
+            progress.zero(*self.zero.insert(at));
+        }
         // Identify a reported transition by its number, since a zero or a beginning can still move a little.
         let mut counts: HashMap<(TransitionKind, &str, Option<Word>), usize> = HashMap::new();
         let transitions = transitions_of_all(self.events());
-        let hit = || zero(self.events()).filter(|zero| zero.from == ZeroFrom::Hit).map(|zero| zero.at);
-        if let Some(at) = self.acted.or_else(hit) {
-            progress.zero(at);
-        }
         for transition in &transitions {
             let count = counts.entry((transition.what, &transition.subject, transition.group)).or_insert(0);
             *count += 1;

@@ -2,14 +2,14 @@
 
 use std::cmp::Ordering;
 
-use super::{
-    RunResult,
-    measure::{Measure, Unit},
-};
+use super::RunResult;
 use netsplit_model::{clients::client_in_words, clock::in_short_seconds, document::in_a_row};
-use netsplit_record::{Accepted, Figure, Figures, OutageEnd, Uncounted, WRITE_PAUSE};
+use netsplit_record::{
+    Accepted, ApplicationResult, Figure, FigureKind, FigureUnit, Figures, OutageEnd, Uncounted, WRITE_PAUSE,
+};
 
 /// A figure with its names.
+#[derive(Clone, Copy)]
 pub struct InWords<'f> {
     /// Its plain name, such as `clients could not write`.
     pub name: &'static str,
@@ -17,22 +17,39 @@ pub struct InWords<'f> {
     pub term: &'static str,
     /// The number, and what it rests on.
     pub figure: &'f Figure,
-    measure: Measure,
+    #[doc(hidden)]
+    pub kind: FigureKind,
+    /// Whether it is the outage, and an application stayed down.
+    pub(crate) has_a_lost_application: bool,
     /// What ended the outage, if the figure only says how long netsplit waited.
     end: Option<&'f OutageEnd>,
 }
 
-fn row(measure: Measure, figure: &Figure) -> InWords<'_> {
-    InWords { name: measure.name(), term: measure.term(), figure, measure, end: None }
+impl<'f> InWords<'f> {
+    fn new(kind: FigureKind, figure: &'f Figure, figures: &'f Figures) -> Self {
+        let mut row = Self {
+            name: kind.row().name,
+            term: kind.row().term,
+            figure,
+            kind,
+            has_a_lost_application: false,
+            end: None,
+        };
+        if kind == FigureKind::Outage {
+            row.end = cut_short_by(figures);
+            row.has_a_lost_application = figures.applications.iter().any(ApplicationResult::is_down);
+        }
+        row
+    }
+
+    pub(super) fn all(figures: &'f Figures) -> impl Iterator<Item = Self> {
+        figures.all().map(|(kind, figure)| Self::new(kind, figure, figures))
+    }
 }
 
 /// Returns all three, in the same order for every report.
 pub fn rows(figures: &Figures) -> [InWords<'_>; 3] {
-    [
-        InWords { end: cut_short_by(figures), ..row(Measure::Outage, &figures.outage) },
-        row(Measure::LostWrites, &figures.lost_writes),
-        row(Measure::SplitBrain, &figures.split_brain),
-    ]
+    [0, 1, 2].map(|place| InWords::new(FigureKind::MAIN[place], figures.each()[place], figures))
 }
 
 /// Returns how the cluster's outage ended, if it decides the RTO, and the cluster was not seen to recover.
@@ -47,33 +64,13 @@ fn cut_short_by(figures: &Figures) -> Option<&OutageEnd> {
 /// Returns the three figures, and the others that a reader has to know: those that are too large or unknown under a limit, and those that
 /// show an effect of the run.
 pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
-    let others = [
-        (Measure::Stranded, &figures.stranded),
-        (Measure::Outages, &figures.outages),
-        (Measure::TotalOutage, &figures.total_outage),
-        (Measure::StoredTwice, &figures.stored_twice),
-        (Measure::FailedButStored, &figures.failed_but_stored),
-        (Measure::Diverged, &figures.diverged),
-        (Measure::Latency, &figures.latency),
-        (Measure::StaleReads, &figures.stale_reads),
-        (Measure::TwoHolders, &figures.two_holders),
-        (Measure::TwoLabelled, &figures.two_labelled),
-        (Measure::TwoEndpoints, &figures.two_endpoints),
-    ];
-    let others = others.into_iter().filter_map(|(measure, figure)| Some(row(measure, figure.as_ref()?)));
-    rows(figures).into_iter().chain(others.filter(InWords::matters))
-}
-
-/// Returns the figure of stranded places, if the run had several places or a limit for it.
-#[doc(hidden)]
-pub fn stranded_row(figures: &Figures) -> Option<InWords<'_>> {
-    Some(row(Measure::Stranded, figures.stranded.as_ref()?))
+    InWords::all(figures).filter(InWords::matters)
 }
 
 /// Says which places were stranded, if any were.
 #[doc(hidden)]
 pub fn stranded_places(figures: &Figures) -> Option<String> {
-    let row = stranded_row(figures).filter(InWords::shows_stranded)?;
+    let row = all_rows(figures).find(|row| row.kind == FigureKind::Stranded && row.shows_harm())?;
     let names: Vec<_> =
         figures.places.iter().filter(|it| it.stranded > 0.0).map(|it| it.name.as_str()).collect();
     let verb = if names.len() > 1 { "were" } else { "was" };
@@ -136,31 +133,23 @@ pub fn lost_elsewhere_in_short(figures: &Figures) -> Option<String> {
 
 /// Names the harm that a run did to the data or to a place, whether or not it is acceptable.
 pub fn harms(figures: &Figures) -> Vec<&'static str> {
-    let is_seen = |figure: &Figure| figure.value.is_some_and(|value| value > 0.0);
-    let has_lost = is_seen(&figures.lost_writes) || figures.uncounted.iter().any(|met| met.lost_writes > 0);
-    let all = [
-        ("lost writes", has_lost),
-        ("rows that were read and then vanished", !has_lost && lost_elsewhere(figures).is_some()),
-        ("writes that are stored twice", figures.stored_twice.as_ref().is_some_and(is_seen)),
-        ("failed writes that are stored", figures.failed_but_stored.as_ref().is_some_and(is_seen)),
-        ("a split brain", is_seen(&figures.split_brain)),
-        ("a stranded place", figures.stranded.as_ref().is_some_and(is_seen)),
-        ("nodes that have diverged", figures.diverged.as_ref().is_some_and(is_seen)),
-        ("two holders of an address", figures.two_holders.as_ref().is_some_and(is_seen)),
-    ];
-    all.into_iter().filter(|(_, was)| *was).map(|(harm, _)| harm).collect()
+    let has_lost_elsewhere = figures.uncounted.iter().any(|met| met.lost_writes > 0);
+    let each = all_rows(figures).filter_map(|row| match row.kind {
+        _ if row.shows_harm() => row.kind.row().harm,
+        FigureKind::LostWrites if has_lost_elsewhere => row.kind.row().harm,
+        FigureKind::LostWrites if lost_elsewhere(figures).is_some() => {
+            Some("rows that were read and then vanished")
+        }
+        _ => None,
+    });
+    each.collect()
 }
 
 /// Says how long Kubernetes took two pods for the primary, if it did.
 pub fn two_pods(figures: &Figures) -> Option<String> {
-    let said = |what: &str, measure, figure: &Option<Figure>| {
-        let figure = figure.as_ref().filter(|figure| figure.value.is_some_and(|value| value > 0.0))?;
-        Some(format!("{what} for {}", row(measure, figure).value()))
-    };
-    let label = said("TWO PODS had the primary's label", Measure::TwoLabelled, &figures.two_labelled);
-    let service =
-        said("the Service for writes led to TWO PODS", Measure::TwoEndpoints, &figures.two_endpoints);
-    label.into_iter().chain(service).reduce(|label, service| format!("{label}, and {service}"))
+    let seen = all_rows(figures).filter(|row| row.is_about_pods() && row.shows_harm());
+    seen.map(|row| format!("{} for {}", row.kind.row().breach, row.value()))
+        .reduce(|label, service| format!("{label}, and {service}"))
 }
 
 impl InWords<'_> {
@@ -180,93 +169,83 @@ impl InWords<'_> {
 
     /// Returns whether a reader has to know it. Some figures are there in most runs, and matter only above their usual value.
     fn matters(&self) -> bool {
-        let usual = match self.measure {
-            Measure::StaleReads => WRITE_PAUSE.as_secs_f64(),
-            Measure::Diverged | Measure::TwoHolders | Measure::TwoLabelled | Measure::TwoEndpoints => 0.0,
+        let usual = match self.kind {
+            FigureKind::StaleReads => WRITE_PAUSE.as_secs_f64(),
+            FigureKind::Diverged
+            | FigureKind::TwoHolders
+            | FigureKind::TwoLabelled
+            | FigureKind::TwoEndpoints => 0.0,
             _ => return true,
         };
         self.figure.accepted != Accepted::Yes || self.figure.value > Some(usual)
     }
 
     fn number(&self, value: f64) -> String {
-        match self.measure.unit() {
-            Unit::Seconds if value == 0.0 => "0 s".to_owned(),
-            Unit::Seconds if self.is_about_pods() => in_short_seconds(value),
-            Unit::Seconds => format!("{value:.1} s"),
-            Unit::Milliseconds => format!("{:.0} ms", value * 1e3),
-            Unit::Count => format!("{value:.0}"),
+        match self.kind.row().unit {
+            FigureUnit::Seconds if value == 0.0 => "0 s".to_owned(),
+            FigureUnit::Seconds if self.is_about_pods() => in_short_seconds(value),
+            FigureUnit::Seconds => format!("{value:.1} s"),
+            FigureUnit::Milliseconds => format!("{:.0} ms", value * 1e3),
+            FigureUnit::Writes | FigureUnit::Times => format!("{value:.0}"),
         }
     }
 
     /// Returns whether it is more than the default allows: a lost write, or two writable nodes.
     pub fn needs_reason(&self) -> bool {
-        self.measure.has_default_limit() && self.figure.value.is_some_and(|value| value > 0.0)
+        self.has_default_limit() && self.figure.value.is_some_and(|value| value > 0.0)
     }
 
     /// Returns whether Kubernetes took two pods for the primary. That has no limit, and is an alarm.
     pub fn is_about_pods(&self) -> bool {
-        matches!(self.measure, Measure::TwoLabelled | Measure::TwoEndpoints)
+        matches!(self.kind, FigureKind::TwoLabelled | FigureKind::TwoEndpoints)
     }
 
     pub fn is_about_reads(&self) -> bool {
-        self.measure == Measure::StaleReads
+        self.kind == FigureKind::StaleReads
     }
 
     /// Returns what it measures as a noun, and the words for a value above its limit.
     pub fn subject(&self) -> (&'static str, &'static str) {
-        match self.measure {
-            Measure::Outage if self.is_of_a_lost_application() => {
-                ("the outage", "an application stayed down")
-            }
-            Measure::Outage => ("the outage", "the outage was too long"),
-            Measure::LostWrites => ("the lost writes", "acknowledged writes were lost"),
-            Measure::SplitBrain => ("the split brain", "two nodes were writable"),
-            Measure::Stranded => ("whether a place was stranded", "a place was stranded for too long"),
-            Measure::Diverged => ("whether the nodes agree", "nodes have diverged"),
-            Measure::Outages => ("the number of outages", "writes stopped too often"),
-            Measure::TotalOutage => ("the sum of the outages", "the outages together were too long"),
-            Measure::StoredTwice => ("whether writes are stored twice", "writes are stored twice"),
-            Measure::FailedButStored => ("whether failed writes are stored", "failed writes are stored"),
-            Measure::Latency => ("the latency", "writes were too slow"),
-            Measure::StaleReads => ("the age of reads", "reads were too old"),
-            _ => ("the virtual address", "two machines held one address"),
-        }
+        let row = self.kind.row();
+        (
+            row.subject,
+            if self.is_broken_by_an_application() { "an application stayed down" } else { row.breach },
+        )
     }
 
-    /// Only an application that stays down makes an outage unacceptable that is within its limit.
-    fn is_of_a_lost_application(&self) -> bool {
+    /// An application has to come back, also if its outage is within the limit.
+    fn is_broken_by_an_application(&self) -> bool {
         let Figure { value, limit, accepted, .. } = self.figure;
-        self.measure == Measure::Outage && *accepted == Accepted::No && (limit.is_none() || value <= limit)
+        self.has_a_lost_application && *accepted == Accepted::No && (limit.is_none() || value <= limit)
+    }
+
+    fn has_default_limit(&self) -> bool {
+        self.kind.row().limit.is_some_and(|limit| limit.default.is_finite())
     }
 
     pub fn is_about_lost_writes(&self) -> bool {
-        self.measure == Measure::LostWrites
+        self.kind == FigureKind::LostWrites
     }
 
     /// Returns whether it counts the writes of nodes that have diverged.
     pub fn is_about_copies(&self) -> bool {
-        self.measure == Measure::Diverged
+        self.kind == FigureKind::Diverged
     }
 
     /// Returns whether it shows writes that are stored although they should not be.
     pub fn shows_surplus(&self) -> bool {
-        [Measure::StoredTwice, Measure::FailedButStored].contains(&self.measure)
+        [FigureKind::StoredTwice, FigureKind::FailedButStored].contains(&self.kind)
             && self.figure.value > Some(0.0)
     }
 
+    /// Returns whether it shows harm, whatever its limit is.
     #[doc(hidden)]
-    pub fn is_about_places(&self) -> bool {
-        self.measure == Measure::Stranded
-    }
-
-    /// Returns whether it shows that a place was stranded.
-    #[doc(hidden)]
-    pub fn shows_stranded(&self) -> bool {
-        self.is_about_places() && self.figure.value > Some(0.0)
+    pub fn shows_harm(&self) -> bool {
+        self.kind.row().harm.is_some() && self.figure.value > Some(0.0)
     }
 
     pub fn is_about_latency(&self) -> bool {
-        self.measure == Measure::Latency
+        self.kind == FigureKind::Latency
     }
 
     /// Returns its limit, such as `20.0 s`. `None` if every value is acceptable.
@@ -290,8 +269,8 @@ impl InWords<'_> {
         let limit = self.limit().filter(|_| figure.limit > Some(0.0));
         let limit = format!("{} is acceptable", limit.as_deref().unwrap_or("none"));
         match figure.accepted {
-            _ if self.is_of_a_lost_application() => figure.rests_on.clone(),
-            Accepted::Unknown if self.measure == Measure::Outage && figure.limit.is_none() => {
+            _ if self.is_broken_by_an_application() => figure.rests_on.clone(),
+            Accepted::Unknown if self.kind == FigureKind::Outage && figure.limit.is_none() => {
                 figure.rests_on.clone()
             }
             Accepted::No => format!("{name}: {value}, and {limit}"),
@@ -303,10 +282,9 @@ impl InWords<'_> {
 
 /// Returns the figures that every line must show: the outage always, the others unless they are 0.
 pub fn in_a_line(figures: &Figures) -> String {
-    let is_mentioned = |row: &InWords<'_>| {
-        !row.measure.has_default_limit() || row.needs_reason() || row.figure.value.is_none()
-    };
-    let is_calm = |row: &InWords<'_>| row.is_about_places() && row.figure.value == Some(0.0);
+    let is_mentioned =
+        |row: &InWords<'_>| !row.has_default_limit() || row.needs_reason() || row.figure.value.is_none();
+    let is_calm = |row: &InWords<'_>| row.kind == FigureKind::Stranded && row.figure.value == Some(0.0);
     let words = all_rows(figures)
         .filter(|row| is_mentioned(row) && !is_calm(row))
         .map(|row| format!("{} {}", row.name, row.value()));

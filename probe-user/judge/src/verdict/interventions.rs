@@ -1,4 +1,4 @@
-//! Finds the actions that can have ended the longest outage.
+//! Finds the actions that can have ended an outage.
 
 use std::time::Duration;
 
@@ -28,9 +28,25 @@ struct Ended<'r> {
 }
 
 pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>, history: &History) -> Vec<Intervention> {
-    let Some(ended) = Ended::longest(evidence, history) else { return Vec::new() };
+    let Some((client, session, longest)) = evidence.zero.and_then(|zero| longest_wait(history, zero)) else {
+        return Vec::new();
+    };
     let table = Timetable::of(scenario, evidence);
-    let mut all: Vec<_> = table.steps.iter().filter_map(|step| ended.by_step(step)).collect();
+    let mut all = Vec::new();
+    let mut previous_end = BootInstant::default();
+    for (_, outage) in client.waits().into_iter().filter(|(own, wait)| *own == session && wait.is_stop()) {
+        let Some(back) = outage.end else { continue };
+        let acts_in_it = |step: &Done<'_>| {
+            step.action.is_some() && step.begin <= back && outage.begin <= step.end + RESOLUTION
+        };
+        // A gap divides an outage into parts with the same end.
+        if outage == longest || outage.end != longest.end && table.steps.iter().any(acts_in_it) {
+            let ended = Ended::new(evidence, outage, back);
+            let found = table.steps.iter().filter_map(|step| ended.by_step(step));
+            all.extend(found.filter(|found| (previous_end..=back).contains(&found.at)));
+            previous_end = back;
+        }
+    }
     for event in &evidence.events {
         let Some(fault) = event.after::<FaultEnded>() else { continue };
         let is_early = fault.deadline.is_none_or(|deadline| event.boot_ns + RESOLUTION < deadline);
@@ -48,9 +64,8 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>, history: &History
 }
 
 impl<'r> Ended<'r> {
-    fn longest(evidence: &'r Evidence<'r>, history: &History) -> Option<Self> {
-        let (.., outage) = longest_wait(history, evidence.zero?).filter(|(.., wait)| wait.is_stop())?;
-        let (back, failover) = (outage.end?, evidence.scope.failover);
+    fn new(evidence: &'r Evidence<'r>, outage: Outage, back: BootInstant) -> Self {
+        let failover = evidence.scope.failover;
         // A client can find the new leader before an observer does.
         let leader = View::after(before(&evidence.events, back + RESOLUTION)).holder().map(str::to_owned);
         let earlier = View::after(before(&evidence.events, outage.begin - RESOLUTION));
@@ -60,7 +75,7 @@ impl<'r> Ended<'r> {
             leader.as_ref().is_some_and(is_successor) && back.since(outage.begin) <= failover + RESOLUTION;
         let has_kept_majority = touched.iter().all(|machine| evidence.nodes.contains(machine))
             && 2 * touched.len() < evidence.nodes.len();
-        Some(Self { evidence, outage, back, failover, leader, is_usual_failover, has_kept_majority })
+        Self { evidence, outage, back, failover, leader, is_usual_failover, has_kept_majority }
     }
 
     fn by_step(&self, step: &Done<'_>) -> Option<Intervention> {

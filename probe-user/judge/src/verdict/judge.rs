@@ -1,7 +1,7 @@
 //! Judges a run from its record.
 
 use super::{
-    Grounds, RunResult, RunVerdict, SCHEMA, deviation, figures,
+    Assessment, Grounds, RunResult, RunVerdict, SCHEMA, deviation,
     findings::{Findings, Judging},
     proof,
     reason::{self, Reason},
@@ -14,9 +14,9 @@ use netsplit_model::events::Checkpoint;
 use netsplit_model::{
     clients::APP,
     cluster::{Setup, Timings},
-    events::{Environment, Event, LeftBehind, StepMark},
+    events::{Environment, Event, StepMark},
 };
-use netsplit_record::{Accepted, AllClients, Figures, OutageEnd, in_order, setup, zero};
+use netsplit_record::{Accepted, AllClients, OutageEnd, in_order, setup, zero};
 use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario, StepKind};
 
 impl RunResult {
@@ -42,15 +42,12 @@ impl RunResult {
         // What a gap hides cannot make up for the harm that was seen.
         let is_decided =
             is_aborted || grounds.coverage.holds != Accepted::Yes && figures.accepted() == Accepted::No;
-        let judged = verdict(scenario, &record, &grounds, environment.map(|_| &setup), is_aborted)
-            .or_else(|| unexpected(&expectations, is_decided));
-        let mut judged = judged.unwrap_or_else(|| acceptance(&figures, &grounds));
-        if is_aborted && judged.verdict == RunVerdict::Pass {
-            judged = Judged::new(RunVerdict::Unknown, Reason::Aborted);
-        }
         let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
         let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
-        judged.add_left_behind(&left_behind);
+        let assessment = Assessment::of(&figures, &grounds, &left_behind);
+        let judged = verdict(scenario, &record, &grounds, environment.map(|_| &setup), is_aborted)
+            .or_else(|| unexpected(&expectations, is_decided))
+            .unwrap_or_else(|| acceptance(&assessment, is_aborted));
         let (verdict, reason) = (judged.verdict, reason::in_words(&judged.reasons));
         let Account { phases, losses, causes, explained_first } = account;
         let of_app = clients.iter().find(|client| client.name == APP);
@@ -70,7 +67,7 @@ impl RunResult {
             started: ordered.first().map(|event| event.wall),
             verdict,
             reason,
-            accepted: grounds.accepted_with(&figures),
+            accepted: assessment.accepted(),
             figures,
             grounds,
             clients,
@@ -104,27 +101,20 @@ impl<'a> Judged<'a> {
     fn new(verdict: RunVerdict, reason: Reason<'a>) -> Self {
         Self { verdict, reasons: vec![reason] }
     }
-
-    /// Includes the changes that the run could not undo: a run that leaves any is not acceptable, unless its verdict is worse already.
-    fn add_left_behind(&mut self, left: &'a [LeftBehind]) {
-        if !left.is_empty() && self.verdict.is_as_expected() {
-            self.verdict = RunVerdict::NotAcceptable;
-            self.reasons.extend(left.iter().map(Reason::LeftBehind));
-        }
-    }
 }
 
 /// Returns the verdict of a run that did what was expected.
-fn acceptance<'a>(figures: &'a Figures, grounds: &'a Grounds) -> Judged<'a> {
-    let accepted = grounds.accepted_with(figures);
-    let verdict = match accepted {
-        Accepted::Yes => return Judged { verdict: RunVerdict::Pass, reasons: Vec::new() },
-        Accepted::Unknown => RunVerdict::Unknown,
-        Accepted::No => RunVerdict::NotAcceptable,
-    };
-    let decided = figures::all_rows(figures).filter(|row| row.figure.accepted == accepted);
-    let others = grounds.counted().filter(|ground| ground.holds == accepted).map(Reason::Ground);
-    Judged { verdict, reasons: decided.map(Reason::Figure).chain(others).collect() }
+fn acceptance<'a>(assessment: &Assessment<'a>, is_aborted: bool) -> Judged<'a> {
+    match assessment.accepted() {
+        Accepted::Yes if is_aborted => Judged::new(RunVerdict::Unknown, Reason::Aborted),
+        Accepted::Yes => Judged { verdict: RunVerdict::Pass, reasons: Vec::new() },
+        Accepted::Unknown => {
+            Judged { verdict: RunVerdict::Unknown, reasons: assessment.reasons(Accepted::Unknown) }
+        }
+        Accepted::No => {
+            Judged { verdict: RunVerdict::NotAcceptable, reasons: assessment.reasons(Accepted::No) }
+        }
+    }
 }
 
 /// Returns the verdict of a run that shows nothing; else `None`.

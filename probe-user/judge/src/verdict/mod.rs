@@ -2,13 +2,13 @@
 //!
 //! It follows from `events.jsonl` and the scenario alone, and [`RunResult::of`] is pure.
 
+mod assessment;
 mod deviation;
 pub mod figures;
 mod findings;
 mod grounds;
 mod interventions;
 mod judge;
-mod measure;
 pub mod proof;
 mod reason;
 mod rebuild;
@@ -16,6 +16,8 @@ mod result;
 mod steps;
 mod troubles;
 
+#[doc(hidden)]
+pub use assessment::{Assessment, Criterion};
 pub use deviation::deviations;
 pub(crate) use deviation::measured;
 pub use grounds::{GapRecord, Ground, Grounds};

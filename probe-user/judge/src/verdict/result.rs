@@ -63,7 +63,8 @@ pub struct RunResult {
     /// The longest outage, in consecutive parts that add up to the RTO. Each says what kept the client from writing.
     #[serde(default)]
     pub phases: Vec<Phase>,
-    /// The step whose action, or whose own time, has ended that outage. Missing if it ended in another way: `outage_end` in `figures` says how.
+    /// The step whose action, or whose own time, has ended the outage of `outage_end` in `figures`. Missing if that ended in another way, or
+    /// after several steps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_ended_after: Option<String>,
     /// The lost writes of all clients, by the node that acknowledged them.

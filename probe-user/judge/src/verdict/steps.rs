@@ -41,7 +41,7 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
                 let mark = &mark.after;
                 if mark.is_end_of_run() && mark.index >= scenario.steps.len() {
                     record.end = mark.error.clone().map_or(EndMark::Whole, EndMark::Failed);
-                } else if mark.phase == "begin" {
+                } else if mark.begins() {
                     step = Some(mark.index);
                     let from_s = zero.seconds(event.boot_ns);
                     record.steps.push(StepRecord {

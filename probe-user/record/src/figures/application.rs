@@ -24,7 +24,7 @@ pub struct ApplicationResult {
     pub outage: Option<Figure>,
     /// How that outage ended, or a later one that outlasted the steps. `null` if none reached 2 s.
     pub end: Option<OutageEnd>,
-    /// The number of its probes from the run's zero on.
+    /// The number of its probes from the first fault on.
     pub probes: usize,
     /// How many of them failed.
     pub failed_probes: usize,
@@ -49,7 +49,7 @@ pub struct EarlyExit {
 
 impl ApplicationResult {
     fn of(application: &ApplicationHistory, history: &History, zero: Zero, limit: Option<f64>) -> Self {
-        let probes = || application.probes.iter().filter(|probe| probe.end > zero.at);
+        let probes = || application.probes.iter().filter(|probe| probe.end > history.start(zero));
         let ended = application.ended.iter().map(|(at, ended)| EarlyExit {
             command: ended.command,
             at_s: zero.seconds(*at),
@@ -155,11 +155,10 @@ impl Figures {
 
 /// Returns the larger value and the worse judgement. The result is exact only if both figures are.
 fn worse(one: Figure, other: Figure) -> Figure {
-    let is_open = |figure: &Figure| figure.at_least || figure.value.is_none();
     let value = one.value.into_iter().chain(other.value).reduce(f64::max);
-    let at_least = value.is_some() && (is_open(&one) || is_open(&other));
+    let at_least = value.is_some() && (one.is_open() || other.is_open());
     let accepted = one.accepted.max(other.accepted);
-    let rank = |figure: &Figure| (is_open(figure), figure.accepted, figure.value);
+    let rank = |figure: &Figure| (figure.is_open(), figure.accepted, figure.value);
     let deciding = if rank(&other) > rank(&one) { other } else { one };
     Figure { value, at_least, accepted, ..deciding }
 }

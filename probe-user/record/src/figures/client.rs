@@ -97,7 +97,9 @@ impl ClientResult {
             Counts::Shown => (false, None),
         };
         let outage = outage(client, history, zero).map(|longest| longest.figure);
-        let ages = stale_reads(client, history).into_iter().filter(|(read, _)| !writes && read.end > zero.at);
+        let ages = stale_reads(client, history)
+            .into_iter()
+            .filter(|(read, _)| !writes && read.end > history.start(zero));
         let seen: Rows = client.reads.iter().flat_map(|read| read.rows.ranges()).collect();
         let twice = client.store.as_ref().and_then(|store| history.twice.get(store)).filter(|_| writes);
         let failed = client.writes.iter().filter(|write| write.outcome == WriteOutcome::Failed);
@@ -144,25 +146,26 @@ pub(super) struct Longest {
     pub(super) figure: Figure,
     /// The longest that it can have been, in seconds. `None` if there is no such bound.
     pub(super) at_most: Option<f64>,
-    /// How it ended, or a later outage that outlasted the steps. `None` if writes were not seen to stop.
+    /// How it ended, or another outage that the cluster did not end. `None` if writes were not seen to stop.
     pub(super) end: Option<OutageEnd>,
 }
 
-/// Returns the wait that is the RTO: the longest one from the zero on, of the clients that count.
+/// Returns the wait that is the RTO: the longest one from the first fault on, of the clients that count.
 pub fn longest_wait(history: &History, zero: Zero) -> Option<(&ClientHistory, Session, Outage)> {
     let counted = history.behind_the_rto().rev().filter(|it| is_on_a_route(it));
     let waits = counted.flat_map(|it| it.waits().into_iter().map(move |(session, wait)| (it, session, wait)));
-    waits.filter(|(.., wait)| wait.seen_until > zero.at).max_by_key(|(.., wait)| wait.length())
+    waits.filter(|(.., wait)| wait.seen_until > history.start(zero)).max_by_key(|(.., wait)| wait.length())
 }
 
-/// Returns the client's longest wait for an acknowledgement from the zero on. Returns `None` if it has no outage, or had no turn to write.
+/// Returns the client's longest wait for an acknowledgement from the first fault on. Returns `None` if it has no outage, or had no turn to write.
 pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> Option<Longest> {
     if !is_on_a_route(client) && !history.is_meant_to_serve(client) {
         return None;
     }
     let unknown =
         |why: OutageBasis<'_>| Some(Longest { figure: Figure::unmeasured(why), at_most: None, end: None });
-    let waits: Vec<_> = client.waits().into_iter().filter(|(_, wait)| wait.seen_until > zero.at).collect();
+    let waits: Vec<_> =
+        client.waits().into_iter().filter(|(_, wait)| wait.seen_until > history.start(zero)).collect();
     let Some(&(session, longest)) = waits.iter().max_by_key(|(_, wait)| wait.length()) else {
         return match &client.unseen {
             Some(why) => unknown(OutageBasis::NeverSeen { why }),
@@ -173,14 +176,17 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
     let seconds = longest.seconds();
     // An outage that the cluster has not ended might have become the longest one.
     let unfinished = unfinished(&waits, client, history);
-    let end = match unfinished {
+    let mut end = match unfinished {
         Some(outage) => Some(OutageEnd::of(outage, client, history)),
         None if !longest.is_stop() => None,
         None if is_one_slow_connection(client, session, longest) => Some(OutageEnd::Cluster),
         None => Some(OutageEnd::of(longest, client, history)),
     };
+    if end == Some(OutageEnd::Cluster) {
+        end = end_with_help(&waits, client, history).or(end);
+    }
     let open = |figure| Some(Longest { figure, at_most: None, end: end.clone() });
-    let hidden = at_most(client, zero.at)
+    let hidden = at_most(client, history.start(zero))
         .filter(|(most, _)| most.is_none_or(|most| most > longest.length() + NEGLIGIBLE));
     if let Some((None, gap)) = hidden {
         let why = if gap.cause == GapCause::NoAnswer {
@@ -221,6 +227,23 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
             Some(Longest { figure, at_most, end })
         }
     }
+}
+
+/// Returns the end of the first outage that a revert or a step has ended.
+fn end_with_help(
+    waits: &[(Session, Outage)],
+    client: &ClientHistory,
+    history: &History,
+) -> Option<OutageEnd> {
+    let stops = waits.iter().filter(|(session, wait)| {
+        wait.is_stop()
+            && history
+                .interventions_before(wait.seen_until)
+                .last()
+                .is_some_and(|last| last.at.since(wait.begin) >= WRITE_PAUSE)
+            && !is_one_slow_connection(client, *session, *wait)
+    });
+    stops.map(|(_, stop)| OutageEnd::of(*stop, client, history)).find(OutageEnd::needed_help)
 }
 
 /// Returns an outage that lasted when the run ended, or else when the clean-up began. A write that is in flight for a moment is none.

@@ -9,24 +9,25 @@ use super::{
 };
 use crate::{ClientHistory, History, Outage, Unseen, Zero, milliseconds, writes::whole_waits};
 use netsplit_model::{
-    accept::{Accept, CountLimit, TimeLimit},
+    accept::{Accept, Limit},
     clients::{Does, Session},
+    clock::BootInstant,
     events::GapCause,
 };
 
 /// Returns the number of outages and their sum, each of the worst client that counts. Each is there if it has a limit, or if a client had
 /// several outages.
 pub(super) fn outages(run: Option<(&History, Zero)>, rto: &Figure, accept: &Accept) -> [Option<Figure>; 2] {
-    let limits =
-        [accept.outages.and_then(CountLimit::number), accept.total_outage.and_then(TimeLimit::seconds)];
+    let limits = [Limit::OUTAGES, Limit::TOTAL_OUTAGE].map(|limit| limit.in_force(accept));
     let Some((history, zero)) = run.filter(|_| rto.value.is_some()) else {
         return limits.map(|limit| {
             limit.map(|_| Figure::unmeasured(Basis::Quoted { why: &rto.rests_on }).judge(limit))
         });
     };
     let counted = history.behind_the_rto().filter(|it| is_on_a_route(it));
-    let each =
-        counted.clone().flat_map(|it| [Session::Kept, Session::New].map(|session| stops(it, session, zero)));
+    let each = counted
+        .clone()
+        .flat_map(|it| [Session::Kept, Session::New].map(|session| stops(it, session, history.start(zero))));
     let (count, sum) =
         each.fold((0, 0.0_f64), |(count, sum), own| (count.max(own.len()), sum.max(own.iter().sum())));
     // The RTO and the ground `coverage` have the reasons.
@@ -41,10 +42,9 @@ pub(super) fn outages(run: Option<(&History, Zero)>, rto: &Figure, accept: &Acce
 }
 
 /// Returns the seconds that were seen of each outage of a session. A gap does not make two outages of one.
-fn stops(client: &ClientHistory, session: Session, zero: Zero) -> Vec<f64> {
+fn stops(client: &ClientHistory, session: Session, from: BootInstant) -> Vec<f64> {
     let seen = |wait: Outage| {
-        let parts =
-            wait.without(&client.gaps).into_iter().filter(|it| it.is_stop() && it.seen_until > zero.at);
+        let parts = wait.without(&client.gaps).into_iter().filter(|it| it.is_stop() && it.seen_until > from);
         parts.map(|part| part.seconds()).reduce(|one, other| one + other)
     };
     whole_waits(client.writes_of(session)).into_iter().filter(Outage::is_stop).filter_map(seen).collect()
@@ -60,8 +60,13 @@ pub(super) fn surplus(
     let mut gaps = history.iter().flat_map(|history| &history.clients).flat_map(|client| &client.gaps);
     let lost = gaps.find(|gap| gap.cause == GapCause::Connection);
     [
-        sum_of_writers(clients, |client| client.stored_twice, accept.stored_twice, None),
-        sum_of_writers(clients, |client| client.failed_but_stored, accept.failed_but_stored, lost),
+        sum_of_writers(clients, |client| client.stored_twice, Limit::STORED_TWICE.in_force(accept), None),
+        sum_of_writers(
+            clients,
+            |client| client.failed_but_stored,
+            Limit::FAILED_BUT_STORED.in_force(accept),
+            lost,
+        ),
     ]
 }
 
@@ -69,11 +74,10 @@ pub(super) fn surplus(
 fn sum_of_writers(
     clients: &[ClientResult],
     count: fn(&ClientResult) -> Option<u64>,
-    limit: Option<CountLimit>,
+    limit: Option<f64>,
     gap: Option<&Unseen>,
 ) -> Option<Figure> {
     let writers = || clients.iter().filter(|client| client.does == Does::Write);
-    let limit = limit.and_then(CountLimit::number);
     let sum = writers().filter_map(count).reduce(|one, other| one + other);
     if limit.is_none() && sum.unwrap_or_default() == 0 {
         return None;

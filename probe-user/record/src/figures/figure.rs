@@ -54,6 +54,11 @@ impl Figure {
         Self { value: None, at_least: false, rests_on: why.into(), limit: None, accepted: Accepted::Yes }
     }
 
+    /// Returns whether it is unknown, or only a lower bound.
+    pub(super) fn is_open(&self) -> bool {
+        self.at_least || self.value.is_none()
+    }
+
     #[must_use]
     pub fn judge(self, limit: Option<f64>) -> Self {
         let accepted = match (self.value, limit) {

@@ -70,8 +70,7 @@ impl History {
 
 /// Joins a figure of each group. It is exact only if each is, and has the words of the worst.
 fn joined(each: &[(Word, &Figure)], join: fn(f64, f64) -> f64) -> Option<Figure> {
-    let is_open = |figure: &Figure| figure.at_least || figure.value.is_none();
-    let rank = |figure: &Figure| (figure.accepted, is_open(figure));
+    let rank = |figure: &Figure| (figure.accepted, figure.is_open());
     let (group, worst) = each.iter().copied().max_by(|(_, one), (_, other)| {
         rank(one)
             .cmp(&rank(other))
@@ -84,7 +83,7 @@ fn joined(each: &[(Word, &Figure)], join: fn(f64, f64) -> f64) -> Option<Figure>
         .filter_map(|(_, it)| it.value)
         .reduce(join)
         .filter(|value| is_whole || *value > 0.0);
-    let at_least = value.is_some() && each.iter().copied().any(|(_, figure)| is_open(figure));
+    let at_least = value.is_some() && each.iter().copied().any(|(_, figure)| figure.is_open());
     let is_alike = each.iter().copied().all(|(_, figure)| figure == worst);
     let rests_on =
         if is_alike { worst.rests_on.clone() } else { Basis::OfGroup { group, figure: worst }.to_string() };

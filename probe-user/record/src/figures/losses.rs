@@ -36,8 +36,9 @@ pub(super) fn lost_writes((history, zero): (&History, Zero), clients: &[&ClientR
     if let Some(node) = &history.roles.last_seen_writable {
         return at_least(LossBasis::LastSeenWritable { node });
     }
-    if let Some(why) =
-        writers.iter().find_map(|client| history.hidden_losses(history.client(&client.name)?, zero.at))
+    if let Some(why) = writers
+        .iter()
+        .find_map(|client| history.hidden_losses(history.client(&client.name)?, history.start(zero)))
     {
         return at_least(why);
     }

@@ -18,6 +18,7 @@ mod speed;
 mod split_brain;
 mod stale;
 mod stranded;
+mod table;
 #[cfg(test)]
 mod tests;
 mod words;
@@ -28,6 +29,7 @@ pub use figure::{Accepted, Figure};
 pub use speed::{Speed, Speeds};
 pub use stale::stale_reads;
 pub use stranded::PlaceResult;
+pub use table::{FigureKind, FigureRow, FigureUnit, Severity};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -41,7 +43,7 @@ use self::{
 };
 use crate::{History, OutageEnd, PrimaryMark, Zero};
 use netsplit_model::{
-    accept::{Accept, TimeLimit},
+    accept::{Accept, Limit},
     clients::Counts,
 };
 
@@ -68,7 +70,7 @@ pub struct Figures {
     /// The client whose wait is the RTO. Missing if no wait reached 2 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_of: Option<String>,
-    /// How the longest outage ended, or another one that makes the RTO a lower bound. Missing if no wait reached 2 s.
+    /// How the longest outage ended, or another one that the cluster did not end. Missing if no wait reached 2 s.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_end: Option<OutageEnd>,
@@ -158,7 +160,7 @@ impl Figures {
         let [outages, total_outage] = counts::outages(run, &outage, accept);
         let [stored_twice, failed_but_stored] = counts::surplus(run.map(|run| run.0), clients, accept);
         let longest = run.and_then(|(history, zero)| longest_wait(history, zero));
-        let (stranded, places) = stranded::stranded(run, accept.stranded.and_then(TimeLimit::seconds));
+        let (stranded, places) = stranded::stranded(run, Limit::STRANDED.in_force(accept));
         Self {
             applications: Vec::new(),
             cluster_outage: None,
@@ -191,14 +193,9 @@ impl Figures {
 
     /// Returns the figures that can only grow while a run goes on, each with its key in `[accept]`.
     pub fn growing(&self) -> impl Iterator<Item = (&'static str, &Figure)> {
-        let all = [
-            ("outage", Some(&self.outage)),
-            ("outages", self.outages.as_ref()),
-            ("total_outage", self.total_outage.as_ref()),
-            ("split_brain", Some(&self.split_brain)),
-            ("stale_reads", self.stale_reads.as_ref()),
-        ];
-        all.into_iter().filter_map(|(key, figure)| Some((key, figure?)))
+        use FigureKind::{Outage, Outages, SplitBrain, StaleReads, TotalOutage};
+        let kinds = [Outage, Outages, TotalOutage, SplitBrain, StaleReads].into_iter();
+        kinds.filter_map(|kind| Some((kind.row().limit?.key, kind.get(self)?)))
     }
 
     /// Returns the figures of a run that is under way, with those of its applications.
@@ -216,20 +213,21 @@ impl Figures {
     }
 
     pub fn accepted(&self) -> Accepted {
-        let all = self
-            .each()
-            .into_iter()
-            .chain(
-                [&self.outages, &self.total_outage, &self.stored_twice, &self.failed_but_stored]
-                    .into_iter()
-                    .flatten(),
-            )
-            .chain(&self.stranded)
-            .chain(&self.diverged)
-            .chain(&self.stale_reads)
-            .chain(&self.latency)
-            .chain(&self.two_holders);
-        all.map(|figure| figure.accepted).max().unwrap_or(Accepted::Unknown)
+        self.all().map(|(_, figure)| figure.accepted).max().unwrap_or(Accepted::Unknown)
+    }
+
+    /// Returns the figures that the run has, in the order of the table.
+    #[doc(hidden)]
+    pub fn all(&self) -> impl Iterator<Item = (FigureKind, &Figure)> {
+        FigureKind::ALL.iter().filter_map(|kind| Some((*kind, kind.get(self)?)))
+    }
+
+    /// Gives a figure a limit, if the run has that figure without one. In `[accept]`, the limit would make a run without the figure unknown.
+    #[doc(hidden)]
+    pub fn limit_by_default(&mut self, kind: FigureKind, most: f64) {
+        if let Some(figure) = kind.get_mut(self).filter(|figure| figure.limit.is_none()) {
+            *figure = figure.clone().judge(Some(most));
+        }
     }
 }
 

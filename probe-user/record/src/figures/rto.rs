@@ -50,7 +50,10 @@ pub(super) fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> R
             let basis = OutageBasis::StepsEndedBeforeLimit { figure: &figure, limit_s: limit };
             Figure { rests_on: basis.to_string(), ..figure }
         }
-        (None, Accepted::Unknown) if let (Some(limit), Some(OutageEnd::Revert)) = (limit, &end) => {
+        (None, Accepted::Unknown)
+            if let Some(limit) = limit
+                && end.as_ref().is_some_and(|end| end.includes(&OutageEnd::Revert)) =>
+        {
             let basis = OutageBasis::RevertedBeforeLimit { figure: &figure, limit_s: limit };
             Figure { rests_on: basis.to_string(), ..figure }
         }
@@ -77,7 +80,7 @@ fn longest_of(outages: &[(&String, Figure)], history: &History) -> Figure {
         );
     };
     let mut all = [(name, longest)].into_iter().chain(outages.iter().map(|(name, it)| (*name, it)));
-    match all.find(|(_, figure)| figure.at_least || figure.value.is_none()) {
+    match all.find(|(_, figure)| figure.is_open()) {
         Some((client, figure)) if outages.len() > 1 && client != APP => {
             Figure::at_least(seconds, Basis::OfClient { client, figure })
         }

@@ -58,7 +58,7 @@ pub(super) fn stranded(
         let others: Spans = others.flat_map(|(_, spans)| spans.iter()).collect();
         let (mut stranded, mut cut_off) = (Duration::ZERO, Duration::ZERO);
         for (client, wait) in stops(place) {
-            let alone = others.within(wait.begin.max(zero.at), wait.seen_until);
+            let alone = others.within(wait.begin.max(history.start(zero)), wait.seen_until);
             let harm = alone.without(excused).length();
             let usual = usual_delay(client, wait, history);
             if harm > usual {
@@ -145,8 +145,7 @@ fn writing(place: &Place<'_>, history: &History) -> Spans {
 /// began.
 fn excused(place: &Place<'_>, history: &History) -> Spans {
     let layout = &history.layout;
-    let mut changes: Vec<_> = layout.cuts.iter().flat_map(|cut| [cut.from, cut.to]).collect();
-    changes.sort_unstable();
+    let changes = Vec::from_iter(layout.changes());
     let cut_off = changes.windows(2).filter(|pair| layout.is_cut_off(place, &layout.links_at(pair[0])));
     let cut_off: Spans = cut_off.map(|pair| (pair[0], pair[1])).collect();
     let until_it_writes = |at: BootInstant| {
@@ -193,8 +192,8 @@ fn unseen<'c>(client: &'c ClientHistory, history: &History, zero: Zero) -> Optio
     if let Some(why) = &client.unseen {
         return Some(PlaceBasis::ClientUnseen { client: &client.name, why });
     }
-    let end = history.fault.map_or(zero.at, |(_, end)| end);
-    let (mut last, mut is_silent) = (zero.at, false);
+    let end = history.fault.map_or(history.start(zero), |(_, end)| end);
+    let (mut last, mut is_silent) = (history.start(zero), false);
     let attempts: Spans =
         client.writes.iter().map(|write| (write.begin, write.end + Duration::from_millis(1))).collect();
     for (from, to) in attempts.iter().chain([(end, end)]).filter(|(from, _)| *from <= end) {

@@ -32,6 +32,11 @@ pub enum OutageEnd {
     },
     /// Writes came back only after netsplit's clean-up.
     CleanUp,
+    /// Writes came back only after several of these, which followed each other too closely to tell which one was needed.
+    Several {
+        /// Each of them, in order of time.
+        after: Vec<Self>,
+    },
     /// Writes did not come back before the run ended.
     Nothing,
     /// A gap hides the end, or the record does not show whether a step brought it about.
@@ -47,7 +52,8 @@ pub struct Intervention {
 }
 
 impl OutageEnd {
-    /// Finds how a client's outage ended. The last thing that netsplit did in it gets the credit, because the earlier ones were not enough.
+    /// Finds how a client's outage ended. The last thing that netsplit did in it gets the credit, and so does each one before that to
+    /// which the cluster had no time to react.
     pub(crate) fn of(outage: Outage, client: &ClientHistory, history: &History) -> Self {
         let long_gaps = || client.gaps.iter().filter(|gap| gap.is_long());
         // A gap divides an outage into parts with the same end.
@@ -61,22 +67,42 @@ impl OutageEnd {
         if long_gaps().any(|gap| gap.cause == GapCause::NoAnswer && gap.overlaps(outage.begin, end)) {
             return Self::Unknown;
         }
-        let last = match history.clean_up {
-            Some(at) if outage.lasts_at(at) => Some(Intervention { at, end: Self::CleanUp }),
-            _ => history.last_intervention(end),
-        };
+        let clean_up = history.clean_up.filter(|at| outage.lasts_at(*at));
+        let mut earlier = history.interventions_before(clean_up.unwrap_or(end));
+        let last = clean_up.map(|at| Intervention { at, end: Self::CleanUp }).or_else(|| earlier.pop());
         let Some(last) = last else { return Self::Cluster };
         let hides_the_beginning =
             |gap: &Unseen| gap.overlaps(outage.begin - RESOLUTION, end) && gap.since < last.at + RESOLUTION;
         if seen_until < last.at {
             Self::Unknown
         } else if outage.begin < last.at || last.end == Self::CleanUp {
-            last.end
+            let since = outage.begin.max(last.at - history.layout.failover.max(RESOLUTION));
+            earlier.retain(|intervention| since < intervention.at);
+            last.end.or_any_of(earlier)
         } else if long_gaps().any(hides_the_beginning) {
             Self::Unknown
         } else {
             Self::Cluster
         }
+    }
+
+    fn or_any_of(self, earlier: Vec<Intervention>) -> Self {
+        let mut after = Vec::new();
+        for Intervention { end, .. } in earlier {
+            if end.needed_help() && end != self && !after.contains(&end) {
+                after.push(end);
+            }
+        }
+        if after.is_empty() || self == Self::Unknown {
+            return self;
+        }
+        after.push(self);
+        Self::Several { after }
+    }
+
+    /// Returns whether this is `other`, alone or among several.
+    pub fn includes(&self, other: &Self) -> bool {
+        self == other || matches!(self, Self::Several { after } if after.contains(other))
     }
 
     /// Returns whether the cluster was seen not to end the outage by itself. A verdict has to say that.
@@ -91,6 +117,10 @@ impl OutageEnd {
             Self::Step { step } => Some(format!("the step `{}`", in_short(step))),
             Self::Expiry { step } => Some(format!("the fault `{step}` was over")),
             Self::CleanUp => Some("netsplit's clean-up had ended the fault".to_owned()),
+            Self::Several { after } => {
+                let each: Vec<_> = after.iter().filter_map(Self::help).collect();
+                Some(format!("{} (it is unknown which of these was needed)", each.join(" and after ")))
+            }
             Self::Cluster | Self::Nothing | Self::Unknown => None,
         }
     }
@@ -105,11 +135,13 @@ impl OutageEnd {
 }
 
 impl History {
-    /// Returns the last revert or action up to a moment.
-    fn last_intervention(&self, until: BootInstant) -> Option<Intervention> {
+    /// Returns the reverts and actions before a moment, in order.
+    pub(crate) fn interventions_before(&self, until: BootInstant) -> Vec<Intervention> {
         let reverts = self.reverts.iter().map(|&at| Intervention { at, end: OutageEnd::Revert });
         let all = reverts.chain(self.interventions.iter().cloned());
-        all.filter(|intervention| intervention.at <= until).max_by_key(|intervention| intervention.at)
+        let mut all: Vec<_> = all.filter(|intervention| intervention.at < until).collect();
+        all.sort_by_key(|intervention| intervention.at);
+        all
     }
 }
 

@@ -16,7 +16,7 @@ pub use read::{as_app, blind_spots, unseen};
 use std::{collections::BTreeMap, net::IpAddr};
 
 use crate::{
-    MarkedTwice, Outage, Read, TwoPrimaries, Unseen, Write, copies::Divergence, writes::whole_waits,
+    MarkedTwice, Outage, Read, TwoPrimaries, Unseen, Write, Zero, copies::Divergence, writes::whole_waits,
 };
 use netsplit_model::{
     clients::{ClientPlan, Counts, Session},
@@ -47,12 +47,12 @@ pub struct History {
     pub fault: Option<(BootInstant, BootInstant)>,
     /// When cuts were ended by the run or by their leases.
     pub reverts: Vec<BootInstant>,
-    /// The actions that can have ended the longest outage. The judge adds them, because only the scenario says what each one does.
+    /// The actions that can have ended an outage. The judge adds them, because only the scenario says what each one does.
     #[doc(hidden)]
     pub interventions: Vec<Intervention>,
     /// When the steps ended, if a fault was still in force then.
     pub clean_up: Option<BootInstant>,
-    /// When the lead last went to another node, if it did after the zero.
+    /// When the lead last went to another node, if it did after the first fault.
     pub last_takeover: Option<BootInstant>,
     /// Whether the rows were read from a leader that may have lost them later, because the clients had ended in an outage.
     pub was_read_too_early: bool,
@@ -115,6 +115,12 @@ pub struct RoleHistory {
 }
 
 impl History {
+    /// Returns the moment from which the figures count. A fault can come before the zero.
+    #[doc(hidden)]
+    pub fn start(&self, zero: Zero) -> BootInstant {
+        self.fault.map_or(zero.at, |(begin, _)| begin.min(zero.at))
+    }
+
     /// Returns the clients that count for a run's figures, whatever its limits are.
     pub fn counted(&self) -> impl DoubleEndedIterator<Item = &ClientHistory> + Clone {
         self.clients.iter().filter(|client| client.counts() == Counts::Always)

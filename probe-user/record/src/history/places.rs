@@ -9,7 +9,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Site,
     events::{
-        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, Reverted, StepMark, WriteOutcome,
+        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, Reverted, StepEffect, StepMark,
+        WriteOutcome,
     },
     system::Word,
 };
@@ -33,7 +34,8 @@ pub struct Layout {
 pub struct ActionDone {
     pub began: BootInstant,
     pub machines: Vec<String>,
-    /// The step in words. The record's format fixes its first word, and how it names a site.
+    pub effect: StepEffect,
+    /// The step in words.
     pub what: String,
 }
 
@@ -44,13 +46,11 @@ impl ActionDone {
         if place.is_beside() {
             return is_named(place.host);
         }
-        let is_of_hosts = ["power", "reboot", "link"].iter().any(|word| self.what.starts_with(word));
+        let StepEffect::Machines { names_a_site, .. } = self.effect else { return false };
         // Outside a lab, netsplit leaves the host of a site's client alone. The step means it, too.
-        let names_a_site =
-            ["@site:", "@leader-site", "@other-site"].iter().any(|role| self.what.contains(role));
         let is_its_site =
             |site| layout.in_site(site).filter(|host| host.runs != HostRuns::Clients).all(is_named);
-        is_of_hosts && (is_named(place.host) || names_a_site && place.host.site.is_some_and(is_its_site))
+        is_named(place.host) || names_a_site && place.host.site.is_some_and(is_its_site)
     }
 }
 
@@ -83,16 +83,14 @@ impl Place<'_> {
 
 impl Layout {
     pub(super) fn of(ordered: &[&Event]) -> Self {
-        let Some(Hosts { hosts }) = ordered.iter().find_map(|event| event.after()).cloned() else {
-            return Self::default();
-        };
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let mut layout = Self {
-            hosts,
             failover: environment.map(Environment::failover).unwrap_or_default(),
             extra_pause: environment.map(Environment::extra_pause).unwrap_or_default(),
             ..Self::default()
         };
+        let Some(Hosts { hosts }) = ordered.iter().find_map(|event| event.after()) else { return layout };
+        layout.hosts.clone_from(hosts);
         let (mut view, mut step_began) = (View::default(), None);
         for (place, event) in ordered.iter().enumerate() {
             if let Some(CutLinks { cut, links }) = event.after() {
@@ -107,10 +105,11 @@ impl Layout {
                     links: links.clone(),
                 });
             } else if let Some(mark) = event.after::<StepMark>() {
-                step_began = (mark.phase == "begin").then_some(event.boot_ns);
+                step_began = mark.begins().then_some(event.boot_ns);
                 layout.actions.extend(mark.action.iter().map(|it| ActionDone {
                     began: it.began,
                     machines: it.names().map(str::to_owned).collect(),
+                    effect: mark.effect(),
                     what: mark.what.clone(),
                 }));
             } else if View::moves_the_lead(event.kind()) {
@@ -126,6 +125,11 @@ impl Layout {
     /// Returns the hosts of a site.
     pub fn in_site(&self, site: Word) -> impl Iterator<Item = &Host> + Clone {
         self.hosts.iter().filter(move |host| host.site == Some(site))
+    }
+
+    /// Returns when cuts began or ended.
+    pub fn changes(&self) -> BTreeSet<BootInstant> {
+        self.cuts.iter().flat_map(|cut| [cut.from, cut.to]).collect()
     }
 
     /// Returns the links that are cut at a moment.

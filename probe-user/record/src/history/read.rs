@@ -12,7 +12,7 @@ use crate::{
     copies::{diverged, uncompared},
     cut_ends,
     digest::follows_left_out,
-    first_action,
+    first_fault,
     holders::two_holders,
     operations::began,
     primaries::writable_now,
@@ -32,6 +32,7 @@ impl History {
     /// `ordered` must be in order. `zero` is the run's zero.
     pub fn of(ordered: &[&Event], zero: Zero) -> Self {
         let coverage = Coverage::of(ordered);
+        let zero = Zero { at: zero.or_first_fault(ordered), ..zero };
         let of_kubernetes =
             coverage.all().iter().filter(|gap| matches!(gap.of, Watched::Pod(_) | Watched::Service));
         let mut history = Self {
@@ -208,8 +209,7 @@ fn cuts(ordered: &[&Event]) -> Vec<(BootInstant, BootInstant)> {
 
 /// Returns the time of the fault. It ends with the last revert. The effect of an action has no such end, so it lasts as long as the steps.
 fn fault(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
-    let cut = ordered.iter().find(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns);
-    let begin = cut.into_iter().chain(first_action(ordered.iter().copied())).min()?;
+    let begin = first_fault(ordered)?;
     let last_report = ordered.iter().rfind(|event| event.kind() == EventKind::Reverted).map(|it| it.boot_ns);
     let reverted = cut_ends(ordered).map(|(at, _)| at).max().filter(|_| last_report == put_back(ordered));
     Some((begin, reverted.or(checkpoint(ordered, Checkpoint::PutBack)).or(Some(ordered.last()?.boot_ns))?))

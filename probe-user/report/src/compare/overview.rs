@@ -4,8 +4,8 @@ use super::table::{lacks_an_outage, readings, spread};
 use crate::text::grouped;
 use netsplit_judge::{
     compare::{Combination, Comparison, Factor, Unit},
-    record::{Figure, Figures},
-    verdict::RunVerdict,
+    record::{Figure, FigureKind, Figures},
+    verdict::{RunVerdict, figures::all_rows},
 };
 use netsplit_model::clock::in_seconds;
 
@@ -61,16 +61,10 @@ fn in_words(cell: &Combination) -> String {
         (split > 0.0)
             .then(|| format!("split brain for {}{}", bound(|it| &it.split_brain), in_seconds(split))),
     );
-    let stranded =
-        figures().filter_map(|it| it.stranded.as_ref()).filter_map(|it| Some((it.value?, it.at_least)));
-    if let Some((seconds, at_least)) =
-        stranded.max_by(|one, other| one.0.total_cmp(&other.0)).filter(|it| it.0 > 0.0)
-    {
-        parts.push(format!(
-            "a place stranded for {}{}",
-            if at_least { "at least " } else { "" },
-            in_seconds(seconds)
-        ));
+    for kind in FigureKind::ALL.iter().filter(|kind| !FigureKind::MAIN.contains(kind)) {
+        let rows = figures().flat_map(all_rows).filter(|row| row.kind == *kind && row.shows_harm());
+        let worst = rows.reduce(|worst, row| if row.figure.value > worst.figure.value { row } else { worst });
+        parts.extend(worst.map(|row| format!("{}: {}", row.name, row.value())));
     }
     let is_open = |figure: &Figure| figure.value.is_none_or(|value| value == 0.0 && figure.at_least);
     parts.extend(figures().any(|it| is_open(&it.lost_writes)).then(|| "lost writes unknown".to_owned()));

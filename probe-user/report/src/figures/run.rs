@@ -4,11 +4,11 @@ use super::{Basis, ReportFigure};
 use crate::{
     Tone,
     number_row::{OF_FIGURES, anchor},
-    verdict::{end_in_the_verdict, has_applications_in_the_verdict},
+    verdict::{end_in_the_verdict, has_applications_in_the_verdict, needed_help},
 };
 use netsplit_judge::{
     causes::Loss,
-    record::{Accepted, ClientResult, Figures, PlaceResult, WRITE_PAUSE},
+    record::{Accepted, ClientResult, FigureKind, Figures, PlaceResult, WRITE_PAUSE},
     verdict::{
         RunResult,
         figures::{InWords, all_rows, harms, rows, waited_longer},
@@ -53,7 +53,7 @@ fn notes(result: &RunResult, row: &InWords<'_>, place: usize) -> Vec<String> {
         notes.extend(whose_outage(result));
         notes.extend(by_site(&result.figures));
     }
-    if row.is_about_places() {
+    if row.kind == FigureKind::Stranded {
         notes.extend(PlaceResult::in_words(&result.figures.places));
     }
     let limit_matters =
@@ -90,7 +90,9 @@ fn verdict_explains_bound(result: &RunResult, row: &InWords<'_>) -> bool {
 /// Returns whether all is well. Nothing says that of an outage without a limit, or of a run that did harm.
 fn may_be_green(result: &RunResult, row: &InWords<'_>) -> bool {
     let is_unjudged = row.figure.limit.is_none() && row.figure.value >= Some(WRITE_PAUSE.as_secs_f64());
-    !is_unjudged && harms(&result.figures).is_empty()
+    !is_unjudged
+        && harms(&result.figures).is_empty()
+        && !(row.kind == FigureKind::Outage && needed_help(&result.figures))
 }
 
 /// Names the client behind the RTO, and how its outage ended, unless the verdict or the reason of a lower bound says that.

@@ -46,9 +46,9 @@ fn behind<'a>(run: &RunData<'a>) -> Vec<(crate::Line, &'a Event)> {
     for one in timeline(run.result).into_iter().filter(|one| one.subject == "scenario") {
         let step = run.ordered.iter().copied().find(|event| {
             let then = (run.seconds(event) - one.at_s).abs() < 5e-4;
-            then && event.after::<StepMark>().is_some_and(|mark| {
-                (mark.phase == "end") == (one.tone != Tone::Step || mark.what != one.text)
-            })
+            then && event
+                .after::<StepMark>()
+                .is_some_and(|mark| mark.begins() != (one.tone != Tone::Step || mark.what != one.text))
         });
         behind.extend(step.map(|step| (one, step)));
     }

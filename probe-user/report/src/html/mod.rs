@@ -104,6 +104,9 @@ fn picture(run: &RunData<'_>) -> Markup {
         zero: match run.result.metrics.zero {
             Some(ZeroFrom::Hit) => "0 s is the first packet that the cut hit.",
             Some(ZeroFrom::Applied) => "0 s is when the cut came into force; it hit no packet.",
+            Some(ZeroFrom::Action) if !run.result.cuts.is_empty() => {
+                "0 s is when an action began under a cut that had hit nothing yet."
+            }
             Some(ZeroFrom::Action) => "0 s is when the first action on the cluster began.",
             Some(ZeroFrom::Start) if !run.result.steps.is_empty() => "0 s is when the first step began.",
             Some(ZeroFrom::Start) | None => "0 s is the first event.",

@@ -9,7 +9,7 @@ pub(super) fn lane(record: &Record<'_>) -> Option<Lane> {
     let mut open = None;
     for (event, mark) in record.of::<StepMark>().filter(|(_, mark)| !mark.is_end_of_run()) {
         let at_s = record.at(event);
-        if mark.phase == "begin" {
+        if mark.begins() {
             if let Some(last) = spans.last_mut().filter(|_| open.is_some()) {
                 last.to_s = at_s;
             }

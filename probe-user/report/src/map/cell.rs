@@ -3,7 +3,8 @@
 use crate::page::shortened;
 use netsplit_judge::{
     map::{CutResult, MapHarm, MapTrial, Outcome, action_name},
-    record::{Figure, WRITE_PAUSE},
+    record::{Accepted, Figure, FigureKind, Figures, Severity, WRITE_PAUSE},
+    verdict::figures::all_rows,
 };
 
 /// How bad a cut is, the worst first.
@@ -59,7 +60,7 @@ impl Grade {
 
     pub(super) fn meaning(self) -> &'static str {
         match self {
-            Self::Damage => "lost writes, two primaries, or no recovery",
+            Self::Damage => "lost or wrong data, two primaries, or no recovery",
             Self::Outage => "clients are not served",
             Self::Unknown => "unknown, or not tried",
             Self::Failover => "survived by a failover",
@@ -134,11 +135,7 @@ fn of_outcome(outcome: &Outcome) -> String {
         return of_survival(outcome);
     }
     let word = |harm: &MapHarm| match harm {
-        MapHarm::LostWrites => match figures.lost_writes.value {
-            Some(lost) if lost > 1.5 => format!("{}{lost:.0} WRITES LOST", bound(&figures.lost_writes)),
-            Some(lost) if lost > 0.0 => format!("{}1 WRITE LOST", bound(&figures.lost_writes)),
-            _ => "NODES DIVERGED".to_owned(),
-        },
+        MapHarm::LostWrites => wrong_data(figures).join(", "),
         MapHarm::SplitBrain if figures.split_brain.value > Some(0.0) => "TWO PRIMARIES".to_owned(),
         MapHarm::SplitBrain => "TWO HOLD THE ADDRESS".to_owned(),
         MapHarm::NoRecovery => "NO RECOVERY".to_owned(),
@@ -155,12 +152,40 @@ fn of_outcome(outcome: &Outcome) -> String {
             format!("{} STAYS DOWN", application.name)
         }
         MapHarm::OutageUntilHealed => "no writes until healed".to_owned(),
+        MapHarm::LongOutage if is_only_slow(figures) => "slow writes".to_owned(),
         MapHarm::LongOutage => format!("no writes for {}", outages(outcome)),
         MapHarm::Stranded => "a place is stranded".to_owned(),
         MapHarm::StaleReads => "stale reads".to_owned(),
     };
     let words = outcome.harm.iter().map(word).collect::<Vec<_>>().join(", ");
     if outcome.is_accepted { format!("{words} (accepted)") } else { words }
+}
+
+/// Returns the lost writes of all clients.
+#[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
+fn lost(figures: &Figures) -> f64 {
+    figures.uncounted.iter().map(|client| client.lost_writes as f64).chain(figures.lost_writes.value).sum()
+}
+
+fn wrong_data(figures: &Figures) -> Vec<String> {
+    let (lost, rows) =
+        (lost(figures), all_rows(figures).filter(|row| row.kind.row().severity == Severity::WrongData));
+    let each = rows.filter_map(|row| match row.kind {
+        FigureKind::LostWrites if lost > 1.5 => Some(format!("{}{lost:.0} WRITES LOST", bound(row.figure))),
+        FigureKind::LostWrites if lost > 0.0 => Some(format!("{}1 WRITE LOST", bound(row.figure))),
+        _ if !row.shows_harm() => None,
+        FigureKind::Diverged => Some("NODES DIVERGED".to_owned()),
+        _ => Some(row.name.to_uppercase()),
+    });
+    each.collect()
+}
+
+/// Returns whether writes were too slow, and no limit of outages is broken.
+fn is_only_slow(figures: &Figures) -> bool {
+    let broken = figures
+        .all()
+        .filter(|(kind, figure)| kind.row().severity == Severity::Outage && figure.accepted == Accepted::No);
+    broken.map(|(kind, _)| kind).eq([FigureKind::Latency])
 }
 
 /// Returns what clients met under a cut that the cluster survived.
@@ -174,6 +199,7 @@ fn of_survival(outcome: &Outcome) -> String {
         met.push(format!("reads are {} old", seconds(stale)));
     }
     met.extend(waiting_place(outcome));
+    met.extend(wrong_data(&outcome.figures));
     if met.is_empty() {
         return if outcome.is_idle { "harmless (idle)" } else { "harmless" }.to_owned();
     }
@@ -221,8 +247,12 @@ fn seconds(figure: &Figure) -> String {
 
 /// Returns the worst harm in two or three words, for a drawing.
 pub(super) fn headline(cuts: &[&CutResult]) -> &'static str {
+    let mut harmed =
+        cuts.iter().filter_map(|cut| Some(cut.worst_run()?.1)).filter(|outcome| !outcome.harm.is_empty());
     match cuts.iter().flat_map(|cut| cut.harms()).min() {
-        Some(MapHarm::LostWrites) => "lost writes",
+        Some(MapHarm::LostWrites) if harmed.any(|outcome| lost(&outcome.figures) > 0.0) => "lost writes",
+        Some(MapHarm::LostWrites) => "wrong data",
+        Some(MapHarm::LongOutage) if harmed.all(|outcome| is_only_slow(&outcome.figures)) => "slow writes",
         Some(MapHarm::SplitBrain) => "two primaries",
         Some(MapHarm::NoRecovery) => "no recovery",
         Some(MapHarm::OutageUntilHealed | MapHarm::LongOutage) => "no writes",

@@ -4,75 +4,21 @@ use std::{fs, path::Path};
 
 use super::{Runs, table::runs};
 use netsplit_judge::{
+    record::FigureKind,
     scenario::Scenario,
     suite::{ScenarioRecord, SuiteResult},
     verdict::{INVENTORY, SCENARIO},
 };
 use netsplit_model::{
-    accept::{Accept, CountLimit, TimeLimit},
+    accept::{ANY, Accept, Limit},
     cluster::InventoryFile,
 };
 
-/// The value of a limit that accepts everything.
-const ANY: f64 = f64::INFINITY;
-
-/// A limit of `[accept]`.
-struct Key {
-    name: &'static str,
-    unit: &'static str,
-    /// Returns `None` if the table does not set the limit.
-    read: fn(&Accept) -> Option<f64>,
-    unset: Unset,
-}
-
-/// What holds if no table sets a limit.
-enum Unset {
-    /// This value. A report always names the limit.
-    Named(f64),
-    Any,
-    /// A time that follows from the cluster's timings.
-    Recovery,
-}
-
-const KEYS: [Key; 12] = [
-    Key::time("outage (RTO)", |accept| accept.outage.map(seconds), Unset::Named(ANY)),
-    Key::count("lost writes (RPO)", |accept| accept.lost_writes.map(number), Unset::Named(0.0)),
-    Key::time("split brain", |accept| accept.split_brain.map(seconds), Unset::Named(0.0)),
-    Key::count("lost writes of all clients", |accept| accept.lost_writes_anywhere.map(number), Unset::Any),
-    Key::time("age of reads", |accept| accept.stale_reads.map(seconds), Unset::Any),
-    Key::time("recovery", |accept| accept.recovery.map(seconds), Unset::Recovery),
-    Key::time("latency", |accept| accept.latency.map(seconds), Unset::Any),
-    Key::count("number of outages", |accept| accept.outages.map(number), Unset::Any),
-    Key::time("sum of outages", |accept| accept.total_outage.map(seconds), Unset::Any),
-    Key::count("writes stored twice", |accept| accept.stored_twice.map(number), Unset::Any),
-    Key::count("failed writes stored", |accept| accept.failed_but_stored.map(number), Unset::Any),
-    Key::time("a stranded place", |accept| accept.stranded.map(seconds), Unset::Any),
-];
-
-fn seconds(limit: TimeLimit) -> f64 {
-    limit.seconds().unwrap_or(ANY)
-}
-
-fn number(limit: CountLimit) -> f64 {
-    limit.number().unwrap_or(ANY)
-}
-
-impl Key {
-    const fn time(name: &'static str, read: fn(&Accept) -> Option<f64>, unset: Unset) -> Self {
-        Self { name, unit: " s", read, unset }
-    }
-
-    const fn count(name: &'static str, read: fn(&Accept) -> Option<f64>, unset: Unset) -> Self {
-        Self { name, unit: "", read, unset }
-    }
-
-    fn in_words(&self, limit: f64) -> String {
-        let Self { name, unit, .. } = self;
-        if limit.is_finite() {
-            format!("{name} at most {limit}{unit}")
-        } else {
-            format!("{name} without a limit")
-        }
+fn in_words(limit: &Limit, most: f64) -> String {
+    if most.is_finite() {
+        format!("{} at most {most}{}", limit.name, if limit.is_a_time() { " s" } else { "" })
+    } else {
+        format!("{} without a limit", limit.name)
     }
 }
 
@@ -132,10 +78,10 @@ impl Limits {
     }
 
     /// Returns the limit that a row inherits. If every row sets its own, only that of the inventory is known.
-    fn inherited(&self, key: &Key) -> Option<f64> {
-        match self.rows.iter().find(|row| (key.read)(&row.own).is_none()) {
-            Some(row) => (key.read)(&row.in_force),
-            None => (key.read)(&self.rows.first()?.of_inventory),
+    fn inherited(&self, limit: &Limit) -> Option<f64> {
+        match self.rows.iter().find(|row| limit.set_in(&row.own).is_none()) {
+            Some(row) => limit.set_in(&row.in_force),
+            None => limit.set_in(&self.rows.first()?.of_inventory),
         }
     }
 
@@ -143,43 +89,38 @@ impl Limits {
     pub(super) fn in_words(&self) -> Option<String> {
         let mut words = Vec::new();
         let first = self.rows.first()?;
-        for key in &KEYS {
-            let limit = match key.unset {
-                Unset::Named(default) => self.inherited(key).or(Some(default)),
-                Unset::Any | Unset::Recovery => self.inherited(key),
-            };
-            let general = self.general(key, first);
-            let is_stricter = |row: &&RowLimits| (key.read)(&row.in_force).is_some_and(|own| own < general);
+        for limit in Limit::ALL {
+            let is_main =
+                FigureKind::MAIN.iter().filter_map(|kind| kind.row().limit).any(|main| main.key == limit.key);
+            let general = self.general(limit, first);
+            let is_stricter = |row: &&RowLimits| limit.set_in(&row.in_force).is_some_and(|own| own < general);
             let mut stricter: Vec<_> =
                 self.rows.iter().filter(is_stricter).map(|row| row.scenario.as_str()).collect();
             stricter.dedup();
-            if stricter.is_empty() {
-                words.extend(limit.map(|limit| key.in_words(limit)));
-            } else {
-                words.push(format!("{} (stricter in {})", key.in_words(general), stricter.join(", ")));
+            if !stricter.is_empty() {
+                words.push(format!("{} (stricter in {})", in_words(limit, general), stricter.join(", ")));
+            } else if is_main || self.inherited(limit).is_some() {
+                words.push(in_words(limit, general));
             }
         }
         Some(words.join(", "))
     }
 
     /// Returns the limit that a row would have without its own.
-    fn general(&self, key: &Key, row: &RowLimits) -> f64 {
-        self.inherited(key).unwrap_or(match key.unset {
-            Unset::Named(default) => default,
-            Unset::Any => ANY,
-            Unset::Recovery => row.usual_recovery_s,
-        })
+    fn general(&self, limit: &Limit, row: &RowLimits) -> f64 {
+        let unset = if limit.key == Limit::RECOVERY.key { row.usual_recovery_s } else { limit.default };
+        self.inherited(limit).unwrap_or(unset)
     }
 
     /// Returns the limits that a row loosens, whether or not its runs needed that.
     pub(super) fn loosened_by(&self, scenario: &ScenarioRecord) -> Option<Loosening<'_>> {
         let row = self.rows.iter().find(|row| row.scenario == scenario.id)?;
         let mut limits = Vec::new();
-        for key in &KEYS {
-            if let Some(own) = (key.read)(&row.in_force)
-                && own > self.general(key, row)
+        for limit in Limit::ALL {
+            if let Some(own) = limit.set_in(&row.in_force)
+                && own > self.general(limit, row)
             {
-                limits.push(key.in_words(own));
+                limits.push(in_words(limit, own));
             }
         }
         if limits.is_empty() {

@@ -6,7 +6,7 @@ use netsplit_judge::{
     record::{Accepted, Figures, WRITE_PAUSE},
     scenario::ExpectationVerdict,
     suite::{RunRecord, ScenarioRecord, SuiteVerdict},
-    verdict::figures::{all_rows, compare, harms, rows, two_pods, waited_longer},
+    verdict::figures::{all_rows, compare, harms, rows, waited_longer},
 };
 use netsplit_model::document::in_a_row;
 
@@ -50,7 +50,6 @@ fn passed(row: &ScenarioRecord) -> Vec<String> {
     {
         clauses.push("no acknowledged write was lost".to_owned());
     }
-    clauses.extend(figures_of(row).find_map(two_pods));
     clauses
 }
 

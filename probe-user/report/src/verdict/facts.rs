@@ -4,8 +4,8 @@ use netsplit_judge::{
     record::{Accepted, Figures, OutageEnd},
     scenario::{ExpectationVerdict, Judgement},
     verdict::{
-        RunResult, RunVerdict,
-        figures::{InWords, all_rows, harms},
+        Criterion, RunResult, RunVerdict,
+        figures::{all_rows, harms},
     },
 };
 
@@ -54,14 +54,6 @@ pub(super) enum Caveat {
     NoFigures,
 }
 
-/// Something that has to be acceptable for a run to pass.
-pub(super) enum Criterion<'r> {
-    Figure { row: InWords<'r> },
-    Recovery,
-    NothingLeftBehind,
-    FaultLasted,
-}
-
 impl<'r> Finding<'r> {
     pub(super) fn of(result: &'r RunResult) -> Self {
         let has_expectations = !result.expectations.is_empty();
@@ -85,7 +77,7 @@ impl<'r> Finding<'r> {
     }
 }
 
-fn gravest_caveat(figures: &Figures) -> Option<Caveat> {
+pub(super) fn gravest_caveat(figures: &Figures) -> Option<Caveat> {
     let harms = harms(figures);
     if !harms.is_empty() {
         let has_lost_elsewhere = figures.uncounted.iter().any(|client| client.lost_writes > 0);
@@ -97,7 +89,7 @@ fn gravest_caveat(figures: &Figures) -> Option<Caveat> {
     if has_unjudged_outages(figures) {
         return Some(Caveat::SeveralOutages);
     }
-    if any_outage_needed_help(figures) && figures.outage.limit.is_none() {
+    if needed_help(figures) && figures.outage.limit.is_none() {
         return Some(Caveat::OutageNeededHelp);
     }
     if has_open_outage(figures) {
@@ -109,25 +101,16 @@ fn gravest_caveat(figures: &Figures) -> Option<Caveat> {
     None
 }
 
-fn any_outage_needed_help(figures: &Figures) -> bool {
+/// Returns whether the cluster or an application did not end an outage by itself.
+pub(crate) fn needed_help(figures: &Figures) -> bool {
     let of_applications = figures.applications.iter().flat_map(|application| &application.end);
     figures.outage_end.iter().chain(of_applications).any(OutageEnd::needed_help)
 }
 
-/// Returns the criteria that are unknown, or those that are not acceptable.
+/// Returns the criteria that are unknown, or those that are not acceptable. If there are none, the run was aborted.
 fn criteria_judged(result: &RunResult, judged: Accepted) -> Vec<Criterion<'_>> {
-    let rows = all_rows(&result.figures).filter(|row| row.figure.accepted == judged);
-    let mut criteria: Vec<_> = rows.map(|row| Criterion::Figure { row }).collect();
-    if result.grounds.recovery_limit_s.is_some() && result.grounds.recovery.holds == judged {
-        criteria.push(Criterion::Recovery);
-    }
-    if judged == Accepted::No && !result.left_behind.is_empty() {
-        criteria.push(Criterion::NothingLeftBehind);
-    }
-    if criteria.is_empty() {
-        criteria.push(Criterion::FaultLasted);
-    }
-    criteria
+    let criteria = result.assessment().judged(judged);
+    if criteria.is_empty() { vec![Criterion::FaultLasted] } else { criteria }
 }
 
 fn first_failed(result: &RunResult) -> Option<&Judgement> {
@@ -155,7 +138,7 @@ pub(crate) fn has_open_outage(figures: &Figures) -> bool {
 }
 
 /// Returns whether there were several outages, and neither their number nor their sum has a limit.
-pub(super) fn has_unjudged_outages(figures: &Figures) -> bool {
+fn has_unjudged_outages(figures: &Figures) -> bool {
     figures.outages.is_some()
         && figures.outages.iter().chain(&figures.total_outage).all(|it| it.limit.is_none())
 }

@@ -1,11 +1,11 @@
 //! The labels and colours of verdicts.
 
-use super::facts::has_unjudged_outages;
+use super::facts::gravest_caveat;
 use crate::{Tone, applications};
 use netsplit_judge::{
-    record::Figures,
+    record::{Figures, OutageEnd},
     scenario::ExpectationVerdict,
-    verdict::{RunResult, RunVerdict, figures::harms, proof::Proven},
+    verdict::{RunResult, RunVerdict, proof::Proven},
 };
 
 pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
@@ -19,10 +19,12 @@ pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
     }
 }
 
-/// Returns the colour for runs that have passed. Lost writes and a split brain are never green.
+/// Returns the colour for runs that have passed. Green means that no harm was seen, and that the cluster ended each outage itself.
 pub(crate) fn tone_of_pass<'f>(runs: impl IntoIterator<Item = &'f Figures>) -> Tone {
     if runs.into_iter().all(|figures| {
-        harms(figures).is_empty() && !has_unjudged_outages(figures) && !applications::need_a_look(figures)
+        gravest_caveat(figures).is_none()
+            && matches!(figures.outage_end, None | Some(OutageEnd::Cluster))
+            && !applications::need_a_look(figures)
     }) {
         Tone::Good
     } else {

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::{sentence, unmet};
-use crate::{Paint, closing, html::html, markdown::markdown, terminal};
+use super::{sentence, unmet, verdict_word};
+use crate::{Paint, Tone, closing, html::html, markdown::markdown, terminal};
 use netsplit_judge::{
     record::{Accepted, Figure, story::Story},
     scenario::{ExpectationVerdict, Judgement, Scenario},
@@ -99,7 +99,20 @@ fn a_pass_says_that_the_outage_ended_only_with_its_fault() {
     assert_eq!(closing(&result, Paint::Plain).matches("came back only").count(), 1);
     assert_eq!(
         sentence(&result),
-        "The scenario expects nothing, and no limit is set for the outage. Writes came back only after the cut was reverted."
+        "Writes came back only after the cut was reverted. The scenario expects nothing, and no limit is set for the outage."
+    );
+    assert_eq!(verdict_word(&result), ("PASS", Tone::Change));
+    assert_eq!(verdict_word(&quiet_run()), ("PASS", Tone::Good));
+}
+
+#[test]
+fn a_shorter_outage_that_needed_the_revert_is_not_green() {
+    let story =
+        outage().writing(30.1, 40.0).write(50.0, 10.0, "failed").reverted(50.2, "pg1").writing(51.0, 55.0);
+    let result = judged(&story.rows(55.5, &[]).over(56.0, 1, None), "accept.outages = 2");
+    assert_eq!(verdict_word(&result), ("PASS", Tone::Change));
+    assert!(
+        sentence(&result).starts_with("In one outage, writes came back only after the cut was reverted.")
     );
 }
 

@@ -3,13 +3,13 @@
 use std::fmt;
 
 use super::{
-    facts::{Caveat, Criterion, Finding, end_in_the_verdict, has_applications_in_the_verdict, other_unmet},
+    facts::{Caveat, Finding, end_in_the_verdict, has_applications_in_the_verdict, needed_help, other_unmet},
     signs::expectation_sign,
 };
 use crate::{Tone, applications, text::capitalised};
 use netsplit_judge::{
     scenario::{ExpectationVerdict, Judgement},
-    verdict::RunResult,
+    verdict::{Criterion, RunResult, RunVerdict},
 };
 use netsplit_model::document::in_a_row;
 
@@ -20,13 +20,22 @@ pub(crate) const NO_LIMIT: &str = "No limit was set for it (`outage` in `[accept
 
 /// Returns the verdict's own line.
 pub(crate) fn sentence(result: &RunResult) -> String {
-    let mut sentences = vec![Finding::of(result).to_string()];
+    let mut sentences = Vec::new();
     if let Some(end) = end_in_the_verdict(result) {
-        sentences.push(format!("{}.", capitalised(&end.to_string())));
+        let which = if result.figures.outages.as_ref().is_some_and(|count| count.value > Some(1.0)) {
+            "in one outage, "
+        } else {
+            ""
+        };
+        sentences.push(capitalised(&format!("{which}{end}.")));
     }
     if has_applications_in_the_verdict(result) {
         sentences.extend(applications::sentences(&result.figures));
     }
+    // After the word PASS, the harm comes first.
+    let place =
+        if result.verdict == RunVerdict::Pass && needed_help(&result.figures) { sentences.len() } else { 0 };
+    sentences.insert(place, Finding::of(result).to_string());
     sentences.join(" ")
 }
 
@@ -104,7 +113,7 @@ fn opening(has_expectations: bool) -> &'static str {
 /// Names a criterion that could not be judged.
 fn subject(criterion: &Criterion<'_>) -> &'static str {
     match criterion {
-        Criterion::Figure { row } => row.subject().0,
+        Criterion::Figure(row) => row.subject().0,
         Criterion::Recovery => "the recovery",
         Criterion::NothingLeftBehind => "whether the run left changes behind",
         Criterion::FaultLasted => "whether the fault lasted",
@@ -114,7 +123,7 @@ fn subject(criterion: &Criterion<'_>) -> &'static str {
 /// Says that a criterion is broken.
 fn breach(criterion: &Criterion<'_>) -> &'static str {
     match criterion {
-        Criterion::Figure { row } => row.subject().1,
+        Criterion::Figure(row) => row.subject().1,
         Criterion::Recovery => "the cluster did not recover in time",
         Criterion::NothingLeftBehind => "the run left changes behind",
         Criterion::FaultLasted => "the fault did not last",

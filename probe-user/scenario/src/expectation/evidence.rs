@@ -13,7 +13,7 @@ use netsplit_model::{
     policy::{Role, Roles},
 };
 use netsplit_record::{
-    Coverage, Metrics, Transition, TransitionKind, View, Zero, before, cut_ends, first_action, in_order,
+    Coverage, Metrics, Transition, TransitionKind, View, Zero, before, cut_ends, first_fault, in_order,
     leaders_of_groups, member_back, metrics, new_leader, setup, sources_of_lead, touched, transitions, zero,
 };
 
@@ -56,7 +56,7 @@ impl<'run> Evidence<'run> {
         let first_cut = ordered.iter().find(|it| it.kind() == EventKind::Applied).map(|it| it.boot_ns);
         let revert = ordered.iter().rfind(|it| it.kind() == EventKind::Reverted).map(|it| it.boot_ns);
         // The first cut or action, whichever came first, fixes the roles.
-        let settled = first_cut.into_iter().chain(first_action(events)).min();
+        let settled = first_fault(&ordered);
         let from = settled.or(zero.map(|zero| zero.at)).unwrap_or_default();
         let start = View::after(before(&ordered, from));
         let leader = start.holder().map(str::to_owned);

@@ -60,12 +60,11 @@ impl TimeOrigin {
             Self::Hit => evidence.zero.map(|zero| zero.at).ok_or_else(|| "nothing was recorded".to_owned()),
             Self::Revert => evidence.revert.ok_or_else(|| "no cut was reverted".to_owned()),
             Self::Step { name, end } => {
-                let phase = if *end { "end" } else { "begin" };
                 let mut marks = evidence
                     .events
                     .iter()
                     .filter_map(|event| Some((event.boot_ns, event.after::<StepMark>()?)));
-                let found = marks.find(|(_, mark)| mark.phase == phase && mark.name.as_ref() == Some(name));
+                let found = marks.find(|(_, mark)| mark.begins() != *end && mark.name.as_ref() == Some(name));
                 found.map(|(at, _)| at).ok_or_else(|| format!("the step `{name}` did not run"))
             }
         }

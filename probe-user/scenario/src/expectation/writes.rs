@@ -26,8 +26,8 @@ pub(super) fn of_client(
     let role = name.strip_prefix(BESIDE).and_then(|word| Role::known(word, Namer::Action));
     let node = role.and_then(|role| evidence.nodes_of(&role).pop());
     let name = node.map_or_else(|| name.to_owned(), |node| format!("{BESIDE}{node}"));
-    let zero = evidence.zero.map(|zero| zero.at).unwrap_or_default();
     let history = evidence.zero.map(|zero| History::of(&evidence.events, zero)).unwrap_or_default();
+    let start = evidence.zero.map(|zero| history.start(zero)).unwrap_or_default();
     let writers: Vec<_> = history
         .clients
         .iter()
@@ -42,13 +42,13 @@ pub(super) fn of_client(
             own.metrics.writes_acknowledged =
                 Some(writers.iter().map(|it| it.acknowledged().count() as u64).sum());
             own.metrics.writes_lost = writers.iter().map(|it| Some(history.lost_by(it)?.len() as u64)).sum();
-            own.hidden_losses = writers.iter().find_map(|it| history.hides_losses(it, zero));
+            own.hidden_losses = writers.iter().find_map(|it| history.hides_losses(it, start));
         }
         evaluate(&own)
     };
-    let with_outages = writers.iter().copied().filter(|it| name != "*" || history.has_outages(it, zero));
+    let with_outages = writers.iter().copied().filter(|it| name != "*" || history.has_outages(it, start));
     let longest = with_outages.clone().max_by_key(|client| {
-        client.waits().iter().filter(|(_, wait)| wait.seen_until > zero).map(|(_, wait)| wait.length()).max()
+        client.waits().iter().filter(|(_, wait)| wait.seen_until > start).map(|(_, wait)| wait.length()).max()
     });
     let found = match longest.or(writers.first().copied()) {
         None => Evaluation::unknown(evaluate(evidence).expected, "this client did not write"),
@@ -165,7 +165,7 @@ fn unless_longer_hidden(evidence: &Evidence<'_>, limit: Duration, found: Evaluat
         return found;
     };
     let history = History::of(&evidence.events, zero);
-    match history.client(APP).and_then(|client| hidden_outage(client, zero.at)) {
+    match history.client(APP).and_then(|client| hidden_outage(client, history.start(zero))) {
         Some((most, gap)) if most.is_none_or(|most| most > limit.max(WRITE_PAUSE)) => {
             let short = || {
                 Evaluation::unknown(
@@ -243,12 +243,11 @@ pub(super) fn go_on(evidence: &Evidence<'_>) -> Evaluation {
     if let Some(unknown) = no_writes(evidence, expected) {
         return unknown;
     }
-    match evidence.metrics.writes_stopped_s {
+    match evidence.metrics.write_outage_longest_s {
         None => unless_longer_hidden(evidence, WRITE_PAUSE, Evaluation::met(true, expected, never_stopped())),
-        Some(at_s) => {
-            let longest = evidence.metrics.write_outage_longest_s.unwrap_or_default();
+        Some(longest) => {
             Evaluation::met(false, expected, format!("none was acknowledged for {longest:.1} s"))
-                .at(Some(at_s))
+                .at(evidence.metrics.writes_stopped_s)
         }
     }
 }
@@ -287,7 +286,7 @@ fn hidden_losses(evidence: &Evidence<'_>) -> Option<String> {
     evidence.hidden_losses.clone().or_else(|| {
         let zero = evidence.zero?;
         let history = History::of(&evidence.events, zero);
-        history.hides_losses(history.client(APP)?, zero.at)
+        history.hides_losses(history.client(APP)?, history.start(zero))
     })
 }
 

@@ -146,7 +146,7 @@ impl Condition {
 }
 
 fn last_step<'e>(events: &[&'e Event]) -> Option<&'e Event> {
-    let begins = |event: &&&Event| event.after::<StepMark>().is_some_and(|mark| mark.phase == "begin");
+    let begins = |event: &&&Event| event.after::<StepMark>().is_some_and(StepMark::begins);
     events.iter().rfind(begins).copied()
 }
 

@@ -112,7 +112,8 @@ impl SimulatedAgent<'_> {
                 let request = lock(&self.prepared).take().expect("a prepared cut");
                 return Ok(Answer::Cut(commit(world, id, &request)));
             }
-            Request::Follow { .. } => world.each(hit),
+            Request::Follow { .. } if world.case.script.late_hit().is_some() => {}
+            Request::Follow { .. } => world.each(World::hit),
             Request::Revert(_) => return revert(world),
             Request::Act(action) => return Ok(Answer::Outcome(act(world, &action))),
             Request::PutBack => return Ok(Answer::PutBack(put_back(world))),
@@ -131,12 +132,13 @@ fn reach(world: &mut World, host: usize) {
 }
 
 fn commit(world: &mut World, id: CutId, request: &CutRequest) -> Cut {
-    let (node, lease) = match world.case.script.faults.last() {
-        Some(&Fault::Cut { node, lease }) => (node, lease),
-        // A follower that does not hear its leader is as useless as an isolated one.
-        Some(&Fault::Link { node }) => (node, None),
-        _ => panic!("the cut is the last fault"),
-    };
+    let (node, lease) =
+        match world.case.script.faults.iter().rfind(|fault| !matches!(fault, Fault::Stop { .. })) {
+            Some(&Fault::Cut { node, lease }) => (node, lease),
+            // A follower that does not hear its leader is as useless as an isolated one.
+            Some(&(Fault::Link { node } | Fault::Quiet { node, .. })) => (node, None),
+            _ => panic!("the case has no cut"),
+        };
     reach(world, node);
     let deadline = instant(world.now()) + request.lease;
     let rule = |rule: &PlannedRule| RuleStatus {
@@ -165,19 +167,6 @@ fn commit(world: &mut World, id: CutId, request: &CutRequest) -> Cut {
         own.truth.cut_due = lease.map(|_| own.now() + milliseconds(request.lease));
     });
     Cut { id, deadline, in_force: None, clock_error_us: None, nodes, closed_sockets: BTreeMap::new() }
-}
-
-fn hit(world: &mut World) {
-    let Some((_, parts)) = &mut world.cut else { return };
-    let (node, status) = (place(&parts[0].node), &mut parts[0]);
-    let now = Some(instant(world.out.now));
-    for rule in &mut status.rules {
-        (rule.packets, rule.bytes, rule.first, rule.last) = (1, 74, now, now);
-    }
-    world.truth.first_hit = Some(world.out.now);
-    for hits in Reverted::of(status).rules {
-        world.out.tell(node, Some(node), Source::Kernel, hits);
-    }
 }
 
 fn revert(world: &mut World) -> Result<Answer, Refused> {

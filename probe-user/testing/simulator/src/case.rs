@@ -106,6 +106,10 @@ impl Case {
             {
                 case.script.faults = vec![Fault::Link { node: 1 }];
             }
+            6..=9 if let [Fault::Stop { node }] = case.script.faults[..] => {
+                case.script.faults.insert(0, Fault::Quiet { node, hit_after: rng.u64(1..12) });
+                case.disturbances.clear();
+            }
             _ => {}
         }
         case

@@ -34,6 +34,7 @@ pub fn simulate(case: Case) -> Run {
         }
         None => oracle::contradictions(&case, &truth, &result),
     };
+    contradictions.extend(oracle::of_verbs(cluster.inventory, &events, &result));
     if truth.hindrances().any(|it| it == Hindrance::Suspended) {
         let mut in_time = case.clone();
         in_time.disturbances.retain(|it| it.hindrance != Hindrance::Suspended);

@@ -11,7 +11,7 @@ use crate::{
 pub struct Script {
     /// The wait before the first fault.
     pub prelude: u64,
-    /// The faults, each on another node.
+    /// The faults, each on another node. Only a quiet cut shares its node.
     pub faults: Vec<Fault>,
     /// What a step waits for under the faults, before `hold`.
     pub until: Option<&'static str>,
@@ -28,6 +28,8 @@ pub enum Fault {
     Cut { node: usize, lease: Option<u64> },
     /// Cuts a follower from the first leader only.
     Link { node: usize },
+    /// Cuts a port that is first used this long after the node's server has stopped. It changes nothing in the cluster.
+    Quiet { node: usize, hit_after: u64 },
     /// Stops a node's server.
     Stop { node: usize },
     /// Kills a node's server, which starts again after this time. Nothing has to be put back.
@@ -147,6 +149,10 @@ impl Script {
         steps.extend(self.faults.iter().map(|fault| match *fault {
             Fault::Stop { node } => format!("stop = '{server}', node = '{}'", NODES[node]),
             Fault::Kill { node, .. } => format!("kill = '{server}', node = '{}'", NODES[node]),
+            Fault::Quiet { node, .. } => format!(
+                "must_hit = false, rule = [{{ node = '{}', ports = [9], action = 'drop' }}]",
+                NODES[node]
+            ),
             Fault::Link { node } => format!(
                 "topology = [{{ kind = 'edge', between = ['{}', '{}'], action = 'drop' }}]",
                 NODES[0], NODES[node]
@@ -165,13 +171,18 @@ impl Script {
                     format!("start = '{server}', node = '{}', as = 'started'", NODES[node])
                 }
                 Fault::Kill { down, .. } => wait(down),
-                Fault::Cut { .. } | Fault::Link { .. } => "revert = true".to_owned(),
+                Fault::Cut { .. } | Fault::Link { .. } | Fault::Quiet { .. } => "revert = true".to_owned(),
             }));
         }
         if let Ending::UndoAndAwait(condition) = self.ending {
             steps.push(until(condition));
         }
         steps
+    }
+
+    /// Returns the time from the stop to the first hit, if the cut is a quiet one.
+    pub(crate) fn late_hit(&self) -> Option<u64> {
+        if let Some(Fault::Quiet { hit_after, .. }) = self.faults.first() { Some(*hit_after) } else { None }
     }
 
     pub(crate) fn stops_a_server(&self) -> bool {

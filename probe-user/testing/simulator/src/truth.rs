@@ -59,7 +59,8 @@ pub struct Truth {
     pub(crate) first_fault: Option<Ms>,
     /// Whether the cluster was healthy then, and each node had the clients' table.
     pub(crate) was_ready: bool,
-    pub(crate) first_hit: Option<Ms>,
+    /// The first hit, or a stop under a cut that had none yet.
+    pub(crate) first_effect: Option<Ms>,
     pub(crate) cut_ended: Option<Ms>,
     /// When it was meant to end: the runner asked for its revert, or its `for` was over.
     pub(crate) cut_due: Option<Ms>,
@@ -83,7 +84,7 @@ pub struct Truth {
 impl Truth {
     /// Returns the moment from which a run's times count.
     pub(crate) fn zero(&self) -> Ms {
-        self.first_hit.or(self.first_fault).unwrap_or(START)
+        self.first_effect.or(self.first_fault).unwrap_or(START)
     }
 
     pub(crate) fn at(&self, moment: Ms) -> &State {

@@ -132,6 +132,11 @@ impl World {
                 self.cluster.stop(*node, is_down, now);
             }
         }
+        if let (Some((_, since)), Some(after)) = (self.stopped, self.case.script.late_hit())
+            && (after * 1000..after * 1000 + TICK).contains(&(now - since))
+        {
+            self.hit();
+        }
         self.cluster.step(now);
         if let Some(observers) = &mut self.observers {
             if self.truth.at(now) != &self.cluster.state {
@@ -168,6 +173,9 @@ impl World {
     pub(crate) fn begin_stop(&mut self, node: usize) {
         self.cluster.stop(node, true, self.out.now);
         self.stopped = Some((node, self.now()));
+        if self.cut.is_some() {
+            self.truth.first_effect.get_or_insert(self.out.now);
+        }
     }
 
     /// Starts the server that is stopped, if one is.
@@ -181,17 +189,35 @@ impl World {
 
     pub(crate) fn begin_cut(&mut self, node: usize, parts: Vec<CutStatus>) {
         self.begin_fault();
-        self.cluster.isolate(node, true, self.out.now);
+        if self.case.script.late_hit().is_none() {
+            self.cluster.isolate(node, true, self.out.now);
+        }
         self.cut = Some((node, parts));
         if self.out.place == Some(node) {
             self.out.schedule.0.push((Hindrance::Behind, Span { from: self.out.now, to: Ms::MAX }));
         }
     }
 
+    /// Lets the cut hit a packet.
+    pub(crate) fn hit(&mut self) {
+        let Some((_, parts)) = &mut self.cut else { return };
+        let (node, status) = (place(&parts[0].node), &mut parts[0]);
+        let now = Some(instant(self.out.now));
+        for rule in &mut status.rules {
+            (rule.packets, rule.bytes, rule.first, rule.last) = (1, 74, now, now);
+        }
+        self.truth.first_effect.get_or_insert(self.out.now);
+        for hits in Reverted::of(status).rules {
+            self.out.tell(node, Some(node), Source::Kernel, hits);
+        }
+    }
+
     /// Ends the cut for one of the reasons of [`Reverted`].
     pub(crate) fn end_cut(&mut self, why: &str) {
         let (Some((node, parts)), now) = (self.cut.take(), self.now()) else { return };
-        self.cluster.isolate(node, false, now);
+        if self.case.script.late_hit().is_none() {
+            self.cluster.isolate(node, false, now);
+        }
         (self.truth.cut_ended, self.truth.restored) = (Some(now), Some(now));
         if let Some((Hindrance::Behind, span)) = self.out.schedule.0.last_mut() {
             span.to = now;

@@ -22,7 +22,7 @@ use netsplit_model::{
     cluster::Inventory,
     system::{System, SystemFacts},
 };
-use netsplit_record::{Figures, View};
+use netsplit_record::View;
 use space::SystemSpace;
 
 pub(super) struct Described {
@@ -54,12 +54,6 @@ impl Hunted for Described {
 
     fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> String {
         scenario::text(recipe, self.failover, facts)
-    }
-
-    /// The command `read` can fail in one run, and work in the next.
-    fn unseen(&self, figures: &Figures) -> Option<String> {
-        let lost = &figures.lost_writes;
-        lost.value.is_none().then(|| format!("lost writes are unknown: {}", lost.rests_on))
     }
 
     /// Some managers leave an old leader to the operator. It still has its writes then.

@@ -33,7 +33,9 @@ pub(super) fn text(recipe: &Recipe, failover: Duration, facts: Option<&FindFacts
     let mut parts = vec![head.join("\n")];
     let lab = facts.and_then(|facts| facts.lab).filter(|lab| !lab.set.is_empty());
     parts.extend(lab.map(|lab| format!("[lab]\nset = {}", lab.set.iter().collect::<Array>())));
-    if facts.is_some_and(|facts| facts.harm.kind == HarmKind::LostWrites) {
+    if let Some(limit) = facts.and_then(|facts| facts.limit.clone()) {
+        parts.push(limit);
+    } else if facts.is_some_and(|facts| facts.harm.kind == HarmKind::LostWrites) {
         parts.push("[accept]\nlost_writes_anywhere = 0".to_owned());
     }
     parts.push(BEFORE.to_owned());
@@ -71,6 +73,7 @@ fn undo(recipe: &Recipe) -> impl Iterator<Item = String> {
 /// Returns the expectation that the harm breaks. A cluster that does not recover needs none: the scenario's last step fails.
 fn expectation(facts: &FindFacts<'_>) -> Option<String> {
     Some(match facts.harm.kind {
+        _ if facts.limit.is_some() => return None,
         HarmKind::LostWrites => "that = \"no-acknowledged-write-lost\"\nclient = \"*\"".to_owned(),
         HarmKind::NotHealthy => return None,
         HarmKind::SplitBrain => "that = \"two-writable-primaries\"\nat_most = \"0s\"".to_owned(),

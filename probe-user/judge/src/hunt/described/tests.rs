@@ -168,7 +168,7 @@ fn on_hosts_a_server_without_a_unit_is_only_paused() {
 fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
     let harm = |cluster: &Inventory, splits| {
         let story = story(cluster, Some(system().tolerable(cluster)), splits);
-        Harm::of(&judged(&story), &story.events, &*system()).map(|harm| harm.kind)
+        Harm::of(&judged(&story), &story.events, cluster).map(|harm| harm.kind)
     };
     assert_eq!(harm(&cluster(), true), Some(HarmKind::LostWrites));
     assert_eq!(harm(&cluster(), false), None);
@@ -186,7 +186,7 @@ fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
 
 #[test]
 fn an_old_leader_that_never_steps_down_has_discarded_nothing() {
-    let told = |story: &Story| Harm::of(&judged(story), &story.events, &*system()).unwrap().story;
+    let told = |story: &Story| Harm::of(&judged(story), &story.events, &cluster()).unwrap().story;
     let rejoins = story(&cluster(), Some(system().tolerable(&cluster())), true);
     assert!(told(&rejoins).ends_with("was discarded"));
     let is_role = |kind| [EventKind::Role, EventKind::Writable].contains(&kind);
@@ -197,9 +197,9 @@ fn an_old_leader_that_never_steps_down_has_discarded_nothing() {
 #[test]
 fn a_run_whose_writes_were_not_read_back_is_not_harmless() {
     let whole = story(&cluster(), None, false);
-    assert_eq!(system().unseen(&judged(&whole).figures), None);
+    assert_eq!(judged(&whole).doubt(), None);
     let unread = whole.without(|event| [EventKind::RowsFound, EventKind::RowsKept].contains(&event.kind()));
-    assert!(system().unseen(&judged(&unread).figures).is_some());
+    assert!(judged(&unread).doubt().is_some());
 }
 
 #[test]
@@ -214,8 +214,14 @@ fn the_scenario_of_a_find_fails_only_if_the_harm_shows() {
     let verdict = |kind: HarmKind, limit, splits| {
         let harm = Harm { kind, story: kind.to_string() };
         let outage = Some(TimeLimit::AtMost(Duration::from_secs(limit)));
-        let facts =
-            FindFacts { harm: &harm, times: "Seen".to_owned(), lab: Some(&lab), watchdog: false, outage };
+        let facts = FindFacts {
+            harm: &harm,
+            times: "Seen".to_owned(),
+            lab: Some(&lab),
+            watchdog: false,
+            outage,
+            limit: None,
+        };
         let scenario = Scenario::parse("s", "s", &system().scenario(&recipe, Some(&facts))).unwrap();
         assert_eq!(scenario.lab.set, lab.set);
         RunResult::of("s", &scenario, &story(&cluster(), None, splits).events).verdict

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use crate::hunt::{
-    Disruption, Harm, HarmKind, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
+    Disruption, HarmKind, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
     scenario::{FindFacts, UNTIL_A_LEADER, cut_head, sentence},
 };
 use netsplit_model::policy::Direction;
@@ -22,9 +22,9 @@ impl Recipe {
         let title = sentence(self.in_words());
         match facts {
             None => say(&format!("title = \"{title}\"\nexpect = []")),
-            Some(FindFacts { harm, times, lab, watchdog, outage }) => {
+            Some(facts @ FindFacts { harm, times, lab, watchdog, outage, limit }) => {
                 say(&format!("title = \"{title}\"\ndescription = \"\"\"\n{harm}.\n{times}.\n\"\"\""));
-                if harm.expectation().is_none() {
+                if facts.expectation().is_none() {
                     say("expect = []");
                 }
                 if let Some(lab) = lab {
@@ -33,7 +33,9 @@ impl Recipe {
                         say("watchdog = true");
                     }
                 }
-                if let Some(longest) = outage.filter(|_| harm.kind == HarmKind::Outage) {
+                if let Some(limit) = limit {
+                    say(&format!("\n{limit}"));
+                } else if let (HarmKind::Outage, Some(longest)) = (harm.kind, outage) {
                     say(&format!("\n[accept]\noutage = \"{longest}\""));
                 }
             }
@@ -80,7 +82,7 @@ impl Recipe {
             }
         }
         say(&format!("\n[[step]]\nuntil = \"healthy\"\nwithin = \"{HEALTHY}\""));
-        if let Some(expected) = facts.and_then(|facts| facts.harm.expectation()) {
+        if let Some(expected) = facts.and_then(FindFacts::expectation) {
             if facts.is_some_and(|facts| facts.harm.kind == HarmKind::Outage) {
                 say(
                     "\n# Clients come back after the cluster.\n[[step]]\nuntil = \"writes-back\"\nwithin = \"60s\"",
@@ -92,10 +94,11 @@ impl Recipe {
     }
 }
 
-impl Harm {
+impl FindFacts<'_> {
     /// Returns the expectation that proves this harm. A cluster that does not recover needs none: the scenario's last step fails.
     fn expectation(&self) -> Option<&'static str> {
-        match self.kind {
+        match self.harm.kind {
+            _ if self.limit.is_some() => None,
             HarmKind::LostWrites => Some("that = \"acknowledged-writes-lost\"\nclient = \"*\"\nat_least = 1"),
             HarmKind::NotHealthy => None,
             HarmKind::SplitBrain => Some("that = \"two-writable-primaries\"\nat_least = \"100ms\""),

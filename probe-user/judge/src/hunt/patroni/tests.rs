@@ -185,7 +185,14 @@ fn every_kind_of_find_has_a_good_scenario() {
     for kind in [HarmKind::LostWrites, HarmKind::NotHealthy, HarmKind::SplitBrain, HarmKind::Outage] {
         let harm = Harm { kind, story: kind.to_string() };
         let outage = Some(TimeLimit::AtMost(Duration::from_secs(29)));
-        let facts = FindFacts { harm: &harm, times: "Seen".to_owned(), lab: None, watchdog: false, outage };
+        let facts = FindFacts {
+            harm: &harm,
+            times: "Seen".to_owned(),
+            lab: None,
+            watchdog: false,
+            outage,
+            limit: None,
+        };
         let text = recipe.scenario(Some(&facts));
         let scenario = Scenario::parse("s", "s", &text).unwrap_or_else(|error| panic!("{text}: {error:?}"));
         assert_eq!(scenario.accept.outage, outage.filter(|_| kind == HarmKind::Outage));

@@ -2,7 +2,7 @@
 
 use super::Ground;
 use netsplit_model::{clock::in_seconds, events::Checkpoint};
-use netsplit_record::{Accepted, History, WRITE_PAUSE, Zero, ZeroFrom, checkpoint, first_action};
+use netsplit_record::{Accepted, History, WRITE_PAUSE, Zero, ZeroFrom, checkpoint};
 use netsplit_scenario::Evidence;
 
 pub(super) fn of(evidence: &Evidence<'_>, history: &History, zero: Zero, error: Option<&str>) -> Ground {
@@ -15,11 +15,7 @@ pub(super) fn of(evidence: &Evidence<'_>, history: &History, zero: Zero, error: 
         };
     }
     // A cut needs a moment after the runner's check.
-    let fault = evidence
-        .first_cut
-        .into_iter()
-        .chain(first_action(evidence.events.iter().copied()))
-        .fold(zero.at, Ord::min);
+    let fault = history.start(zero);
     let counted = history.counted();
     let mut waits =
         counted.flat_map(|client| client.waits().into_iter().map(move |(_, wait)| (&client.name, wait)));

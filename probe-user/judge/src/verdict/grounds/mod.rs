@@ -19,7 +19,7 @@ use netsplit_model::{
     events::{GapCause, Watched},
     system::Word,
 };
-use netsplit_record::{Accepted, Figures, milliseconds};
+use netsplit_record::{Accepted, milliseconds};
 use netsplit_scenario::Scenario;
 
 /// What a run rests on.
@@ -142,18 +142,5 @@ impl Grounds {
         }
         self.gaps.sort_by(|one, other| one.from_s.total_cmp(&other.from_s));
         self.coverage = coverage::of(&self.gaps);
-    }
-
-    /// Returns the grounds that count beside the figures: the recovery if the run has waited for it, and the fault if the run has checked its
-    /// baseline. A record without those checks keeps its verdict.
-    pub(super) fn counted(&self) -> impl Iterator<Item = &Ground> {
-        let fault = Some(&self.fault)
-            .filter(|fault| self.baseline.holds == Accepted::Yes && fault.holds != Accepted::No);
-        fault.into_iter().chain(self.recovery_limit_s.map(|_| &self.recovery))
-    }
-
-    /// Returns whether the figures and these grounds are acceptable.
-    pub(super) fn accepted_with(&self, figures: &Figures) -> Accepted {
-        self.counted().map(|ground| ground.holds).fold(figures.accepted(), Ord::max)
     }
 }

@@ -77,7 +77,7 @@ impl<'r> Timetable<'r> {
                 |step: &&Step| !matches!(step.kind, StepKind::Wait(_)) || step.in_words() == mark.what;
             let (at, kind) =
                 (event.boot_ns, scenario.steps.get(mark.index).filter(is_same).map(|step| &step.kind));
-            if mark.phase == "begin" {
+            if mark.begins() {
                 steps.push(Done { kind, what: &mark.what, begin: at, end: at, action: None });
             } else if let Some(last) = steps.last_mut() {
                 (last.end, last.action) = (at, mark.action.as_ref().or(last.action));

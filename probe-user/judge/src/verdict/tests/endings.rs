@@ -1,7 +1,7 @@
 //! What has ended an outage, or a fault.
 
 use crate::verdict::{RunResult, RunVerdict};
-use netsplit_model::events::{Acted, ClusterView, GapCause, MemberList, Source, StepMark};
+use netsplit_model::events::{Acted, ClusterView, GapCause, MemberList, Source, StepEffect, StepMark};
 use netsplit_record::{
     OutageEnd, app,
     story::{Story, boot, members},
@@ -38,6 +38,13 @@ fn a_step_gets_the_credit_only_if_it_can_have_ended_the_outage() {
     for (story, second, end) in [
         (until(5.0), on, OutageEnd::Cluster),
         (until(15.0), on, step()),
+        (until(15.0).reverted(9.9, "pg2"), on, OutageEnd::Several { after: vec![OutageEnd::Revert, step()] }),
+        (
+            until(15.0).reverted(10.2, "pg2"),
+            on,
+            OutageEnd::Several { after: vec![step(), OutageEnd::Revert] },
+        ),
+        (until(39.0).reverted(38.0, "pg2"), on, OutageEnd::Revert),
         (failover(), on, OutageEnd::Cluster),
         (failover(), "start = 'etcd', node = 'pg1'", step()),
         (failover(), "run = ['true']", OutageEnd::Unknown),
@@ -49,6 +56,46 @@ fn a_step_gets_the_credit_only_if_it_can_have_ended_the_outage() {
         let result = judged(story, "power_off = true, node = 'pg1'", second);
         assert_eq!(result.figures.outage_end.as_ref(), Some(&end), "{second}");
         assert_eq!(result.outage_ended_after.as_deref(), end.step());
+    }
+}
+
+#[test]
+fn an_outage_before_the_first_hit_counts() {
+    let story = Story::healthy().writing(-8.0, 0.1).write(6.0, 5.9, "failed").writing(6.1, 50.0);
+    let story = story.applied(20.0, "pg2").hit(21.0, "pg2", 20.5, 3).reverted(30.0, "pg2");
+    let result = judged(story, "kill = 'postgres', node = 'pg1'", "run = ['true']");
+    assert!(result.steps[0].from_s < -20.0);
+    assert_eq!(
+        [result.figures.outage.value, result.metrics.write_outage_longest_s]
+            .map(|seconds| seconds.map(f64::round)),
+        [Some(6.0); 2]
+    );
+}
+
+#[test]
+fn the_words_of_each_step_decode_to_its_effect() {
+    let machines = |are_off, names_a_site| StepEffect::Machines { are_off, names_a_site };
+    for (keys, effect) in [
+        ("revert = true", StepEffect::RevertAll),
+        ("revert = 'cut'", StepEffect::RevertOne),
+        ("stop = 'patroni', node = 'pg1'", StepEffect::Stop),
+        ("kill = 'etcd', node = 'pg1'", StepEffect::Kill),
+        ("kill = 'etcd', node = 'pg1', signal = 'KILL'", StepEffect::Kill),
+        ("kill = 'etcd', node = 'pg1', signal = 'HUP'", StepEffect::Other),
+        ("power_off = true, node = '@leader-site'", machines(true, true)),
+        ("power_on = true, node = '@site:a'", machines(false, true)),
+        ("power_failure = true, node = '@other-site'", machines(true, true)),
+        ("reboot = true, node = 'pg1'", machines(true, false)),
+        ("link = 'down', interface = 'up', node = 'pg1'", machines(true, false)),
+        ("link = 'up', interface = 'eth1', node = 'pg1'", machines(false, false)),
+        ("link = 'up', node = 'pg1'", machines(false, false)),
+        ("run = ['reboot']", StepEffect::Other),
+    ] {
+        let text = format!(
+            "title = 't'\nexpect = []\nstep = [{{ rule = [{{ node = 'pg1', action = 'drop' }}] }}, {{ {keys} }}]"
+        );
+        let what = Scenario::parse("s.toml", "s", &text).expect(keys).steps[1].in_words();
+        assert_eq!(StepMark { what, ..StepMark::default() }.effect(), effect, "{keys}");
     }
 }
 

@@ -10,3 +10,4 @@ mod shapes;
 mod speed;
 mod store_election;
 mod systems;
+mod verbs;

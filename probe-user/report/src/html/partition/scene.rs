@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use crate::{Tone, text::grouped};
-use netsplit_judge::record::{History, Layout, Place, WRITE_PAUSE, Zero};
+use netsplit_judge::record::{ActionDone, History, Layout, Place, WRITE_PAUSE, Zero};
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
     document::in_a_row,
-    events::{CutLink, Host, HostRuns},
+    events::{CutLink, Host, HostRuns, StepEffect},
 };
 
 /// The most pairs of machines that a line names.
@@ -45,9 +45,9 @@ pub(super) fn scenes(history: &History, zero: Zero, most: usize) -> (Vec<Scene>,
     let layout = &history.layout;
     let has_sites = layout.hosts.iter().any(|host| host.site.is_some());
     let actions = layout.actions.iter().filter(|action| has_sites && !action.machines.is_empty());
-    let mut changes: Vec<_> = layout.cuts.iter().flat_map(|cut| [cut.from, cut.to]).collect();
+    let mut changes = layout.changes();
     changes.extend(actions.clone().map(|action| action.began).chain(history.fault.map(|(_, end)| end)));
-    changes.sort_unstable();
+    let changes = Vec::from_iter(changes);
     let times = changes
         .windows(2)
         .map(|pair| (pair[0], pair[1]))
@@ -57,8 +57,7 @@ pub(super) fn scenes(history: &History, zero: Zero, most: usize) -> (Vec<Scene>,
         times.filter(|(from, _)| !layout.links_at(*from).is_empty() || acted(*from).is_some()).collect();
     let places = history.places();
     let scene = |&(from, to): &(BootInstant, BootInstant)| {
-        let action = acted(from).map(|it| (it.what.as_str(), it.machines.as_slice()));
-        Moment { layout, places: &places, from, to, action }.scene(zero)
+        Moment { layout, places: &places, from, to, action: acted(from) }.scene(zero)
     };
     (times.iter().take(most).map(scene).collect(), times.len().saturating_sub(most))
 }
@@ -68,8 +67,8 @@ struct Moment<'h> {
     places: &'h [Place<'h>],
     from: BootInstant,
     to: BootInstant,
-    /// The step that began it, with its machines.
-    action: Option<(&'h str, &'h [String])>,
+    /// The step that began it.
+    action: Option<&'h ActionDone>,
 }
 
 fn title_of(host: &Host) -> String {
@@ -85,7 +84,7 @@ impl Moment<'_> {
         let groups = grouped(self.layout.hosts.iter().map(|host| (title_of(host), host)));
         let links = self.layout.links_at(self.from);
         let (mut ties, mut words) = (Vec::new(), Vec::new());
-        words.extend(self.action.map(|(step, machines)| format!("{step}: {}", machines.join(", "))));
+        words.extend(self.action.map(|action| format!("{}: {}", action.what, action.machines.join(", "))));
         for (first, (one, some)) in groups.iter().enumerate() {
             for (second, (other, others)) in groups.iter().enumerate().skip(first) {
                 let (there, back) = (between(&links, some, others), between(&links, others, some));
@@ -132,11 +131,10 @@ impl Moment<'_> {
     }
 
     fn are_off(&self, hosts: &[&Host]) -> bool {
-        let Some((step, named)) = self.action else { return false };
+        let Some(action) = self.action else { return false };
         let mut machines = hosts.iter().filter(|host| host.runs != HostRuns::Clients).peekable();
-        let takes_off =
-            ["power off", "power failure", "link down"].iter().any(|words| step.starts_with(words));
-        takes_off && machines.peek().is_some() && machines.all(|host| named.contains(&host.name))
+        let takes_off = matches!(action.effect, StepEffect::Machines { are_off: true, .. });
+        takes_off && machines.peek().is_some() && machines.all(|host| action.machines.contains(&host.name))
     }
 
     /// Returns who led at the beginning, and after each change.
@@ -157,7 +155,7 @@ impl Moment<'_> {
                 HostRuns::Haproxy => ("HAProxy", Tone::Step),
                 HostRuns::Clients => ("clients", Tone::Step),
             };
-            let is_acted_on = self.action.is_some_and(|(_, machines)| machines.contains(&host.name));
+            let is_acted_on = self.action.is_some_and(|action| action.machines.contains(&host.name));
             let whose = if title_of(host) == host.name { String::new() } else { format!("{}: ", host.name) };
             (format!("{whose}{what}{}", if is_acted_on { " ⚡" } else { "" }), tone)
         };

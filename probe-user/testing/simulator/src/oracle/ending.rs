@@ -47,6 +47,10 @@ impl Oracle<'_> {
             OutageEnd::Cluster => {
                 is_over && (has_failed_over || !is_inside(truth.cut_ended) && !is_inside(truth.stop_ended))
             }
+            OutageEnd::Several { after } => after.iter().all(|end| match end {
+                OutageEnd::Revert => is_over && (is_near(truth.cut_due) || is_near(truth.cut_ended)),
+                other => self.has_ended_so(outage, other),
+            }),
             _ => false,
         }
     }

@@ -118,6 +118,7 @@ impl Oracle<'_> {
         self.case.script.faults.iter().map(
             |(Fault::Cut { node, .. }
              | Fault::Link { node }
+             | Fault::Quiet { node, .. }
              | Fault::Stop { node }
              | Fault::Kill { node, .. })| *node,
         )

@@ -11,9 +11,11 @@ mod figures;
 mod grounds;
 mod shards;
 mod stranded;
+mod verbs;
 mod verdict;
 
 pub(crate) use shards::of_shards;
+pub(crate) use verbs::of_verbs;
 pub(crate) use verdict::of_overtime;
 
 use std::fmt;

@@ -329,3 +329,15 @@ fn a_wait_behind_the_cut_says_that_it_did_not_see() {
         );
     }
 }
+
+#[test]
+fn a_late_hit_neither_shortens_a_failover_nor_hides_its_outage() {
+    for hit_after in [3, 9] {
+        let mut case = cut(System::Patroni, 0, &[Expect::NewLeader(3)]);
+        case.script.faults = vec![Fault::Quiet { node: 0, hit_after }, Fault::Stop { node: 0 }];
+        let run = truthful(case);
+        assert!(run.result.cuts[0].first_hit_s > Some(2.0), "{run}");
+        assert_eq!(run.result.verdict, RunVerdict::Fail, "{run}");
+        assert_outage(&run, 5.0);
+    }
+}

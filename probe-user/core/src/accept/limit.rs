@@ -1,0 +1,83 @@
+//! The limits of `[accept]`, each with its default.
+
+use super::{Accept, CountLimit, TimeLimit};
+
+/// A key of `[accept]` that is a limit.
+#[derive(Clone, Copy, Debug)]
+pub struct Limit {
+    pub key: &'static str,
+    /// Its name in reports.
+    pub name: &'static str,
+    /// The value if no table sets one.
+    pub default: f64,
+    field: Field,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Field {
+    Time(fn(&Accept) -> Option<TimeLimit>),
+    Count(fn(&Accept) -> Option<CountLimit>),
+}
+
+/// The value of a limit that accepts everything.
+pub const ANY: f64 = f64::INFINITY;
+
+macro_rules! limits {
+    ($($limit:ident: $field:ident($key:ident), $name:literal, $default:expr;)*) => {
+        impl Limit {
+            $(pub const $limit: Self =
+                Self { key: stringify!($key), name: $name, default: $default, field: Field::$field(|table| table.$key) };)*
+            pub const ALL: &[Self] = &[$(Self::$limit),*];
+        }
+
+        /// Returns each limit of `inner`, or else that of `outer`. A field without a row does not compile.
+        pub(super) fn merged(inner: &Accept, outer: &Accept) -> Accept {
+            Accept { $($key: inner.$key.or(outer.$key),)* abort: inner.abort.or(outer.abort), because: None }
+        }
+    };
+}
+
+limits! {
+    OUTAGE: Time(outage), "outage (RTO)", ANY;
+    LOST_WRITES: Count(lost_writes), "lost writes (RPO)", 0.0;
+    SPLIT_BRAIN: Time(split_brain), "split brain", 0.0;
+    LOST_WRITES_ANYWHERE: Count(lost_writes_anywhere), "lost writes of all clients", ANY;
+    STALE_READS: Time(stale_reads), "age of reads", ANY;
+    // Without a limit, `Accept::recovery` says how long a run waits.
+    RECOVERY: Time(recovery), "recovery", ANY;
+    LATENCY: Time(latency), "latency", ANY;
+    OUTAGES: Count(outages), "number of outages", ANY;
+    TOTAL_OUTAGE: Time(total_outage), "sum of outages", ANY;
+    STORED_TWICE: Count(stored_twice), "writes stored twice", ANY;
+    FAILED_BUT_STORED: Count(failed_but_stored), "failed writes stored", ANY;
+    STRANDED: Time(stranded), "a stranded place", ANY;
+}
+
+impl Limit {
+    pub fn is_a_time(self) -> bool {
+        matches!(self.field, Field::Time(_))
+    }
+
+    /// Returns the seconds or the number that a table sets, which can be [`ANY`].
+    pub fn set_in(self, table: &Accept) -> Option<f64> {
+        let most = match self.field {
+            Field::Time(read) => read(table)?.seconds(),
+            Field::Count(read) => read(table)?.number(),
+        };
+        Some(most.unwrap_or(ANY))
+    }
+
+    /// Returns the largest acceptable value under a table; `None` for any.
+    pub fn in_force(self, table: &Accept) -> Option<f64> {
+        Some(self.set_in(table).unwrap_or(self.default)).filter(|most| most.is_finite())
+    }
+
+    /// Returns the line of `[accept]` that sets it.
+    pub fn line(self, most: f64) -> String {
+        match self.field {
+            _ if most.is_infinite() => format!("{} = \"any\"", self.key),
+            Field::Time(_) => format!("{} = \"{}s\"", self.key, (most * 1e6).round() / 1e6),
+            Field::Count(_) => format!("{} = {most}", self.key),
+        }
+    }
+}

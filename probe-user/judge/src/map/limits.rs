@@ -1,0 +1,57 @@
+//! The default limits of a map. The inventory's `[accept]` overrides them.
+
+use std::time::Duration;
+
+use super::Times;
+use crate::verdict::Criterion;
+use netsplit_model::{
+    accept::{ANY, Accept, CountLimit, Limit, TimeLimit},
+    clients::Does,
+    cluster::Inventory,
+};
+use netsplit_record::FigureKind;
+
+/// Returns the limits of a run. A map also shows an outage or a failed recovery that `any` accepts, so they get its own limits then.
+pub(super) fn of_a_run(own: &Accept, times: Times) -> Accept {
+    let time = |own: Option<TimeLimit>, default_s| {
+        own.filter(|own| *own != TimeLimit::Any).or(Some(TimeLimit::AtMost(Duration::from_secs(default_s))))
+    };
+    let mut limits = own.clone();
+    limits.outage = time(own.outage, times.outage_s);
+    limits.recovery = time(own.recovery, times.after_s + times.recovery_s);
+    limits.split_brain.get_or_insert(TimeLimit::AtMost(Duration::ZERO));
+    limits.lost_writes_anywhere.get_or_insert(*limits.lost_writes.get_or_insert(CountLimit::AtMost(0)));
+    limits
+}
+
+/// Returns the limits for the figures that only some runs have.
+pub(super) fn of_other_figures(cluster: &Inventory, times: Times) -> Vec<(FigureKind, f64)> {
+    let [outage_s, stranded_s] =
+        [times.outage_s, times.stranded_s()].map(|seconds| Duration::from_secs(seconds).as_secs_f64());
+    let mut limits = vec![(FigureKind::Outages, 3.0), (FigureKind::TotalOutage, 1.25 * outage_s)];
+    // Each standby that is cut off has stale reads. They are harm only for a reader that the inventory declares.
+    if cluster.clients.iter().any(|client| client.does == Does::Read) {
+        limits.push((FigureKind::StaleReads, stranded_s));
+    }
+    limits.retain(|(kind, _)| set_in(&cluster.accept, *kind).is_none());
+    limits.push((FigureKind::Stranded, stranded_s));
+    limits
+}
+
+fn set_in(own: &Accept, kind: FigureKind) -> Option<f64> {
+    kind.row().limit?.set_in(own)
+}
+
+/// Returns whether the inventory accepts what has broken a limit of the map.
+pub(super) fn accepts(own: &Accept, broken: &Criterion<'_>) -> bool {
+    let most = match broken {
+        Criterion::Figure(row) if row.has_a_lost_application => None,
+        Criterion::Figure(row) if matches!(row.kind, FigureKind::Outages | FigureKind::TotalOutage) => {
+            set_in(own, row.kind).or(Limit::OUTAGE.set_in(own))
+        }
+        Criterion::Figure(row) => set_in(own, row.kind),
+        Criterion::Recovery => Limit::RECOVERY.set_in(own),
+        Criterion::FaultLasted | Criterion::NothingLeftBehind => None,
+    };
+    most == Some(ANY)
+}

@@ -1,0 +1,30 @@
+//! Checks that hunts and maps agree with the verdict, which the oracle holds against the truth.
+
+use netsplit_judge::{
+    hunt::TrialOutcome,
+    map::{Outcome, Times},
+    verdict::{RunResult, RunVerdict},
+};
+use netsplit_model::{cluster::Inventory, events::Event};
+
+use super::Contradiction;
+
+pub(crate) fn of_verbs(cluster: &Inventory, events: &[Event], result: &RunResult) -> Option<Contradiction> {
+    if result.verdict == RunVerdict::Pass {
+        return None;
+    }
+    let hunt = TrialOutcome::of(result.clone(), events, cluster);
+    let map = Outcome::of(result.clone(), cluster, Times::of(cluster, None), None);
+    let is_harm = result.verdict == RunVerdict::NotAcceptable;
+    let said = match hunt {
+        Ok(TrialOutcome { harm: None, .. }) => "a hunt finds no harm",
+        Err(_) if is_harm => "a hunt cannot judge it",
+        _ if map.is_accepted && (is_harm || map.is_decided()) => "a map accepts it",
+        _ => return None,
+    };
+    Some(Contradiction {
+        subject: "verbs".to_owned(),
+        said: said.to_owned(),
+        truth: format!("the verdict is {:?}", result.verdict),
+    })
+}

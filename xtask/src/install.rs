@@ -56,6 +56,12 @@ fn default_folder() -> Result<PathBuf, Failure> {
 /// Strips both programs into `draft`, and then moves them. So a full disk leaves the old pair, and a running netsplit can be replaced.
 fn copy_stripped(built: &Path, draft: &Path, folder: &Path) -> Result<(), Failure> {
     for name in netsplit::PROGRAMS {
+        if folder.join(name).is_dir() {
+            return Err(Failure::HostCannot(format!(
+                "{} is a folder; name another place with `--to`",
+                folder.join(name).display()
+            )));
+        }
         command::strip(&built.join(name), &draft.join(name))?;
     }
     for name in netsplit::PROGRAMS {

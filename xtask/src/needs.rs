@@ -173,14 +173,14 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
 }
 
 fn ebpf(missing: &mut Missing) {
-    let has_one = ebpf_rustc().is_some();
-    if !has_one && !is_bookworm() {
+    let rustc = ebpf_rustc();
+    if rustc.is_none() && !is_bookworm() {
         missing.by_hand =
             Some("no rustc has the BPF target: run `rustup toolchain install nightly --component rust-src`");
-    } else if !has_one {
+    } else if rustc.is_none() {
         missing.needs.packages("a rustc for the BPF target", &["rustc-web", "libstd-rust-web-dev-bpf"]);
     }
-    if ebpf_rustc() != Some(EbpfRustc::Nightly) && !Path::new(DEBIAN_CLIPPY).is_file() {
+    if rustc != Some(EbpfRustc::Nightly) && !Path::new(DEBIAN_CLIPPY).is_file() {
         let package = if is_bookworm() { "rust-web-clippy" } else { "rust-clippy" };
         missing.needs.packages("clippy for the BPF target", &[package]);
     }

@@ -76,7 +76,11 @@ fn why_spoiled(run: &RunResult, expected: RunVerdict) -> Option<String> {
         RunVerdict::Unknown => stall.is_some(),
         RunVerdict::Invalid => run.grounds.fault.holds == Accepted::No && run.grounds.late_by_s.is_some(),
         RunVerdict::Error => {
-            run.grounds.baseline.holds == Accepted::No || stall.is_some() && has_unjudged_expectation(run)
+            // A refusal on a cluster that was healthy all along has nothing to do with a late server.
+            let was_refused =
+                !run.has_begun() && stall.is_none() && run.grounds.recovery.holds == Accepted::Yes;
+            run.grounds.baseline.holds == Accepted::No && !was_refused
+                || stall.is_some() && has_unjudged_expectation(run)
         }
         RunVerdict::Fail | RunVerdict::NotAcceptable => {
             expected == RunVerdict::Pass && stall >= Some(LONG_STALL)
@@ -150,6 +154,9 @@ mod tests {
         unsteady.grounds.baseline.holds = Accepted::No;
         (late.grounds.fault.holds, late.grounds.late_by_s) = (Accepted::No, Some(4.0));
         assert!(why_spoiled(&unsteady, Pass).is_some() && why_spoiled(&late, Pass).is_some());
+        unsteady.steps.clear();
+        unsteady.grounds.recovery.holds = Accepted::Yes;
+        assert_eq!(why_spoiled(&unsteady, Pass), None);
     }
 
     #[test]

@@ -265,12 +265,8 @@ impl Reader {
 
     /// Prints the page to a PDF file, and returns the file's content.
     pub(crate) fn pdf(&self, name: &str) -> Vec<u8> {
-        self.keep(name, "Page.printToPDF", json!({ "preferCSSPageSize": true, "printBackground": true }))
-    }
-
-    /// Stores the file that the browser makes below `target/tmp/page`, and returns its content.
-    fn keep(&self, name: &str, method: &str, params: Value) -> Vec<u8> {
-        let made = self.call(method, params);
+        let made =
+            self.call("Page.printToPDF", json!({ "preferCSSPageSize": true, "printBackground": true }));
         let made = BASE64_STANDARD.decode(made["data"].as_str().unwrap()).unwrap();
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("page");
         std::fs::create_dir_all(&folder).unwrap();

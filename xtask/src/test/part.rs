@@ -6,8 +6,10 @@ use clap::ValueEnum;
 
 use crate::{failure::Failure, needs::Group};
 
+const LINTER_SETTINGS: &[&str] = &["xtask/src/lint"];
+
 /// The helpers that the parts with clusters share.
-const SHARED_BY_CLUSTERS: [&str; 5] = [
+const SHARED_BY_CLUSTERS: &[&str] = &[
     "probe-user/tests/cluster/fixture.rs",
     "probe-user/tests/cluster/independent.rs",
     "probe-user/tests/cluster/second_try.rs",
@@ -92,17 +94,21 @@ impl Part {
         !matches!(self.work, Work::Check(Stage::First | Stage::AfterSetUp, _))
     }
 
+    /// Returns its own paths, and those that it shares with the parts of its kind.
+    pub(super) fn guarded_paths(&self) -> Vec<&'static str> {
+        let own = match self.guards {
+            Guards::Everything => &[],
+            Guards::Language(_) => LINTER_SETTINGS,
+            Guards::Paths(paths) => paths,
+        };
+        if self.kind == Kind::Cluster { [own, SHARED_BY_CLUSTERS].concat() } else { own.to_vec() }
+    }
+
     pub(super) fn guards_any(&self, files: &[PathBuf]) -> bool {
-        let is_shared = |file: &PathBuf| SHARED_BY_CLUSTERS.iter().any(|path| file.starts_with(path));
-        if self.kind == Kind::Cluster && files.iter().any(is_shared) {
-            return true;
-        }
         match self.guards {
             Guards::Everything => true,
-            Guards::Language(is_in_it) => {
-                files.iter().any(|file| is_in_it(file) || file.starts_with("xtask/src/lint"))
-            }
-            Guards::Paths(paths) => files.iter().any(|file| paths.iter().any(|path| file.starts_with(path))),
+            Guards::Language(is_in_it) if files.iter().any(|file| is_in_it(file)) => true,
+            _ => self.guarded_paths().iter().any(|path| files.iter().any(|file| file.starts_with(path))),
         }
     }
 }

@@ -97,14 +97,13 @@ impl Plan {
 
     /// Fails if nothing can run, or if CI would leave something out.
     pub(super) fn check(&self, is_ci: bool) -> Result<(), Failure> {
-        let problem = if self.left_out.is_empty() {
+        if self.left_out.is_empty() || !self.parts.is_empty() && !is_ci {
             return Ok(());
-        } else if self.parts.is_empty() {
+        }
+        let problem = if self.parts.is_empty() {
             "this machine can run none of these tests"
-        } else if is_ci {
-            "with CI=true, every test must run, and this machine would leave out"
         } else {
-            return Ok(());
+            "with CI=true, every test must run, and this machine would leave out"
         };
         Err(Failure::HostCannot(format!("{problem}:\n{}", self.reasons())))
     }

@@ -14,8 +14,7 @@ fn a_test_belongs_to_the_first_part_that_matches_it() {
 #[test]
 fn guarded_paths_exist() {
     for part in PARTS {
-        let Guards::Paths(paths) = part.guards else { continue };
-        for path in paths {
+        for path in part.guarded_paths() {
             assert!(crate::root().join(path).exists(), "{}: {path}", part.name);
         }
     }

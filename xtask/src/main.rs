@@ -71,7 +71,13 @@ fn main() -> ExitCode {
         Verb::Dist(args) => dist::run(args),
         Verb::Fuzz(args) => fuzz::run(args),
         Verb::Install(args) => install::run(args),
-        Verb::Kernels(args) => kernels::run(args),
+        Verb::Kernels(args) => {
+            // The guests then share their build with `test` and `check`.
+            if needs::Machine::new().lacks(needs::Need::Component("clippy")).is_none() {
+                command::lint_what_is_compiled();
+            }
+            kernels::run(args)
+        }
         Verb::Pictures(args) => pictures::run(args),
         Verb::Simulate(args) => simulate::run(args),
         Verb::Test(args) => test::run(args),

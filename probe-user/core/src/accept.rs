@@ -66,6 +66,10 @@ pub struct Accept {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stranded: Option<TimeLimit>,
+    /// Whether a run with clients in only one place meets the limit `stranded`. The default is `false`: such a run is `UNKNOWN`.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stranded_optional: Option<bool>,
     /// Whether the run ends its faults as soon as `outage`, `outages`, `total_outage`, `split_brain` or `stale_reads` can no longer be met. The default is `false`, if no
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -124,6 +128,7 @@ impl Accept {
         let (outages, total_outage) = (number("outages"), span("total_outage"));
         let (stored_twice, failed_but_stored) = (number("stored_twice"), number("failed_but_stored"));
         let stranded = span("stranded");
+        let stranded_optional = table.optional("stranded_optional").map(|value| value.boolean()).transpose();
         let because = table.optional("because").map(|value| value.text()).transpose();
         let abort = table.optional("abort").map(|value| value.boolean()).transpose();
         let (place, problems) = (table.span(), table.problems());
@@ -142,6 +147,7 @@ impl Accept {
             stored_twice: stored_twice?,
             failed_but_stored: failed_but_stored?,
             stranded: stranded?,
+            stranded_optional: stranded_optional?,
             abort: abort?,
             because,
         };

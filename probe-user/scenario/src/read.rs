@@ -22,15 +22,20 @@ use netsplit_model::{
 impl Scenario {
     /// Reads a scenario's file. Its id is the file's name without `.toml`.
     pub fn load(path: &Path) -> Result<Self, LoadError> {
-        let text = document::load(path)?;
+        Self::of_file(path, &document::load(path)?)
+    }
+
+    /// Does the same with the file's text.
+    #[doc(hidden)]
+    pub fn of_file(path: &Path, text: &str) -> Result<Self, LoadError> {
         let id = path.file_stem().unwrap_or_default().to_string_lossy();
         let file = std::path::absolute(path).ok().and_then(|path| path.to_str().map(str::to_owned));
-        Ok(Self { file, ..Self::parse(&path.display().to_string(), &id, &text)? })
+        Ok(Self { file, ..Self::parse(&path.display().to_string(), &id, text)? })
     }
 
     /// Reads a scenario. `name` is the text's name in messages, usually its path. Files that the text names are not opened.
     pub fn parse(name: &str, id: &str, text: &str) -> Result<Self, Rejected> {
-        document::read(name, text, |file| scenario(id, text, file.named("a scenario")))
+        document::read(name, text, |file| scenario(id, text, file.named("a scenario"))).map_err(|problems| document::FileKind::Scenario.explain(name, text, problems))
     }
 }
 
@@ -64,7 +69,7 @@ pub fn schema() -> Json {
                     &json!({"$ref": "#/$defs/step"}),
                 ),
             ),
-            Key::required(
+            Key::optional(
                 "expect",
                 list("The conditions that the record of the run must meet.", "expectation"),
             ),
@@ -285,7 +290,7 @@ fn steps(file: &Table<'_>) -> Result<Vec<Step>, Reported> {
 
 /// Reads the expectations. `steps` are the steps with a name, or `None` if some steps could not be read.
 fn expectations(file: &Table<'_>, steps: Option<&[&Step]>) -> Result<Vec<Expectation>, Reported> {
-    let value = file.required("expect", "begin each expectation with [[expect]] on its own line")?;
+    let Some(value) = file.optional("expect") else { return Ok(Vec::new()) };
     let tables = value.tables("an expectation")?;
     let read: Vec<_> = tables.into_iter().map(|table| Expectation::read(table, steps)).collect();
     let mut expectations = read.into_iter().collect::<Result<Vec<_>, _>>()?;

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use super::output::say;
 use crate::{
-    agents::{NEW_POD, refused},
+    agents::{NEW_POD, chosen_hosts, hosts_of, namespace_of, refused},
     error::HostCannot,
 };
 use netsplit_fleet::kubernetes;
 use netsplit_lab::{LabError, LabName, Layout};
-use netsplit_model::cluster::Inventory;
+use netsplit_model::cluster::{Inventory, Target};
 
 /// The cluster. `--name` means a lab, here as in `netsplit lab`.
 #[derive(Debug, clap::Args)]
@@ -27,6 +27,30 @@ pub(super) struct LabArgs {
     /// The lab's name; if not given, the lab `default`, or else the only one that is up
     #[arg(long, value_name = "NAME")]
     pub(super) name: Option<LabName>,
+}
+
+/// A cluster in the place of `--on`.
+#[derive(Debug, clap::Args)]
+pub(super) struct HostArgs {
+    /// Instead of `--on`: all hosts of this inventory
+    #[arg(long, value_name = "FILE", conflicts_with = "on")]
+    cluster: Option<PathBuf>,
+    /// Instead of `--on`: only the machines of this lab
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["on", "cluster"])]
+    name: Option<LabName>,
+}
+
+impl HostArgs {
+    /// Returns the cluster's places, or else those of `--on`.
+    pub(super) fn or(&self, on: &[Target]) -> miette::Result<Vec<Target>> {
+        let Some(name) = &self.name else { return chosen_hosts(on, self.cluster.as_deref()) };
+        let layout = Layout::of(&netsplit_lab::choose(Some(name)).map_err(report)?);
+        let lab = Inventory::load(&layout.inventory())?;
+        let mut places = hosts_of(&lab);
+        let here = lab.machines().into_iter().map(|machine| machine.transport.clone()).chain(layout.targets());
+        places.extend(here.filter(|place| namespace_of(place).is_some()));
+        Ok(places.into_iter().collect())
+    }
 }
 
 impl ClusterArgs {

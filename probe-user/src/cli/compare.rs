@@ -1,5 +1,7 @@
 //! `netsplit compare`.
 
+mod policy;
+
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
@@ -14,24 +16,26 @@ use super::{
     interrupt::Interrupt,
     lab::warnings::warnings,
     output::{not_removed, print, print_json, print_lines, print_painted, say, say_reports, width},
-    run::{ProgressOutput, RunClusterArgs, applications, complete, directory, reserve},
+    run::{PolicyArgs, ProgressOutput, RunClusterArgs, applications, complete, directory, reserve},
 };
 use crate::{
     pool::{like, pools},
     words::listed,
 };
 use netsplit_judge::{
-    compare::{self, Comparison, ComparisonSettings, Factor, Variant, check_factors, variants},
+    compare::{self, Comparison, ComparisonSettings, Factor, Variant, check_factors, variants, variants_of_text},
     crew::{CrewListener, CrewNotice, LabWork, about},
     scenario::PreparedScenario,
     suite::Suite,
     verdict::RunVerdict,
 };
 use netsplit_lab::Options;
-use netsplit_model::{application::Application, cluster::Inventory, cut::BackendChoice};
+use netsplit_model::{application::Application, cluster::Inventory, cut::BackendChoice, document::{self, FileKind}};
 use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
 
-/// Run a scenario under every combination of what is varied, many times over, and say what differs by more than the noise.
+/// Run a policy or a scenario in several variants, many times over, and say what differs by more than the noise.
+///
+/// Without --vary, a policy runs by drop, by reject and by reset.
 ///
 /// A KEY is `action`, `ports`, `node` or any other field of the scenario's rules; `ttl`, `loop_wait`, `retry_timeout`,
 /// `local`, `patroni`, `watchdog` or `etcd_members` of the cluster, with `timings` for the first three at once (fast, default);
@@ -41,6 +45,7 @@ use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
 /// side. An expectation that fails is reported, and the comparison still succeeds.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
+    netsplit compare policies/cuts/primary-5432-drop.toml --lab fast --labs 3\n  \
     netsplit compare policies/comparisons/one-port.toml --vary action=drop,reject,reset --lab fast\n  \
     netsplit compare policies/comparisons/drop-reject-reset.toml --vary action=drop,reject,reset --system policies/systems/etcd.toml\n  \
     netsplit compare policies/scenarios/primary-5432-drop.toml --vary timings=fast,default --lab fast --labs 2\n  \
@@ -50,14 +55,16 @@ use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
     Exit codes: 0 all runs count, 3 some could not be made, 4 some are invalid (their cut hit nothing, or leaked), \
     130 interrupted")]
 pub(super) struct Args {
-    /// The scenario, or a folder of them. A folder gives one table of settings against scenarios.
-    #[arg(value_name = "SCENARIO")]
+    /// The policy, the scenario, or a folder of scenarios. A folder gives one table of settings against scenarios.
+    #[arg(value_name = "FILE|DIR")]
     scenario: PathBuf,
+    #[command(flatten)]
+    policy: PolicyArgs,
     /// Compare only these scenarios of the folder; `*` stands for any text.
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     only: Vec<String>,
     /// What to vary, and its values. Can be repeated: then every combination runs.
-    #[arg(long, value_name = "KEY=A,B", required = true)]
+    #[arg(long, value_name = "KEY=A,B")]
     vary: Vec<Factor>,
     /// How often each combination runs. With three values, run each at least five times: fewer runs cannot show a difference.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1000))]
@@ -82,6 +89,18 @@ pub(super) struct Args {
     /// Print the combinations, and change nothing.
     #[arg(long)]
     list: bool,
+}
+
+impl Args {
+    fn check_for_scenarios(&self) -> miette::Result<()> {
+        self.policy.refuse_for(&self.scenario)?;
+        miette::ensure!(
+            !self.vary.is_empty(),
+            help = "say what to compare, as in `--vary action=drop,reject,reset`",
+            "a comparison of scenarios needs `--vary`"
+        );
+        Ok(())
+    }
 }
 
 /// How a comparison is printed.
@@ -118,7 +137,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     args.cluster.refuse_mistakes(variants.iter().map(|variant| &variant.prepared))?;
     let varied = varied_applications(args, &variants)?;
     if let Some(main) = args.cluster.options("compare")? {
-        check_labs(&main, &args.vary, &variants)?;
+        check_labs(&main, &settings.factors[..args.vary.len().max(1)], &variants)?;
     }
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
@@ -189,6 +208,7 @@ fn plan(args: &Args) -> miette::Result<(ComparisonSettings, Vec<Variant>)> {
     let mut factors = args.vary.clone();
     let (scenario, title, description, all) = if args.scenario.is_dir() {
         let suite = Suite::load(std::slice::from_ref(&args.scenario))?.only(&args.only)?;
+        args.check_for_scenarios()?;
         let all = variants_of_suite(&suite, &factors)?;
         let levels = suite.scenarios().map(|it| it.scenario().id.clone()).collect();
         factors.push(Factor { key: Factor::SCENARIO.to_owned(), levels });
@@ -201,7 +221,14 @@ fn plan(args: &Args) -> miette::Result<(ComparisonSettings, Vec<Variant>)> {
             help = "name a folder, or leave it out",
             "`--only` chooses among the scenarios of a folder"
         );
-        let all = variants(&args.scenario, &factors)?;
+        let text = document::load(&args.scenario)?;
+        let all;
+        if FileKind::of(&text) == Some(FileKind::Policy) {
+            (factors, all) = policy::plan(args, &text)?;
+        } else {
+            all = variants_of_text(&args.scenario, text, &factors)?;
+            args.check_for_scenarios()?;
+        }
         let first = all[0].prepared.scenario().clone();
         (first.id, first.title, first.description, all)
     };

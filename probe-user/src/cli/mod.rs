@@ -55,7 +55,7 @@ pub use output::say_error;
 ///
 /// Where to begin: `client` shows what one program does under a fault, and needs no root.
 /// `doctor` says what works on this machine, `examples` writes the folder `policies`, `lab setup` installs the
-/// servers for a cluster, `lab up` makes one, `run` tests a cluster with a scenario.
+/// servers for a cluster, `lab up` makes one, `run` tests a cluster with a policy or a scenario.
 #[derive(Debug, Parser)]
 #[command(name = "netsplit", version, propagate_version = true)]
 #[command(after_help = "Examples:
@@ -64,7 +64,8 @@ pub use output::say_error;
   netsplit examples policies
   netsplit lab setup
   netsplit lab up --timings fast
-  netsplit run policies/scenarios/primary-5432-drop.toml
+  netsplit run policies/cuts/primary-5432-drop.toml
+  netsplit watch --writes --out drill
   netsplit apply --ports 5432 --action drop --for 30s
   netsplit revert --all
 

@@ -18,9 +18,10 @@ use netsplit_judge::{
     suite::JOURNAL as SUITE,
     verdict::rebuild,
 };
+use netsplit_model::document::{self, FileKind};
 use netsplit_report::{against, exposition, prometheus::Dialect, suite, terminal, trace_events, write};
 
-/// Rebuild every report of a run, a suite, a comparison, a tuning, a hunt or a map from what was recorded.
+/// Rebuild every report of a run, a recording, a suite, a comparison, a tuning, a hunt or a map from what was recorded.
 ///
 /// The record is judged again; the exit code is that of the run itself.
 #[derive(Debug, clap::Args)]
@@ -33,7 +34,7 @@ pub(super) struct Args {
     /// The run directory, a suite's, a comparison's, a tuning's, a hunt's, or a map's.
     #[arg(value_name = "DIR")]
     run: PathBuf,
-    /// Say what has changed since this earlier run or suite, and write no file. The exit code is 1 if something is worse, and else 0.
+    /// Say what has changed since this earlier run, recording or suite, and write no file. The exit code is 1 if something is worse, and else 0.
     #[arg(long, value_name = "OLD")]
     against: Option<PathBuf>,
     /// What to print.
@@ -58,6 +59,11 @@ enum Format {
 }
 
 pub(super) fn run(Args { run: directory, against, format }: &Args) -> miette::Result<ExitCode> {
+    for file in [directory].into_iter().chain(against).filter(|path| path.is_file()) {
+        if let Some(kind) = document::load(file).ok().and_then(|text| FileKind::of(&text)) {
+            return Err(miette!(help = kind.usage(), "{} is {}, not the directory of a run", file.display(), kind.in_words()));
+        }
+    }
     if let Some(old) = against {
         return against_earlier(directory, old, *format);
     }

@@ -1,10 +1,10 @@
 //! `netsplit revert`.
 
-use std::{collections::BTreeSet, iter, path::PathBuf};
+use std::{collections::BTreeSet, iter};
 
 use super::{ExitCode, exit::outcome, output::say};
 use crate::{
-    agents::{ask_hosts, chosen_hosts, cuts_on, joined},
+    agents::{ask_hosts, cuts_on, joined},
     words::listed,
 };
 use netsplit_model::{
@@ -41,9 +41,8 @@ pub(super) struct Args {
     /// `netns:NAME` or `container:NAME`, cuts end only there, and stay in force on their other nodes
     #[arg(long, value_name = "TARGET", value_delimiter = ',', default_value = "local")]
     on: Vec<Target>,
-    /// Instead of `--on`: all hosts of this inventory
-    #[arg(long, value_name = "FILE", conflicts_with = "on")]
-    cluster: Option<PathBuf>,
+    #[command(flatten)]
+    cluster: super::cluster::HostArgs,
 }
 
 /// What was ended on one host.
@@ -57,7 +56,7 @@ struct Ended {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let on = chosen_hosts(&args.on, args.cluster.as_deref())?;
+    let on = args.cluster.or(&args.on)?;
     let (answers, mut failed) = ask_hosts(&on, |agent, places| revert(args, agent, places));
     let others = about_other_hosts(answers.iter().map(|(host, ended)| (host, &ended.others)));
     for message in &others {

@@ -7,6 +7,7 @@ mod dependents;
 mod inspect;
 mod installed;
 mod list;
+mod policy;
 mod progress;
 mod reserve;
 mod settings;
@@ -36,13 +37,14 @@ use netsplit_judge::{
     crew::{ClusterPool, GoOn},
     runner::{Cluster, run as run_scenario},
     scenario::{LabNeeds, PreparedScenario},
-    suite::{Suite, SuiteOptions, run as run_suite},
+    suite::{SUITE_FILE, Suite, SuiteOptions, run as run_suite},
     verdict::RunResult,
 };
 use netsplit_model::{
     agent::Agent,
     cluster::{Inventory, InventoryFile},
     cut::BackendChoice,
+    document::FileKind,
     visible::visible,
 };
 use netsplit_report::{Paint, closing, details, main_timeline, suite::write as write_suite, terminal};
@@ -51,26 +53,33 @@ pub(super) use briefing::DryRun;
 use briefing::{dry_run, refuse_unmet};
 pub(super) use cluster::RunClusterArgs;
 pub(super) use dependents::spare;
+pub(super) use policy::{PolicyArgs, PolicyFile};
 pub(super) use progress::ProgressOutput;
 pub(super) use reserve::reserve;
 pub(super) use settings::complete;
 pub(super) use show::{exit_code, show, show_suite, suite_exit_code};
 use suite_progress::SuiteProgress;
 
-/// Run scenarios: act, observe, judge, and always revert.
+/// Run a policy or scenarios: cut, observe, judge, and always revert.
+///
+/// A policy is held long enough for a failover, and reverted; the run then waits for the recovery. A scenario has its own steps.
 ///
 /// One file is one run. A folder, or several files, are a suite: all of them on one cluster, which is brought back to
 /// health between them, with the procedure's table at the end. A folder's suite.toml gives them an order and headings.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
+    netsplit run policies/cuts/primary-5432-drop.toml --lab fast\n  \
+    netsplit run policies/cuts/replica-8008-drop.toml --lab fast --then switchover\n  \
     netsplit run policies/scenarios/primary-5432-drop.toml\n  \
     netsplit run policies/patroni-ha --lab fast --labs 4\n  \
     netsplit run policies/failovers --lab fast --app shop.toml\n  \
     netsplit run policies/patroni-ha --only 'standby-*' --repeat 5")]
 pub(super) struct Args {
-    /// Scenario files, or a folder of them.
+    /// Policies, scenarios, or a folder of scenarios.
     #[arg(value_name = "DIR|FILE", required = true)]
     paths: Vec<PathBuf>,
+    #[command(flatten)]
+    policy: PolicyArgs,
     #[command(flatten)]
     cluster: RunClusterArgs,
     /// The run directory, or the suite's; must not contain a run yet. If not given, runs/TIME-NAME.
@@ -114,6 +123,22 @@ struct Preview {
 }
 
 impl Args {
+    /// Reads the scenarios, and makes one of each policy.
+    fn suite(&self) -> miette::Result<Suite> {
+        for folder in self.paths.iter().filter(|path| path.is_dir() || path.ends_with(SUITE_FILE)) {
+            self.policy.refuse_for(folder)?;
+        }
+        Suite::load_with(&self.paths, |path, text| match FileKind::of(text) {
+            Some(FileKind::Policy) => {
+                let file = PolicyFile::read(path, text)?;
+                let is_up = self.cluster.options("run")?.is_none();
+                self.policy.scenario(&file, &self.cluster.planned()?, is_up).map(Some)
+            }
+            Some(FileKind::Scenario) => self.policy.refuse_for(path).map(|()| None),
+            _ => Ok(None),
+        })
+    }
+
     fn go_on(&self) -> GoOn {
         match (self.fail_fast, self.keep_going) {
             (true, _) => GoOn::UntilFailure,
@@ -142,7 +167,7 @@ pub(super) fn directory(out: Option<&Path>, name: &str) -> PathBuf {
 
 pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     // All files are read before anything is touched.
-    let mut suite = Suite::load(&args.paths)?.only(&args.only)?;
+    let mut suite = args.suite()?.only(&args.only)?;
     args.cluster.applications.all()?;
     if args.preview.list {
         return list::list(&suite, args.format);

@@ -1,6 +1,6 @@
 //! `netsplit status`.
 
-use std::{fmt::Write, path::PathBuf, time::Duration};
+use std::{fmt::Write, time::Duration};
 
 use clap::ValueEnum;
 use comfy_table::Table;
@@ -16,7 +16,7 @@ use super::{
     revert::about_other_hosts,
 };
 use crate::{
-    agents::{ask_hosts, chosen_hosts, cuts_on},
+    agents::{ask_hosts, cuts_on},
     words::listed,
 };
 use netsplit_model::{
@@ -45,9 +45,8 @@ pub(super) struct Args {
     /// The hosts: `local`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`. With `netns:NAME` or `container:NAME`, only the cuts there are shown
     #[arg(long, value_name = "TARGET", value_delimiter = ',', default_value = "local")]
     on: Vec<Target>,
-    /// Instead of `--on`: all hosts of this inventory
-    #[arg(long, value_name = "FILE", conflicts_with = "on")]
-    cluster: Option<PathBuf>,
+    #[command(flatten)]
+    cluster: super::cluster::HostArgs,
     /// How to print it
     #[arg(long, value_enum, default_value_t)]
     format: Format,
@@ -88,7 +87,7 @@ pub(super) struct Status<'a> {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let on = chosen_hosts(&args.on, args.cluster.as_deref())?;
+    let on = args.cluster.or(&args.on)?;
     let (answers, failed) = ask_hosts(&on, |agent, places| {
         let cuts = cuts_on(agent, places)?;
         // Places are parts of this machine, and what killed runs have left behind is asked of the whole machine.

@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, iter};
 
-use clap::{Arg, Command, Error, FromArgMatches, error::ErrorKind};
+use clap::{Arg, Command, Error, FromArgMatches, error::{ContextKind, ErrorKind}};
 
 use super::{Cli, help};
 
@@ -38,6 +38,10 @@ fn in_any_case(command: Command, words: &[OsString]) -> Command {
 }
 
 fn in_plain_words(error: Error) -> Error {
+    if error.get(ContextKind::InvalidSubcommand).is_some_and(|verb| verb.to_string() == "record") {
+        let words = "there is no verb `record`; `netsplit watch --writes --out DIR` records a cluster\n";
+        return Error::raw(ErrorKind::InvalidSubcommand, words);
+    }
     let Some(cause) = std::error::Error::source(&error).map(ToString::to_string) else { return error };
     let is_about_a_number = cause.contains("..=") && cause.contains(" is not in ")
         || PLAIN.iter().any(|(said, _)| *said == cause);

@@ -32,7 +32,12 @@ macro_rules! limits {
 
         /// Returns each limit of `inner`, or else that of `outer`. A field without a row does not compile.
         pub(super) fn merged(inner: &Accept, outer: &Accept) -> Accept {
-            Accept { $($key: inner.$key.or(outer.$key),)* abort: inner.abort.or(outer.abort), because: None }
+            Accept {
+                $($key: inner.$key.or(outer.$key),)*
+                stranded_optional: inner.stranded_optional.or(outer.stranded_optional),
+                abort: inner.abort.or(outer.abort),
+                because: None,
+            }
         }
     };
 }

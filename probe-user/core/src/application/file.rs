@@ -23,9 +23,6 @@ const WITHIN: Duration = Duration::from_mins(1);
 /// The file's name for an application that is only a URL on the command line.
 const NO_FILE: &str = "-";
 
-/// The keys that only an application's file has.
-const OWN_KEYS: [&str; 5] = ["setup", "start", "url", "probe", "load"];
-
 impl Application {
     /// Reads the value of `--app`: the path of a file, or a URL.
     pub fn load(argument: &str) -> Result<Self, LoadError> {
@@ -43,18 +40,13 @@ impl Application {
 
     /// Reads the text of `file`. `name` is the text's name in messages.
     pub fn parse(name: &str, file: PathBuf, text: &str) -> Result<Self, Rejected> {
-        let read = document::read(name, text, |table| read(table.named("an application"), file));
+        let read = document::read(name, text, |table| read(table.named("an application"), file)).map_err(|problems| document::FileKind::Application.explain(name, text, problems));
         KNOWN.learn(|secrets| match &read {
             Ok(application) => secrets.add_application(application),
             // The error quotes lines of the text.
             Err(_) => text.lines().for_each(|line| secrets.add_script(line)),
         });
         read
-    }
-
-    /// Returns whether a file is meant to describe an application. It may have mistakes.
-    pub fn is_in(file: &Table<'_>) -> bool {
-        OWN_KEYS.iter().any(|key| file.has(key)) && !file.has("step") && !file.has("expect")
     }
 
     /// Returns the value of `--app` that names it from any folder.

@@ -63,7 +63,12 @@ pub struct Variant {
 
 /// Makes a variant of the scenario in this file for each combination of the factors' levels.
 pub fn variants(file: &Path, factors: &[Factor]) -> Result<Vec<Variant>, VariantError> {
-    let texts = Texts::read(file)?;
+    variants_of_text(file, document::load(file)?, factors)
+}
+
+/// Does the same with this text in the place of the file's.
+pub fn variants_of_text(file: &Path, text: String, factors: &[Factor]) -> Result<Vec<Variant>, VariantError> {
+    let texts = Texts::read(file, text)?;
     let counts: Vec<usize> = factors.iter().map(|factor| factor.levels.len()).collect();
     let mut made = Vec::new();
     for combination in combinations(&counts) {
@@ -126,9 +131,8 @@ struct Texts {
 }
 
 impl Texts {
-    fn read(file: &Path) -> Result<Self, VariantError> {
+    fn read(file: &Path, text: String) -> Result<Self, VariantError> {
         let id = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let text = document::load(file)?;
         let scenario = Scenario::parse(&file.display().to_string(), &id, &text).map_err(LoadError::from)?;
         let folder = file.parent().unwrap_or(Path::new(""));
         let mut policies = BTreeMap::new();

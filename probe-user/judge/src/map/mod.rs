@@ -11,6 +11,7 @@ mod layout;
 
 mod limits;
 mod outcome;
+mod policy;
 mod result;
 mod runner;
 mod scenario;
@@ -25,6 +26,7 @@ pub use flows::{End, Flow, SeenFlow};
 pub use journal::{JOURNAL, MapJournalEntry, MapSettings, MapTrial, Survey, read_journal};
 pub use layout::{Layout, Machine, MachineRole};
 pub use outcome::{MapHarm, Outcome};
+pub use policy::{LeaderEvent, PolicyRun};
 pub use result::{CutResult, MapResult, TierResult};
 pub use runner::{MapError, MapListener, MapNotice, MapPool, check, list, run};
 pub use scenario::{LeaderIs, Times, action_name};

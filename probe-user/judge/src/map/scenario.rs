@@ -78,25 +78,18 @@ impl CutScenario<'_> {
     /// Returns the text of the scenario. `own` has the limits of the inventory, and `seen` the figures of an earlier run. With
     /// `on`, the text says which lab it needs.
     pub(super) fn text(&self, own: &Accept, seen: Option<&Figures>, on: Option<&Environment>) -> String {
-        let Times { hold_s, after_s, .. } = self.times;
         let mut title = self.shape.in_words(self.layout);
         if let Shape::Flow(_, action) = self.shape {
             title = format!("{title}, by {}", action_name(*action));
         }
-        let mut parts = vec![format!("title = {}\nexpect = []", Value::from(title))];
+        let mut parts = vec![format!("title = {}", Value::from(title))];
         parts.extend(on.and_then(lab));
         parts.push(accept_table(&limits::of_a_run(own, self.times), seen));
         parts.extend(self.guard());
-        parts.push("# Normal operation first, for comparison.\n[[step]]\nwait = \"1s\"".to_owned());
         // A cut of a port that has changed would look harmless.
         let must_hit = matches!(self.shape, Shape::Flow(flow, _) if flow.port >= FIRST_EPHEMERAL);
-        parts.push(format!("[[step]]\nas = \"cut\"\nmust_hit = {must_hit}\n\n{}", self.rules("step.")));
-        parts.push(format!(
-            "# Time for a failover, and for writes on both sides.\n[[step]]\nwait = \"{hold_s}s\""
-        ));
-        parts.push(format!("[[step]]\nuntil = \"writing\"\nwithin = \"{}s\"", (hold_s / 4).max(1)));
-        parts.push("[[step]]\nrevert = true".to_owned());
-        parts.push(format!("# A node that comes back can do harm, too.\n[[step]]\nwait = \"{after_s}s\""));
+        let cut = format!("[[step]]\nas = \"cut\"\nmust_hit = {must_hit}\n\n{}", self.rules("step."));
+        parts.push(steps_around(&cut, &holding(self.times.hold_s), self.times));
         parts.join("\n\n") + "\n"
     }
 
@@ -201,8 +194,29 @@ impl CutScenario<'_> {
     }
 }
 
+/// Returns all steps of a run, from the step of its cut and those that follow while it holds.
+pub(super) fn steps_around(cut: &str, under_the_cut: &str, times: Times) -> String {
+    let steps = [
+        "# Normal operation first, for comparison.\n[[step]]\nwait = \"1s\"",
+        cut,
+        under_the_cut,
+        "[[step]]\nrevert = true",
+        &format!("# A node that comes back can do harm, too.\n[[step]]\nwait = \"{}s\"", times.after_s),
+    ];
+    steps.join("\n\n")
+}
+
+/// Returns the steps that hold a cut for these seconds, and for a quarter more if clients cannot write then.
+pub(super) fn holding(seconds: u64) -> String {
+    format!(
+        "# Time for a failover, and for writes on both sides.\n[[step]]\nwait = \"{seconds}s\"\n\n\
+         [[step]]\nuntil = \"writing\"\nwithin = \"{}s\"",
+        (seconds / 4).max(1)
+    )
+}
+
 /// Returns the table `[accept]`. With the limits that a run has broken, the scenario fails as long as the cut does that harm.
-fn accept_table(limits: &Accept, seen: Option<&Figures>) -> String {
+pub(super) fn accept_table(limits: &Accept, seen: Option<&Figures>) -> String {
     let mut lines = vec!["[accept]".to_owned()];
     for limit in Limit::ALL {
         let broken = seen.into_iter().flat_map(Figures::all).find(|(kind, figure)| {
@@ -210,6 +224,7 @@ fn accept_table(limits: &Accept, seen: Option<&Figures>) -> String {
         });
         lines.extend(limit.set_in(limits).or_else(|| broken?.1.limit).map(|most| limit.line(most)));
     }
+    lines.extend(limits.stranded_optional.map(|is_optional| format!("stranded_optional = {is_optional}")));
     lines.extend(limits.because.iter().map(|because| format!("because = {}", Value::from(because))));
     lines.join("\n")
 }

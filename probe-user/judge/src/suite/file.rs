@@ -10,7 +10,6 @@ use schemars::JsonSchema;
 use super::natural;
 use netsplit_model::{
     accept::Accept,
-    application::Application,
     document::{self, Problem, Rejected, Reported, Table, Value, nearest, not_a_file_name, toml_stem},
 };
 
@@ -65,9 +64,8 @@ pub fn scenario_names(folder: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-pub(super) fn is_application(path: &Path) -> bool {
-    let Ok(text) = document::load(path) else { return false };
-    document::read("", &text, |file| Ok(Application::is_in(&file))).unwrap_or(false)
+fn is_application(path: &Path) -> bool {
+    document::load(path).is_ok_and(|text| document::FileKind::of(&text) == Some(document::FileKind::Application))
 }
 
 /// Returns whether the file is a `suite.toml`, with its ending in any case.
@@ -90,7 +88,7 @@ impl SuiteFile {
     /// Reads a suite file. `name` is the text's name in messages. `folder` has the names of the scenarios in the same folder, if
     /// they are known: each must be in one section.
     pub fn parse(name: &str, text: &str, folder: Option<&[String]>) -> Result<Self, Rejected> {
-        document::read(name, text, |file| suite(file.named("a suite"), folder))
+        document::read(name, text, |file| suite(file.named("a suite"), folder)).map_err(|problems| document::FileKind::Suite.explain(name, text, problems))
     }
 }
 

@@ -7,7 +7,7 @@ use std::{
 
 use super::{
     LeftOut, SUITE_FILE, SectionFile, SuiteFile,
-    file::{in_any_case, is_application, is_suite_file},
+    file::{in_any_case, is_suite_file},
     scenario_names,
 };
 use crate::verdict::name;
@@ -62,15 +62,21 @@ pub enum SuiteError {
 impl Suite {
     /// Reads folders and files, and every file that they name. Changes nothing.
     pub fn load(paths: &[PathBuf]) -> Result<Self, SuiteError> {
+        Self::load_with(paths, |_, _| Ok(None))
+    }
+
+    /// Does the same. `stands_for` gets the text of each file among the paths, and can return that of a scenario to take its place.
+    #[doc(hidden)]
+    pub fn load_with<E: From<SuiteError>>(paths: &[PathBuf], stands_for: impl Fn(&Path, &str) -> Result<Option<String>, E>) -> Result<Self, E> {
         let suite = match paths {
             [folder] if folder.is_dir() => Self::folder(folder)?,
             [file] if is_suite_file(file) => Self::folder(folder_of(file))?,
-            paths => Self::of_several(paths)?,
+            paths => Self::of_several(paths, stands_for)?,
         };
         let mut ids: Vec<&str> = suite.scenarios().map(|prepared| prepared.scenario().id.as_str()).collect();
         ids.sort_unstable();
         match ids.windows(2).find(|pair| pair[0] == pair[1]) {
-            Some(pair) => Err(SuiteError::Twice { id: pair[0].to_owned() }),
+            Some(pair) => Err(SuiteError::Twice { id: pair[0].to_owned() }.into()),
             None => Ok(suite),
         }
     }
@@ -108,14 +114,15 @@ impl Suite {
     }
 
     /// Reads several paths: each folder with its own sections, and each file by itself.
-    fn of_several(paths: &[PathBuf]) -> Result<Self, SuiteError> {
+    fn of_several<E: From<SuiteError>>(paths: &[PathBuf], stands_for: impl Fn(&Path, &str) -> Result<Option<String>, E>) -> Result<Self, E> {
         let mut sections: Vec<Section> = Vec::new();
         for path in paths {
             if path.is_dir() {
                 sections.extend(Self::folder(path)?.sections);
                 continue;
             }
-            let prepared = prepare(path)?;
+            let text = document::load(path).map_err(SuiteError::from)?;
+            let prepared = prepare(path, &text, stands_for(path, &text)?)?;
             match sections.last_mut() {
                 Some(Section { title: None, scenarios }) => scenarios.push(prepared),
                 _ => sections.push(Section { title: None, scenarios: vec![prepared] }),
@@ -135,21 +142,18 @@ impl Suite {
 }
 
 fn read(folder: &Path, names: &[String]) -> Result<Vec<PreparedScenario>, SuiteError> {
-    names.iter().map(|name| prepare(&in_any_case(folder, &format!("{name}.toml")))).collect()
+    let files = names.iter().map(|name| in_any_case(folder, &format!("{name}.toml")));
+    files.map(|file| prepare(&file, &document::load(&file)?, None)).collect()
 }
 
-fn prepare(file: &Path) -> Result<PreparedScenario, SuiteError> {
-    // A pipe can be read only once.
-    if file.is_file() {
-        if is_application(file) {
-            let source = io::Error::other("it is an application, and no scenario; write `--app` before it");
-            return Err(LoadError::Unreadable { path: file.to_owned(), source }.into());
-        }
-        // A mistake is shown with the lines around it.
-        let text = document::load(file)?;
-        KNOWN.learn(|secrets| secrets.add_scenario(&text));
-    }
-    Ok(PreparedScenario::new(Scenario::load(file)?, folder_of(file))?)
+fn prepare(file: &Path, text: &str, replacement: Option<String>) -> Result<PreparedScenario, SuiteError> {
+    // A mistake is shown with the lines around it.
+    KNOWN.learn(|secrets| secrets.add_scenario(text));
+    let scenario = match replacement {
+        Some(text) => Scenario { file: None, ..Scenario::of_file(file, &text)? },
+        None => Scenario::of_file(file, text)?,
+    };
+    Ok(PreparedScenario::new(scenario, folder_of(file))?)
 }
 
 fn folder_of(file: &Path) -> &Path {

@@ -160,7 +160,10 @@ impl Figures {
         let [outages, total_outage] = counts::outages(run, &outage, accept);
         let [stored_twice, failed_but_stored] = counts::surplus(run.map(|run| run.0), clients, accept);
         let longest = run.and_then(|(history, zero)| longest_wait(history, zero));
-        let (stranded, places) = stranded::stranded(run, Limit::STRANDED.in_force(accept));
+        let (mut stranded, places) = stranded::stranded(run, Limit::STRANDED.in_force(accept));
+        if places.is_empty() && accept.stranded_optional == Some(true) {
+            stranded = None;
+        }
         Self {
             applications: Vec::new(),
             cluster_outage: None,

@@ -14,6 +14,7 @@ use netsplit_judge::{
     scenario::Scenario,
     suite::{Suite, SuiteError, SuiteFile},
 };
+pub(super) use netsplit_model::document::FileKind;
 use netsplit_model::{
     application::Application,
     cluster::Inventory,
@@ -22,24 +23,6 @@ use netsplit_model::{
     secrets::KNOWN,
     system::SystemFile,
 };
-
-/// The kind of a file. netsplit recognizes it by the tables in the file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum FileKind {
-    /// A policy: the file has `[[rule]]` or `[[topology]]`.
-    Policy,
-    /// A scenario: the file has `[[step]]`.
-    Scenario,
-    /// An inventory: the file has `[[node]]`.
-    Inventory,
-    /// A suite: the file has `[[section]]`.
-    Suite,
-    /// A system for `--system`: the file has `[system]`, and no `[[node]]` with a name.
-    System,
-    /// An application for `--app`: the file has `url`, `probe`, `load`, `start` or `setup`.
-    Application,
-}
 
 /// Prints one line, such as `policy, 2 rules: its description`.
 impl fmt::Display for Good {
@@ -68,17 +51,6 @@ impl fmt::Display for Good {
     }
 }
 
-impl FileKind {
-    const TABLES: &[(&str, Self)] = &[
-        ("rule", Self::Policy),
-        ("topology", Self::Policy),
-        ("step", Self::Scenario),
-        ("node", Self::Inventory),
-        ("section", Self::Suite),
-        ("system", Self::System),
-    ];
-}
-
 /// The facts about a file without mistakes.
 #[derive(Debug, JsonSchema, Serialize)]
 pub(super) struct Good {
@@ -99,14 +71,7 @@ pub(super) fn check(name: &str, file: Option<&Path>, text: &str) -> Result<Good,
     // A mistake is shown with the lines around it.
     KNOWN.learn(|secrets| secrets.add_scenario(text));
     let kind = document::read(name, text, |file| {
-        if file.has("system") && has_nodes_of_a_lab(&file) {
-            return Ok(FileKind::System);
-        }
-        let known = FileKind::TABLES.iter().find(|(table, _)| file.has(table));
-        if known.is_none() && Application::is_in(&file) {
-            return Ok(FileKind::Application);
-        }
-        known.map(|(_, kind)| *kind).ok_or_else(|| file.problems().report(unknown(&file)))
+        FileKind::of(text).ok_or_else(|| file.problems().report(unknown(&file)))
     });
     let kind = kind.map_err(LoadError::from)?;
     if let (FileKind::Scenario | FileKind::Suite, Some(file)) = (kind, file) {
@@ -168,13 +133,6 @@ fn good(kind: FileKind, name: &str, text: &str) -> Result<Good, Rejected> {
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks by reference")]
 fn is_zero(count: &usize) -> bool {
     *count == 0
-}
-
-/// The nodes of an inventory have names and places. Those of a lab do not.
-fn has_nodes_of_a_lab(file: &Table<'_>) -> bool {
-    let is_placed = |node: &Table<'_>| ["name", "transport", "address"].iter().any(|key| node.has(key));
-    let nodes = file.optional("node").and_then(|nodes| nodes.tables("a node").ok());
-    nodes.is_some_and(|nodes| !nodes.iter().any(is_placed))
 }
 
 fn unknown(file: &Table<'_>) -> Problem {

@@ -20,6 +20,7 @@
 
 mod characters;
 mod file;
+mod kind;
 mod name;
 mod patience;
 mod problem;
@@ -34,6 +35,8 @@ mod typed;
 mod value;
 
 pub use file::{LARGEST_FILE, LoadError, load, text_of, text_of_file, toml_stem};
+#[doc(hidden)]
+pub use kind::FileKind;
 pub use miette::SourceSpan as Span;
 pub use name::{did_you_mean, in_a_row, list_of, nearest, not_a_file_name, not_a_name};
 pub use patience::Patience;

@@ -1,0 +1,93 @@
+//! The scenario for which a policy stands: that of a map's cut, with the policy's rules.
+
+use std::time::Duration;
+
+use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, Value, value};
+
+use super::{
+    Times, limits,
+    scenario::{accept_table, holding, steps_around},
+};
+use netsplit_model::{
+    cluster::Inventory,
+    policy::{Policy, Role},
+};
+
+/// What happens to the leader while the cut holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LeaderEvent {
+    Crash,
+    Switchover,
+}
+
+/// A policy, and how it is to run.
+pub struct PolicyRun<'p> {
+    pub policy: &'p Policy,
+    /// The policy's file.
+    pub text: &'p str,
+    pub cluster: &'p Inventory,
+    /// The length of the cut. By default, it is long enough for a failover, and for another one after `then`.
+    pub length: Option<Duration>,
+    pub then: Option<LeaderEvent>,
+    /// The node that leads before the run, if that is known.
+    pub leader: Option<&'p str>,
+}
+
+impl PolicyRun<'_> {
+    /// Returns how long the cut still holds after `then`.
+    pub fn after_the_event(&self) -> Duration {
+        Duration::from_secs(Times::of(self.cluster, None).outage_s)
+    }
+
+    /// Returns the scenario's text. It names no other file.
+    pub fn scenario(&self) -> String {
+        let mut times = Times::of(self.cluster, self.length);
+        let mut title = self.policy.description.split_whitespace().collect::<Vec<_>>().join(" ");
+        let hold = |length: Duration, default_s| match self.length {
+            Some(_) => format!("[[step]]\nwait = \"{}s\"", length.as_secs_f64()),
+            None => holding(default_s),
+        };
+        let (length, after) = (self.length.unwrap_or_default(), self.after_the_event());
+        let under_the_cut = match self.then {
+            None => hold(length, times.hold_s),
+            Some(event) => {
+                let (words, step) = match event {
+                    LeaderEvent::Crash => ("the leader crashes", "power_off = true\nnode = \"@leader\"".to_owned()),
+                    LeaderEvent::Switchover => ("a switchover", format!("switchover = {}\nas = \"switchover\"", self.candidate())),
+                };
+                title = format!("{}; then {words}", title.trim_end_matches('.'));
+                let before = hold(length.saturating_sub(after), times.hold_s);
+                times = times.longer();
+                format!("{before}\n\n[[step]]\n{step}\n\n{}", hold(after, times.outage_s))
+            }
+        };
+        format!(
+            "title = {}\n\n{}\n\n{}\n",
+            Value::from(title),
+            accept_table(&limits::of_a_policy(self.cluster, times, self.then), None),
+            steps_around(self.cut().trim(), &under_the_cut, times)
+        )
+    }
+
+    /// Returns the step that applies the policy, with the policy's own text and comments.
+    fn cut(&self) -> String {
+        let mut policy: DocumentMut = self.text.parse().unwrap_or_default();
+        let mut step = Table::from_iter([("as", value("cut"))]);
+        step.extend(["rule", "topology"].into_iter().filter_map(|key| Some((key, policy.remove(key)?))));
+        let mut scenario = DocumentMut::new();
+        scenario.insert("step", Item::ArrayOfTables(ArrayOfTables::from_iter([step])));
+        scenario.to_string()
+    }
+
+    /// Returns the standby that the policy cuts. If it cuts none or all of them, Patroni chooses.
+    fn candidate(&self) -> Value {
+        let enforcing = self.policy.rules.iter().flat_map(|rule| rule.node.entries());
+        let standby = enforcing.chain(self.policy.roles()).find_map(|role| match role {
+            Role::AnyReplica | Role::OtherReplica => Some(role.clone()),
+            Role::NthReplica(place) => [Role::AnyReplica, Role::OtherReplica].into_iter().nth(usize::from(place.get() - 1)),
+            Role::Name(name) if self.cluster.node(name).is_some() && self.leader != Some(name) => Some(role.clone()),
+            _ => None,
+        });
+        standby.map_or(Value::from(true), |role| Value::from(role.to_string()))
+    }
+}

@@ -49,13 +49,7 @@ pub(crate) static NO_LOGS: AtomicBool = AtomicBool::new(false);
 
 impl Connect for HostConnector {
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent>, Refused> {
-        let events = EventSink::to(move |event| {
-            if !NO_LOGS.load(Ordering::Relaxed) {
-                events.send(event);
-            } else if let Some(event) = without_logs(event) {
-                events.send(event);
-            }
-        });
+        let events = as_recorded(events);
         let mut hosts = hosts_of(cluster);
         hosts.extend(
             self.applications.iter().filter_map(Application::target).filter(|place| !place.is_here()),
@@ -79,6 +73,17 @@ impl Connect for HostConnector {
         // The runner itself waits.
         kubernetes::locate(cluster, Duration::ZERO)
     }
+}
+
+/// Returns a sink that leaves the logs out, if the user has asked for that.
+pub(crate) fn as_recorded(events: EventSink) -> EventSink {
+    EventSink::to(move |event| {
+        if !NO_LOGS.load(Ordering::Relaxed) {
+            events.send(event);
+        } else if let Some(event) = without_logs(event) {
+            events.send(event);
+        }
+    })
 }
 
 /// Returns what a record without logs keeps of an event.

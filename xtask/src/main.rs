@@ -73,7 +73,7 @@ fn main() -> ExitCode {
         Verb::Install(args) => install::run(args),
         Verb::Kernels(args) => {
             // The guests then share their build with `test` and `check`.
-            if needs::Machine::new().lacks(needs::Need::Component("clippy")).is_none() {
+            if command::output(command::cargo().args(["clippy", "--version"])).is_some() {
                 command::lint_what_is_compiled();
             }
             kernels::run(args)

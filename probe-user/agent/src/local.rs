@@ -1,7 +1,7 @@
 //! The agent of this machine: does what a controller asks in the network namespaces here.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     sync::{Arc, Mutex, OnceLock},
     time::Duration,
@@ -11,7 +11,7 @@ use crate::system::discover_for;
 use crate::{inspect::inspect, observe::Watch, system::observed};
 use netsplit_act::{self as act, UntilEnd};
 use netsplit_cut::{
-    HitCount,
+    HitCount, OtherCuts,
     backend::{RevertScope, why_nft},
     cut::{self, CutError, Ready},
     examine::examine,
@@ -48,6 +48,9 @@ pub struct Local {
     events: EventSink,
     ready: Mutex<BTreeMap<CutId, Ready>>,
     own_cuts: Mutex<BTreeMap<CutId, OwnCut>>,
+    /// The ids of all cuts that it has made or taken over.
+    own_ids: Arc<Mutex<BTreeSet<CutId>>>,
+    other_cuts: Mutex<Option<OtherCuts>>,
     until_end: UntilEnd,
     watch: Mutex<Option<Watch>>,
     /// The identity of the cluster, if the controller has named it.
@@ -71,6 +74,8 @@ impl Local {
             events: secrets::masking(events),
             ready: Mutex::default(),
             own_cuts: Mutex::default(),
+            own_ids: Arc::default(),
+            other_cuts: Mutex::default(),
             watch: Mutex::default(),
             expected: Mutex::default(),
             following: OnceLock::new(),
@@ -128,6 +133,7 @@ impl Local {
     /// Keeps a prepared cut until the controller commits or abandons it.
     fn keep(&self, ready: Ready) -> Answer {
         let id = ready.id().clone();
+        lock(&self.own_ids).insert(id.clone());
         lock(&self.ready).insert(id.clone(), ready);
         Answer::Prepared(id)
     }
@@ -155,6 +161,7 @@ impl Local {
 
     /// Starts to send the cut's hits and probes as events.
     fn follow(&self, cut: CutId, edges: Vec<PlannedEdge>) -> Result<(), Refused> {
+        lock(&self.own_ids).insert(cut.clone());
         let mut own_cuts = lock(&self.own_cuts);
         // Registered before anything can fail, so that the cut is reverted in any case.
         let entry = own_cuts.entry(cut.clone()).or_insert_with(|| OwnCut::new(cut.clone()));
@@ -211,6 +218,18 @@ impl Local {
     fn watch(&self, whom: Watching) -> Result<(), Refused> {
         let watch = Watch::start_for(self.cluster()?, self.events.clone(), whom, &|| self.identity())?;
         *lock(&self.watch) = Some(watch);
+        if netsplit_host::pod::is_in_pod() { Ok(()) } else { self.watch_cuts() }
+    }
+
+    fn watch_cuts(&self) -> Result<(), Refused> {
+        let machines = self.cluster()?.machines().into_iter();
+        let here: Vec<_> =
+            machines.filter(|machine| netsplit_host::is_here(&machine.transport)).cloned().collect();
+        if !here.is_empty() {
+            let own = Arc::clone(&self.own_ids);
+            *lock(&self.other_cuts) =
+                OtherCuts::watch(here, move |id| lock(&own).contains(id), self.events.clone());
+        }
         Ok(())
     }
 
@@ -348,6 +367,7 @@ impl Local {
                 return Ok(Answer::Removed(cut::revert_all(scope)?));
             }
             Request::Watch(whom) => self.watch(whom)?,
+            Request::WatchCuts => self.watch_cuts()?,
             Request::Seen { within } => {
                 if let Some(watch) = &*lock(&self.watch) {
                     watch.ready(within)?;
@@ -370,6 +390,7 @@ impl Local {
             Request::WithoutData(nodes) => lock(&self.watch).iter().for_each(|watch| watch.leave_out(&nodes)),
             Request::EndClients => lock(&self.watch).iter_mut().for_each(Watch::end_clients),
             Request::EndWatch { last_check } => {
+                *lock(&self.other_cuts) = None;
                 let watch = lock(&self.watch).take();
                 if let Some(watch) = watch {
                     watch.stop(last_check);

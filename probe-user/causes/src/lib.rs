@@ -13,6 +13,7 @@ mod kubernetes;
 mod losses;
 mod missing;
 mod news;
+mod outages;
 mod phases;
 mod postgres_log;
 mod recovery;
@@ -29,6 +30,8 @@ pub use losses::{Loss, Lost};
 use netsplit_record::{Accepted, Figures};
 use netsplit_scenario::{Check, Expectation};
 pub use news::{LineLimit, Quote};
+#[doc(hidden)]
+pub use outages::{ExplainedOutage, each_outage};
 pub use phases::{Phase, PhaseState};
 pub use postgres_log::LogFilter;
 pub use roles::BY_ROLES;

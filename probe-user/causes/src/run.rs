@@ -84,6 +84,19 @@ impl<'r> Run<'r> {
         Some(Self { phases: wait.map(|wait| divide(&run, wait)).unwrap_or_default(), ..run })
     }
 
+    /// Returns the same run, with this wait in the place of the RTO.
+    pub(crate) fn about(&self, wait: Wait<'r>) -> Self {
+        let run = Self {
+            setup: self.setup.clone(),
+            outages: self.outages.clone(),
+            wait: Some(wait),
+            phases: Vec::new(),
+            leaders_of_groups: Vec::new(),
+            ..*self
+        };
+        Self { phases: divide(&run, wait), ..run }
+    }
+
     /// Adds what the other groups of the system did.
     #[doc(hidden)]
     #[must_use]

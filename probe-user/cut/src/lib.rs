@@ -16,6 +16,9 @@ pub mod cut;
 pub mod examine;
 pub mod explain;
 mod hits;
+mod others;
 pub mod probe;
 
 pub use hits::HitCount;
+#[doc(hidden)]
+pub use others::OtherCuts;

@@ -8,6 +8,7 @@
 //! answers together.
 
 mod arrivals;
+mod awaited;
 mod binary;
 mod change;
 mod clock;

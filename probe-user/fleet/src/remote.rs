@@ -255,7 +255,9 @@ impl Agent for Remote {
                 *lock(&connection.watching) = Some(*whom);
             }
             Request::StartClients(order) => *lock(&connection.clients) = Some(order.clone()),
-            Request::Repeat(_) | Request::WithoutData(_) => lock(&connection.additions).push(request.clone()),
+            Request::Repeat(_) | Request::WithoutData(_) | Request::WatchCuts => {
+                lock(&connection.additions).push(request.clone());
+            }
             Request::Moved(_) => *lock(&connection.moved) = Some(request.clone()),
             Request::EndClients => *lock(&connection.clients) = None,
             Request::EndWatch { .. } => *lock(&connection.watching) = None,

@@ -222,6 +222,9 @@ pub enum Request {
     /// Set an application up and start it, wait until its probe succeeds, and start its load. All that ends with the observers.
     #[doc(hidden)]
     StartApplication(Box<crate::application::ApplicationOrder>),
+    /// Send the cuts of other commands as events. [`Request::Watch`] includes that, except in a pod, where another agent has the privileges.
+    #[doc(hidden)]
+    WatchCuts,
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.

@@ -58,7 +58,8 @@ fn fits_a_lab(run: &Run<'_>) -> bool {
         ['"', '\''].iter().any(|quote| run.scenario.text.contains(&format!("{quote}{node}{quote}")))
     };
     let mut foreign = run.environment.nodes.iter().filter(|node| !LAB_NODES.contains(&node.as_str()));
-    run.setup.standby_cluster.is_none() && !run.is_in_pods() && !foreign.any(is_named)
+    let has_steps = netsplit_record::recording(&run.evidence.events).is_none();
+    has_steps && run.setup.standby_cluster.is_none() && !run.is_in_pods() && !foreign.any(is_named)
 }
 
 /// Returns the options for a lab like the run's cluster, except for the key that is varied.

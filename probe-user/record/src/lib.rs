@@ -78,9 +78,10 @@ pub use {
     figures::{ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, Severity},
     health::ClusterLack,
     history::{
-        ActionDone, ApplicationHistory, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd, Place,
-        STEADY,
+        ActionDone, ApplicationHistory, CutByHand, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd,
+        Place, STEADY,
     },
+    marks::recording,
     rules::rules_in_words,
     zero::{first_fault, fixed_zero},
 };

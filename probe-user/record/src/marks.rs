@@ -2,7 +2,7 @@
 
 use netsplit_model::{
     clock::BootInstant,
-    events::{Checkpoint, EndedBy, Event, FaultEnded, Reverted, StepEffect, StepMark},
+    events::{Checkpoint, EndedBy, Event, FaultEnded, Recording, Reverted, StepEffect, StepMark},
 };
 
 /// Returns when the last cut was reverted, or the last action done or undone.
@@ -31,6 +31,11 @@ pub fn clean_up(ordered: &[&Event]) -> Option<BootInstant> {
     let reverts = |cut: &Reverted| cut.why == Reverted::REVERT && last.effect() != StepEffect::RevertAll;
     let mut later = ordered.iter().rev().take_while(|event| event.boot_ns >= end);
     later.any(|event| event.after().is_some_and(undoes) || event.after().is_some_and(reverts)).then_some(end)
+}
+
+/// Returns the settings of the recording, if the record is one.
+pub fn recording<'e>(ordered: &[&'e Event]) -> Option<&'e Recording> {
+    ordered.iter().take_while(|event| event.after::<StepMark>().is_none()).find_map(|event| event.after())
 }
 
 /// Returns when the run has checked something.

@@ -17,12 +17,13 @@
 
 mod addresses;
 mod changes;
+mod cuts;
 mod kubernetes;
 mod patroni;
 mod postgres;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap},
     net::IpAddr,
     time::Duration,
 };
@@ -33,15 +34,12 @@ use crate::{
     primaries::{Holders, only_by_rows},
     watched_by,
     writes::Pace,
-    zero::{hits, in_order, milliseconds, zero},
+    zero::{in_order, milliseconds, zero},
 };
 use netsplit_model::{
     clock::BootInstant,
     cluster::PatroniSetup,
-    events::{
-        Applied, Event, EventKind, GapCause, InsideState, NodeRole, Reverted, Watched, Writable,
-        closed_in_words, within_in_words,
-    },
+    events::{Event, EventKind, GapCause, InsideState, NodeRole, Watched, Writable},
     system::SystemKind,
 };
 
@@ -85,6 +83,8 @@ pub struct Follower {
     timeline: Option<u32>,
     /// Cuts that have hit a packet, by id and node.
     hit: BTreeSet<(String, String)>,
+    /// The kind of event that first reported the beginning or the end of a cut, by id and node.
+    reported_cuts: HashMap<(String, String, TransitionKind), EventKind>,
     /// The decisions and tracebacks that were reported, and that Patroni may repeat.
     repeatable: Vec<patroni::log::Repeatable>,
     pace: Pace,
@@ -219,26 +219,6 @@ impl Follower {
                 let lasted = format!("{:.1} s", lasted.as_secs_f64());
                 self.push(end, "cluster", TransitionKind::TwoPrimariesEnd, Some(nodes), Some(lasted));
             }
-        }
-    }
-
-    fn cut(&mut self, event: &Event) {
-        let node = event.node.as_deref().unwrap_or("cluster");
-        if let Some(applied) = event.after::<Applied>() {
-            let rules = crate::rules_in_words(&applied.rules).into_iter();
-            let closed = applied.closed_sockets.map(closed_in_words);
-            let within = applied.within_us.map(|within| within_in_words(within, applied.clock_error_us));
-            let rules: Vec<String> = rules.chain(closed).chain(within).collect();
-            self.push(event.boot_ns, node, TransitionKind::CutInForce, None, Some(rules.join("; ")));
-        }
-        for hit in hits(event) {
-            if self.hit.insert((hit.cut.clone(), node.to_owned())) {
-                let at = hit.first.unwrap_or(event.boot_ns);
-                self.push(at, node, TransitionKind::CutHit, None, hit.example.clone());
-            }
-        }
-        if let Some(Reverted { cut, why, .. }) = event.after() {
-            self.push(event.boot_ns, node, TransitionKind::CutReverted, Some(cut.clone()), Some(why.clone()));
         }
     }
 

@@ -27,5 +27,16 @@ pub(crate) fn sentences(result: &RunResult) -> Vec<(Tone, String)> {
     let aborted = result.aborted.then(|| {
         (Tone::Change, "The run was aborted, so its figures are those of a shorter fault.".to_owned())
     });
-    aborted.into_iter().chain(fault.into_iter().chain(recovery).map(sentence)).chain(gaps).collect()
+    let baseline = Some(&grounds.baseline).filter(|baseline| {
+        result.recording.is_some() && baseline.holds != Accepted::Yes && is_known(baseline)
+    });
+    let cut_off = result.recording.as_ref().is_some_and(|recording| recording.cut_off).then(|| {
+        (Tone::Change, "The recording lacks its end: netsplit was killed, or still records.".to_owned())
+    });
+    aborted
+        .into_iter()
+        .chain(cut_off)
+        .chain(baseline.into_iter().chain(fault).chain(recovery).map(sentence))
+        .chain(gaps)
+        .collect()
 }

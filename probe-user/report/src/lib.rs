@@ -42,6 +42,7 @@ mod numbers;
 pub mod page;
 mod paint;
 pub mod prometheus;
+mod recording;
 mod run;
 pub mod screen;
 pub mod status;

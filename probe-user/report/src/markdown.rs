@@ -63,7 +63,7 @@ fn summary(result: &RunResult) -> Vec<String> {
     lines.extend(summary.figures.first().map(|_| figures::in_markdown(&summary.figures) + "\n"));
     lines.extend(summary.why.first().map(|_| "## Why\n".to_owned()));
     for one in &summary.why {
-        lines.extend(one.bar.first().map(|_| "The phases of the outage:\n".to_owned()));
+        lines.extend(one.bar.first().map(|_| format!("The phases of {}:\n", one.name.to_lowercase())));
         for note in &one.notes {
             lines.push(format!("- **{}**: {}", plain(&note.label), with_code(&note.text)));
             lines.extend(note.evidence.iter().map(|quote| format!("  - Seen: {}", plain(&cited(quote)))));

@@ -46,6 +46,8 @@ pub(crate) struct Summary<'r> {
 pub(crate) struct Explanation<'r> {
     /// The phases of the outage, if that is the subject.
     pub(crate) bar: &'r [Phase],
+    /// What the bar is called.
+    pub(crate) name: &'static str,
     pub(crate) notes: Vec<Note<'r>>,
 }
 
@@ -99,15 +101,17 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
     ];
     subjects.sort_by_key(|subject| Some(*subject) != result.explained_first);
     let is_long = result.phases.iter().map(length).sum::<f64>() >= SHORTEST_S;
+    let has_several = result.recording.as_ref().is_some_and(|recording| recording.outages.len() > 1);
     let explain = |subject| {
         let bar = if subject == Subject::Outage && is_long { &result.phases[..] } else { &[] };
         let mut notes =
             if subject == Subject::LostWrites { of_losses(&result.losses) } else { of_phases(bar) };
         let own = result.causes.iter().filter(|cause| cause.about == subject && cause.part.is_none());
         notes.extend(own.map(of_cause));
-        Explanation { bar, notes }
+        Explanation { bar, name: if has_several { "The longest" } else { "The outage" }, notes }
     };
-    subjects.map(explain).into_iter().filter(|it| !it.notes.is_empty()).collect()
+    let by_time = Explanation { bar: &[], name: "", notes: crate::recording::notes(result) };
+    [by_time].into_iter().chain(subjects.map(explain)).filter(|it| !it.notes.is_empty()).collect()
 }
 
 pub(crate) fn length(phase: &Phase) -> f64 {

@@ -98,7 +98,7 @@ pub fn closing(result: &RunResult, paint: Paint) -> String {
     trimmed(lines)
 }
 
-fn explanation(Explanation { bar, notes }: &Explanation<'_>, paint: Paint) -> Vec<String> {
+fn explanation(Explanation { bar, name, notes }: &Explanation<'_>, paint: Paint) -> Vec<String> {
     let states: Vec<_> = notes.iter().filter_map(|note| note.state).collect();
     let sign =
         |state| states.iter().position(|it| *it == state).map_or(SIGNS[5], |place| SIGNS[place.min(5)]);
@@ -106,9 +106,8 @@ fn explanation(Explanation { bar, notes }: &Explanation<'_>, paint: Paint) -> Ve
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a share of the bar's width")]
     let parts =
         bar.iter().map(|it| sign(it.state).repeat((length(it) / whole * BAR).round().max(1.0) as usize));
-    let mut lines = Vec::from_iter(
-        (!bar.is_empty()).then(|| format!("  {:13} {}", "The outage", parts.collect::<String>())),
-    );
+    let mut lines =
+        Vec::from_iter((!bar.is_empty()).then(|| format!("  {name:13} {}", parts.collect::<String>())));
     for note in notes {
         let label = match note.state {
             Some(state) => format!("{} {}", sign(state), note.label),

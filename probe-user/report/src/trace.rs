@@ -36,9 +36,9 @@ fn attempt(event: &Event) -> Option<BootInstant> {
 /// Returns the kinds of event that can cause this change in any system.
 fn kinds(what: TransitionKind) -> &'static [EventKind] {
     match what {
-        TransitionKind::CutInForce => &[EventKind::Applied],
+        TransitionKind::CutInForce => &[EventKind::Applied, EventKind::OtherCut],
         TransitionKind::CutHit => &[EventKind::Hit, EventKind::Reverted],
-        TransitionKind::CutReverted => &[EventKind::Reverted],
+        TransitionKind::CutReverted => &[EventKind::Reverted, EventKind::OtherCutEnded],
         TransitionKind::LeaderLost
         | TransitionKind::LeaderElected
         | TransitionKind::LeaderMoved

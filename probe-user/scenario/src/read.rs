@@ -33,9 +33,30 @@ impl Scenario {
         Ok(Self { file, ..Self::parse(&path.display().to_string(), &id, text)? })
     }
 
+    /// Returns what stands for the scenario of a recording.
+    #[doc(hidden)]
+    pub fn of_a_recording() -> Self {
+        Self {
+            id: "recording".to_owned(),
+            title: "What the cluster did while netsplit watched".to_owned(),
+            description: None,
+            document: None,
+            row: None,
+            deviations: Vec::new(),
+            lab: LabNeeds::default(),
+            accept: Accept::default(),
+            clients: Vec::new(),
+            steps: Vec::new(),
+            expectations: Vec::new(),
+            file: None,
+            text: "# A recording has no steps and no expectations.\n".to_owned(),
+        }
+    }
+
     /// Reads a scenario. `name` is the text's name in messages, usually its path. Files that the text names are not opened.
     pub fn parse(name: &str, id: &str, text: &str) -> Result<Self, Rejected> {
-        document::read(name, text, |file| scenario(id, text, file.named("a scenario"))).map_err(|problems| document::FileKind::Scenario.explain(name, text, problems))
+        document::read(name, text, |file| scenario(id, text, file.named("a scenario")))
+            .map_err(|problems| document::FileKind::Scenario.explain(name, text, problems))
     }
 }
 

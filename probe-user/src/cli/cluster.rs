@@ -47,7 +47,8 @@ impl HostArgs {
         let layout = Layout::of(&netsplit_lab::choose(Some(name)).map_err(report)?);
         let lab = Inventory::load(&layout.inventory())?;
         let mut places = hosts_of(&lab);
-        let here = lab.machines().into_iter().map(|machine| machine.transport.clone()).chain(layout.targets());
+        let here =
+            lab.machines().into_iter().map(|machine| machine.transport.clone()).chain(layout.targets());
         places.extend(here.filter(|place| namespace_of(place).is_some()));
         Ok(places.into_iter().collect())
     }

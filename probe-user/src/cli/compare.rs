@@ -23,14 +23,21 @@ use crate::{
     words::listed,
 };
 use netsplit_judge::{
-    compare::{self, Comparison, ComparisonSettings, Factor, Variant, check_factors, variants, variants_of_text},
+    compare::{
+        self, Comparison, ComparisonSettings, Factor, Variant, check_factors, variants, variants_of_text,
+    },
     crew::{CrewListener, CrewNotice, LabWork, about},
     scenario::PreparedScenario,
     suite::Suite,
     verdict::RunVerdict,
 };
 use netsplit_lab::Options;
-use netsplit_model::{application::Application, cluster::Inventory, cut::BackendChoice, document::{self, FileKind}};
+use netsplit_model::{
+    application::Application,
+    cluster::Inventory,
+    cut::BackendChoice,
+    document::{self, FileKind},
+};
 use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
 
 /// Run a policy or a scenario in several variants, many times over, and say what differs by more than the noise.

@@ -4,6 +4,7 @@
 
 mod apply;
 mod check;
+mod child;
 mod client;
 mod cluster;
 mod compare;

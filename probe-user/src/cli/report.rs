@@ -61,7 +61,12 @@ enum Format {
 pub(super) fn run(Args { run: directory, against, format }: &Args) -> miette::Result<ExitCode> {
     for file in [directory].into_iter().chain(against).filter(|path| path.is_file()) {
         if let Some(kind) = document::load(file).ok().and_then(|text| FileKind::of(&text)) {
-            return Err(miette!(help = kind.usage(), "{} is {}, not the directory of a run", file.display(), kind.in_words()));
+            return Err(miette!(
+                help = kind.usage(),
+                "{} is {}, not the directory of a run",
+                file.display(),
+                kind.in_words()
+            ));
         }
     }
     if let Some(old) = against {

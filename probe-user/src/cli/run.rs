@@ -57,7 +57,7 @@ pub(super) use policy::{PolicyArgs, PolicyFile};
 pub(super) use progress::ProgressOutput;
 pub(super) use reserve::reserve;
 pub(super) use settings::complete;
-pub(super) use show::{exit_code, show, show_suite, suite_exit_code};
+pub(super) use show::{exit_code, name_reports, show, show_suite, suite_exit_code};
 use suite_progress::SuiteProgress;
 
 /// Run a policy or scenarios: cut, observe, judge, and always revert.

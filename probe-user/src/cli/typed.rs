@@ -2,7 +2,10 @@
 
 use std::{ffi::OsString, iter};
 
-use clap::{Arg, Command, Error, FromArgMatches, error::{ContextKind, ErrorKind}};
+use clap::{
+    Arg, Command, Error, FromArgMatches,
+    error::{ContextKind, ErrorKind},
+};
 
 use super::{Cli, help};
 

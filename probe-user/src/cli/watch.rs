@@ -4,39 +4,54 @@ mod feed;
 mod hosts;
 pub(super) mod lines;
 mod live;
+mod recording;
 mod terminal;
 
 use std::{
     env,
+    ffi::OsString,
     io::{self, IsTerminal},
+    path::PathBuf,
+    process::{self, Command},
+    sync::atomic::Ordering,
+    time::{Duration, Instant},
 };
 
 use feed::Feed;
 use lines::Format;
-use miette::IntoDiagnostic;
+use miette::{IntoDiagnostic, WrapErr};
 use terminal::Suspend;
 
 use super::{
     ExitCode,
+    apply::span,
+    child,
     cluster::{ClusterArgs, report},
     interrupt::Interrupt,
+    output::say,
 };
+use crate::agents::NO_LOGS;
 use netsplit_report::screen::ScreenLook;
 
-/// Watch a cluster live: who leads, who lags, what is cut, and what changes.
+/// Watch a cluster live, and record what you do to it by hand.
 ///
 /// On a terminal, shows a screen; q or Esc ends it, arrows scroll, Ctrl-Z stops it until `fg`. Elsewhere, and if the terminal
 /// cannot move its cursor (TERM=dumb), prints a line for each change, until the reader closes the pipe or a signal arrives.
 /// Nothing is written to the cluster, unless --writes asks for it.
+///
+/// With --out, it also records, and at the end prints a summary and writes the reports of a run. The exit code is then 1 if the cluster
+/// broke a limit, 3 if a limit in the inventory's `[accept]` could not be measured, and else the command's, or 0.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     netsplit watch\n  \
-    netsplit watch --writes\n  \
+    netsplit watch --writes --out drill\n  \
+    netsplit watch --cluster inventory.toml --writes --out upgrade -- ansible-playbook upgrade.yml\n  \
     netsplit watch --format json | jq -r 'select(.what == \"leader-elected\").to'\n\n\
     why      what `role` of [system] printed, if a node is down or its role is unknown\n\
     lag      WAL that the primary had written 2 s ago and that the standby has not received\n\
     key      the leader key's time to live in etcd, asked for once a second; Patroni renews it every loop_wait\n\
-    HAProxy  the proxies that have the node UP\n\n\
+    HAProxy  the proxies that have the node UP\n\
+    cuts     those of `netsplit apply`; one of less than 0.2 s can be missed\n\n\
     NO_COLOR=1 turns colours off, and LC_ALL=C uses only ASCII characters.")]
 pub(super) struct Args {
     #[command(flatten)]
@@ -47,18 +62,91 @@ pub(super) struct Args {
     /// How changes are printed.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
+    /// Record into this directory, which must not contain a run yet. RTO and RPO need --writes.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// With --out: record no line of any log.
+    #[arg(long, requires = "out")]
+    no_logs: bool,
+    /// End after this time.
+    #[arg(long = "for", value_name = "SPAN", value_parser = span)]
+    time: Option<Duration>,
+    /// With --out: run this command when the recording has begun, and end with it. Changes are then printed as lines.
+    #[arg(last = true, value_name = "COMMAND", requires = "out", conflicts_with = "time")]
+    command: Vec<OsString>,
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let can_place = env::var("TERM").is_ok_and(|terminal| !terminal.is_empty() && terminal != "dumb");
-    let screen = args.format == Format::Table && io::stdout().is_terminal() && can_place;
-    // This must come before any other thread starts.
-    let suspend = screen.then(Suspend::catch).transpose().into_diagnostic()?;
-    let interrupt = Interrupt::catch().into_diagnostic()?;
-    let feed = Feed::begin(args.cluster.inventory().map_err(report)?, args.writes)?;
-    let look = ScreenLook::of(|name| env::var(name).ok());
-    match suspend {
-        Some(suspend) => live::show(feed, look, &interrupt, &suspend),
-        None => lines::print(feed, look, args.format, &interrupt),
+    let mut view = View::new(args)?;
+    let file = args.cluster.inventory().map_err(report)?;
+    let Some(directory) = &args.out else { return view.show(Feed::begin(file, args.writes)?, &|| false) };
+    NO_LOGS.store(args.no_logs, Ordering::Relaxed);
+    match recording::record(args, &file, directory, &mut view)? {
+        // The command can have any exit code, and `ExitCode` has only netsplit's own.
+        ExitCode::Success if view.code_of_command != 0 => process::exit(view.code_of_command.into()),
+        own => Ok(own),
+    }
+}
+
+/// The screen or the lines, and what ends them.
+struct View {
+    format: Format,
+    /// `None` for lines.
+    suspend: Option<Suspend>,
+    interrupt: Interrupt,
+    time: Option<Duration>,
+    command: Option<Command>,
+    code_of_command: u8,
+}
+
+impl View {
+    fn new(args: &Args) -> miette::Result<Self> {
+        let command = child::command(&args.command, "recorded")?;
+        let can_place = env::var("TERM").is_ok_and(|terminal| !terminal.is_empty() && terminal != "dumb");
+        let screen =
+            args.format == Format::Table && io::stdout().is_terminal() && can_place && command.is_none();
+        // This must come before any other thread starts.
+        let suspend = screen.then(Suspend::catch).transpose().into_diagnostic()?;
+        let interrupt = Interrupt::catch().into_diagnostic()?;
+        Ok(Self { format: args.format, suspend, interrupt, time: args.time, command, code_of_command: 0 })
+    }
+
+    fn is_a_screen(&self) -> bool {
+        self.suspend.is_some()
+    }
+
+    /// Runs the command, and shows the cluster until the end, or until the source of the feed `has_ended`.
+    fn show(&mut self, feed: Feed, has_ended: &dyn Fn() -> bool) -> miette::Result<ExitCode> {
+        let (began, look) = (Instant::now(), ScreenLook::of(|name| env::var(name).ok()));
+        if let Some(command) = &mut self.command
+            && self.format == Format::Json
+        {
+            command.stdout(io::stderr());
+        }
+        let mut running = self
+            .command
+            .as_mut()
+            .map(Command::spawn)
+            .transpose()
+            .into_diagnostic()
+            .wrap_err("the command cannot start")?;
+        let mut is_over = || {
+            has_ended()
+                || self.time.is_some_and(|time| began.elapsed() >= time)
+                || running.as_mut().is_some_and(|command| !matches!(command.try_wait(), Ok(None)))
+        };
+        let shown = match &self.suspend {
+            Some(suspend) => live::show(feed, look, &self.interrupt, suspend, &mut is_over),
+            None => lines::print(feed, look, self.format, &self.interrupt, &mut is_over),
+        };
+        // The command may be an upgrade. Only the operator ends it early, and no closed pipe or full disk.
+        if let Some(command) = &mut running {
+            if child::wait(command, || self.interrupt.came()).is_none() {
+                child::end(command);
+            }
+            self.code_of_command = command.wait().map_or(u8::MAX, child::code_of);
+            say(&format!("the command ended with exit code {}", self.code_of_command));
+        }
+        shown
     }
 }

@@ -40,7 +40,8 @@ impl Application {
 
     /// Reads the text of `file`. `name` is the text's name in messages.
     pub fn parse(name: &str, file: PathBuf, text: &str) -> Result<Self, Rejected> {
-        let read = document::read(name, text, |table| read(table.named("an application"), file)).map_err(|problems| document::FileKind::Application.explain(name, text, problems));
+        let read = document::read(name, text, |table| read(table.named("an application"), file))
+            .map_err(|problems| document::FileKind::Application.explain(name, text, problems));
         KNOWN.learn(|secrets| match &read {
             Ok(application) => secrets.add_application(application),
             // The error quotes lines of the text.

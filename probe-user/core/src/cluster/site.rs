@@ -118,7 +118,8 @@ impl InventoryFile {
             }
             Self::new(inventory.clone().with_psql(), sites).inventory.check(text, problems);
         };
-        let (inventory, sites) = document::deserialize_with(name, text, "site", check).map_err(|problems| document::FileKind::Inventory.explain(name, text, problems))?;
+        let (inventory, sites) = document::deserialize_with(name, text, "site", check)
+            .map_err(|problems| document::FileKind::Inventory.explain(name, text, problems))?;
         Ok(Self::new(inventory.with_psql(), sites))
     }
 

@@ -150,6 +150,7 @@ fn listed(all: &[Watched]) -> String {
 #[non_exhaustive]
 pub enum Checkpoint {
     /// The cluster is healthy, every node has what the clients need, and each client that counts writes steadily. The first fault follows.
+    /// A recording begins here, in any state of the cluster.
     Baseline,
     /// An expectation or a limit with `abort` can no longer be met. The other steps are left out.
     Aborted,

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 mod address;
 mod application;
+mod by_hand;
 mod client;
 mod cut;
 mod decode;
@@ -38,6 +39,8 @@ pub use application::{
     AppCommand, AppEnded, AppExit, AppLine, AppPeer, AppPlan, AppProbe, AppSocket, AppSockets, SocketEnd,
     SocketState,
 };
+#[doc(hidden)]
+pub use by_hand::{OtherCut, OtherCutEnded, Recording};
 pub use client::{
     ClientRead, ClientReady, ClientWrite, NamedWrite, NodeRows, Rows, RowsFound, RowsKept, RowsTwice,
     RowsUnread, TableRemoved, WriteOutcome,
@@ -221,6 +224,15 @@ kinds! {
     /// The election timeout of the member of etcd on the machine `node`, when netsplit began to watch.
     #[doc(hidden)]
     EtcdTimeout(EtcdTimeout),
+    /// The record is a recording: netsplit did nothing to the cluster. There is one such event, at the beginning.
+    #[doc(hidden)]
+    Recording(Recording),
+    /// A cut of another command is in force on `node`. netsplit looks five times a second.
+    #[doc(hidden)]
+    OtherCut(OtherCut),
+    /// Such a cut is over on `node`. The event has the last moment at which it was known to be in force.
+    #[doc(hidden)]
+    OtherCutEnded(OtherCutEnded),
 }
 
 /// A payload with its place in [`Observation`].

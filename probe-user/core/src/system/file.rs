@@ -77,7 +77,8 @@ impl SystemFile {
         let file = document::deserialize(name, text, |file: &Self, problems| {
             let file = Self { system: file.system.clone().with_psql(), ..file.clone() };
             check(&file, &|message, help, value| problems.report_near(text, value, message, help));
-        }).map_err(|problems| document::FileKind::System.explain(name, text, problems))?;
+        })
+        .map_err(|problems| document::FileKind::System.explain(name, text, problems))?;
         Ok(System { lab_nodes: file.own_servers(), ..file.system.with_psql() })
     }
 

@@ -199,6 +199,11 @@ impl Agent for PodAgents {
                 let _ = cuts.ask(request, stop);
                 return watches;
             }
+            Request::Watch(_) if self.main_duty() == Duty::Cut => {
+                // The pod is watched even if it allows no container that could read cuts.
+                let _ = self.call::<()>(Duty::Cut, Request::WatchCuts, stop);
+                Duty::Watch
+            }
             Request::Probe(_) | Request::Identify(_) | Request::Locate(_) | Request::LookUp(..) => {
                 self.main_duty()
             }

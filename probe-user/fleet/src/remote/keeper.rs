@@ -223,12 +223,15 @@ impl Connection {
         if let Some(moved) = &*lock(&self.moved) {
             session.ask(moved.clone(), TO_THE_END)?;
         }
+        let additions = lock(&self.additions).clone();
+        if self.order.duty == Some(Duty::Cut) {
+            return additions.into_iter().try_for_each(|request| session.ask(request, TO_THE_END).map(drop));
+        }
         let Some(whom) = *lock(&self.watching) else { return Ok(()) };
         let clients = lock(&self.clients).as_mut().map(|order| {
             order.restarts += 1;
             Request::StartClients(order.clone())
         });
-        let additions = lock(&self.additions).clone();
         // A node is not seen again without the commands that run on it.
         let mut watched = self.cover(&Request::Watch(whom));
         for request in [Request::Watch(whom)].into_iter().chain(additions) {

@@ -33,7 +33,8 @@ pub(super) fn of_a_run(own: &Accept, times: Times) -> Accept {
 pub(super) fn of_other_figures(cluster: &Inventory, times: Times) -> Vec<(FigureKind, f64)> {
     let [outage_s, stranded_s] =
         [times.outage_s, times.stranded_s()].map(|seconds| Duration::from_secs(seconds).as_secs_f64());
-    let mut limits = vec![(FigureKind::Outages, f64::from(MOST_OUTAGES)), (FigureKind::TotalOutage, 1.25 * outage_s)];
+    let mut limits =
+        vec![(FigureKind::Outages, f64::from(MOST_OUTAGES)), (FigureKind::TotalOutage, 1.25 * outage_s)];
     // Each standby that is cut off has stale reads. They are harm only for a reader that the inventory declares.
     if cluster.clients.iter().any(|client| client.does == Does::Read) {
         limits.push((FigureKind::StaleReads, stranded_s));
@@ -46,21 +47,32 @@ pub(super) fn of_other_figures(cluster: &Inventory, times: Times) -> Vec<(Figure
 /// Returns all these limits for the scenario of a policy, which nothing judges after its verdict.
 pub(super) fn of_a_policy(cluster: &Inventory, times: Times, then: Option<LeaderEvent>) -> Accept {
     let mut own = cluster.accept.clone();
-    if then == Some(LeaderEvent::Crash) && own.lost_writes.is_none() && cluster.setup().synchronous != Some(true) {
+    if then == Some(LeaderEvent::Crash)
+        && own.lost_writes.is_none()
+        && cluster.setup().synchronous != Some(true)
+    {
         own.lost_writes = Some(CountLimit::AtMost(LAST_WRITES));
         // The client beside the leader loses as many.
         own.lost_writes_anywhere.get_or_insert(CountLimit::AtMost(2 * LAST_WRITES));
-        own.because.get_or_insert_with(|| "A crash can lose the last writes of asynchronous replication.".to_owned());
+        own.because.get_or_insert_with(|| {
+            "A crash can lose the last writes of asynchronous replication.".to_owned()
+        });
     }
     let mut defaults = of_a_run(&own, times);
     let counts_outages = own.outage != Some(TimeLimit::Any);
     for (kind, most) in of_other_figures(cluster, times) {
         let time = |factor: u32| Some(TimeLimit::AtMost(factor * Duration::from_secs_f64(most)));
         match kind {
-            FigureKind::Outages if counts_outages => defaults.outages = Some(CountLimit::AtMost(MOST_OUTAGES.into())),
-            FigureKind::TotalOutage if counts_outages => defaults.total_outage = time(if then.is_some() { 2 } else { 1 }),
+            FigureKind::Outages if counts_outages => {
+                defaults.outages = Some(CountLimit::AtMost(MOST_OUTAGES.into()));
+            }
+            FigureKind::TotalOutage if counts_outages => {
+                defaults.total_outage = time(if then.is_some() { 2 } else { 1 });
+            }
             FigureKind::StaleReads => defaults.stale_reads = time(1),
-            FigureKind::Stranded if own.stranded.is_none() => (defaults.stranded, defaults.stranded_optional) = (time(1), Some(true)),
+            FigureKind::Stranded if own.stranded.is_none() => {
+                (defaults.stranded, defaults.stranded_optional) = (time(1), Some(true));
+            }
             _ => {}
         }
     }

@@ -52,8 +52,12 @@ impl PolicyRun<'_> {
             None => hold(length, times.hold_s),
             Some(event) => {
                 let (words, step) = match event {
-                    LeaderEvent::Crash => ("the leader crashes", "power_off = true\nnode = \"@leader\"".to_owned()),
-                    LeaderEvent::Switchover => ("a switchover", format!("switchover = {}\nas = \"switchover\"", self.candidate())),
+                    LeaderEvent::Crash => {
+                        ("the leader crashes", "power_off = true\nnode = \"@leader\"".to_owned())
+                    }
+                    LeaderEvent::Switchover => {
+                        ("a switchover", format!("switchover = {}\nas = \"switchover\"", self.candidate()))
+                    }
                 };
                 title = format!("{}; then {words}", title.trim_end_matches('.'));
                 let before = hold(length.saturating_sub(after), times.hold_s);
@@ -84,8 +88,12 @@ impl PolicyRun<'_> {
         let enforcing = self.policy.rules.iter().flat_map(|rule| rule.node.entries());
         let standby = enforcing.chain(self.policy.roles()).find_map(|role| match role {
             Role::AnyReplica | Role::OtherReplica => Some(role.clone()),
-            Role::NthReplica(place) => [Role::AnyReplica, Role::OtherReplica].into_iter().nth(usize::from(place.get() - 1)),
-            Role::Name(name) if self.cluster.node(name).is_some() && self.leader != Some(name) => Some(role.clone()),
+            Role::NthReplica(place) => {
+                [Role::AnyReplica, Role::OtherReplica].into_iter().nth(usize::from(place.get() - 1))
+            }
+            Role::Name(name) if self.cluster.node(name).is_some() && self.leader != Some(name) => {
+                Some(role.clone())
+            }
             _ => None,
         });
         standby.map_or(Value::from(true), |role| Value::from(role.to_string()))

@@ -41,7 +41,7 @@ const LONGEST_BOOT: Duration = Duration::from_mins(15);
 
 /// The time limits for reading the rows back: at the end of a complete run, and after a run that ended early, whose verdict does
 /// not depend on them.
-const LAST_CHECK: Duration = Duration::from_secs(20);
+pub(super) const LAST_CHECK: Duration = Duration::from_secs(20);
 const HASTY_CHECK: Duration = Duration::from_secs(3);
 
 /// The time limit for an event to reach the record.

@@ -5,7 +5,7 @@ use netsplit_model::{
     application::Application,
     cluster::{Inventory, Protected, Sites},
     cut::BackendChoice,
-    events::EventSink,
+    events::{EventSink, Recording},
 };
 
 /// A cluster, the connection to its agent, and the settings for cuts.
@@ -37,6 +37,12 @@ pub trait Connect {
     #[doc(hidden)]
     fn applications(&self) -> Vec<Application> {
         Vec::new()
+    }
+
+    /// Returns the settings of a recording, if the run is only to watch until it is stopped.
+    #[doc(hidden)]
+    fn recording(&self) -> Option<Recording> {
+        None
     }
 }
 

@@ -24,6 +24,7 @@ mod kept;
 mod live;
 mod moves;
 mod reading;
+mod recording;
 mod rehearsal;
 mod roles;
 mod sides;
@@ -198,6 +199,9 @@ fn record<E>(
     let cluster = &Cluster { inventory, ..*cluster };
     let recorder = begin(cluster.inventory)?;
     let sink = recorder.sink();
+    if let Some(recording) = cluster.connect.recording() {
+        sink.send(event(recording));
+    }
     let agent = located.as_ref().map_err(Clone::clone).and_then(|_| connector.connect(cluster, &sink));
     let facts = agent.as_ref().ok().and_then(|agent| agent.call(Request::Describe, TO_THE_END).ok());
     let sites = cluster.connect.sites();
@@ -226,6 +230,9 @@ fn record<E>(
         // Nothing is done to a cluster that the record would not show.
         let stop = || stop() || recorder.has_failed();
         let mut attempt = Attempt::new(prepared, cluster, &recorder, &*agent, &stop, progress, waits);
+        if cluster.connect.recording().is_some() {
+            return attempt.record();
+        }
         let outcome = if unmet.is_empty() {
             attempt.go(until)
         } else {

@@ -119,7 +119,9 @@ impl Attempt<'_> {
             by_group(self.live.events()).iter().flat_map(|group| idle(&group.events)).collect();
         missing.sort_unstable();
         missing.dedup();
-        if let Some(why) = clients::refusal(&missing, self.inventory, self.live.events()) {
+        if self.cuts.cluster.connect.recording().is_none()
+            && let Some(why) = clients::refusal(&missing, self.inventory, self.live.events())
+        {
             return Err(EarlyEnd::Failed(why));
         }
         for name in missing {

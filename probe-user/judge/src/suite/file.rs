@@ -65,7 +65,8 @@ pub fn scenario_names(folder: &Path) -> io::Result<Vec<String>> {
 }
 
 fn is_application(path: &Path) -> bool {
-    document::load(path).is_ok_and(|text| document::FileKind::of(&text) == Some(document::FileKind::Application))
+    document::load(path)
+        .is_ok_and(|text| document::FileKind::of(&text) == Some(document::FileKind::Application))
 }
 
 /// Returns whether the file is a `suite.toml`, with its ending in any case.
@@ -88,7 +89,8 @@ impl SuiteFile {
     /// Reads a suite file. `name` is the text's name in messages. `folder` has the names of the scenarios in the same folder, if
     /// they are known: each must be in one section.
     pub fn parse(name: &str, text: &str, folder: Option<&[String]>) -> Result<Self, Rejected> {
-        document::read(name, text, |file| suite(file.named("a suite"), folder)).map_err(|problems| document::FileKind::Suite.explain(name, text, problems))
+        document::read(name, text, |file| suite(file.named("a suite"), folder))
+            .map_err(|problems| document::FileKind::Suite.explain(name, text, problems))
     }
 }
 

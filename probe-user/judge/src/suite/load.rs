@@ -67,7 +67,10 @@ impl Suite {
 
     /// Does the same. `stands_for` gets the text of each file among the paths, and can return that of a scenario to take its place.
     #[doc(hidden)]
-    pub fn load_with<E: From<SuiteError>>(paths: &[PathBuf], stands_for: impl Fn(&Path, &str) -> Result<Option<String>, E>) -> Result<Self, E> {
+    pub fn load_with<E: From<SuiteError>>(
+        paths: &[PathBuf],
+        stands_for: impl Fn(&Path, &str) -> Result<Option<String>, E>,
+    ) -> Result<Self, E> {
         let suite = match paths {
             [folder] if folder.is_dir() => Self::folder(folder)?,
             [file] if is_suite_file(file) => Self::folder(folder_of(file))?,
@@ -114,7 +117,10 @@ impl Suite {
     }
 
     /// Reads several paths: each folder with its own sections, and each file by itself.
-    fn of_several<E: From<SuiteError>>(paths: &[PathBuf], stands_for: impl Fn(&Path, &str) -> Result<Option<String>, E>) -> Result<Self, E> {
+    fn of_several<E: From<SuiteError>>(
+        paths: &[PathBuf],
+        stands_for: impl Fn(&Path, &str) -> Result<Option<String>, E>,
+    ) -> Result<Self, E> {
         let mut sections: Vec<Section> = Vec::new();
         for path in paths {
             if path.is_dir() {

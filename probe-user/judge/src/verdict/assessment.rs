@@ -107,6 +107,9 @@ impl RunResult {
             RunVerdict::Invalid => return Some(format!("the run is invalid: {reason}")),
             _ => return Some(reason.to_owned()),
         }
+        if let Some(other) = self.other_cuts.first() {
+            return Some(format!("another command applied the cut {} during the run", other.cut));
+        }
         // A verb can add limits after the verdict.
         let mut reasons = self.assessment().reasons(Accepted::Unknown);
         let lost = InWords::all(&self.figures)

@@ -6,6 +6,7 @@ use super::{
     Grounds, GroupResult,
     grounds::Outcome,
     interventions,
+    recording::{self, OutageRecord},
     result::INTERRUPTED,
     steps::{StepsAndCuts, answers},
 };
@@ -39,6 +40,10 @@ pub(super) struct Findings {
     pub(super) metrics: Metrics,
     pub(super) transitions: Vec<Transition>,
     pub(super) account: Account,
+    /// The outages of a recording.
+    pub(super) outages: Vec<OutageRecord>,
+    /// The one in which it began, if it did.
+    first_outage: Option<OutageRecord>,
     history: Option<History>,
     /// The outages of netsplit's own clients.
     stops: Vec<Outage>,
@@ -50,6 +55,16 @@ impl Judging<'_> {
         let groups = by_group(events);
         let (mut all, results) = self.of_the_cluster(&groups, events);
         self.add_applications(&mut all, events);
+        if let Some(first) = all.first_outage.take() {
+            // The phases are those of the longest outage.
+            if Some(first.seconds) > all.figures.outage.value {
+                all.account.phases.clear();
+                all.account.causes.retain(|cause| cause.about != Subject::Outage || cause.part.is_none());
+            }
+            recording::count_first_outage(&mut all.figures, &first);
+            all.outages.push(first);
+        }
+        all.outages.sort_by(|one, other| one.from_s.total_cmp(&other.from_s));
         (all, results)
     }
 
@@ -141,6 +156,8 @@ impl Judging<'_> {
             metrics: evidence.exact_metrics(),
             transitions: Vec::new(),
             account: Account::default(),
+            outages: Vec::new(),
+            first_outage: None,
             history: None,
             stops: history.as_ref().map(History::stops_of_the_cluster).unwrap_or_default(),
         };
@@ -154,14 +171,19 @@ impl Judging<'_> {
             || record.steps.iter().any(|step| step.error.as_ref().is_some_and(|error| error != INTERRUPTED))
             || recovery == Accepted::No;
         let failures = Subject::of_failures(recovery, &failed, &found.figures);
-        let account = (history.as_ref())
-            .and_then(|history| {
-                Run::new(scenario, &evidence, history, found.figures.outage.value, has_failed)
-            })
-            .map(|run| run.among(all))
-            .map(|run| Account::of(&run, judged(run.environment.kind()).explained(), &failures))
-            .unwrap_or_default();
-        Findings { account, history, transitions: evidence.transitions, ..found }
+        if let Some(history) = &history
+            && let Some(run) = Run::new(scenario, &evidence, history, found.figures.outage.value, has_failed)
+        {
+            let (system, run) = (judged(run.environment.kind()).explained(), run.among(all));
+            found.account = Account::of(&run, system, &failures);
+            if netsplit_record::recording(&evidence.events).is_some_and(|recording| recording.writes)
+                && !record.steps.is_empty()
+            {
+                (found.outages, found.first_outage) =
+                    (recording::outages(&run, system), recording::first_outage(&run));
+            }
+        }
+        Findings { history, transitions: evidence.transitions, ..found }
     }
 
     fn forget_outage_before_the_fault(&self, found: &mut Findings) {
@@ -188,7 +210,9 @@ impl Findings {
             Subject::SplitBrain | Subject::Client => &mut cause.because,
             _ => &mut cause.what,
         });
-        for sentence in of_phases.chain(of_losses).chain(of_causes) {
+        let of_outages =
+            self.outages.iter_mut().chain(&mut self.first_outage).map(|outage| &mut outage.because);
+        for sentence in of_phases.chain(of_losses).chain(of_causes).chain(of_outages) {
             sentence.insert_str(0, &format!("Group {group}: "));
         }
         for loss in losses.iter_mut().filter(|_| !is_first) {
@@ -217,6 +241,13 @@ impl Findings {
         }
         self.grounds.add(group, other.grounds);
         self.stops.extend(other.stops);
+        self.outages.extend(other.outages);
+        self.first_outage = self
+            .first_outage
+            .take()
+            .into_iter()
+            .chain(other.first_outage)
+            .max_by(|one, other| one.seconds.total_cmp(&other.seconds));
         self.transitions.extend(other.transitions);
         let (all, mut own) = (&mut self.account, other.account);
         for cause in own.causes.iter_mut().filter(|cause| cause.about == Subject::LostWrites) {

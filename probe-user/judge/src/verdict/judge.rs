@@ -1,7 +1,7 @@
 //! Judges a run from its record.
 
 use super::{
-    Assessment, Grounds, RunResult, RunVerdict, SCHEMA, deviation,
+    Assessment, Grounds, RecordingResult, RunResult, RunVerdict, SCHEMA, deviation,
     findings::{Findings, Judging},
     proof,
     reason::{self, Reason},
@@ -16,7 +16,7 @@ use netsplit_model::{
     cluster::{Setup, Timings},
     events::{Environment, Event, StepMark},
 };
-use netsplit_record::{Accepted, AllClients, OutageEnd, in_order, setup, zero};
+use netsplit_record::{Accepted, AllClients, CutByHand, OutageEnd, in_order, recording, setup, zero};
 use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario, StepKind};
 
 impl RunResult {
@@ -33,7 +33,17 @@ impl RunResult {
         let error = if let EndMark::Failed(error) = &record.end { Some(error.as_str()) } else { None };
         let run = Judging { scenario, record: &record, timings, accept, error };
         let (
-            Findings { expectations, figures, clients, grounds, mut metrics, transitions, account, .. },
+            Findings {
+                expectations,
+                figures,
+                clients,
+                grounds,
+                mut metrics,
+                transitions,
+                account,
+                outages,
+                ..
+            },
             groups,
         ) = run.all_groups(events);
         let mut expectations: Vec<_> = expectations.into_values().collect();
@@ -45,7 +55,16 @@ impl RunResult {
         let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
         let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
         let assessment = Assessment::of(&figures, &grounds, &left_behind);
-        let judged = verdict(scenario, &record, &grounds, environment.map(|_| &setup), is_aborted)
+        let recording = recording(&ordered).map(|settings| RecordingResult {
+            writes: settings.writes,
+            utc_offset_s: settings.utc_offset_s,
+            cut_off: matches!(record.end, EndMark::Missing),
+            outages,
+        });
+        let judged = recording
+            .as_ref()
+            .and_then(|recording| without_end(recording, &record, &assessment))
+            .or_else(|| verdict(scenario, &record, &grounds, environment.map(|_| &setup), is_aborted))
             .or_else(|| unexpected(&expectations, is_decided))
             .unwrap_or_else(|| acceptance(&assessment, is_aborted));
         let (verdict, reason) = (judged.verdict, reason::in_words(&judged.reasons));
@@ -84,6 +103,8 @@ impl RunResult {
             transitions,
             groups,
             cuts: record.cuts,
+            other_cuts: CutByHand::all(&ordered).into_iter().map(Into::into).collect(),
+            recording,
             steps: record.steps,
             troubles: troubles::in_words(&ordered),
             environment: environment.cloned(),
@@ -115,6 +136,18 @@ fn acceptance<'a>(assessment: &Assessment<'a>, is_aborted: bool) -> Judged<'a> {
             Judged { verdict: RunVerdict::NotAcceptable, reasons: assessment.reasons(Accepted::No) }
         }
     }
+}
+
+/// Returns the verdict of a recording that has begun, and lacks its end. What it has seen still counts.
+fn without_end<'a>(
+    recording: &RecordingResult,
+    record: &StepsAndCuts,
+    assessment: &Assessment<'a>,
+) -> Option<Judged<'a>> {
+    (recording.cut_off && !record.steps.is_empty()).then(|| match assessment.accepted() {
+        Accepted::No => acceptance(assessment, false),
+        Accepted::Yes | Accepted::Unknown => Judged::new(RunVerdict::Unknown, Reason::RecordCutOff),
+    })
 }
 
 /// Returns the verdict of a run that shows nothing; else `None`.

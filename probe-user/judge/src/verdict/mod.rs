@@ -12,6 +12,7 @@ mod judge;
 pub mod proof;
 mod reason;
 mod rebuild;
+mod recording;
 mod result;
 mod steps;
 mod troubles;
@@ -23,6 +24,8 @@ pub(crate) use deviation::measured;
 pub use grounds::{GapRecord, Ground, Grounds};
 pub use netsplit_scenario::SCENARIO;
 pub use rebuild::{INVENTORY, RebuildError, name, rebuild};
+#[doc(hidden)]
+pub use recording::{OtherCutRecord, OutageRecord, RecordingResult};
 pub(crate) use result::INTERRUPTED;
 pub use result::{
     DeviationRecord, GroupResult, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepDoes,

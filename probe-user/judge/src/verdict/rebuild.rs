@@ -11,7 +11,7 @@ use super::RunResult;
 use crate::recorder::{EVENTS_FILE, RecordError, read_events};
 use netsplit_model::{
     document::Rejected,
-    events::{Environment, Event},
+    events::{Environment, Event, Recording},
 };
 use netsplit_scenario::{SCENARIO, Scenario};
 
@@ -32,6 +32,9 @@ pub enum RebuildError {
 /// Judges a run again, from its events and its scenario alone. Also returns the events, which the HTML report draws.
 pub fn rebuild(directory: &Path) -> Result<(RunResult, Vec<Event>), RebuildError> {
     let events = read_events(&directory.join(EVENTS_FILE))?;
+    if events.iter().any(|event| event.after::<Recording>().is_some()) {
+        return Ok((RunResult::of(&name(directory), &Scenario::of_a_recording(), &events), events));
+    }
     let path = directory.join(SCENARIO);
     let text =
         fs::read_to_string(&path).map_err(|source| RebuildError::Read { path: path.clone(), source })?;

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Grounds;
+use super::{Grounds, OtherCutRecord, RecordingResult};
 use netsplit_causes::{Cause, Loss, Phase, Subject};
 use netsplit_model::{
     events::{Acted, Environment, LeftBehind},
@@ -93,6 +93,14 @@ pub struct RunResult {
     pub metrics: Metrics,
     /// Each rule that netsplit enforced on a node, with its counters.
     pub cuts: Vec<RuleResult>,
+    /// The cuts that other commands had in force on the cluster meanwhile. Missing if netsplit saw none.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_cuts: Vec<OtherCutRecord>,
+    /// What a recording has in addition. Missing for the run of a scenario.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recording: Option<RecordingResult>,
     /// The steps that the run did, in order.
     pub steps: Vec<StepRecord>,
     /// The problems that netsplit's observers had. During such a problem, they may have missed something.

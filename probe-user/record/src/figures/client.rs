@@ -179,7 +179,9 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
     let mut end = match unfinished {
         Some(outage) => Some(OutageEnd::of(outage, client, history)),
         None if !longest.is_stop() => None,
-        None if is_one_slow_connection(client, session, longest) => Some(OutageEnd::Cluster),
+        None if is_one_slow_connection(client, session, longest) => {
+            Some(OutageEnd::without_help(longest, history))
+        }
         None => Some(OutageEnd::of(longest, client, history)),
     };
     if end == Some(OutageEnd::Cluster) {

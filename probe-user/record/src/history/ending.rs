@@ -20,6 +20,11 @@ pub enum OutageEnd {
     Cluster,
     /// Writes came back only after a cut had ended, by a step or by its `for`.
     Revert,
+    /// Writes came back only after a cut of another command had ended.
+    OtherCut {
+        /// The cut's id.
+        cut: String,
+    },
     /// Writes came back only after the action of a step.
     Step {
         /// The step in words.
@@ -39,7 +44,7 @@ pub enum OutageEnd {
     },
     /// Writes did not come back before the run ended.
     Nothing,
-    /// A gap hides the end, or the record does not show whether a step brought it about.
+    /// A gap hides the end, the record does not show whether a step brought it about, or the fault was not netsplit's own.
     Unknown,
 }
 
@@ -54,7 +59,7 @@ pub struct Intervention {
 impl OutageEnd {
     /// Finds how a client's outage ended. The last thing that netsplit did in it gets the credit, and so does each one before that to
     /// which the cluster had no time to react.
-    pub(crate) fn of(outage: Outage, client: &ClientHistory, history: &History) -> Self {
+    pub fn of(outage: Outage, client: &ClientHistory, history: &History) -> Self {
         let long_gaps = || client.gaps.iter().filter(|gap| gap.is_long());
         // A gap divides an outage into parts with the same end.
         let waits = client.waits().into_iter().map(|(_, wait)| wait);
@@ -70,7 +75,7 @@ impl OutageEnd {
         let clean_up = history.clean_up.filter(|at| outage.lasts_at(*at));
         let mut earlier = history.interventions_before(clean_up.unwrap_or(end));
         let last = clean_up.map(|at| Intervention { at, end: Self::CleanUp }).or_else(|| earlier.pop());
-        let Some(last) = last else { return Self::Cluster };
+        let Some(last) = last else { return Self::without_help(outage, history) };
         let hides_the_beginning =
             |gap: &Unseen| gap.overlaps(outage.begin - RESOLUTION, end) && gap.since < last.at + RESOLUTION;
         if seen_until < last.at {
@@ -82,8 +87,14 @@ impl OutageEnd {
         } else if long_gaps().any(hides_the_beginning) {
             Self::Unknown
         } else {
-            Self::Cluster
+            Self::without_help(outage, history)
         }
+    }
+
+    /// Returns the end of an outage in which netsplit did nothing. Who made another fault can also have ended it, unseen.
+    pub(crate) fn without_help(outage: Outage, history: &History) -> Self {
+        let is_own = history.has_own_fault && !history.other_cuts.iter().any(|cut| cut.overlaps(outage));
+        if is_own { Self::Cluster } else { Self::Unknown }
     }
 
     fn or_any_of(self, earlier: Vec<Intervention>) -> Self {
@@ -114,6 +125,7 @@ impl OutageEnd {
     pub(crate) fn help(&self) -> Option<String> {
         match self {
             Self::Revert => Some("the cut was reverted".to_owned()),
+            Self::OtherCut { cut } => Some(format!("the cut {cut} of another command had ended")),
             Self::Step { step } => Some(format!("the step `{}`", in_short(step))),
             Self::Expiry { step } => Some(format!("the fault `{step}` was over")),
             Self::CleanUp => Some("netsplit's clean-up had ended the fault".to_owned()),
@@ -138,7 +150,10 @@ impl History {
     /// Returns the reverts and actions before a moment, in order.
     pub(crate) fn interventions_before(&self, until: BootInstant) -> Vec<Intervention> {
         let reverts = self.reverts.iter().map(|&at| Intervention { at, end: OutageEnd::Revert });
-        let all = reverts.chain(self.interventions.iter().cloned());
+        let of_others = self.other_cuts.iter().filter_map(|cut| {
+            Some(Intervention { at: cut.end?.0, end: OutageEnd::OtherCut { cut: cut.id.clone() } })
+        });
+        let all = reverts.chain(of_others).chain(self.interventions.iter().cloned());
         let mut all: Vec<_> = all.filter(|intervention| intervention.at < until).collect();
         all.sort_by_key(|intervention| intervention.at);
         all

@@ -4,12 +4,14 @@
 
 mod application;
 mod ending;
+mod other_cuts;
 mod places;
 mod read;
 mod unseen;
 
 pub use application::{ApplicationHistory, LONGEST_PROOF, STEADY};
 pub use ending::{Intervention, OutageEnd};
+pub use other_cuts::CutByHand;
 pub use places::{ActionDone, Layout, LinksCut, Place};
 pub use read::{as_app, blind_spots, unseen};
 
@@ -43,8 +45,13 @@ pub struct History {
     pub(crate) diverged: Option<Divergence>,
     /// The times in which a cut was in force.
     pub cuts: Vec<(BootInstant, BootInstant)>,
-    /// When the first cut or action began, and when the fault was over. `None` if nothing was done to the cluster.
+    /// When the first cut or action began, and when the fault was over. `None` if nothing was done to the cluster. In a
+    /// recording, anything can have been done at any time.
     pub fault: Option<(BootInstant, BootInstant)>,
+    /// Whether the run itself made a fault.
+    pub(crate) has_own_fault: bool,
+    /// The cuts of other commands.
+    pub(crate) other_cuts: Vec<CutByHand>,
     /// When cuts were ended by the run or by their leases.
     pub reverts: Vec<BootInstant>,
     /// The actions that can have ended an outage. The judge adds them, because only the scenario says what each one does.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    ApplicationHistory, ClientHistory, History, Layout, RoleHistory,
+    ApplicationHistory, ClientHistory, CutByHand, History, Layout, RoleHistory,
     unseen::{hiding_two_writable, leads_after_the_clients},
 };
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
     holders::two_holders,
     operations::began,
     primaries::writable_now,
-    put_back, two_primaries,
+    put_back, recording, two_primaries,
 };
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
@@ -44,7 +44,12 @@ impl History {
             diverged: diverged(ordered),
             cuts: cuts(ordered),
             clean_up: clean_up(ordered),
-            fault: fault(ordered),
+            fault: match recording(ordered) {
+                Some(_) => ordered.last().map(|last| (zero.at, last.boot_ns)),
+                None => fault(ordered),
+            },
+            has_own_fault: first_fault(ordered).is_some(),
+            other_cuts: CutByHand::all(ordered),
             layout: Layout::of(ordered),
             applications: ApplicationHistory::all(ordered, &coverage),
             // If a cut ends with a reset of its host, that is the cluster's own reaction.
@@ -289,7 +294,13 @@ fn no_client(ordered: &[&Event]) -> &'static str {
     if let Some(why) = by_clients.and_then(SystemFacts::why_no_client) {
         return why;
     }
-    if on_standby_cluster(ordered) { "clients cannot write to a standby cluster" } else { "no client wrote" }
+    if on_standby_cluster(ordered) {
+        "clients cannot write to a standby cluster"
+    } else if recording(ordered).is_some_and(|recording| !recording.writes) {
+        "it was not measured without `--writes`"
+    } else {
+        "no client wrote"
+    }
 }
 
 /// Returns the figures that this run cannot measure because something is not watched. Shown before anything is done to the
@@ -355,13 +366,14 @@ pub fn unseen(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Vec<String
     let from = zero.at.max(baseline.unwrap_or_default());
     let hidden = hiding_two_writable(ordered, coverage, members.iter().map(String::as_str), from);
     let too_late = by_clients.and_then(|_| leads_after_the_clients(ordered));
+    let may_have_faults = zero.from != ZeroFrom::Start || recording(ordered).is_some();
     let why = |member: &String| {
         if too_late == Some(member) {
             return Some(format!("{member} began to lead beside another node when the clients had ended"));
         }
         let mut here = ordered.iter().filter(|event| event.node.as_ref() == Some(member));
         let first = here.find(|event| matches!(event.kind(), EventKind::Inside | EventKind::Writable));
-        let is_late = first.is_some_and(|first| zero.from != ZeroFrom::Start && first.boot_ns > zero.at);
+        let is_late = first.is_some_and(|first| may_have_faults && first.boot_ns > zero.at);
         Some(match (first, by_clients) {
             (None, None) => format!("{member} is not watched from inside"),
             (None, Some(_)) => format!("no client wrote beside {member}"),

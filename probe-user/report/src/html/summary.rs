@@ -35,9 +35,9 @@ pub(super) fn header(result: &RunResult) -> Markup {
     }
 }
 
-fn explanation(Explanation { bar: phases, notes }: &Explanation<'_>) -> Markup {
+fn explanation(Explanation { bar: phases, name, notes }: &Explanation<'_>) -> Markup {
     html! {
-        @if !phases.is_empty() { (bar(phases)) }
+        @if !phases.is_empty() { (bar(name, phases)) }
         dl {
             @for note in notes {
                 dt { @if let Some(state) = note.state { span class={ "swatch " (class(state)) } {} } (note.label) }
@@ -51,13 +51,13 @@ fn explanation(Explanation { bar: phases, notes }: &Explanation<'_>) -> Markup {
     }
 }
 
-fn bar(phases: &[Phase]) -> Markup {
+fn bar(name: &str, phases: &[Phase]) -> Markup {
     let whole: f64 = phases.iter().map(length).sum();
     let words = |phase: &Phase| format!("{}, {}", phase.state.in_words(), in_seconds(length(phase)));
     let all: Vec<_> = phases.iter().map(words).collect();
     html! {
         div.phases {
-            b { "The outage" }
+            b { (name) }
             div role="img" aria-label={ "The phases of the outage: " (all.join("; ")) } {
                 @for phase in phases {
                     @let share = length(phase) / whole;

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use super::{Band, BandKind, CUT_OF, DONE, Lane, Plot, Point, Record, Span};
-use netsplit_judge::record::hits;
+use netsplit_judge::record::{CutByHand, hits};
 use netsplit_model::events::{Applied, Event, HitSummary, Reverted, State};
 
 /// A longer list of points is thinned out to about this many, because a picture has no room for more.
 const MOST_POINTS: usize = 400;
 
 /// A cut on one node.
-struct Enforced<'e> {
-    cut: &'e str,
-    node: &'e str,
+struct Enforced {
+    cut: String,
+    node: String,
     /// It lasts until the recorded revert, else until the end of its lease or of the record, whichever is first.
     span: Span,
 }
@@ -20,7 +20,7 @@ struct Enforced<'e> {
 /// Events by their cut and their node.
 type ByCut<'e> = BTreeMap<(&'e str, Option<&'e str>), Vec<&'e Event>>;
 
-fn enforced<'e>(record: &Record<'e>) -> Vec<Enforced<'e>> {
+fn enforced(record: &Record<'_>) -> Vec<Enforced> {
     let mut ends = ByCut::new();
     for (event, reverted) in record.of::<Reverted>() {
         ends.entry((reverted.cut.as_str(), event.node.as_deref())).or_default().push(event);
@@ -32,9 +32,20 @@ fn enforced<'e>(record: &Record<'e>) -> Vec<Enforced<'e>> {
         let to_s = reverted.unwrap_or(record.zero.seconds(applied.deadline).min(record.end_s())).max(from_s);
         let words = netsplit_judge::record::rules_in_words(&applied.rules).join("; ");
         let span = Span { from_s, to_s, state: State::Cut, words, line: event.line };
-        Enforced { cut: &applied.cut, node: event.node.as_deref().unwrap_or("cluster"), span }
+        Enforced {
+            cut: applied.cut.clone(),
+            node: event.node.as_deref().unwrap_or("cluster").to_owned(),
+            span,
+        }
     });
-    begun.collect()
+    let of_others = CutByHand::all(record.events).into_iter().map(|cut| {
+        let to_s = cut.end.map_or(record.end_s(), |(end, _)| record.zero.seconds(end));
+        let words = format!("{}, by another command", cut.rules);
+        let span =
+            Span { from_s: record.zero.seconds(cut.from), to_s, state: State::Cut, words, line: cut.line };
+        Enforced { cut: cut.id, node: cut.node, span }
+    });
+    begun.chain(of_others).collect()
 }
 
 /// Returns one lane for each cut and node.
@@ -46,7 +57,8 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
         }
     }
     let lane = |Enforced { cut, node, span }| {
-        let events = counters.get(&(cut, Some(node))).map(Vec::as_slice).unwrap_or_default();
+        let events =
+            counters.get(&(cut.as_str(), Some(node.as_str()))).map(Vec::as_slice).unwrap_or_default();
         let mut points = counted(record, events);
         if let Some(last) = points.last().copied() {
             points.push(Point { at_s: last.at_s.max(span.to_s), ..last });
@@ -59,7 +71,7 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
 
 /// Returns when each cut was in force on any node.
 pub(super) fn bands(record: &Record<'_>) -> Vec<Band> {
-    let mut bands: BTreeMap<&str, Band> = BTreeMap::new();
+    let mut bands: BTreeMap<String, Band> = BTreeMap::new();
     for Enforced { cut, span: Span { from_s, to_s, words, .. }, .. } in enforced(record) {
         let fresh = Band { from_s, to_s, kind: BandKind::Cut, words: format!("cut in force: {words}") };
         let band = bands.entry(cut).or_insert(fresh);

@@ -14,7 +14,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, Target},
     cut::CutStatus,
-    events::{Event, EventKind, NodeRole, Observation},
+    events::{Event, EventKind, NodeRole, Observation, OtherCut},
     system::Word,
 };
 
@@ -93,6 +93,10 @@ impl ClusterState {
     }
 
     pub fn take(&mut self, event: &Event) {
+        // A cut that was there before the watch is its initial state.
+        if event.after::<OtherCut>().is_some_and(|cut| cut.age_ms > 0) {
+            return;
+        }
         self.follower.take(event);
         for (group, follower) in &mut self.others {
             event.seen_by(*group).inspect(|own| follower.take(own));

@@ -20,6 +20,7 @@ pub(super) enum Finding<'r> {
         undecided: Vec<Criterion<'r>>,
     },
     NotAcceptable {
+        has_expectations: bool,
         broken: Vec<Criterion<'r>>,
     },
     Fail {
@@ -32,6 +33,8 @@ pub(super) enum Finding<'r> {
     Invalid {
         reason: Option<&'r str>,
     },
+    /// A recording lacks its end, and nothing else.
+    CutOff,
     Interrupted,
     Error {
         reason: Option<&'r str>,
@@ -60,11 +63,14 @@ impl<'r> Finding<'r> {
         let reason = result.reason.as_deref();
         match result.verdict {
             RunVerdict::Pass => Self::Pass { has_expectations, caveat: gravest_caveat(&result.figures) },
+            RunVerdict::Unknown if result.recording.is_some() && result.accepted == Accepted::Yes => {
+                Self::CutOff
+            }
             RunVerdict::Unknown => {
                 Self::Unknown { has_expectations, undecided: criteria_judged(result, Accepted::Unknown) }
             }
             RunVerdict::NotAcceptable => {
-                Self::NotAcceptable { broken: criteria_judged(result, Accepted::No) }
+                Self::NotAcceptable { has_expectations, broken: criteria_judged(result, Accepted::No) }
             }
             RunVerdict::Fail => match first_failed(result) {
                 Some(first) => Self::Fail { first },
@@ -150,7 +156,8 @@ pub(crate) fn end_with_help(figures: &Figures) -> Option<&OutageEnd> {
 
 /// Returns how the outage ended, if the verdict's own line says that.
 pub(crate) fn end_in_the_verdict(result: &RunResult) -> Option<&OutageEnd> {
-    if result.verdict == RunVerdict::Invalid || result.interrupted {
+    // A recording lists each outage with its end.
+    if result.verdict == RunVerdict::Invalid || result.interrupted || result.recording.is_some() {
         return None;
     }
     end_with_help(&result.figures)

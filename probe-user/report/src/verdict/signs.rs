@@ -10,6 +10,9 @@ use netsplit_judge::{
 
 pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
     match result.verdict {
+        RunVerdict::Pass if !result.other_cuts.is_empty() && result.recording.is_none() => {
+            ("PASS", Tone::Change)
+        }
         RunVerdict::Pass => ("PASS", tone_of_pass([&result.figures])),
         RunVerdict::Unknown => ("UNKNOWN", Tone::Change),
         RunVerdict::NotAcceptable => ("NOT ACCEPTABLE", Tone::Bad),

@@ -56,19 +56,29 @@ pub(crate) fn unmet(result: &RunResult) -> impl Iterator<Item = (Tone, String)> 
 impl fmt::Display for Finding<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Pass { has_expectations, caveat: None } => {
-                write!(f, "{}, and what happened is acceptable.", opening(*has_expectations))
+            Self::Pass { has_expectations: false, caveat: None } => {
+                f.write_str("What happened is acceptable.")
+            }
+            Self::Pass { has_expectations: true, caveat: None } => {
+                write!(f, "{}, and what happened is acceptable.", opening(true))
             }
             Self::Pass { has_expectations, caveat: Some(caveat) } => {
                 write!(f, "{}, {caveat}.", opening(*has_expectations))
             }
             Self::Unknown { has_expectations, undecided } => {
                 let subjects = in_a_row(undecided.iter().map(subject), "and");
-                write!(f, "{}, but netsplit saw too little to judge {subjects}.", opening(*has_expectations))
+                if *has_expectations {
+                    write!(f, "{}, but ", opening(true))?;
+                }
+                write!(f, "netsplit saw too little to judge {subjects}.")
             }
-            Self::NotAcceptable { broken } => {
+            Self::NotAcceptable { has_expectations, broken } => {
                 let breaches = in_a_row(broken.iter().map(breach), "and");
-                write!(f, "No expectation failed, but {breaches}, which is not acceptable.")
+                if *has_expectations {
+                    write!(f, "No expectation failed, but {breaches}, which is not acceptable.")
+                } else {
+                    write!(f, "{}, which is not acceptable.", capitalised(&breaches))
+                }
             }
             Self::Fail { first } => f.write_str(&not_met(first)),
             Self::FailWithoutExpectation { reason } => {
@@ -77,6 +87,7 @@ impl fmt::Display for Finding<'_> {
             Self::Invalid { reason } => {
                 write!(f, "The run shows nothing about the cluster: {}.", reason.unwrap_or(NO_REASON))
             }
+            Self::CutOff => f.write_str("What was recorded breaks no limit."),
             Self::Interrupted => f.write_str("The run was interrupted, so it has no verdict."),
             Self::Error { reason } => write!(f, "The run has no verdict: {}.", reason.unwrap_or(NO_REASON)),
         }
@@ -95,19 +106,19 @@ impl fmt::Display for Caveat {
                 write!(f, "but it did harm that breaks no limit: {}", listed(harms))
             }
             Self::SeveralOutages => {
-                f.write_str("but writes stopped several times, and the scenario sets no limit for that")
+                f.write_str("but writes stopped several times, and no limit is set for that")
             }
             Self::OutageNeededHelp => f.write_str("and no limit is set for the outage"),
-            Self::OpenOutage => f.write_str(
-                "but the outage can be longer than what was seen, and the scenario sets no limit for it",
-            ),
+            Self::OpenOutage => {
+                f.write_str("but the outage can be longer than what was seen, and no limit is set for it")
+            }
             Self::NoFigures => f.write_str("but outage, lost writes and split brain are unknown"),
         }
     }
 }
 
 fn opening(has_expectations: bool) -> &'static str {
-    if has_expectations { "The cluster did what was expected" } else { "The scenario expects nothing" }
+    if has_expectations { "The cluster did what was expected" } else { "The cluster was within its limits" }
 }
 
 /// Names a criterion that could not be judged.

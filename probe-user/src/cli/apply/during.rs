@@ -2,26 +2,22 @@
 
 use std::{
     env,
-    ffi::{OsStr, OsString},
+    ffi::OsString,
     io::Write as _,
-    os::unix::{
-        fs::PermissionsExt,
-        process::{CommandExt, ExitStatusExt},
-    },
-    path::{Path, PathBuf},
+    os::unix::process::CommandExt,
     process::{Child, Command, ExitStatus, Stdio},
     sync::mpsc,
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use miette::{IntoDiagnostic, WrapErr};
-use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
     agents::refused,
     cli::{
         ExitCode,
+        child::{self, GLANCE, end, wait},
         interrupt::Interrupt,
         output::say,
         revert::{packets, revert_words},
@@ -36,15 +32,8 @@ use netsplit_model::{
     events::Payload,
 };
 
-/// How often netsplit looks whether the command has ended.
-const GLANCE: Duration = Duration::from_millis(5);
-
 /// How long the revert waits for the last look at the cut. A silent host must not keep the others cut.
 const LAST_LOOK: Duration = Duration::from_secs(10);
-
-/// What an interrupted command gets if it does not end, and after how long. On a terminal, it has got Ctrl-C itself.
-const ESCALATION: [(Duration, Signal); 2] =
-    [(Duration::from_secs(1), Signal::TERM), (Duration::from_secs(10), Signal::KILL)];
 
 /// A command that waits for its cut.
 pub(super) struct During {
@@ -57,15 +46,7 @@ pub(super) struct During {
 impl During {
     /// Fails if there is no such program. Returns `None` without a command.
     pub(super) fn of(words: &[OsString]) -> miette::Result<Option<Self>> {
-        let [program, arguments @ ..] = words else { return Ok(None) };
-        miette::ensure!(
-            can_run(program),
-            help = "name a program in PATH, or an executable file; for a line of the shell, write `-- sh -c 'LINE'`",
-            "the command `{}` is not found, so nothing was cut",
-            program.display()
-        );
-        let mut command = Command::new(program);
-        command.args(arguments);
+        let Some(command) = child::command(words, "cut")? else { return Ok(None) };
         Ok(Some(Self { command, interrupt: Interrupt::catch().into_diagnostic()?, deputy: None }))
     }
 
@@ -135,17 +116,6 @@ impl Drop for During {
     }
 }
 
-fn can_run(program: &OsStr) -> bool {
-    let folders = if program.as_encoded_bytes().contains(&b'/') {
-        vec![PathBuf::new()]
-    } else {
-        env::split_paths(&env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into())).collect()
-    };
-    let is_program =
-        |file: &Path| file.metadata().is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0);
-    folders.iter().any(|folder| is_program(&folder.join(program)))
-}
-
 /// Watches the cut until `stop` is closed, and returns in words where it was not in force.
 fn unenforced(agent: &dyn Agent, cut: &Cut, stop: &mpsc::Receiver<()>) -> Vec<String> {
     let read = || {
@@ -159,31 +129,9 @@ fn unenforced(agent: &dyn Agent, cut: &Cut, stop: &mpsc::Receiver<()>) -> Vec<St
     found
 }
 
-/// Waits until the command ends. Returns `None` if `gives_up` is true before that.
-fn wait(child: &mut Child, gives_up: impl Fn() -> bool) -> Option<ExitStatus> {
-    loop {
-        match child.try_wait() {
-            Ok(None) if !gives_up() => thread::sleep(GLANCE),
-            status => return status.ok().flatten(),
-        }
-    }
-}
-
-fn end(child: &mut Child) {
-    for (patience, signal) in ESCALATION {
-        let began = Instant::now();
-        if wait(child, || began.elapsed() > patience).is_some() {
-            return;
-        }
-        let _ = kill_process(Pid::from_child(child), signal);
-    }
-    let _ = child.wait();
-}
-
 /// Returns the exit code and what to say, from the cut as it was when the command began and when it had ended.
 fn judge(cut: &Cut, ended: &[CutStatus], unenforced: &[String], status: ExitStatus) -> (u8, String) {
-    let own = status.code().or(status.signal().map(|signal| 128 + signal));
-    let own = own.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX);
+    let own = child::code_of(status);
     let invalid =
         |why: &str| (ExitCode::RunInvalid as u8, format!("{why}; the command's own exit code was {own}"));
     if ended.iter().any(|part| part.expired) {

@@ -16,7 +16,9 @@ pub(super) fn plan(args: &Args, text: &str) -> miette::Result<(Vec<Factor>, Vec<
     };
     let mut all = variants_on(&args.cluster.planned()?)?;
     // All cuts have the same length. If timings are varied, it must be enough for the slowest lab.
-    let labs = all.iter().filter_map(|variant| Some(like(lab.as_ref()?, &variant.prepared.scenario().lab).inventory()));
+    let labs = all
+        .iter()
+        .filter_map(|variant| Some(like(lab.as_ref()?, &variant.prepared.scenario().lab).inventory()));
     if let Some(slowest) = labs.max_by_key(Inventory::failover) {
         all = variants_on(&slowest)?;
     }

@@ -67,7 +67,12 @@ impl PolicyArgs {
     }
 
     /// Returns the text of the scenario for which a policy stands on this cluster. `is_up` is false for a lab that is still to be made.
-    pub(in crate::cli) fn scenario(&self, file: &PolicyFile<'_>, cluster: &Inventory, is_up: bool) -> miette::Result<String> {
+    pub(in crate::cli) fn scenario(
+        &self,
+        file: &PolicyFile<'_>,
+        cluster: &Inventory,
+        is_up: bool,
+    ) -> miette::Result<String> {
         let names_a_node = file.policy.roles().any(|role| matches!(role, Role::Name(_)));
         let leader = if is_up && names_a_node && self.then == Some(Then::Switchover) {
             roles_of(cluster).map_err(refused)?.leader
@@ -79,7 +84,14 @@ impl PolicyArgs {
             Then::Crash => LeaderEvent::Crash,
             Then::Switchover => LeaderEvent::Switchover,
         });
-        let run = PolicyRun { policy: &file.policy, text: file.text, cluster, length: self.length, then, leader: leader.as_deref() };
+        let run = PolicyRun {
+            policy: &file.policy,
+            text: file.text,
+            cluster,
+            length: self.length,
+            then,
+            leader: leader.as_deref(),
+        };
         let needed = run.after_the_event();
         ensure!(
             then.is_none() || self.length.is_none_or(|length| length > needed),

@@ -35,7 +35,7 @@ pub(in crate::cli) fn show_suite(
     Ok(())
 }
 
-fn name_reports(directory: &Path) {
+pub(in crate::cli) fn name_reports(directory: &Path) {
     let page = directory.join("report.html");
     say(&format!("report: {}, and beside it report.md, result.json and junit.xml", page.display()));
 }
@@ -44,6 +44,7 @@ pub(in crate::cli) fn exit_code(result: &RunResult) -> ExitCode {
     match result.verdict {
         _ if result.interrupted => ExitCode::Interrupted,
         RunVerdict::Pass => ExitCode::Success,
+        RunVerdict::Unknown if result.is_a_decided_recording() => ExitCode::Success,
         RunVerdict::Fail | RunVerdict::NotAcceptable => ExitCode::ExpectationFailed,
         RunVerdict::Invalid => ExitCode::RunInvalid,
         RunVerdict::Error | RunVerdict::Unknown => ExitCode::HostCannot,

@@ -1,7 +1,7 @@
 //! The input of `watch`: the observers, the cuts on each host, and whether the cluster is still the same.
 
 use std::{
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::mpsc::{self, Receiver, SyncSender},
     thread,
     time::Instant,
@@ -22,7 +22,7 @@ use netsplit_model::{
     agent::{Agent, NamespaceId, RefusalReason, Refused, Request, TO_THE_END, Watching},
     causes::in_a_line,
     clock::BootInstant,
-    cluster::{Inventory, InventoryError, Node, Observer, PodAddresses, Target},
+    cluster::{Inventory, Node, Observer, PodAddresses, Target},
     events::{Event, EventSink, Source, Trouble},
 };
 use netsplit_report::screen::{ClusterState, Now};
@@ -30,6 +30,15 @@ use netsplit_report::screen::{ClusterState, Now};
 /// The cluster's state, which [`Feed::take_in`] updates.
 pub(super) struct Feed {
     pub(super) seen: ClusterState,
+    events: Receiver<Event>,
+    /// The state of each host, this machine included.
+    hosts: Receiver<HostReport>,
+    /// `None` in a recording, whose runner has the observers.
+    observers: Option<Observers>,
+}
+
+/// The observers on this machine.
+struct Observers {
     file: PathBuf,
     writes: bool,
     /// The agent of this machine, while it watches.
@@ -39,9 +48,6 @@ pub(super) struct Feed {
     namespace: Option<NamespaceId>,
     namespace_due: Instant,
     sink: EventSink,
-    events: Receiver<Event>,
-    /// The state of each host, this machine included.
-    hosts: Receiver<HostReport>,
     /// The addresses of the pods, and those that the agent of this machine has.
     addresses: (SeenAddresses, PodAddresses),
     _logs: PodLogs,
@@ -50,17 +56,7 @@ pub(super) struct Feed {
 impl Feed {
     /// Reads the inventory and starts the observers.
     pub(super) fn begin(file: PathBuf, writes: bool) -> miette::Result<Self> {
-        let inventory = partly_located(&load(&file)?)?;
-        check_whereabouts(inventory.machines())?;
-        if let Some(why) = inventory.why_no_client().filter(|_| writes) {
-            let is_standby = inventory.patroni.standby_cluster.is_some();
-            let promoted = if is_standby { "; after a promotion, run `netsplit discover` again" } else { "" };
-            miette::bail!(
-                help = format!("leave out `--writes`{promoted}"),
-                "netsplit's client does not write to `{}`: {why}",
-                inventory.name()
-            );
-        }
+        let inventory = watched(Inventory::load(&file)?, writes)?;
         if writes {
             spare(&inventory, &*reachable(&inventory).0)?;
         }
@@ -79,32 +75,51 @@ impl Feed {
             // The screen covers what was said before.
             sink.send(Event::now(None, Source::Agent, None, Trouble(words)));
         }
-        Ok(Self {
-            seen: ClusterState::new(&inventory, writes, BootInstant::now()),
+        let observers = Observers {
             namespace: namespace_of(inventory.observed_from()),
             namespace_due: Instant::now() + PERIOD,
             watch: Some(watch),
             _kubernetes: ApiWatch::begin(&inventory, &sink),
-            hosts,
             addresses: (addresses, PodAddresses::of(&inventory)),
             _logs: PodLogs::follow(&inventory, &sink),
             file,
             writes,
             sink,
+        };
+        Ok(Self {
+            seen: ClusterState::new(&inventory, writes, BootInstant::now()),
             events,
+            hosts,
+            observers: Some(observers),
+        })
+    }
+
+    /// Takes the events of a recording. Only a screen `shows_counters` of the cuts, and asks the hosts for them.
+    pub(super) fn of_a_recording(
+        cluster: &Inventory,
+        writes: bool,
+        events: Receiver<Event>,
+        shows_counters: bool,
+    ) -> miette::Result<Self> {
+        let (reports, hosts) = mpsc::sync_channel(cluster.machines().len());
+        if shows_counters {
+            hosts::read_cuts(cluster, &reports);
+            if cluster.machines().iter().any(|machine| machine.transport.is_here()) {
+                read_cuts_here(reports).into_diagnostic()?;
+            }
+        }
+        Ok(Self {
+            seen: ClusterState::new(cluster, writes, BootInstant::now()),
+            events,
+            hosts,
+            observers: None,
         })
     }
 
     /// Processes everything that has arrived since the last call, and returns the changes.
     pub(super) fn take_in(&mut self, now: &Now) -> Vec<Transition> {
-        // A host keeps its network namespace.
-        if self.seen.cluster().observed_from().is_here() && Instant::now() >= self.namespace_due {
-            self.namespace_due = Instant::now() + PERIOD;
-            self.follow_the_namespace(now);
-        }
-        if let Some(agent) = &self.watch {
-            let (seen, known) = &mut self.addresses;
-            seen.tell(&**agent, known, TO_THE_END);
+        if let Some(observers) = &mut self.observers {
+            observers.follow(&mut self.seen, now);
         }
         let secrets = netsplit_model::secrets::KNOWN.now();
         self.events.try_iter().for_each(|event| self.seen.take(&secrets.in_event(event)));
@@ -118,19 +133,34 @@ impl Feed {
         }
         self.seen.changed(now.boot)
     }
+}
+
+impl Observers {
+    /// Follows a cluster whose namespaces or addresses change.
+    fn follow(&mut self, seen: &mut ClusterState, now: &Now) {
+        // A host keeps its network namespace.
+        if seen.cluster().observed_from().is_here() && Instant::now() >= self.namespace_due {
+            self.namespace_due = Instant::now() + PERIOD;
+            self.follow_the_namespace(seen, now);
+        }
+        if let Some(agent) = &self.watch {
+            let (seen, known) = &mut self.addresses;
+            seen.tell(&**agent, known, TO_THE_END);
+        }
+    }
 
     /// Restarts the observers if their network namespace has changed. An observer stays in the namespace that it has entered. So
     /// the observers must leave it when a lab goes, and start again when a lab with the same name comes. If the observers' container
     /// stops, they start again beside another node.
-    fn follow_the_namespace(&mut self, now: &Now) {
-        let there = namespace_of(self.seen.cluster().observed_from());
+    fn follow_the_namespace(&mut self, seen: &mut ClusterState, now: &Now) {
+        let there = namespace_of(seen.cluster().observed_from());
         if self.watch.is_some() && there == self.namespace {
             return;
         }
         self.watch = None;
-        self.seen.place_is_gone(now.boot);
+        seen.place_is_gone(now.boot);
         // The inventory is written before a lab is complete; the observers report the rest.
-        let begun = load(&self.file).ok().and_then(|inventory| {
+        let begun = Inventory::load(&self.file).ok().map(with_observer).and_then(|inventory| {
             let inventory = inventory.with_addresses(&self.addresses.1);
             let namespace = namespace_of(inventory.observed_from())?;
             let watch = watch(&inventory, &self.sink, self.writes).ok()?;
@@ -138,22 +168,37 @@ impl Feed {
         });
         if let Some((inventory, namespace, watch)) = begun {
             self.namespace = Some(namespace);
-            self.seen.begin_again(&inventory);
+            seen.begin_again(&inventory);
             self.watch = Some(watch);
         }
     }
 }
 
-/// Reads the inventory. If it leaves open where the outside view is taken from, chooses a node on this machine that has a network: a
+/// Returns the cluster as it is today. Fails if it cannot be watched so.
+pub(super) fn watched(inventory: Inventory, writes: bool) -> miette::Result<Inventory> {
+    let inventory = partly_located(&with_observer(inventory))?;
+    check_whereabouts(inventory.machines())?;
+    if let Some(why) = inventory.why_no_client().filter(|_| writes) {
+        let is_standby = inventory.patroni.standby_cluster.is_some();
+        let promoted = if is_standby { "; after a promotion, run `netsplit discover` again" } else { "" };
+        miette::bail!(
+            help = format!("leave out `--writes`{promoted}"),
+            "netsplit's client does not write to `{}`: {why}",
+            inventory.name()
+        );
+    }
+    Ok(inventory)
+}
+
+/// If the inventory leaves open where the outside view is taken from, chooses a node on this machine that has a network: a
 /// stopped container has none.
-fn load(file: &Path) -> Result<Inventory, InventoryError> {
-    let mut inventory = Inventory::load(file)?;
+fn with_observer(mut inventory: Inventory) -> Inventory {
     let is_open = inventory.observer.is_none() && inventory.observed_from().is_here();
     let has_network = |node: &&Node| node.transport.is_here() && namespace_of(&node.transport).is_some();
     if is_open && let Some(node) = inventory.nodes.iter().rfind(has_network) {
         inventory.observer = Some(Observer { transport: node.transport.clone() });
     }
-    Ok(inventory)
+    inventory
 }
 
 pub(super) fn now() -> Now {
@@ -208,7 +253,11 @@ mod tests {
             let observer = named.map(|place| Observer { transport: target(place) });
             let inventory = Inventory { observer, ..Inventory::new("main", Timings::DEFAULT, nodes.into()) };
             inventory.save(&file).unwrap();
-            assert_eq!(load(&file).unwrap().observed_from(), &target(expected), "{named:?} {places:?}");
+            assert_eq!(
+                Inventory::load(&file).map(with_observer).unwrap().observed_from(),
+                &target(expected),
+                "{named:?} {places:?}"
+            );
         }
     }
 }

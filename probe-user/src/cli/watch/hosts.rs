@@ -123,6 +123,36 @@ pub(super) fn watch(
     Ok(missing)
 }
 
+/// Only reads the cuts of the other hosts, until the receiver is dropped.
+pub(super) fn read_cuts(cluster: &Inventory, reports: &SyncSender<HostReport>) {
+    for host in hosts_of(cluster) {
+        let (cluster, reports) = (cluster.as_seen_elsewhere(), reports.clone());
+        thread::spawn(move || {
+            let connect = || {
+                FleetMember::connect(
+                    &host,
+                    Some(cluster.clone()),
+                    true,
+                    EventSink::discard(),
+                    Some(CONNECT_TIMEOUT),
+                )
+            };
+            let mut member = connect();
+            loop {
+                let cuts = member
+                    .as_ref()
+                    .map_err(Clone::clone)
+                    .and_then(|member| member.agent().call(Request::Status, TO_THE_END));
+                if reports.send(HostReport { host: host.clone(), cuts, observes: None }).is_err() {
+                    return;
+                }
+                thread::sleep(if member.is_ok() { PERIOD } else { LONGEST_PAUSE * PERIOD });
+                member = member.or_else(|_| connect());
+            }
+        });
+    }
+}
+
 impl Watcher {
     /// Watches the host until the live view ends.
     fn watch(&self, mut connected: Result<Connected, Refused>) -> Result<(), ViewClosed> {

@@ -50,15 +50,17 @@ pub(in crate::cli) struct ChangeLine<'a> {
     text: String,
 }
 
-/// Prints changes until the reader goes away or a signal comes.
+/// Prints changes until the reader goes away, a signal comes, or the watch is over.
 pub(super) fn print(
     mut feed: Feed,
     look: ScreenLook,
     format: Format,
     interrupt: &Interrupt,
+    is_over: &mut dyn FnMut() -> bool,
 ) -> miette::Result<ExitCode> {
     let mut outlet = Outlet::default();
     let (mut begun, mut unenforced) = (false, Vec::new());
+    let mut waited = 0;
     loop {
         if interrupt.came() {
             return Ok(ExitCode::Interrupted);
@@ -78,7 +80,9 @@ pub(super) fn print(
         let said = std::mem::replace(&mut unenforced, feed.seen.unenforced());
         unenforced.iter().filter(|place| !said.contains(place)).for_each(|place| say(&look.words(place)));
         let flowing = outlet.flow().into_diagnostic().wrap_err("changes cannot be printed");
-        if flowing? == Flow::Closed {
+        let waiting = std::mem::replace(&mut waited, outlet.waiting.len());
+        // The last lines are written, unless the reader takes no more.
+        if flowing? == Flow::Closed || (waited == 0 || waited >= waiting && waiting > 0) && is_over() {
             return Ok(ExitCode::Success);
         }
     }

@@ -31,8 +31,9 @@ pub(super) fn show(
     look: ScreenLook,
     interrupt: &Interrupt,
     suspend: &Suspend,
+    is_over: &mut dyn FnMut() -> bool,
 ) -> miette::Result<ExitCode> {
-    match follow(feed, look, interrupt, suspend) {
+    match follow(feed, look, interrupt, suspend, is_over) {
         // The terminal is gone, and its signal is on the way.
         Err(_) if interrupt.comes_within(SIGNAL_TIMEOUT) => Ok(ExitCode::Interrupted),
         ended => ended,
@@ -44,6 +45,7 @@ fn follow(
     look: ScreenLook,
     interrupt: &Interrupt,
     suspend: &Suspend,
+    is_over: &mut dyn FnMut() -> bool,
 ) -> miette::Result<ExitCode> {
     let mut terminal = Terminal::enter(look)
         .into_diagnostic()
@@ -67,6 +69,9 @@ fn follow(
         }
         if interrupt.came() {
             return Ok(ExitCode::Interrupted);
+        }
+        if is_over() {
+            return Ok(ExitCode::Success);
         }
         while let Some(asked) = suspend.asked().into_diagnostic()? {
             drawn = None;

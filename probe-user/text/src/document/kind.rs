@@ -77,7 +77,9 @@ impl FileKind {
             Self::Scenario => "give it to `netsplit run` or `netsplit compare`",
             Self::Inventory => "write `--cluster` before it, as in `netsplit watch --cluster FILE`",
             Self::Suite => "call it suite.toml, and give its folder to `netsplit run` or `netsplit compare`",
-            Self::System => "write `--system` before it, as in `netsplit lab up --system FILE`; an inventory also has [[node]]",
+            Self::System => {
+                "write `--system` before it, as in `netsplit lab up --system FILE`; an inventory also has [[node]]"
+            }
             Self::Application => "write `--app` before it, as in `netsplit run POLICY --app FILE`",
         }
     }
@@ -87,7 +89,10 @@ impl FileKind {
         let Some(found) = Self::of(text).filter(|found| *found != self) else { return problems };
         let problem = Problem::new(format!("the file is {}, not {}", found.in_words(), self.in_words()));
         let rejected = read(name, text, |file| {
-            let table = Self::TABLES.iter().filter(|(_, kind)| *kind == found).find_map(|(table, _)| file.optional(table));
+            let table = Self::TABLES
+                .iter()
+                .filter(|(_, kind)| *kind == found)
+                .find_map(|(table, _)| file.optional(table));
             let place = table.map_or(file.span(), |table| (table.span().offset(), 0).into());
             Err::<(), _>(file.problems().report(problem.at(place, found.in_words()).help(found.usage())))
         });

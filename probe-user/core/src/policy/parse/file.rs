@@ -8,7 +8,8 @@ use netsplit_text::document::{self, LoadError, Problem, Rejected, Reported, Span
 
 /// Reads a policy. `name` is the text's name in messages, usually its path. It is also the description of a policy that has none.
 pub fn parse(name: &str, text: &str) -> Result<Policy, Rejected> {
-    document::read(name, text, |file| policy(name, file.named("a policy"))).map_err(|problems| document::FileKind::Policy.explain(name, text, problems))
+    document::read(name, text, |file| policy(name, file.named("a policy")))
+        .map_err(|problems| document::FileKind::Policy.explain(name, text, problems))
 }
 
 impl Policy {

@@ -139,6 +139,17 @@ fn read_from_kernel() -> Result<Known, NftError> {
         }
         known.chains.insert((chain.family.to_owned(), chain.name));
     }
+    with_journals(known)
+}
+
+/// Reads only the cuts, and starts no nft.
+pub(crate) fn journals() -> Result<Vec<crate::backend::datapath::CutRecord>, NftError> {
+    // A kernel without nf_tables refuses the question.
+    let known = with_journals(Known { sets: netlink::names(SETS).unwrap_or_default(), ..Known::default() })?;
+    Ok(known.records.into_iter().map(|record| record.cut).collect())
+}
+
+fn with_journals(mut known: Known) -> Result<Known, NftError> {
     for (family, set) in known.sets.clone().iter().filter(|(_, name)| name.starts_with(JOURNAL)) {
         let elements = netlink::elements(family, set)?.into_iter();
         let pieces =

@@ -41,3 +41,4 @@ pub(super) mod untracked;
 pub use enforcer::Nft;
 pub use error::NftError;
 pub(super) use firewall::{drops_input, has_nat, read_nat};
+pub(crate) use listing::journals;

@@ -4,6 +4,7 @@ mod baseline;
 mod coverage;
 mod fault;
 mod overtime;
+mod recording;
 mod recovery;
 #[cfg(test)]
 mod tests;
@@ -91,6 +92,9 @@ impl Grounds {
     pub(super) fn of(scenario: &Scenario, outcome: &Outcome<'_>, error: Option<&str>) -> Self {
         let Outcome { evidence, history, .. } = *outcome;
         let Some(zero) = evidence.zero else { return Self::default() };
+        if netsplit_record::recording(&evidence.events).is_some() {
+            return recording::of(evidence, zero);
+        }
         let gaps = coverage::gaps(evidence, zero);
         let recovered = recovery::of(scenario, evidence);
         let ((mut fault, overtime), mut late_by_s) = (fault::of(scenario, evidence), None);

@@ -38,7 +38,11 @@ fn a_step_gets_the_credit_only_if_it_can_have_ended_the_outage() {
     for (story, second, end) in [
         (until(5.0), on, OutageEnd::Cluster),
         (until(15.0), on, step()),
-        (until(15.0).reverted(9.9, "pg2"), on, OutageEnd::Several { after: vec![OutageEnd::Revert, step()] }),
+        (
+            until(15.0).step(9.8, 9, "revert", "begin").reverted(9.9, "pg2"),
+            on,
+            OutageEnd::Several { after: vec![OutageEnd::Revert, step()] },
+        ),
         (
             until(15.0).reverted(10.2, "pg2"),
             on,

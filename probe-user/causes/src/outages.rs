@@ -1,0 +1,87 @@
+//! Each outage of a recording, with its reason.
+
+use std::{cmp::Reverse, time::Duration};
+
+use crate::{
+    Explained, Run,
+    fatal::quoted,
+    missing::Obstacles,
+    phases::{self, LONG, Wait},
+};
+use netsplit_model::{clients::APP, events::WriteOutcome};
+use netsplit_record::{ClientHistory, Outage, OutageEnd};
+
+/// To divide an outage into phases reads the whole record. So only the longest ones get that, and the others the client's error.
+const MOST_DIVIDED: usize = 100;
+
+pub struct ExplainedOutage {
+    pub outage: Outage,
+    /// Whether a gap of the client can hide a part of it.
+    pub has_gap: bool,
+    pub because: String,
+    pub end: OutageEnd,
+}
+
+/// Returns the outages in order. Of clients that waited at the same time, the one with the longest wait counts.
+pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage> {
+    let mut waits = Vec::new();
+    for client in run.history.behind_the_rto() {
+        for (session, outage) in client.waits() {
+            if outage.seen_until > run.zero.at
+                && (outage.is_stop() || client.name == APP && has_failed(client, outage))
+            {
+                waits.push(Wait { client, session, outage });
+            }
+        }
+    }
+    waits.sort_by_key(|wait| Reverse(wait.outage.length()));
+    let mut all = Vec::<ExplainedOutage>::new();
+    for wait @ Wait { client, outage, .. } in waits {
+        if all
+            .iter()
+            .any(|longer| longer.outage.begin < outage.seen_until && outage.begin < longer.outage.seen_until)
+        {
+            continue;
+        }
+        let because = match run.usual_error(client, outage.begin, outage.seen_until) {
+            _ if all.len() < MOST_DIVIDED && !outage.length().is_zero() => {
+                by_phases(&run.about(wait), system)
+            }
+            Some(error) => format!("The client got {}.", quoted(error)),
+            None => "The client waited for an answer.".to_owned(),
+        };
+        let near = Duration::from_secs(1);
+        let has_gap = client
+            .gaps
+            .iter()
+            .any(|gap| gap.is_long() && gap.overlaps(outage.begin - near, outage.seen_until + near));
+        all.push(ExplainedOutage {
+            outage,
+            has_gap,
+            because,
+            end: OutageEnd::of(outage, client, run.history),
+        });
+    }
+    all.sort_by_key(|one| one.outage.begin);
+    all
+}
+
+/// Returns whether a wait began with a write that was not acknowledged, and a later one was.
+fn has_failed(client: &ClientHistory, wait: Outage) -> bool {
+    let first = client.writes.get(client.writes.partition_point(|write| write.end < wait.begin));
+    wait.end.is_some() && first.is_some_and(|write| write.outcome != WriteOutcome::Acknowledged)
+}
+
+/// Returns the words of the first phase, and of the long ones.
+fn by_phases(run: &Run<'_>, system: &dyn Explained) -> String {
+    let longest = run.phases.iter().map(phases::Stretch::length).max().unwrap_or_default();
+    let mut sentences = Vec::new();
+    for (stretch, phase) in run.phases.iter().zip(phases::in_words(run, system, &Obstacles::of(run))) {
+        if (sentences.is_empty() || stretch.length() >= longest.min(LONG))
+            && !sentences.contains(&phase.because)
+        {
+            sentences.push(phase.because);
+        }
+    }
+    sentences.join(" ")
+}

@@ -1,0 +1,163 @@
+//! What the result of a recording has in addition, and the cuts of other commands.
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Criterion, RunResult};
+use netsplit_causes::{Explained, Run, each_outage};
+use netsplit_model::{
+    accept::{Accept, Limit},
+    clients::APP,
+    clock::BootInstant,
+    events::{Checkpoint, ClientWrite, Event, Source},
+};
+use netsplit_record::{Accepted, CutByHand, Figure, Figures, Outage, OutageEnd, checkpoint, milliseconds};
+
+/// A recording by `netsplit watch --out`.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RecordingResult {
+    /// Whether netsplit's clients were to write. If not, outages and lost writes are unknown.
+    pub writes: bool,
+    /// How far the operator's time zone was ahead of UTC, in seconds.
+    pub utc_offset_s: i32,
+    /// Whether the record lacks its end, for example because netsplit was killed.
+    pub cut_off: bool,
+    /// Each time of 2 s or more without an acknowledged write, and each shorter one in which a write of `app` failed.
+    pub outages: Vec<OutageRecord>,
+}
+
+/// An outage in a recording.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OutageRecord {
+    /// When it began, or when netsplit began to see it.
+    pub began: Timestamp,
+    /// The same in seconds from the recording's beginning.
+    pub from_s: f64,
+    /// Its length in seconds.
+    pub seconds: f64,
+    /// Whether the length is only a lower bound.
+    pub at_least: bool,
+    /// What kept the client from writing.
+    pub because: String,
+    /// How it ended.
+    pub end: OutageEnd,
+}
+
+/// A cut that another command of netsplit had in force on a node.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OtherCutRecord {
+    /// The cut's id.
+    pub cut: String,
+    /// The node on which the kernel enforced it.
+    pub node: String,
+    /// Its rules in words.
+    pub rules: String,
+    /// When it came into force.
+    pub began: Timestamp,
+    /// When it was last in force, to 0.2 s. `null` if netsplit did not see its end.
+    pub ended: Option<Timestamp>,
+}
+
+impl From<CutByHand> for OtherCutRecord {
+    fn from(cut: CutByHand) -> Self {
+        Self {
+            cut: cut.id,
+            node: cut.node,
+            rules: cut.rules,
+            began: cut.began,
+            ended: cut.end.map(|(_, wall)| wall),
+        }
+    }
+}
+
+impl OutageRecord {
+    fn new(run: &Run<'_>, outage: Outage, at_least: bool, because: String, end: OutageEnd) -> Self {
+        Self {
+            began: wall_at(&run.evidence.events, outage.begin),
+            from_s: run.zero.seconds(outage.begin),
+            seconds: milliseconds(outage.length().as_secs_f64()),
+            at_least,
+            because,
+            end,
+        }
+    }
+}
+
+/// Returns the time of day by the next event, because the wall clock can be set during a long recording.
+fn wall_at(ordered: &[&Event], at: BootInstant) -> Timestamp {
+    let next = ordered.get(ordered.partition_point(|event| event.boot_ns < at)).or(ordered.last());
+    next.and_then(|next| next.wall.checked_sub(next.boot_ns.since(at)).ok()).unwrap_or_default()
+}
+
+/// Returns the outages that followed an acknowledged write.
+pub(super) fn outages(run: &Run<'_>, system: &dyn Explained) -> Vec<OutageRecord> {
+    let each = each_outage(run, system).into_iter();
+    each.map(|one| {
+        OutageRecord::new(run, one.outage, one.has_gap || one.outage.end.is_none(), one.because, one.end)
+    })
+    .collect()
+}
+
+/// Returns the time until the first acknowledged write, if the recording began without one.
+pub(super) fn first_outage(run: &Run<'_>) -> Option<OutageRecord> {
+    let (events, begin) = (&run.evidence.events, run.zero.at);
+    let end = run.history.client(APP).and_then(|app| Some(app.acknowledged().next()?.end));
+    let seen_until = end.or(checkpoint(events, Checkpoint::End)).unwrap_or(run.evidence.end);
+    if seen_until <= begin {
+        return None;
+    }
+    let mut of_the_client =
+        events.iter().filter(|event| event.source == Source::Client && event.boot_ns <= seen_until);
+    let error = of_the_client.find_map(|event| {
+        event.after::<ClientWrite>().map_or_else(|| event.trouble(), |write| write.error.clone())
+    });
+    let because = format!(
+        "The client could not write when the recording began{}.",
+        error.map(|error| format!(": «{error}»")).unwrap_or_default()
+    );
+    let how = if end.is_some() { OutageEnd::Unknown } else { OutageEnd::Nothing };
+    Some(OutageRecord::new(run, Outage { begin, end, seen_until }, true, because, how))
+}
+
+/// Adds that time to the figures. A client that never wrote may only lack a login, so its figures stay unknown.
+pub(super) fn count_first_outage(figures: &mut Figures, first: &OutageRecord) {
+    let raise = |figure: &mut Figure, by: &dyn Fn(f64) -> f64| {
+        if let Some(seen) = figure.value {
+            let rests_on = "the recording began in an outage".to_owned();
+            *figure = Figure { value: Some(by(seen)), at_least: true, rests_on, ..figure.clone() }
+                .judge(figure.limit);
+        }
+    };
+    raise(&mut figures.outage, &|longest| longest.max(first.seconds));
+    if let Some(count) = &mut figures.outages {
+        raise(count, &|count| count + 1.0);
+    }
+    if let Some(sum) = &mut figures.total_outage {
+        raise(sum, &|sum| sum + first.seconds);
+    }
+}
+
+impl RunResult {
+    /// Returns whether this is a recording that has decided each limit of the user's own `[accept]`.
+    #[doc(hidden)]
+    pub fn is_a_decided_recording(&self) -> bool {
+        let Some(recording) = &self.recording else { return false };
+        let own: Accept = self.environment.as_ref().and_then(|on| on.accept.clone()).unwrap_or_default();
+        let is_set = |limit: &Limit| limit.set_in(&own).is_some_and(f64::is_finite);
+        if recording.cut_off {
+            return !Limit::ALL.iter().any(is_set);
+        }
+        !self.assessment().judged(Accepted::Unknown).iter().any(|criterion| match criterion {
+            Criterion::Figure(row) => {
+                row.kind.row().limit.as_ref().is_some_and(is_set)
+                    || row.is_about_lost_writes() && is_set(&Limit::LOST_WRITES_ANYWHERE)
+            }
+            Criterion::Recovery => is_set(&Limit::RECOVERY),
+            Criterion::FaultLasted | Criterion::NothingLeftBehind => false,
+        })
+    }
+}

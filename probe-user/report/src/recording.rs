@@ -1,0 +1,63 @@
+//! The lines of a summary that have a time of day: the outages of a recording, and the cuts of other commands.
+
+use jiff::{Timestamp, tz::Offset};
+
+use crate::{
+    summary::Note,
+    text::{capitalised, grouped},
+};
+use netsplit_judge::{
+    record::OutageEnd,
+    verdict::{OtherCutRecord, OutageRecord, RunResult},
+};
+use netsplit_model::clock::in_seconds;
+
+/// Returns them in order of time.
+pub(crate) fn notes(result: &RunResult) -> Vec<Note<'_>> {
+    let cuts = grouped(result.other_cuts.iter().map(|part| (&part.cut, part)));
+    let mut lines: Vec<_> = cuts.iter().map(|(_, parts)| (parts[0].began, cut_in_words(parts))).collect();
+    let outages = result.recording.iter().flat_map(|recording| &recording.outages);
+    lines.extend(outages.map(|outage| (outage.began, outage_in_words(outage))));
+    lines.sort_by_key(|(began, _)| *began);
+    let note = |(began, text)| Note {
+        label: time_of_day(result, began),
+        state: None,
+        text,
+        changes: Vec::new(),
+        evidence: Vec::new(),
+    };
+    lines.into_iter().map(note).collect()
+}
+
+/// Returns a time in the operator's zone. It has a date if that is not the record's first day.
+fn time_of_day(result: &RunResult, at: Timestamp) -> String {
+    let seconds = result.recording.as_ref().map_or(0, |recording| recording.utc_offset_s);
+    let offset = Offset::from_seconds(seconds).unwrap_or(Offset::UTC);
+    let zone = if offset == Offset::UTC { "UTC".to_owned() } else { offset.to_string() };
+    let time = offset.to_datetime(at);
+    let is_first_day =
+        result.started.is_some_and(|started| offset.to_datetime(started).date() == time.date());
+    format!("{} {zone}", time.strftime(if is_first_day { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" }))
+}
+
+fn cut_in_words(parts: &[&OtherCutRecord]) -> String {
+    let each: Vec<_> = parts.iter().map(|part| format!("on {} ({})", part.node, part.rules)).collect();
+    let ends: Option<Vec<_>> = parts.iter().map(|part| part.ended).collect();
+    let end = match ends.and_then(|all| all.into_iter().max()) {
+        Some(ended) => {
+            format!("It held for {}", in_seconds(ended.duration_since(parts[0].began).as_secs_f64()))
+        }
+        None => "netsplit did not see it end".to_owned(),
+    };
+    format!("Another command applied the cut {} {}. {end}.", parts[0].cut, each.join(", and "))
+}
+
+fn outage_in_words(outage: &OutageRecord) -> String {
+    let at_least = if outage.at_least { "at least " } else { "" };
+    let end = match &outage.end {
+        OutageEnd::Nothing => " It lasted when the recording ended.".to_owned(),
+        end if end.needed_help() => format!(" {}.", capitalised(&end.to_string())),
+        _ => String::new(),
+    };
+    format!("No writes for {at_least}{}. {}{end}", in_seconds(outage.seconds), outage.because)
+}

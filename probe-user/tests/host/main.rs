@@ -7,6 +7,8 @@ mod check;
 mod examples;
 mod old_files;
 mod output;
+mod policies;
+mod recording;
 mod secrets;
 mod systems;
 mod watch;

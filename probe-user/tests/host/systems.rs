@@ -20,7 +20,7 @@ server.store.start = "sleep 60"
 const CUT: &str = "[[rule]]\nnode = '@leader'\nports = ['data']\naction = 'drop'\n";
 
 /// Makes two nodes, of which `b` leads, their inventories with and without `[system]`, a policy and scenarios.
-fn project() -> TempDir {
+pub(crate) fn project() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
     let nodes = [("a", 1, "follower"), ("b", 2, "leader")].map(|(name, last, role)| {
@@ -47,14 +47,14 @@ fn project() -> TempDir {
     folder
 }
 
-fn command(project: &TempDir, line: &str) -> Command {
+pub(crate) fn command(project: &TempDir, line: &str) -> Command {
     let mut command = netsplit(&line.split(' ').collect::<Vec<_>>());
     command.current_dir(project.path()).env("NO_COLOR", "1");
     command
 }
 
 /// Fails unless the command ends with this code, and prints all these words. Returns all that it printed, on one line.
-fn assert_says(project: &TempDir, line: &str, code: i32, words: &[&str]) -> String {
+pub(crate) fn assert_says(project: &TempDir, line: &str, code: i32, words: &[&str]) -> String {
     let output = command(project, line).output().unwrap();
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).replace('│', " ");
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -13,6 +13,7 @@ mod command;
 mod own_host;
 
 mod bench;
+mod by_hand;
 mod client;
 mod containers;
 mod cut;

@@ -99,3 +99,84 @@ impl PolicyRun<'_> {
         standby.map_or(Value::from(true), |role| Value::from(role.to_string()))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::map::tests::patroni;
+    use netsplit_model::{accept::TimeLimit, policy::parse};
+    use netsplit_scenario::{PreparedScenario, Scenario};
+
+    fn scenario(
+        text: &str,
+        cluster: &Inventory,
+        seconds: Option<u64>,
+        then: Option<LeaderEvent>,
+    ) -> Scenario {
+        let (policy, length) = (&parse("p", text).unwrap(), seconds.map(Duration::from_secs));
+        let text = PolicyRun { policy, text, cluster, length, then, leader: Some("pg1") }.scenario();
+        Scenario::parse("s", "s", &text).unwrap_or_else(|error| panic!("{text}\n{error:?}"))
+    }
+
+    fn rule(keys: &str) -> String {
+        format!("rule = [{{ action = 'drop', {keys} }}]")
+    }
+
+    #[test]
+    fn the_scenario_has_the_rules_of_each_shipped_policy() {
+        for folder in ["cuts", "topologies", "gray", "bad-wan"] {
+            for file in
+                fs::read_dir(format!("{}/../../policies/{folder}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+            {
+                let text = fs::read_to_string(file.unwrap().path()).unwrap_or_default();
+                let Ok(own) = parse("p", &text) else { continue };
+                let prepared =
+                    PreparedScenario::new(scenario(&text, &patroni(), None, None), "/nowhere".as_ref())
+                        .unwrap();
+                let inline = prepared.policies[1].clone().unwrap();
+                assert_eq!((inline.rules, inline.topologies), (own.rules, own.topologies), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_switchover_goes_to_the_standby_that_is_cut() {
+        for (keys, candidate) in [
+            ("node = '@other-replica', peers = ['@any-replica']", "\"@other-replica\""),
+            ("node = '@leader', peers = ['@any-replica']", "\"@any-replica\""),
+            ("node = 'pg1', peers = ['pg3']", "\"pg3\""),
+            ("node = '@leader'", "true"),
+        ] {
+            let text = scenario(&rule(keys), &patroni(), None, Some(LeaderEvent::Switchover)).text;
+            assert!(text.contains(&format!("switchover = {candidate}\n")), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_length_includes_the_time_after_the_event() {
+        for then in [None, Some(LeaderEvent::Crash)] {
+            let text = scenario(&rule("node = '@leader'"), &patroni(), Some(120), then).text;
+            let under_the_cut = &text[text.find("as = \"cut\"").unwrap()..text.find("revert =").unwrap()];
+            let waits = under_the_cut
+                .lines()
+                .filter_map(|line| line.strip_prefix("wait = \"")?.strip_suffix("s\"")?.parse::<u64>().ok());
+            assert_eq!(waits.sum::<u64>(), 120, "{text}");
+            assert!(!under_the_cut.contains("until"), "{text}");
+        }
+    }
+
+    #[test]
+    fn only_a_crash_without_synchronous_mode_may_lose_writes() {
+        let limits =
+            |cluster: &Inventory, then| scenario(&rule("node = '@leader'"), cluster, None, then).accept;
+        let mut cluster = patroni();
+        assert_eq!(limits(&cluster, None).lost_writes(), Some(0.0));
+        assert_eq!(limits(&cluster, Some(LeaderEvent::Crash)).lost_writes(), Some(10.0));
+        assert!(limits(&cluster, None).outage_s().is_some());
+        (cluster.patroni.synchronous, cluster.accept.outage) = (Some(true), Some(TimeLimit::Any));
+        let own = limits(&cluster, Some(LeaderEvent::Crash));
+        assert_eq!((own.lost_writes(), own.outage_s(), own.total_outage), (Some(0.0), None, None));
+    }
+}

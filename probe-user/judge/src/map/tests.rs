@@ -136,7 +136,7 @@ fn a_tier_that_is_too_large_says_so_and_begins_with_each_machine_alone() {
 }
 
 /// Returns Patroni on four nodes, with a store on a machine of its own and a proxy that netsplit cannot enter.
-fn patroni() -> Inventory {
+pub(super) fn patroni() -> Inventory {
     let node = |number| {
         format!("[[node]]\nname = 'db{number}'\ntransport = 'ssh:db{number}'\naddress = '10.0.0.{number}'\n")
     };

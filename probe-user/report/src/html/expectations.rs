@@ -9,7 +9,7 @@ use netsplit_judge::scenario::ExpectationVerdict;
 pub(super) fn section(run: &RunData<'_>) -> Markup {
     let all = &run.result.expectations;
     if all.is_empty() {
-        return html! { p { "The scenario expects nothing." } };
+        return html! { p { "There are no expectations." } };
     }
     let rows = html! {
         @for (index, one) in all.iter().enumerate() {

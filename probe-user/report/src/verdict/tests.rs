@@ -56,7 +56,7 @@ fn a_pass_names_its_caveat() {
     assert_sentences(
         RunVerdict::Pass,
         &[
-            (|_| {}, "The scenario expects nothing, and what happened is acceptable."),
+            (|_| {}, "What happened is acceptable."),
             (
                 |run| run.expectations.push(expectation(ExpectationVerdict::Pass)),
                 "The cluster did what was expected, and what happened is acceptable.",
@@ -67,19 +67,19 @@ fn a_pass_names_its_caveat() {
                     run.figures.split_brain.value = Some(1.0);
                     run.figures.outage.at_least = true;
                 },
-                "The scenario expects nothing, but it did harm that the scenario allows: lost writes and a split brain.",
+                "The run passes, but it did harm that the scenario allows: lost writes and a split brain.",
             ),
             (
                 |run| run.figures.stranded = Some(without_limit(run)),
-                "The scenario expects nothing, but it did harm that breaks no limit: a stranded place.",
+                "The run passes, but it did harm that breaks no limit: a stranded place.",
             ),
             (
                 |run| run.figures.outages = Some(without_limit(run)),
-                "The scenario expects nothing, but writes stopped several times, and the scenario sets no limit for that.",
+                "The run passes, but writes stopped several times, and no limit is set for that.",
             ),
             (
                 |run| run.figures.outage.at_least = true,
-                "The scenario expects nothing, but the outage can be longer than what was seen, and the scenario sets no limit for it.",
+                "The run passes, but the outage can be longer than what was seen, and no limit is set for it.",
             ),
             (
                 |run| {
@@ -87,7 +87,7 @@ fn a_pass_names_its_caveat() {
                     run.figures.lost_writes.value = None;
                     run.figures.split_brain.value = None;
                 },
-                "The scenario expects nothing, but outage, lost writes and split brain are unknown.",
+                "The run passes, but outage, lost writes and split brain are unknown.",
             ),
         ],
     );
@@ -99,7 +99,7 @@ fn a_pass_says_that_the_outage_ended_only_with_its_fault() {
     assert_eq!(closing(&result, Paint::Plain).matches("came back only").count(), 1);
     assert_eq!(
         sentence(&result),
-        "Writes came back only after the cut was reverted. The scenario expects nothing, and no limit is set for the outage."
+        "Writes came back only after the cut was reverted. The run passes, and no limit is set for the outage."
     );
     assert_eq!(verdict_word(&result), ("PASS", Tone::Change));
     assert_eq!(verdict_word(&quiet_run()), ("PASS", Tone::Good));
@@ -133,12 +133,9 @@ fn a_verdict_names_the_criteria_that_decide() {
         &[
             (
                 |run| judge_split_brain_and_recovery(run, Accepted::Unknown),
-                "The scenario expects nothing, but netsplit saw too little to judge the split brain and the recovery.",
+                "netsplit saw too little to judge the split brain and the recovery.",
             ),
-            (
-                leave_a_change,
-                "The scenario expects nothing, but netsplit saw too little to judge whether the fault lasted.",
-            ),
+            (leave_a_change, "netsplit saw too little to judge whether the fault lasted."),
         ],
     );
     assert_sentences(
@@ -146,13 +143,10 @@ fn a_verdict_names_the_criteria_that_decide() {
         &[
             (
                 |run| judge_split_brain_and_recovery(run, Accepted::No),
-                "No expectation failed, but two nodes were writable and the cluster did not recover in time, which is not acceptable.",
+                "Two nodes were writable and the cluster did not recover in time, which is not acceptable.",
             ),
-            (
-                leave_a_change,
-                "No expectation failed, but the run left changes behind, which is not acceptable.",
-            ),
-            (|_| {}, "No expectation failed, but the fault did not last, which is not acceptable."),
+            (leave_a_change, "The run left changes behind, which is not acceptable."),
+            (|_| {}, "The fault did not last, which is not acceptable."),
         ],
     );
 }

@@ -118,7 +118,7 @@ impl fmt::Display for Caveat {
 }
 
 fn opening(has_expectations: bool) -> &'static str {
-    if has_expectations { "The cluster did what was expected" } else { "The cluster was within its limits" }
+    if has_expectations { "The cluster did what was expected" } else { "The run passes" }
 }
 
 /// Names a criterion that could not be judged.

@@ -13,11 +13,14 @@ use netsplit_judge::{
 use netsplit_model::clock::in_seconds;
 
 /// Returns them in order of time.
-pub(crate) fn notes(result: &RunResult) -> Vec<Note<'_>> {
+pub(crate) fn notes(result: &RunResult, has_phases: bool) -> Vec<Note<'_>> {
     let cuts = grouped(result.other_cuts.iter().map(|part| (&part.cut, part)));
     let mut lines: Vec<_> = cuts.iter().map(|(_, parts)| (parts[0].began, cut_in_words(parts))).collect();
-    let outages = result.recording.iter().flat_map(|recording| &recording.outages);
-    lines.extend(outages.map(|outage| (outage.began, outage_in_words(outage))));
+    match result.recording.as_ref().map_or(&[][..], |recording| &recording.outages) {
+        // Its phases and the verdict say the rest.
+        [only] if has_phases => lines.push((only.began, length_in_words(only))),
+        all => lines.extend(all.iter().map(|outage| (outage.began, outage_in_words(outage)))),
+    }
     lines.sort_by_key(|(began, _)| *began);
     let note = |(began, text)| Note {
         label: time_of_day(result, began),
@@ -52,12 +55,15 @@ fn cut_in_words(parts: &[&OtherCutRecord]) -> String {
     format!("Another command applied the cut {} {}. {end}.", parts[0].cut, each.join(", and "))
 }
 
+fn length_in_words(outage: &OutageRecord) -> String {
+    format!("No writes for {}{}.", if outage.at_least { "at least " } else { "" }, in_seconds(outage.seconds))
+}
+
 fn outage_in_words(outage: &OutageRecord) -> String {
-    let at_least = if outage.at_least { "at least " } else { "" };
     let end = match &outage.end {
-        OutageEnd::Nothing => " It lasted when the recording ended.".to_owned(),
+        OutageEnd::Nothing => " It had not ended when the recording did.".to_owned(),
         end if end.needed_help() => format!(" {}.", capitalised(&end.to_string())),
         _ => String::new(),
     };
-    format!("No writes for {at_least}{}. {}{end}", in_seconds(outage.seconds), outage.because)
+    format!("{} {}{end}", length_in_words(outage), outage.because)
 }

@@ -110,7 +110,7 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
         notes.extend(own.map(of_cause));
         Explanation { bar, name: if has_several { "The longest" } else { "The outage" }, notes }
     };
-    let by_time = Explanation { bar: &[], name: "", notes: crate::recording::notes(result) };
+    let by_time = Explanation { bar: &[], name: "", notes: crate::recording::notes(result, is_long) };
     [by_time].into_iter().chain(subjects.map(explain)).filter(|it| !it.notes.is_empty()).collect()
 }
 

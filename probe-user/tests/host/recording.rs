@@ -80,7 +80,7 @@ fn a_broken_limit_overrides_the_code_of_the_command() {
 #[test]
 fn an_outage_that_begins_with_the_end_does_not_pass() {
     let project = cluster("outage = '30s'", "touch broken");
-    assert_says(&project, DRILL, 3, &["UNKNOWN", "It lasted when the recording ended"]);
+    assert_says(&project, DRILL, 3, &["UNKNOWN", "still could not write"]);
 }
 
 #[test]

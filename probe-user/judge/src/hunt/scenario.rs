@@ -164,3 +164,10 @@ impl CutAction {
         }
     }
 }
+
+/// Returns the step that keeps a long fault until its outage is decided. The inventory's limit can be longer than a hunt's own waits.
+pub(super) fn until_decided(recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> Option<&'static str> {
+    let is_long = recipe.0.last().is_some_and(|step| step.wait == Wait::Long);
+    let is_about_outages = facts.is_none_or(|facts| facts.harm.kind == super::HarmKind::Outage);
+    (is_long && is_about_outages).then_some("[[step]]\nuntil = \"limits-decided\"\nwithin = \"1h\"")
+}

@@ -107,6 +107,11 @@ impl RunResult {
             RunVerdict::Invalid => return Some(format!("the run is invalid: {reason}")),
             _ => return Some(reason.to_owned()),
         }
+        if let Some(end) = self.figures.outage_end.as_ref().filter(|end| end.needed_help())
+            && self.figures.outage.limit.is_some()
+        {
+            return Some(end.to_string());
+        }
         if let Some(other) = self.other_cuts.first() {
             return Some(format!("another command applied the cut {} during the run", other.cut));
         }

@@ -184,8 +184,10 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
         }
         None => Some(OutageEnd::of(longest, client, history)),
     };
+    let mut is_another_cut_short = false;
     if end == Some(OutageEnd::Cluster) {
         end = end_with_help(&waits, client, history).or(end);
+        is_another_cut_short = end.as_ref().is_some_and(|end| end.includes(&OutageEnd::Revert));
     }
     let open = |figure| Some(Longest { figure, at_most: None, end: end.clone() });
     let hidden = at_most(client, history.start(zero))
@@ -205,9 +207,10 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
     }
     let is_within =
         |at: &BootInstant| longest.begin < *at && *at <= longest.end.unwrap_or(longest.seen_until);
-    let needed_revert = longest.is_stop()
-        && history.reverts.iter().any(is_within)
-        && !is_one_slow_connection(client, session, longest);
+    let needed_revert = is_another_cut_short
+        || longest.is_stop()
+            && history.reverts.iter().any(is_within)
+            && !is_one_slow_connection(client, session, longest);
     let most = hidden.and_then(|(most, _)| most).unwrap_or(longest.length());
     let at_most = Some(milliseconds(most.as_secs_f64()));
     match hidden.filter(|_| most >= WRITE_PAUSE) {

@@ -115,7 +115,8 @@ impl Cuts {
         for (key, part) in parts.iter().filter(|_| !is_first) {
             let was = before.get(key);
             if was.is_none() {
-                events.push(self.event(now, key.0, at, applied(part)));
+                let first_hit = part.rules.iter().filter_map(|rule| rule.first).min();
+                events.push(self.event(now, key.0, first_hit.unwrap_or(at), applied(part)));
             }
             let hit = |part: &CutStatus| part.rules.iter().any(|rule| rule.packets > 0);
             if !was.is_some_and(hit)

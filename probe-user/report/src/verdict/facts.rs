@@ -156,8 +156,7 @@ pub(crate) fn end_with_help(figures: &Figures) -> Option<&OutageEnd> {
 
 /// Returns how the outage ended, if the verdict's own line says that.
 pub(crate) fn end_in_the_verdict(result: &RunResult) -> Option<&OutageEnd> {
-    // A recording lists each outage with its end.
-    if result.verdict == RunVerdict::Invalid || result.interrupted || result.recording.is_some() {
+    if result.verdict == RunVerdict::Invalid || result.interrupted {
         return None;
     }
     end_with_help(&result.figures)

@@ -6,7 +6,7 @@ use toml_edit::Array;
 
 use crate::hunt::{
     CutAction, Disruption, HarmKind, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
-    scenario::{FindFacts, UNTIL_A_LEADER, cut_head, sentence},
+    scenario::{FindFacts, UNTIL_A_LEADER, cut_head, sentence, until_decided},
 };
 use netsplit_model::{accept::TimeLimit, policy::Direction, system::Period};
 
@@ -50,6 +50,7 @@ pub(super) fn text(recipe: &Recipe, failover: Duration, facts: Option<&FindFacts
         parts.push(format!("# {}.\n[[step]]\n{keys}", sentence(disruption.in_words())));
         parts.push(if *wait == Wait::Brief { BRIEF } else { LONG }.to_owned());
     }
+    parts.extend(until_decided(recipe, facts).map(str::to_owned));
     let undo: Vec<_> = undo(recipe).map(|keys| format!("[[step]]\n{keys}")).collect();
     parts.push(format!("# Everything is undone.\n{}", undo.join("\n\n")));
     let is_required = facts.is_some_and(|facts| facts.harm.kind == HarmKind::NotHealthy);

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use crate::hunt::{
     Disruption, HarmKind, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
-    scenario::{FindFacts, UNTIL_A_LEADER, cut_head, sentence},
+    scenario::{FindFacts, UNTIL_A_LEADER, cut_head, sentence, until_decided},
 };
 use netsplit_model::policy::Direction;
 
@@ -68,6 +68,9 @@ impl Recipe {
                     say(&format!("\n[[step]]\nuntil = \"writing\"\nwithin = \"{within}\""));
                 }
             }
+        }
+        if let Some(step) = until_decided(self, facts) {
+            say(&format!("\n{step}"));
         }
         say("\n# Everything is undone. A healthy cluster comes back by itself.");
         let last = self.0.iter().rfind(|step| !matches!(step.disruption, Disruption::Act(_)));

@@ -122,3 +122,19 @@ fn maintenance_mode_must_last_as_written() {
         assert_eq!((result.verdict == RunVerdict::Invalid, result.reason), (held.is_some(), reason));
     }
 }
+
+#[test]
+fn a_longer_outage_does_not_hide_one_that_a_revert_has_cut_short() {
+    let story = Story::healthy().writing(-8.0, 0.1).write(8.0, 7.9, "failed").writing(8.1, 20.0);
+    let story = story.write(24.0, 3.9, "failed").reverted(23.9, "pg2").writing(24.1, 50.0);
+    let figures = judged(story, "power_off = true, node = 'pg1'", "power_on = true, node = 'pg1'").figures;
+    assert_eq!((figures.outage.at_least, figures.outage_end), (true, Some(OutageEnd::Revert)));
+}
+
+#[test]
+fn an_outage_that_a_step_has_ended_before_its_limit_is_not_harmless() {
+    let story = Story::healthy().writing(-8.0, 0.1).write(15.0, 14.9, "failed").writing(15.1, 50.0);
+    let mut result = judged(story, "power_off = true, node = 'pg1'", "power_on = true, node = 'pg1'");
+    (result.verdict, result.figures.outage.limit) = (RunVerdict::Pass, Some(20.0));
+    assert_eq!(result.doubt().unwrap(), "writes came back only after the step `second`");
+}

@@ -18,16 +18,17 @@ kind = "commands"
 failover = "2s"
 every = "200ms"
 role = "cat role"
-prepare = "touch ../prepared"
-write = "grep -q leader role && test ! -e ../broken && echo $NETSPLIT_ID >> ../ids"
-read = "cat ../ids"
+prepare = "touch HERE/prepared"
+write = "cd HERE && grep -q leader $NETSPLIT_NODE/role && test ! -e broken && echo $NETSPLIT_ID >> ids"
+read = "cat HERE/ids"
 "#;
 
 /// Makes the cluster with these limits, and the script `drill`.
 fn cluster(accept: &str, drill: &str) -> TempDir {
     let project = project();
     let nodes = fs::read_to_string(project.path().join("nodes.toml")).unwrap();
-    fs::write(project.path().join("c.toml"), format!("{SYSTEM}{nodes}[accept]\n{accept}")).unwrap();
+    let system = SYSTEM.replace("HERE", project.path().to_str().unwrap());
+    fs::write(project.path().join("c.toml"), format!("{system}{nodes}[accept]\n{accept}")).unwrap();
     fs::write(project.path().join("drill"), drill).unwrap();
     project
 }

@@ -15,12 +15,12 @@ fn cluster(pair: &Pair) -> TempDir {
     thread::spawn(move || server.incoming().for_each(drop));
     let folder = tempfile::tempdir().unwrap();
     let inventory = format!(
-        "node = [{{ name = 'a', transport = '{}', address = '{}', dir = '{}' }}]\n\
-         [system]\nkind = 'commands'\nfailover = '2s'\nevery = '300ms'\nrole = 'echo leader'\nread = 'cat ids'\n\
-         write = 'bash -c \": </dev/tcp/$NETSPLIT_ADDRESS/5432\" && echo $NETSPLIT_ID >> ids'",
+        "node = [{{ name = 'a', transport = '{}', address = '{}' }}]\n\
+         [system]\nkind = 'commands'\nfailover = '2s'\nevery = '300ms'\nrole = 'echo leader'\nread = 'cat {ids}'\n\
+         write = 'bash -c \": </dev/tcp/$NETSPLIT_ADDRESS/5432\" && echo $NETSPLIT_ID >> {ids}'",
         pair.node_target(),
         Pair::V4,
-        folder.path().display()
+        ids = folder.path().join("ids").display()
     );
     fs::write(folder.path().join("c.toml"), inventory).unwrap();
     folder

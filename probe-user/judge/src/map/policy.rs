@@ -55,9 +55,7 @@ impl PolicyRun<'_> {
                     LeaderEvent::Crash => {
                         ("the leader crashes", "power_off = true\nnode = \"@leader\"".to_owned())
                     }
-                    LeaderEvent::Switchover => {
-                        ("a switchover", format!("switchover = {}\nas = \"switchover\"", self.candidate()))
-                    }
+                    LeaderEvent::Switchover => ("a switchover", self.switchover()),
                 };
                 title = format!("{}; then {words}", title.trim_end_matches('.'));
                 let before = hold(length.saturating_sub(after), times.hold_s);
@@ -83,10 +81,25 @@ impl PolicyRun<'_> {
         scenario.to_string()
     }
 
-    /// Returns the standby that the policy cuts. If it cuts none or all of them, Patroni chooses.
-    fn candidate(&self) -> Value {
+    /// Returns the keys of the step that switches over. If the policy cuts no single standby, Patroni chooses.
+    fn switchover(&self) -> String {
+        let request = |to: &Value| format!("switchover = {to}\nas = \"switchover\"");
+        let Some(standby) = self.cut_standby().map(|role| Value::from(role.to_string())) else {
+            return request(&Value::from(true));
+        };
+        if self.cluster.system.is_some() || self.cluster.nodes.iter().any(|node| node.socket_dir.is_none()) {
+            return request(&standby);
+        }
+        format!(
+            "# If that standby leads by now, a refusal would say nothing about the cut.\n\
+             until = \"inside\"\nnode = {standby}\nwritable = false\nwithin = \"2s\"\nrequired = true\n\n[[step]]\n{}",
+            request(&standby)
+        )
+    }
+
+    fn cut_standby(&self) -> Option<Role> {
         let enforcing = self.policy.rules.iter().flat_map(|rule| rule.node.entries());
-        let standby = enforcing.chain(self.policy.roles()).find_map(|role| match role {
+        enforcing.chain(self.policy.roles()).find_map(|role| match role {
             Role::AnyReplica | Role::OtherReplica => Some(role.clone()),
             Role::NthReplica(place) => {
                 [Role::AnyReplica, Role::OtherReplica].into_iter().nth(usize::from(place.get() - 1))
@@ -95,8 +108,7 @@ impl PolicyRun<'_> {
                 Some(role.clone())
             }
             _ => None,
-        });
-        standby.map_or(Value::from(true), |role| Value::from(role.to_string()))
+        })
     }
 }
 

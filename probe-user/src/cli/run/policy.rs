@@ -73,13 +73,18 @@ impl PolicyArgs {
         cluster: &Inventory,
         is_up: bool,
     ) -> miette::Result<String> {
-        let names_a_node = file.policy.roles().any(|role| matches!(role, Role::Name(_)));
-        let leader = if is_up && names_a_node && self.then == Some(Then::Switchover) {
-            roles_of(cluster).map_err(refused)?.leader
-        } else {
-            // The first node leads in a new lab.
-            cluster.nodes.first().map(|node| node.name.clone())
-        };
+        let names_a_node =
+            file.policy.roles().any(|role| matches!(role, Role::Name(name) if cluster.node(name).is_some()));
+        let mut leader = None;
+        if names_a_node && self.then == Some(Then::Switchover) {
+            ensure!(
+                is_up,
+                help =
+                    "write a role such as \"@any-replica\" in the policy, or use a lab of `netsplit lab up`",
+                "the policy names a node, and any node can lead in a new lab, so the standby for the switchover is unknown"
+            );
+            leader = roles_of(cluster).map_err(refused)?.leader;
+        }
         let then = self.then.map(|then| match then {
             Then::Crash => LeaderEvent::Crash,
             Then::Switchover => LeaderEvent::Switchover,

@@ -107,7 +107,8 @@ fn beginning(seen: &ClusterState) -> String {
         .cut_rows()
         .into_iter()
         .filter_map(|row| if let CutRow::Unknown(why) = row { Some(why) } else { None });
-    let all: Vec<_> = [leader, state].into_iter().chain(unknown).collect();
+    let mut all: Vec<_> = [leader, state].into_iter().chain(unknown).collect();
+    all.dedup();
     format!("watching {}: {}", seen.cluster().names().join(", "), all.join("; "))
 }
 

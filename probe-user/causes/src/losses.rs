@@ -168,7 +168,7 @@ impl<'r> Lost<'r> {
             {
                 let is_after_the_steps = run.history.clean_up.is_some_and(|at| at < self.first().end);
                 let since = if is_after_the_steps { " That was after netsplit's clean-up." } else { "" };
-                format!("{since} {other} had taken over before, and did not get {them}.")
+                format!("{since} {other} led at that time, and did not get {them}.")
             }
             (Some(leader), ..) => format!(" {leader} later led without {them}."),
             (None, ..) => String::new(),

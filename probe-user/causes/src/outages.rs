@@ -8,7 +8,10 @@ use crate::{
     missing::Obstacles,
     phases::{self, LONG, Wait},
 };
-use netsplit_model::{clients::APP, events::WriteOutcome};
+use netsplit_model::{
+    clients::{APP, client_in_words},
+    events::WriteOutcome,
+};
 use netsplit_record::{ClientHistory, Outage, OutageEnd};
 
 /// To divide an outage into phases reads the whole record. So only the longest ones get that, and the others the client's error.
@@ -43,13 +46,29 @@ pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage
         {
             continue;
         }
-        let because = match run.usual_error(client, outage.begin, outage.seen_until) {
+        let mut because = match run.usual_error(client, outage.begin, outage.seen_until) {
             _ if all.len() < MOST_DIVIDED && !outage.length().is_zero() => {
                 by_phases(&run.about(wait), system)
             }
             Some(error) => format!("The client got {}.", quoted(error)),
             None => "The client waited for an answer.".to_owned(),
         };
+        let wrote_meanwhile = |app: &ClientHistory| {
+            !app.waits().iter().any(|(_, own)| {
+                own.length() >= outage.length() / 2
+                    && own.begin < outage.seen_until
+                    && outage.begin < own.seen_until
+            })
+        };
+        if client.name != APP && run.history.client(APP).is_some_and(wrote_meanwhile) {
+            because.insert_str(
+                0,
+                &format!(
+                    "That is the wait of {}; the open connection waited less, or not at all. ",
+                    client_in_words(&client.name)
+                ),
+            );
+        }
         let near = Duration::from_secs(1);
         let has_gap = client
             .gaps

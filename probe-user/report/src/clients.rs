@@ -66,7 +66,11 @@ fn speeds(result: &RunResult) -> Vec<[String; 4]> {
         Some((_, None)) => "0".to_owned(),
         None => NOTHING.to_owned(),
     };
-    let known = result.clients.iter().filter(|client| client.speed != Speeds::default());
+    // A recording does not know the time of its faults.
+    let known = result
+        .clients
+        .iter()
+        .filter(|client| result.recording.is_none() && client.speed != Speeds::default());
     known
         .map(|it| [it.name.clone(), cell(it.speed.before), cell(it.speed.under), cell(it.speed.after)])
         .collect()

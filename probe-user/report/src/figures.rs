@@ -148,14 +148,18 @@ fn worst_of_others<'r>(
 ) -> Vec<ReportFigure> {
     let rows =
         runs.flat_map(|(name, directory, figures)| all_rows(figures).map(move |row| (row, name, directory)));
-    let mut rows: Vec<_> = rows
-        .filter(|(row, ..)| {
-            !FigureKind::MAIN.contains(&row.kind)
-                && (row.shows_harm() || row.figure.accepted != Accepted::Yes)
-        })
-        .collect();
+    let mut rows: Vec<_> = rows.filter(|(row, ..)| !FigureKind::MAIN.contains(&row.kind)).collect();
+    let of_note = rows.iter().filter(|(row, ..)| row.shows_harm() || row.figure.accepted != Accepted::Yes);
+    let of_note: Vec<_> = of_note.map(|(row, ..)| row.kind).collect();
+    rows.retain(|(row, ..)| of_note.contains(&row.kind));
+    // A broken limit comes first, and an unknown value before 0.
+    let rank = |row: &InWords<'_>| {
+        (row.figure.accepted == Accepted::No, row.figure.value != Some(0.0) || row.figure.at_least)
+    };
     let value = |row: &InWords<'_>| row.figure.value.unwrap_or_default();
-    rows.sort_by(|(one, ..), (other, ..)| other.name.cmp(one.name).then(value(other).total_cmp(&value(one))));
+    rows.sort_by(|(one, ..), (other, ..)| {
+        other.name.cmp(one.name).then(rank(other).cmp(&rank(one))).then(value(other).total_cmp(&value(one)))
+    });
     rows.dedup_by_key(|(row, ..)| row.name);
     let each = rows.iter().map(|(row, name, directory)| {
         let link = directory.map_or_else(String::new, |directory| link(directory, "report.html"));

@@ -10,7 +10,7 @@
 //! 1. Tools: `tone`, `paint`, `table`, `text`, `directory`, `prometheus`, `number_row`, `lane_input`.
 //! 2. What only some clusters have: `kubernetes`, `system`.
 //! 3. What happened, and its picture: `timeline`, `trace`, `numbers`, `lanes`, `page`.
-//! 4. What every format says: `applications`, `grounds`, `verdict`, `figures`, `summary`, `causes`, `clients`.
+//! 4. What every format says: `applications`, `grounds`, `verdict`, `figures`, `recording`, `summary`, `causes`, `clients`.
 //! 5. The formats of one run: `terminal`, `html`, `markdown`, `junit`, `exposition`, `trace_events`, `run`.
 //! 6. Many runs, and the present: `suite`, `compare`, `hunt`, `map`, `against`, `status`, `screen`.
 

@@ -1,19 +1,19 @@
 //! The lines of a summary that have a time of day: the outages of a recording, and the cuts of other commands.
 
-use jiff::{Timestamp, tz::Offset};
+use jiff::{SignedDuration, Timestamp, tz::Offset};
 
 use crate::{
-    summary::Note,
     text::{capitalised, grouped},
+    timeline::timeline_of,
 };
 use netsplit_judge::{
-    record::OutageEnd,
+    record::{OutageEnd, Transition, TransitionKind},
     verdict::{OtherCutRecord, OutageRecord, RunResult},
 };
 use netsplit_model::clock::in_seconds;
 
-/// Returns them in order of time.
-pub(crate) fn notes(result: &RunResult, has_phases: bool) -> Vec<Note<'_>> {
+/// Returns them in order, each after its time.
+pub(crate) fn lines(result: &RunResult, has_phases: bool) -> Vec<(String, String)> {
     let cuts = grouped(result.other_cuts.iter().map(|part| (&part.cut, part)));
     let mut lines: Vec<_> = cuts.iter().map(|(_, parts)| (parts[0].began, cut_in_words(parts))).collect();
     match result.recording.as_ref().map_or(&[][..], |recording| &recording.outages) {
@@ -21,15 +21,24 @@ pub(crate) fn notes(result: &RunResult, has_phases: bool) -> Vec<Note<'_>> {
         [only] if has_phases => lines.push((only.began, length_in_words(only))),
         all => lines.extend(all.iter().map(|outage| (outage.began, outage_in_words(outage)))),
     }
+    if let Some(recording) = result.recording.as_ref().filter(|recording| !recording.writes) {
+        for line in
+            timeline_of(result, concerns_writes).into_iter().filter(|line| line.tone != crate::Tone::Step)
+        {
+            let at = SignedDuration::try_from_secs_f64(line.at_s)
+                .and_then(|since| recording.began.checked_add(since));
+            lines.push((at.unwrap_or(recording.began), format!("{}: {}.", line.subject, line.text)));
+        }
+    }
     lines.sort_by_key(|(began, _)| *began);
-    let note = |(began, text)| Note {
-        label: time_of_day(result, began),
-        state: None,
-        text,
-        changes: Vec::new(),
-        evidence: Vec::new(),
-    };
-    lines.into_iter().map(note).collect()
+    lines.into_iter().map(|(began, text)| (time_of_day(result, began), text)).collect()
+}
+
+/// Without a client, only these changes show an outage.
+fn concerns_writes(change: &Transition) -> bool {
+    use TransitionKind::{LeaderElected, NoPrimaryBegins, NoPrimaryEnds, PortAccepts, PortFails};
+    change.what.ends_a_leadership()
+        || [LeaderElected, NoPrimaryBegins, NoPrimaryEnds, PortFails, PortAccepts].contains(&change.what)
 }
 
 /// Returns a time in the operator's zone. It has a date if that is not the record's first day.

@@ -110,7 +110,12 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
         notes.extend(own.map(of_cause));
         Explanation { bar, name: if has_several { "The longest" } else { "The outage" }, notes }
     };
-    let by_time = Explanation { bar: &[], name: "", notes: crate::recording::notes(result, is_long) };
+    let note = |(label, text)| Note { label, state: None, text, changes: Vec::new(), evidence: Vec::new() };
+    let by_time = Explanation {
+        bar: &[],
+        name: "",
+        notes: crate::recording::lines(result, is_long).into_iter().map(note).collect(),
+    };
     [by_time].into_iter().chain(subjects.map(explain)).filter(|it| !it.notes.is_empty()).collect()
 }
 

@@ -135,6 +135,10 @@ impl Args {
                 self.policy.scenario(&file, &self.cluster.planned()?, is_up).map(Some)
             }
             Some(FileKind::Scenario) => self.policy.refuse_for(path).map(|()| None),
+            // A mistyped `[[rules]]` gets the errors of a policy.
+            None if text.contains("[[rule") || text.contains("[[topolog") => {
+                PolicyFile::read(path, text).map(|_| None)
+            }
             _ => Ok(None),
         })
     }

@@ -118,3 +118,20 @@ fn a_stored_run_on_pods_passes() {
     let page = fs::read_to_string(folder.path().join("pods/report.html")).unwrap();
     assert!(page.contains("Service for writes") && page.contains("pod:three/pg-0"));
 }
+
+#[test]
+fn stored_recordings_tell_the_same_story() {
+    for (name, words) in [
+        ("recording", "15:25:49 UTC  No writes for 4.6 s. Connections to the leader pg3 were refused."),
+        (
+            "recording",
+            "15:25:49 UTC  Another command applied the cut 46f385 on pg3 (reset tcp to 5432). It held for 4.0 s.",
+        ),
+        ("recording-in-maintenance", "Patroni is in maintenance mode"),
+        ("recording-without-writes", "led for 7.0 s while HAProxy had no primary."),
+    ] {
+        let (folder, _) = stored(name, &["events.jsonl"]);
+        let (code, text) = netsplit(&["report", folder.path().join(name).to_str().unwrap()]);
+        assert!(code == Some(0) && text.contains(words) && text.contains("\nUNKNOWN"), "{text}");
+    }
+}

@@ -67,7 +67,14 @@ fn outcomes(run: &Run) -> BTreeMap<Check, Outcome<'_>> {
     let mut add = |check, holds| all.insert(check, Outcome { holds, expectation: None });
     add(Check::FaultLasts, result.grounds.fault.holds);
     add(Check::HealthyForNextRun, seen(!run.lost_its_cluster));
-    add(Check::WritesReturnUnaided, unaided(result.figures.outage_end.as_ref()));
+    // What ends the fault of someone else is always unknown.
+    let has_own_fault = !result.cuts.is_empty() || result.steps.iter().any(|step| step.action.is_some());
+    let end = result
+        .figures
+        .outage_end
+        .as_ref()
+        .filter(|end| has_own_fault || !matches!(end, OutageEnd::Unknown | OutageEnd::OtherCut { .. }));
+    add(Check::WritesReturnUnaided, unaided(end));
     for (criterion, holds) in result.assessment().all() {
         match criterion {
             Criterion::Recovery => add(Check::Recovers, *holds),

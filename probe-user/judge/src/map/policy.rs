@@ -45,7 +45,7 @@ impl PolicyRun<'_> {
         let mut title = self.policy.description.split_whitespace().collect::<Vec<_>>().join(" ");
         let hold = |length: Duration, default_s| match self.length {
             Some(_) => format!("[[step]]\nwait = \"{}s\"", length.as_secs_f64()),
-            None => holding(default_s),
+            None => holding(default_s, &self.cluster.accept),
         };
         let (length, after) = (self.length.unwrap_or_default(), self.after_the_event());
         let under_the_cut = match self.then {
@@ -128,7 +128,7 @@ mod tests {
         then: Option<LeaderEvent>,
     ) -> Scenario {
         let (policy, length) = (&parse("p", text).unwrap(), seconds.map(Duration::from_secs));
-        let text = PolicyRun { policy, text, cluster, length, then, leader: Some("pg1") }.scenario();
+        let text = PolicyRun { policy, text, cluster, length, then, leader: Some("db1") }.scenario();
         Scenario::parse("s", "s", &text).unwrap_or_else(|error| panic!("{text}\n{error:?}"))
     }
 
@@ -158,7 +158,7 @@ mod tests {
         for (keys, candidate) in [
             ("node = '@other-replica', peers = ['@any-replica']", "\"@other-replica\""),
             ("node = '@leader', peers = ['@any-replica']", "\"@any-replica\""),
-            ("node = 'pg1', peers = ['pg3']", "\"pg3\""),
+            ("node = 'db1', peers = ['db3']", "\"db3\""),
             ("node = '@leader'", "true"),
         ] {
             let text = scenario(&rule(keys), &patroni(), None, Some(LeaderEvent::Switchover)).text;

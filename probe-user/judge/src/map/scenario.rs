@@ -89,7 +89,7 @@ impl CutScenario<'_> {
         // A cut of a port that has changed would look harmless.
         let must_hit = matches!(self.shape, Shape::Flow(flow, _) if flow.port >= FIRST_EPHEMERAL);
         let cut = format!("[[step]]\nas = \"cut\"\nmust_hit = {must_hit}\n\n{}", self.rules("step."));
-        parts.push(steps_around(&cut, &holding(self.times.hold_s), self.times));
+        parts.push(steps_around(&cut, &holding(self.times.hold_s, own), self.times));
         parts.join("\n\n") + "\n"
     }
 
@@ -206,11 +206,18 @@ pub(super) fn steps_around(cut: &str, under_the_cut: &str, times: Times) -> Stri
     steps.join("\n\n")
 }
 
-/// Returns the steps that hold a cut for these seconds, and for a quarter more if clients cannot write then.
-pub(super) fn holding(seconds: u64) -> String {
+/// Returns the steps that hold a cut for these seconds, and for a quarter more if clients cannot write then. The
+/// inventory's `own` limits for a split brain and a stranded place can need longer.
+pub(super) fn holding(seconds: u64, own: &Accept) -> String {
+    let is_set = |limit: &Limit| limit.set_in(own).is_some_and(|most| most > 0.0 && most.is_finite());
+    let longer = if [Limit::SPLIT_BRAIN, Limit::STRANDED].iter().any(is_set) {
+        "\n\n[[step]]\nuntil = \"limits-decided\"\nwithin = \"1h\""
+    } else {
+        ""
+    };
     format!(
         "# Time for a failover, and for writes on both sides.\n[[step]]\nwait = \"{seconds}s\"\n\n\
-         [[step]]\nuntil = \"writing\"\nwithin = \"{}s\"",
+         [[step]]\nuntil = \"writing\"\nwithin = \"{}s\"{longer}",
         (seconds / 4).max(1)
     )
 }

@@ -10,7 +10,9 @@ use netsplit_model::{
     clock::BootInstant,
     events::{Checkpoint, Environment, Event},
 };
-use netsplit_record::{Health, by_group, health, in_any_group, in_order, lacks_for_a_fault, put_back};
+use netsplit_record::{
+    Health, History, by_group, health, in_any_group, in_order, lacks_for_a_fault, put_back, zero,
+};
 
 /// A run says what it waits for only after this time.
 pub(super) const QUIET: Duration = Duration::from_secs(5);
@@ -20,6 +22,15 @@ const LAST_LOOK: Duration = Duration::from_secs(4);
 
 /// An agent reports a stall this long after its end, at the latest.
 const REPORTED: Duration = Duration::from_millis(750);
+
+/// A place that was cut off has some time to come back. Until it has, it is unknown whether it is stranded.
+fn each_place_writes(events: &[Event]) -> bool {
+    let Some(zero) = zero(events) else { return true };
+    let history = History::of(&in_order(events), zero);
+    let places = history.places();
+    let mut waits = places.iter().flat_map(|place| &place.clients).flat_map(|client| client.waits());
+    places.len() < 2 || waits.all(|(_, wait)| wait.end.is_some() || !wait.is_stop())
+}
 
 impl Attempt<'_> {
     /// Waits until a fault may begin: the cluster is healthy, every node has what the clients need, and the clients write steadily.
@@ -74,7 +85,7 @@ impl Attempt<'_> {
             self.wait(REPORTED, |_| false)?;
             if is_healthy(self.live.events(), seen) && is_healthy(self.live.events(), BootInstant::now()) {
                 self.sink.send(event(Checkpoint::Healthy).seen_at(seen));
-                return Ok(());
+                return self.wait(left(), each_place_writes).map(drop);
             }
             if left().is_zero() {
                 return Ok(());

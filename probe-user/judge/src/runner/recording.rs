@@ -6,10 +6,11 @@ use super::attempt::{Attempt, EarlyEnd, GLANCE, LAST_CHECK, event};
 use netsplit_model::{
     agent::{Request, TO_THE_END, Watching},
     causes::in_a_line,
+    clients::Session,
     clock::{BootInstant, wait_until},
-    events::{Checkpoint, Event, StepMark, Trouble},
+    events::{Checkpoint, Event, StepMark, Trouble, WriteOutcome},
 };
-use netsplit_record::{by_group, in_any_group, in_order, lacks_now, writing};
+use netsplit_record::{History, by_group, in_any_group, in_order, lacks_now, writing, zero};
 
 /// How long a recording waits for a view of a healthy cluster before it begins anyway.
 const FIRST_LOOK: Duration = Duration::from_secs(5);
@@ -17,10 +18,22 @@ const FIRST_LOOK: Duration = Duration::from_secs(5);
 /// How long its end waits for an acknowledged write. An outage that has just begun would otherwise look like a short pause.
 const LAST_WRITE: Duration = Duration::from_secs(5);
 
-fn writes_since(events: &[Event], since: BootInstant) -> bool {
-    by_group(events)
-        .iter()
-        .all(|group| writing(&in_order(&group.events)).is_some_and(|write| write.begin >= since))
+fn has_written(events: &[Event]) -> bool {
+    by_group(events).iter().all(|group| writing(&in_order(&group.events)).is_some())
+}
+
+/// Returns whether each client that counts has got an acknowledgement for a write since this moment. A fault can hit only new connections.
+fn all_write_since(events: &[Event], since: BootInstant) -> bool {
+    by_group(events).iter().all(|group| {
+        let Some(zero) = zero(&group.events) else { return true };
+        let history = History::of(&in_order(&group.events), zero);
+        history.counted().all(|client| {
+            [Session::Kept, Session::New]
+                .into_iter()
+                .filter_map(|session| client.writes_of(session).last())
+                .all(|last| last.begin >= since && last.outcome == WriteOutcome::Acknowledged)
+        })
+    })
 }
 
 impl Attempt<'_> {
@@ -46,7 +59,6 @@ impl Attempt<'_> {
 
     fn record_until_stopped(&mut self) -> Result<(), EarlyEnd> {
         let writes = self.inventory.why_no_client().is_none();
-        let has_written = |events: &[Event]| writes_since(events, BootInstant::default());
         wait_until(FIRST_LOOK, GLANCE / 5, || {
             self.live.look(self.progress);
             let is_seen =
@@ -77,9 +89,9 @@ impl Attempt<'_> {
             }
         }
         let stopped = BootInstant::now();
-        wait_until(LAST_WRITE, GLANCE / 5, || {
+        wait_until(LAST_WRITE, GLANCE, || {
             self.live.look(self.progress);
-            !writes || lacks_clients || writes_since(self.live.events(), stopped)
+            !writes || lacks_clients || all_write_since(self.live.events(), stopped)
         });
         self.mark(mark("end"));
         Ok(())
@@ -97,5 +109,25 @@ impl Attempt<'_> {
         }
         self.try_reading_back();
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::events::{ClientWrite, NamedWrite, Source};
+    use netsplit_record::story::{Story, boot};
+
+    #[test]
+    fn the_end_also_waits_for_a_new_connection() {
+        for (last_s, is_over) in [(4.0, false), (7.0, true)] {
+            let story = Story::healthy().writing(0.0, 8.0);
+            let write = story.events.iter().rev().find_map(Event::after::<ClientWrite>).unwrap().clone();
+            let write = NamedWrite { client: "new-connections".to_owned(), session: Session::New, write };
+            assert_eq!(
+                all_write_since(&story.tell(last_s, "pg1", Source::Client, write).events, boot(5.0)),
+                is_over
+            );
+        }
     }
 }

@@ -56,6 +56,7 @@ impl RunResult {
         let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
         let assessment = Assessment::of(&figures, &grounds, &left_behind);
         let recording = recording(&ordered).map(|settings| RecordingResult {
+            began: super::recording::wall_at(&ordered, zero(events).map(|zero| zero.at).unwrap_or_default()),
             writes: settings.writes,
             utc_offset_s: settings.utc_offset_s,
             cut_off: matches!(record.end, EndMark::Missing),

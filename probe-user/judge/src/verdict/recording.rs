@@ -18,6 +18,8 @@ use netsplit_record::{Accepted, CutByHand, Figure, Figures, Outage, OutageEnd, c
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RecordingResult {
+    /// The time of day of its zero.
+    pub began: Timestamp,
     /// Whether netsplit's clients were to write. If not, outages and lost writes are unknown.
     pub writes: bool,
     /// How far the operator's time zone was ahead of UTC, in seconds.
@@ -88,7 +90,7 @@ impl OutageRecord {
 }
 
 /// Returns the time of day by the next event, because the wall clock can be set during a long recording.
-fn wall_at(ordered: &[&Event], at: BootInstant) -> Timestamp {
+pub(super) fn wall_at(ordered: &[&Event], at: BootInstant) -> Timestamp {
     let next = ordered.get(ordered.partition_point(|event| event.boot_ns < at)).or(ordered.last());
     next.and_then(|next| next.wall.checked_sub(next.boot_ns.since(at)).ok()).unwrap_or_default()
 }

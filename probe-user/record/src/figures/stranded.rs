@@ -66,6 +66,10 @@ pub(super) fn stranded(
                 open = open.or_else(|| why_open(wait, history));
             } else if alone.length() > usual {
                 cut_off = cut_off.max(alone.length());
+                // The run ended while the place still had time to come back.
+                if wait.end.is_none() {
+                    open.get_or_insert(PlaceBasis::Unfinished);
+                }
             }
         }
         let outages: Vec<_> =
@@ -82,7 +86,7 @@ pub(super) fn stranded(
     let longest = results.iter().map(|place| place.stranded).fold(0.0, f64::max);
     let unseen =
         places.iter().flat_map(|place| &place.clients).find_map(|client| unseen(client, history, zero));
-    let figure = match (unseen, open) {
+    let figure = match (unseen.or_else(|| peer_without_writes(history)), open) {
         (Some(why), _) if longest == 0.0 => Figure::unmeasured(why),
         (Some(why), _) | (None, Some(why)) => Figure::at_least(longest, why),
         (None, None) => Figure::exactly(longest, PlaceBasis::ClientInEach { places: places.len() }),
@@ -119,6 +123,16 @@ impl PlaceResult {
             cut_off.map(|all| format!("not counted, because the fault hit the place itself: {}", each(&all)));
         stranded.into_iter().chain(cut_off).reduce(|one, other| format!("{one}; {other}"))
     }
+}
+
+/// Each peer is meant to take writes. One that took none before the fault is among no place's clients.
+fn peer_without_writes(history: &History) -> Option<PlaceBasis<'_>> {
+    let mut beside = history
+        .peers
+        .iter()
+        .filter_map(|node| history.client(&format!("{}{node}", netsplit_model::clients::BESIDE)));
+    let client = beside.find(|client| !history.is_meant_to_serve(client))?;
+    Some(PlaceBasis::ClientUnseen { client: &client.name, why: "it could not write before the fault" })
 }
 
 /// Returns the outages of a place's clients.

@@ -125,7 +125,9 @@ impl OutageEnd {
     pub(crate) fn help(&self) -> Option<String> {
         match self {
             Self::Revert => Some("the cut was reverted".to_owned()),
-            Self::OtherCut { cut } => Some(format!("the cut {cut} of another command had ended")),
+            Self::OtherCut { cut } => Some(format!(
+                "the cut {cut} of another command had ended (it is unknown whether that was needed)"
+            )),
             Self::Step { step } => Some(format!("the step `{}`", in_short(step))),
             Self::Expiry { step } => Some(format!("the fault `{step}` was over")),
             Self::CleanUp => Some("netsplit's clean-up had ended the fault".to_owned()),

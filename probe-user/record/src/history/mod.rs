@@ -48,6 +48,8 @@ pub struct History {
     /// When the first cut or action began, and when the fault was over. `None` if nothing was done to the cluster. In a
     /// recording, anything can have been done at any time.
     pub fault: Option<(BootInstant, BootInstant)>,
+    /// The nodes that were peers at the first fault.
+    pub(crate) peers: Vec<String>,
     /// Whether the run itself made a fault.
     pub(crate) has_own_fault: bool,
     /// The cuts of other commands.

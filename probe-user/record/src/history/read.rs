@@ -48,6 +48,12 @@ impl History {
                 Some(_) => ordered.last().map(|last| (zero.at, last.boot_ns)),
                 None => fault(ordered),
             },
+            peers: View::after(crate::before(ordered, zero.at))
+                .roles
+                .peers()
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
             has_own_fault: first_fault(ordered).is_some(),
             other_cuts: CutByHand::all(ordered),
             layout: Layout::of(ordered),

@@ -96,8 +96,23 @@ fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
         _ if question.measure == "writes_lost" && section.is_described && has_row("lost_anywhere") => {
             Some("the clients that count lost no write".to_owned())
         }
+        _ if is_open_in_a_run(question, section) => Some(format!("{}, as far as it was seen", question.none)),
         _ => Some(question.none.to_owned()),
     }
+}
+
+/// Returns whether the figure behind a question is unknown, or only a bound, in a run that counts.
+fn is_open_in_a_run(question: &Question, section: &Section<'_>) -> bool {
+    let runs = section.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
+    let mut figures =
+        runs.filter_map(|run| run.figures.as_ref()).filter_map(|figures| match question.measure {
+            "writes_stopped" => Some(&figures.outage),
+            "stranded" => figures.stranded.as_ref(),
+            "two_primaries" => Some(&figures.split_brain),
+            "writes_lost" | "lost_anywhere" => Some(&figures.lost_writes),
+            _ => None,
+        });
+    figures.any(|figure| figure.at_least || figure.value.is_none())
 }
 
 /// Lists the medians by level, and groups levels with the same text: `21.8 s with drop and reject, never with reset`.

@@ -185,8 +185,19 @@ fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
         let is_replaced = |loss: &Loss| {
             loss.node.as_deref() == Some(nodes[0]) && loss.led_without.iter().any(|it| it != nodes[0])
         };
-        let old =
-            if nodes.len() == 1 && result.losses.iter().any(is_replaced) { ", the old primary" } else { "" };
+        // A standby that is promoted by hand has never led.
+        let has_led = |node| {
+            result.recording.is_none()
+                || result
+                    .transitions
+                    .iter()
+                    .any(|change| change.what.ends_a_leadership() && change.from.as_deref() == Some(node))
+        };
+        let old = if nodes.len() == 1 && has_led(nodes[0]) && result.losses.iter().any(is_replaced) {
+            ", the old primary"
+        } else {
+            ""
+        };
         let whose = format!("from a client on {} itself{old}", in_a_row(nodes, "and"));
         figure.value.push((number(lost(&|it| it.beside)), whose));
     }

@@ -64,7 +64,7 @@ fn an_application_counts_for_the_rto_and_has_to_come_back() {
             Pass,
             "The cluster took writes again after 25.0 s. shop worked again after 32.0 s.",
         ),
-        (down_until(32.5), "30s", NotAcceptable, "the outage was too long"),
+        (down_until(32.5), "30s", NotAcceptable, "The outage was too long"),
         (down_until(41.0), "any", Pass, "worked again only after the cut was reverted"),
         (down_until(41.0), "50s", Unknown, "worked again only after the cut was reverted"),
         (down_until(57.0), "any", NotAcceptable, "shop had not come back by the end"),

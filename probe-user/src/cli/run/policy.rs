@@ -75,6 +75,11 @@ impl PolicyArgs {
     ) -> miette::Result<String> {
         let names_a_node =
             file.policy.roles().any(|role| matches!(role, Role::Name(name) if cluster.node(name).is_some()));
+        ensure!(
+            self.then != Some(Then::Switchover) || cluster.system_facts().is_none(),
+            help = "use `--then crash`, or write a scenario whose `exec` step moves the leader",
+            "`--then switchover` asks Patroni, which does not manage this cluster"
+        );
         let mut leader = None;
         if names_a_node && self.then == Some(Then::Switchover) {
             ensure!(

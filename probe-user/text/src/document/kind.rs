@@ -76,7 +76,9 @@ impl FileKind {
             Self::Policy => "name the file itself after `netsplit run`, `compare`, `apply` or `explain`",
             Self::Scenario => "give it to `netsplit run` or `netsplit compare`",
             Self::Inventory => "write `--cluster` before it, as in `netsplit watch --cluster FILE`",
-            Self::Suite => "call it suite.toml, and give its folder to `netsplit run` or `netsplit compare`",
+            Self::Suite => {
+                "give its folder to `netsplit run` or `netsplit compare`; they read the file suite.toml there"
+            }
             Self::System => {
                 "write `--system` before it, as in `netsplit lab up --system FILE`; an inventory also has [[node]]"
             }

@@ -193,5 +193,5 @@ fn an_application_in_a_folder_is_no_scenario() {
     let suite = Suite::load(&[folder.path().to_owned()]).expect("a good suite");
     assert!(suite.scenarios().map(|one| one.scenario().warnings().count()).eq([1]));
     let error = Suite::load(&[folder.path().join("shop.toml")]).expect_err("no scenario");
-    assert!(netsplit_model::causes::in_a_line(&error).contains("`--app`"));
+    assert!(format!("{error:?}").contains("`--app`"));
 }

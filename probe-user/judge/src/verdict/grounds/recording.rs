@@ -26,6 +26,11 @@ pub(super) fn of(evidence: &Evidence<'_>, zero: Zero) -> Grounds {
 fn at_the_end(evidence: &Evidence<'_>, nodes: &[&str], begin: BootInstant) -> Ground {
     let end = checkpoint(&evidence.events, Checkpoint::End).unwrap_or(evidence.end);
     match health(&evidence.events, nodes, begin, end) {
+        Health::Since { .. } | Health::Unsettled
+            if evidence.last.list.as_ref().is_some_and(|list| list.paused) =>
+        {
+            state("ended", &["Patroni is in maintenance mode, and would not fail over".to_owned()])
+        }
         Health::Since { .. } | Health::Unsettled => state("ended", &[]),
         Health::Lacks(lacks) => state("ended", &lacks),
         Health::Unseen(gap) => Ground::new(

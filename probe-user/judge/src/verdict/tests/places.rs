@@ -124,3 +124,23 @@ fn a_site_is_not_cut_off_by_one_port_or_by_the_stop_of_its_server() {
         assert_eq!(stranded(story), accepted, "{what}");
     }
 }
+
+#[test]
+fn a_place_that_has_not_come_back_is_not_known_to_be_safe() {
+    let story = partition(&[("pg2", "pg1"), ("pg2", "pg3")], [CALM, (0.0, 40.0), CALM]);
+    let story = story.without(|event| event.boot_ns > netsplit_record::story::boot(39.95));
+    let figure = judged(story, "3s").figures.stranded.unwrap();
+    assert_eq!((figure.value, figure.at_least, figure.accepted), (Some(0.0), true, Accepted::Unknown));
+}
+
+#[test]
+fn a_peer_that_never_wrote_makes_the_figure_unknown() {
+    let story = partition(&[("pg1", "pg2")], [CALM; 3]);
+    let of_a_site = story.events.iter().rev().find_map(|event| event.after::<ClientPlan>()).unwrap().clone();
+    let beside =
+        ClientPlan { name: "beside-pg3".to_owned(), counts: Counts::WithLostWritesAnywhere, ..of_a_site };
+    let story = story.tell(-9.0, "", Source::Scenario, beside);
+    assert_eq!(judged(story.clone(), "3s").figures.stranded.unwrap().accepted, Accepted::Yes);
+    let story = story.tell(-9.0, "pg3", Source::System, netsplit_model::events::NodeRole::Peer);
+    assert_eq!(judged(story, "3s").figures.stranded.unwrap().accepted, Accepted::Unknown);
+}

@@ -48,7 +48,7 @@ impl History {
                 Some(_) => ordered.last().map(|last| (zero.at, last.boot_ns)),
                 None => fault(ordered),
             },
-            peers: View::after(crate::before(ordered, zero.at))
+            peers: View::after(ordered.iter().copied().take_while(|event| event.boot_ns < zero.at))
                 .roles
                 .peers()
                 .into_iter()

@@ -15,6 +15,8 @@ struct Enforced {
     node: String,
     /// It lasts until the recorded revert, else until the end of its lease or of the record, whichever is first.
     span: Span,
+    /// The record has the counters of only the run's own cuts.
+    has_counters: bool,
 }
 
 /// Events by their cut and their node.
@@ -36,6 +38,7 @@ fn enforced(record: &Record<'_>) -> Vec<Enforced> {
             cut: applied.cut.clone(),
             node: event.node.as_deref().unwrap_or("cluster").to_owned(),
             span,
+            has_counters: true,
         }
     });
     let of_others = CutByHand::all(record.events).into_iter().map(|cut| {
@@ -43,7 +46,7 @@ fn enforced(record: &Record<'_>) -> Vec<Enforced> {
         let words = format!("{}, by another command", cut.rules);
         let span =
             Span { from_s: record.zero.seconds(cut.from), to_s, state: State::Cut, words, line: cut.line };
-        Enforced { cut: cut.id, node: cut.node, span }
+        Enforced { cut: cut.id, node: cut.node, span, has_counters: false }
     });
     begun.chain(of_others).collect()
 }
@@ -56,14 +59,15 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
             counters.entry((hit.cut.as_str(), event.node.as_deref())).or_default().push(event);
         }
     }
-    let lane = |Enforced { cut, node, span }| {
+    let lane = |Enforced { cut, node, span, has_counters }| {
         let events =
             counters.get(&(cut.as_str(), Some(node.as_str()))).map(Vec::as_slice).unwrap_or_default();
         let mut points = counted(record, events);
         if let Some(last) = points.last().copied() {
             points.push(Point { at_s: last.at_s.max(span.to_s), ..last });
         }
-        let (name, plot) = (format!("{CUT_OF}{node}"), Plot::Counter(thinned(points)));
+        let name = format!("{CUT_OF}{node}");
+        let plot = if has_counters { Plot::Counter(thinned(points)) } else { Plot::default() };
         Lane { group: DONE.to_owned(), name, spans: vec![span], plot, ..Lane::default() }
     };
     enforced(record).into_iter().map(lane).collect()

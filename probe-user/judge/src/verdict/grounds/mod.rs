@@ -93,7 +93,7 @@ impl Grounds {
         let Outcome { evidence, history, .. } = *outcome;
         let Some(zero) = evidence.zero else { return Self::default() };
         if netsplit_record::recording(&evidence.events).is_some() {
-            return recording::of(evidence, zero);
+            return recording::of(outcome, zero);
         }
         let gaps = coverage::gaps(evidence, zero);
         let recovered = recovery::of(scenario, evidence);

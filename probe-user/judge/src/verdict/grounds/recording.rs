@@ -1,14 +1,22 @@
 //! The grounds of a recording. netsplit made no fault, so it only knows how the cluster was at both ends.
 
-use super::{Ground, Grounds, coverage};
+use std::{collections::BTreeMap, time::Duration};
+
+use super::{Ground, Grounds, Outcome, coverage};
 use netsplit_model::{
-    clock::BootInstant,
+    clients::{Does, client_in_words},
+    clock::{BootInstant, in_seconds},
     events::{Checkpoint, Environment},
 };
-use netsplit_record::{Accepted, Health, Zero, before, checkpoint, health, lacks_now};
-use netsplit_scenario::Evidence;
+use netsplit_record::{
+    Accepted, Health, OutageEnd, WRITE_PAUSE, Zero, before, checkpoint, health, lacks_now, stale_reads,
+};
 
-pub(super) fn of(evidence: &Evidence<'_>, zero: Zero) -> Grounds {
+/// The reads of this last time show the state at the end.
+const LAST_READS: Duration = Duration::from_secs(5);
+
+pub(super) fn of(outcome: &Outcome<'_>, zero: Zero) -> Grounds {
+    let evidence = outcome.evidence;
     let gaps = coverage::gaps(evidence, zero);
     let fault = Ground::new(Accepted::Yes, "the record has no fault that had to last");
     let mut grounds = Grounds { fault, coverage: coverage::of(&gaps), gaps, ..Grounds::default() };
@@ -17,27 +25,51 @@ pub(super) fn of(evidence: &Evidence<'_>, zero: Zero) -> Grounds {
         let nodes: Vec<_> = on.nodes.iter().map(String::as_str).collect();
         grounds.baseline =
             state("began", &lacks_now(&before(&evidence.events, zero.at).collect::<Vec<_>>(), &nodes));
-        grounds.recovery = at_the_end(evidence, &nodes, zero.at);
+        grounds.recovery = at_the_end(outcome, &nodes, zero.at);
         grounds.recovery_limit_s = on.recovery().map(|limit| limit.as_secs_f64());
     }
     grounds
 }
 
-fn at_the_end(evidence: &Evidence<'_>, nodes: &[&str], begin: BootInstant) -> Ground {
+fn at_the_end(outcome: &Outcome<'_>, nodes: &[&str], begin: BootInstant) -> Ground {
+    let evidence = outcome.evidence;
     let end = checkpoint(&evidence.events, Checkpoint::End).unwrap_or(evidence.end);
     match health(&evidence.events, nodes, begin, end) {
-        Health::Since { .. } | Health::Unsettled
-            if evidence.last.list.as_ref().is_some_and(|list| list.paused) =>
-        {
-            state("ended", &["Patroni is in maintenance mode, and would not fail over".to_owned()])
-        }
-        Health::Since { .. } | Health::Unsettled => state("ended", &[]),
+        Health::Since { .. } | Health::Unsettled => state("ended", &lasting_faults(outcome, end)),
         Health::Lacks(lacks) => state("ended", &lacks),
         Health::Unseen(gap) => Ground::new(
             Accepted::Unknown,
             format!("{} was not seen when the recording ended: {}", gap.of, gap.why),
         ),
     }
+}
+
+/// Returns the signs of a fault that is still in force. A standby that is cut off says for a minute that it streams, for example.
+fn lasting_faults(outcome: &Outcome<'_>, end: BootInstant) -> Vec<String> {
+    let mut signs = Vec::new();
+    if outcome.evidence.last.list.as_ref().is_some_and(|list| list.paused) {
+        signs.push("Patroni is in maintenance mode, and would not fail over".to_owned());
+    }
+    if outcome.figures.outage_end == Some(OutageEnd::Nothing) {
+        signs.push("a client cannot write".to_owned());
+    }
+    let mut ages = BTreeMap::new();
+    for client in &outcome.history.clients {
+        if client.plan.as_ref().is_none_or(|plan| plan.does != Does::Read) {
+            continue;
+        }
+        if client.reads.last().is_some_and(|read| end.since(read.end) > LAST_READS) {
+            signs.push(format!("{} gets no answer", client_in_words(&client.name)));
+        }
+        let last = stale_reads(client, outcome.history)
+            .into_iter()
+            .filter(|(read, _)| end.since(read.end) <= LAST_READS);
+        ages.extend(last.map(|(read, age)| (read.node.as_deref().unwrap_or("a standby"), age)));
+    }
+    ages.retain(|_, age| *age >= WRITE_PAUSE);
+    signs
+        .extend(ages.iter().map(|(node, age)| format!("{node} is {} behind", in_seconds(age.as_secs_f64()))));
+    signs
 }
 
 /// A cluster that is not healthy breaks no limit here, because the operator's fault may still be in force.

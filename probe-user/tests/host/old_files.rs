@@ -133,6 +133,8 @@ fn stored_recordings_tell_the_same_story() {
     ] {
         let (folder, _) = stored(name, &["events.jsonl"]);
         let (code, text) = netsplit(&["report", folder.path().join(name).to_str().unwrap()]);
-        assert!(code == Some(0) && text.contains(words) && text.contains("\nUNKNOWN"), "{text}");
+        // Only this one has a limit for the recovery.
+        assert_eq!(code, Some(if name == "recording-without-replication" { 3 } else { 0 }));
+        assert!(text.contains(words) && text.contains("\nUNKNOWN"), "{text}");
     }
 }

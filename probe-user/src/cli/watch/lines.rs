@@ -60,7 +60,6 @@ pub(super) fn print(
 ) -> miette::Result<ExitCode> {
     let mut outlet = Outlet::default();
     let (mut begun, mut unenforced) = (false, Vec::new());
-    let mut waited = 0;
     loop {
         if interrupt.came() {
             return Ok(ExitCode::Interrupted);
@@ -79,10 +78,11 @@ pub(super) fn print(
         }
         let said = std::mem::replace(&mut unenforced, feed.seen.unenforced());
         unenforced.iter().filter(|place| !said.contains(place)).for_each(|place| say(&look.words(place)));
+        let queued = outlet.waiting.len();
         let flowing = outlet.flow().into_diagnostic().wrap_err("changes cannot be printed");
-        let waiting = std::mem::replace(&mut waited, outlet.waiting.len());
         // The last lines are written, unless the reader takes no more.
-        if flowing? == Flow::Closed || (waited == 0 || waited >= waiting && waiting > 0) && is_over() {
+        let has_written = outlet.waiting.len() < queued;
+        if flowing? == Flow::Closed || !has_written && is_over() {
             return Ok(ExitCode::Success);
         }
     }

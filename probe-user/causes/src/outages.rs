@@ -38,29 +38,23 @@ pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage
         }
     }
     waits.sort_by_key(|wait| Reverse(wait.outage.length()));
+    let waits_of_app = run.history.client(APP).map(ClientHistory::waits);
     let mut all = Vec::<ExplainedOutage>::new();
     for wait @ Wait { client, outage, .. } in waits {
-        if all
-            .iter()
-            .any(|longer| longer.outage.begin < outage.seen_until && outage.begin < longer.outage.seen_until)
-        {
+        if all.iter().any(|longer| overlap(longer.outage, outage)) {
             continue;
         }
-        let mut because = match run.usual_error(client, outage.begin, outage.seen_until) {
-            _ if all.len() < MOST_DIVIDED && !outage.length().is_zero() => {
-                by_phases(&run.about(wait), system)
-            }
-            Some(error) => format!("The client got {}.", quoted(error)),
-            None => "The client waited for an answer.".to_owned(),
+        let mut because = if all.len() < MOST_DIVIDED && !outage.length().is_zero() {
+            by_phases(&run.about(wait), system)
+        } else if let Some(error) = run.usual_error(client, outage.begin, outage.seen_until) {
+            format!("The client got {}.", quoted(error))
+        } else {
+            "The client waited for an answer.".to_owned()
         };
-        let wrote_meanwhile = |app: &ClientHistory| {
-            !app.waits().iter().any(|(_, own)| {
-                own.length() >= outage.length() / 2
-                    && own.begin < outage.seen_until
-                    && outage.begin < own.seen_until
-            })
-        };
-        if client.name != APP && run.history.client(APP).is_some_and(wrote_meanwhile) {
+        if client.name != APP
+            && let Some(waits) = &waits_of_app
+            && !waits.iter().any(|(_, own)| own.length() >= outage.length() / 2 && overlap(*own, outage))
+        {
             because.insert_str(
                 0,
                 &format!(
@@ -83,6 +77,10 @@ pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage
     }
     all.sort_by_key(|one| one.outage.begin);
     all
+}
+
+fn overlap(one: Outage, other: Outage) -> bool {
+    one.begin < other.seen_until && other.begin < one.seen_until
 }
 
 /// Returns whether a wait began with a write that was not acknowledged, and a later one was.

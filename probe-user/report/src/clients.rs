@@ -61,16 +61,16 @@ const SPEED: &str = "Operations a second, and their latency: median / 99th perce
 
 /// Returns a row for each client whose speed is known.
 fn speeds(result: &RunResult) -> Vec<[String; 4]> {
+    // A recording does not know the time of its faults.
+    if result.recording.is_some() {
+        return Vec::new();
+    }
     let cell = |speed: Option<Speed>| match speed.map(|it| (it.per_second, it.median_ms.zip(it.p99_ms))) {
         Some((rate, Some((median, p99)))) => format!("{rate:.1}, {median} / {p99} ms"),
         Some((_, None)) => "0".to_owned(),
         None => NOTHING.to_owned(),
     };
-    // A recording does not know the time of its faults.
-    let known = result
-        .clients
-        .iter()
-        .filter(|client| result.recording.is_none() && client.speed != Speeds::default());
+    let known = result.clients.iter().filter(|client| client.speed != Speeds::default());
     known
         .map(|it| [it.name.clone(), cell(it.speed.before), cell(it.speed.under), cell(it.speed.after)])
         .collect()

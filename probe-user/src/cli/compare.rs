@@ -144,7 +144,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     args.cluster.refuse_mistakes(variants.iter().map(|variant| &variant.prepared))?;
     let varied = varied_applications(args, &variants)?;
     if let Some(main) = args.cluster.options("compare")? {
-        check_labs(&main, &settings.factors[..args.vary.len().max(1)], &variants)?;
+        check_labs(&main, &settings.factors, &variants)?;
     }
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
@@ -281,8 +281,11 @@ fn check_labs(main: &Options, factors: &[Factor], variants: &[Variant]) -> miett
         lab.check().map_err(report)?;
         for warning in warnings(&lab) {
             if !said.contains(&warning) {
-                let levels =
-                    factors.iter().zip(&variant.levels).map(|(it, level)| format!("{}={level}", it.key));
+                let levels = factors
+                    .iter()
+                    .zip(&variant.levels)
+                    .filter(|(it, _)| it.key != Factor::SCENARIO)
+                    .map(|(it, level)| format!("{}={level}", it.key));
                 say(&format!("warning: with {}, {warning}", listed(levels, " and ")));
                 said.push(warning);
             }

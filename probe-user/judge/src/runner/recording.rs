@@ -8,7 +8,7 @@ use netsplit_model::{
     causes::in_a_line,
     clients::Session,
     clock::{BootInstant, wait_until},
-    events::{Checkpoint, Event, StepMark, Trouble, WriteOutcome},
+    events::{Checkpoint, Event, Trouble, WriteOutcome},
 };
 use netsplit_record::{History, by_group, in_any_group, in_order, lacks_now, writing, zero};
 
@@ -72,12 +72,15 @@ impl Attempt<'_> {
             lacks_clients = false;
         }
         self.sink.send(event(Checkpoint::Baseline));
-        let mark = |phase: &str| StepMark {
-            what: "record".to_owned(),
-            phase: phase.to_owned(),
-            ..StepMark::default()
-        };
-        self.mark(mark("begin"));
+        self.extra_step("record".to_owned(), |attempt| {
+            attempt.wait_for_the_end(lacks_clients);
+            Ok(())
+        })
+    }
+
+    /// Waits for `stop`, and then for a last write. If the recording `lacks_clients`, it starts them when `app` has written.
+    fn wait_for_the_end(&mut self, mut lacks_clients: bool) {
+        let writes = self.inventory.why_no_client().is_none();
         self.progress.zero(BootInstant::now());
         while let Ok(can_write) =
             self.wait(Duration::from_hours(1), |events| lacks_clients && has_written(events))
@@ -93,8 +96,6 @@ impl Attempt<'_> {
             self.live.look(self.progress);
             !writes || lacks_clients || all_write_since(self.live.events(), stopped)
         });
-        self.mark(mark("end"));
-        Ok(())
     }
 
     fn is_healthy(&self) -> bool {

@@ -26,7 +26,8 @@ impl RunResult {
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         // Without an environment, the timings are unknown. Every span is then zero, and the verdict is `error` anyway.
         let timings = environment.map_or(Timings::none(), |environment| environment.timings);
-        let record = steps_and_cuts(scenario, &ordered, zero(events));
+        let zero = zero(events);
+        let record = steps_and_cuts(scenario, &ordered, zero);
         let setup = setup(&ordered);
         let recorded = environment.and_then(|environment| environment.accept.as_ref());
         let accept = &recorded.unwrap_or(&scenario.accept).on(environment.and_then(|it| it.system.as_ref()));
@@ -56,7 +57,7 @@ impl RunResult {
         let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
         let assessment = Assessment::of(&figures, &grounds, &left_behind);
         let recording = recording(&ordered).map(|settings| RecordingResult {
-            began: super::recording::wall_at(&ordered, zero(events).map(|zero| zero.at).unwrap_or_default()),
+            began: super::recording::wall_at(&ordered, zero.map(|zero| zero.at).unwrap_or_default()),
             writes: settings.writes,
             utc_offset_s: settings.utc_offset_s,
             cut_off: matches!(record.end, EndMark::Missing),

@@ -55,7 +55,8 @@ impl Figure {
     }
 
     /// Returns whether it is unknown, or only a lower bound.
-    pub(super) fn is_open(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_open(&self) -> bool {
         self.at_least || self.value.is_none()
     }
 

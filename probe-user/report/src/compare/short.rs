@@ -4,7 +4,7 @@ use super::table::{Section, lacks_an_outage, median};
 use crate::text::{capitalised, grouped};
 use netsplit_judge::{
     compare::{Combination, Spread, Strength, Unit},
-    record::WRITE_PAUSE,
+    record::{Figure, WRITE_PAUSE},
 };
 
 /// A question, with the measure that answers it.
@@ -112,7 +112,7 @@ fn is_open_in_a_run(question: &Question, section: &Section<'_>) -> bool {
             "writes_lost" | "lost_anywhere" => Some(&figures.lost_writes),
             _ => None,
         });
-    figures.any(|figure| figure.at_least || figure.value.is_none())
+    figures.any(Figure::is_open)
 }
 
 /// Lists the medians by level, and groups levels with the same text: `21.8 s with drop and reject, never with reset`.

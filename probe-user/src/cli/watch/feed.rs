@@ -178,7 +178,7 @@ impl Observers {
 pub(super) fn watched(inventory: Inventory, writes: bool) -> miette::Result<Inventory> {
     let inventory = partly_located(&with_observer(inventory))?;
     check_whereabouts(inventory.machines())?;
-    if let Some(why) = inventory.why_no_client().filter(|_| writes) {
+    if writes && let Some(why) = inventory.why_no_client() {
         let is_standby = inventory.patroni.standby_cluster.is_some();
         let promoted = if is_standby { "; after a promotion, run `netsplit discover` again" } else { "" };
         miette::bail!(

@@ -1,6 +1,5 @@
 //! The three figures in the form that reports show: those of one run, or the worst of several.
 
-mod basis;
 mod run;
 
 use maud::{Markup, html};
@@ -11,7 +10,6 @@ use netsplit_judge::{
     verdict::figures::{InWords, all_rows, compare, lost_elsewhere, rows, waited_longer},
 };
 
-pub(crate) use basis::Basis;
 pub(crate) use run::of_run;
 
 fn tone(row: &InWords<'_>) -> Tone {

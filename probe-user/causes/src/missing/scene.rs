@@ -36,8 +36,8 @@ pub(super) struct Scene<'s> {
 impl Scene<'_> {
     pub(super) fn take(&mut self, event: &Event) {
         self.view.take(event);
-        if let Some(EtcdState::Unreachable(errors)) = event.after() {
-            self.endpoints = errors.split("; ").filter(|error| error.starts_with("http")).count();
+        if let Some(endpoints) = event.after().and_then(EtcdState::failed_endpoints) {
+            self.endpoints = endpoints;
         }
         if let (Some(node), Some(pooler)) = (&event.node, event.after::<PoolerState>())
             && (pooler.waiting.is_some() || self.poolers.contains_key(node))

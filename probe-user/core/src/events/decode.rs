@@ -1,10 +1,10 @@
-//! Decodes what a record holds only as text. **Invariant: no other code reads the words of a step or of a link.**
+//! Decodes what a record holds only as text. **Invariant: no other code reads netsplit's own words in an event.**
 //!
 //! The released types of these events cannot gain a field, so the words that this file matches are a part of the record's format.
 
 use super::{
-    Change, CutLink, Event, LeaderUnseen, LogUnread, NOT_READ_BACK, Observation, OfKind, RowsUnread,
-    StepMark, Trouble, UNREAD_LOG, UNSEEN_LEADER,
+    Change, CutLink, EtcdState, Event, LeaderUnseen, LeftBehind, LogUnread, NOT_READ_BACK, Observation,
+    OfKind, RowsUnread, StepMark, Trouble, UNREAD_LOG, UNSEEN_LEADER,
 };
 
 /// What a step did. Its [`Acted`](super::Acted) names the machines.
@@ -63,6 +63,30 @@ impl CutLink {
             first.parse().is_ok_and(|first: u16| first <= port)
                 && last.parse().is_ok_and(|last: u16| port <= last)
         })
+    }
+}
+
+impl LeftBehind {
+    /// Returns whether Patroni's maintenance mode is on, or may be.
+    pub fn is_maintenance(&self) -> bool {
+        // The `undo` of a step can be the same command, but it has a node.
+        self.node.is_none() && self.command.starts_with(Self::RESUME)
+    }
+}
+
+impl Trouble {
+    #[doc(hidden)]
+    pub fn is_of_client(&self, name: &str) -> bool {
+        self.0.contains(&format!("`{name}`"))
+    }
+}
+
+impl EtcdState {
+    /// Returns how many endpoints were tried, if none answered.
+    #[doc(hidden)]
+    pub fn failed_endpoints(&self) -> Option<usize> {
+        let Self::Unreachable(errors) = self else { return None };
+        Some(errors.split("; ").filter(|error| error.starts_with("http")).count())
     }
 }
 

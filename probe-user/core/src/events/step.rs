@@ -77,17 +77,11 @@ pub struct LeftBehind {
 
 impl LeftBehind {
     /// The command that ends maintenance mode, without the cluster's name.
-    const RESUME: &str = "patronictl resume";
+    pub(super) const RESUME: &str = "patronictl resume";
 
     /// Says that Patroni's maintenance mode is on, or may be.
     pub fn in_maintenance(what: String, scope: &str) -> Self {
         Self { what, node: None, command: format!("{} {scope}", Self::RESUME) }
-    }
-
-    /// Returns whether Patroni's maintenance mode is on, or may be.
-    pub fn is_maintenance(&self) -> bool {
-        // The `undo` of a step can be the same command, but it has a node.
-        self.node.is_none() && self.command.starts_with(Self::RESUME)
     }
 }
 

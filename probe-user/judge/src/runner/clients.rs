@@ -61,8 +61,7 @@ pub(super) fn refusal(not_working: &[String], inventory: &Inventory, events: &[E
             event.after::<NamedWrite>().filter(|it| it.client == *name).and_then(|it| it.write.error.clone());
         let read =
             event.after::<ClientRead>().filter(|it| it.client == *name).and_then(|it| it.error.clone());
-        let trouble =
-            event.after::<Trouble>().filter(|it| it.0.contains(&format!("`{name}`"))).map(|it| it.0.clone());
+        let trouble = event.after::<Trouble>().filter(|it| it.is_of_client(name)).map(|it| it.0.clone());
         write.or(read).or(trouble)
     });
     let why = why.unwrap_or_else(|| match client.does {

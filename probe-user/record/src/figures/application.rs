@@ -153,12 +153,8 @@ impl Figures {
     }
 }
 
-/// Returns the larger value and the worse judgement. The result is exact only if both figures are.
+/// Returns the larger value. Its words say why it is only a lower bound, if it is one.
 fn worse(one: Figure, other: Figure) -> Figure {
-    let value = one.value.into_iter().chain(other.value).reduce(f64::max);
-    let at_least = value.is_some() && (one.is_open() || other.is_open());
-    let accepted = one.accepted.max(other.accepted);
     let rank = |figure: &Figure| (figure.is_open(), figure.accepted, figure.value);
-    let deciding = if rank(&other) > rank(&one) { other } else { one };
-    Figure { value, at_least, accepted, ..deciding }
+    if rank(&other) > rank(&one) { other.joined(&one, f64::max) } else { one.joined(&other, f64::max) }
 }

@@ -60,6 +60,13 @@ impl Figure {
         self.at_least || self.value.is_none()
     }
 
+    /// Joins the values, and keeps the words of this figure. The result has the worse judgement, and is exact only if both are.
+    pub(super) fn joined(self, other: &Self, join: fn(f64, f64) -> f64) -> Self {
+        let value = self.value.into_iter().chain(other.value).reduce(join);
+        let at_least = value.is_some() && (self.is_open() || other.is_open());
+        Self { value, at_least, accepted: self.accepted.max(other.accepted), ..self }
+    }
+
     #[must_use]
     pub fn judge(self, limit: Option<f64>) -> Self {
         let accepted = match (self.value, limit) {

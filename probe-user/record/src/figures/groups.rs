@@ -76,16 +76,13 @@ fn joined(each: &[(Word, &Figure)], join: fn(f64, f64) -> f64) -> Option<Figure>
             .cmp(&rank(other))
             .then(one.value.unwrap_or_default().total_cmp(&other.value.unwrap_or_default()))
     })?;
-    let is_whole = each.iter().copied().all(|(_, figure)| figure.value.is_some());
-    let value = each
-        .iter()
-        .copied()
-        .filter_map(|(_, it)| it.value)
-        .reduce(join)
-        .filter(|value| is_whole || *value > 0.0);
-    let at_least = value.is_some() && each.iter().copied().any(|(_, figure)| figure.is_open());
-    let is_alike = each.iter().copied().all(|(_, figure)| figure == worst);
-    let rests_on =
-        if is_alike { worst.rests_on.clone() } else { Basis::OfGroup { group, figure: worst }.to_string() };
-    Some(Figure { value, at_least, rests_on, ..worst.clone() })
+    let others = each.iter().filter(|(other, _)| *other != group);
+    let mut all = others.fold(worst.clone(), |all, (_, figure)| all.joined(figure, join));
+    if all.value <= Some(0.0) && each.iter().any(|(_, figure)| figure.value.is_none()) {
+        (all.value, all.at_least) = (None, false);
+    }
+    if each.iter().any(|(_, figure)| *figure != worst) {
+        all.rests_on = Basis::OfGroup { group, figure: worst }.to_string();
+    }
+    Some(all)
 }

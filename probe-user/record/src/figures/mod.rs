@@ -10,6 +10,7 @@ mod application;
 mod basis;
 mod client;
 mod counts;
+mod decode;
 mod figure;
 mod groups;
 mod losses;

@@ -1,6 +1,6 @@
 //! The figures of one run, each with its note.
 
-use super::{Basis, ReportFigure};
+use super::ReportFigure;
 use crate::{
     Tone,
     number_row::{OF_FIGURES, anchor},
@@ -63,7 +63,7 @@ fn notes(result: &RunResult, row: &InWords<'_>, place: usize) -> Vec<String> {
     }
     if needs_its_basis(result, row) {
         notes.push(row.figure.rests_on.clone());
-    } else if let Some(advice) = Basis::of(row.figure).advice {
+    } else if let Some(advice) = row.figure.basis().advice {
         notes.push(advice.to_owned());
     }
     notes
@@ -84,7 +84,7 @@ fn verdict_explains_bound(result: &RunResult, row: &InWords<'_>) -> bool {
     if is_of_an_application && has_applications_in_the_verdict(result) {
         return true;
     }
-    end_in_the_verdict(result).is_some_and(|end| row.figure.rests_on.starts_with(&end.to_string()))
+    end_in_the_verdict(result).is_some_and(|end| row.figure.is_cut_short_by(end))
 }
 
 /// Returns whether all is well. Nothing says that of an outage without a limit, or of a run that did harm.

@@ -4,7 +4,6 @@ use maud::{Markup, html};
 
 use super::RunData;
 use crate::{
-    figures::Basis,
     page::{paragraphs, prose},
     text::capitalised,
     timeline::together,
@@ -19,7 +18,7 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
         @for sentence in deviations(result) { p.change { (prose(&sentence)) } }
         @for sentence in together(result) { p { (sentence) } }
         @if result.has_begun() {
-            ul { @for row in all_rows(&result.figures) { li { (capitalised(row.name)) ": " (prose(Basis::of(row.figure).seen)) "." } } }
+            ul { @for row in all_rows(&result.figures) { li { (capitalised(row.name)) ": " (prose(row.figure.basis().seen)) "." } } }
         }
         @if let Some(started) = result.started { p.quiet { "Run " code { (result.id) } ", begun " (format!("{started:.0}")) "." } }
     }

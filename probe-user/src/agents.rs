@@ -120,9 +120,19 @@ pub(crate) fn reachable_of(
     cluster: &Inventory,
     events: &EventSink,
 ) -> (Box<dyn Agent>, Vec<(Target, Refused)>) {
+    reachable_within(None, hosts, cluster, events)
+}
+
+/// Does the same. With `patience`, gives up on a host that does not accept the connection in that time.
+pub(crate) fn reachable_within(
+    patience: Option<Duration>,
+    hosts: &BTreeSet<Target>,
+    cluster: &Inventory,
+    events: &EventSink,
+) -> (Box<dyn Agent>, Vec<(Target, Refused)>) {
     let mut members = vec![FleetMember::here(agent_here(cluster, events))];
     let mut others = Vec::new();
-    for (host, connected) in connect(hosts, Some(cluster), true, events) {
+    for (host, connected) in connect(hosts, Some(cluster), true, events, patience) {
         match connected {
             Ok(member) => members.push(member),
             Err(refused) => others.push((host, refused)),
@@ -157,7 +167,7 @@ pub(crate) fn agent_on(targets: &[&Target], cluster: Option<&Inventory>) -> Resu
     if hosts.is_empty() {
         return Ok(this_machine());
     }
-    let connected = connect(&hosts, cluster, false, &events).into_iter();
+    let connected = connect(&hosts, cluster, false, &events, None).into_iter();
     let mut members: Vec<_> = connected.map(|(_, member)| member).collect::<Result<_, _>>()?;
     if targets.iter().any(|target| target.is_here()) {
         members.push(FleetMember::here(Local::without_cluster(events.clone())));
@@ -302,7 +312,7 @@ pub(crate) fn roles_of(cluster: &Inventory) -> Result<Roles, Refused> {
     let hosts = other_hosts(cluster.nodes.iter().map(|node| &node.transport));
     let ask_each = || {
         let events = EventSink::discard();
-        let mut members: Vec<_> = connect(&hosts, Some(cluster), true, &events)
+        let mut members: Vec<_> = connect(&hosts, Some(cluster), true, &events, None)
             .into_iter()
             .map(|(_, member)| member)
             .collect::<Result<_, _>>()?;
@@ -336,10 +346,11 @@ fn connect(
     cluster: Option<&Inventory>,
     runs: bool,
     events: &EventSink,
+    patience: Option<Duration>,
 ) -> Vec<(Target, Result<FleetMember, Refused>)> {
     let cluster = cluster.map(Inventory::as_seen_elsewhere);
     at_once(hosts, |host| {
-        (host.clone(), FleetMember::connect(host, cluster.clone(), runs, events.clone(), None))
+        (host.clone(), FleetMember::connect(host, cluster.clone(), runs, events.clone(), patience))
     })
 }
 

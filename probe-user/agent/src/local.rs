@@ -36,7 +36,7 @@ use netsplit_model::{
     proof::PlannedEdge,
 };
 use netsplit_observe::{ObserveError, connections, read_ids};
-use netsplit_postgres::{PATRONI, discover_chosen};
+use netsplit_postgres::{PATRONI, discover_chosen, read_machine, try_paths};
 
 /// The agent of this machine.
 ///
@@ -301,6 +301,10 @@ impl Local {
             Request::Decide { node, packets, choice } => {
                 Ok(Answer::Decisions(explain::decide(&node, &packets, choice)?))
             }
+            Request::ReadMachine { machine, connects } => {
+                Ok(Answer::Machine(Box::new(read_machine(self.cluster()?, &machine, &connects)?)))
+            }
+            Request::TryPaths { machine, attempts } => try_paths(&machine, &attempts).map(Answer::Tried),
             Request::Locate(nodes) => Ok(Answer::Misplaced(check_whereabouts(&nodes).err())),
             Request::Discover(target) => {
                 Ok(Answer::Discovered(Box::new(discover_for(self.cluster().ok(), &target)?)))

@@ -176,6 +176,15 @@ impl Fleet {
         done.into_iter().collect::<Result<(), _>>().map(|()| Answer::Done)
     }
 
+    /// Lets each host with a machine try what it can do.
+    fn examine(&self, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        findings(self.members.these(&self.members.with_machines(), |_, member| {
+            let found: Vec<CheckResult> = member.ask(Request::Examine, stop)?;
+            let of_host = |one: CheckResult| if one.place.is_empty() { one.of(&member.name()) } else { one };
+            Ok(found.into_iter().map(of_host).collect())
+        }))
+    }
+
     /// Lets all hosts check their parts of the cluster.
     fn inspect(&self, request: &Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         self.introduce_cluster(stop);
@@ -430,10 +439,12 @@ impl Agent for Fleet {
             Request::Preview { ref node, .. } | Request::Decide { ref node, .. } => {
                 self.members.of(&node.target)?.agent.ask(request, stop)
             }
-            Request::Identify(ref target) | Request::Discover(ref target) => {
-                self.members.of(target)?.agent.ask(request, stop)
+            Request::Identify(ref target)
+            | Request::Discover(ref target)
+            | Request::DiscoverChosen(ref target, _) => self.members.of(target)?.agent.ask(request, stop),
+            Request::ReadMachine { ref machine, .. } | Request::TryPaths { ref machine, .. } => {
+                self.members.of(&machine.transport)?.agent.ask(request, stop)
             }
-            Request::DiscoverChosen(ref target, _) => self.members.of(target)?.agent.ask(request, stop),
             Request::Locate(nodes) => self.members.locate(&nodes).map(Answer::Misplaced),
             Request::Prepare(asked) | Request::PrepareIfFree(asked) => {
                 self.cuts.prepare(&asked).map(Answer::Prepared)
@@ -470,15 +481,7 @@ impl Agent for Fleet {
                 together(self.members.these(&self.members.with_machines(), cuts)).map(Answer::Parts)
             }
             Request::Connections(_) => self.connections(&request, stop),
-            Request::Examine => {
-                let found = self.members.these(&self.members.with_machines(), |_, member| {
-                    let found: Vec<CheckResult> = member.ask(Request::Examine, stop)?;
-                    let of_host =
-                        |one: CheckResult| if one.place.is_empty() { one.of(&member.name()) } else { one };
-                    Ok(found.into_iter().map(of_host).collect())
-                });
-                findings(found)
-            }
+            Request::Examine => self.examine(stop),
             // A cluster is also seen from hosts without a node.
             Request::Inspect | Request::Dependents => self.inspect(&request, stop),
             Request::Watch(_) => {

@@ -65,12 +65,12 @@ pub use services::{Kubelet, ServiceManager, Systemd, manager_of, reboot_soon};
 #[doc(hidden)]
 pub use shell::OF_ONE_NODE;
 pub use shell::{EXIT, Shell};
-#[doc(hidden)]
-pub use stat::descendants_of;
 pub use stat::{
     arguments, begin_of, environment_of, file_name, ids_of, is_runnable, is_stopped, parent_of, pids,
     pids_since,
 };
+#[doc(hidden)]
+pub use stat::{descendants_of, file_of};
 pub use threads::{block_on, on_own_thread};
 pub use unit::unit_of;
 pub use versions::installed_servers;

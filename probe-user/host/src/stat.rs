@@ -5,6 +5,7 @@ use std::{
     fmt::Display,
     fs, io,
     os::unix::ffi::OsStrExt,
+    path::{Path, PathBuf},
 };
 
 /// Returns the ids of all processes of this machine.
@@ -92,4 +93,12 @@ pub fn environment_of(pid: u32) -> io::Result<Vec<(OsString, OsString)>> {
         Some((OsStr::from_bytes(&entry[..at]).to_owned(), OsStr::from_bytes(&entry[at + 1..]).to_owned()))
     };
     Ok(fs::read(format!("/proc/{pid}/environ"))?.split(|byte| *byte == 0).filter_map(variable).collect())
+}
+
+/// Returns the path at which this process finds a file that another one names.
+pub fn file_of(pid: u32, file: &Path) -> PathBuf {
+    match file.strip_prefix("/") {
+        Ok(below_root) => PathBuf::from(format!("/proc/{pid}/root")).join(below_root),
+        Err(_) => PathBuf::from(format!("/proc/{pid}/cwd")).join(file),
+    }
 }

@@ -34,6 +34,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::explain::Decision;
+use crate::paths::{Attempt, MachineFacts, Tried};
 use crate::policy::{Found, Lookup};
 use netsplit_core::{
     clients::{ClientsOrder, ClusterIdentity},
@@ -225,6 +226,12 @@ pub enum Request {
     /// Send the cuts of other commands as events. [`Request::Watch`] includes that, except in a pod, where another agent has the privileges.
     #[doc(hidden)]
     WatchCuts,
+    /// Read whom a machine connects to, and change nothing. `connects` has the connection strings of its clients. Answer: its facts.
+    #[doc(hidden)]
+    ReadMachine { machine: Box<Node>, connects: Vec<String> },
+    /// Make these connections from a machine, at the same time. Answer: the outcomes of each.
+    #[doc(hidden)]
+    TryPaths { machine: Box<Node>, attempts: Vec<Attempt> },
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.
@@ -258,6 +265,10 @@ pub enum Answer {
     Survey(Survey),
     #[doc(hidden)]
     Connections(Vec<Connection>),
+    #[doc(hidden)]
+    Machine(Box<MachineFacts>),
+    #[doc(hidden)]
+    Tried(Vec<Vec<Tried>>),
 }
 
 /// A command of a scenario, and a node on which it runs.

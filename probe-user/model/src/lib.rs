@@ -6,6 +6,8 @@
 
 pub mod agent;
 pub mod explain;
+#[doc(hidden)]
+pub mod paths;
 pub mod wire;
 
 #[doc(hidden)]

@@ -1,9 +1,9 @@
 //! Finds out what an inventory needs: from the Patroni that runs at a target, its configuration and its REST API.
 
-mod endpoints;
-mod haproxy;
+pub(crate) mod endpoints;
+pub(crate) mod haproxy;
 mod pod;
-mod setup;
+pub(crate) mod setup;
 mod virtual_address;
 
 use std::{

@@ -9,6 +9,7 @@ mod act;
 mod discover;
 mod examine;
 mod observe;
+mod paths;
 mod postmaster;
 mod store_timeouts;
 mod system;
@@ -24,4 +25,6 @@ pub use observe::{
     patroni::log::{LogEntries, ServerLogs},
     postgres::clients::identity_now,
 };
+#[doc(hidden)]
+pub use paths::{read_machine, try_paths};
 pub use system::{Postgres, look_inside};

@@ -1,30 +1,30 @@
 //! Reads the election timeout and the heartbeat interval of a running member of etcd. Its API does not tell them.
 
-use std::{ffi::OsString, fs};
+use std::{ffi::OsString, fs, path::Path};
 
 use serde_json::Value;
 
-use netsplit_host::{Process, arguments, environment_of};
+use netsplit_host::{Process, arguments, environment_of, file_of};
 use netsplit_model::cluster::{Node, Server, lab_setting::EtcdTimeouts};
 
 /// Returns the timeouts of the member on a machine of this agent. `None` if it has no member, or several, or if they
 /// cannot be read.
 pub(crate) fn of_member(machine: &Node) -> Option<EtcdTimeouts> {
     let pid = Process::of(Server::Etcd, machine).ok()?.pid();
-    let start = Start { arguments: arguments(pid), variables: environment_of(pid).ok()? };
-    start.timeouts(|file| {
-        let base = if file.starts_with('/') { "root" } else { "cwd" };
-        fs::read_to_string(format!("/proc/{pid}/{base}/{file}")).ok()
-    })
+    Start::of(pid)?.timeouts(|file| fs::read_to_string(file_of(pid, Path::new(file))).ok())
 }
 
 /// What etcd was started with.
-struct Start {
+pub(crate) struct Start {
     arguments: Vec<String>,
     variables: Vec<(OsString, OsString)>,
 }
 
 impl Start {
+    pub(crate) fn of(pid: u32) -> Option<Self> {
+        Some(Self { arguments: arguments(pid), variables: environment_of(pid).ok()? })
+    }
+
     /// With a configuration file, etcd ignores all other flags and variables.
     fn timeouts(&self, read_file: impl Fn(&str) -> Option<String>) -> Option<EtcdTimeouts> {
         if self.arguments.get(1).is_some_and(|verb| verb == "gateway" || verb == "grpc-proxy") {
@@ -44,7 +44,7 @@ impl Start {
         })
     }
 
-    fn option(&self, name: &str) -> Option<&str> {
+    pub(crate) fn option(&self, name: &str) -> Option<&str> {
         [self.flag(name), self.variable(name)].into_iter().flatten().find(|value| !value.is_empty())
     }
 

@@ -41,6 +41,8 @@ mod numbers;
 #[doc(hidden)]
 pub mod page;
 mod paint;
+#[doc(hidden)]
+pub mod paths;
 pub mod prometheus;
 mod recording;
 mod run;

@@ -30,6 +30,7 @@ use netsplit_model::{
     policy::{Direction, NodePlan, PlannedRule},
     secrets::KNOWN,
 };
+use netsplit_paths::KnownCluster;
 use netsplit_report::table::ruled;
 
 /// Say what a host and its kernel can and cannot do, and how to fix it.
@@ -107,6 +108,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         findings.extend(without_leader(cluster, &*agent).filter(|_| away.is_empty()));
         findings.extend(away.iter().map(|(host, why)| unreachable(host, why)));
         health::check(cluster, &*agent, &events, &mut findings);
+        findings.extend(paths(cluster, &*agent, &away));
     } else {
         findings.extend(match &args.on {
             Target::Local => vec![servers()],
@@ -133,6 +135,25 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     }
     let can = failed.is_empty() && findings.iter().all(|finding| finding.verdict != Ability::Missing);
     Ok(if can { ExitCode::Success } else { ExitCode::HostCannot })
+}
+
+/// Returns the row for `netsplit paths`. A closed path prevents no run, so it does not change the exit code.
+fn paths(cluster: &Inventory, agent: &dyn Agent, away: &[(Target, Refused)]) -> Option<CheckResult> {
+    const WHAT: &str = "paths";
+    let result = crate::paths::check(KnownCluster::new(cluster), agent, away);
+    if result.paths.is_empty() {
+        return None;
+    }
+    let seen = netsplit_report::paths::in_a_line(&result);
+    if result.closed().is_empty() && result.unknown().is_empty() {
+        return Some(CheckResult::works(WHAT, seen));
+    }
+    Some(CheckResult::fails(
+        WHAT,
+        Ability::Lacking,
+        seen,
+        "`netsplit paths` has the cost and the fix of each",
+    ))
 }
 
 /// Returns whether a command of `[system]` has failed, without which a run has no figures or does not begin.

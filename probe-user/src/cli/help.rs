@@ -5,9 +5,9 @@ use clap::{Arg, Command, CommandFactory};
 use super::{Cli, pods};
 
 /// The verbs that can start an agent in a pod. `tune` and `lab up` do so for `--like`, and `explain` does to ask for roles.
-const VERBS_WITH_PODS: [&str; 13] = [
+const VERBS_WITH_PODS: [&str; 14] = [
     "explain", "apply", "revert", "status", "run", "compare", "tune", "map", "hunt", "watch", "lab up",
-    "discover", "doctor",
+    "discover", "paths", "doctor",
 ];
 
 /// Returns the definition of the command line.

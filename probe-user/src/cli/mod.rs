@@ -9,6 +9,7 @@ mod client;
 mod cluster;
 mod compare;
 mod completions;
+mod consent;
 mod discover;
 mod doctor;
 mod examples;
@@ -22,6 +23,7 @@ mod log;
 mod man;
 mod map;
 mod output;
+mod paths;
 mod planned;
 mod pods;
 mod protect;
@@ -57,6 +59,7 @@ pub use output::say_error;
 /// Where to begin: `client` shows what one program does under a fault, and needs no root.
 /// `doctor` says what works on this machine, `examples` writes the folder `policies`, `lab setup` installs the
 /// servers for a cluster, `lab up` makes one, `run` tests a cluster with a policy or a scenario.
+/// `paths` finds the closed ports of your own cluster, and cuts nothing.
 #[derive(Debug, Parser)]
 #[command(name = "netsplit", version, propagate_version = true)]
 #[command(after_help = "Examples:
@@ -72,10 +75,10 @@ pub use output::say_error;
 
 Exit codes:
   0    as expected, and acceptable
-  1    an expectation failed, or what happened is not acceptable
+  1    an expectation failed, a path is closed, or what happened is not acceptable
   2    bad usage or a bad file
   3    this host or the cluster cannot do it, a run could not begin, be completed or be judged,
-       or a figure was not measured
+       a figure was not measured, or a path is unknown
   4    the run is invalid: a cut never hit a packet, leaked, or ended too early
   130  interrupted, and reverted; or you did not answer `yes`
 
@@ -108,6 +111,7 @@ enum Verb {
     Report(report::Args),
     Lab(lab::Args),
     Discover(discover::Args),
+    Paths(paths::Args),
     Doctor(doctor::Args),
     Examples(examples::Args),
     Schema(schema::Args),
@@ -155,6 +159,7 @@ impl Cli {
             Verb::Report(args) => report::run(&args),
             Verb::Lab(args) => lab::run(&args),
             Verb::Discover(args) => discover::run(&args),
+            Verb::Paths(args) => paths::run(&args, self.verbose),
             Verb::Doctor(args) => doctor::run(&args),
             Verb::Examples(args) => examples::run(&args),
             Verb::Schema(args) => schema::run(&args),

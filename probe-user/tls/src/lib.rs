@@ -147,6 +147,14 @@ impl Tls {
         }
     }
 
+    /// Begins TLS with a host that has a name or an address.
+    #[doc(hidden)]
+    pub async fn connect_to(&self, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+        let name = ServerName::try_from(host.to_owned());
+        let name = name.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
+        TlsConnector::from(self.shared()).connect(name, stream).await
+    }
+
     pub async fn connect(&self, to: IpAddr, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
         TlsConnector::from(self.shared()).connect(ServerName::from(to), stream).await
     }

@@ -16,3 +16,5 @@ mod socket;
 
 pub use prover::Prover;
 pub use round::{ProbeHosts, ThisMachine, lacks_link, probe_edges};
+#[doc(hidden)]
+pub use socket::open_connection;

@@ -3,7 +3,7 @@
 use std::{
     io,
     mem::{self, MaybeUninit},
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream},
     os::fd::{AsRawFd, OwnedFd},
     ptr, thread,
     time::{Duration, Instant},
@@ -78,9 +78,7 @@ fn met(planned: &PlannedProbe) -> Result<ProbeMet, Errno> {
         ProbeKind::Datagram => SocketType::DGRAM,
         ProbeKind::Connect | ProbeKind::Farewell => SocketType::STREAM,
     };
-    let family = if planned.to.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-    let socket = socket_with(family, kind, SocketFlags::NONBLOCK | SocketFlags::CLOEXEC, None)?;
-    ask_for_errors(&socket, planned.to)?;
+    let socket = new_socket(planned.to, kind)?;
     if let Some(port) = planned.from_port {
         let any: IpAddr =
             if planned.to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
@@ -98,6 +96,46 @@ fn met(planned: &PlannedProbe) -> Result<ProbeMet, Errno> {
             ProbeMet::Passes => close(&socket, deadline),
             other => Ok(other),
         },
+    }
+}
+
+fn new_socket(to: SocketAddr, kind: SocketType) -> Result<OwnedFd, Errno> {
+    let family = if to.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
+    let socket = socket_with(family, kind, SocketFlags::NONBLOCK | SocketFlags::CLOEXEC, None)?;
+    ask_for_errors(&socket, to)?;
+    Ok(socket)
+}
+
+/// Probes a port, and keeps the connection if it opens. The stream does not block.
+#[doc(hidden)]
+pub fn open_connection(
+    to: SocketAddr,
+    source: Option<IpAddr>,
+    limit: Duration,
+) -> Result<TcpStream, ProbeMet> {
+    let failed = |errno| ProbeMet::Failed(io::Error::from(errno).to_string());
+    let socket = new_socket(to, SocketType::STREAM).map_err(failed)?;
+    if let Some(source) = source {
+        bind(&socket, &SocketAddr::new(source, 0)).map_err(failed)?;
+    }
+    let met = match connect(&socket, &to) {
+        Ok(()) | Err(Errno::INPROGRESS) => connection(&socket, Instant::now() + limit),
+        Err(errno) => fault(&socket, errno),
+    };
+    match met {
+        Ok(ProbeMet::Passes) => Ok(socket.into()),
+        Ok(met) => Err(met),
+        Err(Errno::PERM) => Err(ProbeMet::Rejected),
+        // The last two come from routes of the types `blackhole` and `prohibit`.
+        Err(
+            Errno::HOSTUNREACH
+            | Errno::NETUNREACH
+            | Errno::NETDOWN
+            | Errno::ADDRNOTAVAIL
+            | Errno::INVAL
+            | Errno::ACCESS,
+        ) => Err(ProbeMet::NoWay),
+        Err(errno) => Err(failed(errno)),
     }
 }
 

@@ -8,7 +8,7 @@ use super::{ContainerSpec, ContainerStatus, Kubectl, PodObject, PodOptions};
 use netsplit_model::clock::wait_for;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
-    cluster::Inventory,
+    cluster::{Inventory, Pod},
 };
 
 /// How long the kubelet may take to start a container, and to pull its image.
@@ -173,6 +173,16 @@ pub fn lacks_ebpf(cluster: &Inventory) -> Result<bool, Refused> {
         }
     }
     Ok(false)
+}
+
+/// Returns whether an agent that only watches would add a container to the pod.
+#[doc(hidden)]
+pub fn lacks_watcher(pod: &Pod, cluster: &Inventory) -> Result<bool, Refused> {
+    let Some(object) = Kubectl::of(pod).pod(&pod.name)? else { return Ok(false) };
+    let (options, table) = (PodOptions::get(), cluster.kubernetes.clone().unwrap_or_default());
+    let database = object.database(table.container.as_deref()).cloned().unwrap_or_default();
+    let image = options.image.as_deref().or(table.image.as_deref());
+    Ok(Wanted { duty: Duty::Watch, database: &database, image, options }.find(&object).is_none())
 }
 
 impl Wanted<'_> {

@@ -20,7 +20,7 @@ pub(crate) use addresses::Announcer;
 pub use addresses::{SeenAddresses, addresses_today, check_server, locate};
 pub(crate) use agents::PodAgents;
 pub(crate) use container::Duty;
-pub use container::lacks_ebpf;
+pub use container::{lacks_ebpf, lacks_watcher};
 pub use kubectl::Kubectl;
 pub use log::PodLogs;
 pub(crate) use log::inspect_logs;

@@ -9,13 +9,19 @@ use netsplit_model::cluster::merge;
 
 const LOGIN: &str = "username password";
 
+const LOGIN_WITH_TLS: &str = "username sslmode sslcert sslkey sslpassword sslrootcert";
+
 /// The keys of each store's section.
 const OF_A_STORE: &str = "host hosts port use_proxies protocol srv srv_suffix url proxy cacert cert key namespace labels use_endpoints";
 
 /// For each section: its path, the beginning of its variables after `PATRONI_`, and its keys.
 const SECTIONS: [(&str, &str, &str); 19] = [
     ("", "", "name namespace scope"),
-    ("restapi.", "RESTAPI_", "listen connect_address certfile keyfile keyfile_password cafile verify_client"),
+    (
+        "restapi.",
+        "RESTAPI_",
+        "listen connect_address certfile keyfile keyfile_password cafile verify_client allowlist",
+    ),
     ("restapi.authentication.", "RESTAPI_", LOGIN),
     ("ctl.", "CTL_", "insecure cacert certfile keyfile keyfile_password"),
     ("ctl.authentication.", "CTL_", LOGIN),
@@ -25,8 +31,8 @@ const SECTIONS: [(&str, &str, &str); 19] = [
         "SUPERUSER_",
         "username password sslmode sslcert sslkey sslpassword sslrootcert sslcrl sslcrldir gssencmode channel_binding sslnegotiation",
     ),
-    ("postgresql.authentication.replication.", "REPLICATION_", "username"),
-    ("postgresql.authentication.rewind.", "REWIND_", "username"),
+    ("postgresql.authentication.replication.", "REPLICATION_", LOGIN_WITH_TLS),
+    ("postgresql.authentication.rewind.", "REWIND_", LOGIN_WITH_TLS),
     ("log.", "LOG_", "type level format dateformat dir"),
     ("citus.", "CITUS_", "group database"),
     ("raft.", "RAFT_", "data_dir self_addr partner_addrs bind_addr"),
@@ -79,7 +85,7 @@ fn typed(key: &str, text: &str) -> Option<Value> {
             Some(false.into())
         }
         ("insecure" | "use_proxies" | "bypass_api_service", _) => None,
-        ("hosts" | "partner_addrs", list) if list.trim_start().starts_with('-') => {
+        ("allowlist" | "hosts" | "partner_addrs", list) if list.trim_start().starts_with('-') => {
             serde_saphyr::from_str(text).ok()
         }
         _ => Some(text.into()),

@@ -22,6 +22,8 @@ use netsplit_model::{
 };
 #[doc(hidden)]
 pub use packets::Capture;
+#[doc(hidden)]
+pub use sockets::{listening, udp_ports};
 
 /// The first packet of a connection, or any datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

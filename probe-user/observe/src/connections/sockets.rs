@@ -1,4 +1,4 @@
-//! Reads the open TCP connections of a network namespace from `/proc` (`proc_net(5)`).
+//! Reads the sockets of a network namespace from `/proc` (`proc_net(5)`).
 
 use std::{
     fs, io,
@@ -9,30 +9,47 @@ use super::Opening;
 use netsplit_model::agent::Transport;
 
 const ESTABLISHED: &str = "01";
+const UNCONNECTED: &str = "07";
 const LISTEN: &str = "0A";
 
 /// Returns the established connections in the namespace of the calling thread.
 pub(super) fn established() -> io::Result<Vec<Opening>> {
-    let ipv4 = fs::read_to_string("/proc/thread-self/net/tcp")?;
+    Ok(openings(&table("tcp")?))
+}
+
+/// Returns the TCP sockets that listen there.
+pub fn listening() -> io::Result<Vec<SocketAddr>> {
+    Ok(in_state(&table("tcp")?, LISTEN).map(|(own, _)| own).collect())
+}
+
+/// Returns the ports of the UDP sockets there that take datagrams from everyone.
+pub fn udp_ports() -> io::Result<Vec<u16>> {
+    Ok(in_state(&table("udp")?, UNCONNECTED).map(|(own, _)| own.port()).collect())
+}
+
+fn table(protocol: &str) -> io::Result<String> {
+    let ipv4 = fs::read_to_string(format!("/proc/thread-self/net/{protocol}"))?;
     // A kernel without IPv6 has no such file.
-    let ipv6 = fs::read_to_string("/proc/thread-self/net/tcp6").unwrap_or_default();
-    Ok(openings(&(ipv4 + &ipv6)))
+    let ipv6 = fs::read_to_string(format!("/proc/thread-self/net/{protocol}6")).unwrap_or_default();
+    Ok(ipv4 + &ipv6)
+}
+
+/// Returns the own address and the peer's of each socket in a state.
+fn in_state(table: &str, wanted: &str) -> impl Iterator<Item = (SocketAddr, SocketAddr)> {
+    table.lines().filter_map(move |line| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, own, peer, state, ..] if state == wanted => address(own).zip(address(peer)),
+        _ => None,
+    })
 }
 
 /// The end whose port listens is the server.
 fn openings(table: &str) -> Vec<Opening> {
-    let in_state = |wanted| {
-        table.lines().filter_map(move |line| match line.split_whitespace().collect::<Vec<_>>()[..] {
-            [_, own, peer, state, ..] if state == wanted => address(own).zip(address(peer)),
-            _ => None,
-        })
-    };
-    let listening: Vec<_> = in_state(LISTEN).map(|(own, _)| own.port()).collect();
+    let listening: Vec<_> = in_state(table, LISTEN).map(|(own, _)| own.port()).collect();
     let opening = |(own, peer): (SocketAddr, SocketAddr)| {
         let (from, to) = if listening.contains(&own.port()) { (peer, own) } else { (own, peer) };
         Opening { transport: Transport::Tcp, from, to }
     };
-    let all: Vec<_> = in_state(ESTABLISHED).map(opening).collect();
+    let all: Vec<_> = in_state(table, ESTABLISHED).map(opening).collect();
     // If the listener of a connection on `lo` has closed, both ends look like its client.
     let is_unclear = |one: &Opening| all.iter().any(|other| other.from == one.to && other.to == one.from);
     all.iter().copied().filter(|one| listening.contains(&one.to.port()) || !is_unclear(one)).collect()

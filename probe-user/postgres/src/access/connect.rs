@@ -27,7 +27,7 @@ use netsplit_model::libpq::{CertificateMode, ChannelBinding, Host, Parameters, S
 use netsplit_tls::Tls;
 pub(super) use operator::Operator;
 pub(crate) use route::route;
-pub(crate) use socket::{Server, as_observer, plain_socket};
+pub(crate) use socket::{Server, Stream, as_observer, plain_socket};
 
 /// What a client takes from netsplit's own login, if its connection string does not say it.
 pub(super) struct Own<'a> {
@@ -125,6 +125,11 @@ fn login_of(read: &Parameters, own: &Own<'_>) -> Config {
 /// Returns whether an application's connection string names the user.
 pub(crate) fn names_user(text: &str) -> bool {
     read(text).is_ok_and(|read| read.user.is_some())
+}
+
+/// Returns the hosts of an application's connection string, and of its service.
+pub(crate) fn hosts_of(text: &str) -> Result<Vec<Host>, String> {
+    Ok(read(text)?.hosts())
 }
 
 /// Returns the address or name of the host in an application's connection string, if it has exactly one.

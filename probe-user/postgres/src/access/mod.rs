@@ -14,8 +14,8 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use tokio_postgres::{Config, config::SslMode};
 
 pub(crate) use connect::{
-    CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, Server, as_observer, connect,
-    connector, names_user, only_host, plain_socket, route,
+    CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, Server, Stream, as_observer,
+    connect, connector, hosts_of, names_user, only_host, plain_socket, route,
 };
 pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 use netsplit_host::{ConfigError, PatroniConfig};
@@ -217,7 +217,7 @@ fn config_here(cluster: &Inventory) -> Option<Result<PatroniConfig, ConfigError>
 }
 
 /// Returns the files that Patroni's own requests to other members use.
-fn rest_certificates(config: &PatroniConfig) -> Certificates {
+pub(crate) fn rest_certificates(config: &PatroniConfig) -> Certificates {
     let verified = !config.flag("ctl.insecure");
     let cacert = || config.file("ctl.cacert").or_else(|| config.file("restapi.cafile"));
     // A server that asks for certificates accepts those of the members.
@@ -232,7 +232,7 @@ fn rest_certificates(config: &PatroniConfig) -> Certificates {
 }
 
 /// Returns the password of the key among these files.
-fn rest_password(config: &PatroniConfig) -> Option<String> {
+pub(crate) fn rest_password(config: &PatroniConfig) -> Option<String> {
     let section = if config.text("ctl.certfile").is_some() { "ctl" } else { "restapi" };
     config.text(&format!("{section}.keyfile_password"))
 }

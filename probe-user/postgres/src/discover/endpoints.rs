@@ -20,7 +20,7 @@ pub(super) async fn etcd(
     unknown: &mut Vec<String>,
 ) -> EtcdEndpoints {
     let own = &cluster.nodes[0];
-    let asked = Inventory { etcd: EtcdEndpoints::at(endpoints_of(config)), ..cluster.clone() };
+    let asked = Inventory { etcd: EtcdEndpoints::at(urls_in(config, "etcd3")), ..cluster.clone() };
     let mut members = Err(
         "Patroni's configuration names no endpoint, and netsplit does not look up SRV records".to_owned(),
     );
@@ -79,20 +79,21 @@ fn completed(mut named: Vec<String>, is_reachable: bool, members: &[EtcdMember])
 }
 
 /// Returns the endpoints as Patroni's configuration names them. The first of `proxy`, `url`, `hosts` and `host` counts.
-fn endpoints_of(config: &PatroniConfig) -> Vec<String> {
-    let protocol = config.text("etcd3.protocol").unwrap_or_else(|| "http".to_owned());
-    let port = config.text("etcd3.port").and_then(|port| port.parse().ok());
+pub(crate) fn urls_in(config: &PatroniConfig, section: &str) -> Vec<String> {
+    let key = |name: &str| format!("{section}.{name}");
+    let protocol = config.text(&key("protocol")).unwrap_or_else(|| "http".to_owned());
+    let port = config.text(&key("port")).and_then(|port| port.parse().ok());
     let url = |text: &str, port: u16| {
         let (scheme, rest) = text.split_once("://").unwrap_or((&protocol, text));
         // The login must stay on this host.
         let host = rest.rsplit('@').next().and_then(|rest| rest.split('/').next()).unwrap_or_default();
         format!("{scheme}://{}", with_port(host, port))
     };
-    if let Some(named) = config.text("etcd3.proxy").or_else(|| config.text("etcd3.url")) {
+    if let Some(named) = config.text(&key("proxy")).or_else(|| config.text(&key("url"))) {
         return vec![url(&named, PORT)];
     }
-    let mut hosts = config.list("etcd3.hosts");
-    if let Some(host) = config.text("etcd3.host").filter(|_| hosts.is_empty()) {
+    let mut hosts = config.list(&key("hosts"));
+    if let Some(host) = config.text(&key("host")).filter(|_| hosts.is_empty()) {
         // Here, `port` also replaces a port that the host has.
         let bare = host.rsplit_once(':').filter(|_| port.and(port_of(&host)).is_some());
         hosts.push(bare.map_or(&*host, |(bare, _)| bare).to_owned());
@@ -188,7 +189,7 @@ mod tests {
             ("etcd3: {proxy: 'http://a:23790', url: 'http://b'}", vec!["http://a:23790"]),
             ("consul: {host: x}", vec![]),
         ] {
-            assert_eq!(endpoints_of(&PatroniConfig::parsed(text, &[])), urls, "{text}");
+            assert_eq!(urls_in(&PatroniConfig::parsed(text, &[]), "etcd3"), urls, "{text}");
         }
     }
 
@@ -209,8 +210,11 @@ mod tests {
             ("127.0.0.1", &["localhost"], "127.0.0.1"),
             ("10.0.0.1", &[], "10.0.0.1"),
         ] {
-            let member =
-                |hosts: &&str| EtcdMember { name: "etcd".to_owned(), urls: advertised(&own, &urls(hosts)) };
+            let member = |hosts: &&str| EtcdMember {
+                peer_urls: Vec::new(),
+                name: "etcd".to_owned(),
+                urls: advertised(&own, &urls(hosts)),
+            };
             let members: Vec<_> = members.iter().map(member).collect();
             let (is_reachable, found) = addressed(&own, &urls(named));
             assert_eq!(completed(found, is_reachable, &members), urls(expected), "{named}");
@@ -241,6 +245,7 @@ mod tests {
     fn etcd_on_other_machines_has_the_names_of_its_members() {
         let nodes = [Node::new("db1", Target::Local, [10, 0, 0, 1].into())];
         let member = |name: &str, last: u8| EtcdMember {
+            peer_urls: Vec::new(),
             name: name.to_owned(),
             urls: vec![format!("https://10.0.0.{last}:2379")],
         };

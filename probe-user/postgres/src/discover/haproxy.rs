@@ -22,7 +22,7 @@ use netsplit_model::{
 
 /// Returns each `HAProxy` of a machine that has servers. The configuration that packages install has none. Adds to `unknown` what cannot be
 /// read.
-pub(super) fn haproxies(machine: &Node, unknown: &mut Vec<String>) -> Vec<FoundHaproxy> {
+pub(crate) fn haproxies(machine: &Node, unknown: &mut Vec<String>) -> Vec<FoundHaproxy> {
     let mut found = Vec::new();
     for files in haproxy_files(machine) {
         match files {

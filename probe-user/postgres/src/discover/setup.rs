@@ -30,6 +30,11 @@ const STORES: [(&str, Store); 7] = [
     ("zookeeper", Store::Zookeeper),
 ];
 
+/// Returns the store that Patroni uses, with the name of its section.
+pub(crate) fn store_of(config: &PatroniConfig) -> Option<(&'static str, Store)> {
+    STORES.into_iter().find(|(section, _)| config.has(section))
+}
+
 /// Returns the settings that decide how Patroni reacts to a fault.
 pub(super) fn setup(
     config: &PatroniConfig,
@@ -42,14 +47,14 @@ pub(super) fn setup(
     };
     // The node's own configuration takes precedence over the dynamic one.
     let inside = config.text(key).map(|_| config.flag(key)).or_else(|| dynamic.map(shared));
-    let store = STORES.iter().find(|(section, _)| config.has(section));
+    let store = store_of(config);
     // `[etcd]` has the ports of etcd 3.
     let with_ports = store.filter(|(_, store)| *store != Store::Etcd3);
     let known = PatroniSetup {
         version: version.map(str::to_owned),
         local: inside.map(|inside| if inside { LocalConnection::Socket } else { LocalConnection::Tcp }),
         https: config.text("restapi.certfile").is_some(),
-        store: store.map(|(_, store)| *store),
+        store: store.map(|(_, store)| store),
         store_ports: with_ports.map(|(section, _)| store_ports(config, section)).unwrap_or_default(),
         log_level: config.text("log.level"),
         ..PatroniSetup::default()

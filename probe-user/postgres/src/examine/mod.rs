@@ -1,8 +1,8 @@
 //! The checks of `netsplit doctor --cluster` for PostgreSQL. Nothing is stopped or cut.
 
 mod dependents;
-mod patroni;
-mod postgres;
+pub(crate) mod patroni;
+pub(crate) mod postgres;
 
 use std::time::Duration;
 

@@ -52,7 +52,7 @@ pub(super) async fn language(node: &Node, access: &Access) -> Option<CheckResult
 }
 
 /// Opens a session over a node's Unix socket.
-pub(super) async fn session_inside(node: &Node, access: &Access) -> Result<PostgresSession, String> {
+pub(crate) async fn session_inside(node: &Node, access: &Access) -> Result<PostgresSession, String> {
     let socket = crate::postmaster::socket(node)?;
     let session = PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await;
     session.map_err(|why| format!("{}: {}", socket.display(), String::from(why)))

@@ -1,17 +1,10 @@
 //! `--dry-run`, and the question before a run on a cluster that netsplit did not make.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io::{self, IsTerminal},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Row;
 use jiff::SignedDuration;
 use miette::miette;
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    io::Errno,
-};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -20,6 +13,7 @@ use crate::{
     agents::{HostConnector, reachable, refused, roles_of, this_machine},
     cli::{
         ExitCode,
+        consent::ask,
         output::{Format, say, width},
     },
     words::listed,
@@ -313,33 +307,12 @@ pub(super) fn agreed<'p>(
     if yes {
         return Ok(true);
     }
-    if !io::stdin().is_terminal() {
-        return Err(miette!(
+    ask(stop)?.ok_or_else(|| {
+        miette!(
             help = "`--yes` agrees to this; `--dry-run` shows each step",
             "netsplit did not make this cluster, and an operator can agree only on a terminal"
-        ));
-    }
-    say("Type `yes` to begin:");
-    let answer = answer(stop).map_err(|error| miette!("the answer cannot be read: {error}"))?;
-    Ok(answer.trim() == "yes")
-}
-
-/// Reads a line from the terminal. Returns an empty one if the command is interrupted.
-fn answer(stop: &StopCheck<'_>) -> io::Result<String> {
-    const TICK: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
-    let (stdin, mut line) = (io::stdin(), String::new());
-    // A signal does not end `read_line`, so it is called only when a line is there.
-    while !stop() {
-        match poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&TICK)) {
-            Ok(0) | Err(Errno::INTR) => {}
-            polled => {
-                polled?;
-                stdin.read_line(&mut line)?;
-                break;
-            }
-        }
-    }
-    Ok(line)
+        )
+    })
 }
 
 /// Returns a line for each different step that cuts or acts, with the machines that it means now.

@@ -82,6 +82,7 @@ pub(super) fn documents() -> Vec<Document> {
         document("dry-run", "What netsplit run --dry-run prints", written::<run::DryRun>),
         document("run-list", "What netsplit run --list prints", written::<Outline>),
         document("lab-status", "What netsplit lab status prints", written::<LabStatus>),
+        document("paths", "What netsplit paths prints", written::<netsplit_paths::PathsResult>),
         document("doctor", "What netsplit doctor prints", written::<doctor::Report<'_>>),
     ]
 }

@@ -52,6 +52,8 @@ pub struct HaproxySection {
     /// Only the two timeouts belong to a section.
     #[serde(default)]
     pub(super) timeouts: HaproxyChecks,
+    /// The address from which `HAProxy` connects to servers without a `source` of their own.
+    pub(super) source: Option<IpAddr>,
 }
 
 /// A server of a section.
@@ -69,6 +71,13 @@ pub struct HaproxyServer {
     pub(super) tracks: Option<String>,
     #[serde(default)]
     pub(super) checks: HaproxyChecks,
+    /// The name or address to which health checks go, if it is not `host`.
+    pub(super) check_host: Option<String>,
+    pub(super) source: Option<IpAddr>,
+    /// The certificate that `HAProxy` shows.
+    pub(super) certificate: Option<PathBuf>,
+    #[serde(default)]
+    pub(super) is_disabled: bool,
 }
 
 /// A line that passes clients on to a backend.

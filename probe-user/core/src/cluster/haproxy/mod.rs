@@ -3,6 +3,7 @@
 
 mod checks;
 mod config;
+mod connections;
 mod parse;
 mod routes;
 mod running;
@@ -12,4 +13,5 @@ mod words;
 
 pub use checks::HaproxyChecks;
 pub use config::{HaproxyConfig, HaproxySection, HaproxyServer};
+pub use connections::{BackendServer, HaproxyBackend};
 pub use routes::HaproxyRoute;

@@ -259,6 +259,11 @@ impl HaproxyServer {
         for pair in options.windows(2) {
             self.checks.set(pair[0], pair[1]);
         }
+        self.check_host = after("addr", options).map(str::to_owned).or(self.check_host.take());
+        self.source = after("source", options).and_then(source).or(self.source);
+        self.certificate = after("crt", options).map(Into::into).or(self.certificate.take());
+        self.is_disabled =
+            (self.is_disabled || options.contains(&"disabled")) && !options.contains(&"enabled");
         self.tracks = after("track", options).map(str::to_owned).or(self.tracks.take());
         self.is_backup = (self.is_backup || options.contains(&"backup")) && !options.contains(&"no-backup");
     }
@@ -268,6 +273,7 @@ impl HaproxySection {
     fn read(&mut self, words: &[&str]) {
         match *words {
             ["timeout", kind, time] => _ = self.timeouts.set(&format!("timeout_{kind}"), time),
+            ["source", address, ..] => self.source = source(address),
             ["mode", mode] => self.is_http = mode == "http",
             [state @ ("disabled" | "enabled")] => self.is_disabled = state == "disabled",
             ["default_backend", name, ..] => self.set_default_backend(name),
@@ -303,6 +309,10 @@ impl HaproxySection {
 /// Returns the word that follows a keyword.
 fn after<'w>(keyword: &str, words: &[&'w str]) -> Option<&'w str> {
     words.iter().skip_while(|word| **word != keyword).nth(1).copied()
+}
+
+fn source(address: &str) -> Option<IpAddr> {
+    host_and_port(address).0.parse().ok().filter(|address: &IpAddr| !address.is_unspecified())
 }
 
 /// Reads the test of an ACL, such as `dst_port 5000 5001`.

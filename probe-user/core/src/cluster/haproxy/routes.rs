@@ -191,13 +191,13 @@ impl HaproxyConfig {
     }
 
     /// Returns the role that these nodes must have to get clients, if the section leads to them.
-    fn role(&self, section: &HaproxySection, nodes: &[Node]) -> Option<&'static str> {
+    pub(super) fn role(&self, section: &HaproxySection, nodes: &[Node]) -> Option<&'static str> {
         let (server, _) = self.servers_of(section, nodes).next()?;
         role_of(self.checked(section, server).0.check.as_deref()?)
     }
 
     /// Returns the servers of a section that lead to the PostgreSQL of a node, each with its node.
-    fn servers_of<'a>(
+    pub(super) fn servers_of<'a>(
         &'a self,
         section: &'a HaproxySection,
         nodes: &[Node],
@@ -215,7 +215,7 @@ impl HaproxyConfig {
     }
 
     /// Returns the server whose health checks count for this one, and its section.
-    fn checked<'a>(
+    pub(super) fn checked<'a>(
         &'a self,
         section: &'a HaproxySection,
         server: &'a HaproxyServer,
@@ -230,7 +230,7 @@ impl HaproxyConfig {
 
     /// Returns where clients enter a section: at one of its own addresses, or at one of a section that passes them on. Also returns whether
     /// that depends on an unknown condition.
-    fn entry(&self, section: &HaproxySection) -> Option<(SocketAddr, bool)> {
+    pub(super) fn entry(&self, section: &HaproxySection) -> Option<(SocketAddr, bool)> {
         let entries = self.sections.iter().flat_map(|front| {
             front.binds.iter().filter_map(|bind| {
                 let (usual, possible) = front.backends_at(bind.port());
@@ -281,7 +281,7 @@ fn is_at(node: &Node, server: &HaproxyServer) -> bool {
 
 /// Returns the node behind a server of a section that belongs to the cluster. `HAProxy` may reach a node that is down by another network,
 /// at an address that only its name tells.
-fn node_of<'n>(nodes: &'n [Node], name: &str, server: &HaproxyServer) -> Option<&'n Node> {
+pub(super) fn node_of<'n>(nodes: &'n [Node], name: &str, server: &HaproxyServer) -> Option<&'n Node> {
     let there = nodes.iter().find(|node| is_at(node, server));
     there.or_else(|| nodes.iter().find(|node| node.name == name))
 }

@@ -8,6 +8,9 @@ use std::{
 
 use super::{HaproxyConfig, HaproxySection, HaproxyServer};
 
+/// The bits of `srv_admin_state` for maintenance and for draining, each forced or inherited.
+const DISABLED: u8 = 0x01 | 0x02 | 0x08 | 0x10;
+
 impl HaproxyConfig {
     /// Takes the servers from the answer to `show servers state` (`HAProxy` management guide, 9.3). Returns `false`, and changes nothing,
     /// if the text is no such answer.
@@ -28,13 +31,8 @@ impl HaproxyConfig {
                 let written = written.get(&name).cloned().unwrap_or_default();
                 // Before version 2.4, the answer has no port for checks.
                 let check_port = server.check_port.or(written.check_port);
-                let server = HaproxyServer {
-                    is_backup: written.is_backup,
-                    tracks: written.tracks,
-                    checks: written.checks,
-                    check_port,
-                    ..server
-                };
+                let HaproxyServer { host, address, port, is_disabled, .. } = server;
+                let server = HaproxyServer { host, address, port, check_port, is_disabled, ..written };
                 section.servers.insert(name, server);
             }
         }
@@ -71,6 +69,7 @@ fn servers_in(answer: &str) -> Option<BTreeMap<String, BTreeMap<String, HaproxyS
         let servers = sections.entry((*section).to_owned()).or_default();
         let port = |column: &str| row.get(column)?.parse::<u16>().ok().filter(|port| *port != 0);
         let address = row.get("srv_addr").and_then(|address| address.parse::<IpAddr>().ok());
+        let admin_state: u8 = row.get("srv_admin_state").and_then(|state| state.parse().ok()).unwrap_or(0);
         // A template has servers to spare.
         let Some(address) = address.filter(|address| !address.is_unspecified()) else { continue };
         let server = HaproxyServer {
@@ -78,6 +77,7 @@ fn servers_in(answer: &str) -> Option<BTreeMap<String, BTreeMap<String, HaproxyS
             address: Some(address),
             port: port("srv_port"),
             check_port: port("srv_check_port"),
+            is_disabled: admin_state & DISABLED != 0,
             ..HaproxyServer::default()
         };
         servers.insert((*name).to_owned(), server);

@@ -3,7 +3,7 @@
 pub(super) mod configured;
 pub(super) mod log;
 pub(super) mod rest;
-pub(super) mod rewind;
+pub(crate) mod rewind;
 pub(super) mod settings;
 pub(super) mod streaming;
 pub(super) mod survey;

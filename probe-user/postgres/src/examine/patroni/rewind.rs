@@ -12,7 +12,6 @@ use std::{
 };
 
 use ipnet::IpNet;
-use serde::Deserialize;
 use serde_json::Value;
 
 use crate::{
@@ -23,38 +22,11 @@ use netsplit_host::{PatroniConfig, path_on};
 use netsplit_model::{
     agent::{Ability, CheckResult},
     cluster::{Inventory, Node, is_truthy},
+    paths::{HbaLine, HbaLogin},
 };
 
 /// The query for the lines, in the file's order. Only a superuser may read them.
 const LINES: &str = "SELECT row_to_json(line) FROM pg_hba_file_rules line WHERE error IS NULL";
-
-/// A line of `pg_hba.conf`.
-#[derive(Debug, Deserialize)]
-struct Line {
-    #[serde(rename = "type")]
-    kind: String,
-    database: Vec<String>,
-    user_name: Vec<String>,
-    /// `None` for the Unix socket.
-    address: Option<String>,
-    netmask: Option<IpAddr>,
-    auth_method: String,
-}
-
-#[derive(Debug, PartialEq)]
-struct Login {
-    user: String,
-    /// `None` for a replication connection.
-    database: Option<String>,
-}
-
-/// Whether a line is about a login. Names of hosts, groups, patterns and encryption leave that open.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Fit {
-    No,
-    Perhaps,
-    Yes,
-}
 
 /// Returns a warning for each login of a rewind that this node is certain to refuse. Returns none if netsplit cannot read the lines or
 /// Patroni's configuration.
@@ -68,19 +40,19 @@ pub(crate) async fn rewind(cluster: &Inventory, node: &Node, access: &Access) ->
     logins.iter().filter_map(|login| warning(cluster, node, &lines, login)).chain(local).collect()
 }
 
-async fn lines(node: &Node, access: &Access) -> Option<Vec<Line>> {
+async fn lines(node: &Node, access: &Access) -> Option<Vec<HbaLine>> {
     let rows = session_inside(node, access).await.ok()?.run_within(ANSWER_TIMEOUT, LINES).await.ok()?;
     rows.iter().map(|row| serde_json::from_str(row.get(0)?).ok()).collect()
 }
 
 /// Reads Patroni's copy of the dynamic configuration.
-fn dynamic(node: &Node) -> Option<Value> {
+pub(crate) fn dynamic(node: &Node) -> Option<Value> {
     let file = path_on(&node.transport, &node.data_dir.as_ref()?.join("patroni.dynamic.json")).ok()?;
     serde_json::from_slice(&fs::read(file).ok()?).ok()
 }
 
 /// Returns the logins that Patroni needs to find out that a member has diverged, and to rewind it. There are none if it never does that.
-fn logins(config: &PatroniConfig, dynamic: &Value) -> Vec<Login> {
+pub(crate) fn logins(config: &PatroniConfig, dynamic: &Value) -> Vec<HbaLogin> {
     let is_on = |key| is_on(config, dynamic, key);
     if !is_on("use_pg_rewind") && !is_on("remove_data_directory_on_diverged_timelines") {
         return Vec::new();
@@ -90,7 +62,7 @@ fn logins(config: &PatroniConfig, dynamic: &Value) -> Vec<Login> {
     let database =
         config.text("postgresql.database").or_else(shared).unwrap_or_else(|| "postgres".to_owned());
     let all = [(user("rewind").or_else(|| user("superuser")), Some(database)), (user("replication"), None)];
-    all.into_iter().filter_map(|(user, database)| Some(Login { user: user?, database })).collect()
+    all.into_iter().filter_map(|(user, database)| Some(HbaLogin { user: user?, database })).collect()
 }
 
 fn is_on(config: &PatroniConfig, dynamic: &Value, key: &str) -> bool {
@@ -116,13 +88,13 @@ fn local_ways(config: &PatroniConfig, dynamic: &Value) -> Vec<Option<IpAddr>> {
     all.into_iter().map(Some).collect()
 }
 
-fn local_warning(lines: &[Line], login: &Login, ways: &[Option<IpAddr>]) -> Option<CheckResult> {
+fn local_warning(lines: &[HbaLine], login: &HbaLogin, ways: &[Option<IpAddr>]) -> Option<CheckResult> {
     let user = &login.user;
     let line = |way: &Option<IpAddr>| match way {
         Some(address) => format!("`host replication {user} {} scram-sha-256`", IpNet::from(*address)),
         None => format!("`local replication {user} scram-sha-256`"),
     };
-    (!ways.is_empty() && ways.iter().all(|way| refuses(lines, login, *way))).then(|| {
+    (!ways.is_empty() && ways.iter().all(|way| login.is_refused(lines, *way))).then(|| {
         let seen = format!(
             "pg_hba.conf does not let `{user}` connect for replication from the node itself: Patroni cannot read the timeline of its running \
              PostgreSQL, and so does not rewind it"
@@ -133,13 +105,13 @@ fn local_warning(lines: &[Line], login: &Login, ways: &[Option<IpAddr>]) -> Opti
     })
 }
 
-fn warning(cluster: &Inventory, node: &Node, lines: &[Line], login: &Login) -> Option<CheckResult> {
-    let is_refused = |other: &&Node| other.addresses().all(|address| refuses(lines, login, Some(address)));
+fn warning(cluster: &Inventory, node: &Node, lines: &[HbaLine], login: &HbaLogin) -> Option<CheckResult> {
+    let is_refused = |other: &&Node| other.addresses().all(|address| login.is_refused(lines, Some(address)));
     let refused: Vec<_> =
         cluster.nodes.iter().filter(|other| other.name != node.name).filter(is_refused).collect();
     let from = IpNet::from(refused.first()?.address);
     let names: Vec<_> = refused.iter().map(|other| format!("{} ({})", other.name, other.address)).collect();
-    let Login { user, database } = login;
+    let HbaLogin { user, database } = login;
     let to =
         database.as_ref().map_or("for replication".to_owned(), |name| format!("to the database `{name}`"));
     let seen = format!(
@@ -154,47 +126,6 @@ fn warning(cluster: &Inventory, node: &Node, lines: &[Line], login: &Login) -> O
     Some(CheckResult::fails("pg_rewind", Ability::Lacking, seen, &fix))
 }
 
-/// Returns whether PostgreSQL is certain to refuse a login. The first line that fits decides.
-fn refuses(lines: &[Line], login: &Login, from: Option<IpAddr>) -> bool {
-    let decision =
-        lines.iter().find_map(|line| match (line.fit(login, from), line.auth_method == "reject") {
-            (Fit::No, _) | (Fit::Perhaps, true) => None,
-            (_, rejects) => Some(rejects),
-        });
-    decision.unwrap_or(true)
-}
-
-impl Line {
-    fn fit(&self, login: &Login, from: Option<IpAddr>) -> Fit {
-        let certain = |fits| if fits { Fit::Yes } else { Fit::No };
-        let database = |word: &String| match (word.as_str(), &login.database) {
-            (word, None) => certain(word == "replication"),
-            ("replication", _) => Fit::No,
-            ("sameuser", Some(name)) => certain(*name == login.user),
-            (word, _) if ["samerole", "samegroup"].contains(&word) || word.starts_with('/') => Fit::Perhaps,
-            (word, Some(name)) => certain(word == "all" || word == name),
-        };
-        let user = |word: &String| {
-            if word.starts_with(['+', '/']) {
-                Fit::Perhaps
-            } else {
-                certain(word == "all" || *word == login.user)
-            }
-        };
-        let network = |named: &str| IpNet::with_netmask(named.parse().ok()?, self.netmask?).ok();
-        let address = match (self.address.as_deref(), from) {
-            (None, None) | (Some("all"), Some(_)) => Fit::Yes,
-            (Some(named), Some(from)) => {
-                network(named).map_or(Fit::Perhaps, |it| certain(it.contains(&from)))
-            }
-            _ => Fit::No,
-        };
-        let kind = if ["host", "local"].contains(&&*self.kind) { Fit::Yes } else { Fit::Perhaps };
-        let lists = [self.database.iter().map(database).max(), self.user_name.iter().map(user).max()];
-        lists.into_iter().flatten().fold(address.min(kind), Fit::min)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -202,13 +133,13 @@ mod tests {
     use super::*;
     use netsplit_model::cluster::{Target, Timings};
 
-    fn line(text: &str) -> Line {
+    fn line(text: &str) -> HbaLine {
         let [kind, database, user, address, method] = text.split(' ').collect::<Vec<_>>()[..] else {
             panic!("{text}")
         };
         let network = address.parse::<IpNet>().ok();
         let list = |words: &str| words.split(',').map(str::to_owned).collect();
-        Line {
+        HbaLine {
             kind: kind.to_owned(),
             database: list(database),
             user_name: list(user),
@@ -219,8 +150,8 @@ mod tests {
         }
     }
 
-    fn login(user: &str, database: Option<&str>) -> Login {
-        Login { user: user.to_owned(), database: database.map(str::to_owned) }
+    fn login(user: &str, database: Option<&str>) -> HbaLogin {
+        HbaLogin { user: user.to_owned(), database: database.map(str::to_owned) }
     }
 
     #[test]

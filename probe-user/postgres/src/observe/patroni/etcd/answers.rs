@@ -117,6 +117,8 @@ pub(crate) struct EtcdMember {
     /// Its URLs for clients, as it advertises them.
     #[serde(default, rename = "clientURLs")]
     pub(crate) urls: Vec<String>,
+    #[serde(default, rename = "peerURLs")]
+    pub(crate) peer_urls: Vec<String>,
 }
 
 /// The remaining time of a lease, in seconds.

@@ -1,0 +1,89 @@
+//! One new connection that an agent makes, and its outcome.
+
+use std::{net::IpAddr, path::PathBuf, time::Duration};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Endpoint, HbaLogin};
+use netsplit_core::cluster::Server;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Attempt {
+    pub to: Endpoint,
+    /// The only addresses that the agent may contact. `None` if the cluster's own configuration is all that is known of the server.
+    pub allowed: Option<Vec<IpAddr>>,
+    /// The address to connect from, if the program chooses one.
+    pub source: Option<IpAddr>,
+    /// The program that would connect. The socket gets its user, because firewalls and routes can depend on that.
+    pub program: Option<Server>,
+    pub handshake: Handshake,
+    /// How long the agent waits first, so that a server does not get all connections at one moment.
+    pub delay: Duration,
+}
+
+/// What the agent sends. It is never a password.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Handshake {
+    Nothing,
+    /// A `GET`. Every status is an answer.
+    Http {
+        path: String,
+        credentials: Credentials,
+    },
+    /// PostgreSQL's request for TLS, and TLS if the server has it.
+    Postgres,
+    /// The same, and then a login of Patroni, until the server asks for the password.
+    Login(HbaLogin),
+    /// `ZooKeeper`'s command `srvr`.
+    Zookeeper,
+}
+
+/// The certificates for TLS. The agent reads them on the machine that connects.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Credentials {
+    Anonymous,
+    PatroniToPatroni,
+    PatroniToStore,
+    EtcdPeer,
+    /// A file with a certificate and its key.
+    File(PathBuf),
+}
+
+/// The outcome at one address of an [`Attempt`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tried {
+    pub address: Option<IpAddr>,
+    /// The address that the connection came from, if there was one.
+    pub source: Option<IpAddr>,
+    pub outcome: Outcome,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    Open,
+    /// No SYN got an answer.
+    Silence,
+    /// The answer to the SYN was a RST.
+    Reset,
+    /// The answer was an ICMP error of a firewall.
+    Rejected,
+    NoRoute,
+    /// The name has no address.
+    Unresolved,
+    /// The address is not among the allowed ones, so nothing was sent.
+    NotAllowed,
+    /// The connection opened, but the request got no answer.
+    Stalled,
+    /// The other end closed the connection before its answer.
+    Closed,
+    /// The server or TLS refused the client, with these words.
+    Denied(String),
+    /// The attempt shows nothing, for this reason.
+    Unknown(String),
+}
+
+impl From<Outcome> for Tried {
+    fn from(outcome: Outcome) -> Self {
+        Self { address: None, source: None, outcome }
+    }
+}

@@ -1,0 +1,116 @@
+//! Decides from the lines of `pg_hba.conf` whether PostgreSQL admits a login.
+
+use std::{fmt, net::IpAddr};
+
+use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+
+/// A line of `pg_hba.conf`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HbaLine {
+    #[serde(rename = "type")]
+    pub kind: String,
+    pub database: Vec<String>,
+    pub user_name: Vec<String>,
+    /// `None` for the Unix socket.
+    pub address: Option<String>,
+    pub netmask: Option<IpAddr>,
+    pub auth_method: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct HbaLogin {
+    pub user: String,
+    /// `None` for a replication connection.
+    pub database: Option<String>,
+}
+
+/// Whether a line is about a login. Names of hosts, groups, patterns and encryption leave that open.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    No,
+    Perhaps,
+    Yes,
+}
+
+impl HbaLogin {
+    /// Returns whether PostgreSQL is certain to refuse it. The first line that fits decides. `from` is `None` for the Unix socket.
+    pub fn is_refused(&self, lines: &[HbaLine], from: Option<IpAddr>) -> bool {
+        let decision =
+            lines.iter().find_map(|line| match (line.fit(self, from), line.auth_method == "reject") {
+                (Fit::No, _) | (Fit::Perhaps, true) => None,
+                (_, rejects) => Some(rejects),
+            });
+        decision.unwrap_or(true)
+    }
+
+    /// Returns the logins that the lines name, and admit from an address. The word `all` stands for the names that no line has.
+    pub fn admitted(lines: &[HbaLine], from: IpAddr) -> Vec<Self> {
+        let mut all = Vec::new();
+        for line in lines.iter().filter(|line| line.auth_method != "reject") {
+            if line.fit_of_address(Some(from)) != Fit::Yes {
+                continue;
+            }
+            for user in &line.user_name {
+                for database in &line.database {
+                    let database = if database == "replication" { None } else { Some(database.clone()) };
+                    all.push(Self { user: user.clone(), database });
+                }
+            }
+        }
+        all.retain(|login| !login.is_refused(lines, Some(from)));
+        all
+    }
+}
+
+impl fmt::Display for HbaLogin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.user.as_str() {
+            "all" => f.write_str("all users")?,
+            user => write!(f, "`{user}`")?,
+        }
+        match self.database.as_deref() {
+            None => f.write_str(" for replication"),
+            Some("all") => f.write_str(" to all databases"),
+            Some(database) => write!(f, " to `{database}`"),
+        }
+    }
+}
+
+impl HbaLine {
+    fn fit(&self, login: &HbaLogin, from: Option<IpAddr>) -> Fit {
+        let database = |word: &String| match (word.as_str(), &login.database) {
+            (word, None) => certain(word == "replication"),
+            ("replication", _) => Fit::No,
+            ("sameuser", Some(name)) => certain(*name == login.user),
+            (word, _) if ["samerole", "samegroup"].contains(&word) || word.starts_with('/') => Fit::Perhaps,
+            (word, Some(name)) => certain(word == "all" || word == name),
+        };
+        let user = |word: &String| {
+            if word.starts_with(['+', '/']) {
+                Fit::Perhaps
+            } else {
+                certain(word == "all" || *word == login.user)
+            }
+        };
+        let address = self.fit_of_address(from);
+        let kind = if ["host", "local"].contains(&&*self.kind) { Fit::Yes } else { Fit::Perhaps };
+        let lists = [self.database.iter().map(database).max(), self.user_name.iter().map(user).max()];
+        lists.into_iter().flatten().fold(address.min(kind), Fit::min)
+    }
+
+    fn fit_of_address(&self, from: Option<IpAddr>) -> Fit {
+        let network = |named: &str| IpNet::with_netmask(named.parse().ok()?, self.netmask?).ok();
+        match (self.address.as_deref(), from) {
+            (None, None) | (Some("all"), Some(_)) => Fit::Yes,
+            (Some(named), Some(from)) => {
+                network(named).map_or(Fit::Perhaps, |it| certain(it.contains(&from)))
+            }
+            _ => Fit::No,
+        }
+    }
+}
+
+fn certain(fits: bool) -> Fit {
+    if fits { Fit::Yes } else { Fit::No }
+}

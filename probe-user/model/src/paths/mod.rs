@@ -1,0 +1,13 @@
+//! What a controller and its agents exchange for `netsplit paths`. The crate `netsplit-paths` lists and judges the paths.
+
+mod attempt;
+mod endpoint;
+mod facts;
+mod hba;
+
+pub use attempt::{Attempt, Credentials, Handshake, Outcome, Tried};
+pub use endpoint::Endpoint;
+pub use facts::{
+    ClientCertificate, Hba, MachineFacts, Member, PatroniFacts, RestAccess, StoreClient, StoreMember,
+};
+pub use hba::{HbaLine, HbaLogin};

@@ -1,0 +1,228 @@
+//! Why a path is not open, and the words for that.
+
+use std::net::IpAddr;
+
+use crate::result::{Cause, PathState};
+use netsplit_model::{cluster::Server, document::in_a_row, paths::HbaLogin};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Finding {
+    Dropped,
+    /// No answer came from a machine that netsplit has not seen alive.
+    Silent,
+    Stalled,
+    Rejected,
+    /// A RST came, although the server listens.
+    ResetOnTheWay,
+    /// A RST came from a machine whose sockets are unknown.
+    Reset,
+    Closed,
+    NotListening {
+        stopped: Vec<Server>,
+    },
+    ListensElsewhere(Vec<IpAddr>),
+    NoRoute,
+    Unresolved(String),
+    OtherMachine {
+        host: String,
+        machine: String,
+    },
+    NoServer {
+        entry: u16,
+    },
+    NotListed,
+    Denied(String),
+    /// The file refuses a login that the running server still admits.
+    DeniedAfterReload(HbaLogin, IpAddr),
+    /// Another node admits the login.
+    DeniedHere(HbaLogin, IpAddr),
+    NotInAllowlist(IpAddr),
+    NoClientCertificate,
+    ServerDisabled {
+        backend: String,
+    },
+    NotEntered(String),
+    NotTried(String),
+    NotInInventory,
+    PatroniUnread(String),
+    ProxyUnread,
+    HbaUnread,
+    StoreWithoutTransport,
+    StoreUnnamed,
+    MembersUnknown,
+    ForeignAddress(String),
+    /// A RST came from a port that may be closed in the node's present role.
+    RoleUnknown,
+    OnlyUdp,
+    /// A firewall admits clients only at the address that moves.
+    OnlyAtEntry,
+}
+
+impl Finding {
+    pub(crate) fn state(&self) -> PathState {
+        self.class().map_or(PathState::Unknown, |(state, _)| state)
+    }
+
+    pub(crate) fn cause(&self) -> Option<Cause> {
+        self.class().map(|(_, cause)| cause)
+    }
+
+    fn class(&self) -> Option<(PathState, Cause)> {
+        Some(match self {
+            Self::Dropped => (PathState::TimedOut, Cause::Network),
+            Self::Silent | Self::Stalled => (PathState::TimedOut, Cause::Unknown),
+            Self::Rejected | Self::ResetOnTheWay => (PathState::Refused, Cause::Network),
+            Self::Reset | Self::Closed => (PathState::Refused, Cause::Unknown),
+            Self::NotListening { .. } => (PathState::Refused, Cause::ServerDown),
+            Self::ListensElsewhere(_) => (PathState::Refused, Cause::Configuration),
+            Self::NoRoute => (PathState::Unreachable, Cause::Network),
+            Self::Unresolved(_) | Self::OtherMachine { .. } | Self::NoServer { .. } | Self::NotListed => {
+                (PathState::Unreachable, Cause::Configuration)
+            }
+            Self::Denied(_)
+            | Self::DeniedAfterReload(..)
+            | Self::DeniedHere(..)
+            | Self::NotInAllowlist(_)
+            | Self::NoClientCertificate
+            | Self::ServerDisabled { .. } => (PathState::Denied, Cause::Configuration),
+            Self::NotEntered(_)
+            | Self::NotTried(_)
+            | Self::NotInInventory
+            | Self::PatroniUnread(_)
+            | Self::ProxyUnread
+            | Self::HbaUnread
+            | Self::StoreWithoutTransport
+            | Self::StoreUnnamed
+            | Self::MembersUnknown
+            | Self::ForeignAddress(_)
+            | Self::RoleUnknown
+            | Self::OnlyUdp
+            | Self::OnlyAtEntry => return None,
+        })
+    }
+
+    pub(crate) fn seen(&self, from: &str, to: &str, port: u16) -> String {
+        match self {
+            Self::Dropped => "the packets are dropped".to_owned(),
+            Self::Silent => format!("{to} does not answer: it is down, or the packets are dropped"),
+            Self::Stalled => "the connection opens, but a request gets no answer".to_owned(),
+            Self::Rejected => "an ICMP error refuses the connection".to_owned(),
+            Self::ResetOnTheWay => {
+                "a TCP reset refuses the connection, although the server listens".to_owned()
+            }
+            Self::Reset => {
+                "a TCP reset refuses the connection: the server is down, or a firewall sends it".to_owned()
+            }
+            Self::Closed => "the connection opens, and is closed without an answer".to_owned(),
+            Self::NotListening { stopped } if stopped.is_empty() => {
+                format!("no server listens on port {port} of {to}")
+            }
+            Self::NotListening { stopped } => {
+                format!("no server listens on port {port} of {to}, which does not run {}", listed(stopped))
+            }
+            Self::ListensElsewhere(addresses) => {
+                format!("the server on {to} listens only on {}", listed(addresses))
+            }
+            Self::NoRoute => format!("there is no route to {to}"),
+            Self::Unresolved(host) => format!("{from} cannot resolve the name {host}"),
+            Self::OtherMachine { host, machine } => {
+                format!("{from} looks for {to} at {host}, which leads to {machine}")
+            }
+            Self::NoServer { entry } => format!("port {entry} of HAProxy on {from} has no server for {to}"),
+            Self::NotListed => format!("the connection string lists other nodes, but not {to}"),
+            Self::DeniedAfterReload(login, source) => {
+                format!(
+                    "pg_hba.conf on {to} has changed, and refuses {login} from {source} after the next reload"
+                )
+            }
+            Self::DeniedHere(login, source) => {
+                format!("pg_hba.conf on {to} does not admit {login} from {source}")
+            }
+            Self::NotInAllowlist(source) => format!("`restapi.allowlist` of {to} lacks {source}"),
+            Self::NoClientCertificate => {
+                format!("Patroni asks for a client certificate, and {from} shows none")
+            }
+            Self::ServerDisabled { backend } => format!("HAProxy on {from} has disabled {to} in `{backend}`"),
+            Self::NotEntered(why) => format!("netsplit cannot enter {from}: {why}"),
+            Self::Denied(why) | Self::NotTried(why) | Self::PatroniUnread(why) => why.clone(),
+            Self::NotInInventory => format!("Patroni lists the member {to}, which the inventory lacks"),
+            Self::ProxyUnread => {
+                format!("clients connect through {from}, where netsplit cannot read a proxy's configuration")
+            }
+            Self::HbaUnread => format!("the port is open, but netsplit cannot read pg_hba.conf on {to}"),
+            Self::StoreWithoutTransport => {
+                "the inventory does not say how to enter these members of the DCS".to_owned()
+            }
+            Self::StoreUnnamed => {
+                "netsplit finds no address of the DCS in Patroni's configuration".to_owned()
+            }
+            Self::MembersUnknown => "the members of the DCS are unknown".to_owned(),
+            Self::ForeignAddress(host) => {
+                format!("the way to {to} leads to {host}, which is no machine of the cluster")
+            }
+            Self::RoleUnknown => {
+                format!("a TCP reset came, and it is unknown whether {to} listens on the port")
+            }
+            Self::OnlyUdp => format!("port {port} is one of UDP"),
+            Self::OnlyAtEntry => {
+                "clients reach no machine at its own address, only at the one that follows a failover"
+                    .to_owned()
+            }
+        }
+    }
+
+    pub(crate) fn fix(&self) -> &'static str {
+        match self {
+            Self::Dropped | Self::Rejected | Self::ResetOnTheWay => {
+                "open the port in the firewalls of both machines, and between them"
+            }
+            Self::Silent | Self::Reset => "start the server if it is down; otherwise open the port",
+            Self::Stalled => "look whether the server hangs, a firewall drops data, or the MTUs differ",
+            Self::Closed => "read the server's log, and look for a firewall or a proxy on the way",
+            Self::NotListening { .. } => "start the server, or correct the port",
+            Self::ListensElsewhere(_) => "let the server listen on the address that its clients use",
+            Self::NoRoute => "correct the routes, or start the machine",
+            Self::Unresolved(_) | Self::OtherMachine { .. } => {
+                "correct /etc/hosts, DNS, or the configured address"
+            }
+            Self::NoServer { .. } => "add the node to haproxy.cfg, and reload HAProxy",
+            Self::NotListed => "add the node to the connection string",
+            Self::Denied(_) => "correct pg_hba.conf or the settings of TLS, and reload the server",
+            Self::DeniedAfterReload(..) | Self::DeniedHere(..) => {
+                "add a line for it, before any line that rejects it"
+            }
+            Self::NotInAllowlist(_) => {
+                "add each node to the list; `allowlist_include_members` is not enough for failsafe_mode"
+            }
+            Self::NoClientCertificate => {
+                "set `ctl.certfile` and `ctl.keyfile` for Patroni, or `crt` for HAProxy"
+            }
+            Self::ServerDisabled { .. } => "enable the server",
+            Self::NotEntered(_) => "start the machine, or correct its `transport`; netsplit needs root there",
+            Self::NotTried(_) => "remove that obstacle, and try again",
+            Self::NotInInventory => "write the inventory again with `netsplit discover`",
+            Self::PatroniUnread(_) => {
+                "start Patroni, or name its file in `patroni_config`; netsplit needs root there"
+            }
+            Self::ProxyUnread => {
+                "name each machine of HAProxy in [[haproxy.on]]; check another kind of proxy by hand"
+            }
+            Self::HbaUnread => "name the node's `socket_dir`, and a superuser in [postgres]",
+            Self::StoreWithoutTransport => "name their machines in [[etcd.on]]",
+            Self::StoreUnnamed => "name its hosts there, or the `endpoints` in [etcd]",
+            Self::MembersUnknown => {
+                "let the DCS answer the nodes; for ZooKeeper, name its machines in [[etcd.on]]"
+            }
+            Self::ForeignAddress(_) => {
+                "correct that address or name; if it is right, make it the machine's `address`"
+            }
+            Self::RoleUnknown => "let netsplit enter that machine",
+            Self::OnlyUdp => "check it by hand: netsplit tries only TCP",
+            Self::OnlyAtEntry => "compare the machines' firewalls by hand, or try a switchover",
+        }
+    }
+}
+
+fn listed(values: &[impl ToString]) -> String {
+    in_a_row(values.iter().map(ToString::to_string), "and")
+}

@@ -1,0 +1,27 @@
+//! The connections that a cluster needs under any leader, and what it costs if one is closed. Pure.
+//!
+//! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
+//!
+//! A `KnownCluster` has the inventory, and what agents have read on the machines. `needs` lists the connections from that, agents try them, and
+//! `judge` makes the result.
+
+mod access;
+mod cluster;
+mod cost;
+mod finding;
+mod judge;
+mod list;
+mod need;
+mod result;
+mod settings;
+#[cfg(test)]
+mod tests;
+
+#[doc(hidden)]
+pub use {
+    cluster::KnownCluster,
+    judge::judge,
+    list::needs,
+    need::{Need, Purpose},
+    result::{Cause, PathResult, PathState, PathsResult},
+};

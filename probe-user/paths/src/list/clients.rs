@@ -1,0 +1,232 @@
+//! The connections of applications and poolers.
+
+use super::proxies::{backends_on, candidates, of_unread_proxy};
+use crate::{
+    cluster::KnownCluster,
+    finding::Finding,
+    need::{Need, Purpose},
+    settings::Settings,
+};
+use netsplit_model::{
+    clients::Does,
+    cluster::{Node, Server},
+    libpq,
+    paths::{Endpoint, Handshake},
+};
+
+/// The clients on one machine.
+struct Clients<'c> {
+    cluster: &'c KnownCluster,
+    settings: &'c Settings,
+    from: &'c str,
+}
+
+pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
+    let mut all = Vec::new();
+    for machine in cluster.machines() {
+        let clients = Clients { cluster, settings, from: &machine.name };
+        all.extend(clients.of_applications());
+        all.extend(clients.of_pooler());
+    }
+    all
+}
+
+/// Reads a connection string without the service file of its host.
+fn hosts_in(connect: &str) -> Result<Vec<Endpoint>, String> {
+    let read = libpq::Settings::parse(connect).and_then(|settings| libpq::Parameters::of(&settings));
+    Ok(Endpoint::of_hosts(read.map_err(|mistake| mistake.why)?.hosts()))
+}
+
+impl Clients<'_> {
+    fn of_applications(&self) -> Vec<Need> {
+        let Self { cluster, from, .. } = *self;
+        let Some(clients) = cluster.clients.get(from) else { return Vec::new() };
+        if !cluster.inventory.profile().knows(Server::Postgres) {
+            return self.of_other_system();
+        }
+        let mut all = Vec::new();
+        for (place, client) in clients.iter().enumerate() {
+            let read = cluster.facts(from).and_then(|facts| facts.routes.get(place).cloned());
+            match read.unwrap_or_else(|| hosts_in(&client.connect)) {
+                Ok(hosts) => all.extend(self.of_route(&hosts, client.does)),
+                Err(why) => {
+                    let need = |node: &Node| {
+                        Need::untried(
+                            from,
+                            &node.name,
+                            node.postgres_port,
+                            Purpose::ListedNode,
+                            Finding::NotTried(why.clone()),
+                        )
+                    };
+                    all.extend(candidates(cluster, self.settings).map(need));
+                }
+            }
+        }
+        all
+    }
+
+    fn of_other_system(&self) -> Vec<Need> {
+        let inventory = &self.cluster.inventory;
+        let mut all = Vec::new();
+        if inventory.node(self.from).is_none() {
+            for (name, port) in inventory.system.iter().flat_map(|system| &system.ports) {
+                let need = |node: &Node| {
+                    Need::new(
+                        self.from,
+                        &node.name,
+                        Endpoint::new(node.address, *port),
+                        Purpose::SystemClient(*name),
+                        Handshake::Nothing,
+                    )
+                };
+                all.extend(inventory.nodes.iter().map(need));
+            }
+        }
+        all
+    }
+
+    /// A pooler can serve other clusters, too. Only its databases that lead to this one count.
+    fn of_pooler(&self) -> Vec<Need> {
+        let is_ours = |endpoint: &Endpoint| {
+            let to = self.cluster.name_of(endpoint, self.from);
+            self.is_postgres(&to, endpoint.port) || self.is_haproxy(&to, endpoint.port)
+        };
+        let mut all = Vec::new();
+        for hosts in self.cluster.facts(self.from).into_iter().flat_map(|facts| &facts.pooled) {
+            if !hosts.iter().all(is_ours) {
+                continue;
+            }
+            all.extend(self.of_route(hosts, Does::Write));
+            // A callback or confd writes the primary's address into such a configuration.
+            if let [only] = hosts.as_slice()
+                && let to = self.cluster.name_of(only, self.from)
+                && to != self.from
+                && self.settings.is_primary(&to)
+                && self.is_postgres(&to, only.port)
+            {
+                all.extend(self.to_each_candidate(None, Purpose::FollowedPrimary));
+            }
+        }
+        all.into_iter().map(|need| need.opened_by(Server::PGBOUNCER, None)).collect()
+    }
+
+    fn is_postgres(&self, machine: &str, port: u16) -> bool {
+        self.cluster.inventory.node(machine).is_some_and(|node| node.postgres_port == port)
+    }
+
+    fn is_haproxy(&self, machine: &str, port: u16) -> bool {
+        let configs = self.cluster.facts(machine).into_iter().flat_map(|facts| &facts.haproxies);
+        let mut binds = configs.flat_map(|config| &config.sections).flat_map(|section| &section.binds);
+        binds.any(|bind| bind.port() == port) && !backends_on(self.cluster, machine).is_empty()
+    }
+
+    fn need(&self, to: &str, endpoint: Endpoint, purpose: Purpose) -> Need {
+        // Through a proxy, a request would try the paths behind it again.
+        let is_direct = self.cluster.inventory.node(to).is_some() && !self.is_haproxy(to, endpoint.port);
+        Need::new(
+            self.from,
+            to,
+            endpoint,
+            purpose,
+            if is_direct { Handshake::Postgres } else { Handshake::Nothing },
+        )
+    }
+
+    /// `port` is `None` for that of each node's PostgreSQL.
+    fn to_each_candidate(&self, port: Option<u16>, purpose: Purpose) -> Vec<Need> {
+        let need = |node: &Node| {
+            self.need(&node.name, Endpoint::new(node.address, port.unwrap_or(node.postgres_port)), purpose)
+        };
+        candidates(self.cluster, self.settings).map(need).collect()
+    }
+
+    fn of_route(&self, hosts: &[Endpoint], does: Does) -> Vec<Need> {
+        let hosts: Vec<Endpoint> = hosts.iter().flat_map(|host| self.spread(host)).collect();
+        let mut all = Vec::new();
+        for endpoint in &hosts {
+            let to = self.cluster.name_of(endpoint, self.from);
+            let is_node = self.cluster.inventory.node(&to).is_some() && !self.is_haproxy(&to, endpoint.port);
+            if does == Does::Read {
+                all.push(self.need(&to, endpoint.clone(), Purpose::Reads));
+            } else if is_node && hosts.len() > 1 {
+                all.push(self.need(&to, endpoint.clone(), Purpose::ListedNode));
+            } else {
+                all.push(self.need(&to, endpoint.clone(), Purpose::Entry));
+                all.extend(self.behind(&to, endpoint));
+            }
+        }
+        if all.len() > 1 && all.iter().all(|need| need.purpose == Purpose::ListedNode) {
+            for node in candidates(self.cluster, self.settings) {
+                if all.iter().all(|need| need.to != node.name) {
+                    all.push(Need::untried(
+                        self.from,
+                        &node.name,
+                        hosts[0].port,
+                        Purpose::ListedNode,
+                        Finding::NotListed,
+                    ));
+                }
+            }
+        }
+        all.retain(|need| need.purpose != Purpose::ListedNode || self.settings.can_lead(&need.to));
+        all
+    }
+
+    /// Replaces a name that stands for several machines by their addresses.
+    fn spread(&self, host: &Endpoint) -> Vec<Endpoint> {
+        let addresses = self.cluster.resolved(self.from, &host.host);
+        let mut machines: Vec<_> =
+            addresses.iter().filter_map(|address| self.cluster.machine_at(*address)).collect();
+        machines.dedup();
+        if machines.len() < 2 {
+            return vec![host.clone()];
+        }
+        addresses.into_iter().map(|address| Endpoint::new(address, host.port)).collect()
+    }
+
+    /// Returns what an entry needs under another primary, unless the configuration of a proxy says that.
+    fn behind(&self, to: &str, entry: &Endpoint) -> Vec<Need> {
+        let Self { cluster, settings, from } = *self;
+        let is_in_front_of_haproxy =
+            cluster.inventory.haproxy.as_ref().is_some_and(|haproxy| !haproxy.on.is_empty());
+        let Some(machine) = cluster.machine(to) else {
+            if !cluster.inventory.pods().is_empty() && !is_in_front_of_haproxy {
+                return self.to_each_candidate(None, Purpose::FollowedPrimary);
+            }
+            return of_unread_proxy(cluster, settings, to);
+        };
+        let is_haproxy = self.is_haproxy(to, entry.port);
+        let is_postgres = self.is_postgres(to, entry.port);
+        let is_pooler =
+            machine.pgbouncer.is_some() || cluster.facts(to).is_some_and(|facts| !facts.pooled.is_empty());
+        if !is_haproxy && !is_postgres && !is_pooler {
+            return of_unread_proxy(cluster, settings, to);
+        }
+        let addresses = cluster.resolved(from, &entry.host);
+        let is_fixed = addresses
+            .iter()
+            .any(|address| address.is_loopback() || machine.addresses().any(|own| own == *address));
+        let port = if is_postgres { None } else { Some(entry.port) };
+        match addresses.first() {
+            Some(address) if !is_fixed && is_haproxy => {
+                let holders = cluster.inventory.machines().into_iter();
+                let holders = holders.filter(|holder| !backends_on(cluster, &holder.name).is_empty());
+                let need = |holder: &Node| {
+                    self.need(
+                        &holder.name,
+                        Endpoint::new(holder.address, entry.port),
+                        Purpose::VirtualAddress(*address),
+                    )
+                };
+                holders.map(need).collect()
+            }
+            _ if is_haproxy || entry.is_local() || cluster.inventory.node(to).is_none() => Vec::new(),
+            Some(address) if !is_fixed => self.to_each_candidate(port, Purpose::VirtualAddress(*address)),
+            _ if entry.address().is_none() && to != from => {
+                self.to_each_candidate(port, Purpose::FollowedPrimary)
+            }
+            _ => Vec::new(),
+        }
+    }
+}

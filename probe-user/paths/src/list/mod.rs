@@ -1,0 +1,42 @@
+//! Lists the connections that a cluster needs under any leader.
+
+mod clients;
+mod nodes;
+mod proxies;
+mod store;
+
+use std::{collections::BTreeMap, time::Duration};
+
+use crate::{cluster::KnownCluster, finding::Finding, need::Need, settings::Settings};
+
+/// The time between the connections of two machines to one port.
+const SPACING: Duration = Duration::from_millis(30);
+
+pub fn needs(cluster: &KnownCluster) -> Vec<Need> {
+    let settings = Settings::of(cluster);
+    let mut all = nodes::of_system(cluster);
+    if cluster.has_patroni() {
+        all.extend(nodes::of_patroni(cluster, &settings));
+        all.extend(store::needs(cluster, &settings));
+    }
+    all.extend(proxies::needs(cluster, &settings));
+    all.extend(clients::needs(cluster, &settings));
+
+    let mut delays: BTreeMap<(String, u16), BTreeMap<String, Duration>> = BTreeMap::new();
+    for need in &mut all {
+        if let Some(why) = cluster.why_not_entered(&need.from) {
+            (need.attempt, need.finding) = (None, Some(Finding::NotEntered(why.clone())));
+        } else if cluster.machine(&need.from).is_none() {
+            need.attempt = None;
+            need.finding.get_or_insert(Finding::StoreWithoutTransport);
+        }
+        let Some(attempt) = &mut need.attempt else { continue };
+        if need.to != need.from && cluster.machine(&need.to).is_some() {
+            attempt.allowed = Some(cluster.addresses_of(&need.to));
+        }
+        let of_port = delays.entry((need.to.clone(), need.port)).or_default();
+        let next = of_port.values().max().map_or(Duration::ZERO, |last| *last + SPACING);
+        attempt.delay = *of_port.entry(need.from.clone()).or_insert(next);
+    }
+    all
+}

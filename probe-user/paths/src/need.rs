@@ -1,0 +1,136 @@
+//! One reason why a machine connects to a port. A path can have several.
+
+use std::{fmt, net::IpAddr, time::Duration};
+
+use crate::finding::Finding;
+use netsplit_model::{
+    cluster::Server,
+    paths::{Attempt, Endpoint, Handshake},
+    system::Word,
+};
+
+#[derive(Clone, Debug)]
+pub struct Need {
+    pub from: String,
+    pub to: String,
+    pub port: u16,
+    pub purpose: Purpose,
+    /// `None` if netsplit cannot try the connection, or need not.
+    pub attempt: Option<Attempt>,
+    /// What is known without a connection.
+    pub(crate) finding: Option<Finding>,
+}
+
+/// The purposes of connections, the most important first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Purpose {
+    /// A connection string names the server, and no other node.
+    Entry,
+    /// A proxy passes writers on to the primary.
+    ProxyWrites,
+    ProxyChecksPrimary,
+    /// A connection string lists the node among others.
+    ListedNode,
+    /// A virtual address can move to the machine.
+    VirtualAddress(IpAddr),
+    /// A name, a Service or a pooler leads to the node once it is the primary.
+    FollowedPrimary,
+    StorePeer,
+    /// The member listens on this port only while it leads the store.
+    StoreLeader,
+    StoreClient,
+    Replication,
+    /// A standby streams from the node that its tag `replicatefrom` names.
+    Cascade,
+    /// Such a standby streams from the primary when that node is gone.
+    CascadeFallback,
+    StandbySource,
+    /// Patroni asks another member for its state, before a takeover or a switchover.
+    LeaderRace,
+    Failsafe,
+    Rewind,
+    /// A proxy passes clients on to a node that need not be the primary.
+    ProxyOthers,
+    ProxyChecksOthers,
+    Reads,
+    SystemPort(Word),
+    /// `[system]` does not say which of its ports clients use.
+    SystemClient(Word),
+}
+
+impl Need {
+    pub(crate) fn new(
+        from: &str,
+        to: &str,
+        endpoint: Endpoint,
+        purpose: Purpose,
+        handshake: Handshake,
+    ) -> Self {
+        let port = endpoint.port;
+        let attempt = Attempt {
+            to: endpoint,
+            allowed: None,
+            source: None,
+            program: None,
+            handshake,
+            delay: Duration::ZERO,
+        };
+        Self {
+            from: from.to_owned(),
+            to: to.to_owned(),
+            port,
+            purpose,
+            attempt: Some(attempt),
+            finding: None,
+        }
+    }
+
+    pub(crate) fn untried(from: &str, to: &str, port: u16, purpose: Purpose, finding: Finding) -> Self {
+        Self {
+            from: from.to_owned(),
+            to: to.to_owned(),
+            port,
+            purpose,
+            attempt: None,
+            finding: Some(finding),
+        }
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.finding.as_ref().is_some_and(|finding| finding.state().is_closed())
+    }
+
+    pub(crate) fn is_server_down(&self) -> bool {
+        matches!(self.finding, Some(Finding::NotListening { .. }))
+    }
+
+    pub(crate) fn opened_by(self, program: Server, source: Option<IpAddr>) -> Self {
+        Self {
+            attempt: self.attempt.map(|attempt| Attempt { program: Some(program), source, ..attempt }),
+            ..self
+        }
+    }
+}
+
+impl fmt::Display for Purpose {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Entry
+            | Self::ListedNode
+            | Self::VirtualAddress(_)
+            | Self::FollowedPrimary
+            | Self::ProxyWrites
+            | Self::ProxyOthers => "clients",
+            Self::Reads => "clients that read",
+            Self::ProxyChecksPrimary | Self::ProxyChecksOthers => "health checks",
+            Self::StorePeer | Self::StoreLeader => "the quorum of the DCS",
+            Self::StoreClient => "Patroni's requests to the DCS",
+            Self::Replication | Self::CascadeFallback | Self::StandbySource => "replication",
+            Self::Cascade => "cascading replication",
+            Self::LeaderRace => "leader race, switchover",
+            Self::Failsafe => "failsafe_mode",
+            Self::Rewind => "pg_rewind",
+            Self::SystemPort(name) | Self::SystemClient(name) => name.as_str(),
+        })
+    }
+}

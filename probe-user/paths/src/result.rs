@@ -1,0 +1,109 @@
+//! What `netsplit paths` finds.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// What `paths --format json` prints.
+#[derive(Clone, Debug, JsonSchema, Serialize)]
+pub struct PathsResult {
+    /// The version of this format.
+    pub schema: &'static str,
+    /// The cluster's name.
+    pub cluster: String,
+    /// The node that is the primary. `null` if that is unknown.
+    pub primary: Option<String>,
+    /// Each connection that the cluster needs now, or would need under another leader.
+    pub paths: Vec<PathResult>,
+    /// What this cluster may need beyond these paths, and netsplit has not checked.
+    pub not_checked: Vec<String>,
+}
+
+/// A connection from a machine to a machine's port.
+#[derive(Clone, Debug, JsonSchema, Serialize)]
+pub struct PathResult {
+    /// The machine that opens the connection. A machine that the inventory does not name is called by its host name or address.
+    pub from: String,
+    /// The machine of the server.
+    pub to: String,
+    /// The server's TCP port. 0 if it is unknown.
+    pub port: u16,
+    /// Whether a new connection works.
+    pub state: PathState,
+    /// What the cluster needs the connection for, such as `replication, pg_rewind`.
+    pub needed_for: String,
+    /// Where the obstacle is. `null` unless the path is closed.
+    pub cause: Option<Cause>,
+    /// What netsplit saw, or why it could not try. `null` if the path is open.
+    pub seen: Option<String>,
+    /// What the closed path will cost, with this cluster's settings. `null` unless the path is closed.
+    pub cost: Option<String>,
+    /// What to do. `null` if the path is open.
+    pub fix: Option<String>,
+    /// The lowest is the most important.
+    #[serde(skip)]
+    pub rank: usize,
+}
+
+/// Whether a new connection works.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PathState {
+    /// The connection works. For a port on which the node listens only in another role: packets reach the node.
+    Open,
+    /// No answer came.
+    TimedOut,
+    /// A firewall refused the connection, or no server listens.
+    Refused,
+    /// There is no route, a name leads nowhere or to another machine, or a list of servers lacks the node.
+    Unreachable,
+    /// `pg_hba.conf`, another list of a server, or TLS refuses the client.
+    Denied,
+    /// netsplit could not try the connection, or the attempt shows nothing.
+    Unknown,
+}
+
+/// Where the obstacle of a closed path is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Cause {
+    /// A firewall or a route stops the connection.
+    Network,
+    /// Nothing listens on the port.
+    ServerDown,
+    /// A name, a certificate, or a setting of a program is wrong.
+    Configuration,
+    /// It can be the network or the server.
+    Unknown,
+}
+
+impl PathState {
+    pub const ALL: [Self; 6] =
+        [Self::Open, Self::TimedOut, Self::Refused, Self::Unreachable, Self::Denied, Self::Unknown];
+
+    pub fn is_closed(self) -> bool {
+        !matches!(self, Self::Open | Self::Unknown)
+    }
+
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Open => "open",
+            Self::TimedOut => "timed-out",
+            Self::Refused => "refused",
+            Self::Unreachable => "unreachable",
+            Self::Denied => "denied",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+impl PathsResult {
+    pub(crate) const SCHEMA: &str = "netsplit/paths/1";
+
+    pub fn closed(&self) -> Vec<&PathResult> {
+        self.paths.iter().filter(|path| path.state.is_closed()).collect()
+    }
+
+    pub fn unknown(&self) -> Vec<&PathResult> {
+        self.paths.iter().filter(|path| path.state == PathState::Unknown).collect()
+    }
+}

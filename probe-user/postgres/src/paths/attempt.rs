@@ -1,0 +1,135 @@
+//! Makes the connections of one machine, all at the same time.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, SocketAddr, TcpStream},
+    thread,
+    time::Duration,
+};
+
+use rustix::{
+    process::{Gid, Resource, Rlimit, Uid, getrlimit, setrlimit},
+    thread::{set_thread_res_gid, set_thread_res_uid},
+};
+
+use super::{credentials::Programs, handshake::Dialogue, names::resolve_all};
+use netsplit_cut::probe::open_connection;
+use netsplit_host::{Process, descendants_of, ids_of, on_own_thread, within};
+use netsplit_model::{
+    agent::{RefusalReason, Refused},
+    at_once,
+    cluster::{Node, Server},
+    events::ProbeMet,
+    paths::{Attempt, Outcome, Tried},
+};
+
+/// How long each new socket waits for its answer, in milliseconds. The kernel repeats the last SYN, so five must be lost for a finding.
+const WAITS_MS: [u64; 4] = [400, 400, 400, 1500];
+
+/// The pause before a refused connection is tried again.
+const PAUSE: Duration = Duration::from_millis(200);
+
+#[derive(Clone, Copy)]
+struct Owner {
+    user: Uid,
+    group: Gid,
+}
+
+/// Returns the outcomes of each attempt, one for each address of its host.
+pub fn try_paths(machine: &Node, attempts: &[Attempt]) -> Result<Vec<Vec<Tried>>, Refused> {
+    // One process can make the connections of many containers.
+    let files = getrlimit(Resource::Nofile);
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files });
+
+    let names =
+        resolve_all(&machine.transport, attempts.iter().map(|attempt| attempt.to.host.clone()).collect());
+    let servers: BTreeSet<Server> = attempts.iter().filter_map(|attempt| attempt.program).collect();
+    let owners: BTreeMap<_, _> =
+        servers.into_iter().map(|server| (server, owner_of(server, machine))).collect();
+    let programs = Programs::on(machine);
+    let try_host = |attempt: &Attempt| {
+        let host = &attempt.to.host;
+        let Some(addresses) = names.get(host) else {
+            return vec![Outcome::Unknown(format!("the resolver gives no answer for {host}")).into()];
+        };
+        if addresses.is_empty() {
+            return vec![Outcome::Unresolved.into()];
+        }
+        let dialogues = match Dialogue::all_of(attempt, &programs) {
+            Ok(dialogues) => dialogues,
+            Err(why) => return vec![Outcome::Unknown(why).into()],
+        };
+        thread::sleep(attempt.delay);
+        let owner = attempt.program.and_then(|server| owners[&server]);
+        at_once(addresses, |address| try_address(attempt, *address, owner, &dialogues))
+    };
+    within(&machine.transport, || at_once(attempts, try_host))
+        .map_err(|error| Refused::because(RefusalReason::Namespace, &error))
+}
+
+fn owner_of(server: Server, machine: &Node) -> Option<Owner> {
+    let mut pid = Process::of(server, machine).ok()?.pid();
+    // The first process of `HAProxy` stays root, and a worker connects.
+    if server == Server::Haproxy {
+        pid = descendants_of(pid).pop().unwrap_or(pid);
+    }
+    let effective = |key| ids_of(pid, key).ok()?.get(1).copied();
+    Some(Owner { user: Uid::from_raw(effective("Uid:")?), group: Gid::from_raw(effective("Gid:")?) })
+}
+
+/// Tries the next dialogue only if the server denies one over TLS, as libpq does.
+fn try_address(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogues: &[Dialogue]) -> Tried {
+    let mut tried = Tried { address: Some(address), source: None, outcome: Outcome::NotAllowed };
+    if attempt.allowed.as_ref().is_some_and(|allowed| !allowed.contains(&address)) {
+        return tried;
+    }
+    for dialogue in dialogues {
+        let stream = match connect_as(owner, SocketAddr::new(address, attempt.to.port), attempt.source) {
+            Ok(stream) => stream,
+            Err(outcome) => return Tried { outcome, ..tried },
+        };
+        tried.source = stream.local_addr().ok().map(|own| own.ip());
+        let answer = dialogue.hold(stream, &attempt.to);
+        let is_denied = matches!(answer.outcome, Outcome::Denied(_));
+        // The first denial has the more useful words.
+        if !is_denied || !matches!(tried.outcome, Outcome::Denied(_)) {
+            tried.outcome = answer.outcome;
+        }
+        if !is_denied || !answer.had_tls {
+            break;
+        }
+    }
+    tried
+}
+
+fn connect_as(owner: Option<Owner>, to: SocketAddr, source: Option<IpAddr>) -> Result<TcpStream, Outcome> {
+    on_own_thread(|| {
+        // Without the privilege, the socket has the agent's own user. The real user stays, so that the other one cannot signal the agent.
+        if let Some(Owner { user, group }) = owner {
+            let _ = set_thread_res_gid(None, group, None);
+            let _ = set_thread_res_uid(None, user, None);
+        }
+        connect(to, source)
+    })
+}
+
+fn connect(to: SocketAddr, source: Option<IpAddr>) -> Result<TcpStream, Outcome> {
+    let mut seen = Outcome::Silence;
+    for wait in WAITS_MS.map(Duration::from_millis) {
+        let outcome = match open_connection(to, source, wait) {
+            Ok(stream) => return Ok(stream),
+            // Kernels limit their rate of ICMP, so an earlier error says more than silence.
+            Err(ProbeMet::Silence) => continue,
+            Err(ProbeMet::Rejected) => Outcome::Rejected,
+            Err(ProbeMet::NoWay) => Outcome::NoRoute,
+            Err(ProbeMet::Failed(why)) => Outcome::Unknown(why),
+            Err(_) => Outcome::Reset,
+        };
+        if outcome == seen {
+            break;
+        }
+        seen = outcome;
+        thread::sleep(PAUSE);
+    }
+    Err(seen)
+}

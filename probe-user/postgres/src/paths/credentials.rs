@@ -1,0 +1,152 @@
+//! Finds the certificates with which a program of the cluster would connect.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::OnceLock,
+};
+
+use rustls::pki_types::ServerName;
+use serde_json::Value;
+
+use crate::{
+    access::{rest_certificates, rest_password},
+    discover::setup::store_of,
+    store_timeouts::Start,
+};
+use netsplit_host::{PatroniConfig, Process, environment_of, file_of, path_on};
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::{Certificates, Node, Server, Store},
+    paths::{Credentials, HbaLogin},
+};
+use netsplit_tls::Tls;
+
+#[derive(Default)]
+pub(super) struct TlsFiles {
+    files: Certificates,
+    key_password: Option<String>,
+}
+
+impl TlsFiles {
+    /// Reads the files. With an authority, the server's certificate must have the name `host`.
+    pub(super) fn tls(&self, host: Option<&str>) -> Result<Tls, String> {
+        let names = host.and_then(|host| ServerName::try_from(host.to_owned()).ok());
+        Tls::with(&self.files, self.key_password.as_deref(), Vec::from_iter(names))
+            .map_err(|error| in_a_line(&error))
+    }
+}
+
+/// The settings of TLS for one of Patroni's logins.
+pub(super) struct LoginTls {
+    pub(super) sslmode: String,
+    pub(super) files: TlsFiles,
+}
+
+/// The configuration of the programs on one machine. It is read when the first attempt needs it.
+pub(super) struct Programs<'m> {
+    machine: &'m Node,
+    patroni: OnceLock<Result<PatroniConfig, String>>,
+    home: OnceLock<Option<PathBuf>>,
+}
+
+impl<'m> Programs<'m> {
+    pub(super) fn on(machine: &'m Node) -> Self {
+        Self { machine, patroni: OnceLock::new(), home: OnceLock::new() }
+    }
+
+    fn patroni(&self) -> Result<&PatroniConfig, String> {
+        let read = || PatroniConfig::of(self.machine).map_err(|error| in_a_line(&error));
+        self.patroni.get_or_init(read).as_ref().map_err(Clone::clone)
+    }
+
+    pub(super) fn for_http(&self, credentials: &Credentials) -> Result<TlsFiles, String> {
+        let files = match credentials {
+            Credentials::Anonymous => Certificates::default(),
+            Credentials::PatroniToPatroni => {
+                let config = self.patroni()?;
+                return Ok(TlsFiles {
+                    files: rest_certificates(config),
+                    key_password: rest_password(config),
+                });
+            }
+            Credentials::PatroniToStore => return Ok(for_store(self.patroni()?)),
+            Credentials::EtcdPeer => self.for_etcd_peers()?,
+            Credentials::File(file) => {
+                let cert = path_on(&self.machine.transport, file).map_err(|error| in_a_line(&error))?;
+                // `HAProxy` also looks for the key beside the certificate.
+                let key = Some(cert.with_added_extension("key")).filter(|key| key.exists());
+                Certificates { cacert: None, cert: Some(cert), key }
+            }
+        };
+        Ok(TlsFiles { files, key_password: None })
+    }
+
+    pub(super) fn for_login(&self, login: &HbaLogin) -> Result<LoginTls, String> {
+        let config = self.patroni()?;
+        let section = match login.database {
+            None => "replication",
+            Some(_) if config.has("postgresql.authentication.rewind.username") => "rewind",
+            Some(_) => "superuser",
+        };
+        let key = |name: &str| format!("postgresql.authentication.{section}.{name}");
+        // As in libpq, a missing file is no mistake.
+        let file = |name: &str, usual: &str| {
+            config.file(&key(name)).or_else(|| self.in_home(usual)).filter(|file| file.exists())
+        };
+        let files = Certificates {
+            cacert: file("sslrootcert", "root.crt"),
+            cert: file("sslcert", "postgresql.crt"),
+            key: file("sslkey", "postgresql.key"),
+        };
+        Ok(LoginTls {
+            sslmode: config.text(&key("sslmode")).unwrap_or_default(),
+            files: TlsFiles { files, key_password: config.text(&key("sslpassword")) },
+        })
+    }
+
+    /// Returns one of libpq's files in the home folder of Patroni's user.
+    fn in_home(&self, name: &str) -> Option<PathBuf> {
+        let home = self.home.get_or_init(|| {
+            let pid = Process::of(Server::Patroni, self.machine).ok()?.pid();
+            let (_, home) = environment_of(pid).ok()?.into_iter().find(|(name, _)| name == "HOME")?;
+            Some(file_of(pid, Path::new(&home)))
+        });
+        Some(home.as_ref()?.join(".postgresql").join(name))
+    }
+
+    fn for_etcd_peers(&self) -> Result<Certificates, String> {
+        let pid = Process::of(Server::Etcd, self.machine).map_err(|error| in_a_line(&error))?.pid();
+        let start = Start::of(pid).ok_or("the options of etcd cannot be read")?;
+        let mut config: Option<Value> = None;
+        if let Some(file) = start.option("config-file") {
+            let text = fs::read_to_string(file_of(pid, Path::new(file)))
+                .map_err(|error| format!("{file}: {error}"))?;
+            config = Some(serde_saphyr::from_str(&text).map_err(|_| format!("{file} is not YAML"))?);
+        }
+        let file = |name: &str| {
+            let path = match &config {
+                Some(config) => {
+                    config["peer-transport-security"][name].as_str().filter(|path| !path.is_empty())
+                }
+                None => start.option(&format!("peer-{name}")),
+            };
+            Some(file_of(pid, Path::new(path?)))
+        };
+        Ok(Certificates {
+            cacert: file("trusted-ca-file"),
+            cert: file("client-cert-file").or_else(|| file("cert-file")),
+            key: file("client-key-file").or_else(|| file("key-file")),
+        })
+    }
+}
+
+pub(super) fn for_store(config: &PatroniConfig) -> TlsFiles {
+    let Some((section, kind)) = store_of(config) else { return TlsFiles::default() };
+    let key = |name: &str| format!("{section}.{name}");
+    let is_unverified =
+        kind == Store::Kubernetes || config.has(&key("verify")) && !config.flag(&key("verify"));
+    let cacert = if is_unverified { None } else { config.file(&key("cacert")) };
+    let files = Certificates { cacert, cert: config.file(&key("cert")), key: config.file(&key("key")) };
+    TlsFiles { files, key_password: config.text(&key("key_password")) }
+}

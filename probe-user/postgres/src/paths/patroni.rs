@@ -1,0 +1,132 @@
+//! Reads what a node's Patroni publishes, and whom it connects to.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use jiff::Timestamp;
+use serde_json::{Map, Value, json};
+
+use super::store;
+use crate::{
+    access::{Access, RestApi},
+    examine::patroni::rewind,
+    observe::reach::get_within,
+};
+use netsplit_host::PatroniConfig;
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::{Inventory, Node},
+    paths::{ClientCertificate, Endpoint, HbaLogin, MachineFacts, Member, PatroniFacts, RestAccess},
+};
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+
+const SETTINGS: [&str; 4] =
+    ["failsafe_mode", "synchronous_mode", "synchronous_mode_strict", "synchronous_node_count"];
+
+/// Adds the node's Patroni and the members of its store to the facts.
+pub(super) async fn read(cluster: &Inventory, node: &Node, access: &Access, facts: &mut MachineFacts) {
+    match PatroniConfig::of(node) {
+        Ok(config) => {
+            let api = access.rest(node);
+            let (patroni, members) =
+                tokio::join!(describe(cluster, node, &config, &api), store::members(cluster, node, &config));
+            facts.patroni = Some(Ok(patroni));
+            facts.store_members = members;
+        }
+        Err(error) => facts.patroni = Some(Err(in_a_line(&error))),
+    }
+}
+
+async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api: &RestApi) -> PatroniFacts {
+    let status = get(api, "/patroni").await;
+    let own = own_member(node, config, status.as_ref());
+    let status = status.unwrap_or_default();
+    // Without its store, Patroni would log a traceback for the other requests.
+    let has_store = status["dcs_last_seen"]
+        .as_i64()
+        .is_some_and(|seen| Timestamp::now().as_second().abs_diff(seen) <= cluster.timings.loop_wait + 2);
+    let mut dynamic =
+        rewind::dynamic(&Node { data_dir: config.path_in("postgresql.data_dir"), ..node.clone() });
+    if has_store && dynamic.is_none() {
+        dynamic = get(api, "/config").await;
+    }
+    let listed = if has_store && own.is_leader { get(api, "/cluster").await } else { None };
+    let logins = rewind::logins(config, dynamic.as_ref().unwrap_or(&Value::Null));
+    let replicator = config.text("postgresql.authentication.replication.username");
+    let version = status["patroni"]["version"].as_str().or(cluster.patroni.version.as_deref());
+    PatroniFacts {
+        own,
+        members: members(&listed.unwrap_or_default()),
+        dynamic: dynamic.as_ref().map(settings),
+        replication: replicator.map(|user| HbaLogin { user, database: None }),
+        rewind: logins.into_iter().find(|login| login.database.is_some()),
+        rest: rest_access(config, version),
+        store: store::client(node, config),
+    }
+}
+
+async fn get(api: &RestApi, path: &str) -> Option<Value> {
+    let (_, body) = get_within(ANSWER_TIMEOUT, api, path).await.ok()?;
+    serde_json::from_slice(&body).ok()
+}
+
+fn own_member(node: &Node, config: &PatroniConfig, status: Option<&Value>) -> Member {
+    let published = |section: &str, usual_port| {
+        let named = config.text(&format!("{section}.connect_address"));
+        let named = named.or_else(|| config.text(&format!("{section}.listen")))?;
+        // With several addresses or `*`, only the store says which one Patroni took.
+        if named.contains([',', '*']) { None } else { Endpoint::parse(&named, usual_port) }
+    };
+    let has_tls = config.has("restapi.certfile");
+    let role = status.and_then(|status| status["role"].as_str());
+    Member {
+        postgres: published("postgresql", node.postgres_port),
+        rest: published("restapi", node.rest_port).map(|endpoint| Endpoint { has_tls, ..endpoint }),
+        tags: status.map(tags),
+        is_leader: matches!(role, Some("primary" | "master" | "standby_leader")),
+    }
+}
+
+/// Reads the answer to `GET /cluster`.
+fn members(answer: &Value) -> BTreeMap<String, Member> {
+    let member = |listed: &Value| {
+        let port = listed["port"].as_u64().and_then(|port| port.try_into().ok()).unwrap_or(5432);
+        let url = listed["api_url"].as_str().unwrap_or_default();
+        let member = Member {
+            postgres: listed["host"].as_str().map(|host| Endpoint::new(host, port)),
+            rest: Endpoint::parse(url, if url.starts_with("https:") { 443 } else { 80 }),
+            tags: Some(tags(listed)),
+            is_leader: matches!(listed["role"].as_str(), Some("leader" | "standby_leader")),
+        };
+        Some((listed["name"].as_str()?.to_owned(), member))
+    };
+    answer["members"].as_array().into_iter().flatten().filter_map(member).collect()
+}
+
+fn tags(member: &Value) -> Map<String, Value> {
+    member["tags"].as_object().cloned().unwrap_or_default()
+}
+
+/// Leaves out all keys that can have a command or a secret.
+fn settings(dynamic: &Value) -> Map<String, Value> {
+    let mut kept: Map<_, _> = SETTINGS.iter().map(|key| ((*key).to_owned(), dynamic[key].clone())).collect();
+    let source = &dynamic["standby_cluster"];
+    kept.insert("standby_cluster".to_owned(), json!({"host": source["host"], "port": source["port"]}));
+    kept
+}
+
+pub(super) fn rest_access(config: &PatroniConfig, version: Option<&str>) -> RestAccess {
+    let has_tls = config.has("restapi.certfile");
+    // Since 3.1, Patroni no longer shows its server's certificate as a client.
+    let is_old =
+        version.is_some_and(|version| ["1.", "2.", "3.0."].iter().any(|old| version.starts_with(old)));
+    RestAccess {
+        allowlist: config.list("restapi.allowlist"),
+        wants_certificate: match config.text("restapi.verify_client").as_deref() {
+            Some("required") if has_tls => ClientCertificate::Always,
+            Some("optional") if has_tls => ClientCertificate::ForChanges,
+            _ => ClientCertificate::Never,
+        },
+        shows_certificate: config.has("ctl.certfile") || is_old && has_tls,
+    }
+}

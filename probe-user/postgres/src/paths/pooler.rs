@@ -1,0 +1,42 @@
+//! Reads the servers of a machine's pgbouncer from its configuration.
+
+use std::{collections::BTreeSet, fs, path::Path};
+
+use netsplit_host::{Process, arguments, file_of};
+use netsplit_model::{
+    cluster::{Node, Server},
+    libpq::Settings,
+    paths::Endpoint,
+};
+
+/// Returns the hosts of each database.
+pub(super) fn databases(machine: &Node) -> Vec<Vec<Endpoint>> {
+    let mut all = BTreeSet::new();
+    for process in Process::all(Server::PGBOUNCER, machine).unwrap_or_default() {
+        let read = |file: &str| fs::read_to_string(file_of(process.pid(), Path::new(file.trim()))).ok();
+        let config = arguments(process.pid()).iter().skip(1).find_map(|word| read(word)).unwrap_or_default();
+        let lines = config
+            .lines()
+            .map(|line| line.strip_prefix("%include").and_then(read).unwrap_or(line.to_owned()));
+        all.extend(databases_in(&lines.collect::<Vec<_>>().join("\n")));
+    }
+    all.into_iter().collect()
+}
+
+pub(super) fn databases_in(config: &str) -> Vec<Vec<Endpoint>> {
+    let (mut all, mut section) = (Vec::new(), "");
+    for line in config.lines().map(str::trim).filter(|line| !line.starts_with([';', '#'])) {
+        if line.starts_with('[') {
+            section = line;
+        } else if section == "[databases]"
+            && let Some((_, connect)) = line.split_once('=')
+            && let Ok(settings) = Settings::parse(connect.trim())
+        {
+            let port = settings.get("port").and_then(|port| port.parse().ok()).unwrap_or(5432);
+            let hosts = settings.get("host").unwrap_or_default().split(',');
+            let by_tcp = hosts.filter(|host| !host.is_empty() && !host.starts_with(['/', '@']));
+            all.push(by_tcp.map(|host| Endpoint::new(host, port)).collect());
+        }
+    }
+    all
+}

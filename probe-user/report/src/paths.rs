@@ -1,0 +1,185 @@
+//! The result of `netsplit paths`, for a terminal and for Prometheus.
+
+use std::collections::BTreeMap;
+
+use crate::{
+    Paint, Tone,
+    exposition::count,
+    prometheus::{Exposition, Labels},
+    table::columns,
+};
+use netsplit_paths::{Cause, PathResult, PathState, PathsResult};
+
+/// The most rows of the matrix. A larger cluster gets only the list.
+const MOST_MACHINES: usize = 14;
+
+/// The most findings of each kind on the first screen.
+const MOST_FINDINGS: usize = 6;
+
+/// With `is_whole`, the text lists every path.
+pub fn terminal(result: &PathsResult, is_whole: bool, width: u16, paint: Paint) -> String {
+    let mut parts = Vec::from_iter(matrix(result, width));
+    if is_whole {
+        let row = |path: &PathResult| [name(path), state(path), path.needed_for.clone()];
+        parts.push(columns(result.paths.iter().map(row), width));
+    }
+    let (closed, unknown, all) = (result.closed(), result.unknown(), result.paths.len());
+    for (paths, word, tone) in [(&closed, "closed", Tone::Bad), (&unknown, "unknown", Tone::Change)] {
+        if !paths.is_empty() {
+            let heading = paint.tone(&format!("{}.", share(paths.len(), all, word)), tone);
+            parts.push(format!("{heading}\n{}", findings(paths, is_whole, width)));
+        }
+    }
+    if closed.is_empty() && unknown.is_empty() {
+        parts.push(paint.tone(&format!("All {all} paths are open."), Tone::Good));
+    }
+    if !result.not_checked.is_empty() {
+        parts.push(columns([["Not checked:", &result.not_checked.join("\n")]], width));
+    }
+    parts.join("\n\n") + "\n"
+}
+
+/// Returns the result in one line, for `netsplit doctor`.
+pub fn in_a_line(result: &PathsResult) -> String {
+    let all = result.paths.len();
+    let mut parts = Vec::new();
+    for (paths, word) in [(result.closed(), "closed"), (result.unknown(), "unknown")] {
+        if let Some(first) = paths.first() {
+            let lead = if paths.len() == 1 { ":" } else { ", such as" };
+            parts.push(format!("{}{lead} {}", share(paths.len(), all, word), name(first)));
+        }
+    }
+    if parts.is_empty() { format!("all {all} paths are open") } else { parts.join("; ") }
+}
+
+fn share(some: usize, all: usize, word: &str) -> String {
+    format!("{some} of {all} paths {} {word}", if some == 1 { "is" } else { "are" })
+}
+
+fn name(path: &PathResult) -> String {
+    format!("{} → {}:{}", path.from, path.to, path.port)
+}
+
+fn state(path: &PathResult) -> String {
+    if path.cause == Some(Cause::ServerDown) {
+        "down".to_owned()
+    } else {
+        path.state.word().replace('-', " ")
+    }
+}
+
+fn distinct<T: PartialEq>(values: impl Iterator<Item = T>) -> Vec<T> {
+    let mut all = Vec::new();
+    for value in values {
+        if !all.contains(&value) {
+            all.push(value);
+        }
+    }
+    all
+}
+
+/// Returns the matrix, with as much in each cell as the width allows.
+fn matrix(result: &PathsResult, width: u16) -> Option<String> {
+    let sources = distinct(result.paths.iter().map(|path| &path.from));
+    let mut servers = distinct(result.paths.iter().map(|path| &path.to));
+    servers.sort_by_key(|server| sources.iter().position(|source| source == server).unwrap_or(usize::MAX));
+    if sources.len() > MOST_MACHINES {
+        return None;
+    }
+    let draw = |has_ports: bool| {
+        let heading = |server: &&String| {
+            if result.primary.as_ref() == Some(*server) {
+                format!("{server} (primary)")
+            } else {
+                (*server).clone()
+            }
+        };
+        let mut rows: Vec<Vec<String>> =
+            vec![["from ╲ to".to_owned()].into_iter().chain(servers.iter().map(heading)).collect()];
+        for from in &sources {
+            let cells = servers.iter().map(|to| {
+                let paths: Vec<_> =
+                    result.paths.iter().filter(|path| path.from == **from && path.to == **to).collect();
+                cell(&paths, has_ports)
+            });
+            rows.push([(*from).clone()].into_iter().chain(cells).collect());
+        }
+        columns(rows, u16::MAX)
+    };
+    [true, false]
+        .into_iter()
+        .map(draw)
+        .find(|text| text.lines().all(|line| line.chars().count() <= width.into()))
+}
+
+fn cell(paths: &[&PathResult], has_ports: bool) -> String {
+    let closed: Vec<_> = paths.iter().filter(|path| path.state.is_closed()).collect();
+    let mark = match closed[..] {
+        _ if paths.is_empty() => "–",
+        [] if paths.iter().any(|path| path.state == PathState::Unknown) => "?",
+        [] => "✓",
+        _ if !has_ports => "✖",
+        _ => {
+            let ports: Vec<_> = closed.iter().map(|path| path.port.to_string()).collect();
+            let states = distinct(closed.iter().map(|path| state(path)));
+            return format!("✖ {} {}", ports.join(","), states.join(", "));
+        }
+    };
+    mark.to_owned()
+}
+
+/// Lists the paths. What several have in common stands once, below them.
+fn findings(paths: &[&PathResult], is_whole: bool, width: u16) -> String {
+    let reasons = distinct(paths.iter().map(|path| (&path.seen, &path.fix)));
+    let most = if is_whole { usize::MAX } else { MOST_FINDINGS };
+    let room = (most / reasons.len()).max(1);
+    let (mut rows, mut left_out) = (Vec::new(), paths.len());
+    for (seen, fix) in reasons.into_iter().take(most) {
+        let mut alike: Vec<_> = paths.iter().filter(|path| (&path.seen, &path.fix) == (seen, fix)).collect();
+        let reason =
+            format!("{}. Fix: {}.", seen.as_deref().unwrap_or_default(), fix.as_deref().unwrap_or_default());
+        if alike[0].state == PathState::Unknown {
+            let more =
+                if alike.len() > 1 { format!("\nand {} more", alike.len() - 1) } else { String::new() };
+            rows.push([name(alike[0]) + &more, reason]);
+        } else {
+            alike.sort_by_key(|path| path.rank);
+            alike.truncate(room);
+            rows.extend(alike.iter().map(|path| [name(path), path.cost.clone().unwrap_or_default()]));
+            rows.push([String::new(), format!("Seen: {reason}")]);
+        }
+        left_out -= alike.len();
+    }
+    let mut lines: Vec<_> =
+        columns(rows, width.saturating_sub(2)).lines().map(|line| format!("  {line}")).collect();
+    if left_out > 0 {
+        lines.push(format!("  `-v` shows {left_out} more."));
+    }
+    lines.join("\n")
+}
+
+pub fn exposition(result: &PathsResult) -> Exposition {
+    let cluster = || ("cluster", result.cluster.clone());
+    let of_path = |path: &PathResult| -> Labels {
+        vec![cluster(), ("from", path.from.clone()), ("to", path.to.clone()), ("port", path.port.to_string())]
+    };
+    let mut counts = BTreeMap::from(PathState::ALL.map(|state| (state.word(), 0)));
+    for path in &result.paths {
+        *counts.entry(path.state.word()).or_default() += 1;
+    }
+    let mut out = Exposition::default();
+    out.gauge(
+        "paths",
+        None,
+        "The connections that the cluster needs under any leader, by their state.",
+        counts.into_iter().map(|(state, paths)| (vec![cluster(), ("state", state.to_owned())], count(paths))),
+    );
+    let known = result.paths.iter().filter(|path| path.state != PathState::Unknown);
+    out.gauge(
+        "path_open",
+        None,
+        "1 if a new connection works, and 0 if the path is closed. An unknown path has no sample.",
+        known.map(|path| (of_path(path), f64::from(path.state == PathState::Open))),
+    );
+    out
+}

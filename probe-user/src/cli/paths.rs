@@ -1,0 +1,118 @@
+//! `netsplit paths`.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use clap::ValueEnum;
+use miette::{IntoDiagnostic, miette};
+
+use super::{
+    ExitCode,
+    cluster::{ClusterArgs, report},
+    consent::ask,
+    output::{print, print_json, print_painted, say, width},
+};
+use crate::{
+    agents::{reachable_within, refused},
+    paths::check,
+    words::listed,
+};
+use netsplit_fleet::kubernetes::{addresses_today, lacks_watcher};
+use netsplit_model::{
+    agent::TO_THE_END,
+    at_once,
+    cluster::{Inventory, Target},
+    events::EventSink,
+};
+use netsplit_paths::KnownCluster;
+use netsplit_report::{
+    paths::{exposition, terminal},
+    prometheus::Dialect,
+};
+
+/// How long a host may take to accept a connection by SSH.
+const SSH_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Find the closed ports and the missing lines of `pg_hba.conf` that would ruin the next failover.
+///
+/// Tries each connection that the cluster needs under any leader, from the machine that would open it, and says what each closed one will
+/// cost. It is made for production: it cuts nothing, writes nothing to the database, and tries no password. With `-v`, it lists every
+/// path. Exits with 1 if a path is closed, else with 3 if one is unknown.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:
+  netsplit paths --cluster inventory.toml
+  netsplit paths --name two -v
+  netsplit paths --cluster inventory.toml --format prometheus")]
+pub(super) struct Args {
+    #[command(flatten)]
+    cluster: ClusterArgs,
+    /// Do not ask before adding an ephemeral container to a pod
+    #[arg(long)]
+    yes: bool,
+    /// How to print it
+    #[arg(long, value_enum, default_value_t)]
+    format: Format,
+}
+
+#[derive(Clone, Copy, Debug, Default, ValueEnum)]
+enum Format {
+    /// For people.
+    #[default]
+    Table,
+    /// For programs; stable, and versioned by its `schema`.
+    Json,
+    /// For a textfile collector or a push gateway.
+    Prometheus,
+}
+
+pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
+    let inventory = Inventory::load(&args.cluster.inventory().map_err(report)?)?;
+    let inventory = inventory.with_addresses(&addresses_today(&inventory, Duration::ZERO).map_err(refused)?);
+    let cluster = KnownCluster::new(&inventory);
+    if netsplit_paths::needs(&cluster).is_empty() {
+        return Err(miette!(
+            help =
+                "name all nodes, and the ports in [system], such as `ports = { client = 2379, peer = 2380 }`",
+            "the inventory names no connection that netsplit could try"
+        ));
+    }
+    let places = cluster.machines().iter().map(|machine| machine.transport.clone());
+    let hosts: BTreeSet<Target> = places.filter(|place| !place.is_here()).collect();
+    if !args.yes && !may_enter_pods(&hosts, &inventory)? {
+        return Ok(ExitCode::Interrupted);
+    }
+    let (agent, away) = reachable_within(Some(SSH_TIMEOUT), &hosts, &inventory, &EventSink::discard());
+    let result = check(cluster, &*agent, &away);
+    match args.format {
+        Format::Table => print_painted(|paint| terminal(&result, verbose > 0, width(), paint))?,
+        Format::Json => print_json(&result)?,
+        Format::Prometheus => print(&exposition(&result).text(Dialect::Prometheus).into_diagnostic()?)?,
+    }
+    Ok(if !result.closed().is_empty() {
+        ExitCode::ExpectationFailed
+    } else if result.unknown().is_empty() {
+        ExitCode::Success
+    } else {
+        ExitCode::HostCannot
+    })
+}
+
+/// Asks the operator if a pod has no container of netsplit yet.
+fn may_enter_pods(hosts: &BTreeSet<Target>, inventory: &Inventory) -> miette::Result<bool> {
+    let mut new = Vec::new();
+    for (pod, lacks) in
+        at_once(hosts.iter().filter_map(Target::pod), |pod| (pod, lacks_watcher(pod, inventory)))
+    {
+        if lacks.map_err(refused)? {
+            new.push(pod);
+        }
+    }
+    if new.is_empty() {
+        return Ok(true);
+    }
+    say(&format!(
+        "netsplit adds an ephemeral container to each of these pods: {}. It gets no capability for cuts, and stays until its pod is replaced.",
+        listed(new, ", ")
+    ));
+    ask(TO_THE_END)?
+        .ok_or_else(|| miette!(help = "`--yes` agrees to this", "an operator can agree only on a terminal"))
+}

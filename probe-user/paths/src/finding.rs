@@ -174,7 +174,7 @@ impl Finding {
     pub(crate) fn fix(&self) -> &'static str {
         match self {
             Self::Dropped | Self::Rejected | Self::ResetOnTheWay => {
-                "open the port in the firewalls of both machines, and between them"
+                "open the port in each firewall on the way"
             }
             Self::Silent | Self::Reset => "start the server if it is down; otherwise open the port",
             Self::Stalled => "look whether the server hangs, a firewall drops data, or the MTUs differ",

@@ -121,8 +121,10 @@ fn cell(paths: &[&PathResult], has_ports: bool) -> String {
         _ if !has_ports => "✖",
         _ => {
             let ports: Vec<_> = closed.iter().map(|path| path.port.to_string()).collect();
-            let states = distinct(closed.iter().map(|path| state(path)));
-            return format!("✖ {} {}", ports.join(","), states.join(", "));
+            return match &distinct(closed.iter().map(|path| state(path)))[..] {
+                [only] => format!("✖ {} {only}", ports.join(",")),
+                _ => format!("✖ {}", ports.join(",")),
+            };
         }
     };
     mark.to_owned()
@@ -130,9 +132,11 @@ fn cell(paths: &[&PathResult], has_ports: bool) -> String {
 
 /// Lists the paths. What several have in common stands once, below them.
 fn findings(paths: &[&PathResult], is_whole: bool, width: u16) -> String {
+    let mut paths = paths.to_vec();
+    paths.sort_by_key(|path| path.rank);
     let reasons = distinct(paths.iter().map(|path| (&path.seen, &path.fix)));
     let most = if is_whole { usize::MAX } else { MOST_FINDINGS };
-    let room = (most / reasons.len()).max(1);
+    let room = if paths.len() <= most { most } else { (most / reasons.len()).max(1) };
     let (mut rows, mut left_out) = (Vec::new(), paths.len());
     for (seen, fix) in reasons.into_iter().take(most) {
         let mut alike: Vec<_> = paths.iter().filter(|path| (&path.seen, &path.fix) == (seen, fix)).collect();
@@ -143,7 +147,6 @@ fn findings(paths: &[&PathResult], is_whole: bool, width: u16) -> String {
                 if alike.len() > 1 { format!("\nand {} more", alike.len() - 1) } else { String::new() };
             rows.push([name(alike[0]) + &more, reason]);
         } else {
-            alike.sort_by_key(|path| path.rank);
             alike.truncate(room);
             rows.extend(alike.iter().map(|path| [name(path), path.cost.clone().unwrap_or_default()]));
             rows.push([String::new(), format!("Seen: {reason}")]);

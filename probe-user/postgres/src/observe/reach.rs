@@ -90,7 +90,7 @@ async fn ask(
 }
 
 /// Parses the status and the body of a response. Returns `None` if it is incomplete or not HTTP.
-fn response(answer: &[u8]) -> Option<(u16, Vec<u8>)> {
+pub(crate) fn response(answer: &[u8]) -> Option<(u16, Vec<u8>)> {
     const END: &[u8] = b"\r\n\r\n";
     let end = answer.windows(END.len()).position(|bytes| bytes == END)?;
     let (head, body) = (str::from_utf8(&answer[..end]).ok()?, &answer[end + END.len()..]);

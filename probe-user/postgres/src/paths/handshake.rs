@@ -10,7 +10,10 @@ use tokio::{
 };
 
 use super::credentials::{LoginTls, Programs};
-use crate::{access::Stream, observe::denial::Denial};
+use crate::{
+    access::Stream,
+    observe::{denial::Denial, reach::response},
+};
 use netsplit_host::block_on;
 use netsplit_model::paths::{Attempt, Credentials, Endpoint, Handshake, HbaLogin, Outcome};
 use netsplit_observe::timeout;
@@ -108,13 +111,11 @@ impl Dialogue {
             Handshake::Nothing => return Ok(Outcome::Open),
             Handshake::Postgres => Outcome::Open,
             Handshake::Login(login) => begin_login(&mut stream, login).await?,
-            Handshake::Zookeeper => ask(&mut stream, "srvr").await.map(|_| Outcome::Open)?,
-            Handshake::Http { path, .. } => {
-                let request =
-                    format!("GET {path} HTTP/1.0\r\nHost: {to}\r\nUser-Agent: netsplit-paths\r\n\r\n");
-                let is_http = ask(&mut stream, &request).await?.starts_with(b"HTTP/");
-                if is_http { Outcome::Open } else { denied("the server does not answer in HTTP") }
+            Handshake::Zookeeper => {
+                stream.write_all(b"srvr").await?;
+                stream.read_u8().await.map(|_| Outcome::Open)?
             }
+            Handshake::Http { path, .. } => get(&mut stream, to, path).await?,
         };
         // A socket that closes with unread data sends a RST, which servers log.
         let _ = stream.shutdown().await;
@@ -143,17 +144,19 @@ fn failure(error: &io::Error) -> Outcome {
     }
 }
 
-/// Sends a request whose answer ends with the connection.
-async fn ask(stream: &mut Box<dyn Stream>, request: &str) -> io::Result<Vec<u8>> {
+/// Does not wait for the end of the connection: on its port for peers, etcd can close it seconds after the answer.
+async fn get(stream: &mut Box<dyn Stream>, to: &Endpoint, path: &str) -> io::Result<Outcome> {
+    let request = format!("GET {path} HTTP/1.0\r\nHost: {to}\r\nUser-Agent: netsplit-paths\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
     stream.flush().await?;
-    let mut answer = Vec::new();
-    let read = stream.take(LONGEST_ANSWER.into()).read_to_end(&mut answer).await;
-    // A server may end a TLS connection without saying so first.
-    if answer.is_empty() {
-        return Err(read.err().unwrap_or(io::ErrorKind::UnexpectedEof.into()));
+    let mut answer = vec![0; "HTTP/".len()];
+    stream.read_exact(&mut answer).await?;
+    if answer != b"HTTP/" {
+        return Ok(denied("the server does not answer in HTTP"));
     }
-    Ok(answer)
+    let mut rest = stream.take(LONGEST_ANSWER.into());
+    while response(&answer).is_none() && rest.read_buf(&mut answer).await.is_ok_and(|bytes| bytes > 0) {}
+    Ok(Outcome::Open)
 }
 
 /// PostgreSQL applies `pg_hba.conf` before it asks for a password. It logs nothing if the client leaves then, as psql does before its prompt.

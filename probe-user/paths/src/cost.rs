@@ -39,6 +39,9 @@ impl Costs<'_> {
                 format!("While {to} leads {}, {from} is no part of its quorum.", self.store())
             }
             Purpose::StoreClient => self.of_store_client(from, to),
+            Purpose::OwnPostgres => {
+                format!("Once it has to reconnect, Patroni on {from} cannot query its own PostgreSQL.")
+            }
             Purpose::Replication => self.of_replication(from, to),
             Purpose::Cascade => {
                 format!("Once it has to reconnect, {from} gets no WAL: its tag `replicatefrom` names {to}.")

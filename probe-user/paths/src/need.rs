@@ -39,6 +39,8 @@ pub enum Purpose {
     /// The member listens on this port only while it leads the store.
     StoreLeader,
     StoreClient,
+    /// Patroni connects to the PostgreSQL of its own node by TCP.
+    OwnPostgres,
     Replication,
     /// A standby streams from the node that its tag `replicatefrom` names.
     Cascade,
@@ -126,6 +128,7 @@ impl fmt::Display for Purpose {
             Self::StorePeer | Self::StoreLeader => "the quorum of the DCS",
             Self::StoreClient => "Patroni's requests to the DCS",
             Self::Replication | Self::CascadeFallback | Self::StandbySource => "replication",
+            Self::OwnPostgres => "Patroni's own session",
             Self::Cascade => "cascading replication",
             Self::LeaderRace => "leader race, switchover",
             Self::Failsafe => "failsafe_mode",

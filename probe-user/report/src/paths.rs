@@ -186,3 +186,66 @@ pub fn exposition(result: &PathsResult) -> Exposition {
     );
     out
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::prometheus::tests::assert_exposition;
+
+    fn result(nodes: usize, state_of: fn(usize, usize) -> PathState) -> PathsResult {
+        let path = |(from, to)| {
+            let state = state_of(from, to);
+            PathResult {
+                from: format!("db{from}"),
+                to: format!("db{to}"),
+                port: 5432,
+                state,
+                needed_for: "replication".to_owned(),
+                cause: None,
+                seen: Some(format!("db{from} met {}", state.word())),
+                cost: state.is_closed().then(|| format!("If db{to} takes over, db{from} cannot stream.")),
+                fix: Some("mend it".to_owned()),
+                rank: 0,
+            }
+        };
+        let pairs = (1..=nodes).flat_map(|from| (1..=nodes).map(move |to| (from, to)));
+        PathsResult {
+            schema: "",
+            cluster: "a \"b\"".to_owned(),
+            primary: Some("db1".to_owned()),
+            paths: pairs.filter(|(from, to)| from != to).map(path).collect(),
+            not_checked: vec!["the hosts of your applications".to_owned()],
+        }
+    }
+
+    #[test]
+    fn each_format_has_the_closed_and_the_unknown_paths() {
+        let result = result(3, |from, to| match (from, to) {
+            (2, 3) => PathState::TimedOut,
+            (3, _) => PathState::Unknown,
+            _ => PathState::Open,
+        });
+        let formats = [
+            terminal(&result, false, 80, Paint::Plain),
+            in_a_line(&result),
+            assert_exposition(|| exposition(&result)),
+        ];
+        insta::assert_snapshot!(formats.join("\n"));
+    }
+
+    #[test]
+    fn a_large_cluster_fits_a_screen() {
+        for nodes in [7, 30] {
+            let result = result(nodes, |_, _| PathState::TimedOut);
+            let text = terminal(&result, false, 80, Paint::Plain);
+            assert!(
+                text.lines().count() <= 25 && text.lines().all(|line| line.chars().count() <= 80),
+                "{text}"
+            );
+            assert_eq!(
+                terminal(&result, true, 80, Paint::Plain).matches("cannot stream").count(),
+                result.paths.len()
+            );
+        }
+    }
+}

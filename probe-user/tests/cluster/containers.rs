@@ -144,6 +144,8 @@ fn a_cluster_in_containers_fails_over_and_is_watched() {
     let words = "`main`, 3 nodes under Patroni 4.1.5, etcd with 3 members";
     assert!(found.err.contains(words) && !found.err.contains("not found out"), "{found:?}");
 
+    let paths = netsplit(&["paths", "--cluster", &inventory]);
+    assert!(paths.code == Some(0) && paths.out.contains("paths are open"), "{paths:?}");
     let on_cluster = |words: &[&str], out: &str| {
         let options = ["--cluster", &inventory, "--yes", "--format", "json", "--out", &containers.file(out)];
         let ran = netsplit(&[words, &options].concat());

@@ -25,6 +25,7 @@ mod lab;
 mod manual;
 mod map;
 mod observe;
+mod paths;
 mod pods;
 mod procedure;
 mod scenario;

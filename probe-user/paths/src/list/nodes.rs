@@ -1,5 +1,7 @@
 //! The connections between nodes. Those of Patroni follow its `ha.py` and `postgresql/rewind.py`.
 
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
 use crate::{
     cluster::KnownCluster,
     finding::Finding,
@@ -7,7 +9,7 @@ use crate::{
     settings::Settings,
 };
 use netsplit_model::{
-    cluster::{Node, Server},
+    cluster::{LocalConnection, Node, Server},
     paths::{ClientCertificate, Credentials, Endpoint, Handshake, HbaLogin},
 };
 
@@ -48,6 +50,9 @@ pub(super) fn of_patroni(cluster: &KnownCluster, settings: &Settings) -> Vec<Nee
             all.push(to_rest_api(cluster, &from.name, to, Purpose::Failsafe));
         }
     }
+    if settings.setup.local == Some(LocalConnection::Tcp) {
+        all.extend(cluster.inventory.nodes.iter().map(|node| to_own_postgres(cluster, node)));
+    }
     for node in &settings.nodes {
         if settings.can_lead(node) {
             for source in &settings.sources {
@@ -63,6 +68,21 @@ pub(super) fn of_patroni(cluster: &KnownCluster, settings: &Settings) -> Vec<Nee
         }
     }
     all.into_iter().map(|need| need.opened_by(Server::Patroni, None)).collect()
+}
+
+/// Patroni takes loopback if PostgreSQL listens there.
+fn to_own_postgres(cluster: &KnownCluster, node: &Node) -> Need {
+    let sockets = cluster.facts(&node.name).into_iter().flat_map(|facts| &facts.listening);
+    let addresses =
+        sockets.filter(|socket| socket.port() == node.postgres_port).map(|socket| match socket.ip() {
+            IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
+            IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),
+            address => address,
+        });
+    let address =
+        addresses.min_by_key(|address| (!address.is_loopback(), address.is_ipv6())).unwrap_or(node.address);
+    let endpoint = Endpoint::new(address, node.postgres_port);
+    Need::new(&node.name, &node.name, endpoint, Purpose::OwnPostgres, Handshake::Postgres)
 }
 
 fn to_postgres(cluster: &KnownCluster, settings: &Settings, from: &str, to: &Node) -> Vec<Need> {

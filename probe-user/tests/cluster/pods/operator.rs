@@ -44,12 +44,15 @@ pub(super) fn check(node: &Node) {
     let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/harness/kubernetes/operator.yaml");
     output_of(pods.kubectl().args(["create", "-f", manifest])).data();
     pods.admin("wait --for=condition=Ready --timeout=150s pods --all");
+    paths_ask_first_and_add_no_container_that_cuts(&pods);
     without_the_secret_only_the_clients_are_missing(&pods);
 
     pods.admin("create role secret --verb=get --resource=secrets --resource-name=db-app");
     pods.admin("create rolebinding secret --role=secret --user=dba");
     pods.netsplit("discover pods:operator/cnpg.io/cluster=db --out app.toml").data();
     assert_eq!(fs::metadata(pods.folder.join("app.toml")).unwrap().permissions().mode() & 0o777, 0o600);
+    let paths = pods.netsplit("paths --cluster app.toml");
+    assert_eq!(paths.code, Some(0), "{paths:?}");
     let (output, run) = run(&pods, &CUTS.replace("BIN", &postgres_bin()), "app.toml", "cuts");
     assert!(!matches!(run.verdict, RunVerdict::Error | RunVerdict::Invalid), "{output:?}");
     assert_eq!(run.figures.lost_writes.value, Some(0.0), "{output:?}");
@@ -69,6 +72,26 @@ pub(super) fn check(node: &Node) {
         std::process::Command::new("grep").args(["-rl", "of-the-application"]).arg(pods.folder.join("cuts")),
     );
     assert_eq!(found.out, "", "a record has the password");
+}
+
+fn paths_ask_first_and_add_no_container_that_cuts(pods: &Namespace<'_>) {
+    let node = |pod| {
+        format!("{{ name = '{pod}', transport = '{}', address = '{}' }}", pods.target(pod), pods.address(pod))
+    };
+    let inventory = format!(
+        "node = [{}, {}]\nsystem = {{ kind = 'commands', failover = '30s', ports = {{ sql = 5432 }} }}",
+        node("db-1"),
+        node("db-2")
+    );
+    fs::write(pods.folder.join("paths.toml"), inventory).unwrap();
+    let unasked = pods.netsplit("paths --cluster paths.toml");
+    assert!(unasked.code == Some(2) && unasked.err.contains("--yes"), "{unasked:?}");
+    assert_eq!(pods.ephemeral_containers("db-1"), "");
+    for line in ["paths --cluster paths.toml --yes", "paths --cluster paths.toml"] {
+        let tried = pods.netsplit(line);
+        assert!(tried.out.contains("All 2 paths are open"), "{tried:?}");
+        assert_eq!(pods.ephemeral_containers("db-1"), "netsplit-watch-1");
+    }
 }
 
 fn without_the_secret_only_the_clients_are_missing(pods: &Namespace<'_>) {

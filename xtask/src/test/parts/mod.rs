@@ -271,6 +271,21 @@ pub(super) const PARTS: &[Part] = &[
         work: Work::Tests("binary(cluster) & test(/^(compose|containers)::/)"),
     },
     Part {
+        name: "paths",
+        what: "each kind of closed path on a lab, and what it costs",
+        kind: Kind::Cluster,
+        weight: Weight::Heavy,
+        guards: Guards::Paths(&[
+            "probe-user/paths",
+            "probe-user/model/src/paths",
+            "probe-user/postgres/src/paths",
+            "probe-user/src/paths.rs",
+            "probe-user/tests/cluster/paths",
+        ]),
+        needs: &[Privileges, TOOLS, Installed(Group::Servers), Installed(Group::Kernel)],
+        work: Work::Tests("binary(cluster) & test(/^paths::/)"),
+    },
+    Part {
         name: "systems",
         what: "the other systems, with sites and maps",
         kind: Kind::Cluster,

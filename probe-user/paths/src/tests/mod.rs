@@ -1,0 +1,186 @@
+//! Lists and judges made-up clusters.
+
+mod costs;
+mod findings;
+mod lists;
+
+use std::{collections::BTreeMap, net::IpAddr};
+
+use serde_json::{Value, json};
+
+use crate::{KnownCluster, Need, PathResult, PathState, judge, needs};
+use netsplit_model::{
+    cluster::{HaproxyConfig, Inventory, Store},
+    paths::{
+        Endpoint, Hba, HbaLine, HbaLogin, MachineFacts, Member, Outcome, PatroniFacts, StoreClient,
+        StoreMember, Tried,
+    },
+};
+
+const NODES: &str = "node = [
+    { name = 'db1', transport = 'ssh:db1', address = '10.0.0.1' },
+    { name = 'db2', transport = 'ssh:db2', address = '10.0.0.2' },
+    { name = 'db3', transport = 'ssh:db3', address = '10.0.0.3' },
+]
+";
+
+const PATRONI: &str = "scope = 'main'\ntimings = { ttl = 30, loop_wait = 10, retry_timeout = 10 }\n";
+
+const PROXY: &str = "haproxy = { primary = '10.0.0.4:5000', on = [{ name = 'ha', transport = 'ssh:ha', address = '10.0.0.4' }] }\n";
+
+const HAPROXY_CFG: &str = "listen primary
+    bind *:5000
+    option httpchk /primary
+    default-server check port 8008
+    server one 10.0.0.1:5432
+    server two 10.0.0.2:5432
+";
+
+fn ip(last: u8) -> IpAddr {
+    [10, 0, 0, last].into()
+}
+
+/// db1 is the primary. Each node has a member of etcd.
+struct World {
+    inventory: Inventory,
+    facts: BTreeMap<String, MachineFacts>,
+    /// The outcomes that are not `Open`, by `FROM TO:PORT`.
+    outcomes: BTreeMap<String, Outcome>,
+}
+
+impl World {
+    fn new(tables: &str, ports: &[u16]) -> Self {
+        let inventory = Inventory::parse(&format!("{NODES}{tables}"), "inventory.toml").unwrap();
+        let listening: Vec<_> = ports.iter().map(|port| ([0, 0, 0, 0], *port).into()).collect();
+        let machine = MachineFacts { listening, ..MachineFacts::default() };
+        let facts = KnownCluster::new(&inventory)
+            .machines()
+            .iter()
+            .map(|one| (one.name.clone(), machine.clone()))
+            .collect();
+        Self { inventory, facts, outcomes: BTreeMap::new() }
+    }
+
+    fn patroni(tables: &str, dynamic: &Value) -> Self {
+        let mut world = Self::new(&format!("{PATRONI}{tables}"), &[2379, 2380, 5000, 5432, 8008]);
+        let member = |last| StoreMember {
+            for_clients: vec![Endpoint::new(ip(last), 2379)],
+            for_peers: vec![Endpoint::new(ip(last), 2380)],
+            as_leader: None,
+        };
+        for node in ["db1", "db2", "db3"] {
+            world.on(node).store_members = (1..=3).map(member).collect();
+            world.on(node).patroni = Some(Ok(PatroniFacts {
+                own: Member { is_leader: node == "db1", ..Member::default() },
+                dynamic: dynamic.as_object().cloned(),
+                replication: Some(HbaLogin { user: "replicator".to_owned(), database: None }),
+                store: StoreClient {
+                    kind: Some(Store::Etcd3),
+                    endpoints: vec![Endpoint::new(ip(1), 2379)],
+                    uses_members: true,
+                },
+                ..PatroniFacts::default()
+            }));
+            world.hba(node, &["all all 10.0.0.0/24", "replication replicator 10.0.0.0/24"]);
+        }
+        world
+    }
+
+    fn plain() -> Self {
+        Self::patroni("", &json!({}))
+    }
+
+    fn with_proxy(last_server: &str) -> Self {
+        let mut world = Self::patroni(PROXY, &json!({}));
+        world.on("ha").haproxies = vec![HaproxyConfig::parse(&format!("{HAPROXY_CFG}{last_server}"))];
+        world
+    }
+
+    fn with_client(connect: &str) -> Self {
+        Self::patroni(&format!("client = {{ from = 'ssh:app', connect = '{connect}' }}"), &json!({}))
+    }
+
+    fn on(&mut self, machine: &str) -> &mut MachineFacts {
+        self.facts.get_mut(machine).unwrap()
+    }
+
+    fn patroni_on(&mut self, node: &str) -> &mut PatroniFacts {
+        self.on(node).patroni.as_mut().unwrap().as_mut().unwrap()
+    }
+
+    fn tag(mut self, node: &str, tags: &Value) -> Self {
+        self.patroni_on(node).own.tags = tags.as_object().cloned();
+        self
+    }
+
+    /// Each line has a database, a user and a network.
+    fn hba(&mut self, node: &str, lines: &[&str]) {
+        let line = |text: &&str| {
+            let words: Vec<_> = text.split(' ').map(str::to_owned).collect();
+            let network: ipnet::IpNet = words[2].parse().unwrap();
+            HbaLine {
+                kind: "host".to_owned(),
+                database: vec![words[0].clone()],
+                user_name: vec![words[1].clone()],
+                address: Some(network.addr().to_string()),
+                netmask: Some(network.netmask()),
+                auth_method: "md5".to_owned(),
+            }
+        };
+        self.on(node).hba = Some(Hba {
+            lines: lines.iter().map(line).collect(),
+            is_changed: false,
+            is_of_primary: node == "db1",
+        });
+    }
+
+    fn meets(mut self, paths: &[&str], outcome: &Outcome) -> Self {
+        self.outcomes.extend(paths.iter().map(|path| ((*path).to_owned(), outcome.clone())));
+        self
+    }
+
+    fn drops(self, paths: &[&str]) -> Self {
+        self.meets(paths, &Outcome::Silence)
+    }
+
+    fn known(&self) -> KnownCluster {
+        let mut cluster = KnownCluster::new(&self.inventory);
+        for machine in cluster.machines().to_vec() {
+            cluster.learn(&machine.name, self.facts.get(&machine.name).cloned().ok_or("no route".to_owned()));
+        }
+        cluster
+    }
+
+    fn paths(&self) -> Vec<PathResult> {
+        let cluster = self.known();
+        let agent = |need: &Need| {
+            let attempt = need.attempt.as_ref().unwrap();
+            let at = |address| {
+                let keys = [&need.to, &attempt.to.host].map(|to| format!("{} {to}:{}", need.from, need.port));
+                let mut outcome =
+                    keys.iter().find_map(|key| self.outcomes.get(key).cloned()).unwrap_or(Outcome::Open);
+                if attempt.allowed.as_ref().is_some_and(|allowed| !allowed.contains(&address)) {
+                    outcome = Outcome::NotAllowed;
+                }
+                let source = cluster.addresses_of(&need.from).first().copied().or(Some(ip(9)));
+                Tried { address: Some(address), source, outcome }
+            };
+            cluster.resolved(&need.from, &attempt.to.host).into_iter().map(at).collect()
+        };
+        judge(&cluster, needs(&cluster), &agent).paths
+    }
+
+    fn listed(&self, port: u16) -> String {
+        let paths = self.paths().into_iter().filter(|path| path.port == port);
+        paths.map(|path| format!("{}>{}", path.from, path.to)).collect::<Vec<_>>().join(" ")
+    }
+
+    fn findings(&self) -> Vec<String> {
+        let paths = self.paths().into_iter().filter(|path| path.state != PathState::Open);
+        paths.map(|path| format!("{} {}:{} {}", path.from, path.to, path.port, path.state.word())).collect()
+    }
+
+    fn first(&self) -> PathResult {
+        self.paths().into_iter().find(|path| path.state != PathState::Open).unwrap()
+    }
+}

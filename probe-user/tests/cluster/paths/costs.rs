@@ -1,0 +1,163 @@
+//! Closes each kind of path, reads what that will cost, and then makes it happen.
+
+use std::{thread, time::Duration};
+
+use super::Cluster;
+use crate::{fixture::poll_until, harness::happens_within};
+use netsplit_model::cluster::Timings;
+
+impl Cluster {
+    fn close_between_standbys(&self, port: u16) {
+        let [a, b] = &self.standbys;
+        self.close(a, b, port);
+        self.close(b, a, port);
+    }
+
+    fn close_to_standbys(&self, from: &str, port: u16) {
+        for standby in &self.standbys {
+            self.close(from, standby, port);
+        }
+    }
+
+    fn assert_cost(&self, paths: usize, first: &str) {
+        let costs = self.findings("cost");
+        assert_eq!((costs.len(), costs[0].as_str()), (paths, first), "{costs:#?}");
+        assert!(
+            happens_within(Duration::from_secs(20), || self.client_writes()),
+            "no client notices the path"
+        );
+    }
+
+    /// Shows that the closed paths were the reason.
+    fn writes_return_when_opened(&self) {
+        for standby in &self.standbys {
+            self.open(standby);
+        }
+        poll_until("writes", || self.client_writes());
+    }
+
+    fn assert_new_primary_is_of_no_use(&self) {
+        self.fail_over();
+        assert!(!happens_within(Duration::from_secs(10), || self.client_writes()));
+        self.writes_return_when_opened();
+    }
+
+    fn assert_no_failover(&self) {
+        self.kill_all_on(&self.primary);
+        thread::sleep(Timings::FAST.failover() + Duration::from_secs(15));
+        assert_eq!(self.promoted(), None);
+    }
+
+    fn wait_for_role(&self, role: &str, members: usize) {
+        poll_until(role, || self.lab.patronictl(&["list"]).matches(role).count() == members);
+    }
+}
+
+#[test]
+fn a_proxy_needs_its_traffic_and_its_checks() {
+    for port in [5432, 8008] {
+        let cluster = Cluster::up("proxy", &[]);
+        cluster.close_to_standbys("ha", port);
+        cluster.assert_cost(
+            2,
+            &format!("ha A:{port} If A becomes the primary, clients cannot connect through ha."),
+        );
+        cluster.assert_new_primary_is_of_no_use();
+    }
+}
+
+#[test]
+fn a_client_needs_each_node_of_its_list() {
+    let cluster = Cluster::up("list", &["client.route=hosts"]);
+    for standby in &cluster.standbys {
+        cluster.rule("mon", standby, 5432, "-j REJECT --reject-with tcp-reset");
+    }
+    cluster.assert_cost(2, "mon A:5432 If A becomes the primary, clients on mon cannot connect.");
+    cluster.assert_new_primary_is_of_no_use();
+}
+
+#[test]
+fn etcd_needs_the_path_between_the_standbys() {
+    let cluster = Cluster::up("peers", &["cluster.etcd=pg1+pg2+pg3"]);
+    cluster.close_between_standbys(2380);
+    let cost = "If P fails, etcd loses its quorum, and no failover is possible.";
+    assert_eq!(cluster.findings("cost"), [format!("A B:2380 {cost}"), format!("B A:2380 {cost}")]);
+    cluster.assert_no_failover();
+    cluster.writes_return_when_opened();
+}
+
+#[test]
+fn a_standby_needs_the_store() {
+    let cluster = Cluster::up("store", &[]);
+    for standby in &cluster.standbys {
+        cluster.close(standby, "dcs", 2379);
+    }
+    cluster.assert_cost(2, "A dcs:2379 Once it has to reconnect, A loses etcd, and cannot take over.");
+    cluster.assert_no_failover();
+    cluster.open("dcs");
+    cluster.writes_return_when_opened();
+}
+
+#[test]
+fn strict_mode_needs_replication_between_the_standbys() {
+    let cluster = Cluster::up("strict", &["synchronous_mode=true", "synchronous_mode_strict=true"]);
+    cluster.wait_for_role("Sync Standby", 1);
+    cluster.close_between_standbys(5432);
+    cluster.assert_cost(2, "A B:5432 If P fails and B takes over, A cannot stream from B, so B cannot commit: synchronous_mode_strict needs a standby.");
+    cluster.assert_new_primary_is_of_no_use();
+}
+
+#[test]
+fn quorum_commit_needs_the_votes() {
+    let cluster = Cluster::up("quorum", &["synchronous_mode=quorum"]);
+    cluster.wait_for_role("Quorum Standby", 2);
+    cluster.close_between_standbys(8008);
+    cluster.assert_cost(
+        2,
+        "A B:8008 If P fails, no standby can take over: with quorum commit, A needs the vote of B.",
+    );
+    cluster.assert_no_failover();
+    cluster.writes_return_when_opened();
+}
+
+#[test]
+fn a_standby_that_is_behind_wins_and_the_other_cannot_be_rewound() {
+    let cluster = Cluster::up("race", &[]);
+    let [a, b] = &cluster.standbys;
+    cluster.close(a, b, 8008);
+    cluster.reject_in_hba(a, "all", b);
+    let costs = [
+        "A B:8008 If P fails, A can take over although B has more WAL, which is then lost.",
+        "B A:5432 If A takes over while B has more WAL, B cannot be rewound, and does not rejoin.",
+    ];
+    assert_eq!(cluster.findings("cost"), costs);
+
+    let rows = |node| cluster.ask(node, "SELECT count(*) FROM rows");
+    cluster.on(a, "iptables -w -A INPUT ! -i lo -p tcp --sport 5432 -j DROP");
+    assert!(cluster.client_writes());
+    poll_until("the row on B", || rows(b).as_deref() == Some("1"));
+    // B still answers requests, but cannot win the race by luck.
+    cluster.close(b, "dcs", 2379);
+    assert_eq!(cluster.fail_over(), a);
+    assert_eq!(rows(a).as_deref(), Some("0"));
+
+    cluster.open("dcs");
+    let is_rewound = || rows(b).as_deref() == Some("0");
+    assert!(!happens_within(Duration::from_secs(20), is_rewound));
+    let file = cluster.ask(a, "SHOW hba_file").unwrap();
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().split_once('\n').unwrap().1).unwrap();
+    cluster.ask(a, "SELECT pg_reload_conf()");
+    poll_until("the rewind", is_rewound);
+}
+
+#[test]
+fn a_switchover_and_failsafe_mode_need_the_rest_api() {
+    let cluster = Cluster::up("failsafe", &["failsafe_mode=true"]);
+    let (primary, a) = (&cluster.primary, &cluster.standbys[0]);
+    cluster.close(primary, a, 8008);
+    cluster.assert_cost(1, "P A:8008 While P is the primary, a switchover to A is refused; as the primary, P is demoted when etcd fails, despite failsafe_mode.");
+    let asked = cluster.lab.name.exec("mon", &["patronictl", "switchover", "--force", "--candidate", a]);
+    assert!(String::from_utf8_lossy(&asked.stdout).contains("no good candidates"), "{asked:?}");
+    cluster.kill_all_on("dcs");
+    poll_until("the demotion", || cluster.ask(primary, "SELECT pg_is_in_recovery()").as_deref() == Some("t"));
+}

@@ -10,37 +10,86 @@ use crate::{
     need::{Need, Purpose},
     settings::Settings,
 };
-use netsplit_model::paths::{Handshake, HbaLogin};
+use netsplit_model::paths::{Handshake, HbaLogin, Tried};
 
-/// `source` is the address that the connection came from.
+/// The methods of `pg_hba.conf` that check the role's own password.
+const BY_PASSWORD: [&str; 3] = ["md5", "scram-sha-256", "password"];
+
 pub(crate) fn denial(
     cluster: &KnownCluster,
     settings: &Settings,
     need: &Need,
-    source: IpAddr,
+    tried: &Tried,
 ) -> Option<Finding> {
-    match (need.purpose, &need.attempt.as_ref()?.handshake) {
-        (Purpose::Failsafe, _) => by_allowlist(cluster, &need.to, source),
-        (_, Handshake::Login(login)) => {
-            // A promotion reloads the file.
-            let hba = cluster.hba(&need.to).filter(|hba| hba.is_changed)?;
-            let is_refused = login.is_refused(&hba.lines, Some(source));
-            is_refused.then(|| Finding::DeniedAfterReload(login.clone(), source))
-        }
+    let source = tried.source?;
+    if need.purpose == Purpose::Failsafe {
+        return by_allowlist(cluster, &need.to, source).or_else(|| by_rest_login(cluster, need));
+    }
+    cluster.inventory.node(&need.to).filter(|node| node.postgres_port == need.port)?;
+    let found = match (need.purpose, &need.attempt.as_ref()?.handshake) {
+        (_, Handshake::Login(login)) => of_patroni(cluster, settings, need, login, source),
         (Purpose::Replication, _) if !cluster.has_patroni() => of_any_replication(cluster, need, source),
-        (
-            Purpose::ProxyWrites
-            | Purpose::ListedNode
-            | Purpose::VirtualAddress(_)
-            | Purpose::FollowedPrimary
-            | Purpose::Entry,
-            _,
-        ) => of_applications(cluster, settings, need, source),
         (Purpose::ProxyOthers, _) if settings.can_lead(&need.to) => {
             of_applications(cluster, settings, need, source)
         }
+        (purpose, _) if purpose.is_of_writers() => of_applications(cluster, settings, need, source),
         _ => None,
+    };
+    found.or_else(|| after_restart(cluster, need, tried.address?))
+}
+
+/// Finds what PostgreSQL would check after the password, and what its next reload changes.
+fn of_patroni(
+    cluster: &KnownCluster,
+    settings: &Settings,
+    need: &Need,
+    login: &HbaLogin,
+    source: IpAddr,
+) -> Option<Finding> {
+    let postgres = cluster.postgres(&need.to)?;
+    let method = login.method(&postgres.lines, Some(source));
+    if postgres.is_hba_changed && method.is_none() {
+        return Some(Finding::DeniedAfterReload(login.clone(), source));
     }
+    let has_right = match login.database.as_deref() {
+        None => postgres.replicators.contains(&login.user),
+        Some("postgres") if postgres.without_connect.contains(&login.user) => false,
+        Some(_) => postgres.users.contains(&login.user),
+    };
+    if !has_right {
+        return Some(Finding::NoRight(login.clone()));
+    }
+    if !BY_PASSWORD.contains(&method?) {
+        return None;
+    }
+    // A role has one password. That of the most nodes counts, and in a tie that of a standby, which uses it.
+    let password = |node: &str| cluster.patroni(node)?.passwords.get(&login.user);
+    let known = || settings.nodes.iter().filter(|node| password(node).is_some());
+    let votes = |node: &&String| {
+        (known().filter(|other| password(other) == password(node)).count(), !settings.is_primary(node))
+    };
+    let usual = known().max_by_key(votes)?;
+    (password(&need.from)? != password(usual)?)
+        .then(|| Finding::OtherPassword { user: login.user.clone(), than: usual.clone() })
+}
+
+fn after_restart(cluster: &KnownCluster, need: &Need, address: IpAddr) -> Option<Finding> {
+    // Without Patroni, an option of the command line can override the file for good.
+    if !cluster.has_patroni() {
+        return None;
+    }
+    let next = cluster.postgres(&need.to)?.next_listen.as_ref()?;
+    let may_cover = |entry: &str| match entry.parse::<IpAddr>() {
+        Ok(own) => own == address || own.is_unspecified(),
+        Err(_) => !["", "localhost"].contains(&entry),
+    };
+    let stays = need.from == need.to || next.split(',').map(str::trim).any(may_cover);
+    if stays { None } else { Some(Finding::ListensElsewhereSoon(next.clone())) }
+}
+
+fn by_rest_login(cluster: &KnownCluster, need: &Need) -> Option<Finding> {
+    let wanted = cluster.patroni(&need.to)?.rest.wants_login?;
+    (cluster.patroni(&need.from)?.rest.shows_login != Some(wanted)).then_some(Finding::OtherRestLogin)
 }
 
 /// Patroni ignores `allowlist_include_members` for `POST /failsafe`. Older versions lose a member from that list when its key expires.
@@ -55,7 +104,7 @@ fn by_allowlist(cluster: &KnownCluster, server: &str, source: IpAddr) -> Option<
 
 /// Without Patroni, the user for replication is unknown. So the file must admit one of those that it names.
 fn of_any_replication(cluster: &KnownCluster, need: &Need, source: IpAddr) -> Option<Finding> {
-    let Some(hba) = cluster.hba(&need.to) else { return Some(Finding::HbaUnread) };
+    let Some(hba) = cluster.postgres(&need.to) else { return Some(Finding::HbaUnread) };
     let login = |user: &str| HbaLogin { user: user.to_owned(), database: None };
     let mut users = hba.lines.iter().flat_map(|line| &line.user_name);
     let is_refused = users.all(|user| login(user).is_refused(&hba.lines, Some(source)));
@@ -69,9 +118,8 @@ fn of_applications(
     need: &Need,
     source: IpAddr,
 ) -> Option<Finding> {
-    cluster.inventory.node(&need.to).filter(|node| node.postgres_port == need.port)?;
-    let own = cluster.hba(&need.to)?;
-    let of_primary = cluster.hba(settings.primary.as_ref()?)?;
+    let own = cluster.postgres(&need.to)?;
+    let of_primary = cluster.postgres(settings.primary.as_ref()?)?;
     // A node's file need not admit the node itself for a rewind.
     let is_of_application = |login: &HbaLogin| {
         let mut rewinds = cluster.patronis().filter_map(|patroni| patroni.rewind.as_ref());
@@ -83,10 +131,20 @@ fn of_applications(
         // The primary can be the node that lacks the line.
         wanted = cluster
             .all_facts()
-            .filter_map(|facts| facts.hba.as_ref())
+            .filter_map(|facts| facts.postgres.as_ref()?.as_ref().ok())
             .flat_map(|hba| admitted(&hba.lines))
             .collect();
     }
-    let refused = wanted.into_iter().find(|login| login.is_refused(&own.lines, Some(source)))?;
-    Some(Finding::DeniedHere(refused, source))
+    wanted.into_iter().find_map(|login| {
+        let Some(method) = login.method(&own.lines, Some(source)) else {
+            return Some(Finding::DeniedHere(login, source));
+        };
+        let usual = login.method(&of_primary.lines, Some(source))?;
+        // A node often trusts its own address.
+        let is_alike = method == usual
+            || method == "trust"
+            || usual == "trust" && settings.is_primary(&need.from)
+            || BY_PASSWORD.contains(&method) && BY_PASSWORD.contains(&usual);
+        if is_alike { None } else { Some(Finding::OtherMethod { login, method: method.to_owned() }) }
+    })
 }

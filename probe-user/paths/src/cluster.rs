@@ -8,7 +8,7 @@ use std::{
 use netsplit_model::{
     clients::Does,
     cluster::{Inventory, Node, Server, Target},
-    paths::{Endpoint, Hba, MachineFacts, Member, PatroniFacts},
+    paths::{Endpoint, MachineFacts, Member, PatroniFacts, PostgresFacts},
 };
 
 pub struct KnownCluster {
@@ -88,8 +88,8 @@ impl KnownCluster {
         self.inventory.nodes.iter().filter_map(|node| self.patroni(&node.name))
     }
 
-    pub(crate) fn hba(&self, node: &str) -> Option<&Hba> {
-        self.facts(node)?.hba.as_ref()
+    pub(crate) fn postgres(&self, node: &str) -> Option<&PostgresFacts> {
+        self.facts(node)?.postgres.as_ref()?.as_ref().ok()
     }
 
     /// Returns what the store says of a node, and then what the node says itself.
@@ -98,12 +98,12 @@ impl KnownCluster {
         listed.into_iter().chain(self.patroni(node).map(|patroni| &patroni.own))
     }
 
-    pub(crate) fn postgres_of(&self, node: &Node) -> Endpoint {
+    pub(crate) fn postgres_endpoint(&self, node: &Node) -> Endpoint {
         let published = self.member(&node.name).find_map(|member| member.postgres.clone());
         published.unwrap_or_else(|| Endpoint::new(node.address, node.postgres_port))
     }
 
-    pub(crate) fn rest_of(&self, node: &Node) -> Endpoint {
+    pub(crate) fn rest_endpoint(&self, node: &Node) -> Endpoint {
         self.member(&node.name).find_map(|member| member.rest.clone()).unwrap_or_else(|| Endpoint {
             has_tls: self.inventory.patroni.https,
             ..Endpoint::new(node.rest_address.unwrap_or(node.address), node.rest_port)
@@ -134,7 +134,7 @@ impl KnownCluster {
 
     /// Returns the name of the machine that an endpoint means, or else its host. A name can be wrong on one machine, so the majority decides.
     pub(crate) fn name_of(&self, endpoint: &Endpoint, from: &str) -> String {
-        if endpoint.is_local() {
+        if endpoint.is_local() || endpoint.is_socket() {
             return from.to_owned();
         }
         if let Some(address) = endpoint.address() {

@@ -15,10 +15,40 @@ pub(crate) struct Costs<'c> {
 }
 
 impl Costs<'_> {
-    pub(crate) fn sentence(&self, need: &Need) -> String {
+    /// `closed` has the closed needs of one path, the most important first. A node with a proxy loses both its clients and its own connection.
+    pub(crate) fn sentence(&self, closed: &[&Need]) -> Option<String> {
+        let first = closed.first()?;
+        let sentence = self.of_need(first);
+        let of_node =
+            closed.iter().find(|need| need.purpose.is_replication() || need.purpose == Purpose::LeaderRace);
+        match of_node.map(|need| self.of_need(need)) {
+            Some(second) if first.purpose.is_of_writers() && second != sentence => {
+                let (initial, rest) = second.split_at(1);
+                Some(format!("{}; {}{rest}", sentence.trim_end_matches('.'), initial.to_lowercase()))
+            }
+            _ => Some(sentence),
+        }
+    }
+
+    fn of_need(&self, need: &Need) -> String {
         let Need { from, to, port, .. } = need;
         let under = self.under(to);
         match need.purpose {
+            Purpose::LeaderRace | Purpose::ProxyChecksPrimary
+                if self.with(Purpose::LeaderRace).any(|race| race.to == *to && race.is_server_down()) =>
+            {
+                format!("While its Patroni is down, {to} cannot lead.")
+            }
+            Purpose::ListedNode if !self.settings.can_lead(to) => {
+                format!("Clients on {from} can wait or fail when they try {to} before the primary.")
+            }
+            Purpose::Pooler => format!("The clients of pgbouncer on {from} get no new connection to {to}."),
+            Purpose::Restart => {
+                format!("PostgreSQL on {to} does not start again, as it must after a switchover.")
+            }
+            Purpose::OwnTimeline => format!(
+                "Patroni on {from} cannot read the timeline of its running PostgreSQL, and so does not rewind it."
+            ),
             Purpose::Entry => format!("Clients on {from} cannot open a new connection to {to}."),
             Purpose::ProxyWrites | Purpose::ProxyChecksPrimary => {
                 format!("{under}, clients cannot connect through {from}.")
@@ -199,7 +229,11 @@ impl Costs<'_> {
         let members: BTreeSet<&str> = self.with(Purpose::StorePeer).map(|need| need.from.as_str()).collect();
         // A member that is down opens no connection either.
         let is_down = |member: &str| {
-            self.with(Purpose::StorePeer).any(|need| need.to == member && need.is_server_down())
+            let own =
+                || self.with(Purpose::StorePeer).filter(|need| need.to == member || need.from == member);
+            own().any(|need| need.to == member && need.is_server_down())
+                || own().any(|need| need.to == member && need.is_closed())
+                    && own().all(|need| need.finding.is_some())
         };
         let is_apart = |one: &str, other: &str| {
             is_down(one)
@@ -226,9 +260,15 @@ impl Costs<'_> {
                     in_a_row(vital, "or")
                 )
             }
-            [only] => format!(
-                "If {only} fails, the quorum of {store} rests on {from} and {to}, which connect in one direction only."
-            ),
+            [only]
+                if self
+                    .with(Purpose::StorePeer)
+                    .any(|back| back.from == to && back.to == from && back.finding.is_none()) =>
+            {
+                format!(
+                    "If {only} fails, the quorum of {store} rests on {from} and {to}, which connect in one direction only."
+                )
+            }
             _ => format!("While {to} leads {store}, the member on {from} cannot connect to its leader."),
         }
     }

@@ -3,7 +3,11 @@
 use std::net::IpAddr;
 
 use crate::result::{Cause, PathState};
-use netsplit_model::{cluster::Server, document::in_a_row, paths::HbaLogin};
+use netsplit_model::{
+    cluster::{Server, ServerTrait},
+    document::in_a_row,
+    paths::HbaLogin,
+};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Finding {
@@ -25,6 +29,7 @@ pub(crate) enum Finding {
     Unresolved(String),
     OtherMachine {
         host: String,
+        address: IpAddr,
         machine: String,
     },
     NoServer {
@@ -38,9 +43,31 @@ pub(crate) enum Finding {
     DeniedHere(HbaLogin, IpAddr),
     NotInAllowlist(IpAddr),
     NoClientCertificate,
-    ServerDisabled {
+    Server {
+        backend: String,
+        server_trait: ServerTrait,
+    },
+    NoCheckPort {
         backend: String,
     },
+    BrokenCheck(String),
+    LargePacketsLost,
+    ListensElsewhereSoon(String),
+    DeniedByTls(String),
+    DeniedLocally(HbaLogin, Option<IpAddr>),
+    InvalidHba(String),
+    NoRight(HbaLogin),
+    OtherPassword {
+        user: String,
+        than: String,
+    },
+    OtherMethod {
+        login: HbaLogin,
+        method: String,
+    },
+    OtherRestLogin,
+    ProxySilent,
+    NoOwnSession(String),
     NotEntered(String),
     NotTried(String),
     NotInInventory,
@@ -69,12 +96,14 @@ impl Finding {
 
     fn class(&self) -> Option<(PathState, Cause)> {
         Some(match self {
-            Self::Dropped => (PathState::TimedOut, Cause::Network),
+            Self::Dropped | Self::LargePacketsLost => (PathState::TimedOut, Cause::Network),
             Self::Silent | Self::Stalled => (PathState::TimedOut, Cause::Unknown),
             Self::Rejected | Self::ResetOnTheWay => (PathState::Refused, Cause::Network),
             Self::Reset | Self::Closed => (PathState::Refused, Cause::Unknown),
             Self::NotListening { .. } => (PathState::Refused, Cause::ServerDown),
-            Self::ListensElsewhere(_) => (PathState::Refused, Cause::Configuration),
+            Self::ListensElsewhere(_) | Self::ListensElsewhereSoon(_) => {
+                (PathState::Refused, Cause::Configuration)
+            }
             Self::NoRoute => (PathState::Unreachable, Cause::Network),
             Self::Unresolved(_) | Self::OtherMachine { .. } | Self::NoServer { .. } | Self::NotListed => {
                 (PathState::Unreachable, Cause::Configuration)
@@ -84,7 +113,16 @@ impl Finding {
             | Self::DeniedHere(..)
             | Self::NotInAllowlist(_)
             | Self::NoClientCertificate
-            | Self::ServerDisabled { .. } => (PathState::Denied, Cause::Configuration),
+            | Self::Server { .. }
+            | Self::NoCheckPort { .. }
+            | Self::BrokenCheck(_)
+            | Self::DeniedByTls(_)
+            | Self::DeniedLocally(..)
+            | Self::InvalidHba(_)
+            | Self::NoRight(_)
+            | Self::OtherPassword { .. }
+            | Self::OtherMethod { .. }
+            | Self::OtherRestLogin => (PathState::Denied, Cause::Configuration),
             Self::NotEntered(_)
             | Self::NotTried(_)
             | Self::NotInInventory
@@ -97,10 +135,13 @@ impl Finding {
             | Self::ForeignAddress(_)
             | Self::RoleUnknown
             | Self::OnlyUdp
+            | Self::ProxySilent
+            | Self::NoOwnSession(_)
             | Self::OnlyAtEntry => return None,
         })
     }
 
+    #[expect(clippy::too_many_lines, reason = "one sentence for each finding")]
     pub(crate) fn seen(&self, from: &str, to: &str, port: u16) -> String {
         match self {
             Self::Dropped => "the packets are dropped".to_owned(),
@@ -125,8 +166,11 @@ impl Finding {
             }
             Self::NoRoute => format!("there is no route to {to}"),
             Self::Unresolved(host) => format!("{from} cannot resolve the name {host}"),
-            Self::OtherMachine { host, machine } => {
-                format!("{from} looks for {to} at {host}, which leads to {machine}")
+            Self::OtherMachine { host, address, machine } if *host == address.to_string() => {
+                format!("{from} looks for {to} at {address}, an address of {machine}")
+            }
+            Self::OtherMachine { host, address, machine } => {
+                format!("{from} resolves the name {host} to {address}, an address of {machine}")
             }
             Self::NoServer { entry } => format!("port {entry} of HAProxy on {from} has no server for {to}"),
             Self::NotListed => format!("the connection string lists other nodes, but not {to}"),
@@ -135,16 +179,48 @@ impl Finding {
                     "pg_hba.conf on {to} has changed, and refuses {login} from {source} after the next reload"
                 )
             }
-            Self::DeniedHere(login, source) => {
+            Self::DeniedHere(login, source) | Self::DeniedLocally(login, Some(source)) => {
                 format!("pg_hba.conf on {to} does not admit {login} from {source}")
             }
             Self::NotInAllowlist(source) => format!("`restapi.allowlist` of {to} lacks {source}"),
             Self::NoClientCertificate => {
                 format!("Patroni asks for a client certificate, and {from} shows none")
             }
-            Self::ServerDisabled { backend } => format!("HAProxy on {from} has disabled {to} in `{backend}`"),
+            Self::Server { backend, server_trait } => {
+                format!("in HAProxy's `{backend}`, {to} {}", in_words(*server_trait))
+            }
+            Self::NoCheckPort { backend } => {
+                format!("in HAProxy's `{backend}`, {to} has no `check port` for Patroni")
+            }
+            Self::BrokenCheck(status) => {
+                format!("the port is open, but HAProxy's own check ends with {status}")
+            }
+            Self::LargePacketsLost => {
+                format!("small packets pass between {from} and {to}, but large ones are lost")
+            }
+            Self::ListensElsewhereSoon(next) => {
+                format!("after its next restart, PostgreSQL on {to} listens only on `{next}`")
+            }
+            Self::DeniedLocally(login, None) => {
+                format!("pg_hba.conf on {to} does not admit {login} at the Unix socket")
+            }
+            Self::InvalidHba(mistake) => format!("pg_hba.conf on {to} is invalid in {mistake}"),
+            Self::NoRight(login) => format!("PostgreSQL's roles do not admit {login}"),
+            Self::OtherPassword { user, than } => {
+                format!("Patroni on {from} has another password for `{user}` than on {than}")
+            }
+            Self::OtherMethod { login, method } => {
+                format!("pg_hba.conf on {to} admits {login} by `{method}`, unlike on the primary")
+            }
+            Self::OtherRestLogin => {
+                format!("{from} does not have the login of `restapi.authentication` on {to}")
+            }
+            Self::ProxySilent => format!("HAProxy on {from} does not answer at its admin socket"),
+            Self::NoOwnSession(why) => format!("netsplit cannot log in as Patroni does: {why}"),
             Self::NotEntered(why) => format!("netsplit cannot enter {from}: {why}"),
-            Self::Denied(why) | Self::NotTried(why) | Self::PatroniUnread(why) => why.clone(),
+            Self::Denied(why) | Self::DeniedByTls(why) | Self::NotTried(why) | Self::PatroniUnread(why) => {
+                why.clone()
+            }
             Self::NotInInventory => format!("Patroni lists the member {to}, which the inventory lacks"),
             Self::ProxyUnread => {
                 format!("clients connect through {from}, where netsplit cannot read a proxy's configuration")
@@ -180,7 +256,9 @@ impl Finding {
             Self::Stalled => "look whether the server hangs, a firewall drops data, or the MTUs differ",
             Self::Closed => "read the server's log, and look for a firewall or a proxy on the way",
             Self::NotListening { .. } => "start the server, or correct the port",
-            Self::ListensElsewhere(_) => "let the server listen on the address that its clients use",
+            Self::ListensElsewhere(_) | Self::ListensElsewhereSoon(_) => {
+                "let the server listen on the address that its clients use"
+            }
             Self::NoRoute => "correct the routes, or start the machine",
             Self::Unresolved(_) | Self::OtherMachine { .. } => {
                 "correct /etc/hosts, DNS, or the configured address"
@@ -188,7 +266,7 @@ impl Finding {
             Self::NoServer { .. } => "add the node to haproxy.cfg, and reload HAProxy",
             Self::NotListed => "add the node to the connection string",
             Self::Denied(_) => "correct pg_hba.conf or the settings of TLS, and reload the server",
-            Self::DeniedAfterReload(..) | Self::DeniedHere(..) => {
+            Self::DeniedAfterReload(..) | Self::DeniedHere(..) | Self::DeniedLocally(..) => {
                 "add a line for it, before any line that rejects it"
             }
             Self::NotInAllowlist(_) => {
@@ -197,12 +275,23 @@ impl Finding {
             Self::NoClientCertificate => {
                 "set `ctl.certfile` and `ctl.keyfile` for Patroni, or `crt` for HAProxy"
             }
-            Self::ServerDisabled { .. } => "enable the server",
+            Self::Server { .. } | Self::NoCheckPort { .. } | Self::BrokenCheck(_) => {
+                "correct the server's line in haproxy.cfg, and reload HAProxy"
+            }
+            Self::LargePacketsLost => "give the machines and the network between them one MTU",
+            Self::DeniedByTls(_) => "correct the certificates, keys and settings of TLS on both machines",
+            Self::InvalidHba(_) | Self::OtherMethod { .. } => "correct that line",
+            Self::NoRight(_) => "create the role, or check its LOGIN, REPLICATION, VALID UNTIL and CONNECT",
+            Self::OtherPassword { .. } | Self::OtherRestLogin => "give Patroni the same login on each node",
+            Self::ProxySilent => "look whether HAProxy hangs",
+            Self::NoOwnSession(_) => "start PostgreSQL, or correct pg_hba.conf or `socket_dir`",
             Self::NotEntered(_) => "start the machine, or correct its `transport`; netsplit needs root there",
-            Self::NotTried(_) => "remove that obstacle, and try again",
+            Self::NotTried(_) => {
+                "try again when the server is ready; netsplit needs root on the cluster's machines"
+            }
             Self::NotInInventory => "write the inventory again with `netsplit discover`",
             Self::PatroniUnread(_) => {
-                "start Patroni, or name its file in `patroni_config`; netsplit needs root there"
+                "give netsplit root there; if Patroni is stopped, name its file in `patroni_config`"
             }
             Self::ProxyUnread => {
                 "name each machine of HAProxy in [[haproxy.on]]; check another kind of proxy by hand"
@@ -210,9 +299,7 @@ impl Finding {
             Self::HbaUnread => "name the node's `socket_dir`, and a superuser in [postgres]",
             Self::StoreWithoutTransport => "name their machines in [[etcd.on]]",
             Self::StoreUnnamed => "name its hosts there, or the `endpoints` in [etcd]",
-            Self::MembersUnknown => {
-                "let the DCS answer the nodes; for ZooKeeper, name its machines in [[etcd.on]]"
-            }
+            Self::MembersUnknown => "let the DCS answer the nodes, and name its machines in [[etcd.on]]",
             Self::ForeignAddress(_) => {
                 "correct that address or name; if it is right, make it the machine's `address`"
             }
@@ -225,4 +312,14 @@ impl Finding {
 
 fn listed(values: &[impl ToString]) -> String {
     in_a_row(values.iter().map(ToString::to_string), "and")
+}
+
+fn in_words(server_trait: ServerTrait) -> &'static str {
+    match server_trait {
+        ServerTrait::Disabled => "is disabled or drains",
+        ServerTrait::WithoutWeight => "has the weight 0",
+        ServerTrait::CheckStopped => "has its health check switched off",
+        ServerTrait::SendsProxyHeader => "has `send-proxy`, which PostgreSQL does not understand",
+        ServerTrait::NotInFile => "is missing from the file, and gone after the next reload",
+    }
 }

@@ -8,14 +8,11 @@ use crate::{
     cost::Costs,
     finding::Finding,
     need::{Need, Purpose},
+    remarks::{not_checked, warnings},
     result::{Cause, PathResult, PathState, PathsResult},
     settings::Settings,
 };
-use netsplit_model::{
-    cluster::{Server, Store},
-    document::in_a_row,
-    paths::{MachineFacts, Outcome, Tried},
-};
+use netsplit_model::paths::{Handshake, MachineFacts, Outcome, Tried};
 
 /// `outcomes` returns what the attempt of a need has met.
 pub fn judge(
@@ -26,10 +23,15 @@ pub fn judge(
     let settings = Settings::of(cluster);
     for need in needs.iter_mut().filter(|need| need.attempt.is_some()) {
         let found = of_host(cluster, &settings, need, &outcomes(need));
-        need.finding =
-            found.into_iter().chain(need.finding.take()).min_by_key(|finding| !finding.state().is_closed());
+        // What was met explains a closed path best, and what could not be read an unknown one.
+        let is_closed = found.as_ref().is_some_and(|finding| finding.state().is_closed());
+        if is_closed || need.finding.is_none() {
+            need.finding = found;
+        }
     }
-    let needs = without_wrong_guesses(&needs);
+    reverse_large_packets(&mut needs);
+    let (unused, used): (Vec<_>, Vec<_>) = needs.iter().cloned().partition(|need| is_unused(need, &needs));
+    let needs: Vec<_> = used.iter().filter_map(|need| behind_entry(need, &used)).collect();
 
     let place =
         |name: &str| cluster.machines().iter().position(|machine| machine.name == name).unwrap_or(usize::MAX);
@@ -46,7 +48,8 @@ pub fn judge(
         cluster: cluster.inventory.name().to_owned(),
         primary: settings.primary.clone(),
         paths: by_path.into_values().map(|needs| path(needs, &costs)).collect(),
-        not_checked: not_checked(cluster, &settings),
+        warnings: warnings(cluster, &settings, &needs),
+        not_checked: not_checked(cluster, &settings, &unused),
     }
 }
 
@@ -58,8 +61,8 @@ fn path(mut needs: Vec<&Need>, costs: &Costs<'_>) -> PathResult {
             purposes.push(purpose);
         }
     }
-    let closed = needs.iter().find(|need| need.is_closed());
-    let finding = closed.into_iter().chain(&needs).find_map(|need| need.finding.as_ref());
+    let closed: Vec<_> = needs.iter().copied().filter(|need| need.is_closed()).collect();
+    let finding = closed.iter().chain(&needs).find_map(|need| need.finding.as_ref());
     let Need { from, to, port, .. } = needs[0];
     PathResult {
         from: from.clone(),
@@ -69,10 +72,8 @@ fn path(mut needs: Vec<&Need>, costs: &Costs<'_>) -> PathResult {
         needed_for: purposes.join(", "),
         cause: finding.and_then(Finding::cause),
         seen: finding.map(|finding| finding.seen(from, to, *port)),
-        cost: closed.map(|need| costs.sentence(need)),
-        rank: closed.map_or(usize::MAX, |worst| {
-            costs.needs.iter().filter(|need| need.purpose < worst.purpose).count()
-        }),
+        cost: costs.sentence(&closed),
+        purpose: closed.first().unwrap_or(&needs[0]).purpose,
         fix: finding.map(|finding| finding.fix().to_owned()),
     }
 }
@@ -93,6 +94,8 @@ fn of_host(cluster: &KnownCluster, settings: &Settings, need: &Need, outcomes: &
 fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &Tried) -> Option<Finding> {
     let host = need.attempt.as_ref().map(|attempt| attempt.to.host.clone()).unwrap_or_default();
     let server = cluster.facts(&need.to);
+    let is_login =
+        need.attempt.as_ref().is_some_and(|attempt| matches!(attempt.handshake, Handshake::Login(_)));
     let is_udp =
         |facts: &MachineFacts| facts.udp_ports.contains(&need.port) && listeners(facts, need.port).is_empty();
     if matches!(need.purpose, Purpose::SystemPort(_)) && server.is_some_and(is_udp) {
@@ -105,7 +108,7 @@ fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &
             {
                 return Some(Finding::ListensElsewhere(listeners(server, need.port)));
             }
-            return denial(cluster, settings, need, tried.source?);
+            return denial(cluster, settings, need, tried);
         }
         Outcome::Reset => return of_reset(cluster, need, tried.address),
         Outcome::Silence if server.is_some_and(|facts| !facts.listening.is_empty()) => Finding::Dropped,
@@ -115,15 +118,19 @@ fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &
         Outcome::Unresolved => Finding::Unresolved(host),
         Outcome::NotAllowed => match tried.address {
             Some(address) if address.is_loopback() || address.is_unspecified() => {
-                Finding::OtherMachine { host, machine: need.from.clone() }
+                Finding::OtherMachine { host, address, machine: need.from.clone() }
             }
             Some(address) if let Some(other) = cluster.machine_at(address) => {
-                Finding::OtherMachine { host, machine: other.name.clone() }
+                Finding::OtherMachine { host, address, machine: other.name.clone() }
             }
             address => Finding::ForeignAddress(address.map_or(host, |address| address.to_string())),
         },
         Outcome::Stalled => Finding::Stalled,
+        Outcome::LosesLargePackets => {
+            denial(cluster, settings, need, tried).unwrap_or(Finding::LargePacketsLost)
+        }
         Outcome::Closed => Finding::Closed,
+        Outcome::Denied(why) if !is_login => Finding::DeniedByTls(why.clone()),
         Outcome::Denied(why) => Finding::Denied(why.clone()),
         Outcome::Unknown(why) => Finding::NotTried(why.clone()),
     })
@@ -166,55 +173,52 @@ fn listens_at(server: &MachineFacts, address: IpAddr, port: u16) -> bool {
     listeners(server, port).into_iter().any(covers)
 }
 
-/// No configuration names some needs. If one of those is closed to all machines alike, clients do not connect in that way.
-fn without_wrong_guesses(needs: &[Need]) -> Vec<Need> {
-    let mut kept = Vec::new();
-    for need in needs {
-        let of_client = || needs.iter().filter(|other| other.from == need.from);
-        let alike = || of_client().filter(|other| other.purpose == need.purpose);
-        match need.purpose {
-            Purpose::SystemClient(_) if alike().all(Need::is_closed) && !of_client().all(Need::is_closed) => {
-            }
-            Purpose::VirtualAddress(_) | Purpose::FollowedPrimary => {
-                let mut open_entries =
-                    of_client().filter(|other| other.purpose == Purpose::Entry && other.finding.is_none());
-                let is_filtered =
-                    |other: &Need| other.finding.as_ref().and_then(Finding::cause) == Some(Cause::Network);
-                if open_entries.clone().any(|entry| entry.to == need.to && entry.port == need.port) {
-                    continue;
-                }
-                if alike().all(is_filtered) && open_entries.next().is_some() {
-                    kept.push(Need { finding: Some(Finding::OnlyAtEntry), ..need.clone() });
-                } else {
-                    kept.push(need.clone());
-                }
-            }
-            _ => kept.push(need.clone()),
-        }
+/// netsplit tries the machines behind an entry at their own addresses. That shows nothing if firewalls admit clients only at the entry.
+/// Returns `None` for the machine that the entry leads to now.
+fn behind_entry(need: &Need, needs: &[Need]) -> Option<Need> {
+    let mut need = need.clone();
+    if !matches!(need.purpose, Purpose::VirtualAddress(_) | Purpose::FollowedPrimary) {
+        return Some(need);
     }
-    kept
+    let of_client = || needs.iter().filter(|other| other.from == need.from);
+    let open_entries: Vec<_> =
+        of_client().filter(|other| other.purpose == Purpose::Entry && other.finding.is_none()).collect();
+    if open_entries.iter().any(|entry| entry.to == need.to && entry.port == need.port) {
+        return None;
+    }
+    let is_filtered = |other: &Need| other.finding.as_ref().and_then(Finding::cause) == Some(Cause::Network);
+    if !open_entries.is_empty() && of_client().filter(|other| other.purpose == need.purpose).all(is_filtered)
+    {
+        need.finding = Some(Finding::OnlyAtEntry);
+    }
+    Some(need)
 }
 
-fn not_checked(cluster: &KnownCluster, settings: &Settings) -> Vec<String> {
-    let mut all = Vec::new();
-    if cluster.clients.is_empty() {
-        all.push(
-            "the hosts of your applications; name them with `from` in [client] or [[clients]]".to_owned(),
-        );
+/// WAL flows against the direction of its connection. So large packets that get lost hurt the replication in the other direction.
+fn reverse_large_packets(needs: &mut [Need]) {
+    let mut lossy = Vec::new();
+    for need in needs.iter_mut().filter(|need| need.finding == Some(Finding::LargePacketsLost)) {
+        need.finding = None;
+        lossy.push((need.to.clone(), need.from.clone()));
     }
-    let is_unread = |node: &&String| cluster.facts(node).is_some_and(|facts| facts.hba.is_none());
-    let unread: Vec<_> = settings.nodes.iter().filter(is_unread).collect();
-    if cluster.inventory.profile().knows(Server::Postgres) && !unread.is_empty() {
-        all.push(format!(
-            "whether pg_hba.conf on {} admits applications; netsplit reads it as a superuser at `socket_dir`",
-            in_a_row(unread, "and")
-        ));
+    for (standby, source) in lossy {
+        // Without such a replication, a wrong MTU probably hits both directions.
+        let has_reverse = needs
+            .iter()
+            .any(|need| need.purpose.is_replication() && need.from == standby && need.to == source);
+        let (from, to) = if has_reverse { (standby, source) } else { (source, standby) };
+        for need in needs.iter_mut().filter(|need| need.from == from && need.to == to) {
+            if need.purpose.is_replication() || need.purpose == Purpose::StandbySource {
+                need.finding.get_or_insert(Finding::LargePacketsLost);
+            }
+        }
     }
-    if settings.setup.store == Some(Store::Consul) {
-        all.push("the gossip of Consul's agents".to_owned());
-    }
-    if cluster.inventory.citus_group.is_some() {
-        all.push("the connections to the other groups of Citus".to_owned());
-    }
-    all
+}
+
+/// `[system]` does not say which ports clients use. They can do without one that is closed to them on all nodes, if another is open.
+fn is_unused(need: &Need, needs: &[Need]) -> bool {
+    let of_client = || needs.iter().filter(|other| other.from == need.from);
+    matches!(need.purpose, Purpose::SystemClient(_))
+        && of_client().filter(|other| other.purpose == need.purpose).all(Need::is_closed)
+        && !of_client().all(Need::is_closed)
 }

@@ -12,6 +12,7 @@ mod finding;
 mod judge;
 mod list;
 mod need;
+mod remarks;
 mod result;
 mod settings;
 #[cfg(test)]

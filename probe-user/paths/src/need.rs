@@ -26,6 +26,8 @@ pub struct Need {
 pub enum Purpose {
     /// A connection string names the server, and no other node.
     Entry,
+    /// pgbouncer's configuration names the server.
+    Pooler,
     /// A proxy passes writers on to the primary.
     ProxyWrites,
     ProxyChecksPrimary,
@@ -39,8 +41,10 @@ pub enum Purpose {
     /// The member listens on this port only while it leads the store.
     StoreLeader,
     StoreClient,
-    /// Patroni connects to the PostgreSQL of its own node by TCP.
+    /// Patroni connects to the PostgreSQL of its own node.
     OwnPostgres,
+    /// PostgreSQL has to start again after a demotion.
+    Restart,
     Replication,
     /// A standby streams from the node that its tag `replicatefrom` names.
     Cascade,
@@ -51,6 +55,8 @@ pub enum Purpose {
     LeaderRace,
     Failsafe,
     Rewind,
+    /// Before a rewind, Patroni asks its own PostgreSQL for the timeline.
+    OwnTimeline,
     /// A proxy passes clients on to a node that need not be the primary.
     ProxyOthers,
     ProxyChecksOthers,
@@ -114,10 +120,30 @@ impl Need {
     }
 }
 
+impl Purpose {
+    pub(crate) fn is_replication(self) -> bool {
+        matches!(self, Self::Replication | Self::Cascade | Self::CascadeFallback)
+    }
+
+    pub(crate) fn is_of_writers(self) -> bool {
+        matches!(
+            self,
+            Self::Entry
+                | Self::Pooler
+                | Self::ProxyWrites
+                | Self::ProxyChecksPrimary
+                | Self::ListedNode
+                | Self::VirtualAddress(_)
+                | Self::FollowedPrimary
+        )
+    }
+}
+
 impl fmt::Display for Purpose {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Entry
+            | Self::Pooler
             | Self::ListedNode
             | Self::VirtualAddress(_)
             | Self::FollowedPrimary
@@ -132,7 +158,8 @@ impl fmt::Display for Purpose {
             Self::Cascade => "cascading replication",
             Self::LeaderRace => "leader race, switchover",
             Self::Failsafe => "failsafe_mode",
-            Self::Rewind => "pg_rewind",
+            Self::Restart => "a restart",
+            Self::Rewind | Self::OwnTimeline => "pg_rewind",
             Self::SystemPort(name) | Self::SystemClient(name) => name.as_str(),
         })
     }

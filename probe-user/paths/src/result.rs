@@ -3,6 +3,8 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::need::Purpose;
+
 /// What `paths --format json` prints.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
 pub struct PathsResult {
@@ -14,6 +16,8 @@ pub struct PathsResult {
     pub primary: Option<String>,
     /// Each connection that the cluster needs now, or would need under another leader.
     pub paths: Vec<PathResult>,
+    /// What is wrong with the cluster as a whole, such as a machine that no other reaches.
+    pub warnings: Vec<String>,
     /// What this cluster may need beyond these paths, and netsplit has not checked.
     pub not_checked: Vec<String>,
 }
@@ -39,9 +43,9 @@ pub struct PathResult {
     pub cost: Option<String>,
     /// What to do. `null` if the path is open.
     pub fix: Option<String>,
-    /// The lowest is the most important.
+    /// The most important of its closed purposes.
     #[serde(skip)]
-    pub rank: usize,
+    pub purpose: Purpose,
 }
 
 /// Whether a new connection works.

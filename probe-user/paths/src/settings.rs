@@ -29,7 +29,7 @@ impl Settings {
         let nodes: Vec<String> = cluster.inventory.nodes_with_data().map(|node| node.name.clone()).collect();
         let leads = |node: &&String| {
             cluster.member(node).any(|member| member.is_leader)
-                || cluster.hba(node).is_some_and(|hba| hba.is_of_primary)
+                || cluster.postgres(node).is_some_and(|postgres| postgres.is_primary)
         };
         let primary = match nodes.iter().filter(leads).collect::<Vec<_>>()[..] {
             [only] => Some(only.clone()),

@@ -23,6 +23,9 @@ pub fn terminal(result: &PathsResult, is_whole: bool, width: u16, paint: Paint) 
         let row = |path: &PathResult| [name(path), state(path), path.needed_for.clone()];
         parts.push(columns(result.paths.iter().map(row), width));
     }
+    if !result.warnings.is_empty() {
+        parts.push(paint.tone(&result.warnings.join(" "), Tone::Bad));
+    }
     let (closed, unknown, all) = (result.closed(), result.unknown(), result.paths.len());
     for (paths, word, tone) in [(&closed, "closed", Tone::Bad), (&unknown, "unknown", Tone::Change)] {
         if !paths.is_empty() {
@@ -133,32 +136,48 @@ fn cell(paths: &[&PathResult], has_ports: bool) -> String {
 /// Lists the paths. What several have in common stands once, below them.
 fn findings(paths: &[&PathResult], is_whole: bool, width: u16) -> String {
     let mut paths = paths.to_vec();
-    paths.sort_by_key(|path| path.rank);
-    let reasons = distinct(paths.iter().map(|path| (&path.seen, &path.fix)));
-    let most = if is_whole { usize::MAX } else { MOST_FINDINGS };
-    let room = if paths.len() <= most { most } else { (most / reasons.len()).max(1) };
-    let (mut rows, mut left_out) = (Vec::new(), paths.len());
-    for (seen, fix) in reasons.into_iter().take(most) {
-        let mut alike: Vec<_> = paths.iter().filter(|path| (&path.seen, &path.fix) == (seen, fix)).collect();
-        let reason =
-            format!("{}. Fix: {}.", seen.as_deref().unwrap_or_default(), fix.as_deref().unwrap_or_default());
-        if alike[0].state == PathState::Unknown {
-            let more =
-                if alike.len() > 1 { format!("\nand {} more", alike.len() - 1) } else { String::new() };
-            rows.push([name(alike[0]) + &more, reason]);
-        } else {
-            alike.truncate(room);
-            rows.extend(alike.iter().map(|path| [name(path), path.cost.clone().unwrap_or_default()]));
-            rows.push([String::new(), format!("Seen: {reason}")]);
+    paths.sort_by_key(|path| path.purpose);
+    let is_alike = |one: &PathResult, other: &PathResult| (&one.seen, &one.fix) == (&other.seen, &other.fix);
+    // The first path of each purpose comes before the second one of any. One unknown path stands for all with its reason.
+    let mut shown: Vec<_> = paths
+        .chunk_by(|one, next| one.purpose == next.purpose)
+        .flat_map(|same| same.iter().enumerate())
+        .collect();
+    shown.sort_by_key(|(place, _)| *place);
+    let mut groups: Vec<Vec<&PathResult>> = Vec::new();
+    let mut room = if is_whole { usize::MAX } else { MOST_FINDINGS };
+    for (_, path) in shown {
+        match groups.iter_mut().find(|group| is_alike(group[0], path)) {
+            Some(group) if path.state == PathState::Unknown => {
+                group.push(path);
+                continue;
+            }
+            _ if room == 0 => continue,
+            Some(group) => group.push(path),
+            None => groups.push(vec![path]),
         }
-        left_out -= alike.len();
+        room -= 1;
     }
+    let left_out = paths.len() - groups.iter().map(Vec::len).sum::<usize>();
+    let rows = groups.iter().flat_map(|group| rows_of(group));
     let mut lines: Vec<_> =
         columns(rows, width.saturating_sub(2)).lines().map(|line| format!("  {line}")).collect();
     if left_out > 0 {
         lines.push(format!("  `-v` shows {left_out} more."));
     }
     lines.join("\n")
+}
+
+fn rows_of(alike: &[&PathResult]) -> Vec<[String; 2]> {
+    let PathResult { seen, fix, state, .. } = alike[0];
+    let reason =
+        format!("{}. Fix: {}.", seen.as_deref().unwrap_or_default(), fix.as_deref().unwrap_or_default());
+    if *state == PathState::Unknown {
+        let more = if alike.len() > 1 { format!("(and {} more) ", alike.len() - 1) } else { String::new() };
+        return vec![[name(alike[0]), more + &reason]];
+    }
+    let costs = alike.iter().map(|path| [name(path), path.cost.clone().unwrap_or_default()]);
+    costs.chain([[String::new(), format!("Seen: {reason}")]]).collect()
 }
 
 pub fn exposition(result: &PathsResult) -> Exposition {
@@ -205,7 +224,7 @@ mod tests {
                 seen: Some(format!("db{from} met {}", state.word())),
                 cost: state.is_closed().then(|| format!("If db{to} takes over, db{from} cannot stream.")),
                 fix: Some("mend it".to_owned()),
-                rank: 0,
+                purpose: netsplit_paths::Purpose::Replication,
             }
         };
         let pairs = (1..=nodes).flat_map(|from| (1..=nodes).map(move |to| (from, to)));
@@ -214,6 +233,7 @@ mod tests {
             cluster: "a \"b\"".to_owned(),
             primary: Some("db1".to_owned()),
             paths: pairs.filter(|(from, to)| from != to).map(path).collect(),
+            warnings: Vec::new(),
             not_checked: vec!["the hosts of your applications".to_owned()],
         }
     }

@@ -21,7 +21,7 @@ pub use endpoints::{
     Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres, without_password,
 };
 #[doc(hidden)]
-pub use haproxy::{BackendServer, HaproxyBackend};
+pub use haproxy::{BackendServer, HaproxyBackend, ServerTrait};
 pub use haproxy::{HaproxyChecks, HaproxyConfig, HaproxyRoute, HaproxySection, HaproxyServer};
 pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
 pub use kubernetes::{Kubernetes, Pod};

@@ -9,7 +9,7 @@ use netsplit_model::cluster::merge;
 
 const LOGIN: &str = "username password";
 
-const LOGIN_WITH_TLS: &str = "username sslmode sslcert sslkey sslpassword sslrootcert";
+const LOGIN_WITH_TLS: &str = "username password sslmode sslcert sslkey sslpassword sslrootcert";
 
 /// The keys of each store's section.
 const OF_A_STORE: &str = "host hosts port use_proxies protocol srv srv_suffix url proxy cacert cert key namespace labels use_endpoints";

@@ -74,6 +74,8 @@ pub enum Outcome {
     NotAllowed,
     /// The connection opened, but the request got no answer.
     Stalled,
+    /// Only a request of several full packets got no answer.
+    LosesLargePackets,
     /// The other end closed the connection before its answer.
     Closed,
     /// The server or TLS refused the client, with these words.

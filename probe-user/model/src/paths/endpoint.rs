@@ -51,6 +51,10 @@ impl Endpoint {
         self.host.parse().ok()
     }
 
+    pub fn is_socket(&self) -> bool {
+        self.host.starts_with(['/', '@'])
+    }
+
     /// Returns whether it means the machine that connects.
     pub fn is_local(&self) -> bool {
         self.host == "localhost" || self.address().is_some_and(|ip| ip.is_loopback() || ip.is_unspecified())

@@ -23,11 +23,13 @@ pub struct MachineFacts {
     pub names: BTreeMap<String, Vec<IpAddr>>,
     /// On a node under Patroni: its configuration, or why that cannot be read.
     pub patroni: Option<Result<PatroniFacts, String>>,
-    pub hba: Option<Hba>,
+    /// On a node with PostgreSQL: what it says, or why netsplit cannot ask it.
+    pub postgres: Option<Result<PostgresFacts, String>>,
     /// The members of the configuration store, if this machine could find them out.
     pub store_members: Vec<StoreMember>,
     pub haproxies: Vec<HaproxyConfig>,
-    /// The hosts of each database of a pgbouncer. The list of a database is empty if it has only Unix sockets.
+    pub proxy_checks: ProxyChecks,
+    /// The hosts of each database of a pgbouncer. A host can be the folder of a Unix socket.
     pub pooled: Vec<Vec<Endpoint>>,
     /// The hosts of each connection string of the request, or why it cannot be read.
     pub routes: Vec<Result<Vec<Endpoint>, String>>,
@@ -43,6 +45,10 @@ pub struct PatroniFacts {
     pub replication: Option<HbaLogin>,
     /// `None` if Patroni never rewinds this node.
     pub rewind: Option<HbaLogin>,
+    /// Its logins to its own PostgreSQL.
+    pub local_logins: Vec<LocalLogin>,
+    /// The passwords of its users of PostgreSQL, by their names.
+    pub passwords: BTreeMap<String, Fingerprint>,
     pub rest: RestAccess,
     pub store: StoreClient,
 }
@@ -63,6 +69,8 @@ pub struct RestAccess {
     pub allowlist: Vec<String>,
     pub wants_certificate: ClientCertificate,
     pub shows_certificate: bool,
+    pub wants_login: Option<Fingerprint>,
+    pub shows_login: Option<Fingerprint>,
 }
 
 /// The requests that need a client certificate: Patroni's `restapi.verify_client`.
@@ -91,11 +99,50 @@ pub struct StoreMember {
     pub as_leader: Option<Endpoint>,
 }
 
-/// A node's `pg_hba.conf`, as it is on the disk.
+/// Sixteen bits of the hash of a login. That tells two logins apart, and is too little to find a password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fingerprint(pub u16);
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Hba {
+pub struct LocalLogin {
+    pub login: HbaLogin,
+    /// The addresses from which it may come. `None` stands for the Unix socket.
+    pub sources: Vec<Option<IpAddr>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct PostgresFacts {
+    pub is_primary: bool,
+    /// The valid lines of `pg_hba.conf`, as it is on the disk.
     pub lines: Vec<HbaLine>,
+    /// The first line with which PostgreSQL would not start, in words.
+    pub hba_mistake: Option<String>,
     /// Whether the file may have changed since PostgreSQL loaded it.
-    pub is_changed: bool,
-    pub is_of_primary: bool,
+    pub is_hba_changed: bool,
+    /// The value of `listen_addresses` that waits for a restart.
+    pub next_listen: Option<String>,
+    /// The roles that can log in.
+    pub users: Vec<String>,
+    /// Those of them that may replicate.
+    pub replicators: Vec<String>,
+    /// Those that may not connect to the database `postgres`.
+    pub without_connect: Vec<String>,
+}
+
+/// What the running `HAProxy` says of its health checks.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ProxyChecks {
+    /// It has no admin socket that netsplit can use.
+    #[default]
+    Unread,
+    Silent,
+    Broken(Vec<BrokenCheck>),
+}
+
+/// A health check whose answer is none of Patroni's.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BrokenCheck {
+    pub backend: String,
+    pub server: String,
+    pub status: String,
 }

@@ -36,12 +36,19 @@ enum Fit {
 impl HbaLogin {
     /// Returns whether PostgreSQL is certain to refuse it. The first line that fits decides. `from` is `None` for the Unix socket.
     pub fn is_refused(&self, lines: &[HbaLine], from: Option<IpAddr>) -> bool {
-        let decision =
-            lines.iter().find_map(|line| match (line.fit(self, from), line.auth_method == "reject") {
-                (Fit::No, _) | (Fit::Perhaps, true) => None,
-                (_, rejects) => Some(rejects),
-            });
-        decision.unwrap_or(true)
+        self.method(lines, from).is_none()
+    }
+
+    /// Returns the method of the first line that may admit it.
+    pub fn method<'l>(&self, lines: &'l [HbaLine], from: Option<IpAddr>) -> Option<&'l str> {
+        for line in lines {
+            match (line.fit(self, from), line.auth_method.as_str()) {
+                (Fit::No, _) | (Fit::Perhaps, "reject") => {}
+                (Fit::Yes, "reject") => return None,
+                (_, method) => return Some(method),
+            }
+        }
+        None
     }
 
     /// Returns the logins that the lines name, and admit from an address. The word `all` stands for the names that no line has.

@@ -8,6 +8,7 @@ mod hba;
 pub use attempt::{Attempt, Credentials, Handshake, Outcome, Tried};
 pub use endpoint::Endpoint;
 pub use facts::{
-    ClientCertificate, Hba, MachineFacts, Member, PatroniFacts, RestAccess, StoreClient, StoreMember,
+    BrokenCheck, ClientCertificate, Fingerprint, LocalLogin, MachineFacts, Member, PatroniFacts,
+    PostgresFacts, ProxyChecks, RestAccess, StoreClient, StoreMember,
 };
 pub use hba::{HbaLine, HbaLogin};

@@ -93,8 +93,25 @@ impl Clients<'_> {
             self.is_postgres(&to, endpoint.port) || self.is_haproxy(&to, endpoint.port)
         };
         let mut all = Vec::new();
-        for hosts in self.cluster.facts(self.from).into_iter().flat_map(|facts| &facts.pooled) {
-            if !hosts.iter().all(is_ours) {
+        let Some(facts) = self.cluster.facts(self.from) else { return all };
+        if self.cluster.inventory.node(self.from).is_some() && !facts.pooled.iter().flatten().any(is_ours) {
+            let is_dead_end = |host: &&Endpoint| {
+                self.cluster.name_of(host, self.from) == self.from
+                    && facts.listening.iter().all(|socket| socket.port() != host.port)
+            };
+            let need = |host: &Endpoint| {
+                Need::untried(
+                    self.from,
+                    self.from,
+                    host.port,
+                    Purpose::Pooler,
+                    Finding::NotListening { stopped: Vec::new() },
+                )
+            };
+            all.extend(facts.pooled.iter().flatten().filter(is_dead_end).map(need));
+        }
+        for hosts in &facts.pooled {
+            if !hosts.iter().all(is_ours) || hosts.iter().any(Endpoint::is_socket) {
                 continue;
             }
             all.extend(self.of_route(hosts, Does::Write));
@@ -107,6 +124,9 @@ impl Clients<'_> {
             {
                 all.extend(self.to_each_candidate(None, Purpose::FollowedPrimary));
             }
+        }
+        for need in all.iter_mut().filter(|need| need.purpose == Purpose::Entry) {
+            need.purpose = Purpose::Pooler;
         }
         all.into_iter().map(|need| need.opened_by(Server::PGBOUNCER, None)).collect()
     }
@@ -169,7 +189,6 @@ impl Clients<'_> {
                 }
             }
         }
-        all.retain(|need| need.purpose != Purpose::ListedNode || self.settings.can_lead(&need.to));
         all
     }
 

@@ -2,7 +2,8 @@
 
 mod clients;
 mod nodes;
-mod proxies;
+mod own;
+pub(crate) mod proxies;
 mod store;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -19,6 +20,7 @@ pub fn needs(cluster: &KnownCluster) -> Vec<Need> {
         all.extend(nodes::of_patroni(cluster, &settings));
         all.extend(store::needs(cluster, &settings));
     }
+    all.extend(cluster.inventory.nodes.iter().flat_map(|node| own::needs(cluster, &settings, node)));
     all.extend(proxies::needs(cluster, &settings));
     all.extend(clients::needs(cluster, &settings));
 

@@ -1,7 +1,5 @@
 //! The connections between nodes. Those of Patroni follow its `ha.py` and `postgresql/rewind.py`.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-
 use crate::{
     cluster::KnownCluster,
     finding::Finding,
@@ -9,7 +7,7 @@ use crate::{
     settings::Settings,
 };
 use netsplit_model::{
-    cluster::{LocalConnection, Node, Server},
+    cluster::{Node, Server},
     paths::{ClientCertificate, Credentials, Endpoint, Handshake, HbaLogin},
 };
 
@@ -50,9 +48,6 @@ pub(super) fn of_patroni(cluster: &KnownCluster, settings: &Settings) -> Vec<Nee
             all.push(to_rest_api(cluster, &from.name, to, Purpose::Failsafe));
         }
     }
-    if settings.setup.local == Some(LocalConnection::Tcp) {
-        all.extend(cluster.inventory.nodes.iter().map(|node| to_own_postgres(cluster, node)));
-    }
     for node in &settings.nodes {
         if settings.can_lead(node) {
             for source in &settings.sources {
@@ -70,23 +65,8 @@ pub(super) fn of_patroni(cluster: &KnownCluster, settings: &Settings) -> Vec<Nee
     all.into_iter().map(|need| need.opened_by(Server::Patroni, None)).collect()
 }
 
-/// Patroni takes loopback if PostgreSQL listens there.
-fn to_own_postgres(cluster: &KnownCluster, node: &Node) -> Need {
-    let sockets = cluster.facts(&node.name).into_iter().flat_map(|facts| &facts.listening);
-    let addresses =
-        sockets.filter(|socket| socket.port() == node.postgres_port).map(|socket| match socket.ip() {
-            IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
-            IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),
-            address => address,
-        });
-    let address =
-        addresses.min_by_key(|address| (!address.is_loopback(), address.is_ipv6())).unwrap_or(node.address);
-    let endpoint = Endpoint::new(address, node.postgres_port);
-    Need::new(&node.name, &node.name, endpoint, Purpose::OwnPostgres, Handshake::Postgres)
-}
-
 fn to_postgres(cluster: &KnownCluster, settings: &Settings, from: &str, to: &Node) -> Vec<Need> {
-    let endpoint = cluster.postgres_of(to);
+    let endpoint = cluster.postgres_endpoint(to);
     let streams = !settings.setup.nostream.contains(from);
     let purpose = match settings.upstream.get(from) {
         _ if !streams => None,
@@ -131,7 +111,7 @@ pub(super) fn unread_patroni(cluster: &KnownCluster, node: &str) -> Finding {
 }
 
 fn to_rest_api(cluster: &KnownCluster, from: &str, to: &Node, purpose: Purpose) -> Need {
-    let endpoint = cluster.rest_of(to);
+    let endpoint = cluster.rest_endpoint(to);
     let asks =
         if purpose == Purpose::Failsafe { ClientCertificate::ForChanges } else { ClientCertificate::Always };
     // Patroni would log the failed handshake.
@@ -139,6 +119,9 @@ fn to_rest_api(cluster: &KnownCluster, from: &str, to: &Node, purpose: Purpose) 
         && cluster.patroni(from).is_some_and(|client| !client.rest.shows_certificate)
     {
         return Need::untried(from, &to.name, endpoint.port, purpose, Finding::NoClientCertificate);
+    }
+    if endpoint.has_tls && cluster.patroni(from).is_none() {
+        return Need::untried(from, &to.name, endpoint.port, purpose, unread_patroni(cluster, from));
     }
     // `/patroni` would query PostgreSQL, and wait for it.
     let handshake =

@@ -9,8 +9,8 @@ use crate::{
     settings::Settings,
 };
 use netsplit_model::{
-    cluster::{BackendServer, HaproxyBackend, Node, Server},
-    paths::{ClientCertificate, Credentials, Endpoint, Handshake},
+    cluster::{BackendServer, HaproxyBackend, Node, Server, ServerTrait},
+    paths::{ClientCertificate, Credentials, Endpoint, Handshake, ProxyChecks},
 };
 
 pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
@@ -63,7 +63,7 @@ pub(super) fn of_unread_proxy(cluster: &KnownCluster, settings: &Settings, proxy
     candidates(cluster, settings).map(need).collect()
 }
 
-pub(super) fn backends_on(cluster: &KnownCluster, machine: &str) -> Vec<HaproxyBackend> {
+pub(crate) fn backends_on(cluster: &KnownCluster, machine: &str) -> Vec<HaproxyBackend> {
     let mut all = Vec::new();
     for mut config in cluster.facts(machine).into_iter().flat_map(|facts| facts.haproxies.clone()) {
         config.readdress(|address| Some(cluster.machine_at(address)?.address));
@@ -94,21 +94,60 @@ fn of_server(
     let gets_clients = if is_for_writers(backend) {
         settings.can_lead(&node.name)
     } else {
-        !server.is_disabled && (backend.role.is_none() || !settings.setup.noloadbalance.contains(&node.name))
+        !server.traits.contains(&ServerTrait::Disabled)
+            && (backend.role.is_none() || !settings.setup.noloadbalance.contains(&node.name))
     };
     if !gets_clients {
         return Vec::new();
     }
     let port = server.port.unwrap_or(node.postgres_port);
     let mut all = vec![Need {
-        finding: server.is_disabled.then(|| Finding::ServerDisabled { backend: backend.name.clone() }),
+        finding: obstacle(cluster, proxy, backend, server, node),
         ..Need::new(proxy, &node.name, Endpoint::new(&server.host, port), traffic, Handshake::Postgres)
     }];
     let checked = Endpoint::new(&server.check_host, server.check_port.unwrap_or(port));
-    if checked != Endpoint::new(&server.host, port) {
-        all.push(health_check(cluster, proxy, node, server, checked, check));
+    // Only the file has the options of a check.
+    if checked != Endpoint::new(&server.host, port) && !server.traits.contains(&ServerTrait::NotInFile) {
+        let mut need = health_check(cluster, proxy, node, server, checked, check);
+        need.finding = need.finding.or_else(|| broken_check(cluster, proxy, backend, server));
+        all.push(need);
     }
     all.into_iter().map(|need| need.opened_by(Server::Haproxy, server.source)).collect()
+}
+
+/// Finds what keeps clients from a server although its port is open.
+fn obstacle(
+    cluster: &KnownCluster,
+    proxy: &str,
+    backend: &HaproxyBackend,
+    server: &BackendServer,
+    node: &Node,
+) -> Option<Finding> {
+    let is_direct = server.port == Some(node.postgres_port);
+    let matters = |one: &&ServerTrait| {
+        if **one == ServerTrait::SendsProxyHeader { is_direct } else { is_for_writers(backend) }
+    };
+    if let Some(server_trait) = server.traits.iter().find(matters) {
+        return Some(Finding::Server { backend: backend.name.clone(), server_trait: *server_trait });
+    }
+    if backend.role.is_some() && server.check_port == server.port {
+        return Some(Finding::NoCheckPort { backend: backend.name.clone() });
+    }
+    (cluster.facts(proxy)?.proxy_checks == ProxyChecks::Silent).then_some(Finding::ProxySilent)
+}
+
+fn broken_check(
+    cluster: &KnownCluster,
+    proxy: &str,
+    backend: &HaproxyBackend,
+    server: &BackendServer,
+) -> Option<Finding> {
+    let ProxyChecks::Broken(checks) = &cluster.facts(proxy)?.proxy_checks else { return None };
+    if !cluster.has_patroni() || backend.role.is_none() {
+        return None;
+    }
+    let check = checks.iter().find(|check| check.backend == backend.name && check.server == server.name)?;
+    Some(Finding::BrokenCheck(check.status.clone()))
 }
 
 fn health_check(
@@ -125,7 +164,7 @@ fn health_check(
         if wanted == Some(ClientCertificate::Always) && credentials == Credentials::Anonymous {
             return Need::untried(proxy, &node.name, checked.port, purpose, Finding::NoClientCertificate);
         }
-        checked.has_tls = cluster.rest_of(node).has_tls;
+        checked.has_tls = cluster.rest_endpoint(node).has_tls;
         Handshake::Http { path: "/liveness".to_owned(), credentials }
     } else if let Some(path) = server.check_path.clone() {
         Handshake::Http { path, credentials }

@@ -50,3 +50,13 @@ fn the_store_has_other_members() {
     ];
     insta::assert_snapshot!(costs.map(|dropped| cost(World::plain(), dropped)).join("\n"));
 }
+
+#[test]
+fn a_dead_host_is_no_part_of_the_quorum() {
+    let mut world = World::plain();
+    world.facts.remove("db2");
+    assert!(
+        cost(world, &["db1 db2:2380", "db3 db2:2380"])
+            .starts_with("If db1 or db3 fails, etcd loses its quorum")
+    );
+}

@@ -2,7 +2,10 @@
 
 use super::*;
 use crate::Cause;
-use netsplit_model::{cluster::Server, paths::ClientCertificate};
+use netsplit_model::{
+    cluster::Server,
+    paths::{BrokenCheck, ClientCertificate, Fingerprint, LocalLogin, ProxyChecks},
+};
 
 #[test]
 fn the_sockets_of_the_server_explain_a_reset() {
@@ -82,7 +85,7 @@ fn a_standby_must_admit_the_applications_of_the_primary() {
     assert_eq!(world.findings(), [""; 0], "a standby may admit more");
     world.hba("db3", &["shop other 10.0.0.4/32"]);
     assert_eq!(world.findings(), ["ha db3:5432 denied"]);
-    world.on("db3").hba.as_mut().unwrap().is_changed = true;
+    world.postgres_on("db3").is_hba_changed = true;
     assert_eq!(world.findings(), ["db1 db3:5432 denied", "db2 db3:5432 denied", "ha db3:5432 denied"]);
 }
 
@@ -128,4 +131,103 @@ fn postgres_without_patroni_must_admit_some_replication() {
     world.hba("db1", &["replication repmgr 10.0.0.0/24"]);
     world.hba("db2", &["replication repmgr 10.0.0.1/32", "all all 10.0.0.0/24"]);
     assert_eq!(world.findings(), ["db1 db3:5432 unknown", "db2 db3:5432 unknown", "db3 db2:5432 denied"]);
+}
+
+#[test]
+fn an_open_port_is_not_enough() {
+    let after = |change: fn(&mut World)| {
+        let mut world = World::with_proxy("server three 10.0.0.3:5432");
+        change(&mut world);
+        world.findings().join(", ")
+    };
+    assert_eq!(
+        after(|world| world.postgres_on("db1").hba_mistake = Some("line 3".to_owned())),
+        "db1 db1:5432 denied"
+    );
+    assert_eq!(
+        after(|world| world.postgres_on("db3").replicators.clear()),
+        "db1 db3:5432 denied, db2 db3:5432 denied"
+    );
+    assert_eq!(
+        after(|world| world.postgres_on("db3").lines[0].auth_method = "ident".to_owned()),
+        "ha db3:5432 denied"
+    );
+    assert_eq!(after(|world| world.postgres_on("db3").lines[0].auth_method = "scram-sha-256".to_owned()), "");
+    assert_eq!(after(|world| world.postgres_on("db3").next_listen = Some("localhost, *".to_owned())), "");
+    assert!(
+        after(|world| world.postgres_on("db3").next_listen = Some("127.0.0.1".to_owned()))
+            .ends_with("ha db3:5432 refused")
+    );
+    assert_eq!(
+        after(|world| world.on("db2").pooled = vec![vec![Endpoint::new("/run", 5433)]]),
+        "db2 db2:5433 refused"
+    );
+    assert_eq!(after(|world| world.on("db2").pooled = vec![vec![Endpoint::new("/run", 5432)]]), "");
+    assert!(
+        after(|world| world.on("ha").proxy_checks = ProxyChecks::Silent).starts_with("ha db1:5432 unknown")
+    );
+    let broken = after(|world| {
+        let check = BrokenCheck {
+            backend: "primary".to_owned(),
+            server: "two".to_owned(),
+            status: "L6RSP".to_owned(),
+        };
+        world.on("ha").proxy_checks = ProxyChecks::Broken(vec![check]);
+    });
+    assert_eq!(broken, "ha db2:8008 denied");
+    let locked_out = after(|world| {
+        let login = HbaLogin { user: "postgres".to_owned(), database: Some("postgres".to_owned()) };
+        world.patroni_on("db1").local_logins = vec![LocalLogin { login, sources: vec![None] }];
+    });
+    assert_eq!(locked_out, "db1 db1:5432 denied");
+    for option in ["weight 0", "send-proxy-v2", "port 5432"] {
+        assert_eq!(
+            World::with_proxy(&format!("server three 10.0.0.3:5432 {option}")).findings(),
+            ["ha db3:5432 denied"]
+        );
+    }
+}
+
+#[test]
+fn the_running_haproxy_can_differ_from_its_file() {
+    for (name, state, is_closed) in [
+        ("three", "0 1 6 -", false),
+        ("three", "1 1 6 -", true),
+        ("three", "0 0 6 -", true),
+        ("three", "0 1 2 -", true),
+        ("three", "0 1 6 10.0.0.2", true),
+        ("new", "0 1 6 -", true),
+    ] {
+        let mut world = World::with_proxy("server three 10.0.0.3:5432");
+        let answer = format!("1\n# be_id be_name srv_name srv_addr srv_port srv_admin_state srv_uweight srv_check_state srv_check_addr
+             1 primary one 10.0.0.1 5432\n1 primary two 10.0.0.2 5432\n1 primary {name} 10.0.0.3 5432 {state}");
+        assert!(world.on("ha").haproxies[0].take_servers(&answer));
+        assert_eq!(world.findings().len(), usize::from(is_closed), "{name} {state}");
+    }
+}
+
+#[test]
+fn the_nodes_must_agree_on_their_logins() {
+    let mut world = World::patroni("", &json!({"failsafe_mode": true}));
+    for (node, password) in [("db1", 1), ("db2", 2), ("db3", 2)] {
+        world.patroni_on(node).passwords.insert("replicator".to_owned(), Fingerprint(password));
+        world.patroni_on(node).rest.shows_login = Some(Fingerprint(password));
+    }
+    world.patroni_on("db3").rest.wants_login = Some(Fingerprint(2));
+    assert_eq!(world.findings(), ["db1 db2:5432 denied", "db1 db3:5432 denied", "db1 db3:8008 denied"]);
+}
+
+#[test]
+fn large_packets_carry_the_wal_of_the_other_direction() {
+    assert_eq!(
+        World::plain().meets(&["db1 db3:5432"], &Outcome::LosesLargePackets).findings(),
+        ["db3 db1:5432 timed-out"]
+    );
+}
+
+#[test]
+fn a_client_also_tries_a_node_that_cannot_lead() {
+    let world =
+        World::with_client("host=10.0.0.3,10.0.0.1,10.0.0.2").tag("db3", &json!({"nofailover": true}));
+    assert_eq!(world.drops(&["ssh:app db3:5432"]).findings(), ["ssh:app db3:5432 timed-out"]);
 }

@@ -12,7 +12,7 @@ use crate::{KnownCluster, Need, PathResult, PathState, judge, needs};
 use netsplit_model::{
     cluster::{HaproxyConfig, Inventory, Store},
     paths::{
-        Endpoint, Hba, HbaLine, HbaLogin, MachineFacts, Member, Outcome, PatroniFacts, StoreClient,
+        Endpoint, HbaLine, HbaLogin, MachineFacts, Member, Outcome, PatroniFacts, PostgresFacts, StoreClient,
         StoreMember, Tried,
     },
 };
@@ -26,7 +26,7 @@ const NODES: &str = "node = [
 
 const PATRONI: &str = "scope = 'main'\ntimings = { ttl = 30, loop_wait = 10, retry_timeout = 10 }\n";
 
-const PROXY: &str = "haproxy = { primary = '10.0.0.4:5000', on = [{ name = 'ha', transport = 'ssh:ha', address = '10.0.0.4' }] }\n";
+const PROXY: &str = "haproxy = { primary = '10.0.0.4:5000', proxies = {}, on = [{ name = 'ha', transport = 'ssh:ha', address = '10.0.0.4' }] }\n";
 
 const HAPROXY_CFG: &str = "listen primary
     bind *:5000
@@ -127,11 +127,16 @@ impl World {
                 auth_method: "md5".to_owned(),
             }
         };
-        self.on(node).hba = Some(Hba {
+        self.on(node).postgres = Some(Ok(PostgresFacts {
             lines: lines.iter().map(line).collect(),
-            is_changed: false,
-            is_of_primary: node == "db1",
-        });
+            is_primary: node == "db1",
+            replicators: vec!["replicator".to_owned()],
+            ..PostgresFacts::default()
+        }));
+    }
+
+    fn postgres_on(&mut self, node: &str) -> &mut PostgresFacts {
+        self.on(node).postgres.as_mut().unwrap().as_mut().unwrap()
     }
 
     fn meets(mut self, paths: &[&str], outcome: &Outcome) -> Self {

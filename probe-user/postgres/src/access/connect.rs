@@ -28,6 +28,7 @@ use netsplit_tls::Tls;
 pub(super) use operator::Operator;
 pub(crate) use route::route;
 pub(crate) use socket::{Server, Stream, as_observer, plain_socket};
+pub(crate) use ssl::SYSTEM_AUTHORITIES;
 
 /// What a client takes from netsplit's own login, if its connection string does not say it.
 pub(super) struct Own<'a> {

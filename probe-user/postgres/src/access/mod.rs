@@ -14,8 +14,8 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use tokio_postgres::{Config, config::SslMode};
 
 pub(crate) use connect::{
-    CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, Server, Stream, as_observer,
-    connect, connector, hosts_of, names_user, only_host, plain_socket, route,
+    CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, SYSTEM_AUTHORITIES, Server, Stream,
+    as_observer, connect, connector, hosts_of, names_user, only_host, plain_socket, route,
 };
 pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 use netsplit_host::{ConfigError, PatroniConfig};

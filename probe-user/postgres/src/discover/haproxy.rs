@@ -9,9 +9,10 @@ use std::{
     net::IpAddr,
     os::unix::net::UnixStream,
     path::Path,
+    time::Duration,
 };
 
-use super::{ANSWER_TIMEOUT, address_of};
+use super::address_of;
 use crate::access::{HaproxyFiles, haproxy_files};
 use netsplit_host::{address_towards, path_on, within};
 use netsplit_model::{
@@ -19,6 +20,8 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{HaproxyConfig, Node, Target},
 };
+
+const SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns each `HAProxy` of a machine that has servers. The configuration that packages install has none. Adds to `unknown` what cannot be
 /// read.
@@ -70,7 +73,7 @@ fn described(mut machine: Node, files: HaproxyFiles, unknown: &mut Vec<String>) 
 /// Corrects a configuration by the servers and the ports that the running `HAProxy` has.
 fn ask(place: &Target, pid: u32, config: &mut HaproxyConfig) {
     if let Some(socket) = config.stats_socket.clone() {
-        let why = match servers_state(place, &socket) {
+        let why = match ask_socket(place, &socket, "show servers state") {
             Ok(answer) if config.take_servers(&answer) => None,
             Ok(answer) => Some(format!("it answers `{}`", answer.lines().next().unwrap_or_default())),
             Err(error) => Some(in_a_line(&error)),
@@ -84,10 +87,10 @@ fn ask(place: &Target, pid: u32, config: &mut HaproxyConfig) {
     }
 }
 
-fn servers_state(place: &Target, socket: &Path) -> io::Result<String> {
+pub(crate) fn ask_socket(place: &Target, socket: &Path, command: &str) -> io::Result<String> {
     let mut stream = UnixStream::connect(path_on(place, socket).map_err(io::Error::other)?)?;
-    stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
-    stream.write_all(b"show servers state\n")?;
+    stream.set_read_timeout(Some(SOCKET_TIMEOUT))?;
+    stream.write_all(format!("{command}\n").as_bytes())?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
     Ok(answer)

@@ -77,13 +77,22 @@ pub(super) fn watchdog(config: &PatroniConfig) -> Option<PathBuf> {
 
 /// Returns whether a process can write to a file. On most hosts, only root can write to `/dev/watchdog`, and Patroni then works without it.
 pub(super) fn can_write(pid: u32, file: &Path) -> bool {
+    has_right(pid, file, |to_write| to_write)
+}
+
+/// Returns whether a file's mode lets a process read it.
+pub(crate) fn can_read(pid: u32, file: &Path) -> bool {
+    has_right(pid, file, |to_write| to_write << 1)
+}
+
+fn has_right(pid: u32, file: &Path, bits: fn(u32) -> u32) -> bool {
     let ids = |key| ids_of(pid, key).unwrap_or_default();
     let Ok(file) = fs::metadata(file) else { return false };
     let groups = [ids("Gid:"), ids("Groups:")].concat();
     // The second one is the effective user.
     ids("Uid:")
         .get(1)
-        .is_some_and(|user| file.mode() & right_to_write(*user, &groups, file.uid(), file.gid()) != 0)
+        .is_some_and(|user| file.mode() & bits(right_to_write(*user, &groups, file.uid(), file.gid())) != 0)
 }
 
 /// Returns the bits of a file's mode that let this user write to it.

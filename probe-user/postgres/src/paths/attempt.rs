@@ -20,7 +20,7 @@ use netsplit_model::{
     at_once,
     cluster::{Node, Server},
     events::ProbeMet,
-    paths::{Attempt, Outcome, Tried},
+    paths::{Attempt, Handshake, Outcome, Tried},
 };
 
 /// How long each new socket waits for its answer, in milliseconds. The kernel repeats the last SYN, so five must be lost for a finding.
@@ -57,11 +57,11 @@ pub fn try_paths(machine: &Node, attempts: &[Attempt]) -> Result<Vec<Vec<Tried>>
         }
         let dialogues = match Dialogue::all_of(attempt, &programs) {
             Ok(dialogues) => dialogues,
-            Err(why) => return vec![Outcome::Unknown(why).into()],
+            Err(outcome) => return vec![outcome.into()],
         };
         thread::sleep(attempt.delay);
         let owner = attempt.program.and_then(|server| owners[&server]);
-        at_once(addresses, |address| try_address(attempt, *address, owner, &dialogues))
+        at_once(addresses, |address| try_both_sizes(attempt, *address, owner, &dialogues))
     };
     within(&machine.transport, || at_once(attempts, try_host))
         .map_err(|error| Refused::because(RefusalReason::Namespace, &error))
@@ -77,8 +77,27 @@ fn owner_of(server: Server, machine: &Node) -> Option<Owner> {
     Some(Owner { user: Uid::from_raw(effective("Uid:")?), group: Gid::from_raw(effective("Gid:")?) })
 }
 
+/// Replication needs packets of full size. If only those get no answer, the network loses them.
+fn try_both_sizes(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogues: &[Dialogue]) -> Tried {
+    let small = try_address(attempt, address, owner, dialogues, false);
+    let is_replication = matches!(&attempt.handshake, Handshake::Login(login) if login.database.is_none());
+    if is_replication
+        && small.outcome == Outcome::Open
+        && try_address(attempt, address, owner, dialogues, true).outcome == Outcome::Stalled
+    {
+        return Tried { outcome: Outcome::LosesLargePackets, ..small };
+    }
+    small
+}
+
 /// Tries the next dialogue only if the server denies one over TLS, as libpq does.
-fn try_address(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogues: &[Dialogue]) -> Tried {
+fn try_address(
+    attempt: &Attempt,
+    address: IpAddr,
+    owner: Option<Owner>,
+    dialogues: &[Dialogue],
+    is_large: bool,
+) -> Tried {
     let mut tried = Tried { address: Some(address), source: None, outcome: Outcome::NotAllowed };
     if attempt.allowed.as_ref().is_some_and(|allowed| !allowed.contains(&address)) {
         return tried;
@@ -89,7 +108,7 @@ fn try_address(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogu
             Err(outcome) => return Tried { outcome, ..tried },
         };
         tried.source = stream.local_addr().ok().map(|own| own.ip());
-        let answer = dialogue.hold(stream, &attempt.to);
+        let answer = dialogue.hold(stream, &attempt.to, is_large);
         let is_denied = matches!(answer.outcome, Outcome::Denied(_));
         // The first denial has the more useful words.
         if !is_denied || !matches!(tried.outcome, Outcome::Denied(_)) {

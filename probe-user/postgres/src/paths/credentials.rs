@@ -10,15 +10,15 @@ use rustls::pki_types::ServerName;
 use serde_json::Value;
 
 use crate::{
-    access::{rest_certificates, rest_password},
-    discover::setup::store_of,
+    access::{SYSTEM_AUTHORITIES, rest_certificates, rest_password},
+    discover::setup::{can_read, store_of},
     store_timeouts::Start,
 };
 use netsplit_host::{PatroniConfig, Process, environment_of, file_of, path_on};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Certificates, Node, Server, Store},
-    paths::{Credentials, HbaLogin},
+    paths::{Credentials, HbaLogin, Outcome},
 };
 use netsplit_tls::Tls;
 
@@ -26,15 +26,29 @@ use netsplit_tls::Tls;
 pub(super) struct TlsFiles {
     files: Certificates,
     key_password: Option<String>,
+    /// The process that has to read the files.
+    reader: Option<u32>,
 }
 
 impl TlsFiles {
     /// Reads the files. With an authority, the server's certificate must have the name `host`.
-    pub(super) fn tls(&self, host: Option<&str>) -> Result<Tls, String> {
+    pub(super) fn tls(&self, host: Option<&str>) -> Result<Tls, Outcome> {
+        let Certificates { cacert, cert, key } = &self.files;
+        for file in [cacert, cert, key].into_iter().flatten() {
+            if self.reader.is_some_and(|pid| is_unreadable(pid, file)) {
+                return Err(Outcome::Denied(format!("the client cannot read its file {}", file.display())));
+            }
+        }
         let names = host.and_then(|host| ServerName::try_from(host.to_owned()).ok());
         Tls::with(&self.files, self.key_password.as_deref(), Vec::from_iter(names))
-            .map_err(|error| in_a_line(&error))
+            .map_err(|error| Outcome::Unknown(in_a_line(&error)))
     }
+}
+
+/// Returns whether a file is certain to be missing or closed for a process. An ACL leaves that open.
+fn is_unreadable(pid: u32, file: &Path) -> bool {
+    let has_acl = || rustix::fs::getxattr(file, "system.posix_acl_access", &mut [0_u8; 0]).is_ok();
+    file.try_exists().is_ok_and(|exists| !exists || !can_read(pid, file) && !has_acl())
 }
 
 /// The settings of TLS for one of Patroni's logins.
@@ -47,12 +61,12 @@ pub(super) struct LoginTls {
 pub(super) struct Programs<'m> {
     machine: &'m Node,
     patroni: OnceLock<Result<PatroniConfig, String>>,
-    home: OnceLock<Option<PathBuf>>,
+    patroni_pid: OnceLock<Option<u32>>,
 }
 
 impl<'m> Programs<'m> {
     pub(super) fn on(machine: &'m Node) -> Self {
-        Self { machine, patroni: OnceLock::new(), home: OnceLock::new() }
+        Self { machine, patroni: OnceLock::new(), patroni_pid: OnceLock::new() }
     }
 
     fn patroni(&self) -> Result<&PatroniConfig, String> {
@@ -65,13 +79,20 @@ impl<'m> Programs<'m> {
             Credentials::Anonymous => Certificates::default(),
             Credentials::PatroniToPatroni => {
                 let config = self.patroni()?;
+                let mut files = rest_certificates(config);
+                if files.cacert.is_none() && !config.flag("ctl.insecure") {
+                    files.cacert = self.system_authorities();
+                }
                 return Ok(TlsFiles {
-                    files: rest_certificates(config),
+                    files,
                     key_password: rest_password(config),
+                    reader: self.patroni_pid(),
                 });
             }
-            Credentials::PatroniToStore => return Ok(for_store(self.patroni()?)),
-            Credentials::EtcdPeer => self.for_etcd_peers()?,
+            Credentials::PatroniToStore => {
+                return Ok(TlsFiles { reader: self.patroni_pid(), ..for_store(self.patroni()?) });
+            }
+            Credentials::EtcdPeer => return self.for_etcd_peers(),
             Credentials::File(file) => {
                 let cert = path_on(&self.machine.transport, file).map_err(|error| in_a_line(&error))?;
                 // `HAProxy` also looks for the key beside the certificate.
@@ -79,7 +100,7 @@ impl<'m> Programs<'m> {
                 Certificates { cacert: None, cert: Some(cert), key }
             }
         };
-        Ok(TlsFiles { files, key_password: None })
+        Ok(TlsFiles { files, ..TlsFiles::default() })
     }
 
     pub(super) fn for_login(&self, login: &HbaLogin) -> Result<LoginTls, String> {
@@ -92,7 +113,10 @@ impl<'m> Programs<'m> {
         let key = |name: &str| format!("postgresql.authentication.{section}.{name}");
         // As in libpq, a missing file is no mistake.
         let file = |name: &str, usual: &str| {
-            config.file(&key(name)).or_else(|| self.in_home(usual)).filter(|file| file.exists())
+            config
+                .file(&key(name))
+                .or_else(|| Some(self.path_in_variable("HOME")?.join(".postgresql").join(usual)))
+                .filter(|file| file.exists())
         };
         let files = Certificates {
             cacert: file("sslrootcert", "root.crt"),
@@ -101,21 +125,32 @@ impl<'m> Programs<'m> {
         };
         Ok(LoginTls {
             sslmode: config.text(&key("sslmode")).unwrap_or_default(),
-            files: TlsFiles { files, key_password: config.text(&key("sslpassword")) },
+            files: TlsFiles {
+                files,
+                key_password: config.text(&key("sslpassword")),
+                reader: self.patroni_pid(),
+            },
         })
     }
 
-    /// Returns one of libpq's files in the home folder of Patroni's user.
-    fn in_home(&self, name: &str) -> Option<PathBuf> {
-        let home = self.home.get_or_init(|| {
-            let pid = Process::of(Server::Patroni, self.machine).ok()?.pid();
-            let (_, home) = environment_of(pid).ok()?.into_iter().find(|(name, _)| name == "HOME")?;
-            Some(file_of(pid, Path::new(&home)))
-        });
-        Some(home.as_ref()?.join(".postgresql").join(name))
+    fn patroni_pid(&self) -> Option<u32> {
+        *self.patroni_pid.get_or_init(|| Some(Process::of(Server::Patroni, self.machine).ok()?.pid()))
     }
 
-    fn for_etcd_peers(&self) -> Result<Certificates, String> {
+    fn path_in_variable(&self, wanted: &str) -> Option<PathBuf> {
+        let pid = self.patroni_pid()?;
+        let (_, path) = environment_of(pid).ok()?.into_iter().find(|(name, _)| name == wanted)?;
+        Some(file_of(pid, Path::new(&path)))
+    }
+
+    /// Returns the authorities that Patroni trusts if it names none.
+    fn system_authorities(&self) -> Option<PathBuf> {
+        let usual =
+            SYSTEM_AUTHORITIES.iter().flat_map(|file| path_on(&self.machine.transport, Path::new(file)));
+        self.path_in_variable("SSL_CERT_FILE").into_iter().chain(usual).find(|file| file.exists())
+    }
+
+    fn for_etcd_peers(&self) -> Result<TlsFiles, String> {
         let pid = Process::of(Server::Etcd, self.machine).map_err(|error| in_a_line(&error))?.pid();
         let start = Start::of(pid).ok_or("the options of etcd cannot be read")?;
         let mut config: Option<Value> = None;
@@ -133,11 +168,12 @@ impl<'m> Programs<'m> {
             };
             Some(file_of(pid, Path::new(path?)))
         };
-        Ok(Certificates {
+        let files = Certificates {
             cacert: file("trusted-ca-file"),
             cert: file("client-cert-file").or_else(|| file("cert-file")),
             key: file("client-key-file").or_else(|| file("key-file")),
-        })
+        };
+        Ok(TlsFiles { files, key_password: None, reader: Some(pid) })
     }
 }
 
@@ -148,5 +184,5 @@ pub(super) fn for_store(config: &PatroniConfig) -> TlsFiles {
         kind == Store::Kubernetes || config.has(&key("verify")) && !config.flag(&key("verify"));
     let cacert = if is_unverified { None } else { config.file(&key("cacert")) };
     let files = Certificates { cacert, cert: config.file(&key("cert")), key: config.file(&key("key")) };
-    TlsFiles { files, key_password: config.text(&key("key_password")) }
+    TlsFiles { files, key_password: config.text(&key("key_password")), reader: None }
 }

@@ -24,7 +24,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most bytes that are read of an answer.
 const LONGEST_ANSWER: u32 = 1 << 20;
 
-/// The spaces that make a login for replication larger than a jumbo frame. PostgreSQL accepts 10,000 bytes.
+/// The spaces that make a login larger than a jumbo frame. PostgreSQL accepts 10,000 bytes.
 const PADDING: usize = 9200;
 
 /// What is sent on one connection.
@@ -42,12 +42,12 @@ pub(super) struct Answer {
 
 impl Dialogue {
     /// Returns the ways in which the program would try, in their order.
-    pub(super) fn all_of(attempt: &Attempt, programs: &Programs<'_>) -> Result<Vec<Self>, String> {
+    pub(super) fn all_of(attempt: &Attempt, programs: &Programs<'_>) -> Result<Vec<Self>, Outcome> {
         let with = |tls| Self { handshake: attempt.handshake.clone(), tls, needs_tls: false };
         let host = Some(attempt.to.host.as_str());
         Ok(match &attempt.handshake {
             Handshake::Login(login) => {
-                let LoginTls { sslmode, files } = programs.for_login(login)?;
+                let LoginTls { sslmode, files } = programs.for_login(login).map_err(Outcome::Unknown)?;
                 match sslmode.as_str() {
                     "disable" => vec![with(None)],
                     "require" | "verify-ca" => vec![Self { needs_tls: true, ..with(Some(files.tls(None)?)) }],
@@ -57,19 +57,23 @@ impl Dialogue {
             }
             Handshake::Postgres => vec![with(Some(Tls::default()))],
             Handshake::Http { credentials, .. } if attempt.to.has_tls => {
-                vec![with(Some(programs.for_http(credentials)?.tls(host)?))]
+                vec![with(Some(programs.for_http(credentials).map_err(Outcome::Unknown)?.tls(host)?))]
             }
             Handshake::Zookeeper if attempt.to.has_tls => {
-                vec![with(Some(programs.for_http(&Credentials::PatroniToStore)?.tls(None)?))]
+                vec![with(Some(
+                    programs.for_http(&Credentials::PatroniToStore).map_err(Outcome::Unknown)?.tls(None)?,
+                ))]
             }
             _ => vec![with(None)],
         })
     }
 
-    pub(super) fn hold(&self, stream: std::net::TcpStream, to: &Endpoint) -> Answer {
+    /// With `is_large`, a login fills several packets.
+    pub(super) fn hold(&self, stream: std::net::TcpStream, to: &Endpoint, is_large: bool) -> Answer {
         let mut had_tls = false;
-        let ended =
-            block_on(async { timeout(ANSWER_TIMEOUT, self.exchange(stream, to, &mut had_tls)).await });
+        let ended = block_on(async {
+            timeout(ANSWER_TIMEOUT, self.exchange(stream, to, is_large, &mut had_tls)).await
+        });
         let outcome = match ended {
             Ok(Ok(Ok(outcome))) => outcome,
             // The server has answered, and netsplit lacks the certificates of the real client.
@@ -85,6 +89,7 @@ impl Dialogue {
         &self,
         stream: std::net::TcpStream,
         to: &Endpoint,
+        is_large: bool,
         had_tls: &mut bool,
     ) -> io::Result<Outcome> {
         let mut plain = TcpStream::from_std(stream)?;
@@ -110,7 +115,7 @@ impl Dialogue {
         let outcome = match &self.handshake {
             Handshake::Nothing => return Ok(Outcome::Open),
             Handshake::Postgres => Outcome::Open,
-            Handshake::Login(login) => begin_login(&mut stream, login).await?,
+            Handshake::Login(login) => begin_login(&mut stream, login, is_large).await?,
             Handshake::Zookeeper => {
                 stream.write_all(b"srvr").await?;
                 stream.read_u8().await.map(|_| Outcome::Open)?
@@ -133,7 +138,7 @@ fn failure(error: &io::Error) -> Outcome {
     use io::ErrorKind::{ConnectionRefused, HostUnreachable, InvalidData, InvalidInput, NetworkUnreachable};
     match (Denial::of(error), error.kind()) {
         (Some(Denial::OwnCertificate), _) => {
-            denied(&format!("the server refuses the client's TLS ({error})"))
+            denied(&format!("the server ends the handshake of TLS ({error})"))
         }
         (Some(_), _) => denied(&format!("the client refuses the server's certificate ({error})")),
         (None, InvalidData | InvalidInput) => {
@@ -160,12 +165,15 @@ async fn get(stream: &mut Box<dyn Stream>, to: &Endpoint, path: &str) -> io::Res
 }
 
 /// PostgreSQL applies `pg_hba.conf` before it asks for a password. It logs nothing if the client leaves then, as psql does before its prompt.
-async fn begin_login(stream: &mut Box<dyn Stream>, login: &HbaLogin) -> io::Result<Outcome> {
+async fn begin_login(stream: &mut Box<dyn Stream>, login: &HbaLogin, is_large: bool) -> io::Result<Outcome> {
     let padding = " ".repeat(PADDING);
     let mut parameters = vec![("user", login.user.as_str()), ("application_name", "netsplit-paths")];
     match &login.database {
         Some(database) => parameters.push(("database", database)),
-        None => parameters.extend([("replication", "true"), ("options", &padding)]),
+        None => parameters.push(("replication", "true")),
+    }
+    if is_large {
+        parameters.push(("options", &padding));
     }
     let mut message = BytesMut::new();
     frontend::startup_message(parameters, &mut message)?;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, io, time::Duration};
 
-use super::{names::resolve_all, patroni, pooler, store};
+use super::{checks, names::resolve_all, patroni, pooler, store};
 use crate::{
     access::{Access, hosts_of},
     discover::haproxy::haproxies,
@@ -13,18 +13,27 @@ use netsplit_host::{Process, ProcessError, addresses_held, block_on, within};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::{Inventory, Node, Server},
-    paths::{Endpoint, Hba, MachineFacts},
+    paths::{Endpoint, MachineFacts, PostgresFacts},
 };
 use netsplit_observe::connections::{listening, udp_ports};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The query for [`Hba`]. Only a superuser may run it. A file's time has whole seconds.
-const HBA: &str = "SELECT json_build_object(\
-    'lines', (SELECT coalesce(json_agg(line), '[]') FROM \
-        (SELECT type, database, user_name, address, netmask, auth_method FROM pg_hba_file_rules WHERE error IS NULL) line), \
-    'is_changed', (pg_stat_file(current_setting('hba_file'))).modification >= date_trunc('second', pg_conf_load_time()), \
-    'is_of_primary', NOT pg_is_in_recovery())";
+/// The query for [`PostgresFacts`]. Only a superuser may run it. A file's time has whole seconds.
+const QUERY: &str = "
+    WITH users AS (SELECT * FROM pg_roles WHERE rolcanlogin AND coalesce(rolvaliduntil > now(), true)),
+        rules AS (SELECT line_number, type, database, user_name, address, netmask, auth_method, error FROM pg_hba_file_rules)
+    SELECT json_build_object(
+        'is_primary', NOT pg_is_in_recovery(),
+        'lines', array(SELECT row_to_json(rules) FROM rules WHERE error IS NULL AND type IS NOT NULL),
+        'hba_mistake', (SELECT concat_ws(': ', 'line ' || line_number, error) FROM rules WHERE type IS NULL LIMIT 1),
+        'is_hba_changed', (pg_stat_file(current_setting('hba_file'))).modification >= date_trunc('second', pg_conf_load_time()),
+        'next_listen', (SELECT nullif(setting, current_setting(name)) FROM pg_file_settings
+            WHERE name = 'listen_addresses' ORDER BY seqno DESC LIMIT 1),
+        'users', array(SELECT rolname FROM users),
+        'replicators', array(SELECT rolname FROM users WHERE rolreplication OR rolsuper),
+        'without_connect', array(SELECT rolname FROM users, pg_database base
+            WHERE datname = 'postgres' AND NOT has_database_privilege(users.oid, base.oid, 'CONNECT')))";
 
 /// Reads a machine of the cluster, or a host of clients. `connects` has the connection strings of the clients there.
 pub fn read_machine(
@@ -53,15 +62,16 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
         let access = Access::of(cluster);
         if has_patroni(cluster) {
             let both = async {
-                tokio::join!(hba(node, &access), patroni::read(cluster, node, &access, &mut facts)).0
+                tokio::join!(postgres(node, &access), patroni::read(cluster, node, &access, &mut facts)).0
             };
-            facts.hba = block_on(both)?;
+            facts.postgres = Some(block_on(both)?);
         } else if has_postgres && !cluster.witnesses().contains(&node.name) {
-            facts.hba = block_on(hba(node, &access))?;
+            facts.postgres = Some(block_on(postgres(node, &access))?);
         }
     }
     if has_postgres {
         facts.haproxies = haproxies(machine, &mut Vec::new()).into_iter().map(|found| found.config).collect();
+        facts.proxy_checks = checks::read(&machine.transport, &facts.haproxies);
         facts.pooled = pooler::databases(machine);
         facts.store_members.extend(store::zookeeper_members(cluster, machine));
     }
@@ -69,9 +79,10 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
     Ok(facts)
 }
 
-async fn hba(node: &Node, access: &Access) -> Option<Hba> {
-    let rows = session_inside(node, access).await.ok()?.run_within(QUERY_TIMEOUT, HBA).await.ok()?;
-    serde_json::from_str(rows.first()?.get(0)?).ok()
+async fn postgres(node: &Node, access: &Access) -> Result<PostgresFacts, String> {
+    let rows = session_inside(node, access).await?.run_within(QUERY_TIMEOUT, QUERY).await?;
+    serde_json::from_str(rows.first().and_then(|row| row.get(0)).unwrap_or_default())
+        .map_err(|error| error.to_string())
 }
 
 /// Returns the hosts whose machine the controller has to find.
@@ -86,6 +97,8 @@ fn hosts_in(facts: &MachineFacts) -> BTreeSet<String> {
         endpoints.extend(&patroni.store.endpoints);
         hosts.extend(patroni.rest.allowlist.iter().filter(|entry| !entry.contains('/')).cloned());
     }
-    hosts.extend(endpoints.into_iter().map(|endpoint| endpoint.host.clone()));
+    hosts.extend(
+        endpoints.into_iter().filter(|endpoint| !endpoint.is_socket()).map(|endpoint| endpoint.host.clone()),
+    );
     hosts
 }

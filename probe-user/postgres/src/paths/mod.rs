@@ -3,6 +3,7 @@
 //! **Invariant: it changes nothing, and no connection that it tries gets a password.** `docs/paths.md` lists all that it reads and sends.
 
 mod attempt;
+mod checks;
 mod credentials;
 mod handshake;
 mod machine;

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
+use postgres_protocol::authentication::md5_hash;
 use serde_json::{Map, Value, json};
 
 use super::store;
@@ -15,7 +16,10 @@ use netsplit_host::PatroniConfig;
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node},
-    paths::{ClientCertificate, Endpoint, HbaLogin, MachineFacts, Member, PatroniFacts, RestAccess},
+    paths::{
+        ClientCertificate, Endpoint, Fingerprint, HbaLogin, LocalLogin, MachineFacts, Member, PatroniFacts,
+        RestAccess,
+    },
 };
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -53,6 +57,10 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
     let listed = if has_store && own.is_leader { get(api, "/cluster").await } else { None };
     let logins = rewind::logins(config, dynamic.as_ref().unwrap_or(&Value::Null));
     let replicator = config.text("postgresql.authentication.replication.username");
+    let password = |kind| {
+        let section = format!("postgresql.authentication.{kind}");
+        Some((config.text(&format!("{section}.username"))?, fingerprint(&login_in(config, &section)?)))
+    };
     let version = status["patroni"]["version"].as_str().or(cluster.patroni.version.as_deref());
     PatroniFacts {
         own,
@@ -60,6 +68,8 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
         dynamic: dynamic.as_ref().map(settings),
         replication: replicator.map(|user| HbaLogin { user, database: None }),
         rewind: logins.into_iter().find(|login| login.database.is_some()),
+        local_logins: dynamic.as_ref().map(|dynamic| local_logins(config, dynamic)).unwrap_or_default(),
+        passwords: ["superuser", "replication", "rewind"].into_iter().filter_map(password).collect(),
         rest: rest_access(config, version),
         store: store::client(node, config),
     }
@@ -120,7 +130,14 @@ pub(super) fn rest_access(config: &PatroniConfig, version: Option<&str>) -> Rest
     // Since 3.1, Patroni no longer shows its server's certificate as a client.
     let is_old =
         version.is_some_and(|version| ["1.", "2.", "3.0."].iter().any(|old| version.starts_with(old)));
+    let login = |section: &str| {
+        let text = login_in(config, &format!("{section}.authentication"))
+            .or_else(|| config.text(&format!("{section}.auth")));
+        text.as_deref().map(fingerprint)
+    };
     RestAccess {
+        wants_login: login("restapi"),
+        shows_login: login("ctl").or_else(|| login("restapi")),
         allowlist: config.list("restapi.allowlist"),
         wants_certificate: match config.text("restapi.verify_client").as_deref() {
             Some("required") if has_tls => ClientCertificate::Always,
@@ -129,4 +146,26 @@ pub(super) fn rest_access(config: &PatroniConfig, version: Option<&str>) -> Rest
         },
         shows_certificate: config.has("ctl.certfile") || is_old && has_tls,
     }
+}
+
+fn login_in(config: &PatroniConfig, section: &str) -> Option<String> {
+    let part = |name| config.text(&format!("{section}.{name}"));
+    Some(format!("{}:{}", part("username")?, part("password")?))
+}
+
+fn fingerprint(login: &str) -> Fingerprint {
+    let digits = md5_hash(b"netsplit", login.as_bytes(), [0; 4]);
+    Fingerprint(u16::from_str_radix(&digits[digits.len() - 4..], 16).unwrap_or_default())
+}
+
+fn local_logins(config: &PatroniConfig, dynamic: &Value) -> Vec<LocalLogin> {
+    let mut all = Vec::new();
+    if let Some(user) = config.text("postgresql.authentication.superuser.username") {
+        let login = HbaLogin { user, database: Some(rewind::database(config, dynamic)) };
+        all.push(LocalLogin { login, sources: rewind::local_ways_by("use_unix_socket", config, dynamic) });
+    }
+    if let Some(login) = rewind::logins(config, dynamic).into_iter().find(|login| login.database.is_none()) {
+        all.push(LocalLogin { login, sources: rewind::local_ways(config, dynamic) });
+    }
+    all
 }

@@ -33,9 +33,9 @@ pub(super) fn databases_in(config: &str) -> Vec<Vec<Endpoint>> {
             && let Ok(settings) = Settings::parse(connect.trim())
         {
             let port = settings.get("port").and_then(|port| port.parse().ok()).unwrap_or(5432);
-            let hosts = settings.get("host").unwrap_or_default().split(',');
-            let by_tcp = hosts.filter(|host| !host.is_empty() && !host.starts_with(['/', '@']));
-            all.push(by_tcp.map(|host| Endpoint::new(host, port)).collect());
+            // Without a host, pgbouncer uses a Unix socket.
+            let hosts = settings.get("host").unwrap_or("/").split(',');
+            all.push(hosts.map(|host| Endpoint::new(host, port)).collect());
         }
     }
     all

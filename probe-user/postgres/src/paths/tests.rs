@@ -29,8 +29,9 @@ fn answered(handshake: Handshake, answer: &[u8]) -> (Outcome, Vec<u8>) {
     let (listener, endpoint) = server();
     let stream = TcpStream::connect(endpoint.to_string()).unwrap();
     stream.set_nonblocking(true).unwrap();
-    let client =
-        thread::spawn(move || Dialogue { handshake, tls: None, needs_tls: false }.hold(stream, &endpoint));
+    let client = thread::spawn(move || {
+        Dialogue { handshake, tls: None, needs_tls: false }.hold(stream, &endpoint, true)
+    });
     let (mut peer, mut rest) = (listener.accept().unwrap().0, Vec::new());
     assert!(peer.read(&mut [0; 1000]).unwrap() > 0);
     peer.write_all(answer).unwrap();
@@ -110,5 +111,25 @@ fn only_an_old_patroni_shows_the_certificate_of_its_server() {
 #[test]
 fn the_databases_of_pgbouncer_are_read() {
     let config = "[databases]\r\n; old = host=x\r\nshop = host=a,b port=5433 pool_size=5\r\n* = host=/run\r\n[users]\r\nme = host=y";
-    assert_eq!(databases_in(config), [vec![Endpoint::new("a", 5433), Endpoint::new("b", 5433)], vec![]]);
+    assert_eq!(
+        databases_in(config),
+        [vec![Endpoint::new("a", 5433), Endpoint::new("b", 5433)], vec![Endpoint::new("/run", 5432)]]
+    );
+}
+
+#[test]
+fn a_check_is_broken_if_its_answer_is_not_from_patroni() {
+    let answer = "# pxname,svname,check_status,check_code,\np,a,L7OK,200,\np,b,L7STS,503,\np,c,L4TOUT,,\np,d,* L6RSP,,\np,e,L7STS,404,\n\n";
+    let broken = super::checks::broken_in(answer)
+        .into_iter()
+        .map(|check| format!("{} {}", check.server, check.status));
+    assert_eq!(broken.collect::<Vec<_>>(), ["d L6RSP", "e L7STS 404"]);
+}
+
+#[test]
+fn both_spellings_of_a_login_have_one_fingerprint() {
+    let of = |config| rest_access(&PatroniConfig::parsed(config, &[]), None);
+    let wanted = of("restapi: {authentication: {username: a, password: b}}").wants_login;
+    assert!(wanted.is_some() && of("restapi: {auth: 'a:b'}").shows_login == wanted);
+    assert_ne!(of("{restapi: {auth: 'a:b'}, ctl: {auth: 'a:c'}}").shows_login, wanted);
 }

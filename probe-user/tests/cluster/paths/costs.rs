@@ -126,6 +126,7 @@ fn a_standby_that_is_behind_wins_and_the_other_cannot_be_rewound() {
     let [a, b] = &cluster.standbys;
     cluster.close(a, b, 8008);
     cluster.reject_in_hba(a, "all", b);
+    cluster.ask(a, "SELECT pg_reload_conf()");
     let costs = [
         "A B:8008 If P fails, A can take over although B has more WAL, which is then lost.",
         "B A:5432 If A takes over while B has more WAL, B cannot be rewound, and does not rejoin.",

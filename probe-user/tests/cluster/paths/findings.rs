@@ -59,7 +59,7 @@ fn each_obstacle_has_its_state_and_no_server_complains() {
     cluster.open(b);
 
     cluster.rule(a, primary, 5432, "--syn -j DROP");
-    cluster.rule(a, b, 5432, "-m length --length 1400:65535 -j DROP");
+    cluster.on(a, &format!("iptables -w -A INPUT -s {} -m length --length 1400:65535 -j DROP", address(b)));
     cluster.rule(a, b, 8008, "-j REJECT");
     cluster.rule(b, a, 8008, "-j REJECT --reject-with tcp-reset");
     cluster.on(
@@ -69,7 +69,7 @@ fn each_obstacle_has_its_state_and_no_server_complains() {
             address(primary)
         ),
     );
-    cluster.reject_in_hba(a, "replication", b);
+    cluster.reject_in_hba(a, "all", b);
     cluster.ask(a, "SELECT pg_reload_conf()");
     cluster.reject_in_hba(b, "replication", primary);
     cluster.reject_in_hba(b, "all", "ha");

@@ -1,7 +1,7 @@
 //! `HAProxy`'s configuration, as far as it says how clients reach PostgreSQL.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     path::PathBuf,
 };
@@ -77,7 +77,30 @@ pub struct HaproxyServer {
     /// The certificate that `HAProxy` shows.
     pub(super) certificate: Option<PathBuf>,
     #[serde(default)]
-    pub(super) is_disabled: bool,
+    pub(super) traits: BTreeSet<ServerTrait>,
+}
+
+/// Something about a server that can keep clients away from it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum ServerTrait {
+    /// It is in maintenance, or drains.
+    Disabled,
+    WithoutWeight,
+    /// An operator has switched its health check off.
+    CheckStopped,
+    SendsProxyHeader,
+    /// Only the running `HAProxy` has it.
+    NotInFile,
+}
+
+impl HaproxyServer {
+    pub(super) fn set(&mut self, server_trait: ServerTrait, has_it: bool) {
+        if has_it {
+            self.traits.insert(server_trait);
+        } else {
+            self.traits.remove(&server_trait);
+        }
+    }
 }
 
 /// A line that passes clients on to a backend.

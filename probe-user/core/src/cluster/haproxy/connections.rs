@@ -1,8 +1,8 @@
 //! Lists the connections that `HAProxy` opens to the nodes of one cluster.
 
-use std::{net::IpAddr, path::PathBuf};
+use std::{collections::BTreeSet, net::IpAddr, path::PathBuf};
 
-use super::{HaproxyConfig, HaproxySection, HaproxyServer, routes::node_of};
+use super::{HaproxyConfig, HaproxySection, HaproxyServer, ServerTrait, routes::node_of};
 use crate::cluster::Node;
 
 /// A section that leads to the cluster.
@@ -18,13 +18,13 @@ pub struct HaproxyBackend {
 
 #[derive(Debug)]
 pub struct BackendServer {
+    pub name: String,
     /// `None` if the server has neither the address nor the name of a node.
     pub node: Option<String>,
     pub host: String,
     pub port: Option<u16>,
     pub source: Option<IpAddr>,
-    /// Whether it is in maintenance, or drains.
-    pub is_disabled: bool,
+    pub traits: BTreeSet<ServerTrait>,
     pub check_host: String,
     pub check_port: Option<u16>,
     /// The path of the health check, if that is a request of HTTP.
@@ -40,11 +40,12 @@ impl HaproxyConfig {
             let server = |(name, server): (&String, &HaproxyServer)| {
                 let (checking, checked) = self.checked(section, server);
                 BackendServer {
+                    name: name.clone(),
                     node: node_of(nodes, name, server).map(|node| node.name.clone()),
                     host: server.host.clone(),
                     port: server.port.or(entry),
                     source: server.source.or(section.source),
-                    is_disabled: server.is_disabled,
+                    traits: server.traits.clone(),
                     check_host: checked.check_host.as_ref().unwrap_or(&checked.host).clone(),
                     check_port: checking.check_port.or(checked.check_port).or(checked.port),
                     check_path: checking.check.clone(),

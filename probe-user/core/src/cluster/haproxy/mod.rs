@@ -12,6 +12,6 @@ mod tests;
 mod words;
 
 pub use checks::HaproxyChecks;
-pub use config::{HaproxyConfig, HaproxySection, HaproxyServer};
+pub use config::{HaproxyConfig, HaproxySection, HaproxyServer, ServerTrait};
 pub use connections::{BackendServer, HaproxyBackend};
 pub use routes::HaproxyRoute;

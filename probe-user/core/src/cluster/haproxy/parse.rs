@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    HaproxyConfig, HaproxySection, HaproxyServer,
+    HaproxyConfig, HaproxySection, HaproxyServer, ServerTrait,
     config::{Condition, Switch},
     words::{Blocks, Variables},
 };
@@ -262,8 +262,16 @@ impl HaproxyServer {
         self.check_host = after("addr", options).map(str::to_owned).or(self.check_host.take());
         self.source = after("source", options).and_then(source).or(self.source);
         self.certificate = after("crt", options).map(Into::into).or(self.certificate.take());
-        self.is_disabled =
-            (self.is_disabled || options.contains(&"disabled")) && !options.contains(&"enabled");
+        if let Some(weight) = after("weight", options) {
+            self.set(ServerTrait::WithoutWeight, weight == "0");
+        }
+        for option in options {
+            if ["disabled", "enabled"].contains(option) {
+                self.set(ServerTrait::Disabled, *option == "disabled");
+            } else if option.trim_start_matches("no-").starts_with("send-proxy") {
+                self.set(ServerTrait::SendsProxyHeader, !option.starts_with("no-"));
+            }
+        }
         self.tracks = after("track", options).map(str::to_owned).or(self.tracks.take());
         self.is_backup = (self.is_backup || options.contains(&"backup")) && !options.contains(&"no-backup");
     }

@@ -6,10 +6,14 @@ use std::{
     net::IpAddr,
 };
 
-use super::{HaproxyConfig, HaproxySection, HaproxyServer};
+use super::{HaproxyConfig, HaproxySection, HaproxyServer, ServerTrait};
 
 /// The bits of `srv_admin_state` for maintenance and for draining, each forced or inherited.
 const DISABLED: u8 = 0x01 | 0x02 | 0x08 | 0x10;
+
+/// Bits of `srv_check_state`.
+const CHECK_CONFIGURED: u8 = 0x02;
+const CHECK_ENABLED: u8 = 0x04;
 
 impl HaproxyConfig {
     /// Takes the servers from the answer to `show servers state` (`HAProxy` management guide, 9.3). Returns `false`, and changes nothing,
@@ -27,12 +31,18 @@ impl HaproxyConfig {
                 }
                 continue;
             };
-            for (name, server) in servers {
+            for (name, mut server) in servers {
+                server.set(ServerTrait::NotInFile, !written.contains_key(&name));
                 let written = written.get(&name).cloned().unwrap_or_default();
                 // Before version 2.4, the answer has no port for checks.
                 let check_port = server.check_port.or(written.check_port);
-                let HaproxyServer { host, address, port, is_disabled, .. } = server;
-                let server = HaproxyServer { host, address, port, check_port, is_disabled, ..written };
+                server.set(
+                    ServerTrait::SendsProxyHeader,
+                    written.traits.contains(&ServerTrait::SendsProxyHeader),
+                );
+                let HaproxyServer { host, address, port, check_host, traits, .. } = server;
+                let check_host = check_host.or(written.check_host);
+                let server = HaproxyServer { host, address, port, check_port, check_host, traits, ..written };
                 section.servers.insert(name, server);
             }
         }
@@ -69,17 +79,22 @@ fn servers_in(answer: &str) -> Option<BTreeMap<String, BTreeMap<String, HaproxyS
         let servers = sections.entry((*section).to_owned()).or_default();
         let port = |column: &str| row.get(column)?.parse::<u16>().ok().filter(|port| *port != 0);
         let address = row.get("srv_addr").and_then(|address| address.parse::<IpAddr>().ok());
-        let admin_state: u8 = row.get("srv_admin_state").and_then(|state| state.parse().ok()).unwrap_or(0);
         // A template has servers to spare.
         let Some(address) = address.filter(|address| !address.is_unspecified()) else { continue };
-        let server = HaproxyServer {
+        let mut server = HaproxyServer {
             host: address.to_string(),
             address: Some(address),
             port: port("srv_port"),
             check_port: port("srv_check_port"),
-            is_disabled: admin_state & DISABLED != 0,
+            check_host: row.get("srv_check_addr").filter(|host| **host != "-").map(|host| (*host).to_owned()),
             ..HaproxyServer::default()
         };
+        let number = |column: &str| row.get(column)?.parse::<u8>().ok();
+        server
+            .set(ServerTrait::Disabled, number("srv_admin_state").is_some_and(|state| state & DISABLED != 0));
+        server.set(ServerTrait::WithoutWeight, number("srv_uweight") == Some(0));
+        let check = number("srv_check_state").unwrap_or(0);
+        server.set(ServerTrait::CheckStopped, check & CHECK_CONFIGURED != 0 && check & CHECK_ENABLED == 0);
         servers.insert((*name).to_owned(), server);
     }
     Some(sections)

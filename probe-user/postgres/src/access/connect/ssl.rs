@@ -13,7 +13,7 @@ use netsplit_model::{
 use netsplit_tls::{Revoked, Tls};
 
 /// The files with the authorities that the system trusts, on Debian, Red Hat, SUSE and Alpine.
-const SYSTEM: [&str; 4] = [
+pub(crate) const SYSTEM_AUTHORITIES: [&str; 4] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
     "/etc/ssl/ca-bundle.pem",
@@ -28,7 +28,7 @@ pub(super) fn tls(ssl: &Ssl, hosts: &[Host], own: Option<&Tls>, operator: &Opera
     let uses_home = mode >= SslMode::Require || needs_certificate;
     let usual = |name| uses_home.then(|| operator.in_home(&format!(".postgresql/{name}")))?;
     let root = if ssl.trusts_system {
-        SYSTEM.iter().map(PathBuf::from).find(|file| file.exists())
+        SYSTEM_AUTHORITIES.iter().map(PathBuf::from).find(|file| file.exists())
     } else {
         ssl.root.clone().or_else(|| usual("root.crt"))
     };

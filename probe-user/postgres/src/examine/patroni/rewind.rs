@@ -58,11 +58,14 @@ pub(crate) fn logins(config: &PatroniConfig, dynamic: &Value) -> Vec<HbaLogin> {
         return Vec::new();
     }
     let user = |kind: &str| config.text(&format!("postgresql.authentication.{kind}.username"));
-    let shared = || dynamic["postgresql"]["database"].as_str().map(str::to_owned);
-    let database =
-        config.text("postgresql.database").or_else(shared).unwrap_or_else(|| "postgres".to_owned());
+    let database = database(config, dynamic);
     let all = [(user("rewind").or_else(|| user("superuser")), Some(database)), (user("replication"), None)];
     all.into_iter().filter_map(|(user, database)| Some(HbaLogin { user: user?, database })).collect()
+}
+
+pub(crate) fn database(config: &PatroniConfig, dynamic: &Value) -> String {
+    let shared = || dynamic["postgresql"]["database"].as_str().map(str::to_owned);
+    config.text("postgresql.database").or_else(shared).unwrap_or_else(|| "postgres".to_owned())
 }
 
 fn is_on(config: &PatroniConfig, dynamic: &Value, key: &str) -> bool {
@@ -71,8 +74,13 @@ fn is_on(config: &PatroniConfig, dynamic: &Value, key: &str) -> bool {
 }
 
 /// Returns the addresses from which Patroni's local replication connection may come. `None` stands for the Unix socket.
-fn local_ways(config: &PatroniConfig, dynamic: &Value) -> Vec<Option<IpAddr>> {
-    if is_on(config, dynamic, "use_unix_socket_repl") {
+pub(crate) fn local_ways(config: &PatroniConfig, dynamic: &Value) -> Vec<Option<IpAddr>> {
+    local_ways_by("use_unix_socket_repl", config, dynamic)
+}
+
+/// Does the same for the connection that this key moves to the Unix socket.
+pub(crate) fn local_ways_by(key: &str, config: &PatroniConfig, dynamic: &Value) -> Vec<Option<IpAddr>> {
+    if is_on(config, dynamic, key) {
         return vec![None];
     }
     let listen = config.text("postgresql.listen").unwrap_or_default();

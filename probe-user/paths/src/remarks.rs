@@ -1,0 +1,69 @@
+//! What a result says beside its paths.
+
+use std::collections::BTreeSet;
+
+use crate::{cluster::KnownCluster, list::proxies::backends_on, need::Need, settings::Settings};
+use netsplit_model::{cluster::Store, document::in_a_row, paths::ProxyChecks};
+
+pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Vec<String> {
+    let mut all = Vec::new();
+    if cluster.has_patroni() && settings.primary.is_none() {
+        all.push("netsplit sees no single primary now.".to_owned());
+    }
+    let is_isolated = |machine: &&String| {
+        let incoming = needs
+            .iter()
+            .filter(|need| need.to == **machine && need.from != need.to && need.attempt.is_some());
+        let sources: BTreeSet<_> = incoming.clone().map(|need| &need.from).collect();
+        sources.len() > 1 && incoming.clone().all(Need::is_closed)
+    };
+    let isolated: Vec<_> =
+        cluster.machines().iter().map(|machine| &machine.name).filter(is_isolated).collect();
+    if !isolated.is_empty() {
+        all.push(format!("Every connection to {} has failed.", in_a_row(isolated, "and")));
+    }
+    all
+}
+
+/// `unused` has the ports that a host of clients reaches on no node.
+pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &[Need]) -> Vec<String> {
+    let mut all = Vec::new();
+    if cluster.clients.is_empty() {
+        all.push(
+            "the hosts of your applications; name them with `from` in [client] or [[clients]]".to_owned(),
+        );
+    }
+    for (host, port) in unused.iter().map(|need| (&need.from, need.port)).collect::<BTreeSet<_>>() {
+        all.push(format!(
+            "whether the clients on {host} need port {port}, which is closed to them on every node"
+        ));
+    }
+    let is_unread =
+        |node: &&String| cluster.facts(node).is_some_and(|facts| matches!(facts.postgres, Some(Err(_))));
+    let unread: Vec<_> = settings.nodes.iter().filter(is_unread).collect();
+    if !unread.is_empty() {
+        all.push(format!(
+            "the roles and the file pg_hba.conf on {}; netsplit reads them as a superuser at `socket_dir`",
+            in_a_row(unread, "and")
+        ));
+    }
+    let lacks_socket = |machine: &&String| {
+        cluster.facts(machine).is_some_and(|facts| facts.proxy_checks == ProxyChecks::Unread)
+            && !backends_on(cluster, machine).is_empty()
+    };
+    let proxies: Vec<_> =
+        cluster.machines().iter().map(|machine| &machine.name).filter(lacks_socket).collect();
+    if !proxies.is_empty() {
+        all.push(format!(
+            "the running HAProxy on {}, only its file; give it a `stats socket`",
+            in_a_row(proxies, "and")
+        ));
+    }
+    if settings.setup.store == Some(Store::Consul) {
+        all.push("the gossip of Consul's agents".to_owned());
+    }
+    if cluster.inventory.citus_group.is_some() {
+        all.push("the connections to the other groups of Citus".to_owned());
+    }
+    all
+}

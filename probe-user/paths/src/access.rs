@@ -10,7 +10,7 @@ use crate::{
     need::{Need, Purpose},
     settings::Settings,
 };
-use netsplit_model::paths::{Handshake, HbaLogin, Tried};
+use netsplit_model::paths::{Handshake, HbaLine, HbaLogin, Tried};
 
 /// The methods of `pg_hba.conf` that check the role's own password.
 const BY_PASSWORD: [&str; 3] = ["md5", "scram-sha-256", "password"];
@@ -29,7 +29,7 @@ pub(crate) fn denial(
     let found = match (need.purpose, &need.attempt.as_ref()?.handshake) {
         (_, Handshake::Login(login)) => of_patroni(cluster, settings, need, login, source),
         (Purpose::Replication, _) if !cluster.has_patroni() => of_any_replication(cluster, need, source),
-        (Purpose::ProxyOthers, _) if settings.can_lead(&need.to) => {
+        (Purpose::ProxyOthers | Purpose::Reads, _) if settings.can_lead(&need.to) => {
             of_applications(cluster, settings, need, source)
         }
         (purpose, _) if purpose.is_of_writers() => of_applications(cluster, settings, need, source),
@@ -118,8 +118,17 @@ fn of_applications(
     need: &Need,
     source: IpAddr,
 ) -> Option<Finding> {
-    let own = cluster.postgres(&need.to)?;
-    let of_primary = cluster.postgres(settings.primary.as_ref()?)?;
+    let Some(own) = cluster.postgres(&need.to) else { return Some(Finding::HbaUnread) };
+    if admits_no_client(&own.lines, source) {
+        // A host of clients can be behind NAT.
+        let is_machine = cluster.inventory.machine(&need.from).is_some();
+        return Some(if is_machine {
+            Finding::NoLineForClients(source)
+        } else {
+            Finding::SourceUnknown(source)
+        });
+    }
+    let of_primary = settings.primary.as_ref().and_then(|primary| cluster.postgres(primary)).unwrap_or(own);
     // A node's file need not admit the node itself for a rewind.
     let is_of_application = |login: &HbaLogin| {
         let mut rewinds = cluster.patronis().filter_map(|patroni| patroni.rewind.as_ref());
@@ -135,6 +144,17 @@ fn of_applications(
             .flat_map(|hba| admitted(&hba.lines))
             .collect();
     }
+    // Each node can have lines for its own address only.
+    if need.from != need.to
+        && settings.is_primary(&need.from)
+        && let Some(server) = cluster.machine(&need.to)
+    {
+        let is_local = |login: &HbaLogin| {
+            login.is_refused(&of_primary.lines, Some(server.address))
+                && !login.is_refused(&own.lines, Some(server.address))
+        };
+        wanted.retain(|login| !is_local(login));
+    }
     wanted.into_iter().find_map(|login| {
         let Some(method) = login.method(&own.lines, Some(source)) else {
             return Some(Finding::DeniedHere(login, source));
@@ -146,5 +166,17 @@ fn of_applications(
             || usual == "trust" && settings.is_primary(&need.from)
             || BY_PASSWORD.contains(&method) && BY_PASSWORD.contains(&usual);
         if is_alike { None } else { Some(Finding::OtherMethod { login, method: method.to_owned() }) }
+    })
+}
+
+fn admits_no_client(lines: &[HbaLine], source: IpAddr) -> bool {
+    lines.iter().all(|line| {
+        line.user_name.iter().all(|user| {
+            let login = |word: &String| HbaLogin {
+                user: user.clone(),
+                database: Some(if word == "sameuser" { user } else { word }.clone()),
+            };
+            line.database.iter().all(|database| login(database).is_refused(lines, Some(source)))
+        })
     })
 }

@@ -73,6 +73,7 @@ impl Costs<'_> {
                 format!("Once it has to reconnect, Patroni on {from} cannot query its own PostgreSQL.")
             }
             Purpose::Replication => self.of_replication(from, to),
+            Purpose::Cascade if self.settings.is_primary(from) => self.of_replication(from, to),
             Purpose::Cascade => {
                 format!("Once it has to reconnect, {from} gets no WAL: its tag `replicatefrom` names {to}.")
             }

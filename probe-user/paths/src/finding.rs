@@ -66,6 +66,10 @@ pub(crate) enum Finding {
         method: String,
     },
     OtherRestLogin,
+    NoLineForClients(IpAddr),
+    ProxyDown,
+    NotAmongPeers,
+    SourceUnknown(IpAddr),
     ProxySilent,
     NoOwnSession(String),
     NotEntered(String),
@@ -100,14 +104,16 @@ impl Finding {
             Self::Silent | Self::Stalled => (PathState::TimedOut, Cause::Unknown),
             Self::Rejected | Self::ResetOnTheWay => (PathState::Refused, Cause::Network),
             Self::Reset | Self::Closed => (PathState::Refused, Cause::Unknown),
-            Self::NotListening { .. } => (PathState::Refused, Cause::ServerDown),
+            Self::NotListening { .. } | Self::ProxyDown => (PathState::Refused, Cause::ServerDown),
             Self::ListensElsewhere(_) | Self::ListensElsewhereSoon(_) => {
                 (PathState::Refused, Cause::Configuration)
             }
             Self::NoRoute => (PathState::Unreachable, Cause::Network),
-            Self::Unresolved(_) | Self::OtherMachine { .. } | Self::NoServer { .. } | Self::NotListed => {
-                (PathState::Unreachable, Cause::Configuration)
-            }
+            Self::Unresolved(_)
+            | Self::OtherMachine { .. }
+            | Self::NoServer { .. }
+            | Self::NotListed
+            | Self::NotAmongPeers => (PathState::Unreachable, Cause::Configuration),
             Self::Denied(_)
             | Self::DeniedAfterReload(..)
             | Self::DeniedHere(..)
@@ -120,6 +126,7 @@ impl Finding {
             | Self::DeniedLocally(..)
             | Self::InvalidHba(_)
             | Self::NoRight(_)
+            | Self::NoLineForClients(_)
             | Self::OtherPassword { .. }
             | Self::OtherMethod { .. }
             | Self::OtherRestLogin => (PathState::Denied, Cause::Configuration),
@@ -135,6 +142,7 @@ impl Finding {
             | Self::ForeignAddress(_)
             | Self::RoleUnknown
             | Self::OnlyUdp
+            | Self::SourceUnknown(_)
             | Self::ProxySilent
             | Self::NoOwnSession(_)
             | Self::OnlyAtEntry => return None,
@@ -215,6 +223,11 @@ impl Finding {
             Self::OtherRestLogin => {
                 format!("{from} does not have the login of `restapi.authentication` on {to}")
             }
+            Self::NoLineForClients(source) | Self::SourceUnknown(source) => {
+                format!("pg_hba.conf admits no client from {source}")
+            }
+            Self::ProxyDown => format!("HAProxy does not run on {from}"),
+            Self::NotAmongPeers => format!("the list of members on {from} lacks {to}"),
             Self::ProxySilent => format!("HAProxy on {from} does not answer at its admin socket"),
             Self::NoOwnSession(why) => format!("netsplit cannot log in as Patroni does: {why}"),
             Self::NotEntered(why) => format!("netsplit cannot enter {from}: {why}"),
@@ -255,7 +268,7 @@ impl Finding {
             Self::Silent | Self::Reset => "start the server if it is down; otherwise open the port",
             Self::Stalled => "look whether the server hangs, a firewall drops data, or the MTUs differ",
             Self::Closed => "read the server's log, and look for a firewall or a proxy on the way",
-            Self::NotListening { .. } => "start the server, or correct the port",
+            Self::NotListening { .. } | Self::ProxyDown => "start the server, or correct the port",
             Self::ListensElsewhere(_) | Self::ListensElsewhereSoon(_) => {
                 "let the server listen on the address that its clients use"
             }
@@ -266,9 +279,10 @@ impl Finding {
             Self::NoServer { .. } => "add the node to haproxy.cfg, and reload HAProxy",
             Self::NotListed => "add the node to the connection string",
             Self::Denied(_) => "correct pg_hba.conf or the settings of TLS, and reload the server",
-            Self::DeniedAfterReload(..) | Self::DeniedHere(..) | Self::DeniedLocally(..) => {
-                "add a line for it, before any line that rejects it"
-            }
+            Self::DeniedAfterReload(..)
+            | Self::DeniedHere(..)
+            | Self::DeniedLocally(..)
+            | Self::NoLineForClients(_) => "add a line for it, before any line that rejects it",
             Self::NotInAllowlist(_) => {
                 "add each node to the list; `allowlist_include_members` is not enough for failsafe_mode"
             }
@@ -283,6 +297,10 @@ impl Finding {
             Self::InvalidHba(_) | Self::OtherMethod { .. } => "correct that line",
             Self::NoRight(_) => "create the role, or check its LOGIN, REPLICATION, VALID UNTIL and CONNECT",
             Self::OtherPassword { .. } | Self::OtherRestLogin => "give Patroni the same login on each node",
+            Self::NotAmongPeers => "give each member the same list",
+            Self::SourceUnknown(_) => {
+                "add a line for it; if NAT changes this address, check the file by hand"
+            }
             Self::ProxySilent => "look whether HAProxy hangs",
             Self::NoOwnSession(_) => "start PostgreSQL, or correct pg_hba.conf or `socket_dir`",
             Self::NotEntered(_) => "start the machine, or correct its `transport`; netsplit needs root there",

@@ -181,8 +181,9 @@ fn behind_entry(need: &Need, needs: &[Need]) -> Option<Need> {
         return Some(need);
     }
     let of_client = || needs.iter().filter(|other| other.from == need.from);
-    let open_entries: Vec<_> =
-        of_client().filter(|other| other.purpose == Purpose::Entry && other.finding.is_none()).collect();
+    let open_entries: Vec<_> = of_client()
+        .filter(|other| matches!(other.purpose, Purpose::Entry | Purpose::Reads) && other.finding.is_none())
+        .collect();
     if open_entries.iter().any(|entry| entry.to == need.to && entry.port == need.port) {
         return None;
     }

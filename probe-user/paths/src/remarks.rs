@@ -59,6 +59,9 @@ pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &
             in_a_row(proxies, "and")
         ));
     }
+    if cluster.has_patroni() && cluster.patronis().all(|patroni| patroni.members.is_empty()) {
+        all.push("whether the inventory has all members; no leader has listed them".to_owned());
+    }
     if settings.setup.store == Some(Store::Consul) {
         all.push("the gossip of Consul's agents".to_owned());
     }

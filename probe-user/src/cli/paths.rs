@@ -35,7 +35,7 @@ const SSH_TIMEOUT: Duration = Duration::from_secs(4);
 /// Find the closed ports and the missing lines of `pg_hba.conf` that would ruin the next failover.
 ///
 /// Tries each connection that the cluster needs under any leader, from the machine that would open it, and says what each closed one will
-/// cost. It is made for production: it cuts nothing, writes nothing to the database, and tries no password. With `-v`, it lists every
+/// cost. It is made for production: it cuts nothing, writes nothing to the database, and sends no password on these connections. With `-v`, it lists every
 /// path. Exits with 1 if a path is closed, else with 3 if one is unknown.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:

@@ -1,5 +1,7 @@
 //! The connections of applications and poolers.
 
+use std::net::IpAddr;
+
 use super::proxies::{backends_on, candidates, of_unread_proxy};
 use crate::{
     cluster::KnownCluster,
@@ -88,10 +90,7 @@ impl Clients<'_> {
 
     /// A pooler can serve other clusters, too. Only its databases that lead to this one count.
     fn of_pooler(&self) -> Vec<Need> {
-        let is_ours = |endpoint: &Endpoint| {
-            let to = self.cluster.name_of(endpoint, self.from);
-            self.is_postgres(&to, endpoint.port) || self.is_haproxy(&to, endpoint.port)
-        };
+        let is_ours = |endpoint: &Endpoint| self.is_ours(endpoint, self.from);
         let mut all = Vec::new();
         let Some(facts) = self.cluster.facts(self.from) else { return all };
         if self.cluster.inventory.node(self.from).is_some() && !facts.pooled.iter().flatten().any(is_ours) {
@@ -111,10 +110,9 @@ impl Clients<'_> {
             all.extend(facts.pooled.iter().flatten().filter(is_dead_end).map(need));
         }
         for hosts in &facts.pooled {
-            if !hosts.iter().all(is_ours) || hosts.iter().any(Endpoint::is_socket) {
-                continue;
-            }
-            all.extend(self.of_route(hosts, Does::Write));
+            let ours: Vec<_> =
+                hosts.iter().filter(|host| is_ours(host) && !host.is_socket()).cloned().collect();
+            all.extend(self.of_route(&ours, Does::Write));
             // A callback or confd writes the primary's address into such a configuration.
             if let [only] = hosts.as_slice()
                 && let to = self.cluster.name_of(only, self.from)
@@ -129,6 +127,21 @@ impl Clients<'_> {
             need.purpose = Purpose::Pooler;
         }
         all.into_iter().map(|need| need.opened_by(Server::PGBOUNCER, None)).collect()
+    }
+
+    fn is_ours(&self, endpoint: &Endpoint, pooler: &str) -> bool {
+        let to = self.cluster.name_of(endpoint, pooler);
+        self.is_postgres(&to, endpoint.port) || self.is_haproxy(&to, endpoint.port)
+    }
+
+    /// An `HAProxy` without this port, or with another virtual address for it, serves other clients.
+    fn may_hold(&self, holder: &Node, address: IpAddr, port: u16) -> bool {
+        let mut sockets = self.cluster.facts(&holder.name).into_iter().flat_map(|facts| &facts.listening);
+        let is_meant = |own: IpAddr| {
+            own.is_unspecified() || own.is_loopback() || [address, holder.address].contains(&own)
+        };
+        self.is_haproxy(&holder.name, port)
+            && sockets.any(|socket| socket.port() == port && is_meant(socket.ip()))
     }
 
     fn is_postgres(&self, machine: &str, port: u16) -> bool {
@@ -169,6 +182,11 @@ impl Clients<'_> {
             let is_node = self.cluster.inventory.node(&to).is_some() && !self.is_haproxy(&to, endpoint.port);
             if does == Does::Read {
                 all.push(self.need(&to, endpoint.clone(), Purpose::Reads));
+                all.extend(
+                    self.behind(&to, endpoint)
+                        .into_iter()
+                        .filter(|need| matches!(need.purpose, Purpose::VirtualAddress(_))),
+                );
             } else if is_node && hosts.len() > 1 {
                 all.push(self.need(&to, endpoint.clone(), Purpose::ListedNode));
             } else {
@@ -217,8 +235,10 @@ impl Clients<'_> {
         };
         let is_haproxy = self.is_haproxy(to, entry.port);
         let is_postgres = self.is_postgres(to, entry.port);
-        let is_pooler =
-            machine.pgbouncer.is_some() || cluster.facts(to).is_some_and(|facts| !facts.pooled.is_empty());
+        let is_pooler = match cluster.facts(to) {
+            Some(facts) => facts.pooled.iter().flatten().any(|host| self.is_ours(host, to)),
+            None => machine.pgbouncer.is_some(),
+        };
         if !is_haproxy && !is_postgres && !is_pooler {
             return of_unread_proxy(cluster, settings, to);
         }
@@ -230,7 +250,7 @@ impl Clients<'_> {
         match addresses.first() {
             Some(address) if !is_fixed && is_haproxy => {
                 let holders = cluster.inventory.machines().into_iter();
-                let holders = holders.filter(|holder| !backends_on(cluster, &holder.name).is_empty());
+                let holders = holders.filter(|holder| self.may_hold(holder, *address, entry.port));
                 let need = |holder: &Node| {
                     self.need(
                         &holder.name,

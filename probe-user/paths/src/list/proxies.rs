@@ -1,6 +1,6 @@
 //! The health checks and the traffic of each `HAProxy`.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, net::SocketAddr};
 
 use crate::{
     cluster::KnownCluster,
@@ -9,8 +9,8 @@ use crate::{
     settings::Settings,
 };
 use netsplit_model::{
-    cluster::{BackendServer, HaproxyBackend, Node, Server, ServerTrait},
-    paths::{ClientCertificate, Credentials, Endpoint, Handshake, ProxyChecks},
+    cluster::{BackendServer, HaproxyBackend, HaproxyConfig, Node, Server, ServerTrait},
+    paths::{ClientCertificate, Credentials, Endpoint, Handshake, MachineFacts, ProxyChecks},
 };
 
 pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
@@ -31,6 +31,14 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
         named.push(cluster.name_of(&Endpoint::new(haproxy.primary.ip(), haproxy.primary.port()), &observer));
     }
     for proxy in named.iter().filter(|proxy| backends_on(cluster, proxy).is_empty()) {
+        if cluster
+            .facts(proxy)
+            .is_some_and(|facts| facts.haproxies.iter().any(|config| !is_running(config, facts)))
+        {
+            let needs = of_unread_proxy(cluster, settings, proxy).into_iter();
+            all.extend(needs.map(|need| Need { finding: Some(Finding::ProxyDown), ..need }));
+            continue;
+        }
         all.extend(of_unread_proxy(cluster, settings, proxy));
         if cluster.has_patroni() {
             let check = |node: &Node| {
@@ -65,11 +73,25 @@ pub(super) fn of_unread_proxy(cluster: &KnownCluster, settings: &Settings, proxy
 
 pub(crate) fn backends_on(cluster: &KnownCluster, machine: &str) -> Vec<HaproxyBackend> {
     let mut all = Vec::new();
-    for mut config in cluster.facts(machine).into_iter().flat_map(|facts| facts.haproxies.clone()) {
+    let Some(facts) = cluster.facts(machine) else { return all };
+    for mut config in facts.haproxies.iter().filter(|config| is_running(config, facts)).cloned() {
         config.readdress(|address| Some(cluster.machine_at(address)?.address));
         all.extend(config.backends_of(&cluster.inventory.nodes));
     }
+    // A health check need not say which role it asks for.
+    if let Some(haproxy) = &cluster.inventory.haproxy {
+        for backend in all.iter_mut().filter(|backend| backend.entry == Some(haproxy.primary.port())) {
+            backend.role.get_or_insert("primary");
+        }
+    }
     all
+}
+
+/// An agent also reads the file of an `HAProxy` that is stopped.
+fn is_running(config: &HaproxyConfig, machine: &MachineFacts) -> bool {
+    let ports: Vec<u16> =
+        config.sections.iter().flat_map(|section| &section.binds).map(SocketAddr::port).collect();
+    ports.is_empty() || machine.listening.iter().any(|socket| ports.contains(&socket.port()))
 }
 
 fn is_for_writers(backend: &HaproxyBackend) -> bool {
@@ -130,7 +152,7 @@ fn obstacle(
     if let Some(server_trait) = server.traits.iter().find(matters) {
         return Some(Finding::Server { backend: backend.name.clone(), server_trait: *server_trait });
     }
-    if backend.role.is_some() && server.check_port == server.port {
+    if server.check_path.is_some() && server.check_port == server.port {
         return Some(Finding::NoCheckPort { backend: backend.name.clone() });
     }
     (cluster.facts(proxy)?.proxy_checks == ProxyChecks::Silent).then_some(Finding::ProxySilent)
@@ -193,7 +215,18 @@ fn missing_servers(
                 None => Finding::NoServer { entry },
             };
             let port = servers.iter().find_map(|server| server.port).unwrap_or(node.postgres_port);
-            all.push(Need::untried(proxy, &node.name, port, Purpose::ProxyWrites, finding));
+            // A program such as consul-template writes the primary into a backend with one server and no check of roles.
+            if matches!(servers[..], [only] if only.check_path.is_none()) {
+                all.push(Need::new(
+                    proxy,
+                    &node.name,
+                    Endpoint::new(node.address, port),
+                    Purpose::ProxyWrites,
+                    Handshake::Postgres,
+                ));
+            } else {
+                all.push(Need::untried(proxy, &node.name, port, Purpose::ProxyWrites, finding));
+            }
         }
     }
     all

@@ -75,6 +75,23 @@ fn of_peers(cluster: &KnownCluster, kind: Store, members: &[StoreMember]) -> Vec
     for one in members {
         for other in members.iter().filter(|other| *other != one) {
             let Some((from, to)) = machine_of(one).zip(machine_of(other)) else { continue };
+            // Each member of ZooKeeper and of Raft has a list of its own.
+            let own_list = cluster
+                .facts(&from)
+                .map(|facts| facts.store_members.as_slice())
+                .filter(|list| !list.is_empty())
+                .unwrap_or(members);
+            let same_machine = || own_list.iter().find(|member| machine_of(member).as_ref() == Some(&to));
+            let Some(other) = own_list.iter().find(|member| *member == other).or_else(same_machine) else {
+                all.push(Need::untried(
+                    &from,
+                    &to,
+                    other.for_peers[0].port,
+                    Purpose::StorePeer,
+                    Finding::NotAmongPeers,
+                ));
+                continue;
+            };
             let need = |endpoint: &Endpoint, purpose, handshake| {
                 Need::new(&from, &to, endpoint.clone(), purpose, handshake)
             };

@@ -231,3 +231,43 @@ fn a_client_also_tries_a_node_that_cannot_lead() {
         World::with_client("host=10.0.0.3,10.0.0.1,10.0.0.2").tag("db3", &json!({"nofailover": true}));
     assert_eq!(world.drops(&["ssh:app db3:5432"]).findings(), ["ssh:app db3:5432 timed-out"]);
 }
+
+#[test]
+fn a_proxy_must_run_and_be_admitted() {
+    let healthy = || World::with_proxy("server three 10.0.0.3:5432");
+    let to_each_node = |state: &str| ["db1", "db2", "db3"].map(|node| format!("ha {node}:5432 {state}"));
+    let (mut stopped, mut unlisted, mut unread) = (healthy(), healthy(), healthy());
+    stopped.on("ha").listening.clear();
+    for node in ["db1", "db2", "db3"] {
+        unlisted.hba(node, &["all all 10.0.0.0/30", "replication all 10.0.0.0/24"]);
+        unread.on(node).postgres = Some(Err("permission denied".to_owned()));
+    }
+    assert_eq!(stopped.findings(), to_each_node("refused"));
+    assert_eq!(unlisted.findings(), to_each_node("denied"));
+    assert_eq!(unread.findings(), to_each_node("unknown"));
+}
+
+#[test]
+fn a_line_for_the_own_address_of_each_node_is_no_finding() {
+    let mut world = World::plain();
+    for (last, node) in (1..).zip(["db1", "db2", "db3"]) {
+        world.on(node).haproxies =
+            vec![HaproxyConfig::parse(&format!("{HAPROXY_CFG}server three 10.0.0.3:5432"))];
+        world.hba(node, &["shop app 10.0.0.0/24", &format!("all monitor 10.0.0.{last}/32")]);
+    }
+    assert_eq!(world.findings(), [""; 0]);
+}
+
+#[test]
+fn a_backend_that_a_template_writes_needs_each_node() {
+    let mut world = World::with_proxy("");
+    world.on("ha").haproxies = vec![HaproxyConfig::parse("listen db\nbind *:5000\nserver one 10.0.0.1:5432")];
+    assert_eq!(world.drops(&["ha db3:5432"]).findings(), ["ha db3:5432 timed-out"]);
+}
+
+#[test]
+fn each_member_of_the_store_must_list_the_others() {
+    let mut world = World::plain();
+    world.on("db2").store_members.pop();
+    assert_eq!(world.findings(), ["db2 db3:2380 unreachable"]);
+}

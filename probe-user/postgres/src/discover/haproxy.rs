@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use super::address_of;
+use super::{ANSWER_TIMEOUT, address_of};
 use crate::access::{HaproxyFiles, haproxy_files};
 use netsplit_host::{address_towards, path_on, within};
 use netsplit_model::{
@@ -20,8 +20,6 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{HaproxyConfig, Node, Target},
 };
-
-const SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns each `HAProxy` of a machine that has servers. The configuration that packages install has none. Adds to `unknown` what cannot be
 /// read.
@@ -73,7 +71,7 @@ fn described(mut machine: Node, files: HaproxyFiles, unknown: &mut Vec<String>) 
 /// Corrects a configuration by the servers and the ports that the running `HAProxy` has.
 fn ask(place: &Target, pid: u32, config: &mut HaproxyConfig) {
     if let Some(socket) = config.stats_socket.clone() {
-        let why = match ask_socket(place, &socket, "show servers state") {
+        let why = match ask_socket(place, &socket, "show servers state", ANSWER_TIMEOUT) {
             Ok(answer) if config.take_servers(&answer) => None,
             Ok(answer) => Some(format!("it answers `{}`", answer.lines().next().unwrap_or_default())),
             Err(error) => Some(in_a_line(&error)),
@@ -87,9 +85,14 @@ fn ask(place: &Target, pid: u32, config: &mut HaproxyConfig) {
     }
 }
 
-pub(crate) fn ask_socket(place: &Target, socket: &Path, command: &str) -> io::Result<String> {
+pub(crate) fn ask_socket(
+    place: &Target,
+    socket: &Path,
+    command: &str,
+    limit: Duration,
+) -> io::Result<String> {
     let mut stream = UnixStream::connect(path_on(place, socket).map_err(io::Error::other)?)?;
-    stream.set_read_timeout(Some(SOCKET_TIMEOUT))?;
+    stream.set_read_timeout(Some(limit))?;
     stream.write_all(format!("{command}\n").as_bytes())?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;

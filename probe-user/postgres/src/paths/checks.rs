@@ -1,6 +1,6 @@
 //! Reads what `HAProxy`'s own health checks have met.
 
-use std::io;
+use std::{io, time::Duration};
 
 use serde::Deserialize;
 
@@ -9,6 +9,8 @@ use netsplit_model::{
     cluster::{HaproxyConfig, Target},
     paths::{BrokenCheck, ProxyChecks},
 };
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A row of `show stat` (`HAProxy` management guide, 9.1).
 #[derive(Deserialize)]
@@ -23,7 +25,11 @@ struct Row {
 pub(super) fn read(place: &Target, configs: &[HaproxyConfig]) -> ProxyChecks {
     let mut broken = Vec::new();
     for config in configs {
-        match config.stats_socket.as_ref().map(|socket| ask_socket(place, socket, "show stat")) {
+        match config
+            .stats_socket
+            .as_ref()
+            .map(|socket| ask_socket(place, socket, "show stat", ANSWER_TIMEOUT))
+        {
             Some(Ok(answer)) => broken.extend(broken_in(&answer)),
             Some(Err(error)) if error.kind() == io::ErrorKind::WouldBlock => return ProxyChecks::Silent,
             _ => return ProxyChecks::Unread,
@@ -37,8 +43,13 @@ pub(super) fn broken_in(answer: &str) -> Vec<BrokenCheck> {
     let mut reader = csv::Reader::from_reader(answer.as_bytes());
     let broken = |row: Row| {
         let status = row.check_status.trim_start_matches("* ");
-        let is_broken = ["SOCKERR", "L6RSP", "L7RSP", "L7STS"].contains(&status)
-            && !["200", "503"].contains(&&*row.check_code);
+        // While the next check runs, the status has a `*`, and the code can be 0 again.
+        let has_code = !row.check_status.starts_with('*');
+        let is_broken = match status {
+            "SOCKERR" | "L6RSP" => true,
+            "L7RSP" | "L7STS" => has_code && !["200", "503"].contains(&&*row.check_code),
+            _ => false,
+        };
         let status = format!("{status} {}", row.check_code).trim_end().to_owned();
         is_broken.then_some(BrokenCheck { backend: row.backend, server: row.svname, status })
     };

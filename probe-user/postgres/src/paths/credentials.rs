@@ -31,6 +31,10 @@ pub(super) struct TlsFiles {
 }
 
 impl TlsFiles {
+    pub(super) fn has_authority(&self) -> bool {
+        self.files.cacert.is_some()
+    }
+
     /// Reads the files. With an authority, the server's certificate must have the name `host`.
     pub(super) fn tls(&self, host: Option<&str>) -> Result<Tls, Outcome> {
         let Certificates { cacert, cert, key } = &self.files;
@@ -119,7 +123,10 @@ impl<'m> Programs<'m> {
                 .filter(|file| file.exists())
         };
         let files = Certificates {
-            cacert: file("sslrootcert", "root.crt"),
+            cacert: match config.text(&key("sslrootcert")).as_deref() {
+                Some("system") => self.system_authorities(),
+                _ => file("sslrootcert", "root.crt"),
+            },
             cert: file("sslcert", "postgresql.crt"),
             key: file("sslkey", "postgresql.key"),
         };

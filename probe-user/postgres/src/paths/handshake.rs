@@ -49,6 +49,11 @@ impl Dialogue {
             Handshake::Login(login) => {
                 let LoginTls { sslmode, files } = programs.for_login(login).map_err(Outcome::Unknown)?;
                 match sslmode.as_str() {
+                    "verify-ca" | "verify-full" if !files.has_authority() => {
+                        return Err(denied(&format!(
+                            "`sslmode={sslmode}` needs the file of `sslrootcert`, which is missing"
+                        )));
+                    }
                     "disable" => vec![with(None)],
                     "require" | "verify-ca" => vec![Self { needs_tls: true, ..with(Some(files.tls(None)?)) }],
                     "verify-full" => vec![Self { needs_tls: true, ..with(Some(files.tls(host)?)) }],

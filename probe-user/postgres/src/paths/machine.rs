@@ -64,7 +64,13 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
             let both = async {
                 tokio::join!(postgres(node, &access), patroni::read(cluster, node, &access, &mut facts)).0
             };
-            facts.postgres = Some(block_on(both)?);
+            let mut read = block_on(both)?;
+            // The user of [postgres] need not be a superuser, and Patroni's is one.
+            if read.is_err() && cluster.postgres.is_some() && cluster.lab.is_none() {
+                read =
+                    block_on(postgres(node, &Access::of(&Inventory { postgres: None, ..cluster.clone() })))?;
+            }
+            facts.postgres = Some(read);
         } else if has_postgres && !cluster.witnesses().contains(&node.name) {
             facts.postgres = Some(block_on(postgres(node, &access))?);
         }

@@ -45,12 +45,16 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
     let status = get(api, "/patroni").await;
     let own = own_member(node, config, status.as_ref());
     let status = status.unwrap_or_default();
+    let mut dynamic =
+        rewind::dynamic(&Node { data_dir: config.path_in("postgresql.data_dir"), ..node.clone() });
+    let timings = dynamic
+        .as_ref()
+        .and_then(Value::as_object)
+        .map_or(cluster.timings, |dynamic| cluster.timings.configured(dynamic));
     // Without its store, Patroni would log a traceback for the other requests.
     let has_store = status["dcs_last_seen"]
         .as_i64()
-        .is_some_and(|seen| Timestamp::now().as_second().abs_diff(seen) <= cluster.timings.loop_wait + 2);
-    let mut dynamic =
-        rewind::dynamic(&Node { data_dir: config.path_in("postgresql.data_dir"), ..node.clone() });
+        .is_some_and(|seen| Timestamp::now().as_second().abs_diff(seen) <= timings.loop_wait + 2);
     if has_store && dynamic.is_none() {
         dynamic = get(api, "/config").await;
     }

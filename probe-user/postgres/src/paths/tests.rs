@@ -30,7 +30,7 @@ fn answered(handshake: Handshake, answer: &[u8]) -> (Outcome, Vec<u8>) {
     let stream = TcpStream::connect(endpoint.to_string()).unwrap();
     stream.set_nonblocking(true).unwrap();
     let client = thread::spawn(move || {
-        Dialogue { handshake, tls: None, needs_tls: false }.hold(stream, &endpoint, true)
+        Dialogue { handshake, tls: None, needs_tls: false }.hold(stream, &endpoint, false)
     });
     let (mut peer, mut rest) = (listener.accept().unwrap().0, Vec::new());
     assert!(peer.read(&mut [0; 1000]).unwrap() > 0);
@@ -119,7 +119,7 @@ fn the_databases_of_pgbouncer_are_read() {
 
 #[test]
 fn a_check_is_broken_if_its_answer_is_not_from_patroni() {
-    let answer = "# pxname,svname,check_status,check_code,\np,a,L7OK,200,\np,b,L7STS,503,\np,c,L4TOUT,,\np,d,* L6RSP,,\np,e,L7STS,404,\n\n";
+    let answer = "# pxname,svname,check_status,check_code,\np,a,L7OK,200,\np,b,L7STS,503,\np,c,L4TOUT,,\np,d,* L6RSP,,\np,e,L7STS,404,\np,f,* L7STS,0,\n\n";
     let broken = super::checks::broken_in(answer)
         .into_iter()
         .map(|check| format!("{} {}", check.server, check.status));

@@ -55,8 +55,8 @@ impl Cluster {
 
 #[test]
 fn a_proxy_needs_its_traffic_and_its_checks() {
-    for port in [5432, 8008] {
-        let cluster = Cluster::up("proxy", &[]);
+    for (port, settings) in [(5432, &[][..]), (8008, &[]), (6432, &["cluster.pgbouncer=true"])] {
+        let cluster = Cluster::up("proxy", settings);
         cluster.close_to_standbys("ha", port);
         cluster.assert_cost(
             2,
@@ -161,4 +161,21 @@ fn a_switchover_and_failsafe_mode_need_the_rest_api() {
     assert!(String::from_utf8_lossy(&asked.stdout).contains("no good candidates"), "{asked:?}");
     cluster.kill_all_on("dcs");
     poll_until("the demotion", || cluster.ask(primary, "SELECT pg_is_in_recovery()").as_deref() == Some("t"));
+}
+
+#[test]
+fn a_cascade_needs_the_primary_when_its_source_fails() {
+    let cluster = Cluster::with_tags(
+        "cascade",
+        &[],
+        &["pg2.nofailover=true", "pg3.nofailover=true", "pg3.replicatefrom=pg2"],
+    );
+    cluster.close("pg3", "pg1", 5432);
+    cluster.assert_cost(1, "B P:5432 If A fails, and P is the primary then, B gets no WAL.");
+    let has_rows = |rows| cluster.ask("pg3", "SELECT count(*) FROM rows").as_deref() == Some(rows);
+    poll_until("the first row", || has_rows("1"));
+    cluster.kill_all_on("pg2");
+    assert!(cluster.client_writes() && !happens_within(Duration::from_secs(35), || has_rows("2")));
+    cluster.open("pg1");
+    poll_until("the second row", || has_rows("2"));
 }

@@ -24,7 +24,12 @@ fn address(machine: &str) -> String {
 
 impl Cluster {
     fn up(what: &str, settings: &[&str]) -> Self {
+        Self::with_tags(what, settings, &[])
+    }
+
+    fn with_tags(what: &str, settings: &[&str], tags: &[&str]) -> Self {
         let lab = TestLab::with(what, |mut options| {
+            options.settings.tags = tags.iter().map(|tag| netsplit_lab::Setting::tag(tag).unwrap()).collect();
             options.settings.dynamic = settings.iter().map(|setting| setting.parse().unwrap()).collect();
             options
         });

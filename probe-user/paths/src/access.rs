@@ -53,7 +53,7 @@ fn of_patroni(
     }
     let has_right = match login.database.as_deref() {
         None => postgres.replicators.contains(&login.user),
-        Some("postgres") if postgres.without_connect.contains(&login.user) => false,
+        Some("postgres") if postgres.without_rewind.contains(&login.user) => false,
         Some(_) => postgres.users.contains(&login.user),
     };
     if !has_right {
@@ -61,6 +61,11 @@ fn of_patroni(
     }
     if !BY_PASSWORD.contains(&method?) {
         return None;
+    }
+    if postgres.without_password.contains(&login.user)
+        || method == Some("scram-sha-256") && postgres.with_md5.contains(&login.user)
+    {
+        return Some(Finding::NoPassword { user: login.user.clone(), method: method?.to_owned() });
     }
     // A role has one password. That of the most nodes counts, and in a tie that of a standby, which uses it.
     let password = |node: &str| cluster.patroni(node)?.passwords.get(&login.user);
@@ -102,13 +107,15 @@ fn by_allowlist(cluster: &KnownCluster, server: &str, source: IpAddr) -> Option<
     if list.is_empty() || list.iter().any(admits) { None } else { Some(Finding::NotInAllowlist(source)) }
 }
 
-/// Without Patroni, the user for replication is unknown. So the file must admit one of those that it names.
+/// Without Patroni, the user for replication is unknown. So the file must admit one of those that may replicate.
 fn of_any_replication(cluster: &KnownCluster, need: &Need, source: IpAddr) -> Option<Finding> {
     let Some(hba) = cluster.postgres(&need.to) else { return Some(Finding::HbaUnread) };
     let login = |user: &str| HbaLogin { user: user.to_owned(), database: None };
-    let mut users = hba.lines.iter().flat_map(|line| &line.user_name);
+    let mut users = hba.replicators.iter();
     let is_refused = users.all(|user| login(user).is_refused(&hba.lines, Some(source)));
-    is_refused.then(|| Finding::DeniedHere(login("all"), source))
+    is_refused.then(|| {
+        Finding::Denied(format!("pg_hba.conf on {} admits no user for replication from {source}", need.to))
+    })
 }
 
 /// Finds a login from the same address that the primary admits, and this node does not.
@@ -132,7 +139,11 @@ fn of_applications(
     // A node's file need not admit the node itself for a rewind.
     let is_of_application = |login: &HbaLogin| {
         let mut rewinds = cluster.patronis().filter_map(|patroni| patroni.rewind.as_ref());
-        login.database.is_some() && (need.from != need.to || rewinds.all(|rewind| rewind.user != login.user))
+        let exists =
+            login.user == "all" || login.user.starts_with(['+', '/']) || own.users.contains(&login.user);
+        exists
+            && login.database.is_some()
+            && (need.from != need.to || rewinds.all(|rewind| rewind.user != login.user))
     };
     let admitted = |lines| HbaLogin::admitted(lines, source).into_iter().filter(is_of_application);
     let mut wanted: Vec<HbaLogin> = admitted(&of_primary.lines).collect();

@@ -70,6 +70,12 @@ pub(crate) enum Finding {
     ProxyDown,
     NotAmongPeers,
     SourceUnknown(IpAddr),
+    NoPassword {
+        user: String,
+        method: String,
+    },
+    PoolerLeadsAway(String),
+    PoolerUnread,
     ProxySilent,
     NoOwnSession(String),
     NotEntered(String),
@@ -113,6 +119,7 @@ impl Finding {
             | Self::OtherMachine { .. }
             | Self::NoServer { .. }
             | Self::NotListed
+            | Self::PoolerLeadsAway(_)
             | Self::NotAmongPeers => (PathState::Unreachable, Cause::Configuration),
             Self::Denied(_)
             | Self::DeniedAfterReload(..)
@@ -126,6 +133,7 @@ impl Finding {
             | Self::DeniedLocally(..)
             | Self::InvalidHba(_)
             | Self::NoRight(_)
+            | Self::NoPassword { .. }
             | Self::NoLineForClients(_)
             | Self::OtherPassword { .. }
             | Self::OtherMethod { .. }
@@ -142,6 +150,7 @@ impl Finding {
             | Self::ForeignAddress(_)
             | Self::RoleUnknown
             | Self::OnlyUdp
+            | Self::PoolerUnread
             | Self::SourceUnknown(_)
             | Self::ProxySilent
             | Self::NoOwnSession(_)
@@ -228,6 +237,13 @@ impl Finding {
             }
             Self::ProxyDown => format!("HAProxy does not run on {from}"),
             Self::NotAmongPeers => format!("the list of members on {from} lacks {to}"),
+            Self::NoPassword { user, method } => {
+                format!("the role `{user}` has no password that `{method}` can check")
+            }
+            Self::PoolerLeadsAway(other) => format!("pgbouncer on {from} leads to the standby {other}"),
+            Self::PoolerUnread => {
+                format!("netsplit finds no database of pgbouncer on {from} that leads to this cluster")
+            }
             Self::ProxySilent => format!("HAProxy on {from} does not answer at its admin socket"),
             Self::NoOwnSession(why) => format!("netsplit cannot log in as Patroni does: {why}"),
             Self::NotEntered(why) => format!("netsplit cannot enter {from}: {why}"),
@@ -295,18 +311,20 @@ impl Finding {
             Self::LargePacketsLost => "give the machines and the network between them one MTU",
             Self::DeniedByTls(_) => "correct the certificates, keys and settings of TLS on both machines",
             Self::InvalidHba(_) | Self::OtherMethod { .. } => "correct that line",
-            Self::NoRight(_) => "create the role, or check its LOGIN, REPLICATION, VALID UNTIL and CONNECT",
+            Self::NoRight(_) => {
+                "create the role, or check its LOGIN, REPLICATION, VALID UNTIL, CONNECTION LIMIT and grants"
+            }
             Self::OtherPassword { .. } | Self::OtherRestLogin => "give Patroni the same login on each node",
             Self::NotAmongPeers => "give each member the same list",
             Self::SourceUnknown(_) => {
                 "add a line for it; if NAT changes this address, check the file by hand"
             }
+            Self::NoPassword { .. } => "set the password again, with `password_encryption = scram-sha-256`",
+            Self::PoolerLeadsAway(_) | Self::PoolerUnread => "start pgbouncer, or correct its [databases]",
             Self::ProxySilent => "look whether HAProxy hangs",
             Self::NoOwnSession(_) => "start PostgreSQL, or correct pg_hba.conf or `socket_dir`",
             Self::NotEntered(_) => "start the machine, or correct its `transport`; netsplit needs root there",
-            Self::NotTried(_) => {
-                "try again when the server is ready; netsplit needs root on the cluster's machines"
-            }
+            Self::NotTried(_) => "correct what the message names, or wait for a server that starts",
             Self::NotInInventory => "write the inventory again with `netsplit discover`",
             Self::PatroniUnread(_) => {
                 "give netsplit root there; if Patroni is stopped, name its file in `patroni_config`"

@@ -62,6 +62,9 @@ pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &
     if cluster.has_patroni() && cluster.patronis().all(|patroni| patroni.members.is_empty()) {
         all.push("whether the inventory has all members; no leader has listed them".to_owned());
     }
+    if !cluster.has_patroni() && cluster.all_facts().any(|facts| facts.postgres.is_some()) {
+        all.push("whether pg_hba.conf admits the cluster manager's own logins".to_owned());
+    }
     if settings.setup.store == Some(Store::Consul) {
         all.push("the gossip of Consul's agents".to_owned());
     }

@@ -125,8 +125,11 @@ pub struct PostgresFacts {
     pub users: Vec<String>,
     /// Those of them that may replicate.
     pub replicators: Vec<String>,
-    /// Those that may not connect to the database `postgres`.
-    pub without_connect: Vec<String>,
+    /// Those that lack a right that `pg_rewind` needs in the database `postgres`.
+    pub without_rewind: Vec<String>,
+    pub without_password: Vec<String>,
+    /// Those whose password is stored for MD5, which SCRAM cannot check.
+    pub with_md5: Vec<String>,
 }
 
 /// What the running `HAProxy` says of its health checks.

@@ -93,22 +93,7 @@ impl Clients<'_> {
         let is_ours = |endpoint: &Endpoint| self.is_ours(endpoint, self.from);
         let mut all = Vec::new();
         let Some(facts) = self.cluster.facts(self.from) else { return all };
-        if self.cluster.inventory.node(self.from).is_some() && !facts.pooled.iter().flatten().any(is_ours) {
-            let is_dead_end = |host: &&Endpoint| {
-                self.cluster.name_of(host, self.from) == self.from
-                    && facts.listening.iter().all(|socket| socket.port() != host.port)
-            };
-            let need = |host: &Endpoint| {
-                Need::untried(
-                    self.from,
-                    self.from,
-                    host.port,
-                    Purpose::Pooler,
-                    Finding::NotListening { stopped: Vec::new() },
-                )
-            };
-            all.extend(facts.pooled.iter().flatten().filter(is_dead_end).map(need));
-        }
+        all.extend(self.cluster.inventory.node(self.from).and_then(|node| self.pooler_to_own_node(node)));
         for hosts in &facts.pooled {
             let ours: Vec<_> =
                 hosts.iter().filter(|host| is_ours(host) && !host.is_socket()).cloned().collect();
@@ -127,6 +112,34 @@ impl Clients<'_> {
             need.purpose = Purpose::Pooler;
         }
         all.into_iter().map(|need| need.opened_by(Server::PGBOUNCER, None)).collect()
+    }
+
+    /// Finds a node's pooler that will not lead to that node when it is the primary.
+    fn pooler_to_own_node(&self, node: &Node) -> Option<Need> {
+        let facts = self.cluster.facts(self.from)?;
+        let found = |port, finding| Some(Need::untried(self.from, self.from, port, Purpose::Pooler, finding));
+        let machine = |host: &Endpoint| self.cluster.name_of(host, self.from);
+        let (ours, others): (Vec<_>, Vec<_>) =
+            facts.pooled.iter().flatten().partition(|host| self.is_ours(host, self.from));
+        if let Some(first) = ours.first() {
+            let is_other_standby = |host: &&Endpoint| {
+                let to = machine(host);
+                to != self.from && self.is_postgres(&to, host.port) && !self.settings.is_primary(&to)
+            };
+            return if ours.iter().all(is_other_standby) {
+                found(node.postgres_port, Finding::PoolerLeadsAway(machine(first)))
+            } else {
+                None
+            };
+        }
+        let is_dead_end = |host: &&Endpoint| {
+            machine(host) == self.from && facts.listening.iter().all(|socket| socket.port() != host.port)
+        };
+        match others.into_iter().find(is_dead_end) {
+            Some(host) => found(host.port, Finding::NotListening { stopped: Vec::new() }),
+            None if node.pgbouncer.is_some() => found(node.postgres_port, Finding::PoolerUnread),
+            None => None,
+        }
     }
 
     fn is_ours(&self, endpoint: &Endpoint, pooler: &str) -> bool {

@@ -271,3 +271,21 @@ fn each_member_of_the_store_must_list_the_others() {
     world.on("db2").store_members.pop();
     assert_eq!(world.findings(), ["db2 db3:2380 unreachable"]);
 }
+
+#[test]
+fn scram_cannot_check_a_password_of_md5() {
+    let mut world = World::plain();
+    world.postgres_on("db3").with_md5.push("replicator".to_owned());
+    assert_eq!(world.findings(), [""; 0]);
+    world.postgres_on("db3").lines[1].auth_method = "scram-sha-256".to_owned();
+    assert_eq!(world.findings(), ["db1 db3:5432 denied", "db2 db3:5432 denied"]);
+}
+
+#[test]
+fn the_pooler_of_a_node_must_lead_to_it() {
+    let mut world = World::plain();
+    world.inventory.nodes[1].pgbouncer = Some("/run/.s.PGSQL.6432".into());
+    assert_eq!(world.findings(), ["db2 db2:5432 unknown"]);
+    world.on("db2").pooled = vec![vec![Endpoint::new(ip(3), 5432)]];
+    assert_eq!(world.findings(), ["db2 db2:5432 unreachable"]);
+}

@@ -130,7 +130,8 @@ impl World {
         self.on(node).postgres = Some(Ok(PostgresFacts {
             lines: lines.iter().map(line).collect(),
             is_primary: node == "db1",
-            replicators: vec!["replicator".to_owned()],
+            users: vec!["app".to_owned(), "monitor".to_owned()],
+            replicators: vec!["replicator".to_owned(), "repmgr".to_owned()],
             ..PostgresFacts::default()
         }));
     }

@@ -21,7 +21,8 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The query for [`PostgresFacts`]. Only a superuser may run it. A file's time has whole seconds.
 const QUERY: &str = "
-    WITH users AS (SELECT * FROM pg_roles WHERE rolcanlogin AND coalesce(rolvaliduntil > now(), true)),
+    WITH users AS (SELECT * FROM pg_authid
+            WHERE rolcanlogin AND (rolsuper OR rolconnlimit <> 0) AND coalesce(rolvaliduntil > now(), true)),
         rules AS (SELECT line_number, type, database, user_name, address, netmask, auth_method, error FROM pg_hba_file_rules)
     SELECT json_build_object(
         'is_primary', NOT pg_is_in_recovery(),
@@ -32,8 +33,11 @@ const QUERY: &str = "
             WHERE name = 'listen_addresses' ORDER BY seqno DESC LIMIT 1),
         'users', array(SELECT rolname FROM users),
         'replicators', array(SELECT rolname FROM users WHERE rolreplication OR rolsuper),
-        'without_connect', array(SELECT rolname FROM users, pg_database base
-            WHERE datname = 'postgres' AND NOT has_database_privilege(users.oid, base.oid, 'CONNECT')))";
+        'without_password', array(SELECT rolname FROM users WHERE rolpassword IS NULL),
+        'with_md5', array(SELECT rolname FROM users WHERE rolpassword LIKE 'md5%'),
+        'without_rewind', array(SELECT rolname FROM users, pg_database base
+            WHERE datname = 'postgres' AND (NOT has_database_privilege(users.oid, base.oid, 'CONNECT')
+                OR datname = current_database() AND NOT has_function_privilege(users.oid, 'pg_read_binary_file(text)', 'EXECUTE'))))";
 
 /// Reads a machine of the cluster, or a host of clients. `connects` has the connection strings of the clients there.
 pub fn read_machine(

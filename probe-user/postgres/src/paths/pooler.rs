@@ -9,7 +9,10 @@ use netsplit_model::{
     paths::Endpoint,
 };
 
-/// Returns the hosts of each database.
+/// Stands for pgbouncer's own folder of sockets.
+const USUAL_FOLDER: &str = "/";
+
+/// Returns the hosts of each database. Leaves out a folder in which the node's PostgreSQL has no socket.
 pub(super) fn databases(machine: &Node) -> Vec<Vec<Endpoint>> {
     let mut all = BTreeSet::new();
     for process in Process::all(Server::PGBOUNCER, machine).unwrap_or_default() {
@@ -18,7 +21,14 @@ pub(super) fn databases(machine: &Node) -> Vec<Vec<Endpoint>> {
         let lines = config
             .lines()
             .map(|line| line.strip_prefix("%include").and_then(read).unwrap_or(line.to_owned()));
-        all.extend(databases_in(&lines.collect::<Vec<_>>().join("\n")));
+        let is_missing = |host: &Endpoint| {
+            let socket = Path::new(&host.host).join(format!(".s.PGSQL.{}", host.port));
+            host.host != USUAL_FOLDER && socket.is_absolute() && !file_of(process.pid(), &socket).exists()
+        };
+        for mut hosts in databases_in(&lines.collect::<Vec<_>>().join("\n")) {
+            hosts.retain(|host| !is_missing(host) || host.port != machine.postgres_port);
+            all.insert(hosts);
+        }
     }
     all.into_iter().collect()
 }
@@ -34,7 +44,7 @@ pub(super) fn databases_in(config: &str) -> Vec<Vec<Endpoint>> {
         {
             let port = settings.get("port").and_then(|port| port.parse().ok()).unwrap_or(5432);
             // Without a host, pgbouncer uses a Unix socket.
-            let hosts = settings.get("host").unwrap_or("/").split(',');
+            let hosts = settings.get("host").unwrap_or(USUAL_FOLDER).split(',');
             all.push(hosts.map(|host| Endpoint::new(host, port)).collect());
         }
     }

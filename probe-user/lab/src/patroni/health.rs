@@ -30,7 +30,7 @@ pub struct LabView {
     pub members: Vec<MemberView>,
     #[serde(default, rename = "pause")]
     pub paused: bool,
-    /// The replicas that stream from the leader, according to its PostgreSQL (`GET /patroni`). Before Patroni 3.1, the
+    /// The replicas that stream from the leader or in a cascade, according to their source (`GET /patroni`). Before Patroni 3.1, the
     /// list shows `running` for a replica whether it streams or not.
     #[serde(skip)]
     pub streaming: Vec<String>,
@@ -121,7 +121,7 @@ impl Probe {
             let url = format!("http://{}:8008/cluster", host.address);
             if let Some(mut view) = self.get::<LabView>(&url).await {
                 view.streaming = match view.leader().and_then(|leader| Machine::named(&leader.name)) {
-                    Some(leader) => self.streaming_from(leader).await,
+                    Some(leader) => self.streaming_behind(leader, view.members.len()).await,
                     None => Vec::new(),
                 };
                 return Some(view);
@@ -130,7 +130,20 @@ impl Probe {
         None
     }
 
-    async fn streaming_from(&self, leader: Machine) -> Vec<String> {
+    /// Returns the leader's replicas. If a member is missing, also asks them for their own: it can have the tag `replicatefrom`.
+    async fn streaming_behind(&self, leader: Machine, members: usize) -> Vec<String> {
+        let mut all = self.streaming_from(leader).await;
+        let mut asked = 0;
+        while all.len() + 1 < members
+            && let Some(replica) = all.get(asked).and_then(|name| Machine::named(name))
+        {
+            all.extend(self.streaming_from(replica).await);
+            asked += 1;
+        }
+        all
+    }
+
+    async fn streaming_from(&self, source: Machine) -> Vec<String> {
         #[derive(Deserialize)]
         struct Node {
             #[serde(default)]
@@ -141,7 +154,7 @@ impl Probe {
             application_name: String,
             state: String,
         }
-        let node = self.get::<Node>(&format!("http://{}:8008/patroni", leader.address)).await;
+        let node = self.get::<Node>(&format!("http://{}:8008/patroni", source.address)).await;
         let replicas = node.into_iter().flat_map(|node| node.replication);
         let streaming = replicas.filter(|replica| replica.state == "streaming");
         streaming.map(|replica| replica.application_name).collect()

@@ -384,6 +384,8 @@ fn patroni_says_who_leads(cluster: &Cluster) {
     let doctor = cluster.netsplit(&["doctor", "--format", "json"]);
     assert!(doctor.code == Some(0) && doctor.out.contains("cannot watch ZooKeeper itself"), "{doctor:?}");
     assert!(doctor.out.contains("reaches the primary from ssh:ha"), "{doctor:?}");
+    let paths = cluster.netsplit(&["paths", "-v"]);
+    assert!(paths.code == Some(0) && paths.out.contains(":2181"), "{paths:?}");
 
     // systemd stops and starts Patroni on the leader. The address moves to the next one.
     let result = cluster.fails_over("policies/patroni-ha/primary-process-4.toml", "stopped");

@@ -548,7 +548,7 @@ fn problems_of_a_cluster_are_named() {
 
 /// Runs every command that the README and the guide show for real hosts, and looks for the output that they show below it.
 fn follow_the_guide(hosts: &Hosts) {
-    let readme = (include_str!("../../../../README.md"), 3);
+    let readme = (include_str!("../../../../README.md"), 4);
     let guide = (include_str!("../../../../docs/own-cluster.md"), 4);
     for (page, commands) in [readme, guide] {
         // Each page begins without an inventory.

@@ -5,7 +5,10 @@ use std::{fs, thread, time::Duration};
 use rustix::process::Signal;
 
 use super::{Cluster, address};
-use crate::harness::{json, netsplit};
+use crate::{
+    fixture::poll_until,
+    harness::{json, netsplit},
+};
 use netsplit_agent::Local;
 use netsplit_model::{
     agent::{Agent, Connection, Request, Side, TO_THE_END},
@@ -23,7 +26,7 @@ fn the_list_has_each_connection_of_a_failover() {
     let seen: Vec<Connection> = thread::scope(|scope| {
         let watch = scope.spawn(|| agent.call(Request::Connections(Duration::from_secs(45)), TO_THE_END));
         cluster.fail_over();
-        crate::fixture::poll_until("writes", || cluster.client_writes());
+        poll_until("writes", || cluster.client_writes());
         watch.join().unwrap().unwrap()
     });
     let opened: Vec<_> = seen.iter().filter(|connection| connection.side != Side::Server).collect();
@@ -93,8 +96,11 @@ fn each_obstacle_has_its_state_and_no_server_complains() {
     assert!(doctor.code == Some(0) && rows.len() == 1 && rows[0]["verdict"] == "lacking", "{doctor:?}");
 
     cluster.lab.signal_patroni(b, Signal::KILL);
-    let causes = cluster.findings("cause");
-    for cause in ["A B:8008 network", "P B:8008 server-down"] {
-        assert!(causes.iter().any(|line| line == cause), "{causes:#?}");
-    }
+    // The socket outlives the signal for a moment.
+    poll_until("a server that is down beside a firewall", || {
+        let causes = cluster.findings("cause");
+        ["A B:8008 network", "P B:8008 server-down"]
+            .iter()
+            .all(|cause| causes.iter().any(|line| line == cause))
+    });
 }

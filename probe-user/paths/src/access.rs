@@ -10,7 +10,7 @@ use crate::{
     need::{Need, Purpose},
     settings::Settings,
 };
-use netsplit_model::paths::{Handshake, HbaLine, HbaLogin, Tried};
+use netsplit_model::paths::{Handshake, HbaLine, HbaLogin, PostgresFacts, Tried};
 
 /// The methods of `pg_hba.conf` that check the role's own password.
 const BY_PASSWORD: [&str; 3] = ["md5", "scram-sha-256", "password"];
@@ -46,7 +46,7 @@ fn of_patroni(
     login: &HbaLogin,
     source: IpAddr,
 ) -> Option<Finding> {
-    let postgres = cluster.postgres(&need.to)?;
+    let Some(postgres) = cluster.postgres(&need.to) else { return Some(Finding::HbaUnread) };
     let method = login.method(&postgres.lines, Some(source));
     if postgres.is_hba_changed && method.is_none() {
         return Some(Finding::DeniedAfterReload(login.clone(), source));
@@ -136,6 +136,29 @@ fn of_applications(
         });
     }
     let of_primary = settings.primary.as_ref().and_then(|primary| cluster.postgres(primary)).unwrap_or(own);
+    logins_of_applications(cluster, settings, need, source, own, of_primary).into_iter().find_map(|login| {
+        let Some(method) = login.method(&own.lines, Some(source)) else {
+            return Some(Finding::DeniedHere(login, source));
+        };
+        let usual = login.method(&of_primary.lines, Some(source))?;
+        // A node often trusts its own address.
+        let is_alike = method == usual
+            || method == "trust"
+            || usual == "trust" && settings.is_primary(&need.from)
+            || BY_PASSWORD.contains(&method) && BY_PASSWORD.contains(&usual);
+        if is_alike { None } else { Some(Finding::OtherMethod { login, method: method.to_owned() }) }
+    })
+}
+
+/// Returns the logins from an address that a node has to admit once it is the primary.
+fn logins_of_applications(
+    cluster: &KnownCluster,
+    settings: &Settings,
+    need: &Need,
+    source: IpAddr,
+    own: &PostgresFacts,
+    of_primary: &PostgresFacts,
+) -> Vec<HbaLogin> {
     // A node's file need not admit the node itself for a rewind.
     let is_of_application = |login: &HbaLogin| {
         let mut rewinds = cluster.patronis().filter_map(|patroni| patroni.rewind.as_ref());
@@ -166,18 +189,7 @@ fn of_applications(
         };
         wanted.retain(|login| !is_local(login));
     }
-    wanted.into_iter().find_map(|login| {
-        let Some(method) = login.method(&own.lines, Some(source)) else {
-            return Some(Finding::DeniedHere(login, source));
-        };
-        let usual = login.method(&of_primary.lines, Some(source))?;
-        // A node often trusts its own address.
-        let is_alike = method == usual
-            || method == "trust"
-            || usual == "trust" && settings.is_primary(&need.from)
-            || BY_PASSWORD.contains(&method) && BY_PASSWORD.contains(&usual);
-        if is_alike { None } else { Some(Finding::OtherMethod { login, method: method.to_owned() }) }
-    })
+    wanted
 }
 
 fn admits_no_client(lines: &[HbaLine], source: IpAddr) -> bool {

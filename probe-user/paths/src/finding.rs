@@ -254,7 +254,9 @@ impl Finding {
             Self::ProxyUnread => {
                 format!("clients connect through {from}, where netsplit cannot read a proxy's configuration")
             }
-            Self::HbaUnread => format!("the port is open, but netsplit cannot read pg_hba.conf on {to}"),
+            Self::HbaUnread => {
+                format!("the port is open, but netsplit cannot read the roles and pg_hba.conf on {to}")
+            }
             Self::StoreWithoutTransport => {
                 "the inventory does not say how to enter these members of the DCS".to_owned()
             }

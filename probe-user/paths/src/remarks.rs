@@ -38,15 +38,6 @@ pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &
             "whether the clients on {host} need port {port}, which is closed to them on every node"
         ));
     }
-    let is_unread =
-        |node: &&String| cluster.facts(node).is_some_and(|facts| matches!(facts.postgres, Some(Err(_))));
-    let unread: Vec<_> = settings.nodes.iter().filter(is_unread).collect();
-    if !unread.is_empty() {
-        all.push(format!(
-            "the roles and the file pg_hba.conf on {}; netsplit reads them as a superuser at `socket_dir`",
-            in_a_row(unread, "and")
-        ));
-    }
     let lacks_socket = |machine: &&String| {
         cluster.facts(machine).is_some_and(|facts| facts.proxy_checks == ProxyChecks::Unread)
             && !backends_on(cluster, machine).is_empty()

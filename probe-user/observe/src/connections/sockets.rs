@@ -14,23 +14,30 @@ const LISTEN: &str = "0A";
 
 /// Returns the established connections in the namespace of the calling thread.
 pub(super) fn established() -> io::Result<Vec<Opening>> {
-    Ok(openings(&table("tcp")?))
+    Ok(openings(&table(THIS_THREAD, "tcp")?))
 }
 
 /// Returns the TCP sockets that listen there.
 pub fn listening() -> io::Result<Vec<SocketAddr>> {
-    Ok(in_state(&table("tcp")?, LISTEN).map(|(own, _)| own).collect())
+    Ok(in_state(&table(THIS_THREAD, "tcp")?, LISTEN).map(|(own, _)| own).collect())
 }
 
 /// Returns the ports of the UDP sockets there that take datagrams from everyone.
 pub fn udp_ports() -> io::Result<Vec<u16>> {
-    Ok(in_state(&table("udp")?, UNCONNECTED).map(|(own, _)| own.port()).collect())
+    Ok(in_state(&table(THIS_THREAD, "udp")?, UNCONNECTED).map(|(own, _)| own.port()).collect())
 }
 
-fn table(protocol: &str) -> io::Result<String> {
-    let ipv4 = fs::read_to_string(format!("/proc/thread-self/net/{protocol}"))?;
+/// Returns the TCP sockets that listen in the network of a process.
+pub fn listening_beside(pid: u32) -> io::Result<Vec<SocketAddr>> {
+    Ok(in_state(&table(&pid.to_string(), "tcp")?, LISTEN).map(|(own, _)| own).collect())
+}
+
+const THIS_THREAD: &str = "thread-self";
+
+fn table(process: &str, protocol: &str) -> io::Result<String> {
+    let ipv4 = fs::read_to_string(format!("/proc/{process}/net/{protocol}"))?;
     // A kernel without IPv6 has no such file.
-    let ipv6 = fs::read_to_string(format!("/proc/thread-self/net/{protocol}6")).unwrap_or_default();
+    let ipv6 = fs::read_to_string(format!("/proc/{process}/net/{protocol}6")).unwrap_or_default();
     Ok(ipv4 + &ipv6)
 }
 

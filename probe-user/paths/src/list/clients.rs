@@ -1,6 +1,6 @@
 //! The connections of applications and poolers.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use super::proxies::{backends_on, candidates, of_unread_proxy};
 use crate::{
@@ -147,14 +147,24 @@ impl Clients<'_> {
         self.is_postgres(&to, endpoint.port) || self.is_haproxy(&to, endpoint.port)
     }
 
-    /// An `HAProxy` without this port, or with another virtual address for it, serves other clients.
+    /// An `HAProxy` with another virtual address for this port serves other clients. So does one without the port, unless the
+    /// inventory names it.
     fn may_hold(&self, holder: &Node, address: IpAddr, port: u16) -> bool {
-        let mut sockets = self.cluster.facts(&holder.name).into_iter().flat_map(|facts| &facts.listening);
-        let is_meant = |own: IpAddr| {
-            own.is_unspecified() || own.is_loopback() || [address, holder.address].contains(&own)
+        let sockets = self.cluster.facts(&holder.name).into_iter().flat_map(|facts| &facts.listening);
+        let at_port: Vec<_> = sockets.filter(|socket| socket.port() == port).map(SocketAddr::ip).collect();
+        if at_port.is_empty() {
+            let mut named = self.cluster.inventory.haproxy.iter().flat_map(|haproxy| &haproxy.on);
+            return named.any(|machine| machine.name == holder.name);
+        }
+        let is_meant = |own: &IpAddr| {
+            own.is_unspecified() || own.is_loopback() || [address, holder.address].contains(own)
         };
-        self.is_haproxy(&holder.name, port)
-            && sockets.any(|socket| socket.port() == port && is_meant(socket.ip()))
+        self.is_haproxy(&holder.name, port) && at_port.iter().any(is_meant)
+    }
+
+    /// Returns whether a port leads to a node's own PostgreSQL or pooler.
+    fn is_direct(&self, machine: &str, port: u16) -> bool {
+        self.cluster.inventory.node(machine).is_some() && !self.is_haproxy(machine, port)
     }
 
     fn is_postgres(&self, machine: &str, port: u16) -> bool {
@@ -169,7 +179,7 @@ impl Clients<'_> {
 
     fn need(&self, to: &str, endpoint: Endpoint, purpose: Purpose) -> Need {
         // Through a proxy, a request would try the paths behind it again.
-        let is_direct = self.cluster.inventory.node(to).is_some() && !self.is_haproxy(to, endpoint.port);
+        let is_direct = self.is_direct(to, endpoint.port);
         Need::new(
             self.from,
             to,
@@ -192,7 +202,6 @@ impl Clients<'_> {
         let mut all = Vec::new();
         for endpoint in &hosts {
             let to = self.cluster.name_of(endpoint, self.from);
-            let is_node = self.cluster.inventory.node(&to).is_some() && !self.is_haproxy(&to, endpoint.port);
             if does == Does::Read {
                 all.push(self.need(&to, endpoint.clone(), Purpose::Reads));
                 all.extend(
@@ -200,7 +209,7 @@ impl Clients<'_> {
                         .into_iter()
                         .filter(|need| matches!(need.purpose, Purpose::VirtualAddress(_))),
                 );
-            } else if is_node && hosts.len() > 1 {
+            } else if self.is_direct(&to, endpoint.port) && hosts.len() > 1 {
                 all.push(self.need(&to, endpoint.clone(), Purpose::ListedNode));
             } else {
                 all.push(self.need(&to, endpoint.clone(), Purpose::Entry));

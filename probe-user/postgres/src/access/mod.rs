@@ -266,7 +266,7 @@ fn etcd_login(config: &PatroniConfig) -> Option<Login> {
     Some(Login { user: user.to_owned(), password: password.to_owned() })
 }
 
-fn login(config: &PatroniConfig, section: &str) -> Option<Login> {
+pub(crate) fn login(config: &PatroniConfig, section: &str) -> Option<Login> {
     let part = |part| config.text(&format!("{section}.{part}"));
     Some(Login { user: part("username")?, password: part("password")? })
 }

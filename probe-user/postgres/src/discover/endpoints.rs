@@ -93,10 +93,14 @@ pub(crate) fn urls_in(config: &PatroniConfig, section: &str) -> Vec<String> {
         return vec![url(&named, PORT)];
     }
     let mut hosts = config.list(&key("hosts"));
-    if let Some(host) = config.text(&key("host")).filter(|_| hosts.is_empty()) {
+    if hosts.is_empty()
+        && let Some(host) = config.text(&key("host"))
+    {
         // Here, `port` also replaces a port that the host has.
-        let bare = host.rsplit_once(':').filter(|_| port.and(port_of(&host)).is_some());
-        hosts.push(bare.map_or(&*host, |(bare, _)| bare).to_owned());
+        hosts.push(match host.rsplit_once(':') {
+            Some((bare, _)) if port.is_some() && port_of(&host).is_some() => bare.to_owned(),
+            _ => host,
+        });
     }
     hosts.iter().map(|host| url(host, port.unwrap_or(PORT))).collect()
 }

@@ -3,10 +3,8 @@
 mod uncopied;
 
 use std::{
-    collections::BTreeSet,
-    fs,
     io::{self, Read, Write},
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
     os::unix::net::UnixStream,
     path::Path,
     time::Duration,
@@ -20,6 +18,7 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{HaproxyConfig, Node, Target},
 };
+use netsplit_observe::connections::listening_beside;
 
 /// Returns each `HAProxy` of a machine that has servers. The configuration that packages install has none. Adds to `unknown` what cannot be
 /// read.
@@ -79,9 +78,8 @@ fn ask(place: &Target, pid: u32, config: &mut HaproxyConfig) {
         let unread = |why| format!("which servers the running HAProxy has: {}: {why}", socket.display());
         config.unread.extend(why.map(unread));
     }
-    let table = |name| fs::read_to_string(format!("/proc/{pid}/net/{name}"));
-    if let Ok(sockets) = table("tcp") {
-        config.keep_binds(&listening_ports(&(sockets + &table("tcp6").unwrap_or_default())));
+    if let Ok(sockets) = listening_beside(pid) {
+        config.keep_binds(&sockets.iter().map(SocketAddr::port).collect());
     }
 }
 
@@ -97,25 +95,4 @@ pub(crate) fn ask_socket(
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
     Ok(answer)
-}
-
-/// Returns the ports of the sockets in `/proc/PID/net/tcp` that listen, which is the state `0A`.
-fn listening_ports(sockets: &str) -> BTreeSet<u16> {
-    let port = |line: &str| match *line.split_whitespace().collect::<Vec<_>>() {
-        [_, own, _, "0A", ..] => u16::from_str_radix(own.rsplit_once(':')?.1, 16).ok(),
-        _ => None,
-    };
-    sockets.lines().filter_map(port).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_sockets_that_listen_count() {
-        let sockets = "  sl  local_address rem_address   st tx_queue\n   0: 00000000:1388 00000000:0000 0A 0\n   \
-            1: 0100007F:1389 0100007F:C350 01 0\n";
-        assert_eq!(listening_ports(sockets), [5000].into());
-    }
 }

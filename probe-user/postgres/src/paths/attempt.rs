@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, SocketAddr, TcpStream},
+    sync::LazyLock,
     thread,
     time::Duration,
 };
@@ -41,15 +42,18 @@ pub fn try_paths(machine: &Node, attempts: &[Attempt]) -> Result<Vec<Vec<Tried>>
     let files = getrlimit(Resource::Nofile);
     let _ = setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files });
 
-    let names =
-        resolve_all(&machine.transport, attempts.iter().map(|attempt| attempt.to.host.clone()).collect());
+    let hosts = attempts.iter().map(|attempt| attempt.to.host.clone()).collect();
+    let names = LazyLock::new(|| resolve_all(&machine.transport, hosts));
     let servers: BTreeSet<Server> = attempts.iter().filter_map(|attempt| attempt.program).collect();
     let owners: BTreeMap<_, _> =
         servers.into_iter().map(|server| (server, owner_of(server, machine))).collect();
     let programs = Programs::on(machine);
     let try_host = |attempt: &Attempt| {
         let host = &attempt.to.host;
-        let Some(addresses) = names.get(host) else {
+        // An address does not wait for the name server.
+        let addresses =
+            attempt.to.address().map(|address| vec![address]).or_else(|| names.get(host).cloned());
+        let Some(addresses) = &addresses else {
             return vec![Outcome::Unknown(format!("the resolver gives no answer for {host}")).into()];
         };
         if addresses.is_empty() {

@@ -65,14 +65,15 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
         facts.stopped = cluster.described_servers(node).into_iter().filter(is_stopped).collect();
         let access = Access::of(cluster);
         if has_patroni(cluster) {
+            // Patroni's login is a superuser's, and in use. The password in the inventory can be out of date.
+            let of_patroni =
+                Access::of(&Inventory { postgres: None, nodes: vec![node.clone()], ..cluster.clone() });
             let both = async {
-                tokio::join!(postgres(node, &access), patroni::read(cluster, node, &access, &mut facts)).0
+                tokio::join!(postgres(node, &of_patroni), patroni::read(cluster, node, &access, &mut facts)).0
             };
             let mut read = block_on(both)?;
-            // The user of [postgres] need not be a superuser, and Patroni's is one.
-            if read.is_err() && cluster.postgres.is_some() && cluster.lab.is_none() {
-                read =
-                    block_on(postgres(node, &Access::of(&Inventory { postgres: None, ..cluster.clone() })))?;
+            if read.is_err() && cluster.postgres.is_some() {
+                read = block_on(postgres(node, &access))?;
             }
             facts.postgres = Some(read);
         } else if has_postgres && !cluster.witnesses().contains(&node.name) {

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::store;
 use crate::{
-    access::{Access, RestApi},
+    access::{self, Access, RestApi},
     examine::patroni::rewind,
     observe::reach::get_within,
 };
@@ -153,8 +153,7 @@ pub(super) fn rest_access(config: &PatroniConfig, version: Option<&str>) -> Rest
 }
 
 fn login_in(config: &PatroniConfig, section: &str) -> Option<String> {
-    let part = |name| config.text(&format!("{section}.{name}"));
-    Some(format!("{}:{}", part("username")?, part("password")?))
+    access::login(config, section).map(|login| format!("{}:{}", login.user, login.password))
 }
 
 fn fingerprint(login: &str) -> Fingerprint {

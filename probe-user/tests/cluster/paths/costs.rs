@@ -2,7 +2,7 @@
 
 use std::{thread, time::Duration};
 
-use super::Cluster;
+use super::{Cluster, address};
 use crate::{fixture::poll_until, harness::happens_within};
 use netsplit_model::cluster::Timings;
 
@@ -178,4 +178,91 @@ fn a_cascade_needs_the_primary_when_its_source_fails() {
     assert!(cluster.client_writes() && !happens_within(Duration::from_secs(35), || has_rows("2")));
     cluster.open("pg1");
     poll_until("the second row", || has_rows("2"));
+}
+
+#[test]
+fn synchronous_mode_is_left_without_a_successor() {
+    let cluster = Cluster::up("sync", &["synchronous_mode=true"]);
+    cluster.wait_for_role("Sync Standby", 1);
+    cluster.close_between_standbys(5432);
+    cluster.assert_cost(2, "A B:5432 If P fails and B takes over, A cannot stream from B, so B commits without a synchronous standby, and no node may replace it.");
+    let second = cluster.fail_over();
+    poll_until("writes", || cluster.client_writes());
+    cluster.kill_all_on(second);
+    cluster.assert_no_failover();
+}
+
+#[test]
+fn clients_need_each_holder_of_a_virtual_address() {
+    let mut cluster = Cluster::up("virtual", &[]);
+    let moving = format!("{}.250", address("pg1").rsplit_once('.').unwrap().0);
+    let connect = format!("host={moving}");
+    let client = toml::from_str(&format!("name = 'shop'\nconnect = '{connect}'")).unwrap();
+    cluster.change_inventory(|inventory| inventory.clients.push(client));
+    cluster.on(&cluster.primary, &format!("ip address add {moving}/32 dev lo"));
+    let [a, b] = &cluster.standbys;
+    cluster.close("mon", a, 5432);
+    cluster.assert_cost(1, &format!("mon A:5432 If {moving} moves to A, clients on mon cannot connect."));
+
+    cluster.close(b, "dcs", 2379);
+    assert_eq!(cluster.fail_over(), a);
+    cluster.on(&cluster.primary, &format!("ip address del {moving}/32 dev lo"));
+    cluster.on(a, &format!("ip address add {moving}/32 dev lo"));
+    cluster.on("mon", "ip neighbour flush all");
+    let writes = || cluster.psql("mon", &connect, "INSERT INTO rows DEFAULT VALUES").is_some();
+    assert!(!writes());
+    cluster.open(a);
+    poll_until("writes", writes);
+}
+
+#[test]
+fn readers_need_their_port_and_the_standbys_behind_it() {
+    let cluster = Cluster::with_tags("readers", &[], &["pg2.nofailover=true", "pg3.nofailover=true"]);
+    let entry = cluster.lab.inventory().haproxy.as_ref().unwrap().replica.unwrap();
+    let reads =
+        || cluster.psql("mon", &format!("host={} port={}", entry.ip(), entry.port()), "SELECT 1").is_some();
+    for (from, machines, port, cost) in [
+        ("mon", &["ha"][..], entry.port(), "Clients on mon cannot open a new connection to read from ha."),
+        ("ha", &["pg2", "pg3"], 5432, "The clients that ha sends to A cannot connect."),
+        ("ha", &["pg2", "pg3"], 8008, "The health check fails, so ha sends no clients to A."),
+    ] {
+        poll_until("reads", reads);
+        for to in machines {
+            cluster.close(from, to, port);
+        }
+        let costs = cluster.findings("cost");
+        assert!(costs.len() == machines.len() && costs[0].ends_with(cost), "{costs:?}");
+        poll_until("the end of the reads", || !reads());
+        for to in machines {
+            cluster.open(to);
+        }
+    }
+}
+
+#[test]
+fn patroni_needs_the_port_of_its_own_node() {
+    let mut cluster = Cluster::up("own", &[]);
+    // netsplit logs in as Patroni does, so an outdated login in the inventory changes nothing.
+    cluster.change_inventory(|inventory| "gone".clone_into(&mut inventory.postgres.as_mut().unwrap().user));
+    let a = &cluster.standbys[0];
+    let end_sessions =
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'Patroni%'";
+    let status = format!("http://{}:8008/health", address(a));
+    let is_healthy = || {
+        cluster
+            .lab
+            .on("mon", &["curl", "-sf", "--noproxy", "*", "-m", "3", &status])
+            .output()
+            .unwrap()
+            .status
+            .success()
+    };
+    cluster.on(a, "iptables -w -A INPUT -i lo -p tcp --syn --dport 5432 -j DROP");
+    cluster
+        .assert_cost(1, "A A:5432 Once it has to reconnect, Patroni on A cannot query its own PostgreSQL.");
+    assert!(is_healthy());
+    cluster.psql("mon", &format!("host={}", address(a)), end_sessions).unwrap();
+    poll_until("Patroni's failure", || !is_healthy());
+    cluster.open(a);
+    poll_until("Patroni's session", is_healthy);
 }

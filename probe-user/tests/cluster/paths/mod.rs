@@ -11,11 +11,14 @@ use crate::{
     harness::{json, netsplit, run, run_line},
 };
 use netsplit_lab::LabMachine;
+use netsplit_model::cluster::Inventory;
 
 struct Cluster {
     lab: TestLab,
     primary: String,
     standbys: [String; 2],
+    /// Replaces the inventory of the lab.
+    inventory: Option<tempfile::NamedTempFile>,
 }
 
 fn address(machine: &str) -> String {
@@ -37,7 +40,7 @@ impl Cluster {
         let others = ["pg1", "pg2", "pg3"].into_iter().filter(|node| *node != primary);
         let standbys = others.map(str::to_owned).collect::<Vec<_>>().try_into().unwrap();
         lab.name.sql(&primary, "CREATE TABLE rows ()");
-        let cluster = Self { lab, primary, standbys };
+        let cluster = Self { lab, primary, standbys, inventory: None };
         assert_eq!(cluster.findings("seen"), [""; 0]);
         cluster
     }
@@ -62,8 +65,19 @@ impl Cluster {
         self.on(machine, "iptables -w -F INPUT");
     }
 
+    fn change_inventory(&mut self, change: impl FnOnce(&mut Inventory)) {
+        let (mut inventory, file) = (self.lab.inventory().clone(), tempfile::NamedTempFile::new().unwrap());
+        change(&mut inventory);
+        std::fs::write(&file, toml::to_string(&inventory).unwrap()).unwrap();
+        self.inventory = Some(file);
+    }
+
     fn paths(&self) -> Vec<Value> {
-        let output = netsplit(&["paths", "--name", self.lab.name.0.as_str(), "--format", "json"]);
+        let (option, cluster) = match &self.inventory {
+            Some(file) => ("--cluster", file.path().to_str().unwrap()),
+            None => ("--name", self.lab.name.0.as_str()),
+        };
+        let output = netsplit(&["paths", option, cluster, "--format", "json"]);
         let paths = json(&output.out)["paths"].as_array().unwrap().clone();
         assert_eq!(output.code, Some(paths.iter().any(|path| path["state"] != "open").into()), "{output:?}");
         paths

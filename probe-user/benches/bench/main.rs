@@ -75,6 +75,8 @@ enum Name {
     Observers,
     /// What a simulated run of eight hours costs the controller. Its report stays in `night`.
     Night,
+    /// The same for a recording.
+    Recording,
 }
 
 fn main() -> ExitCode {
@@ -141,7 +143,8 @@ fn run(args: &Args) -> Result<String, Failure> {
             Name::Unconcerned => unconcerned::measure(args.quick),
             Name::Load => load::measure(args.quick),
             Name::Agents => agents::measure(args.quick),
-            Name::Night => night::measure(args.quick, &args.out.join("night")),
+            Name::Night => night::measure(&night::RUN, args.quick, &args.out),
+            Name::Recording => night::measure(&night::RECORDING, args.quick, &args.out),
             Name::Observers => observers::measure(),
         };
         eprintln!("bench: {name:?} took {:.0} s", began.elapsed().as_secs_f64());

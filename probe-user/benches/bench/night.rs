@@ -3,7 +3,7 @@
 use std::{fs, path::Path, time::Instant};
 
 use netsplit_judge::verdict::{RunResult, RunVerdict};
-use netsplit_simulator::{Night, night};
+use netsplit_simulator::{Night, night, recorded_night};
 
 use crate::{
     Explain, Failure,
@@ -18,13 +18,32 @@ five short runs that follow at once. Memory is the peak of this process, with th
 
 const SAMPLES: usize = 5;
 
-pub(crate) fn measure(quick: bool, folder: &Path) -> Result<(Measurement, Vec<Goal>), Failure> {
+/// What goes on for a night.
+pub(crate) struct Kind {
+    name: &'static str,
+    title: &'static str,
+    method: &'static str,
+    simulate: fn(usize) -> Night,
+}
+
+pub(crate) const RUN: Kind = Kind { name: "night", title: "A long run", method: METHOD, simulate: night };
+
+pub(crate) const RECORDING: Kind = Kind {
+    name: "recording",
+    title: "A long recording",
+    method: "As for a long run, but `netsplit watch --out --writes` records the cluster, without a cut and without the live view.",
+    simulate: recorded_night,
+};
+
+pub(crate) fn measure(kind: &Kind, quick: bool, out: &Path) -> Result<(Measurement, Vec<Goal>), Failure> {
+    let Kind { name, title, method, simulate } = *kind;
+    let folder = &out.join(name);
     let (length, samples) = if quick { (2, 1) } else { (8 * 60 + SAMPLES, SAMPLES) };
     // This sets the peak back to the present size (`proc_pid_clear_refs(5)`).
     fs::write("/proc/self/clear_refs", "5").explain("the peak of the memory")?;
-    let Night { scenario, mut events, minutes } = night(length);
+    let Night { scenario, mut events, minutes } = simulate(length);
     let last: Vec<_> = minutes[length - samples..length].iter().map(|it| it.as_secs_f64() * 1e3).collect();
-    let second: Vec<_> = (0..samples).map(|_| night(2).minutes[1].as_secs_f64() * 1e3).collect();
+    let second: Vec<_> = (0..samples).map(|_| simulate(2).minutes[1].as_secs_f64() * 1e3).collect();
 
     let began = Instant::now();
     events.sort_by_key(|event| event.boot_ns);
@@ -45,11 +64,11 @@ pub(crate) fn measure(quick: bool, folder: &Path) -> Result<(Measurement, Vec<Go
         ("memory, MiB", &[memory]),
     ];
     let measurement = Measurement {
-        name: "night",
-        title: "A long run",
+        name,
+        title,
         unit: "as the case says",
         better: Better::Lower,
-        method: METHOD,
+        method,
         rows: cases.iter().filter_map(|(case, samples)| Row::of(case, "netsplit", &size, samples)).collect(),
         missing: Vec::new(),
     };
@@ -64,5 +83,8 @@ pub(crate) fn measure(quick: bool, folder: &Path) -> Result<(Measurement, Vec<Go
         ("the report then takes at most 30 s", format!("{report:.1} s"), report <= 30.0),
     ];
     let goals = goals.into_iter().filter(|_| !quick);
-    Ok((measurement, goals.map(|(what, figure, met)| Goal { what: what.to_owned(), figure, met }).collect()))
+    Ok((
+        measurement,
+        goals.map(|(what, figure, met)| Goal { what: format!("{name}: {what}"), figure, met }).collect(),
+    ))
 }

@@ -56,7 +56,10 @@ fn a_quick_run_has_every_figure_and_leaves_nothing_behind() {
     assert!(machine["kernel"].is_string() && machine["processors"].is_u64(), "{machine}");
     let measured = report["measurements"].as_array().unwrap();
     let titles: Vec<_> = measured.iter().map(|one| one["name"].as_str().unwrap()).collect();
-    assert_eq!(titles, ["packet", "flood", "reaction", "unconcerned", "load", "agents", "night"]);
+    assert_eq!(
+        titles,
+        ["packet", "flood", "reaction", "unconcerned", "load", "agents", "night", "recording"]
+    );
     for one in measured {
         let rows = one["rows"].as_array().unwrap();
         assert!(rows.len() > 3, "{one}");

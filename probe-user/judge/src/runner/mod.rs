@@ -174,8 +174,19 @@ pub fn run_in_memory_for(
     cluster: &Cluster<'_>,
     progress: &mut dyn RunListener,
 ) -> Vec<Event> {
+    run_in_memory_until(prepared, cluster, &|| false, progress)
+}
+
+/// Does the same until `stop` returns true, which a recording needs.
+#[doc(hidden)]
+pub fn run_in_memory_until(
+    prepared: &PreparedScenario,
+    cluster: &Cluster<'_>,
+    stop: &(dyn Fn() -> bool + Sync),
+    progress: &mut dyn RunListener,
+) -> Vec<Event> {
     let begin = |_: &Inventory| Ok::<_, Infallible>(Recorder::in_memory());
-    let Ok(recorder) = record(Waits::USUAL, prepared, cluster, begin, &|| false, progress);
+    let Ok(recorder) = record(Waits::USUAL, prepared, cluster, begin, stop, progress);
     recorder.into_events().0
 }
 

@@ -22,7 +22,7 @@ mod world;
 
 pub use case::{Behaviour, Case, Place, System};
 pub use disturbance::{Disturbance, Hindrance, OBSERVER};
-pub use night::{Night, night};
+pub use night::{Night, night, recorded_night};
 pub use oracle::Contradiction;
 pub use run::{Run, record_of, simulate, simulate_all};
 pub use script::{Ending, Expect, Fault, Limits, Recovery, Script};

@@ -3,12 +3,14 @@
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use netsplit_judge::{
-    runner::{Cluster, Cutting, RunNotice, run_in_memory_for},
-    scenario::Scenario,
+    runner::{Cluster, Connect, Cutting, RunNotice, run_in_memory_until},
+    scenario::{PreparedScenario, Scenario},
 };
 use netsplit_model::{
+    agent::{Agent, Refused},
     clock::{BootInstant, VirtualTime, in_virtual_time},
-    events::{Event, HitSummary, LogEntry, Source},
+    cluster::Inventory,
+    events::{Event, EventSink, HitSummary, LogEntry, Recording, Source},
     lock,
 };
 use rustix::time::{ClockId, clock_gettime};
@@ -81,8 +83,37 @@ impl VirtualTime for Clock {
     }
 }
 
+/// A world that `netsplit watch --out` records.
+struct Recorded<'w>(&'w SharedWorld);
+
+impl Connect for Recorded<'_> {
+    fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent + '_>, Refused> {
+        self.0.connect(cluster, events)
+    }
+
+    fn recording(&self) -> Option<Recording> {
+        Some(Recording { writes: true, utc_offset_s: 0 })
+    }
+}
+
 /// Simulates a run under Patroni whose cut lasts for so many minutes.
 pub fn night(minutes: usize) -> Night {
+    let (world, inventory) = patroni();
+    let prepared = prepare(&SCENARIO.replace("MINUTES", &minutes.to_string()));
+    let cluster = Cluster { inventory: &inventory, connect: &world, cutting: &Cutting::default() };
+    measure(&world, &prepared, &cluster, &|| false)
+}
+
+/// Simulates a recording of the same cluster.
+pub fn recorded_night(minutes: usize) -> Night {
+    let (world, inventory) = patroni();
+    let prepared = PreparedScenario::new(Scenario::of_a_recording(), ".".as_ref()).expect("it has no policy");
+    let cluster = Cluster { inventory: &inventory, connect: &Recorded(&world), cutting: &Cutting::default() };
+    let end = instant(START) + Duration::from_mins(minutes as u64);
+    measure(&world, &prepared, &cluster, &|| world.now() > end)
+}
+
+fn patroni() -> (SharedWorld, Inventory) {
     let mut case = Case {
         system: System::Patroni,
         behaviour: Behaviour::default(),
@@ -90,12 +121,20 @@ pub fn night(minutes: usize) -> Night {
         ..Case::plain(0)
     };
     case.script.faults = vec![Fault::Cut { node: 2, lease: None }];
-    let (world, prepared) =
-        (SharedWorld::of(&case), prepare(&SCENARIO.replace("MINUTES", &minutes.to_string())));
+    let world = SharedWorld::of(&case);
     lock(&world.0).out.is_fast = true;
-    let cluster = Cluster { inventory: &case.inventory(), connect: &world, cutting: &Cutting::default() };
+    (world, case.inventory())
+}
+
+fn measure(
+    world: &SharedWorld,
+    prepared: &PreparedScenario,
+    cluster: &Cluster<'_>,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Night {
     let clock = Rc::new(Clock { world: world.clone(), used: RefCell::new((processor_time(), Vec::new())) });
-    let events =
-        in_virtual_time(clock.clone(), || run_in_memory_for(&prepared, &cluster, &mut |_: RunNotice<'_>| {}));
+    let events = in_virtual_time(clock.clone(), || {
+        run_in_memory_until(prepared, cluster, stop, &mut |_: RunNotice<'_>| {})
+    });
     Night { scenario: prepared.scenario().clone(), events, minutes: clock.used.take().1 }
 }

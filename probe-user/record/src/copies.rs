@@ -89,8 +89,16 @@ pub(crate) struct Divergence {
 pub(crate) struct Difference {
     pub(crate) node: String,
     pub(crate) leader: String,
-    pub(crate) only_on_node: usize,
-    pub(crate) only_on_leader: usize,
+    pub(crate) only_on_node: Vec<StoredWrite>,
+    pub(crate) only_on_leader: Vec<StoredWrite>,
+}
+
+/// A write that a node has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct StoredWrite {
+    pub(crate) client: String,
+    pub(crate) row: u64,
+    pub(crate) is_acknowledged: bool,
 }
 
 /// Why it is unknown whether a node has diverged.
@@ -109,6 +117,11 @@ pub(crate) fn diverged(ordered: &[&Event]) -> Option<Divergence> {
     let is_physical = on.kind().profile().replays_a_log;
     let acknowledged: BTreeSet<_> = copies.writes.iter().map(|(client, write)| (*client, write.id)).collect();
     let counts = |row: &(&str, u64)| !is_physical || acknowledged.contains(row);
+    let stored = |&(client, row): &(&str, u64)| StoredWrite {
+        client: client.to_owned(),
+        row,
+        is_acknowledged: acknowledged.contains(&(client, row)),
+    };
     let (mut differing, mut differences, mut doubts) = (BTreeSet::new(), Vec::new(), Vec::new());
     for (node, rows) in copies.read() {
         let own: Vec<_> = rows.beyond(copies.kept).filter(counts).collect();
@@ -117,8 +130,8 @@ pub(crate) fn diverged(ordered: &[&Event]) -> Option<Divergence> {
             differences.push(Difference {
                 node: node.to_owned(),
                 leader: copies.leader.to_owned(),
-                only_on_node: own.len(),
-                only_on_leader: lacked.len(),
+                only_on_node: own.iter().map(stored).collect(),
+                only_on_leader: lacked.iter().map(stored).collect(),
             });
             differing.extend(own.into_iter().chain(lacked));
         } else if !lacked.is_empty() {

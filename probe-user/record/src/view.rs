@@ -265,6 +265,20 @@ impl View {
         key && rest && has_role && self.up_somewhere(node)
     }
 
+    /// Returns whether the cluster's own tools show the same as in an earlier view: `patronictl list` and `HAProxy`, or `role` and
+    /// `ready`.
+    #[doc(hidden)]
+    pub fn looks_like(&self, earlier: &Self) -> bool {
+        let is_up = |view: &Self| view.servers.values().map(ServerState::is_up).collect::<Vec<_>>();
+        let exits = |view: &Self| view.commands.values().map(|result| result.exit).collect::<Vec<_>>();
+        let is_watched = self.list.is_some() || !self.roles.is_empty();
+        is_watched
+            && self.list == earlier.list
+            && is_up(self) == is_up(earlier)
+            && self.roles.iter().eq(earlier.roles.iter())
+            && exits(self) == exits(earlier)
+    }
+
     /// Returns whether the node is UP in at least one proxy of `HAProxy`, as far as it is watched. A node that needs no clients counts as UP.
     pub fn up_somewhere(&self, node: &str) -> bool {
         let mut servers = self.servers.iter().filter(|((name, _), _)| name == node).peekable();

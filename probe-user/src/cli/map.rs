@@ -25,8 +25,8 @@ use crate::{
 use netsplit_judge::{
     crew::{ClusterPool, about},
     map::{
-        self, CutResult, MapError, MapListener, MapNotice, MapPool, MapResult, MapSettings, Shape, Tier,
-        Times, action_name,
+        self, CutResult, LeaderLoss, MapError, MapListener, MapNotice, MapPool, MapResult, MapSettings,
+        Shape, Tier, Times, action_name,
     },
 };
 use netsplit_lab::setup::priority::Raised;
@@ -49,15 +49,15 @@ const BUSY_PACE: Duration = Duration::from_millis(700);
 /// Find out which connections a cluster needs, and which partial partitions it survives.
 ///
 /// netsplit watches who connects to whose port, in calm times and through a failover. Then it tries each kind of connection by drop,
-/// reject and reset, and each set of one machine's links. It repeats each cut that does harm or causes a failover. The map's directory has a page, a scenario
-/// for each cut, and the directory of each run.
+/// reject and reset, and each set of one machine's links. On labs, it also lets the leader fail under each cut that the cluster has
+/// survived. The map's directory has a page, a scenario for each cut, and the directory of each run.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     netsplit map --lab fast\n  \
     netsplit map --system etcd --out runs/etcd\n  \
     netsplit map --cluster staging.toml --list\n  \
     netsplit map --cluster staging.toml --may-destroy pg-staging --for 8h\n\n\
-    Exit codes: 0 no harm was seen, 1 harm, 3 no run could be judged, 130 interrupted")]
+    Exit codes: 0 no cut was seen to hurt by itself, 1 one does, 3 no run could be judged, 130 interrupted")]
 pub(super) struct Args {
     /// Print the flows, the cuts and the expected time, and make no fault. netsplit's clients write for some seconds.
     #[arg(long, conflicts_with = "out")]
@@ -65,9 +65,12 @@ pub(super) struct Args {
     /// Begin no run after this time. If not given, the map ends when its tiers are complete.
     #[arg(long = "for", value_name = "SPAN", value_parser = span)]
     time: Option<Duration>,
-    /// The tiers to try. If not given, flows and links; and all, with --for or if it is no larger than links.
+    /// The tiers to try. If not given, those of a stored map. Else flows and links; failovers on labs; and all, with --for or if it is no larger than links.
     #[arg(long, value_enum, value_name = "TIER", value_delimiter = ',')]
     tiers: Vec<TierName>,
+    /// Exit with 3 instead of 0 if a cut is unknown or was not tried. The tier `all` counts only if --tiers names it.
+    #[arg(long, conflicts_with = "list")]
+    require_complete: bool,
     /// Let each cut last this long, to see harm that comes late. If not given, as long as a failover may take.
     #[arg(long, value_name = "SPAN", value_parser = span)]
     hold: Option<Duration>,
@@ -98,6 +101,8 @@ enum TierName {
     Links,
     /// Every other set of links.
     All,
+    /// The loss of the leader, under each drop of flows and links that the cluster has survived.
+    Failovers,
 }
 
 impl From<TierName> for Tier {
@@ -106,6 +111,7 @@ impl From<TierName> for Tier {
             TierName::Flows => Self::Flows,
             TierName::Links => Self::Links,
             TierName::All => Self::All,
+            TierName::Failovers => Self::Failovers,
         }
     }
 }
@@ -135,6 +141,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         labs: count,
         // The cluster's own settings can differ from those in its inventory.
         times: Times::of(labs[0].main().unwrap_or(&cluster), args.hold),
+        leader_loss: Some(if is_lab { LeaderLoss::PowerOff } else { LeaderLoss::Isolation }),
     };
     let _priority = if is_lab { Raised::to(NICE) } else { None };
     if count > 1 {
@@ -161,7 +168,16 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let result = map::run(&settings, &directory, &mut pools, &stop, &mut progress).map_err(failed)?;
     write(&directory, &result)?;
     drop(progress);
-    let code = show(&result, &directory, args.format)?;
+    let mut code = show(&result, &directory, args.format)?;
+    let wanted = result.tiers.iter().filter(|tier| tier.is_wanted).map(|tier| tier.tier);
+    let mut required = wanted.filter(|tier| *tier != Tier::All || settings.tiers.contains(tier));
+    if args.require_complete
+        && code == ExitCode::Success
+        && let Some(tier) = required.find(|tier| !result.has_all_results(*tier))
+    {
+        say(&format!("the tier `{}` has cuts without a result", tier.name()));
+        code = ExitCode::HostCannot;
+    }
     applications::say_how_to_repeat(&labs[0].applications);
     if result.tiers.iter().any(|tier| tier.is_wanted && !result.complete.contains(&tier.tier)) {
         say(&format!("to go on, repeat the command with `--out {}`", directory.display()));
@@ -202,6 +218,9 @@ impl MapListener for MapProgress {
                 let mut cut = trial.shape.in_words(layout);
                 if let Shape::Flow(_, action) = trial.shape {
                     cut = format!("{cut}, {}", action_name(action));
+                }
+                if trial.tier == Tier::Failovers {
+                    cut += ", then the leader fails";
                 }
                 let state = format!("{done} of {all} cuts, {} left", about(left));
                 self.output.say(&format!("{} {cut}: {} [{state}]", trial.directory, run_in_words(trial)));

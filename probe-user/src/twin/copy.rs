@@ -41,7 +41,8 @@ pub(super) fn twin(seen: Seen) -> Twin {
     }
     let tags = seen.cluster.nodes.iter().zip(NODE_NAMES).flat_map(|(node, name)| {
         let tags = seen.surveys.iter().flatten().find_map(|it| it.tags.get(&node.name)).into_iter().flatten();
-        tags.filter_map(move |(tag, value)| Setting::tag(&format!("{name}.{tag}={value}")).ok())
+        let copied = tags.filter(|(tag, _)| !["nostream", "replicatefrom"].contains(&tag.as_str()));
+        copied.filter_map(move |(tag, value)| Setting::tag(&format!("{name}.{tag}={value}")).ok())
     });
     let mut options = Options {
         local: setup.local.unwrap_or(plain.local),

@@ -37,11 +37,11 @@ fn harm_has_a_sign_and_words_and_leads_to_its_run() {
     assert_eq!(reader.text(".pill.damage text"), "✖ itself → 5432: lost writes");
     assert_ne!(
         reader.style(".arrow.outage polyline", "strokeDasharray"),
-        reader.style(".arrow.harmless polyline", "strokeDasharray")
+        reader.style(".arrow.survived polyline", "strokeDasharray")
     );
     reader.click(".pill.damage");
     let row = reader.text("tr:target");
-    for words in ["leader → leader:5432 (lo)", "the actions differ", "TWO PRIMARIES", "harmless"] {
+    for words in ["leader → leader:5432 (lo)", "the actions differ", "TWO PRIMARIES", "no harm now"] {
         assert!(row.contains(words), "{words}: {row}");
     }
     let card = reader.text("#smallest .card");

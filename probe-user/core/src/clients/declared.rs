@@ -23,6 +23,7 @@ pub struct DeclaredClient {
     #[schemars(length(min = 1))]
     pub from: Option<String>,
     /// The connection string in libpq's format. The default is that of the client `app`, or for reads that of the client `reader`.
+    /// Under a system of commands, `first-node=n2` or `first-node=@leader` lets the client begin with that node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1))]
     pub connect: Option<String>,
@@ -177,7 +178,28 @@ impl DeclaredClient {
     /// Returns why the client cannot run on this cluster, whichever node leads.
     pub fn unmet(&self, cluster: &Inventory) -> Option<String> {
         let any = Roles { leader: cluster.nodes.first().map(|node| node.name.clone()), ..Roles::default() };
-        self.place(cluster, &any).err()
+        self.place(cluster, &any).and(self.resolved_connect(cluster, &any)).err()
+    }
+
+    /// The beginning of a `connect` that names the node which the client tries first.
+    #[doc(hidden)]
+    pub const FIRST_NODE: &str = "first-node=";
+
+    /// Returns `connect`, with a name in the place of the role of its first node.
+    pub(super) fn resolved_connect(
+        &self,
+        cluster: &Inventory,
+        roles: &Roles,
+    ) -> Result<Option<String>, String> {
+        let Some(word) = self.connect.as_ref().and_then(|connect| connect.strip_prefix(Self::FIRST_NODE))
+        else {
+            return Ok(self.connect.clone());
+        };
+        let role = Role::known(word, Namer::Policy).unwrap_or_else(|| Role::Name(word.to_owned()));
+        match roles.nodes(&role, &cluster.names()).first().and_then(|name| cluster.node(name)) {
+            Some(node) => Ok(Some(format!("{}{}", Self::FIRST_NODE, node.name))),
+            None => Err(format!("the client `{}` cannot begin with `{word}`, which is no node", self.name)),
+        }
     }
 
     /// Returns where the client runs.

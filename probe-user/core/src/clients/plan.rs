@@ -182,7 +182,7 @@ impl Inventory {
             all.push(client);
         }
         for declared in &self.clients {
-            let connect = declared.connect.clone().or_else(|| connect.clone());
+            let connect = declared.resolved_connect(self, roles)?.or_else(|| connect.clone());
             let mut client = order(&declared.name, &declared.place(self, roles)?, None, connect);
             client.plan.does = declared.does;
             if !has_driver || declared.does == Does::Read {

@@ -303,16 +303,7 @@ impl Inventory {
         }
         self.check_kind(&report);
         self.check_timings(&report);
-        if let Some((message, help)) = self.accept.mistake() {
-            report(message.to_owned(), help, "[accept]");
-        }
-        for (index, client) in self.clients.iter().enumerate() {
-            if let Some(mistake) = client.mistake(&self.clients[..index]) {
-                report(mistake.message, mistake.help, mistake.value);
-            } else if let Some(why) = client.unmet(self) {
-                report(why, "correct `from`", client.from.as_deref().unwrap_or_default());
-            }
-        }
+        self.check_limits_and_clients(&report);
         for (connect, Mistake { why, fix }) in self.refused_connects() {
             // A problem with a place shows its line.
             if super::without_password(connect) == connect {
@@ -330,6 +321,22 @@ impl Inventory {
         for url in page.filter(|url| !url.starts_with("http://")) {
             let help = "write it like `http://127.0.0.1:7000/`";
             report(format!("`{url}` does not lead to statistics that netsplit can read"), help, url);
+        }
+    }
+
+    pub(crate) fn check_limits_and_clients(&self, report: &dyn Fn(String, &str, &str)) {
+        if let Some((message, help)) = self.accept.mistake() {
+            report(message.to_owned(), help, "[accept]");
+        }
+        for (index, client) in self.clients.iter().enumerate() {
+            if let Some(mistake) = client.mistake(&self.clients[..index]) {
+                report(mistake.message, mistake.help, mistake.value);
+            } else if let Some(why) = client.unmet(self) {
+                match &client.from {
+                    Some(from) => report(why, "correct `from`", from),
+                    None => report(why, "correct `connect`", &client.name),
+                }
+            }
         }
     }
 }

@@ -10,7 +10,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ServerSpec, System, Word, check::Report};
-use crate::secrets::KNOWN;
+use crate::{
+    accept::Accept,
+    clients::DeclaredClient,
+    cluster::{Inventory, Node, Target, Timings},
+    secrets::KNOWN,
+};
 use netsplit_text::document::{self, LoadError, Rejected, did_you_mean, list_of};
 
 /// A system for `--system FILE`. netsplit makes a lab of it.
@@ -23,6 +28,14 @@ pub struct SystemFile {
     /// The nodes of a lab, in order, if they are of different kinds. They are called `n1`, `n2` and so on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub node: Vec<LabNodes>,
+    /// What is acceptable on a lab, as in an inventory.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Accept::is_default")]
+    pub accept: Accept,
+    /// More clients for every run on a lab, as in an inventory.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clients: Vec<DeclaredClient>,
 }
 
 /// Nodes of one kind in a lab.
@@ -79,7 +92,12 @@ impl SystemFile {
             check(&file, &|message, help, value| problems.report_near(text, value, message, help));
         })
         .map_err(|problems| document::FileKind::System.explain(name, text, problems))?;
-        Ok(System { lab_nodes: file.own_servers(), ..file.system.with_psql() })
+        Ok(System {
+            lab_nodes: file.own_servers(),
+            lab_accept: file.accept,
+            lab_clients: file.clients,
+            ..file.system.with_psql()
+        })
     }
 
     /// Returns the own servers of each node that `[[node]]` describes.
@@ -103,6 +121,13 @@ impl SystemFile {
         }
         let names: Vec<_> = (1..=nodes.len()).map(|number| format!("n{number}")).collect();
         system.check_witnesses(&names.iter().map(String::as_str).collect::<Vec<_>>(), report);
+        let placed = names.iter().map(|name| Node::new(name, Target::Local, [0; 4].into())).collect();
+        let lab = Inventory {
+            accept: self.accept.clone(),
+            clients: self.clients.clone(),
+            ..Inventory::new("", Timings::none(), placed)
+        };
+        lab.check_limits_and_clients(report);
         if system.server.is_empty() && nodes.iter().any(BTreeMap::is_empty) {
             let help = "add [system.server.NAME] with `start`, the command that runs it";
             report("a lab needs at least one server".to_owned(), help, "[system]");

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::{DeclaredKind, ServerSpec, SystemKind, Word};
 use crate::{
     accept::{Accept, Any, CountLimit, TimeLimit},
-    clients::Patience,
+    clients::{DeclaredClient, Patience},
     cluster::Inventory,
 };
 use netsplit_text::document::{Scalar, time_span};
@@ -110,6 +110,14 @@ pub struct System {
     /// The own servers of each node of a lab, from the tables `[[node]]` of a [`SystemFile`](super::SystemFile).
     #[serde(skip)]
     pub lab_nodes: Vec<BTreeMap<Word, ServerSpec>>,
+    /// The table `[accept]` of that file.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub lab_accept: Accept,
+    /// The tables `[[clients]]` of that file.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub lab_clients: Vec<DeclaredClient>,
 }
 
 /// What a record says of a system that Patroni does not manage. It has no commands, because they can contain passwords.
@@ -212,6 +220,8 @@ impl System {
             file_dir: None,
             setup: None,
             lab_nodes: Vec::new(),
+            lab_accept: Accept::default(),
+            lab_clients: Vec::new(),
             role: None,
             role_query: None,
             write: None,

@@ -15,8 +15,8 @@ use netsplit_model::agent::Transport;
 /// A tier lists at most this many sets of links. They take more than a day on one lab.
 const MOST_SETS: usize = 2000;
 
-/// A group of cuts that a map tries one after the other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
+/// A group of cuts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Tier {
     /// Each kind of connection that netsplit saw, and each such port from everyone: by drop, reject and reset.
@@ -25,16 +25,19 @@ pub enum Tier {
     Links,
     /// Every other set of links: by drop.
     All,
+    /// The loss of the leader, under each drop of `flows` and `links` that the cluster has survived.
+    Failovers,
 }
 
 impl Tier {
-    pub const EACH: [Self; 3] = [Self::Flows, Self::Links, Self::All];
+    pub const EACH: [Self; 4] = [Self::Flows, Self::Links, Self::All, Self::Failovers];
 
     pub fn name(self) -> &'static str {
         match self {
             Self::Flows => "flows",
             Self::Links => "links",
             Self::All => "all",
+            Self::Failovers => "failovers",
         }
     }
 }
@@ -61,10 +64,13 @@ pub(super) struct TierCuts {
 }
 
 impl Survey {
-    /// Returns the cuts of a tier, in the order in which a map tries them.
+    /// Returns the cuts of a tier, the most telling first.
     pub(super) fn cuts(&self, tier: Tier) -> TierCuts {
         if tier == Tier::Flows {
             return TierCuts { shapes: self.cuts_of_flows(), has_more: false };
+        }
+        if tier == Tier::Failovers {
+            return TierCuts { shapes: Vec::new(), has_more: false };
         }
         let (layout, links) = (&self.machines, self.links());
         let is_of_one = |set: &[Link]| centre(set).is_some();
@@ -224,6 +230,21 @@ impl Flow {
 }
 
 impl Shape {
+    /// The tier `failovers` compares each cut with this one.
+    pub const NO_CUT: Self = Self::Links(Vec::new());
+
+    /// Returns how late a map tries it, from 0. The links between two kinds of machines come first, and reject and reset last.
+    pub(super) fn rank(&self, layout: &Layout) -> usize {
+        let Self::Links(links) = self else { return if self.action() == CutAction::Drop { 1 } else { 3 } };
+        if links.iter().all(|own| classes(layout, *own) == classes(layout, links[0])) {
+            0
+        } else if links.len() + 1 == layout.0.len() {
+            1
+        } else {
+            2
+        }
+    }
+
     pub fn action(&self) -> CutAction {
         if let Self::Flow(_, action) = self { *action } else { CutAction::Drop }
     }
@@ -260,6 +281,7 @@ impl Shape {
             Self::Flow(flow, _) => return flow.in_words(layout),
             Self::Site(site) => return format!("site {site} ✂ all others"),
             Self::Sites(one, other) => return format!("site {one} ✂ site {other}"),
+            Self::Links(links) if links.is_empty() => return "no cut".to_owned(),
             Self::Links(links) => links,
         };
         let Some(own) = centre(links) else {

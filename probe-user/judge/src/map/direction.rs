@@ -28,6 +28,23 @@ impl Flow {
         alike.max_by_key(|flow| on_port.iter().filter(|other| other.to == flow.to).count())
     }
 
+    /// Does the same for the run with this number, from 0. What a cut from everyone does depends on who has connected to its machine. So
+    /// three of four runs need a connection of the leader, and the machines with the most and the fewest connections take turns.
+    pub(super) fn for_run(self, run: usize, open: &BTreeSet<Self>, layout: &Layout) -> Option<Self> {
+        let leader = End::Machine(0);
+        if self.from != End::Everyone || self.to == leader {
+            return self.among(open, layout);
+        }
+        let on_port = || open.iter().filter(|it| it.port == self.port && it.is_between_machines());
+        if on_port().next().is_none() {
+            return Some(self);
+        }
+        let of_leader = on_port().filter(|other| run % 4 == 3 || other.from == leader);
+        let mut alike: Vec<_> = of_leader.filter_map(|other| self.like(*other, layout)).collect();
+        alike.sort_by_key(|flow| on_port().filter(|other| other.to == flow.to).count());
+        if run.is_multiple_of(2) { alike.last().copied() } else { alike.first().copied() }
+    }
+
     /// Returns this flow on the machines of another one, if they are interchangeable with its own.
     fn like(self, mut other: Self, layout: &Layout) -> Option<Self> {
         if self.from == End::Everyone {

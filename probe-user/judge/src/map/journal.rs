@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Layout, LeaderIs, Outcome, SeenFlow, Shape, Tier, Times};
+use super::{Layout, LeaderIs, LeaderLoss, Outcome, SeenFlow, Shape, Tier, Times};
 use crate::journal::{self, JournalError};
 use netsplit_model::events::Environment;
 
@@ -49,6 +49,9 @@ pub struct MapSettings {
     pub labs: u32,
     /// The times of each run.
     pub times: Times,
+    /// How the tier `failovers` takes the leader away. Missing for a map from before that tier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader_loss: Option<LeaderLoss>,
 }
 
 /// What netsplit saw of a cluster before it tried any cut.
@@ -72,9 +75,9 @@ pub struct Survey {
 pub struct MapTrial {
     /// The name of the run's directory: its number, in the order in which the runs began.
     pub directory: String,
-    /// The tier of the cut.
+    /// The tier of the run.
     pub tier: Tier,
-    /// What the cut stopped.
+    /// What the cut stopped. It has no links if the run only took the leader away.
     pub shape: Shape,
     /// The times of the run.
     pub times: Times,

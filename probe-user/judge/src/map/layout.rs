@@ -132,6 +132,8 @@ impl Layout {
                 own.extend(rare.map(ToString::to_string));
             }
             own.extend(tags_of_shards(name, roles));
+            let behind = tags.iter().filter(|(_, tags)| tags.get("replicatefrom") == Some(name));
+            own.extend(behind.map(|(standby, _)| format!("upstream of {standby}")));
             for (key, value) in tags.get(name).into_iter().flatten().filter(|(_, value)| *value != "false") {
                 own.push(if value == "true" { key.clone() } else { format!("{key}={value}") });
             }

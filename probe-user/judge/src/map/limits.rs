@@ -12,7 +12,7 @@ use netsplit_model::{
 use netsplit_record::FigureKind;
 
 /// A client writes this many rows in a second. Asynchronous replication can lose them in any crash.
-const LAST_WRITES: u64 = 10;
+pub(super) const LAST_WRITES: u32 = 10;
 
 const MOST_OUTAGES: u32 = 3;
 
@@ -46,18 +46,8 @@ pub(super) fn of_other_figures(cluster: &Inventory, times: Times) -> Vec<(Figure
 
 /// Returns all these limits for the scenario of a policy, which nothing judges after its verdict.
 pub(super) fn of_a_policy(cluster: &Inventory, times: Times, then: Option<LeaderEvent>) -> Accept {
-    let mut own = cluster.accept.clone();
-    if then == Some(LeaderEvent::Crash)
-        && own.lost_writes.is_none()
-        && cluster.setup().synchronous != Some(true)
-    {
-        own.lost_writes = Some(CountLimit::AtMost(LAST_WRITES));
-        // The client beside the leader loses as many.
-        own.lost_writes_anywhere.get_or_insert(CountLimit::AtMost(2 * LAST_WRITES));
-        own.because.get_or_insert_with(|| {
-            "A crash can lose the last writes of asynchronous replication.".to_owned()
-        });
-    }
+    let own =
+        if then == Some(LeaderEvent::Crash) { with_last_writes(cluster) } else { cluster.accept.clone() };
     let mut defaults = of_a_run(&own, times);
     let counts_outages = own.outage != Some(TimeLimit::Any);
     for (kind, most) in of_other_figures(cluster, times) {
@@ -78,6 +68,20 @@ pub(super) fn of_a_policy(cluster: &Inventory, times: Times, then: Option<Leader
     }
     defaults.because = None;
     own.or(&defaults)
+}
+
+/// Returns the inventory's limits for a run in which the leader crashes.
+pub(super) fn with_last_writes(cluster: &Inventory) -> Accept {
+    let mut own = cluster.accept.clone();
+    if own.lost_writes.is_none() && cluster.setup().synchronous != Some(true) {
+        own.lost_writes = Some(CountLimit::AtMost(LAST_WRITES.into()));
+        // The client beside the leader loses as many.
+        own.lost_writes_anywhere.get_or_insert(CountLimit::AtMost((2 * LAST_WRITES).into()));
+        own.because.get_or_insert_with(|| {
+            "A crash can lose the last writes of asynchronous replication.".to_owned()
+        });
+    }
+    own
 }
 
 fn set_in(own: &Accept, kind: FigureKind) -> Option<f64> {

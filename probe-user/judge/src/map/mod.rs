@@ -3,31 +3,35 @@
 //! [`survey()`] watches the cluster, and finds its [`Layout`] and its flows. `cuts` lists all cuts of each [`Tier`], one for each
 //! symmetry. A run tries a cut, and [`Outcome`] says what came of it. The next run and the [`MapResult`] are functions of the journal.
 
+mod aim;
 mod cuts;
 mod direction;
+mod failover;
 mod flows;
 mod journal;
 mod layout;
-
 mod limits;
 mod outcome;
 mod policy;
 mod result;
 mod runner;
+mod runs;
 mod scenario;
 mod search;
 mod sets;
 mod survey;
 #[cfg(test)]
 mod tests;
+mod winners;
 
 pub use cuts::{Shape, Tier};
+pub use failover::{LeaderLoss, Takeover, lost_writes};
 pub use flows::{End, Flow, SeenFlow};
 pub use journal::{JOURNAL, MapJournalEntry, MapSettings, MapTrial, Survey, read_journal};
 pub use layout::{Layout, Machine, MachineRole};
 pub use outcome::{MapHarm, Outcome};
 pub use policy::{LeaderEvent, PolicyRun};
-pub use result::{CutResult, MapResult, TierResult};
+pub use result::{CutResult, MapResult, NextFailover, TierResult};
 pub use runner::{MapError, MapListener, MapNotice, MapPool, check, list, run};
 pub use scenario::{LeaderIs, Times, action_name};
 pub use sets::Link;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Times, limits};
+use super::{Takeover, Times, limits};
 use crate::{
     hunt::sentence,
     verdict::{Criterion, RunResult, StepDoes, figures::all_rows},
@@ -58,12 +58,32 @@ pub struct Outcome {
     pub reasons: Vec<String>,
     /// The settings that would change the harms.
     pub advice: Vec<Advice>,
+    /// The harms that began only after the cut had ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after_healing: Vec<MapHarm>,
+    /// Who had opened the connections that the cut hit. Missing unless either node can open them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub opened_by: Vec<String>,
+    /// What followed the loss of the leader. Only the tier `failovers` has it. `harm` then lacks what that loss also does without a cut.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub takeover: Option<Takeover>,
 }
 
 impl Outcome {
     /// Returns what a run with a verdict showed. The run had the limits of `times`. The cut was on the `lo` of the machine `cut_inside`, so
     /// that it hit the client there itself.
-    pub fn of(mut result: RunResult, cluster: &Inventory, times: Times, cut_inside: Option<&str>) -> Self {
+    pub fn of(result: RunResult, cluster: &Inventory, times: Times, cut_inside: Option<&str>) -> Self {
+        Self::beyond(&|_, _| false, result, cluster, times, cut_inside)
+    }
+
+    /// Does the same without the harm that `is_usual`.
+    pub(super) fn beyond(
+        is_usual: &dyn Fn(&Criterion<'_>, MapHarm) -> bool,
+        mut result: RunResult,
+        cluster: &Inventory,
+        times: Times,
+        cut_inside: Option<&str>,
+    ) -> Self {
         for (kind, most) in limits::of_other_figures(cluster, times) {
             result.figures.limit_by_default(kind, most);
         }
@@ -89,15 +109,18 @@ impl Outcome {
             Severity::PartialOutage => MapHarm::Stranded,
             Severity::StaleReads => MapHarm::StaleReads,
         };
-        let broken = result.harm();
+        let (usual, broken): (Vec<_>, Vec<_>) =
+            result.harm().into_iter().partition(|criterion| is_usual(criterion, nearest(criterion)));
         // A map also shows the lost writes and the split brain that the inventory accepts.
         let has_lost = figures.uncounted.iter().any(|client| client.lost_writes > 0);
         let damage =
             all_rows(figures).filter(|row| row.needs_reason() || row.is_about_lost_writes() && has_lost);
         let mut shown: Vec<_> = damage.map(Criterion::Figure).chain(broken.iter().copied()).collect();
+        shown.retain(|criterion| !is_usual(criterion, nearest(criterion)));
         shown.sort_by_key(nearest);
         let harm = Vec::from_iter(shown.iter().map(nearest).collect::<BTreeSet<_>>());
-        let is_idle = result.cuts.iter().all(|rule| rule.packets == rule.of_probes);
+        let is_idle =
+            !result.cuts.is_empty() && result.cuts.iter().all(|rule| rule.packets == rule.of_probes);
         let (mut reasons, mut advice) = (Vec::new(), Vec::<Advice>::new());
         for (because, changes) in shown.iter().flat_map(|criterion| explain(criterion, result)) {
             if !reasons.contains(&because) {
@@ -109,8 +132,20 @@ impl Outcome {
                 }
             }
         }
+        let doubt = if !broken.is_empty() {
+            other_cause(&harm, result, is_idle)
+        } else if usual.is_empty() || !result.is_valid() {
+            result.doubt()
+        } else {
+            result.unknowns()
+        };
+        let is_late =
+            |harm: &MapHarm| revert.is_some_and(|revert| began_s(*harm, result) >= Some(revert.from_s));
         Self {
-            doubt: if broken.is_empty() { result.doubt() } else { other_cause(&harm, result, is_idle) },
+            doubt,
+            after_healing: harm.iter().copied().filter(is_late).collect(),
+            opened_by: Vec::new(),
+            takeover: None,
             is_accepted: broken.iter().all(|criterion| limits::accepts(&cluster.accept, criterion)),
             has_failover: result.metrics.new_leader_s.is_some(),
             is_idle,
@@ -136,6 +171,23 @@ impl Outcome {
     /// Returns whether nothing happened that could end worse another time.
     pub(super) fn is_calm(&self) -> bool {
         self.harm.is_empty() && !self.has_failover && self.longest_wait() < WRITE_PAUSE.as_secs_f64()
+    }
+}
+
+/// Returns the earliest second at which a harm can have begun, if that is known.
+fn began_s(harm: MapHarm, result: &RunResult) -> Option<f64> {
+    let metrics = &result.metrics;
+    match harm {
+        // A write is lost only when another node leads without it.
+        MapHarm::LostWrites => {
+            let first_s = result.losses.iter().map(|loss| loss.from_s).reduce(f64::min)?;
+            Some(metrics.new_leader_s.map_or(first_s, |led_s| led_s.max(first_s)))
+        }
+        MapHarm::SplitBrain => Some(metrics.two_writable_primaries.as_ref()?.first()?.from_s),
+        MapHarm::LongOutage if result.figures.outage.accepted == Accepted::No => {
+            Some(result.phases.first()?.from_s)
+        }
+        _ => None,
     }
 }
 

@@ -7,9 +7,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    End, Layout, MapHarm, MapJournalEntry, MapTrial, Outcome, SeenFlow, Shape, Tier, Times,
+    End, Layout, LeaderLoss, MapHarm, MapJournalEntry, MapTrial, Outcome, SeenFlow, Shape, Survey, Tier,
+    Times,
     journal::{last_settings, surveyed},
-    search::{Runs, Search},
+    runs::Runs,
+    search::Search,
     sets::contains,
 };
 use crate::hunt::CutAction;
@@ -42,6 +44,12 @@ pub struct MapResult {
     pub tiers: Vec<TierResult>,
     /// Each cut, also if it was not tried.
     pub cuts: Vec<CutResult>,
+    /// How the tier `failovers` takes the leader away. `null` for a map from before that tier.
+    #[serde(default)]
+    pub leader_loss: Option<LeaderLoss>,
+    /// The runs of that tier without a cut, with which it compares the others.
+    #[serde(default)]
+    pub failovers_without_cut: Vec<MapTrial>,
     /// The environment of the runs, such as the kernel, the versions and the timings.
     pub environment: Option<Environment>,
 }
@@ -85,6 +93,47 @@ pub struct CutResult {
     pub is_smallest: bool,
     /// Its runs, in the order in which they ended.
     pub runs: Vec<MapTrial>,
+    /// Whether it has fewer runs with a result than the map asks for.
+    #[serde(default)]
+    pub needs_more_runs: bool,
+    /// What the loss of the leader does under it. Missing unless the cluster survives the cut, and the tier `failovers` has tried it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_failover: Option<NextFailover>,
+}
+
+/// What the loss of the leader does under a cut. Its scenario is `cuts/ID-failover.toml`.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+pub struct NextFailover {
+    /// The harms beyond those of the same loss without a cut, the worst first. It is empty if no run had one, and `null` if too few runs
+    /// have a result to say that.
+    pub harm: Option<Vec<MapHarm>>,
+    /// Its runs, in the order in which they ended.
+    pub runs: Vec<MapTrial>,
+    /// Whether it has harm, and the cluster's own tools showed nothing under the cut.
+    pub is_hidden: bool,
+    /// The standbys of the cut that took over in no run. What happens when they do is unknown.
+    pub never_led: Vec<String>,
+}
+
+impl NextFailover {
+    fn of(shape: &Shape, runs: &Runs, survey: &Survey) -> Self {
+        let harm: BTreeSet<_> = runs.decided().flat_map(|outcome| &outcome.harm).copied().collect();
+        let (layout, mut takeovers) =
+            (&survey.machines, runs.decided().flat_map(|outcome| &outcome.takeover));
+        let label = |place| match shape {
+            Shape::Flow(flow, _) if flow.from == End::Machine(place) => {
+                format!("{} that connects", layout.label(place))
+            }
+            Shape::Flow(..) => format!("{} with the port", layout.label(place)),
+            _ => format!("cut {}", layout.label_among(place, &shape.links(layout))),
+        };
+        Self {
+            is_hidden: runs.has_harm() && takeovers.all(|takeover| takeover.is_hidden),
+            harm: if runs.has_harm() || runs.is_settled { Some(Vec::from_iter(harm)) } else { None },
+            runs: runs.trials.clone(),
+            never_led: runs.never_led(shape, survey).into_iter().map(label).collect(),
+        }
+    }
 }
 
 impl MapResult {
@@ -111,31 +160,48 @@ impl MapResult {
         let (Some(survey), Some(settings)) = (surveyed(entries), last_settings(entries)) else {
             return result;
         };
-        let (search, layout) = (Search::of(survey, entries), &survey.machines);
+        let (search, layout) = (Search::of(survey, settings, entries), &survey.machines);
         for (tier, cuts) in &search.tiers {
-            if !cuts.has_more
-                && cuts.shapes.iter().all(|shape| search.runs(shape).is_some_and(Runs::is_finished))
-            {
+            if search.is_complete(*tier) {
                 result.complete.push(*tier);
             }
             result.tiers.push(TierResult {
                 tier: *tier,
-                is_wanted: search.wants(*tier, settings),
+                is_wanted: search.wants(*tier),
                 has_more: cuts.has_more,
-                left_s: search.time_left(*tier, settings).as_secs(),
+                left_s: search.time_left(*tier).as_secs(),
             });
             for (number, shape) in (1..).zip(&cuts.shapes) {
-                let runs = search.runs(shape).map(|runs| runs.trials.clone()).unwrap_or_default();
-                result.cuts.push(CutResult::of(*tier, number, shape, runs, layout));
+                let mut cut = CutResult::of(*tier, number, shape, search.runs(*tier, shape), layout);
+                let failovers = search.runs(Tier::Failovers, shape);
+                if cut.is_survived() && !failovers.trials.is_empty() {
+                    cut.next_failover = Some(NextFailover::of(shape, failovers, survey));
+                }
+                result.cuts.push(cut);
             }
         }
         mark_smallest(&mut result.cuts, layout);
         Self {
             machines: layout.clone(),
+            leader_loss: settings.leader_loss,
+            failovers_without_cut: search.without_cut().trials.clone(),
             flows: survey.flows.clone(),
             has_seen_a_failover: survey.has_seen_a_failover,
             ..result
         }
+    }
+
+    /// Returns whether a tier is complete, and none of its cuts is unknown.
+    pub fn has_all_results(&self, tier: Tier) -> bool {
+        let is_unknown = |cut: &CutResult| match &cut.next_failover {
+            Some(next) if tier == Tier::Failovers => next.harm.is_none(),
+            _ => {
+                let counts = cut.tier == tier
+                    || tier == Tier::Failovers && cut.tier != Tier::All && !cut.runs.is_empty();
+                counts && cut.needs_more_runs && cut.harms().is_empty()
+            }
+        };
+        self.complete.contains(&tier) && !self.cuts.iter().any(is_unknown)
     }
 
     pub fn cuts_of(&self, tier: Tier) -> impl Iterator<Item = &CutResult> {
@@ -144,7 +210,7 @@ impl MapResult {
 }
 
 impl CutResult {
-    fn of(tier: Tier, number: usize, shape: &Shape, runs: Vec<MapTrial>, layout: &Layout) -> Self {
+    fn of(tier: Tier, number: usize, shape: &Shape, runs: &Runs, layout: &Layout) -> Self {
         let role = |end| match end {
             End::Machine(place) => layout.0[place].role.name().to_owned(),
             End::Outside(address) => address.to_string(),
@@ -156,7 +222,7 @@ impl CutResult {
             let links = shape.links(layout).into_iter();
             (links.map(|(one, other)| [one, other].map(End::Machine).map(role)).collect(), None)
         };
-        let harms: BTreeSet<_> = runs.iter().filter_map(MapTrial::decided).map(|it| &it.harm).collect();
+        let harms: BTreeSet<_> = runs.decided().map(|it| &it.harm).collect();
         let all: BTreeSet<_> = harms.iter().copied().flatten().copied().collect();
         Self {
             id: format!("{}-{number:02}", tier.name()),
@@ -169,8 +235,17 @@ impl CutResult {
             harm: if harms.is_empty() { None } else { Some(all.into_iter().collect()) },
             runs_differ: harms.len() > 1,
             is_smallest: false,
-            runs,
+            runs: runs.trials.clone(),
+            needs_more_runs: !runs.is_settled,
+            next_failover: None,
         }
+    }
+
+    /// Returns its runs in the tier `failovers` as a cut of their own.
+    pub fn at_next_failover(&self) -> Option<Self> {
+        let NextFailover { harm, runs, .. } = self.next_failover.clone()?;
+        let id = format!("{}-failover", self.id);
+        Some(Self { id, tier: Tier::Failovers, needs_more_runs: harm.is_none(), harm, runs, ..self.clone() })
     }
 
     pub fn harms(&self) -> &[MapHarm] {

@@ -7,12 +7,12 @@ use std::{
 };
 
 use jiff::Timestamp;
-use toml_edit::Value;
 
 use super::{
     End, Flow, JOURNAL, Layout, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Shape, Survey,
     Surveyed, Tier,
-    flows::Flows,
+    aim::{Aim, Aimed},
+    failover::UsualFailover,
     journal::{last_settings, surveyed},
     read_journal,
     scenario::CutScenario,
@@ -28,11 +28,10 @@ use crate::{
     verdict::name,
 };
 use netsplit_model::{
-    accept::Accept,
     agent::Connection,
     causes::{Failure, in_a_line},
     clock::sleep,
-    cluster::{Inventory, Server},
+    cluster::Inventory,
     lock,
 };
 use netsplit_scenario::LabNeeds;
@@ -40,13 +39,9 @@ use netsplit_scenario::LabNeeds;
 /// How long a lab may need to be healthy before it is replaced. Each run has waited for its recovery already.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// How often a map tries to give the machines of a lab their first roles again. A new lab has them by chance.
-const MOST_ALIGNMENTS: usize = 20;
-
-/// How many new labs a run tries, to find one in which its connection has the direction of the survey.
-const MOST_NEW_LABS: usize = 4;
-
 const TURNED: &str = "the cut hit nothing, because the other node had opened the connection this time";
+
+const ELSEWHERE: &str = "the cut hit nothing, because the driver used another node";
 
 /// The clusters of one worker, which a map can also watch.
 pub trait MapPool: ClusterPool {
@@ -86,6 +81,16 @@ pub enum MapError {
 }
 
 impl MapSettings {
+    /// Returns the settings with which a stored map goes on. It keeps its tiers, unless these name others.
+    fn after(&self, stored: Option<&Self>) -> Self {
+        match stored {
+            Some(stored) if self.tiers.is_empty() => {
+                Self { tiers: stored.tiers.clone(), leader_loss: stored.leader_loss, ..self.clone() }
+            }
+            _ => self.clone(),
+        }
+    }
+
     /// Returns a checksum of all in an inventory that decides what a cut does. It is FNV-1a, which stays the same in every release.
     pub fn checksum(cluster: &Inventory) -> String {
         let lab =
@@ -159,6 +164,7 @@ pub fn run(
     } else {
         Journal::create(directory, JOURNAL)?
     };
+    let settings = &settings.after(last_settings(journal.entries()));
     journal.append(MapJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone() })?;
     if surveyed(journal.entries()).is_none()
         && let Some(first) = pools.first_mut()
@@ -175,7 +181,7 @@ pub fn run(
     }
     if let Some(survey) = surveyed(journal.entries()).cloned() {
         progress.notice(MapNotice::Planned(&MapResult::of(&id, journal.entries())));
-        let search = Search::of(&survey, journal.entries());
+        let search = Search::of(&survey, settings, journal.entries());
         let shared = Mutex::new(Shared { journal, search, begun: 0, progress, broken: None });
         let map = Map { settings, survey: &survey, directory, stop, began, shared };
         search::work(&map, pools);
@@ -199,7 +205,7 @@ struct Map<'m> {
 /// The state that all workers share.
 struct Shared<'s> {
     journal: Journal<MapJournalEntry>,
-    search: Search,
+    search: Search<'s>,
     /// The number of the last run that began.
     begun: usize,
     progress: &'s mut dyn MapListener,
@@ -224,74 +230,6 @@ impl<'m> Map<'m> {
     fn time_to_begin(&self) -> Duration {
         self.settings.for_s.map_or(Duration::MAX, Duration::from_secs).saturating_sub(self.began.elapsed())
     }
-
-    /// Returns the machines for a trial, and its cut on them. There is no such cut if the connection of its flow goes the other way.
-    fn aim(&self, pool: &mut dyn MapPool, trial: &MapTrial) -> Result<(Layout, Option<Shape>), NoOutcome> {
-        let (main, not_ready) =
-            (LabNeeds::default(), |error: Failure| Cause::NotReady.with(in_a_line(&*error)));
-        let mut new_labs = 0;
-        loop {
-            let layout = self.align(pool, &trial.directory)?;
-            let (flow, action, cluster) = match (&trial.shape, pool.inventory(&main)) {
-                (Shape::Flow(flow, action), Some(cluster)) if self.survey.can_turn(*flow) => {
-                    (*flow, *action, cluster)
-                }
-                (shape, _) => return Ok((layout, Some(shape.clone()))),
-            };
-            let open = Flows::new(cluster, &layout, None).open(&pool.connections().map_err(not_ready)?);
-            let shape = flow.among(&open, &layout).map(|flow| Shape::Flow(flow, action));
-            if shape.is_some() || !pool.is_ours() || new_labs == MOST_NEW_LABS {
-                return Ok((layout, shape));
-            }
-            pool.make(&main).map_err(not_ready)?;
-            new_labs += 1;
-        }
-    }
-
-    /// Waits until the machines have roles as in the survey, and returns them. A failover can have moved the lead to a machine with another
-    /// site or other tags. Then Patroni is asked to move it back, or a lab is replaced.
-    fn align(&self, pool: &mut dyn MapPool, id: &str) -> Result<Layout, NoOutcome> {
-        let (main, wanted) = (LabNeeds::default(), &self.survey.machines);
-        let not_ready = |error: Failure| Cause::NotReady.with(in_a_line(&*error));
-        let mut has_switched = false;
-        for attempt in 0..MOST_ALIGNMENTS {
-            let now = pool.layout().map_err(not_ready)?.with_tags(&self.survey.seen_tags);
-            if now.is_like(wanted) {
-                return Ok(now);
-            }
-            let has_patroni = pool.inventory(&main).is_some_and(|it| it.profile().knows(Server::Patroni));
-            let successor = now.successor_for(wanted);
-            if (self.stop)() {
-                break;
-            } else if let Some(node) = successor
-                && has_patroni
-                && !has_switched
-            {
-                has_switched = true;
-                let scenario = &format!(
-                    "title = \"The lead goes back\"\nexpect = []\n[[step]]\nswitchover = {}",
-                    Value::from(&node.name)
-                );
-                let (directory, id) = (&self.directory.join("switchovers"), &format!("{id}-{attempt}"));
-                // The next look at the roles shows whether it worked.
-                let _ = TrialRun { scenario, accept: &Accept::default(), directory, id }.on(pool, drop);
-            } else if pool.is_lab() && (!has_patroni || attempt % 3 == 2) {
-                has_switched = false;
-                pool.make(&main).map_err(not_ready)?;
-            } else {
-                // Patroni names a synchronous standby some seconds after a failover.
-                sleep(Duration::from_secs(2));
-            }
-        }
-        let roles =
-            wanted.0.iter().map(|it| [&[it.role.name().to_owned()], &it.tags[..]].concat().join(", "));
-        let roles: Vec<_> =
-            wanted.0.iter().zip(roles).map(|(it, role)| format!("{}: {role}", it.name)).collect();
-        Err(Cause::NotReady.with(format!(
-            "the machines have other roles than when the map began ({}); bring those back, and go on with the same `--out`",
-            roles.join("; ")
-        )))
-    }
 }
 
 impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
@@ -314,11 +252,18 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
     }
 
     fn begin(&self, _: &Inventory) -> Option<MapTrial> {
-        let mut shared = self.shared();
-        if self.time_to_begin().is_zero() || (self.stop)() || shared.broken.is_some() {
-            return None;
-        }
-        let (tier, shape, times) = shared.search.begin(self.settings)?;
+        let (mut shared, (tier, shape, times)) = loop {
+            let mut shared = self.shared();
+            if self.time_to_begin().is_zero() || (self.stop)() || shared.broken.is_some() {
+                return None;
+            }
+            match shared.search.begin() {
+                Some(next) => break (shared, next),
+                None if shared.search.will_have_work() => drop(shared),
+                None => return None,
+            }
+            sleep(Duration::from_millis(200));
+        };
         // An earlier part of the map keeps its directories, also those of runs that were interrupted.
         let directory = loop {
             shared.begun += 1;
@@ -345,33 +290,54 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         pool: &mut (dyn MapPool + 'p),
         trial: &MapTrial,
     ) -> Result<(Outcome, String), NoOutcome> {
-        let (layout, aimed) = &self.aim(pool, trial)?;
-        let shape = aimed.as_ref().unwrap_or(&trial.shape);
+        let earlier = self.shared().search.runs(trial.tier, &trial.shape).decided().count();
+        let aim = Aim { survey: self.survey, directory: self.directory, stop: self.stop };
+        let Aimed { ref layout, ref shape, has_turned, opened_by } = aim.at(pool, trial, earlier)?;
+        let then = if trial.tier == Tier::Failovers { self.settings.leader_loss } else { None };
         let cluster = pool.inventory(&LabNeeds::default()).cloned();
         let cluster = cluster.ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
-        let cut = CutScenario { survey: self.survey, shape, layout, times: trial.times };
+        let cut = CutScenario { survey: self.survey, shape, layout, times: trial.times, then };
         let run = TrialRun {
-            scenario: &cut.text(&cluster.accept, None, None),
+            scenario: &cut.text(&cluster, None, None),
             accept: &cluster.accept,
             directory: self.directory,
             id: &trial.directory,
         };
-        let (result, _) = run.on(pool, |full| _ = self.shared().broken.get_or_insert(full))?;
-        let cut_inside = match trial.shape {
+        let (result, events) = run.on(pool, |full| _ = self.shared().broken.get_or_insert(full))?;
+        let cut_inside = match *shape {
             Shape::Flow(flow @ Flow { to: End::Machine(place), .. }, _) if flow.is_on_lo() => {
                 Some(&*layout.0[place].name)
             }
             _ => None,
         };
         let (environment, is_valid) = (result.environment.clone(), result.is_valid());
-        let mut outcome = Outcome::of(result, &cluster, trial.times, cut_inside);
+        let mut outcome = if then.is_some() {
+            let usual = if *shape == Shape::NO_CUT {
+                UsualFailover::default()
+            } else {
+                self.shared().search.usual_failover()
+            };
+            usual.judge(result, &events, &cluster, trial.times, cut_inside)
+        } else {
+            Outcome::of(result, &cluster, trial.times, cut_inside)
+        };
+        outcome.opened_by = opened_by;
+        if let Some(takeover) = &mut outcome.takeover {
+            let place = takeover.successor.as_ref().and_then(|name| layout.place(name));
+            takeover.successor_in_cut = place.and_then(|place| trial.shape.own_place(shape, place, layout));
+        }
         if !is_valid && let Some(doubt) = outcome.doubt {
             return Err(Cause::Unjudged.with(doubt));
         }
-        if aimed.is_none() && outcome.is_idle && outcome.harm.is_empty() {
-            outcome.doubt = Some(TURNED.to_owned());
+        if outcome.is_idle && outcome.harm.is_empty() {
+            let has_driver = cluster.system.as_ref().is_some_and(|system| system.driver.is_some());
+            if has_turned {
+                outcome.doubt = Some(TURNED.to_owned());
+            } else if has_driver && matches!(shape, Shape::Flow(Flow { from: End::Client, .. }, _)) {
+                outcome.doubt = Some(ELSEWHERE.to_owned());
+            }
         }
-        let scenario = cut.text(&cluster.accept, Some(&outcome.figures), environment.as_ref());
+        let scenario = cut.text(&cluster, Some(&outcome), environment.as_ref());
         let mut shared = self.shared();
         let is_recorded =
             shared.journal.entries().iter().any(|entry| matches!(entry, MapJournalEntry::On(_)));
@@ -392,12 +358,9 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         shared.append(MapJournalEntry::Tried(Box::new(trial.clone())));
         let Shared { search, progress, .. } = &mut *shared;
         search.end(trial.clone());
-        let (done, all) = search.progress(self.settings);
-        let wanted = Tier::EACH.into_iter().filter(|tier| search.wants(*tier, self.settings));
-        let left = wanted
-            .map(|tier| search.time_left(tier, self.settings))
-            .sum::<Duration>()
-            .min(self.time_to_begin());
+        let (done, all) = search.progress();
+        let wanted = Tier::EACH.into_iter().filter(|tier| search.wants(*tier));
+        let left = wanted.map(|tier| search.time_left(tier)).sum::<Duration>().min(self.time_to_begin());
         progress.notice(MapNotice::Tried { trial: &trial, layout: &self.survey.machines, done, all, left });
     }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use toml_edit::{Array, Value};
 
 use super::{
-    End, Flow, Layout, Link, SeenFlow, Shape, Survey,
+    End, Flow, Layout, LeaderLoss, Link, Outcome, SeenFlow, Shape, Survey,
     flows::{FIRST_EPHEMERAL, SSH},
     limits,
     sets::has,
@@ -15,6 +15,7 @@ use super::{
 use crate::hunt::{CutAction, longest_outage};
 use netsplit_model::{
     accept::{Accept, Limit, TimeLimit},
+    clients::DeclaredClient,
     cluster::Inventory,
     events::Environment,
 };
@@ -72,25 +73,83 @@ pub(super) struct CutScenario<'s> {
     /// The machines now, in the places of the survey's.
     pub(super) layout: &'s Layout,
     pub(super) times: Times,
+    /// How the leader is taken away under the cut, if it is.
+    pub(super) then: Option<LeaderLoss>,
 }
 
 impl CutScenario<'_> {
-    /// Returns the text of the scenario. `own` has the limits of the inventory, and `seen` the figures of an earlier run. With
-    /// `on`, the text says which lab it needs.
-    pub(super) fn text(&self, own: &Accept, seen: Option<&Figures>, on: Option<&Environment>) -> String {
+    /// Returns the text of the scenario. With the outcome of an earlier run, it fails as long as that harm stays. With `on`, it says
+    /// which lab it needs.
+    pub(super) fn text(
+        &self,
+        cluster: &Inventory,
+        seen: Option<&Outcome>,
+        on: Option<&Environment>,
+    ) -> String {
         let mut title = self.shape.in_words(self.layout);
         if let Shape::Flow(_, action) = self.shape {
             title = format!("{title}, by {}", action_name(*action));
         }
+        let mut own = cluster.accept.clone();
+        if self.then.is_some() {
+            title += "; then the leader fails";
+            if seen.is_some() {
+                own = limits::with_last_writes(cluster);
+            }
+        }
         let mut parts = vec![format!("title = {}", Value::from(title))];
         parts.extend(on.and_then(lab));
-        parts.push(accept_table(&limits::of_a_run(own, self.times), seen));
+        parts.push(accept_table(&limits::of_a_run(&own, self.times), seen.map(|outcome| &outcome.figures)));
+        parts.extend(self.client_at_the_cut(cluster));
         parts.extend(self.guard());
+        parts.push(self.steps(&own));
+        parts.join("\n\n") + "\n"
+    }
+
+    fn steps(&self, own: &Accept) -> String {
         // A cut of a port that has changed would look harmless.
         let must_hit = matches!(self.shape, Shape::Flow(flow, _) if flow.port >= FIRST_EPHEMERAL);
         let cut = format!("[[step]]\nas = \"cut\"\nmust_hit = {must_hit}\n\n{}", self.rules("step."));
-        parts.push(steps_around(&cut, &holding(self.times.hold_s, own), self.times));
-        parts.join("\n\n") + "\n"
+        let hold = holding(self.times.hold_s, own);
+        let loss = match self.then {
+            None => return steps_around(&cut, &hold, self.times),
+            Some(LeaderLoss::PowerOff) => "[[step]]\npower_off = true\nnode = \"@leader\"".to_owned(),
+            Some(LeaderLoss::Isolation) => format!(
+                "[[step]]\nas = \"isolation\"\n\n[[step.rule]]\nnode = \"@leader\"\ndirection = \"both\"\n{}",
+                all_but_ssh()
+            ),
+        };
+        if *self.shape != Shape::NO_CUT {
+            return steps_around(&cut, &format!("{hold}\n\n{loss}\n\n{hold}"), self.times);
+        }
+        // A failover that is too slow is still the usual one.
+        let hold =
+            format!("{hold}\n\n[[step]]\nuntil = \"writing\"\nwithin = \"{}s\"", 2 * self.times.hold_s);
+        if self.then == Some(LeaderLoss::PowerOff) {
+            format!("{loss}\n\n{hold}")
+        } else {
+            steps_around(&loss, &hold, self.times)
+        }
+    }
+
+    /// Returns a client that uses the node whose port for clients is cut. `app` may happen to use another one.
+    fn client_at_the_cut(&self, cluster: &Inventory) -> Option<String> {
+        let Shape::Flow(Flow { from: End::Client | End::Everyone, to: End::Machine(place), port, .. }, _) =
+            *self.shape
+        else {
+            return None;
+        };
+        let is_of_clients =
+            self.survey.flows.iter().any(|seen| (seen.flow.from, seen.flow.port) == (End::Client, port));
+        let system = cluster.system.as_ref()?;
+        if !is_of_clients || system.write.is_none() || !self.layout.0[place].role.is_node() {
+            return None;
+        }
+        let connect = Value::from(format!("{}{}", DeclaredClient::FIRST_NODE, self.layout.words()[place]));
+        Some(format!(
+            "[[clients]]\nname = \"at-the-cut\"\nconnect = {connect}\ntimeout = \"{}ms\"",
+            system.timeout().as_millis()
+        ))
     }
 
     /// Returns the step that ends the run if another node leads, for a scenario that names its machines.
@@ -113,10 +172,7 @@ impl CutScenario<'_> {
 
     /// Returns the rules or the topology. Their tables begin with `within`, which is empty for a policy.
     pub(super) fn rules(&self, within: &str) -> String {
-        let all_but_ssh = format!(
-            "protocol = \"any\"\naction = \"drop\"\nall_addresses = true\n\
-             except = [{{ protocol = \"tcp\", ports = [{SSH}] }}, {{ protocol = \"tcp\", peer_ports = [{SSH}] }}]"
-        );
+        let all_but_ssh = format!("all_addresses = true\n{}", all_but_ssh());
         match self.shape {
             Shape::Flow(flow, action) => {
                 let (ends, protocol) = (self.ends(*flow), flow.protocol.name());
@@ -192,6 +248,13 @@ impl CutScenario<'_> {
         };
         format!("node = {to}\nports = [{port}]\n{peers}")
     }
+}
+
+fn all_but_ssh() -> String {
+    format!(
+        "protocol = \"any\"\naction = \"drop\"\n\
+         except = [{{ protocol = \"tcp\", ports = [{SSH}] }}, {{ protocol = \"tcp\", peer_ports = [{SSH}] }}]"
+    )
 }
 
 /// Returns all steps of a run, from the step of its cut and those that follow while it holds.

@@ -3,19 +3,10 @@
 use std::{collections::HashMap, time::Duration};
 
 use super::{
-    Layout, MapJournalEntry, MapSettings, MapTrial, Shape, Survey, Tier, Times, cuts::TierCuts,
-    journal::last_settings,
+    LeaderLoss, MapJournalEntry, MapSettings, MapTrial, Shape, Survey, Tier, Times, cuts::TierCuts,
+    failover::UsualFailover, runs::Runs,
 };
-
-/// How many runs of a cut may show nothing, each time that a map begins or continues.
-const MOST_DOUBTS: usize = 3;
-
-/// How many runs a cut needs if it strands a place only for a short time. The chance of an election often decides how that ends.
-const CLOSE_CALLS: usize = 4;
-
-/// How many runs a cut needs if it leaves a leader alone that goes on. A race at the end of the cut decides whether its writes stay.
-/// If they stay in half of the runs, as under Sentinel, one map in 256 misses the loss.
-const LONE_LEADER_RUNS: usize = 8;
+use crate::hunt::CutAction;
 
 /// What a run needs beside its steps, before one is measured: observers, clients, the recovery, reports, and the lab.
 const AROUND_S: u64 = 15;
@@ -23,58 +14,32 @@ const AROUND_S: u64 = 15;
 /// The share of cuts that need a second run, before any is tried.
 const USUAL_REPEATS: f64 = 0.3;
 
+/// The share of cuts that get runs in the tier `failovers`, and the further runs that each then needs.
+const USUAL_SURVIVALS: f64 = 0.55;
+const USUAL_FAILOVER_REPEATS: f64 = 2.0;
+
 /// The cuts of a map, and their runs.
-pub(super) struct Search {
+pub(super) struct Search<'s> {
+    /// The tier `failovers` has no cuts of its own.
     pub(super) tiers: Vec<(Tier, TierCuts)>,
-    runs: HashMap<Shape, Runs>,
-    machines: Layout,
+    runs: HashMap<Tier, HashMap<Shape, Runs>>,
+    survey: &'s Survey,
+    settings: &'s MapSettings,
 }
 
-/// The runs of one cut.
-#[derive(Default)]
-pub(super) struct Runs {
-    pub(super) trials: Vec<MapTrial>,
-    /// How many showed nothing since the map last began or continued.
-    doubts: usize,
-    is_under_way: bool,
-    isolates_leader: bool,
-}
-
-impl Runs {
-    /// Returns whether the cut has the runs that it needs: a calm one, several close calls, or else two.
-    fn is_settled(&self) -> bool {
-        let decided: Vec<_> = self.trials.iter().filter_map(MapTrial::decided).collect();
-        let has_stranded = decided.iter().flat_map(|it| &it.figures.places).any(|place| place.stranded > 0.0);
-        let leads_alone = self.isolates_leader && decided.iter().any(|it| it.is_calm());
-        if (has_stranded || leads_alone) && !self.trials.iter().any(MapTrial::has_harm) {
-            return decided.len() >= if leads_alone { LONE_LEADER_RUNS } else { CLOSE_CALLS };
-        }
-        decided.len() > 1 || decided.first().is_some_and(|only| only.is_calm())
-    }
-
-    fn needs_a_run(&self) -> bool {
-        !self.is_settled() && self.doubts < MOST_DOUBTS
-    }
-
-    /// Returns whether the map is done with the cut, and has applied it.
-    pub(super) fn is_finished(&self) -> bool {
-        !self.needs_a_run() && self.trials.iter().any(|trial| trial.has_begun)
-    }
-}
-
-impl Search {
-    pub(super) fn of(survey: &Survey, entries: &[MapJournalEntry]) -> Self {
-        let mut search = Self {
-            tiers: Tier::EACH.map(|tier| (tier, survey.cuts(tier))).into(),
-            runs: HashMap::new(),
-            machines: survey.machines.clone(),
-        };
-        let hold_s = last_settings(entries).map_or(0, |settings| settings.times.hold_s);
+impl<'s> Search<'s> {
+    pub(super) fn of(survey: &'s Survey, settings: &'s MapSettings, entries: &[MapJournalEntry]) -> Self {
+        let tiers = Tier::EACH.map(|tier| (tier, survey.cuts(tier))).into();
+        let mut search = Self { tiers, runs: HashMap::new(), survey, settings };
         for entry in entries {
             match entry {
-                MapJournalEntry::Begun { .. } => search.runs.values_mut().for_each(|runs| runs.doubts = 0),
+                MapJournalEntry::Begun { .. } => {
+                    search.runs.values_mut().flat_map(HashMap::values_mut).for_each(|runs| runs.doubts = 0);
+                }
                 // A map can go on with longer cuts. Of a shorter cut, only its harm still holds.
-                MapJournalEntry::Tried(trial) if trial.times.hold_s >= hold_s || trial.has_harm() => {
+                MapJournalEntry::Tried(trial)
+                    if trial.times.hold_s >= settings.times.hold_s || trial.has_harm() =>
+                {
                     search.end((**trial).clone());
                 }
                 _ => {}
@@ -83,79 +48,163 @@ impl Search {
         search
     }
 
-    pub(super) fn runs(&self, shape: &Shape) -> Option<&Runs> {
-        self.runs.get(shape)
+    pub(super) fn runs(&self, tier: Tier, shape: &Shape) -> &Runs {
+        self.runs.get(&tier).and_then(|runs| runs.get(shape)).unwrap_or(const { &Runs::NONE })
+    }
+
+    fn runs_mut(&mut self, tier: Tier, shape: &Shape) -> &mut Runs {
+        self.runs.entry(tier).or_default().entry(shape.clone()).or_insert(Runs::NONE)
+    }
+
+    /// Returns the runs that lose the leader without a cut.
+    pub(super) fn without_cut(&self) -> &Runs {
+        self.runs(Tier::Failovers, &Shape::NO_CUT)
+    }
+
+    pub(super) fn usual_failover(&self) -> UsualFailover {
+        UsualFailover::of(&self.without_cut().trials)
     }
 
     /// Returns whether the settings ask for a tier. Without a time limit, `all` is tried only if it is no larger than `links`.
-    pub(super) fn wants(&self, tier: Tier, settings: &MapSettings) -> bool {
-        if !settings.tiers.is_empty() {
-            return settings.tiers.contains(&tier);
+    pub(super) fn wants(&self, tier: Tier) -> bool {
+        if !self.settings.tiers.is_empty() {
+            return self.settings.tiers.contains(&tier);
         }
-        let size = |tier| self.tiers.iter().find(|(own, _)| *own == tier).map(|(_, cuts)| cuts.shapes.len());
-        tier != Tier::All || settings.for_s.is_some() || size(Tier::All) <= size(Tier::Links)
+        match tier {
+            Tier::Flows | Tier::Links => true,
+            Tier::Failovers => self.settings.leader_loss == Some(LeaderLoss::PowerOff),
+            Tier::All => {
+                self.settings.for_s.is_some() || self.cuts(tier).count() <= self.cuts(Tier::Links).count()
+            }
+        }
     }
 
-    fn wanted(&self, settings: &MapSettings) -> impl Iterator<Item = (Tier, &Shape)> {
-        let tiers = self.tiers.iter().filter(|(tier, _)| self.wants(*tier, settings));
-        tiers.flat_map(|(tier, cuts)| cuts.shapes.iter().map(|shape| (*tier, shape)))
+    fn cuts(&self, tier: Tier) -> impl Iterator<Item = (Tier, &Shape)> {
+        let own = self.tiers.iter().filter(move |(own, _)| *own == tier);
+        own.flat_map(|(tier, cuts)| cuts.shapes.iter().map(|shape| (*tier, shape)))
     }
 
-    /// Chooses the next cut and its times, and notes that it is under way. In a tier, all first runs come before the second ones.
-    pub(super) fn begin(&mut self, settings: &MapSettings) -> Option<(Tier, Shape, Times)> {
-        let open = self.wanted(settings).filter_map(|(tier, shape)| match self.runs(shape) {
-            Some(runs) if runs.is_under_way || !runs.needs_a_run() => None,
-            runs => Some((tier, runs.map_or(0, |runs| runs.trials.len()), shape)),
-        });
-        let (tier, _, shape) = open.min_by_key(|(tier, count, _)| (*tier, *count))?;
-        let shape = shape.clone();
-        let runs = self.runs.entry(shape.clone()).or_default();
+    /// Returns the cuts from which the tier `failovers` takes the survived ones. By itself, it has those of both tiers.
+    fn drops(&self) -> impl Iterator<Item = (Tier, &Shape)> {
+        let is_alone = !self.wants(Tier::Flows) && !self.wants(Tier::Links);
+        let tiers = [Tier::Flows, Tier::Links].into_iter().filter(move |tier| is_alone || self.wants(*tier));
+        tiers.flat_map(|tier| self.cuts(tier)).filter(|(_, shape)| shape.action() == CutAction::Drop)
+    }
+
+    /// Returns whether the map has given up on seeing a failover without a cut.
+    fn lacks_usual_failover(&self) -> bool {
+        !self.without_cut().needs_a_run() && !self.usual_failover().was_seen()
+    }
+
+    /// Returns what a tier has to try, as far as that is known by now.
+    fn work(&self, tier: Tier) -> Vec<(Tier, &Shape)> {
+        if tier != Tier::Failovers {
+            return self.cuts(tier).collect();
+        }
+        let mut work = vec![(tier, const { &Shape::NO_CUT })];
+        if !self.lacks_usual_failover() {
+            work.extend(self.drops().filter(|(own, _)| !self.wants(*own)));
+            let survived = self.drops().filter(|(own, shape)| self.runs(*own, shape).can_be_latent());
+            work.extend(survived.map(|(_, shape)| (tier, shape)));
+        }
+        work
+    }
+
+    fn wanted(&self) -> impl Iterator<Item = (Tier, &Shape)> {
+        Tier::EACH.into_iter().filter(|tier| self.wants(*tier)).flat_map(|tier| self.work(tier))
+    }
+
+    pub(super) fn is_complete(&self, tier: Tier) -> bool {
+        let mut work = self.work(tier);
+        if tier == Tier::Failovers {
+            if self.lacks_usual_failover() {
+                return false;
+            }
+            work.extend(self.drops());
+        }
+        let has_more = |tier| self.tiers.iter().any(|(own, cuts)| *own == tier && cuts.has_more);
+        work.into_iter().all(|(tier, shape)| !has_more(tier) && self.runs(tier, shape).is_finished())
+    }
+
+    /// Returns whether a run is under way after which several others can begin.
+    pub(super) fn will_have_work(&self) -> bool {
+        self.without_cut().is_under_way
+    }
+
+    /// Returns the place of a cut's next run in the queue. A repetition waits for the first runs of the next rank.
+    fn turn(&self, tier: Tier, shape: &Shape) -> impl Ord + use<> {
+        let runs = self.runs(tier, shape).trials.len();
+        let rank = shape.rank(&self.survey.machines) + runs.min(1);
+        (*shape != Shape::NO_CUT, tier == Tier::All, rank, runs, tier != Tier::Failovers)
+    }
+
+    /// Chooses the next cut and its times, and notes that it is under way.
+    pub(super) fn begin(&mut self) -> Option<(Tier, Shape, Times)> {
+        let is_compared = |tier, shape: &Shape| tier == Tier::Failovers && *shape != Shape::NO_CUT;
+        let can_begin = |(tier, shape): &(Tier, &Shape)| {
+            let runs = self.runs(*tier, shape);
+            let waits = is_compared(*tier, shape) && self.without_cut().needs_a_run();
+            runs.needs_a_run() && !runs.is_under_way && !waits
+        };
+        let (tier, shape) =
+            self.wanted().filter(can_begin).min_by_key(|(tier, shape)| self.turn(*tier, shape))?;
+        let (shape, mut times) = (shape.clone(), self.settings.times);
+        if is_compared(tier, &shape) {
+            times = self.usual_failover().times(times);
+        }
+        let runs = self.runs_mut(tier, &shape);
         runs.is_under_way = true;
         // An outage that began late shows its length only under a longer cut.
-        let was_too_short = |trial: &MapTrial| {
-            trial
-                .outcome
-                .as_ref()
-                .is_some_and(|outcome| !outcome.is_decided() && outcome.outage_reaches_the_end)
-        };
-        let times =
-            if runs.trials.iter().any(was_too_short) { settings.times.longer() } else { settings.times };
+        let mut outcomes = runs.trials.iter().flat_map(|trial| &trial.outcome);
+        if outcomes.any(|outcome| !outcome.is_decided() && outcome.outage_reaches_the_end) {
+            times = times.longer();
+        }
         Some((tier, shape, times))
     }
 
     pub(super) fn end(&mut self, trial: MapTrial) {
-        let runs = self.runs.entry(trial.shape.clone()).or_default();
-        runs.is_under_way = false;
-        runs.isolates_leader = trial.shape.isolates_leader(&self.machines);
-        runs.doubts += usize::from(trial.decided().is_none());
-        runs.trials.push(trial);
+        let survey = self.survey;
+        self.runs_mut(trial.tier, &trial.shape).add(trial, survey);
     }
 
-    /// Returns how many of the wanted cuts need no further run, and how many there are.
-    pub(super) fn progress(&self, settings: &MapSettings) -> (usize, usize) {
-        let done =
-            self.wanted(settings).filter(|(_, shape)| self.runs(shape).is_some_and(|it| !it.needs_a_run()));
-        (done.count(), self.wanted(settings).count())
+    /// Returns how many of the wanted cuts need no further run in any tier, and how many there are.
+    pub(super) fn progress(&self) -> (usize, usize) {
+        let mut is_done = HashMap::new();
+        for (tier, shape) in self.wanted().filter(|(_, shape)| **shape != Shape::NO_CUT) {
+            *is_done.entry(shape).or_insert(true) &= !self.runs(tier, shape).needs_a_run();
+        }
+        (is_done.values().filter(|is_done| **is_done).count(), is_done.len())
     }
 
     /// Estimates how long the cuts of a tier still take, from the runs so far.
     #[expect(clippy::cast_precision_loss, reason = "counts of runs are small")]
-    pub(super) fn time_left(&self, tier: Tier, settings: &MapSettings) -> Duration {
-        let Times { hold_s, after_s, .. } = settings.times;
-        let trials = || self.runs.values().flat_map(|runs| &runs.trials);
+    pub(super) fn time_left(&self, tier: Tier) -> Duration {
+        let Times { hold_s, after_s, .. } = self.settings.times;
+        let is_failover = tier == Tier::Failovers;
+        let (holds, usual_repeats) =
+            if is_failover { (2, USUAL_FAILOVER_REPEATS) } else { (1, USUAL_REPEATS) };
+        let alike = self.runs.iter().filter(|(own, _)| (**own == Tier::Failovers) == is_failover);
+        let begun: Vec<_> =
+            alike.flat_map(|(_, runs)| runs.values()).filter(|runs| !runs.trials.is_empty()).collect();
+        let trials = || begun.iter().flat_map(|runs| &runs.trials);
         // The guess counts as much as a few runs, so that the first runs do not decide alone.
-        let weight = f64::from(settings.labs);
-        let guess_s = (hold_s + after_s + AROUND_S) as f64;
+        let weight = f64::from(self.settings.labs);
+        let guess_s = (holds * hold_s + after_s + AROUND_S) as f64;
         let mean_s = (trials().map(|trial| trial.took_s).sum::<f64>() + weight * guess_s)
             / (trials().count() as f64 + weight);
-        let begun = || self.runs.values().filter(|runs| !runs.trials.is_empty());
-        let with_a_second = begun().filter(|runs| runs.trials.len() > 1 || runs.needs_a_run()).count() as f64;
-        let repeats = (with_a_second + 20.0 * USUAL_REPEATS) / (begun().count() as f64 + 20.0);
-        let shapes = self.tiers.iter().filter(|(own, _)| *own == tier).flat_map(|(_, cuts)| &cuts.shapes);
-        let needed = shapes.map(|shape| match self.runs(shape) {
-            Some(runs) if !runs.trials.is_empty() => f64::from(u8::from(runs.needs_a_run())),
-            _ => 1.0 + repeats,
-        });
-        Duration::from_secs_f64((needed.fold(0.0, |sum, runs| sum + runs) / weight).ceil() * mean_s)
+        let further: usize =
+            begun.iter().map(|runs| runs.trials.len() - 1 + usize::from(runs.needs_a_run())).sum();
+        let per_cut = 1.0 + (further as f64 + 20.0 * usual_repeats) / (begun.len() as f64 + 20.0);
+        let mut needed = 0.0;
+        for runs in self.work(tier).into_iter().map(|(tier, shape)| self.runs(tier, shape)) {
+            if runs.needs_a_run() {
+                needed += (per_cut - runs.trials.len() as f64).max(1.0);
+            }
+        }
+        if is_failover && !self.lacks_usual_failover() {
+            let untried = self.drops().filter(|(tier, shape)| self.runs(*tier, shape).trials.is_empty());
+            needed += untried.count() as f64 * USUAL_SURVIVALS * per_cut;
+        }
+        Duration::from_secs_f64((needed / weight).ceil() * mean_s)
     }
 }

@@ -246,11 +246,8 @@ fn a_scenario_cuts_the_same_kinds_of_machines_whichever_node_leads() {
     let now = layout(&cluster, &later);
     assert!(now.is_like(&first));
     for shape in [Tier::Flows, Tier::Links].into_iter().flat_map(|tier| survey.cuts(tier).shapes) {
-        let text = CutScenario { survey: &survey, shape: &shape, layout: &first, times }.text(
-            &cluster.accept,
-            None,
-            None,
-        );
+        let text = CutScenario { survey: &survey, shape: &shape, layout: &first, times, then: None }
+            .text(&cluster, None, None);
         let prepared = prepare(&text, "one").unwrap_or_else(|error| panic!("{text}: {error}"));
         let targets = Targets { cluster: Some(&cluster), local: Target::Local };
         let plan = resolve(prepared.policies_on(&cluster)[0], &targets, &later)
@@ -281,8 +278,14 @@ fn a_switchover_can_bring_the_lead_back_beside_the_same_tags() {
     assert_eq!(first.label(3), "standby (noloadbalance)");
     // No role of a policy means that standby, so the scenario names the machines, and checks the leader.
     let (survey, times) = (survey_of(first.clone(), Vec::new()), Times::of(&cluster, None));
-    let text = CutScenario { survey: &survey, shape: &Shape::Links(vec![(0, 3)]), layout: &first, times }
-        .text(&cluster.accept, None, None);
+    let text = CutScenario {
+        survey: &survey,
+        shape: &Shape::Links(vec![(0, 3)]),
+        layout: &first,
+        times,
+        then: None,
+    }
+    .text(&cluster, None, None);
     assert!(text.contains("node = \"db2\"\nwithin") && text.contains("peers = [\"db1\"]"), "{text}");
     prepare(&text, "one").unwrap();
 }
@@ -366,4 +369,76 @@ fn a_cut_follows_a_connection_that_the_higher_address_opens() {
     assert_eq!(under(1, from_everyone), Some(from_everyone));
     assert_eq!([under(2, to_leader), under(2, from_everyone)], [None, None]);
     assert_eq!(to_leader.among(&BTreeSet::new(), &first), Some(to_leader));
+}
+
+#[test]
+fn each_standby_that_a_cut_treats_differently_has_to_win() {
+    let mut layout = survey(&[Leader, Standby, Standby, Proxy]).machines;
+    for (links, winners, missing) in [
+        (vec![(1, 3)], &[][..], &[1][..]),
+        (vec![(1, 3)], &[1], &[]),
+        (vec![(1, 3), (2, 3)], &[2], &[]),
+        (vec![(1, 2), (1, 3)], &[2], &[1]),
+        (vec![(0, 3)], &[], &[]),
+    ] {
+        assert_eq!(Shape::Links(links).never_led(winners, &layout), missing);
+    }
+    let cut = Shape::Links(vec![(1, 3)]);
+    let second = cut.rotated(1, &layout);
+    assert_eq!([1, 2].map(|winner| cut.own_place(&second, winner, &layout)), [None, Some(1)]);
+    layout.0[1].tags.push("nofailover".to_owned());
+    assert_eq!(cut.never_led(&[], &layout), [0; 0]);
+}
+
+#[test]
+fn the_standbys_of_a_cascade_are_not_interchangeable() {
+    let tags = [("db4".to_owned(), [("replicatefrom".to_owned(), "db3".to_owned())].into())].into();
+    let layout = Layout::of(&patroni(), &Sites::new(), &Roles::led_by(Some("db1")), &tags);
+    assert_eq!(
+        [1, 2, 3].map(|place| layout.label(place)),
+        ["standby", "standby (replicatefrom=db3)", "standby (upstream of db4)"]
+    );
+}
+
+#[test]
+fn a_cut_of_the_port_for_clients_has_a_client_on_its_node() {
+    let cluster = made_up_system::cluster();
+    let roles = Roles::led_by(Some(&cluster.nodes[1].name));
+    let (layout, times) = (&layout(&cluster, &roles), Times::of(&cluster, None));
+    let mut flows = Flows::new(&cluster, layout, None);
+    let first = &cluster.nodes[0];
+    flows.add(
+        Phase::Writing,
+        &[seen(&first.name, Side::Server, "10.9.9.9", &format!("{}:4222", first.address))],
+    );
+    let survey = &survey_of(layout.clone(), flows.into_sorted());
+    let shapes = survey.cuts(Tier::Flows).shapes;
+    assert_eq!(shapes.len(), 12);
+    for shape in &shapes {
+        let Shape::Flow(Flow { to: End::Machine(place), .. }, _) = *shape else { panic!("{shape:?}") };
+        let text = CutScenario { survey, shape, layout, times, then: Some(super::LeaderLoss::Isolation) }
+            .text(&cluster, None, None);
+        let clients = cluster
+            .with_clients(&prepare(&text, "one").unwrap().scenario().clients)
+            .clients_of_run(&roles)
+            .unwrap();
+        let route = format!("{:?}", clients.last().unwrap().route);
+        assert!(route.contains(&format!("first-node={}", layout.0[place].name)), "{route}");
+    }
+}
+
+#[test]
+fn a_cut_from_everyone_looks_for_a_connection_of_the_leader() {
+    let layout = survey(&[Leader, Follower, Follower]).machines;
+    let flow = |from, to| Flow { from, to: End::Machine(to), port: 6222, protocol: Transport::Tcp };
+    let aimed = |run, open: [(usize, usize); 3]| {
+        flow(End::Everyone, 1).for_run(
+            run,
+            &open.map(|(from, to)| flow(End::Machine(from), to)).into(),
+            &layout,
+        )
+    };
+    assert_eq!(aimed(0, [(0, 1), (2, 0), (1, 2)]), Some(flow(End::Everyone, 1)));
+    assert_eq!(aimed(0, [(1, 0), (2, 0), (1, 2)]), None);
+    assert_ne!(aimed(0, [(0, 1), (0, 2), (1, 2)]), aimed(1, [(0, 1), (0, 2), (1, 2)]));
 }

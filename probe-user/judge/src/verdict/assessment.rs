@@ -107,6 +107,11 @@ impl RunResult {
             RunVerdict::Invalid => return Some(format!("the run is invalid: {reason}")),
             _ => return Some(reason.to_owned()),
         }
+        self.unknowns()
+    }
+
+    /// Returns what the run leaves open, whatever it has broken.
+    pub(crate) fn unknowns(&self) -> Option<String> {
         if let Some(end) = self.figures.outage_end.as_ref().filter(|end| end.needed_help())
             && self.figures.outage.limit.is_some()
         {

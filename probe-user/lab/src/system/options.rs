@@ -33,6 +33,7 @@ impl SystemOptions {
         {
             system.lab_nodes = inventory.nodes.iter().map(|node| node.server.clone()).collect();
         }
+        (system.lab_accept, system.lab_clients) = (inventory.accept.clone(), inventory.clients.clone());
         Some(Self { system, set, file: "FILE".to_owned() })
     }
 
@@ -113,6 +114,8 @@ impl SystemOptions {
                 database: "postgres".to_owned(),
             }),
             lab: Some(LabFacts::of_system(layout.name().to_string(), self.set.clone())),
+            accept: std::mem::take(&mut system.lab_accept),
+            clients: std::mem::take(&mut system.lab_clients),
             system: Some(system),
             ..Inventory::new("", Timings::none(), nodes)
         }
@@ -178,5 +181,21 @@ mod tests {
     fn a_setting_needs_a_variable() {
         let refused = options("kind = 'commands'\nenv = { MODE = 'a' }", &["MOED=b"]).check();
         assert!(refused.expect_err("no such variable").to_string().contains("did you mean `MODE`?"));
+    }
+
+    #[test]
+    fn the_limits_and_clients_of_the_file_reach_the_inventory() {
+        let text = include_str!("../../../../policies/systems/etcd.toml").to_owned()
+            + "[accept]\noutage = '9s'\n[[clients]]\nname = 'reports'\ndoes = 'read'\nfrom = 'n3'";
+        let options = SystemOptions {
+            system: SystemFile::parse(&text, "s.toml").unwrap(),
+            set: Vec::new(),
+            file: String::new(),
+        };
+        let layout = Layout::of(&LabName::default());
+        let inventory = options.inventory(&layout);
+        assert_eq!((inventory.accept.outage_s(), &*inventory.clients[0].name), (Some(9.0), "reports"));
+        assert_eq!(SystemOptions::of(&inventory).unwrap().inventory(&layout), inventory);
+        assert!(SystemFile::parse(&text.replace("'n3'", "'n4'"), "s.toml").is_err());
     }
 }

@@ -24,7 +24,7 @@ use crate::{
 use attempt::Attempt;
 use netsplit_host::{Ended, NoResult, Shell, address_now, last_line};
 use netsplit_model::{
-    clients::{APP, ClientOrder, ClientPlan, Does, Patience, Route},
+    clients::{APP, ClientOrder, ClientPlan, DeclaredClient, Does, Patience, Route},
     clock::BootInstant,
     cluster::{Inventory, Node},
     events::{ClientReady, ClientWrite, NodeRole, Source, Trouble, Writable, WriteOutcome, WritesTo},
@@ -97,6 +97,12 @@ impl CommandClient {
         let ClientOrder { plan, route: Route::Commands { node: only, connect, clients } } = order else {
             return None;
         };
+        let first_node =
+            connect.as_ref().and_then(|connect| connect.strip_prefix(DeclaredClient::FIRST_NODE));
+        let of_app = cluster.client.as_ref().map(|client| client.connect.clone());
+        let connect = if first_node.is_some() { &of_app } else { connect };
+        // An application on a node begins with that node.
+        let is_first = |node: &Node| first_node.map_or(node.transport == plan.from, |name| name == node.name);
         let shell = |node: &Node| {
             let shell = if only.is_some() {
                 Shell::on(cluster, node)
@@ -122,8 +128,7 @@ impl CommandClient {
             system,
             run,
             clients: (clients.clone(), clients.iter().position(|name| *name == plan.name)?),
-            // An application on a node begins with that node.
-            current: nodes.iter().position(|(node, _)| node.transport == plan.from).unwrap_or_default(),
+            current: nodes.iter().position(|(node, _)| is_first(node)).unwrap_or_default(),
             nodes,
             roles: only.is_some().then(|| Arc::clone(roles)),
             writable: Writability::default(),

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     OutageEnd,
-    copies::{Difference, Divergence, Doubt},
+    copies::{Difference, Divergence, Doubt, StoredWrite},
 };
 use netsplit_model::{
     clients::{APP, client_in_words},
@@ -243,14 +243,34 @@ impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, leader, only_on_node, only_on_leader } = self;
         let mut parts = Vec::new();
-        if *only_on_node > 0 {
-            parts.push(format!("has {only_on_node} that {leader} lacks"));
+        if !only_on_node.is_empty() {
+            parts.push(format!("has {} that {leader} lacks", stored_writes(only_on_node)));
         }
-        if *only_on_leader > 0 {
-            parts.push(format!("lacks {only_on_leader} that {leader} has"));
+        if !only_on_leader.is_empty() {
+            parts.push(format!("lacks {} that {leader} has", stored_writes(only_on_leader)));
         }
         write!(f, "{node} {}", in_a_row(parts, "and"))
     }
+}
+
+/// Counts the writes that were acknowledged and those that were not, and names the first of each.
+fn stored_writes(writes: &[StoredWrite]) -> String {
+    const NAMED: usize = 2;
+    let mut parts = Vec::new();
+    for (is_acknowledged, kind) in [(true, "acknowledged"), (false, "unacknowledged")] {
+        let own: Vec<_> = writes.iter().filter(|write| write.is_acknowledged == is_acknowledged).collect();
+        let mut names: Vec<_> =
+            own.iter().take(NAMED).map(|write| format!("row {} of `{}`", write.row, write.client)).collect();
+        if own.len() > NAMED {
+            names.push("…".to_owned());
+        }
+        match own.len() {
+            0 => {}
+            1 => parts.push(format!("1 {kind} write ({})", names[0])),
+            count => parts.push(format!("{count} {kind} writes ({})", names.join(", "))),
+        }
+    }
+    parts.join(" and ")
 }
 
 impl fmt::Display for Doubt {

@@ -1,8 +1,10 @@
 //! What came of a cut, in a few words.
 
+use super::summary::counted;
 use crate::page::shortened;
 use netsplit_judge::{
-    map::{CutResult, MapHarm, MapTrial, Outcome, action_name},
+    hunt::CutAction,
+    map::{CutResult, MapHarm, MapTrial, Outcome, Tier, action_name, lost_writes},
     record::{Accepted, Figure, FigureKind, Figures, Severity, WRITE_PAUSE},
     verdict::figures::all_rows,
 };
@@ -14,22 +16,37 @@ pub(super) enum Grade {
     Damage,
     /// Clients are not served.
     Outage,
+    /// The cluster survives the cut, but not the loss of its leader under it.
+    Latent,
     Unknown,
+    /// The cluster survives the cut, and the next failover is unknown.
+    Survived,
     Failover,
-    Harmless,
+    Safe,
 }
 
 impl Grade {
-    pub(super) const EACH: [Self; 5] =
-        [Self::Damage, Self::Outage, Self::Unknown, Self::Failover, Self::Harmless];
+    pub(super) const EACH: [Self; 7] =
+        [Self::Damage, Self::Outage, Self::Latent, Self::Unknown, Self::Survived, Self::Failover, Self::Safe];
 
+    /// Returns the grade of a cut, with what is known of the next failover.
     pub(super) fn of(cut: &CutResult) -> Self {
+        let Some(next) = &cut.next_failover else { return Self::now(cut) };
+        match next.harm.as_deref() {
+            Some([_, ..]) => Self::Latent,
+            Some([]) if next.never_led.is_empty() && !cut.needs_more_runs => Self::Safe,
+            _ => Self::Survived,
+        }
+    }
+
+    /// Returns the grade of the cut alone.
+    fn now(cut: &CutResult) -> Self {
         let Some((_, outcome)) = cut.worst_run() else { return Self::Unknown };
         match outcome.harm.first() {
             Some(harm) if *harm <= MapHarm::NoRecovery => Self::Damage,
             Some(_) => Self::Outage,
-            None if outcome.has_failover => Self::Failover,
-            None => Self::Harmless,
+            None if decided(cut).all(|outcome| outcome.has_failover) => Self::Failover,
+            None => Self::Survived,
         }
     }
 
@@ -44,7 +61,9 @@ impl Grade {
             Self::Outage => "▲",
             Self::Unknown => "?",
             Self::Failover => "↻",
-            Self::Harmless => "✓",
+            Self::Latent => "◆",
+            Self::Survived => "○",
+            Self::Safe => "✓",
         }
     }
 
@@ -54,7 +73,9 @@ impl Grade {
             Self::Outage => "outage",
             Self::Unknown => "open",
             Self::Failover => "moved",
-            Self::Harmless => "harmless",
+            Self::Latent => "latent",
+            Self::Survived => "survived",
+            Self::Safe => "safe",
         }
     }
 
@@ -64,30 +85,50 @@ impl Grade {
             Self::Outage => "clients are not served",
             Self::Unknown => "unknown, or not tried",
             Self::Failover => "survived by a failover",
-            Self::Harmless => "survived",
+            Self::Latent => "hurts at the next failover",
+            Self::Survived => "survived; next failover unknown",
+            Self::Safe => "safe in both",
         }
     }
 }
 
-/// Returns what a cell says: what the worst run showed, and whether the others agree.
+fn decided(cut: &CutResult) -> impl Iterator<Item = &Outcome> {
+    cut.runs.iter().filter_map(MapTrial::decided)
+}
+
+/// Returns what a cell says: what the worst run showed, and on how many runs that rests.
 pub(super) fn of_cut(cut: &CutResult) -> String {
-    let Some((_, worst)) = cut.worst_run() else {
-        return if cut.runs.is_empty() { "not tried" } else { "unknown" }.to_owned();
+    of_cuts(&[cut])
+}
+
+/// Does the same for cuts that differ only in their actions, and have the same result.
+fn of_cuts(cuts: &[&CutResult]) -> String {
+    let Some((_, worst)) = cuts[0].worst_run() else {
+        return if cuts[0].runs.is_empty() { "not tried" } else { "unknown" }.to_owned();
     };
-    let (words, mut decided) = (of_outcome(worst), cut.runs.iter().filter_map(MapTrial::decided));
-    match decided.find(|other| differ(other, worst)) {
-        Some(other) if !other.harm.is_empty() && other.harm.first() == worst.harm.first() => {
-            format!("{words} (runs differ)")
-        }
-        Some(other) => match decided.filter(|later| !differ(later, other)).count() {
-            0 => format!("{words} (runs differ: once {})", of_outcome(other)),
-            more => format!("{words} (runs differ: {} times {})", more + 1, of_outcome(other)),
-        },
-        None if !worst.harm.is_empty() && cut.runs.iter().filter_map(MapTrial::decided).count() == 1 => {
-            format!("{words} (not repeated)")
-        }
-        None => words,
+    let words = of_outcome(worst);
+    let (others, same): (Vec<_>, Vec<_>) =
+        cuts.iter().flat_map(|cut| decided(cut)).partition(|other| differ(other, worst));
+    let mut notes = vec![match others.len() {
+        0 => counted(same.len(), "run"),
+        count => format!("{} of {} runs", same.len(), same.len() + count),
+    }];
+    let unlike =
+        others.iter().find(|other| other.harm.is_empty() || other.harm.first() != worst.harm.first());
+    notes.extend(unlike.map(|other| format!("another: {}", of_outcome(other))));
+    if cuts.iter().filter_map(|cut| cut.worst_run()).any(|(_, other)| of_outcome(other) != words) {
+        notes.push(format!("figure of {}", action_name(cuts[0].action)));
     }
+    if worst.harm.is_empty() {
+        match &cuts[0].next_failover {
+            Some(next) if cuts[0].tier == Tier::Failovers && !next.never_led.is_empty() => {
+                notes.push(format!("the {} never took over", next.never_led.join(" and the ")));
+            }
+            _ if cuts.iter().any(|cut| cut.needs_more_runs) => notes.push("needs more".to_owned()),
+            _ => {}
+        }
+    }
+    format!("{words} ({})", notes.join("; "))
 }
 
 fn differ(one: &Outcome, other: &Outcome) -> bool {
@@ -110,13 +151,12 @@ fn gist(cut: &CutResult) -> Gist<'_> {
     let worst = cut.worst_run().map(|(_, outcome)| outcome);
     let survived = worst.filter(|outcome| outcome.harm.is_empty());
     let calm = survived.filter(|outcome| !outcome.has_failover);
-    let mut decided = cut.runs.iter().filter_map(MapTrial::decided);
     Gist {
         harm: cut.harm.as_deref(),
-        grade: Grade::of(cut),
+        grade: Grade::now(cut),
         traces: calm.map(|outcome| [has_pause(outcome), old_reads(outcome).is_some(), outcome.is_idle]),
         a_place_waits: survived.and_then(waiting_place).is_some(),
-        runs_differ: worst.is_some_and(|worst| decided.any(|other| differ(other, worst))),
+        runs_differ: worst.is_some_and(|worst| decided(cut).any(|other| differ(other, worst))),
         is_tried: !cut.runs.is_empty(),
     }
 }
@@ -157,19 +197,18 @@ fn of_outcome(outcome: &Outcome) -> String {
         MapHarm::Stranded => "a place is stranded".to_owned(),
         MapHarm::StaleReads => "stale reads".to_owned(),
     };
-    let words = outcome.harm.iter().map(word).collect::<Vec<_>>().join(", ");
+    let timed = |harm| {
+        if outcome.after_healing.contains(harm) { word(harm) + " after the healing" } else { word(harm) }
+    };
+    let words = outcome.harm.iter().map(timed).collect::<Vec<_>>().join(", ");
     if outcome.is_accepted { format!("{words} (accepted)") } else { words }
 }
 
-/// Returns the lost writes of all clients.
-#[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
-fn lost(figures: &Figures) -> f64 {
-    figures.uncounted.iter().map(|client| client.lost_writes as f64).chain(figures.lost_writes.value).sum()
-}
-
 fn wrong_data(figures: &Figures) -> Vec<String> {
-    let (lost, rows) =
-        (lost(figures), all_rows(figures).filter(|row| row.kind.row().severity == Severity::WrongData));
+    let (lost, rows) = (
+        lost_writes(figures),
+        all_rows(figures).filter(|row| row.kind.row().severity == Severity::WrongData),
+    );
     let each = rows.filter_map(|row| match row.kind {
         FigureKind::LostWrites if lost > 1.5 => Some(format!("{}{lost:.0} WRITES LOST", bound(row.figure))),
         FigureKind::LostWrites if lost > 0.0 => Some(format!("{}1 WRITE LOST", bound(row.figure))),
@@ -198,10 +237,16 @@ fn of_survival(outcome: &Outcome) -> String {
     } else if let Some(stale) = old_reads(outcome) {
         met.push(format!("reads are {} old", seconds(stale)));
     }
-    met.extend(waiting_place(outcome));
-    met.extend(wrong_data(&outcome.figures));
+    if outcome.takeover.is_some() {
+        // The old leader's own place is always cut off.
+        let usual = wrong_data(&outcome.figures).into_iter();
+        met.extend(usual.map(|words| format!("{}, as in any failover", words.to_lowercase())));
+    } else {
+        met.extend(waiting_place(outcome));
+        met.extend(wrong_data(&outcome.figures));
+    }
     if met.is_empty() {
-        return if outcome.is_idle { "harmless (idle)" } else { "harmless" }.to_owned();
+        return if outcome.is_idle { "no harm now, idle" } else { "no harm now" }.to_owned();
     }
     met.join("; ")
 }
@@ -250,7 +295,9 @@ pub(super) fn headline(cuts: &[&CutResult]) -> &'static str {
     let mut harmed =
         cuts.iter().filter_map(|cut| Some(cut.worst_run()?.1)).filter(|outcome| !outcome.harm.is_empty());
     match cuts.iter().flat_map(|cut| cut.harms()).min() {
-        Some(MapHarm::LostWrites) if harmed.any(|outcome| lost(&outcome.figures) > 0.0) => "lost writes",
+        Some(MapHarm::LostWrites) if harmed.any(|outcome| lost_writes(&outcome.figures) > 0.0) => {
+            "lost writes"
+        }
         Some(MapHarm::LostWrites) => "wrong data",
         Some(MapHarm::LongOutage) if harmed.all(|outcome| is_only_slow(&outcome.figures)) => "slow writes",
         Some(MapHarm::SplitBrain) => "two primaries",
@@ -258,13 +305,16 @@ pub(super) fn headline(cuts: &[&CutResult]) -> &'static str {
         Some(MapHarm::OutageUntilHealed | MapHarm::LongOutage) => "no writes",
         Some(MapHarm::Stranded) => "stranded",
         Some(MapHarm::StaleReads) => "stale reads",
+        None if worst(cuts) == Grade::Latent => "next failover",
         None if worst(cuts) == Grade::Failover => "failover",
         None => "",
     }
 }
 
+/// Returns the grade of a flow. Its drop stands for all actions at the next failover.
 pub(super) fn worst(cuts: &[&CutResult]) -> Grade {
-    cuts.iter().map(|cut| Grade::of(cut)).min().unwrap_or(Grade::Unknown)
+    let counts = |cut: &&&CutResult| cut.action == CutAction::Drop || Grade::of(cut) != Grade::Survived;
+    cuts.iter().filter(counts).map(|cut| Grade::of(cut)).min().unwrap_or(Grade::Unknown)
 }
 
 /// Returns what a cluster's clients met in a run, although it is no harm of the cluster.
@@ -277,7 +327,10 @@ pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
     {
         remarks.push(format!("reads were {} old", seconds(stale)));
     }
-    if !outcome.harm.is_empty() && !outcome.harm.contains(&MapHarm::Stranded) {
+    if !outcome.opened_by.is_empty() {
+        remarks.push(format!("the connections were opened by: {}", outcome.opened_by.join(", ")));
+    }
+    if outcome.takeover.is_none() && !outcome.harm.is_empty() && !outcome.harm.contains(&MapHarm::Stranded) {
         remarks.extend(waiting_place(outcome));
     }
     let hung = figures.uncounted.iter().filter_map(|met| met.outage).reduce(f64::max);
@@ -298,12 +351,7 @@ pub(super) fn by_result<'c>(cuts: &[&'c CutResult]) -> Vec<(String, &'c CutResul
         }
     }
     let named = |group: &Vec<&'c CutResult>| {
-        let mut words = of_cut(group[0]);
-        if words.contains(|letter: char| letter.is_ascii_digit())
-            && group.iter().any(|cut| of_cut(cut) != words)
-        {
-            words = format!("{words} (figure of {})", action_name(group[0].action));
-        }
+        let mut words = of_cuts(group);
         if groups.len() > 1 {
             let actions: Vec<_> = group.iter().map(|cut| action_name(cut.action)).collect();
             words = format!("{}: {words}", actions.join(", "));
@@ -313,9 +361,13 @@ pub(super) fn by_result<'c>(cuts: &[&'c CutResult]) -> Vec<(String, &'c CutResul
     groups.iter().map(named).collect()
 }
 
-/// Returns whether the actions that were tried on one flow had different results.
+/// Returns whether the actions that were tried on one flow had different results, which chance does not explain.
 pub(super) fn actions_differ(cuts: &[&CutResult]) -> bool {
     let has_hit = |cut: &&CutResult| cut.worst_run().is_some_and(|(_, outcome)| !outcome.is_idle);
     let known: Vec<_> = cuts.iter().copied().filter(has_hit).collect();
-    by_result(&known).len() > 1
+    let is_steady = |cut: &&CutResult| {
+        !cut.needs_more_runs && decided(cut).all(|outcome| outcome.harm.is_empty() == cut.is_survived())
+    };
+    let steady: Vec<_> = known.into_iter().filter(is_steady).collect();
+    by_result(&steady).len() > 1
 }

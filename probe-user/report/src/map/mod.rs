@@ -1,6 +1,7 @@
 //! The reports of a map: its connections, the smallest partitions that hurt, and each cut that was tried.
 
 mod cell;
+mod classes;
 mod drawing;
 mod html;
 mod summary;
@@ -29,7 +30,8 @@ const CUTS: &str = "cuts";
 pub fn write(directory: &Path, result: &MapResult) -> Result<(), ReportError> {
     let path = directory.join(CUTS);
     fs::create_dir_all(&path).map_err(|source| ReportError::Write { path: path.clone(), source })?;
-    write_files(&path, result.cuts.iter().filter_map(scenario))?;
+    let failovers: Vec<_> = result.cuts.iter().filter_map(CutResult::at_next_failover).collect();
+    write_files(&path, result.cuts.iter().chain(&failovers).filter_map(scenario))?;
     let files = [
         ("result.json", json(result)?),
         ("report.md", text::markdown(result)),

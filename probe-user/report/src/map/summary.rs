@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use super::cell::{self, Grade};
+use super::{
+    cell::{self, Grade},
+    classes,
+};
 use crate::system::tested;
 use netsplit_judge::{
     crew::about,
@@ -14,9 +17,15 @@ pub(super) struct FlowRow<'r> {
     pub(super) flow: Flow,
     pub(super) cuts: Vec<&'r CutResult>,
     pub(super) only_in_a_failover: bool,
+    /// Whether either node can open the flow's connections.
+    can_turn: bool,
 }
 
 impl FlowRow<'_> {
+    pub(super) fn actions_differ(&self) -> bool {
+        !self.can_turn && cell::actions_differ(&self.cuts)
+    }
+
     pub(super) fn title(&self) -> &str {
         &self.cuts[0].title
     }
@@ -32,7 +41,8 @@ pub(super) fn flows(result: &MapResult) -> Vec<FlowRow<'_>> {
         } else {
             let only_in_a_failover =
                 result.flows.iter().any(|seen| seen.flow == flow && seen.only_in_a_failover);
-            rows.push(FlowRow { flow, cuts: vec![cut], only_in_a_failover });
+            let can_turn = result.flows.iter().any(|seen| seen.can_turn && seen.flow.port == flow.port);
+            rows.push(FlowRow { flow, cuts: vec![cut], only_in_a_failover, can_turn });
         }
     }
     rows.sort_by_key(|row| cell::worst(&row.cuts));
@@ -65,7 +75,14 @@ pub(super) fn machines(result: &MapResult) -> String {
 
 /// Says how much work the map was, and how long a cut lasted.
 pub(super) fn effort(result: &MapResult) -> String {
-    let runs: usize = result.cuts.iter().map(|cut| cut.runs.len()).sum();
+    let of_failovers = result.cuts.iter().flat_map(|cut| &cut.next_failover).flat_map(|next| &next.runs);
+    let runs = result
+        .cuts
+        .iter()
+        .flat_map(|cut| &cut.runs)
+        .chain(of_failovers)
+        .chain(&result.failovers_without_cut)
+        .count();
     let held = result.cuts.iter().flat_map(|cut| &cut.runs).map(|run| run.times.hold_s).min();
     let held = held.map(|seconds| format!(" Each cut lasted {seconds} s or more.")).unwrap_or_default();
     format!("{} in {:.0} min, {} at a time.{held}", counted(runs, "run"), result.took_s / 60.0, result.labs)
@@ -76,17 +93,24 @@ pub(super) fn heading(tier: Tier) -> &'static str {
         Tier::Flows => "Flows",
         Tier::Links => "Links",
         Tier::All => "All other sets of links",
+        Tier::Failovers => "Failovers",
     }
 }
 
 /// Returns the number of a tier's cuts in words.
 pub(super) fn size(result: &MapResult, tier: &TierResult) -> String {
+    if tier.tier == Tier::Failovers {
+        return "the drops that do no harm".to_owned();
+    }
     let more = if tier.has_more { "more than " } else { "" };
     format!("{more}{}", counted(result.cuts_of(tier.tier).count(), "cut"))
 }
 
 /// Says how much of a tier was tried, and what came of it.
 pub(super) fn state(result: &MapResult, tier: &TierResult) -> String {
+    if tier.tier == Tier::Failovers {
+        return state_of_failovers(result, tier);
+    }
     let count = |is: fn(&CutResult) -> bool| result.cuts_of(tier.tier).filter(|cut| is(cut)).count();
     let (size, tried) = (size(result, tier), count(|cut| !cut.runs.is_empty()));
     if count(|_| true) == 0 {
@@ -110,6 +134,20 @@ pub(super) fn state(result: &MapResult, tier: &TierResult) -> String {
         let open = if tried == count(|_| true) && !tier.has_more { " Some need another run." } else { "" };
         format!("NOT complete, {tried} of {size} tried: {facts}.{open}")
     }
+}
+
+fn state_of_failovers(result: &MapResult, tier: &TierResult) -> String {
+    let Some(usual) = classes::usual_failover(result) else {
+        let fix = if tier.is_wanted {
+            ""
+        } else {
+            " `--tiers failovers` lets the leader fail under the cuts that do no harm."
+        };
+        return format!("not tried.{fix}");
+    };
+    let tried = counted(result.cuts.iter().flat_map(|cut| &cut.next_failover).count(), "cut");
+    let state = if result.complete.contains(&tier.tier) { "complete" } else { "NOT complete" };
+    format!("{state}, {tried} tried. {usual}")
 }
 
 /// Returns what a reader has to know of the survey.
@@ -143,7 +181,7 @@ pub(super) fn scope(result: &MapResult) -> Vec<String> {
     lines
 }
 
-pub(super) const IDLE: &str = "(idle): the cluster sent nothing there under the cut. The cut may matter at another moment, as in a failover.";
+pub(super) const IDLE: &str = "idle: the cluster sent nothing there under the cut.";
 
 pub(super) fn has_idle(result: &MapResult) -> bool {
     result

@@ -37,8 +37,8 @@ fn a_map_without_runs_shows_nothing_as_survived() {
     insta::assert_snapshot!(listing(&planned, false));
     for result in [planned, MapResult::of("map", &entries[..1])] {
         let text = terminal(&result, Paint::Plain, 100) + &markdown(&result);
-        assert!(!text.contains("survived") && !text.contains("harmless"), "{text}");
-        assert!(!html(&result).contains("td class=\"harmless\""));
+        assert!(!text.contains("survived") && !text.contains("no harm now"), "{text}");
+        assert!(!html(&result).contains("td class=\"safe\""));
     }
 }
 
@@ -52,7 +52,7 @@ fn a_cell_says_that_its_runs_differ() {
     let first = outcomes.next().unwrap();
     (first.harm, first.has_failover) = (Vec::new(), true);
     let text = terminal(&MapResult::of("map", &entries), Paint::Plain, 200);
-    assert!(text.contains("NO RECOVERY (runs differ: once failover, "), "{text}");
+    assert!(text.contains("NO RECOVERY (1 of 2 runs; another: failover, "), "{text}");
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn a_survived_cell_names_a_failover_that_only_one_run_had() {
     other.outcome.as_mut().unwrap().has_failover ^= true;
     cut.runs.splice(..0, [other.clone(), other]);
     let words = cell::of_cut(&cut);
-    assert!(words.contains("failover") && words.contains("runs differ: 2 times"), "{words}");
+    assert!(words.contains("failover") && words.contains("1 of 3 runs"), "{words}");
 }
 
 #[test]
@@ -87,19 +87,22 @@ fn names_stay_text() {
 
 #[test]
 fn a_cut_under_which_a_place_cannot_write_is_not_called_harmless() {
-    let mut cut = map().cuts.into_iter().find(|cut| cell::of_cut(cut) == "harmless").unwrap();
+    let mut cut = map().cuts.into_iter().find(|cut| cell::of_cut(cut) == "no harm now (1 run)").unwrap();
     let place = r#"{"name": "n2", "is_site": false, "outage": 14, "outage_at_least": true, "stranded": 0, "cut_off": 14}"#;
     cut.runs[0].outcome.as_mut().unwrap().figures.places.push(serde_json::from_str(place).unwrap());
-    assert_eq!(cell::of_cut(&cut), "a place is cut off");
+    assert_eq!(cell::of_cut(&cut), "a place is cut off (1 run)");
 }
 
 #[test]
 fn a_line_for_several_actions_says_whose_figure_it_has() {
-    let dropped = map().cuts.into_iter().find(|cut| cell::of_cut(cut) == "failover, 16 s").unwrap();
+    let dropped = map().cuts.into_iter().find(|cut| cell::of_cut(cut).starts_with("failover, 16 s")).unwrap();
     let mut slower = dropped.clone();
     slower.runs[0].outcome.as_mut().unwrap().figures.outage.value = Some(25.0);
-    assert_eq!(cell::by_result(&[&dropped, &slower])[0].0, "failover, 16 s (figure of drop)");
-    assert_eq!(cell::by_result(&[&dropped, &dropped])[0].0, "failover, 16 s");
+    assert_eq!(
+        cell::by_result(&[&dropped, &slower])[0].0,
+        "failover, 16 s (2 runs; figure of drop; needs more)"
+    );
+    assert_eq!(cell::by_result(&[&dropped, &dropped])[0].0, "failover, 16 s (2 runs; needs more)");
 }
 
 #[test]

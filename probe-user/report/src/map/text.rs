@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::{
     CUTS,
     cell::{self, Grade},
+    classes::{self, Classes},
     summary::{self, FlowRow, counted},
 };
 use crate::{
@@ -19,8 +20,9 @@ use netsplit_judge::{
 };
 
 /// With these limits, the summary fits one screen.
-const MOST_FLOW_LINES: usize = 12;
-const MOST_PARTITIONS: usize = 5;
+const MOST_FLOW_LINES: usize = 8;
+const MOST_PARTITIONS: usize = 4;
+const MOST_LATENT: usize = 6;
 
 /// Returns the summary for a terminal, at most `width` columns wide.
 pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
@@ -30,23 +32,26 @@ pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
     lines.extend(summary::scope(result));
     lines.extend(summary::caveat(result).map(str::to_owned));
     for tier in &result.tiers {
-        if tier.tier != Tier::All {
-            lines.push(String::new());
-        }
-        lines.push(format!("{}: {}", paint.bold(summary::heading(tier.tier)), summary::state(result, tier)));
-        if tier.tier == Tier::Flows {
-            lines.extend(flow_lines(result, paint, width));
-        }
+        lines.push(format!("{}: {}", summary::heading(tier.tier), summary::state(result, tier)));
     }
-    let smallest = summary::smallest(result);
-    if !smallest.is_empty() {
-        lines.push("The smallest that hurt:".to_owned());
-        let shown = smallest.iter().take(MOST_PARTITIONS);
-        let rows = shown.map(|cut| (Grade::of(cut), cut.title.clone(), cell::of_cut(cut)));
-        lines.push(table(rows, paint, width));
-    }
-    if smallest.len() > MOST_PARTITIONS {
-        lines.push(format!("  and {} more on the page", smallest.len() - MOST_PARTITIONS));
+    let classes = Classes::of(result);
+    lines.push(String::new());
+    for (grade, name, size) in classes.sizes() {
+        lines.push(format!("{}: {size}", paint.bold(name)));
+        if grade == Grade::Outage {
+            lines.extend(first_rows(harmful_flows(result), MOST_FLOW_LINES, paint, width));
+            let smallest = summary::smallest(result)
+                .into_iter()
+                .map(|cut| (Grade::of(cut), cut.title.clone(), cell::of_cut(cut)));
+            lines.extend(first_rows(smallest.collect(), MOST_PARTITIONS, paint, width));
+        } else if grade == Grade::Latent {
+            let rows = classes.latent.iter().map(|cut| (grade, latent_title(cut), cell::of_cut(cut)));
+            lines.extend(first_rows(rows.collect(), MOST_LATENT, paint, width));
+            if classes.latent.iter().any(classes::is_hidden) {
+                lines.push(format!("  {}", classes::HIDDEN));
+            }
+            lines.push(format!("  {}", classes::PATHS));
+        }
     }
     let mut unknown = result.cuts.iter().filter(|cut| cut.harm.is_none() && !cut.runs.is_empty());
     if let Some(first) = unknown.next() {
@@ -59,38 +64,30 @@ pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
     trimmed(lines.join("\n").lines())
 }
 
-/// Returns a line for each result of the worst flows, and one line for the rest.
-fn flow_lines(result: &MapResult, paint: Paint, width: u16) -> Vec<String> {
-    let all = summary::flows(result);
-    let tried: Vec<_> = all.iter().filter(|row| row.cuts.iter().any(|cut| !cut.runs.is_empty())).collect();
+fn latent_title(cut: &CutResult) -> String {
+    if classes::is_hidden(cut) { format!("{} (hidden)", cut.title) } else { cut.title.clone() }
+}
+
+/// Returns a row for each result of the flows that hurt.
+fn harmful_flows(result: &MapResult) -> Vec<(Grade, String, String)> {
     let mut rows = Vec::new();
-    let mut rest = &tried[..];
-    while let [row, others @ ..] = rest {
-        let mut groups = cell::by_result(&row.cuts);
-        groups.retain(|(_, cut)| !cut.runs.is_empty());
-        if rows.len() + groups.len() > MOST_FLOW_LINES {
-            break;
+    for flow in summary::flows(result).iter().filter(|flow| cell::worst(&flow.cuts).is_harm()) {
+        let mut title = flow.title().to_owned();
+        for (words, cut) in cell::by_result(&flow.cuts).into_iter().filter(|(_, cut)| !cut.runs.is_empty()) {
+            rows.push((Grade::of(cut), std::mem::take(&mut title), words));
         }
-        for (index, (words, cut)) in groups.into_iter().enumerate() {
-            let title = if index == 0 { row.title() } else { "" };
-            rows.push((Grade::of(cut), title.to_owned(), words));
-        }
-        rest = others;
     }
-    let mut lines = Vec::new();
-    if !rows.is_empty() {
-        lines.push(table(rows.into_iter(), paint, width));
+    rows
+}
+
+/// Returns a table of the first rows, and a line that counts the rest.
+fn first_rows(rows: Vec<(Grade, String, String)>, most: usize, paint: Paint, width: u16) -> Vec<String> {
+    let (count, mut lines) = (rows.len(), Vec::new());
+    if count > 0 {
+        lines.push(table(rows.into_iter().take(most), paint, width));
     }
-    let count = |is: fn(Grade) -> bool| rest.iter().filter(|row| is(cell::worst(&row.cuts))).count();
-    let kinds = [
-        ("harmful", count(Grade::is_harm)),
-        ("not known yet", count(|grade| grade == Grade::Unknown)),
-        ("survived", count(|grade| grade > Grade::Unknown)),
-    ];
-    let kinds: Vec<_> =
-        kinds.iter().filter(|(_, count)| *count > 0).map(|(word, count)| format!("{count} {word}")).collect();
-    if !kinds.is_empty() {
-        lines.push(format!("  further flows on the page: {}", kinds.join(", ")));
+    if count > most {
+        lines.push(format!("  and {} more on the page", count - most));
     }
     lines
 }
@@ -101,7 +98,12 @@ fn table(rows: impl Iterator<Item = (Grade, String, String)>, paint: Paint, widt
         rows.map(|(grade, title, words)| [title, format!("{} {words}", grade.sign())]),
         width.saturating_sub(2),
     );
-    let tones = [(Grade::Damage, Tone::Bad), (Grade::Outage, Tone::Change), (Grade::Harmless, Tone::Good)];
+    let tones = [
+        (Grade::Damage, Tone::Bad),
+        (Grade::Outage, Tone::Change),
+        (Grade::Latent, Tone::Cut),
+        (Grade::Safe, Tone::Good),
+    ];
     let painted = |line: &str| {
         let found =
             tones.iter().find_map(|(grade, tone)| Some((line.split_at(line.find(grade.sign())?), *tone)));
@@ -154,32 +156,54 @@ pub(super) fn markdown(result: &MapResult) -> String {
             .iter()
             .map(|it| format!("- {}: {}", summary::heading(it.tier), summary::state(result, it))),
     );
-    lines
-        .push("\n## Flows\n\n| Who connects to whom | drop | reject | reset |\n|---|---|---|---|".to_owned());
+    let classes = Classes::of(result);
+    for (grade, name, size) in classes.sizes() {
+        lines.push(format!("\n## {name}\n\n{size}."));
+        match grade {
+            Grade::Outage => {
+                lines.extend(summary::smallest(result).into_iter().flat_map(|cut| finding(&cut.title, cut)));
+            }
+            Grade::Latent => {
+                lines.push(format!("{}\n\n{}", classes::PATHS, classes::HIDDEN));
+                lines.extend(classes.latent.iter().flat_map(|cut| finding(&latent_title(cut), cut)));
+            }
+            Grade::Safe => lines.extend(classes.safe.iter().map(|cut| format!("- {}", plain(&cut.title)))),
+            _ => {}
+        }
+    }
+    let next = |cut: &CutResult| cut.at_next_failover().as_ref().map_or_else(|| "–".to_owned(), linked);
+    lines.push("\n## Flows\n\n| Who connects to whom | drop | reject | reset | drop, then the leader fails |\n|---|---|---|---|---|".to_owned());
     for row in summary::flows(result) {
         let cells = (0..3).map(|place| row.cuts.get(place).map_or_else(|| "–".to_owned(), |cut| linked(cut)));
+        let cells: Vec<_> = cells.chain([next(row.cuts[0])]).collect();
         let when = if row.only_in_a_failover { ", seen only in a failover" } else { "" };
-        lines.push(format!("| {}{when} | {} |", plain(row.title()), cells.collect::<Vec<_>>().join(" | ")));
-    }
-    for cut in summary::smallest(result) {
-        let Some((_, outcome)) = cut.worst_run() else { continue };
-        let scenario = link(CUTS, &format!("{}.toml", cut.id));
-        lines.push(format!("\n## {}\n\n{}. [The scenario]({scenario}).\n", plain(&cut.title), linked(cut)));
-        lines.extend(outcome.reasons.iter().map(|reason| format!("- {}", plain(reason))));
-        lines.extend(
-            outcome.advice.iter().map(|it| format!("- {} {}", plain(&it.setting), plain(&it.effect))),
-        );
+        lines.push(format!("| {}{when} | {} |", plain(row.title()), cells.join(" | ")));
     }
     let tried = summary::tried_partitions(result);
     if !tried.is_empty() {
-        lines.push("\n## Partitions that were tried\n\n| Cut | Result |\n|---|---|".to_owned());
+        lines.push(
+            "\n## Partitions that were tried\n\n| Cut | Result | Then the leader fails |\n|---|---|---|"
+                .to_owned(),
+        );
     }
-    lines.extend(tried.iter().map(|cut| format!("| {} | {} |", plain(&cut.title), linked(cut))));
+    lines.extend(
+        tried.iter().map(|cut| format!("| {} | {} | {} |", plain(&cut.title), linked(cut), next(cut))),
+    );
     lines.push(format!("\n{}", plain(&summary::scope(result).join(" "))));
     if summary::has_idle(result) {
         lines.push(format!("\n{}", summary::IDLE));
     }
     lines.join("\n") + "\n"
+}
+
+/// Returns the lines of a harmful cut: its result, its scenario, the reasons, and the settings that would change it.
+fn finding(title: &str, cut: &CutResult) -> Vec<String> {
+    let Some((_, outcome)) = cut.worst_run() else { return Vec::new() };
+    let scenario = link(CUTS, &format!("{}.toml", cut.id));
+    let mut lines = vec![format!("\n### {}\n\n{}. [The scenario]({scenario}).\n", plain(title), linked(cut))];
+    lines.extend(outcome.reasons.iter().map(|reason| format!("- {}", plain(reason))));
+    lines.extend(outcome.advice.iter().map(|it| format!("- {} {}", plain(&it.setting), plain(&it.effect))));
+    lines
 }
 
 /// Returns a cell with a link to its worst run, and what else its clients met.

@@ -112,3 +112,21 @@ async fn app_does_not_write_to_a_witness() {
     app.operate(&StopSignal::of(&Sender::new(None))).await;
     assert_eq!(find(&events.try_iter().collect::<Vec<_>>()), Some(&WritesTo("b".to_owned())));
 }
+
+#[tokio::test]
+async fn a_client_begins_with_the_node_that_its_connect_names() {
+    let ((reporter, events), mut cluster) =
+        (fakes::reporter(), fakes::system("write = 'test -z \"$NETSPLIT_CONNECT\"'"));
+    let file = "[system]\nkind = 'commands'\nfailover = '5s'\n[[clients]]\nname = 'shop'\ntimeout = '1m'\nconnect = 'first-node=b'";
+    cluster.clients =
+        netsplit_model::system::SystemFile::parse_for_either(file, "s.toml").unwrap().lab_clients;
+    let order = cluster.clients_of_run(&Roles::default()).unwrap().pop().unwrap();
+    let mut client =
+        CommandClient::new(&order, (RunNumber::random(), 0), &reporter, &cluster, &SharedRoles::default())
+            .unwrap();
+    client.operate(&StopSignal::of(&Sender::new(None))).await;
+    let events: Vec<_> = events.try_iter().collect();
+    let event = events.iter().find(|event| event.after::<NamedWrite>().is_some()).unwrap();
+    assert_eq!(event.after::<NamedWrite>().unwrap().write.outcome, WriteOutcome::Acknowledged);
+    assert_eq!(event.node.as_deref(), Some("b"));
+}

@@ -141,9 +141,16 @@ fn sorted(dynamic: &Value, cluster: &Value) -> Survey {
         .filter(|key| !survey.settings.contains_key(key) && !read_otherwise.contains(&key.as_str()))
         .collect();
     for member in cluster["members"].as_array().into_iter().flatten() {
-        let (name, tags) = (member["name"].as_str().unwrap_or_default(), kept(&member["tags"], &TAGS));
+        let (name, mut tags) = (member["name"].as_str().unwrap_or_default(), kept(&member["tags"], &TAGS));
         let others = keys(&member["tags"]).into_iter().filter(|tag| !tags.contains_key(tag));
         survey.withheld.extend(others.map(|tag| format!("tags.{tag}")));
+        // A twin copies neither of these, but they tell the nodes of a map apart.
+        tags.extend(kept(&member["tags"], &["nostream"]));
+        if let Some(source) = member["tags"]["replicatefrom"].as_str()
+            && cluster["members"].as_array().into_iter().flatten().any(|other| other["name"] == source)
+        {
+            tags.insert("replicatefrom".to_owned(), source.to_owned());
+        }
         survey.tags.insert(name.to_owned(), tags);
     }
     survey
@@ -200,5 +207,7 @@ mod tests {
         assert!(!json!(survey).to_string().contains("prod"), "{survey:?}");
         assert_eq!(json!([survey.settings, survey.tags]), json!([{"ttl": "45"}, {"a": {"nosync": "true"}}]));
         assert_eq!(survey.withheld.len(), 6, "{:?}", survey.withheld);
+        let cascade = json!({"members": [{"name": "a", "tags": {"replicatefrom": "b"}}, {"name": "b"}]});
+        assert_eq!(sorted(&dynamic, &cascade).tags["a"]["replicatefrom"], "b");
     }
 }

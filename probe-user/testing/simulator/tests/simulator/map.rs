@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test ends where it fails")]
 
+mod failovers;
+
 use std::{
     collections::BTreeMap,
     fs,
@@ -106,14 +108,19 @@ impl ClusterPool for Simulated<'_> {
                 lasts: 3000,
             });
         }
+        let prepared = if scenario.text.contains("power_off") {
+            &failovers::with_stopped_leader(scenario, &mut case)
+        } else {
+            job.prepared
+        };
         (self.change)(&mut case, self.titles.iter().filter(|title| **title == scenario.title).count());
         self.titles.push(scenario.title.clone());
-        let events = record_of(&case, job.prepared);
+        let events = record_of(&case, prepared);
         fs::create_dir_all(directory).unwrap();
         let lines: Vec<_> = events.iter().map(|event| serde_json::to_string(event).unwrap()).collect();
         fs::write(directory.join(EVENTS_FILE), lines.join("\n") + "\n").unwrap();
         self.ended.fetch_add(1, Ordering::Relaxed);
-        Ok(RunResult::of(job.id, scenario, &events))
+        Ok(RunResult::of(job.id, prepared.scenario(), &events))
     }
 }
 
@@ -150,14 +157,26 @@ fn map_into(
     most_runs: usize,
     change: &(dyn Fn(&mut Case, usize) + Sync),
 ) -> MapResult {
+    map_tiers(directory, system, &[Tier::Links], None, most_runs, change)
+}
+
+fn map_tiers(
+    directory: &Path,
+    system: System,
+    tiers: &[Tier],
+    leader_loss: Option<map::LeaderLoss>,
+    most_runs: usize,
+    change: &(dyn Fn(&mut Case, usize) + Sync),
+) -> MapResult {
     let (inventory, ended) = (case(system).inventory(), &AtomicUsize::new(0));
     let times = Times::of(&inventory, None);
     let settings = MapSettings {
         cluster: MapSettings::checksum(&inventory),
         for_s: None,
-        tiers: vec![Tier::Links],
+        tiers: tiers.to_vec(),
         labs: 1,
         times,
+        leader_loss,
     };
     let mut pool = Simulated { system, inventory, change, titles: Vec::new(), ended };
     let stop = || ended.load(Ordering::Relaxed) > most_runs;
@@ -299,13 +318,13 @@ fn an_interrupted_map_goes_on_where_it_was() {
     let first = map_into(folder.path(), System::Quorum, 2, &|_, _| {});
     assert_eq!(
         cells(&first).iter().map(|(_, harm, runs)| (harm.is_some(), *runs)).collect::<Vec<_>>(),
-        [(true, 1), (true, 1), (false, 0), (false, 0)]
+        [(true, 1), (false, 0), (true, 1), (false, 0)]
     );
     assert!(!first.complete.contains(&Tier::Links));
     let whole = map_into(folder.path(), System::Quorum, usize::MAX, &|_, _| {});
     assert_eq!(cells(&whole), cells(&map_of(System::Quorum, &|_, _| {})));
     // The interrupted run keeps its directory.
-    assert_eq!(whole.cuts[2].runs[0].directory, "0004");
+    assert_eq!(whole.cuts[3].runs[0].directory, "0004");
     let mut other = case(System::Quorum).inventory();
     assert!(map::check(&other, true, folder.path()).is_ok());
     other.nodes.pop();

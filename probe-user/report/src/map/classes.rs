@@ -1,0 +1,93 @@
+//! Sorts the cuts of a map by what they do now, and at the next failover.
+
+use super::{
+    cell::{self, Grade},
+    summary::counted,
+};
+use netsplit_judge::{
+    hunt::CutAction,
+    map::{CutResult, LeaderLoss, MapHarm, MapResult, MapTrial},
+};
+
+pub(super) const HURTS_NOW: &str = "Hurts now";
+pub(super) const HURTS_LATER: &str = "Hurts at the next failover";
+pub(super) const SAFE: &str = "Safe in both";
+pub(super) const OPEN: &str = "Survived, but the next failover is unknown";
+
+pub(super) const HIDDEN: &str = "hidden: the cluster's own status showed nothing before the leader failed.";
+pub(super) const PATHS: &str = "`netsplit paths --cluster inventory.toml` finds such closed ports on your real cluster, without a fault.";
+
+pub(super) struct Classes<'r> {
+    pub(super) hurt_now: usize,
+    /// Each has its runs of the tier `failovers`. Hidden ones come first, and then the smallest.
+    pub(super) latent: Vec<CutResult>,
+    pub(super) safe: Vec<&'r CutResult>,
+    /// The drops that are neither latent nor safe, as far as netsplit saw.
+    pub(super) open: Vec<&'r CutResult>,
+    /// The survived rejects and resets. The tier `failovers` does not try them.
+    variants: usize,
+    failed_over: usize,
+}
+
+impl<'r> Classes<'r> {
+    pub(super) fn of(result: &'r MapResult) -> Self {
+        let with = |grade| result.cuts.iter().filter(move |cut| Grade::of(cut) == grade);
+        let mut latent: Vec<_> = with(Grade::Latent).filter_map(CutResult::at_next_failover).collect();
+        latent.sort_by_key(|cut| (!is_hidden(cut), cut.links.len(), cut.harms().first().copied()));
+        let (open, variants): (Vec<_>, Vec<_>) =
+            with(Grade::Survived).partition(|cut| cut.action == CutAction::Drop);
+        Self {
+            hurt_now: result.cuts.iter().filter(|cut| !cut.harms().is_empty()).count(),
+            latent,
+            safe: with(Grade::Safe).collect(),
+            open,
+            variants: variants.len(),
+            failed_over: with(Grade::Failover).count(),
+        }
+    }
+
+    /// Returns each class that has cuts, with their number in words.
+    pub(super) fn sizes(&self) -> Vec<(Grade, &'static str, String)> {
+        let hidden = self.latent.iter().filter(|cut| is_hidden(cut)).count();
+        let part = |count: usize, words: &str| {
+            if count == 0 { String::new() } else { format!(", {count} of them {words}") }
+        };
+        let all = [
+            (Grade::Outage, HURTS_NOW, self.hurt_now, String::new()),
+            (Grade::Latent, HURTS_LATER, self.latent.len(), part(hidden, "hidden")),
+            (Grade::Safe, SAFE, self.safe.len(), String::new()),
+            (Grade::Failover, "Survived by a failover", self.failed_over, String::new()),
+            (
+                Grade::Survived,
+                OPEN,
+                self.open.len() + self.variants,
+                part(self.variants, "by reject or reset"),
+            ),
+        ];
+        let some = all.into_iter().filter(|(_, _, count, _)| *count > 0);
+        some.map(|(grade, name, count, part)| (grade, name, counted(count, "cut") + &part)).collect()
+    }
+}
+
+pub(super) fn is_hidden(cut: &CutResult) -> bool {
+    cut.next_failover.as_ref().is_some_and(|next| next.is_hidden)
+}
+
+/// Says what the loss of the leader does without a cut.
+pub(super) fn usual_failover(result: &MapResult) -> Option<String> {
+    let runs = &result.failovers_without_cut;
+    let harms = |run: &&MapTrial| run.decided().map(|outcome| outcome.harm.len());
+    let is_replaced = |run: &&MapTrial| {
+        run.decided().is_some_and(|outcome| !outcome.harm.contains(&MapHarm::OutageUntilHealed))
+    };
+    let usual = runs.iter().filter(is_replaced).max_by_key(harms);
+    let meaning = match usual {
+        Some(run) if harms(&run) > Some(0) => " Under a cut, only harm beyond that counts.",
+        Some(_) => "",
+        None => " So netsplit cannot tell what a cut adds.",
+    };
+    let loss =
+        if result.leader_loss == Some(LeaderLoss::Isolation) { "is isolated" } else { "loses its power" };
+    let seen = cell::of_run(usual.or_else(|| runs.iter().max_by_key(harms))?);
+    Some(format!("When the leader {loss} without a cut: {seen}.{meaning}"))
+}

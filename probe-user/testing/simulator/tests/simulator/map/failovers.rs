@@ -1,0 +1,114 @@
+//! The tier `failovers`. The simulated cluster always chooses n2 if it can.
+
+use super::*;
+use netsplit_judge::{
+    map::{LeaderLoss, NextFailover},
+    scenario::{PreparedScenario, Scenario},
+};
+
+const BETWEEN_FOLLOWERS: &str = "follower ✂ other follower";
+const FOLLOWER_ALONE: &str = "follower ✂ all others";
+const ONE_LINK: &str = "leader ✂ follower";
+
+/// Returns a scenario that the simulator can run, and gives the case its faults. Only an isolated follower notices its cut.
+pub(super) fn with_stopped_leader(scenario: &Scenario, case: &mut Case) -> PreparedScenario {
+    let is_on_first =
+        scenario.text.contains("node = \"@leader\"\ndirection = \"in\"\npeers = [\"@replica:1\"]");
+    let node = if is_on_first { 1 } else { 2 };
+    case.script.faults = match scenario.title.split(';').next().unwrap() {
+        "no cut" => vec![Fault::Stop { node: 0 }],
+        FOLLOWER_ALONE => vec![Fault::Cut { node, lease: None }, Fault::Stop { node: 0 }],
+        _ => vec![Fault::Quiet { node, hit_after: 1 }, Fault::Stop { node: 0 }],
+    };
+    let text = scenario.text.replace("power_off = true", "stop = 'db'");
+    PreparedScenario::new(Scenario::parse("s", "s", &text).unwrap(), Path::new("")).unwrap()
+}
+
+/// `under_cut` changes the cluster while a cut that no one notices is in force.
+fn failovers(directory: &Path, tiers: &[Tier], usual: &Behaviour, under_cut: &Behaviour) -> MapResult {
+    let change = |case: &mut Case, _| {
+        case.disturbances.clear();
+        case.behaviour = match case.script.faults[..] {
+            [Fault::Quiet { .. }, _] => under_cut.clone(),
+            [.., Fault::Stop { .. }] => usual.clone(),
+            _ => Behaviour { demotion: 0, ..Behaviour::default() },
+        };
+    };
+    map_tiers(directory, System::Commands, tiers, Some(LeaderLoss::PowerOff), usize::MAX, &change)
+}
+
+fn compare(usual: &Behaviour, under_cut: &Behaviour) -> MapResult {
+    failovers(tempfile::tempdir().unwrap().path(), &[Tier::Failovers], usual, under_cut)
+}
+
+fn next<'r>(result: &'r MapResult, title: &str) -> &'r NextFailover {
+    let cut = result.cuts.iter().find(|cut| cut.title == title).unwrap();
+    assert!(cut.is_survived() && !cut.is_a_find(), "{cut:#?}");
+    cut.next_failover.as_ref().unwrap_or_else(|| panic!("{:#?}", result.failovers_without_cut))
+}
+
+#[test]
+fn a_cut_that_prevents_the_failover_is_latent_and_hidden() {
+    let result = compare(&Behaviour::default(), &Behaviour { fails_over: false, ..Behaviour::default() });
+    let found = next(&result, BETWEEN_FOLLOWERS);
+    assert_eq!(
+        (found.harm.as_deref(), found.is_hidden, found.runs.len()),
+        (Some(&[MapHarm::OutageUntilHealed][..]), true, 2),
+        "{found:#?}"
+    );
+    assert_eq!((&*result.cuts[0].title, &result.cuts[0].next_failover), (LEADER_ALONE, &None));
+    assert!(result.has_all_results(Tier::Failovers) && !result.has_all_results(Tier::All));
+    assert!(
+        found.runs[0].directory < result.cuts[1].runs[0].directory,
+        "single links and their failovers come first"
+    );
+}
+
+#[test]
+fn a_cut_is_repeated_until_its_standby_has_won() {
+    let result = compare(&Behaviour::default(), &Behaviour::default());
+    for (title, runs, never_led) in [(BETWEEN_FOLLOWERS, 1, 0), (ONE_LINK, 1, 0), (FOLLOWER_ALONE, 4, 1)] {
+        let found = next(&result, title);
+        assert_eq!(
+            (&found.harm, found.runs.len(), found.never_led.len()),
+            (&Some(Vec::new()), runs, never_led),
+            "{found:#?}"
+        );
+    }
+}
+
+#[test]
+fn only_harm_beyond_the_usual_failover_counts() {
+    let lag = |lag| Behaviour { lag, ..Behaviour::default() };
+    let slow = Behaviour { detection: 16_000, ..Behaviour::default() };
+    let broken = Behaviour { stays_broken: true, ..Behaviour::default() };
+    for (usual, under_cut, harm) in [
+        (lag(0), lag(600), &[][..]),
+        (lag(0), lag(1900), &[MapHarm::LostWrites]),
+        (lag(1500), lag(1900), &[]),
+        (slow.clone(), slow, &[]),
+        (lag(0), broken.clone(), &[MapHarm::NoRecovery]),
+        (broken.clone(), broken, &[]),
+    ] {
+        let result = compare(&usual, &under_cut);
+        let found = next(&result, BETWEEN_FOLLOWERS);
+        assert_eq!(found.harm.as_deref(), Some(harm), "{usual:?} {under_cut:?}: {:#?}", found.runs[0]);
+    }
+}
+
+#[test]
+fn a_cluster_that_never_fails_over_gets_no_result() {
+    let stuck = Behaviour { fails_over: false, ..Behaviour::default() };
+    let result = compare(&stuck, &stuck);
+    assert!(result.cuts.iter().all(|cut| cut.next_failover.is_none()));
+    assert!(result.failovers_without_cut.len() == 2 && !result.complete.contains(&Tier::Failovers));
+}
+
+#[test]
+fn a_stored_map_goes_on_with_its_own_tiers() {
+    for own in [&[][..], &[Tier::Links]] {
+        let (folder, usual) = (tempfile::tempdir().unwrap(), Behaviour::default());
+        map_tiers(folder.path(), System::Commands, own, None, 1, &|_, _| {});
+        assert_eq!(failovers(folder.path(), &[], &usual, &usual).failovers_without_cut, []);
+    }
+}

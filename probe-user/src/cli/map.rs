@@ -169,8 +169,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     write(&directory, &result)?;
     drop(progress);
     let mut code = show(&result, &directory, args.format)?;
-    let wanted = result.tiers.iter().filter(|tier| tier.is_wanted).map(|tier| tier.tier);
-    let mut required = wanted.filter(|tier| *tier != Tier::All || settings.tiers.contains(tier));
+    let required =
+        result.tiers.iter().filter(|tier| tier.is_named || tier.is_wanted && tier.tier != Tier::All);
+    let mut required = required.map(|tier| tier.tier);
     if args.require_complete
         && code == ExitCode::Success
         && let Some(tier) = required.find(|tier| !result.has_all_results(*tier))

@@ -118,7 +118,7 @@ impl Aim<'_> {
         let roles: Vec<_> =
             wanted.0.iter().zip(roles).map(|(it, role)| format!("{}: {role}", it.name)).collect();
         Err(Cause::NotReady.with(format!(
-            "the machines have other roles than when the map began ({}); bring those back, and go on with the same `--out`",
+            "the machines have other roles or tags than when the map began ({}); bring those back and go on with the same `--out`, or begin a new map",
             roles.join("; ")
         )))
     }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{MapHarm, MapTrial, Outcome, Times, limits::LAST_WRITES};
 use crate::verdict::{Criterion, RunResult, StepDoes};
-use netsplit_model::{cluster::Inventory, events::Event};
+use netsplit_model::{accept::CountLimit, cluster::Inventory, events::Event};
 use netsplit_record::{FigureKind, Figures, View, by_group, in_order, zero};
 
 /// Asynchronous replication can lose the writes of this many seconds in any crash.
@@ -51,11 +51,15 @@ impl UsualFailover {
         !self.0.is_empty()
     }
 
-    /// Returns the times of a run under a cut. Its failover may take a quarter longer than the usual one.
+    /// A failover under a cut may take a quarter longer than the usual one.
+    fn longest_outage_s(&self) -> f64 {
+        1.25 * self.0.iter().filter_map(|outcome| outcome.figures.outage.value).fold(0.0, f64::max)
+    }
+
+    /// Returns the times of a run under a cut.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "an outage is some seconds")]
     pub(super) fn times(&self, times: Times) -> Times {
-        let usual_s = self.0.iter().filter_map(|outcome| outcome.figures.outage.value).fold(0.0, f64::max);
-        let outage_s = times.outage_s.max((1.25 * usual_s).ceil() as u64);
+        let outage_s = times.outage_s.max(self.longest_outage_s().ceil() as u64);
         let hold_s = times.hold_s.max(outage_s);
         Times { outage_s, hold_s, recovery_s: times.recovery_s + hold_s, ..times }
     }
@@ -80,11 +84,13 @@ impl UsualFailover {
             is_hidden: before.looks_like(&calm),
             oldest_lost_s: result.losses.iter().map(|loss| moments.loss_s - loss.from_s).fold(0.0, f64::max),
         };
-        let are_the_last_writes = cluster.setup().synchronous != Some(true)
+        let are_the_last_writes = may_be_asynchronous(cluster, &result)
             && !result.losses.is_empty()
             && takeover.oldest_lost_s <= LAST_SECONDS
             && result.losses.iter().all(|loss| loss.to_s <= moments.lost_s + LAST_SECONDS);
         let lost = lost_writes(&result.figures);
+        let is_as_quick =
+            result.figures.outage.value.is_some_and(|outage_s| outage_s <= self.longest_outage_s());
         let is_usual = |criterion: &Criterion<'_>, harm: MapHarm| {
             let mut alike = self.0.iter().filter(|usual| usual.harm.contains(&harm));
             match criterion {
@@ -92,18 +98,30 @@ impl UsualFailover {
                     are_the_last_writes
                         || alike.any(|usual| loses_as_much(usual, lost, takeover.oldest_lost_s))
                 }
+                Criterion::Figure(row) if row.kind == FigureKind::Outage => {
+                    harm == MapHarm::LongOutage && is_as_quick
+                }
                 Criterion::Figure(row) => alike.any(|usual| has_as_much(usual, row.kind, row.figure.value)),
-                _ => alike.next().is_some(),
+                _ => self.was_seen() && alike.count() == self.0.len(),
             }
         };
         let mut outcome = Outcome::beyond(&is_usual, result, cluster, times, cut_inside);
-        if before.holder() != calm.holder() {
+        if outcome.harm.is_empty() && before.holder() != calm.holder() {
             outcome.doubt = Some("the cut alone had moved the lead in this run".to_owned());
         } else if outcome.harm.is_empty() && takeover.successor.is_none() {
             outcome.doubt.get_or_insert_with(|| "netsplit saw no other node take the lead".to_owned());
         }
         Outcome { takeover: Some(takeover), ..outcome }
     }
+}
+
+/// Where each node takes writes, a quorum acknowledges them, as in etcd.
+fn may_be_asynchronous(cluster: &Inventory, result: &RunResult) -> bool {
+    let writable_nodes =
+        result.clients.iter().filter(|client| client.beside && client.outage.is_some()).count();
+    writable_nodes < 2
+        && cluster.setup().synchronous != Some(true)
+        && cluster.accept.lost_writes != Some(CountLimit::AtMost(0))
 }
 
 /// Returns the lost writes of all clients.

@@ -48,6 +48,9 @@ pub struct Outcome {
     pub is_accepted: bool,
     /// Whether another node took the lead.
     pub has_failover: bool,
+    /// Whether that happened only after the cut had ended.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_late_failover: bool,
     /// Whether only netsplit's own packets met the cut.
     pub is_idle: bool,
     /// Whether the longest outage lasted when the cut ended.
@@ -67,6 +70,9 @@ pub struct Outcome {
     /// What followed the loss of the leader. Only the tier `failovers` has it. `harm` then lacks what that loss also does without a cut.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub takeover: Option<Takeover>,
+    /// The harms that `harm` lacks for that reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub usual_harm: Vec<MapHarm>,
 }
 
 impl Outcome {
@@ -116,7 +122,8 @@ impl Outcome {
         let damage =
             all_rows(figures).filter(|row| row.needs_reason() || row.is_about_lost_writes() && has_lost);
         let mut shown: Vec<_> = damage.map(Criterion::Figure).chain(broken.iter().copied()).collect();
-        shown.retain(|criterion| !is_usual(criterion, nearest(criterion)));
+        let excused = shown.extract_if(.., |criterion| is_usual(criterion, nearest(criterion)));
+        let usual_harm: BTreeSet<_> = excused.map(|criterion| nearest(&criterion)).collect();
         shown.sort_by_key(nearest);
         let harm = Vec::from_iter(shown.iter().map(nearest).collect::<BTreeSet<_>>());
         let is_idle =
@@ -146,6 +153,9 @@ impl Outcome {
             after_healing: harm.iter().copied().filter(is_late).collect(),
             opened_by: Vec::new(),
             takeover: None,
+            usual_harm: Vec::from_iter(usual_harm),
+            has_late_failover: revert
+                .is_some_and(|revert| result.metrics.new_leader_s >= Some(revert.from_s)),
             is_accepted: broken.iter().all(|criterion| limits::accepts(&cluster.accept, criterion)),
             has_failover: result.metrics.new_leader_s.is_some(),
             is_idle,
@@ -155,6 +165,10 @@ impl Outcome {
             reasons,
             advice,
         }
+    }
+
+    pub fn fails_over_under_the_cut(&self) -> bool {
+        self.has_failover && !self.has_late_failover
     }
 
     /// Returns whether the run shows what the cut does.

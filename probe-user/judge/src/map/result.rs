@@ -61,6 +61,9 @@ pub struct TierResult {
     pub tier: Tier,
     /// Whether the map was to try it.
     pub is_wanted: bool,
+    /// Whether `--tiers` has named it.
+    #[serde(default)]
+    pub is_named: bool,
     /// Whether it has more cuts than `cuts` lists. Then it is never complete.
     pub has_more: bool,
     /// An estimate of the time in seconds that its remaining cuts take.
@@ -168,6 +171,7 @@ impl MapResult {
             result.tiers.push(TierResult {
                 tier: *tier,
                 is_wanted: search.wants(*tier),
+                is_named: settings.tiers.contains(tier),
                 has_more: cuts.has_more,
                 left_s: search.time_left(*tier).as_secs(),
             });

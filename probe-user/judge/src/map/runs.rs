@@ -81,7 +81,7 @@ impl Runs {
 
     /// Returns whether the cluster has survived the cut, at least once with the same leader.
     pub(super) fn can_be_latent(&self) -> bool {
-        !self.has_harm() && self.decided().any(|outcome| !outcome.has_failover)
+        !self.has_harm() && self.decided().any(|outcome| !outcome.fails_over_under_the_cut())
     }
 
     pub(super) fn needs_a_run(&self) -> bool {

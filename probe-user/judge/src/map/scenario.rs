@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use toml_edit::{Array, Value};
 
 use super::{
-    End, Flow, Layout, LeaderLoss, Link, Outcome, SeenFlow, Shape, Survey,
+    End, Flow, Layout, LeaderLoss, Link, MapHarm, Outcome, SeenFlow, Shape, Survey,
     flows::{FIRST_EPHEMERAL, SSH},
     limits,
     sets::has,
@@ -93,7 +93,7 @@ impl CutScenario<'_> {
         let mut own = cluster.accept.clone();
         if self.then.is_some() {
             title += "; then the leader fails";
-            if seen.is_some() {
+            if seen.is_some_and(|outcome| !outcome.harm.contains(&MapHarm::LostWrites)) {
                 own = limits::with_last_writes(cluster);
             }
         }

@@ -35,6 +35,9 @@ impl<'s> Search<'s> {
             match entry {
                 MapJournalEntry::Begun { .. } => {
                     search.runs.values_mut().flat_map(HashMap::values_mut).for_each(|runs| runs.doubts = 0);
+                    if !search.usual_failover().was_seen() {
+                        *search.runs_mut(Tier::Failovers, &Shape::NO_CUT) = Runs::NONE;
+                    }
                 }
                 // A map can go on with longer cuts. Of a shorter cut, only its harm still holds.
                 MapJournalEntry::Tried(trial)

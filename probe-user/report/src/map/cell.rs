@@ -45,7 +45,7 @@ impl Grade {
         match outcome.harm.first() {
             Some(harm) if *harm <= MapHarm::NoRecovery => Self::Damage,
             Some(_) => Self::Outage,
-            None if decided(cut).all(|outcome| outcome.has_failover) => Self::Failover,
+            None if decided(cut).all(Outcome::fails_over_under_the_cut) => Self::Failover,
             None => Self::Survived,
         }
     }
@@ -231,17 +231,19 @@ fn is_only_slow(figures: &Figures) -> bool {
 fn of_survival(outcome: &Outcome) -> String {
     let mut met = Vec::new();
     if outcome.has_failover {
-        met.push(format!("failover, {}", outages(outcome)));
+        let when = if outcome.has_late_failover { " after the healing" } else { "" };
+        met.push(format!("failover{when}, {}", outages(outcome)));
     } else if has_pause(outcome) {
         met.push(format!("pause, {}", outages(outcome)));
     } else if let Some(stale) = old_reads(outcome) {
         met.push(format!("reads are {} old", seconds(stale)));
     }
-    if outcome.takeover.is_some() {
-        // The old leader's own place is always cut off.
-        let usual = wrong_data(&outcome.figures).into_iter();
-        met.extend(usual.map(|words| format!("{}, as in any failover", words.to_lowercase())));
-    } else {
+    if !outcome.usual_harm.is_empty() {
+        let usual = Outcome { harm: outcome.usual_harm.clone(), is_accepted: false, ..outcome.clone() };
+        met.push(format!("usual in a failover: {}", of_outcome(&usual).to_lowercase()));
+    }
+    // The place of a leader that has failed is always cut off.
+    if outcome.takeover.is_none() {
         met.extend(waiting_place(outcome));
         met.extend(wrong_data(&outcome.figures));
     }

@@ -10,7 +10,7 @@ use crate::{
     hunt::sentence,
     verdict::{Criterion, RunResult, StepDoes, figures::all_rows},
 };
-use netsplit_causes::{Advice, Cause, Subject};
+use netsplit_causes::{Advice, Cause, Phase, Subject};
 use netsplit_model::{accept::Limit, cluster::Inventory, events::Watched};
 use netsplit_record::{Accepted, FigureKind, Figures, OutageEnd, Severity, WRITE_PAUSE};
 
@@ -276,8 +276,17 @@ fn explain(broken: &Criterion<'_>, result: &RunResult) -> Vec<(String, Vec<Advic
             [(format!("{application}."), Vec::new())].into_iter().chain(causes.map(in_words)).collect()
         }
         FigureKind::Outage | FigureKind::Outages | FigureKind::TotalOutage => {
+            // After the loss of a leader, the longest phase can be the usual wait. So one that lasts towards the limit comes first.
+            let until_s = result.phases.first().map_or(0.0, |first| first.from_s)
+                + 0.75 * row.figure.limit.unwrap_or_default();
+            let length = |phase: &Phase| phase.to_s - phase.from_s;
+            let late = result
+                .phases
+                .iter()
+                .filter(|phase| phase.to_s > until_s)
+                .max_by(|a, b| length(a).total_cmp(&length(b)));
             let longest =
-                result.phases.iter().max_by(|a, b| (a.to_s - a.from_s).total_cmp(&(b.to_s - b.from_s)));
+                late.or_else(|| result.phases.iter().max_by(|a, b| length(a).total_cmp(&length(b))));
             let mut reasons =
                 Vec::from_iter(longest.map(|phase| (phase.because.clone(), phase.changes.clone())));
             // The setting can be that of what began the outage, and not of its longest phase.

@@ -10,7 +10,7 @@ use super::{
     End, Layout, LeaderLoss, MapHarm, MapJournalEntry, MapTrial, Outcome, SeenFlow, Shape, Survey, Tier,
     Times,
     journal::{last_settings, surveyed},
-    runs::Runs,
+    runs::{Runs, Winner},
     search::Search,
     sets::contains,
 };
@@ -114,7 +114,7 @@ pub struct NextFailover {
     pub runs: Vec<MapTrial>,
     /// Whether it has harm, and the cluster's own tools showed nothing under the cut.
     pub is_hidden: bool,
-    /// The standbys of the cut that took over in no run. What happens when they do is unknown.
+    /// The standbys that took over in no run. What happens when they do is unknown.
     pub never_led: Vec<String>,
 }
 
@@ -123,12 +123,13 @@ impl NextFailover {
         let harm: BTreeSet<_> = runs.decided().flat_map(|outcome| &outcome.harm).copied().collect();
         let (layout, mut takeovers) =
             (&survey.machines, runs.decided().flat_map(|outcome| &outcome.takeover));
-        let label = |place| match shape {
-            Shape::Flow(flow, _) if flow.from == End::Machine(place) => {
+        let label = |winner| match (winner, shape) {
+            (Winner::Spared, _) => "node outside the cut".to_owned(),
+            (Winner::Cut(place), Shape::Flow(flow, _)) if flow.from == End::Machine(place) => {
                 format!("{} that connects", layout.label(place))
             }
-            Shape::Flow(..) => format!("{} with the port", layout.label(place)),
-            _ => format!("cut {}", layout.label_among(place, &shape.links(layout))),
+            (Winner::Cut(place), Shape::Flow(..)) => format!("{} with the port", layout.label(place)),
+            (Winner::Cut(place), _) => format!("cut {}", layout.label_among(place, &shape.links(layout))),
         };
         Self {
             is_hidden: runs.has_harm() && takeovers.all(|takeover| takeover.is_hidden),

@@ -41,7 +41,8 @@ const PATIENCE: Duration = Duration::from_secs(20);
 
 const TURNED: &str = "the cut hit nothing, because the other node had opened the connection this time";
 
-const ELSEWHERE: &str = "the cut hit nothing, because the driver used another node";
+const ELSEWHERE: &str =
+    "the cut was not seen to hit the application, whose driver can have used another node";
 
 /// The clusters of one worker, which a map can also watch.
 pub trait MapPool: ClusterPool {
@@ -231,6 +232,23 @@ impl<'m> Map<'m> {
         lock(&self.shared)
     }
 
+    /// A cut from everyone also hits the client beside its node. So only the same cut from the clients alone shows what a driver does.
+    fn may_have_missed_the_driver(&self, shape: &Shape, is_idle: bool) -> bool {
+        let Shape::Flow(flow, action) = *shape else { return false };
+        let kind = Flow { from: End::Client, ..flow }.representative(&self.survey.machines);
+        let is_of_clients = |other: &&Shape| matches!(other, Shape::Flow(own, by) if *by == action && own.representative(&self.survey.machines) == kind);
+        match flow.from {
+            End::Client => is_idle,
+            End::Everyone => {
+                let shapes = self.survey.cuts(Tier::Flows).shapes;
+                shapes.iter().find(is_of_clients).is_some_and(|other| {
+                    self.shared().search.runs(Tier::Flows, other).decided().next().is_none()
+                })
+            }
+            _ => false,
+        }
+    }
+
     /// Returns the time in which runs may still begin.
     fn time_to_begin(&self) -> Duration {
         self.settings.for_s.map_or(Duration::MAX, Duration::from_secs).saturating_sub(self.began.elapsed())
@@ -334,13 +352,14 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         if !is_valid && let Some(doubt) = outcome.doubt {
             return Err(Cause::Unjudged.with(doubt));
         }
-        if outcome.is_idle && outcome.harm.is_empty() {
-            let has_driver = cluster.system.as_ref().is_some_and(|system| system.driver.is_some());
-            if has_turned {
-                outcome.doubt = Some(TURNED.to_owned());
-            } else if has_driver && matches!(shape, Shape::Flow(Flow { from: End::Client, .. }, _)) {
-                outcome.doubt = Some(ELSEWHERE.to_owned());
-            }
+        let has_driver = cluster.system.as_ref().is_some_and(|system| system.driver.is_some());
+        if has_turned && outcome.is_idle && outcome.harm.is_empty() {
+            outcome.doubt = Some(TURNED.to_owned());
+        } else if has_driver
+            && outcome.is_calm()
+            && self.may_have_missed_the_driver(&trial.shape, outcome.is_idle)
+        {
+            outcome.doubt = Some(ELSEWHERE.to_owned());
         }
         let scenario = cut.text(&cluster, Some(&outcome), environment.as_ref());
         let mut shared = self.shared();

@@ -12,6 +12,13 @@ const CLOSE_CALLS: usize = 4;
 /// If they stay in half of the runs, as under Sentinel, one map in 256 misses the loss.
 const LONE_LEADER_RUNS: usize = 8;
 
+/// A standby that can win a failover under a cut.
+pub(super) enum Winner {
+    /// The one in this place, which the cut names.
+    Cut(usize),
+    Spared,
+}
+
 /// The runs of one cut in one tier.
 pub(super) struct Runs {
     pub(super) trials: Vec<MapTrial>,
@@ -65,14 +72,21 @@ impl Runs {
         matches!(takeovers[..], [only] if only.successor_in_cut.is_none())
     }
 
-    /// Returns the standbys of the cut that have won none of these failovers. Peers elect no one.
-    pub(super) fn never_led(&self, shape: &Shape, survey: &Survey) -> Vec<usize> {
+    /// Returns the standbys that have won none of these failovers. Peers elect no one.
+    pub(super) fn never_led(&self, shape: &Shape, survey: &Survey) -> Vec<Winner> {
         if survey.leader_is == LeaderIs::Peer {
             return Vec::new();
         }
         let winners: Vec<_> =
             self.decided().filter_map(|outcome| outcome.takeover.as_ref()?.successor_in_cut).collect();
-        shape.never_led(&winners, &survey.machines)
+        let mut missing: Vec<_> =
+            shape.never_led(&winners, &survey.machines).into_iter().map(Winner::Cut).collect();
+        let successions =
+            self.decided().filter_map(|outcome| outcome.takeover.as_ref()?.successor.as_ref()).count();
+        if shape.spares_a_standby(&survey.machines) && successions == winners.len() {
+            missing.push(Winner::Spared);
+        }
+        missing
     }
 
     pub(super) fn has_harm(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{End, Flow, Layout, Machine, Shape, sets::link};
+use super::{End, Flow, Layout, Machine, MachineRole, Shape, sets::link};
 
 impl Machine {
     fn can_take_over(&self) -> bool {
@@ -60,6 +60,16 @@ impl Shape {
         let swap = |place| if [one, other].contains(&place) { one + other - place } else { place };
         let links: BTreeSet<_> = self.links(layout).into_iter().collect();
         links.iter().all(|(from, to)| links.contains(&link(swap(*from), swap(*to))))
+    }
+
+    /// Returns whether it names some of the standbys that can win, and not all. Such a standby can need a cut one once it leads.
+    pub(super) fn spares_a_standby(&self, layout: &Layout) -> bool {
+        let (named, has_sync) =
+            (self.places(layout), layout.0.iter().any(|machine| machine.role == MachineRole::Sync));
+        let can_win =
+            |machine: &Machine| machine.can_take_over() && (!has_sync || machine.role == MachineRole::Sync);
+        named.iter().any(|place| layout.0[*place].role.is_replica())
+            && layout.0.iter().enumerate().any(|(place, machine)| can_win(machine) && !named.contains(&place))
     }
 
     /// Returns the standbys of the cut for which none of the `winners` stands.

@@ -78,6 +78,8 @@ pub(crate) struct CommandClient {
     starts_late: Cell<bool>,
     /// Whether the driver has ended during the last write, or has printed nonsense.
     has_crashed: Cell<bool>,
+    /// Whether the driver has ended together with the node that it is beside, as in a power failure.
+    awaits_its_node: Cell<bool>,
     writes_to: Subject<WritesTo>,
     operations: Operations,
 }
@@ -120,6 +122,7 @@ impl CommandClient {
             driver: Driver::of(&system, if only.is_some() { first } else { first.about_no_node() }),
             starts_late: Cell::new(restarts > 0),
             has_crashed: Cell::new(false),
+            awaits_its_node: Cell::new(false),
             is_idle: false,
             writes_to: reporter.optional(None, Source::Client),
             choice: (only.is_none() && (system.lookup.is_none() || plan.does == Does::Read))
@@ -204,7 +207,7 @@ impl CommandClient {
                 if let Ok(written) = timeout(STALL, &mut writing).await {
                     break written;
                 }
-                if !attempt.is_mostly_busy() {
+                if !attempt.is_mostly_busy() && !self.has_crashed.get() {
                     self.report(self.role().and_then(|role| writable.stalls(&role)));
                 }
             }
@@ -252,9 +255,13 @@ impl CommandClient {
         (!is_acknowledged && !follows && backs_off).then_some(BACK_OFF)
     }
 
-    /// Returns whether the client is beside a node without data, and so has nothing to write to. Reports that node as not writable.
+    /// Returns whether the client is beside a node that has no data, or that took its driver down. Reports the former as not writable.
     fn rests(&mut self) -> bool {
         let Some(role) = self.role() else { return false };
+        if self.awaits_its_node.get() && matches!(role, NodeRole::Down(_)) {
+            return true;
+        }
+        self.awaits_its_node.set(false);
         if role.is_up() {
             self.is_idle = role == NodeRole::WithoutData;
         }
@@ -265,6 +272,16 @@ impl CommandClient {
             self.report(change);
         }
         self.is_idle
+    }
+
+    /// Returns whether the client is beside a node that is down, or is found to be so in a moment.
+    async fn goes_down(&self) -> bool {
+        let is_down = async {
+            while !matches!(self.role(), Some(NodeRole::Down(_))) {
+                sleep(Duration::from_millis(50)).await;
+            }
+        };
+        self.roles.is_some() && timeout(RESTART, is_down).await.is_ok()
     }
 
     async fn wait_while_following(&self, mut stop: StopSignal) {
@@ -300,8 +317,13 @@ impl CommandClient {
 
     async fn write_by(&self, driver: &Driver, attempt: &Attempt, row: u64) -> Written {
         let answer = driver.write(self.run.id(self.clients.1, row)).await;
-        let has_started = self.starts_late.replace(answer.is_err());
         self.has_crashed.set(matches!(answer, Err(NoAnswer::Ended(_) | NoAnswer::Nonsense { .. })));
+        if matches!(answer, Err(NoAnswer::Ended(_))) && self.goes_down().await {
+            self.has_crashed.set(false);
+            self.awaits_its_node.set(true);
+            return (WriteOutcome::Unknown, None, Some("`driver` has ended with its node".to_owned()));
+        }
+        let has_started = self.starts_late.replace(answer.is_err());
         if has_started && answer.is_ok() && BootInstant::now().since(attempt.begin) > self.period() {
             attempt.blame_driver("had to start");
         }

@@ -113,6 +113,21 @@ fn of_cuts(cuts: &[&CutResult]) -> String {
         0 => counted(same.len(), "run"),
         count => format!("{} of {} runs", same.len(), same.len() + count),
     }];
+    let won = |outcome: &Outcome| {
+        outcome
+            .takeover
+            .as_ref()
+            .filter(|takeover| takeover.successor.is_some())
+            .map(|takeover| takeover.successor_in_cut.is_some())
+    };
+    if let Some(is_cut) = won(worst)
+        && !others.is_empty()
+        && same.iter().all(|outcome| won(outcome) == Some(is_cut))
+        && others.iter().all(|outcome| won(outcome) == Some(!is_cut))
+    {
+        notes[0] +=
+            if is_cut { ", when the cut node took over" } else { ", when a node outside the cut took over" };
+    }
     let unlike =
         others.iter().find(|other| other.harm.is_empty() || other.harm.first() != worst.harm.first());
     notes.extend(unlike.map(|other| format!("another: {}", of_outcome(other))));

@@ -162,6 +162,12 @@ pub(super) fn markdown(result: &MapResult) -> String {
         match grade {
             Grade::Outage => {
                 lines.extend(summary::smallest(result).into_iter().flat_map(|cut| finding(&cut.title, cut)));
+                for flow in summary::flows(result) {
+                    let harmful = flow.cuts.iter().find(|cut| !cut.harms().is_empty());
+                    lines.extend(harmful.into_iter().flat_map(|cut| {
+                        finding(&format!("{}, by {}", cut.title, action_name(cut.action)), cut)
+                    }));
+                }
             }
             Grade::Latent => {
                 lines.push(format!("{}\n\n{}", classes::PATHS, classes::HIDDEN));

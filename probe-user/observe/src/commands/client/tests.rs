@@ -130,3 +130,21 @@ async fn a_client_begins_with_the_node_that_its_connect_names() {
     assert_eq!(event.after::<NamedWrite>().unwrap().write.outcome, WriteOutcome::Acknowledged);
     assert_eq!(event.node.as_deref(), Some("b"));
 }
+
+#[tokio::test]
+async fn a_driver_that_ends_with_its_node_leaves_no_gap() {
+    for (role, has_gap) in [(NodeRole::Down("off".to_owned()), false), (NodeRole::Leader, true)] {
+        let ((reporter, events), cluster) =
+            (fakes::reporter(), fakes::system("role = 'true'\ndriver = 'kill -9 $$'"));
+        let (orders, roles) = (cluster.clients_of_run(&Roles::default()).unwrap(), SharedRoles::default());
+        lock(&roles).insert("a".to_owned(), role);
+        let mut beside =
+            CommandClient::new(&orders[1], (RunNumber::random(), 0), &reporter, &cluster, &roles).unwrap();
+        beside.has_written = true;
+        beside.write_next(&StopSignal::of(&Sender::new(None))).await;
+        assert_eq!(
+            (events.try_iter().any(|event| event.after::<Gap>().is_some()), beside.rests()),
+            (has_gap, !has_gap)
+        );
+    }
+}

@@ -65,9 +65,9 @@ fn a_cut_that_prevents_the_failover_is_latent_and_hidden() {
 }
 
 #[test]
-fn a_cut_is_repeated_until_its_standby_has_won() {
+fn a_cut_is_repeated_until_its_standby_and_another_one_have_won() {
     let result = compare(&Behaviour::default(), &Behaviour::default());
-    for (title, runs, never_led) in [(BETWEEN_FOLLOWERS, 1, 0), (ONE_LINK, 1, 0), (FOLLOWER_ALONE, 4, 1)] {
+    for (title, runs, never_led) in [(BETWEEN_FOLLOWERS, 1, 0), (ONE_LINK, 2, 0), (FOLLOWER_ALONE, 4, 1)] {
         let found = next(&result, title);
         assert_eq!(
             (&found.harm, found.runs.len(), found.never_led.len()),

@@ -125,7 +125,7 @@ impl NextFailover {
             (&survey.machines, runs.decided().flat_map(|outcome| &outcome.takeover));
         let label = |winner| match (winner, shape) {
             (Winner::Spared, _) => "node outside the cut".to_owned(),
-            (Winner::Cut(place), Shape::Flow(flow, _)) if flow.from == End::Machine(place) => {
+            (Winner::Cut(place), Shape::Flow(flow, _)) if flow.to != End::Machine(place) => {
                 format!("{} that connects", layout.label(place))
             }
             (Winner::Cut(place), Shape::Flow(..)) => format!("{} with the port", layout.label(place)),

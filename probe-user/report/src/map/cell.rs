@@ -328,9 +328,11 @@ pub(super) fn headline(cuts: &[&CutResult]) -> &'static str {
     }
 }
 
-/// Returns the grade of a flow. Its drop stands for all actions at the next failover.
+/// Returns the grade of a flow, by the actions that were tried. Its drop stands for all actions at the next failover.
 pub(super) fn worst(cuts: &[&CutResult]) -> Grade {
-    let counts = |cut: &&&CutResult| cut.action == CutAction::Drop || Grade::of(cut) != Grade::Survived;
+    let counts = |cut: &&&CutResult| {
+        cut.action == CutAction::Drop || !cut.runs.is_empty() && Grade::of(cut) != Grade::Survived
+    };
     cuts.iter().filter(counts).map(|cut| Grade::of(cut)).min().unwrap_or(Grade::Unknown)
 }
 

@@ -25,7 +25,7 @@ pub(super) fn html(result: &MapResult) -> String {
                 div.wide role="region" aria-label="The machines and their flows" tabindex="0" { (drawing::overview(&result.machines, &flows)) }
                 figcaption {
                     ul.key { @for grade in Grade::EACH { li { span class={ "grade " (grade.class()) } { (grade.sign()) } (grade.meaning()) } } }
-                    p { "An arrow points to the port. Each flow has the worst result of drop, reject and reset. The next failover is tried by drop." }
+                    p { "An arrow points to the port. Each flow has the worst result of the actions that were tried. The next failover is tried by drop." }
                 }
             }
         };

@@ -116,3 +116,19 @@ fn a_map_without_a_reader_says_what_it_has_not_seen() {
         assert!(text.contains("needs a reader"), "{text}");
     }
 }
+
+#[test]
+fn a_stored_map_has_its_three_classes_with_the_hidden_cuts_first() {
+    let lines = include_str!("../../../tests/host/old_records/map-with-failovers/map.jsonl").lines();
+    let entries: Vec<MapJournalEntry> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
+    let (folder, map) = (tempfile::tempdir().unwrap(), MapResult::of("map", &entries));
+    insta::assert_snapshot!("three_classes", terminal(&map, Paint::Plain, 120));
+    let page = html(&map);
+    assert_eq!(page.matches("td class=\"safe\"").count(), 2, "one cut, now and at the next failover");
+    assert!(page.contains("the cut standby never took over") && page.contains("netsplit paths"));
+    write(folder.path(), &map).unwrap();
+    for cut in map.cuts.iter().filter_map(CutResult::at_next_failover) {
+        let text = std::fs::read_to_string(folder.path().join(format!("cuts/{}.toml", cut.id))).unwrap();
+        assert!(Scenario::parse("s", "s", &text).unwrap().title.ends_with("then the leader fails"));
+    }
+}

@@ -7,6 +7,7 @@
 //! evidence is unknown. A kind of system adds its causes by [`Explained`].
 
 mod application;
+mod closed;
 pub mod fatal;
 mod groups;
 mod kubernetes;
@@ -18,6 +19,7 @@ mod phases;
 mod postgres_log;
 mod recovery;
 mod roles;
+mod route;
 mod run;
 mod shutdown;
 
@@ -36,6 +38,8 @@ pub use phases::{Phase, PhaseState};
 pub use postgres_log::LogFilter;
 pub use roles::BY_ROLES;
 pub use run::{Run, Takeover, earlier, lasted, later, synchronous};
+#[doc(hidden)]
+pub use {closed::ClosedPaths, phases::StandbyReason};
 
 /// A function that returns a cause if the record has its evidence.
 pub type Finder = fn(&Run<'_>) -> Option<Cause>;
@@ -80,6 +84,10 @@ pub struct Cause {
     /// The lines that were new in this time, the most telling first. They are evidence, and need not be the cause.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub evidence: Vec<Quote>,
+    /// The sentences of `because`, if it has one for each standby.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub standbys: Vec<StandbyReason>,
 }
 
 /// What a cause explains.
@@ -136,6 +144,7 @@ impl Cause {
             events,
             change: None,
             evidence: Vec::new(),
+            standbys: Vec::new(),
         }
     }
 
@@ -149,6 +158,12 @@ impl Cause {
     #[must_use]
     pub fn advising(self, change: Option<Advice>) -> Self {
         Self { change, ..self }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_standbys(self, standbys: Vec<StandbyReason>) -> Self {
+        Self { standbys, ..self }
     }
 
     /// Replaces its events.

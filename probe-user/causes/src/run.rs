@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use crate::{
     Cause, PhaseState, Witness,
     groups::Leaders,
+    missing::{Absence, absences},
     phases::{LONG, Stretch, TO_NOTICE, Wait, divide},
 };
 use netsplit_model::{
@@ -12,6 +13,7 @@ use netsplit_model::{
     clock::{BootInstant, in_seconds},
     cluster::{PatroniSetup, Target, lab_setting},
     events::{ClientWrite, Configured, Environment, Event, LeaderKey, NamedWrite, OfKind, Standbys, Watched},
+    system::SystemKind,
 };
 use netsplit_record::{
     ClientHistory, Group, History, Outage, Unseen, View, Write, Zero, app, before, longest_wait, setup,
@@ -37,6 +39,8 @@ pub struct Run<'r> {
     pub has_failed: bool,
     /// The leaders of all groups, if this is the record of one of several.
     pub(crate) leaders_of_groups: Vec<Leaders>,
+    /// The times in which machines or their servers were away.
+    pub(crate) absences: Vec<Absence>,
 }
 
 /// A node took the leader key from another one.
@@ -80,8 +84,13 @@ impl<'r> Run<'r> {
             phases: Vec::new(),
             has_failed,
             leaders_of_groups: Vec::new(),
+            absences: Vec::new(),
         };
-        Some(Self { phases: wait.map(|wait| divide(&run, wait)).unwrap_or_default(), ..run })
+        Some(Self {
+            phases: wait.map(|wait| divide(&run, wait)).unwrap_or_default(),
+            absences: absences(&run),
+            ..run
+        })
     }
 
     /// Returns the same run, with this wait in the place of the RTO.
@@ -89,6 +98,7 @@ impl<'r> Run<'r> {
         let run = Self {
             setup: self.setup.clone(),
             outages: self.outages.clone(),
+            absences: self.absences.clone(),
             wait: Some(wait),
             phases: Vec::new(),
             leaders_of_groups: Vec::new(),
@@ -120,6 +130,25 @@ impl<'r> Run<'r> {
         (0..self.phases.len())
             .filter(|place| wanted(&self.phases[*place]))
             .max_by_key(|place| self.phases[*place].length())
+    }
+
+    /// Returns the place of the phase in which a standby under Patroni should have taken over.
+    #[doc(hidden)]
+    pub fn late_takeover(&self) -> Option<usize> {
+        if self.environment.kind() != SystemKind::Patroni {
+            return None;
+        }
+        let timings = self.environment.timings;
+        let election = Duration::from_secs(timings.loop_wait) + 2 * TO_NOTICE;
+        self.longest_phase(|phase| match phase.seen.state {
+            PhaseState::NoLeader => phase.length() > election,
+            // A store without a quorum lets no key expire.
+            PhaseState::LeaderDown => {
+                phase.length() > Duration::from_secs(timings.ttl) + election
+                    && self.view(phase.from + phase.length() / 2).etcd == Some(false)
+            }
+            _ => false,
+        })
     }
 
     /// Returns whether a phase needs a reason. A summary has one line for all phases in the same state, so their lengths add up.

@@ -9,6 +9,7 @@ mod access;
 mod cluster;
 mod cost;
 mod finding;
+mod in_a_run;
 mod judge;
 mod list;
 mod need;
@@ -21,6 +22,7 @@ mod tests;
 #[doc(hidden)]
 pub use {
     cluster::KnownCluster,
+    in_a_run::of_inventory,
     judge::judge,
     list::needs,
     need::{Need, Purpose},

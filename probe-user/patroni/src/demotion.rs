@@ -8,7 +8,12 @@ use crate::{
     log,
 };
 use netsplit_causes::{Advice, Cause, PhaseState, Run, Subject, later};
-use netsplit_model::{clock::BootInstant, cluster::Timings, events::Applied, policy::Action};
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::Timings,
+    events::{Applied, PathUse},
+    policy::Action,
+};
 use netsplit_record::{
     View, first_action,
     patroni::{Decision, Demotion},
@@ -43,13 +48,21 @@ pub(crate) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
     let unanswered = own.find(|said| {
         at <= later(said.event.boot_ns, timings.retry_timeout + SLACK) && silent_member(*said).is_some()
     });
+    let closed = run.closed(PathUse::RestApi, at).from(&[node]).some();
+    let is_away = run.evidence.nodes.iter().any(|member| run.is_patroni_away(member, at));
     let change = if unanswered.is_some() || run.setup.failsafe == Some(true) {
         if let Some(member) = unanswered.and_then(silent_member) {
             because =
                 format!("{because} Failsafe mode needs an answer from every member, and {member} gave none.");
         }
         events.extend(unanswered.map(|said| said.witness(run)));
-        let advice = more_patience(run, timings, at);
+        if let Some(paths) = &closed {
+            because = format!("{because} {node} asks {} {}.", paths.servers(), paths.on_ports());
+        }
+        let advice = match closed {
+            Some(paths) if !is_away => Some(paths.advice()),
+            _ => more_patience(run, timings, at),
+        };
         if advice.is_none()
             && unanswered.is_some()
             && outage.is_some_and(|it| it.length() > Duration::from_secs(PATIENT))
@@ -68,7 +81,7 @@ pub(crate) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
             said.text.starts_with(&unreached)
                 && (at..later(at, timings.ttl + SLACK)).contains(&said.event.boot_ns)
         });
-        advice.filter(|_| all_answer(&run.view(at)) && !is_apart)
+        if all_answer(&run.view(at)) && closed.is_none() && !is_away && !is_apart { advice } else { None }
     };
     // If clients had lost this primary before, it would not help them to keep it.
     let is_wanted = outage.is_none_or(|outage| at <= later(outage.begin, SLACK));

@@ -8,21 +8,22 @@ use crate::{
     log,
     store_election::{StoreElection, false_renewals_until},
 };
-use netsplit_causes::{Advice, Cause, PhaseState, Run, Subject, earlier, fatal, lasted, later, synchronous};
+use netsplit_causes::{Advice, Cause, PhaseState, Run, Subject, earlier, fatal, lasted, later};
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Server, Timings},
     document::in_a_row,
-    events::{Event, LeaderKey, RestState, ServerProcess, Standbys, Watched},
+    events::{Event, LeaderKey, PathUse, RestState, ServerProcess, Watched},
 };
 use netsplit_record::patroni::{Decision, Refusal, renews_the_key};
 
 /// The seconds that an election takes beyond one round of Patroni. Each standby waits 2 s for the old primary's answer.
-const ELECTION: u64 = 5;
+pub(crate) const ELECTION: u64 = 5;
+
+const LAG: &str = "maximum_lag_on_failover";
 
 /// Standbys refused to take over, and no other one took over instead.
 pub(crate) fn refusals(run: &Run<'_>) -> Option<Cause> {
-    const KEY: &str = "maximum_lag_on_failover";
     let all = log(run).filter_map(|said| match said.decision()? {
         Decision::NotPromoted(why) if ![Refusal::NotTheBest, Refusal::Behind].contains(&why) => {
             Some((why, said))
@@ -57,16 +58,10 @@ pub(crate) fn refusals(run: &Run<'_>) -> Option<Cause> {
     );
     let events = each.values().map(|said| said.witness(run)).collect();
     let cause = if why == Refusal::Lag {
-        let varied = Varied { key: KEY, from: run.setting(KEY).unwrap_or("1048576"), to: "1073741824" };
-        let effect =
-            "lets a standby take over that lacks up to 1 GiB of WAL. The writes in that WAL are then lost.";
-        let because = format!("{nodes} lacked more WAL than `{KEY}` allows.");
-        Cause::new("lag", Subject::Outage, what, because, events).advising(command::advice(
-            run,
-            &varied,
-            &[],
-            effect,
-        ))
+        let because = format!("{nodes} lacked more WAL than `{LAG}` allows.");
+        let closed = run.closed(PathUse::Replication, from).from(&each.keys().collect::<Vec<_>>()).some();
+        let change = closed.map_or_else(|| lag_advice(run), |paths| Some(paths.advice()));
+        Cause::new("lag", Subject::Outage, what, because, events).advising(change)
     } else {
         let because = format!("Patroni did not promote {nodes}: {}.", why.in_words());
         Cause::new("not-promoted", Subject::Outage, what, because, events)
@@ -76,43 +71,15 @@ pub(crate) fn refusals(run: &Run<'_>) -> Option<Cause> {
             && it.from <= until
             && from <= soon(it.from).min(later(it.to, 1))
     });
-    Some(cause.in_part(part))
+    // A late takeover has a line for each standby instead.
+    if part.is_some() && part == run.late_takeover() { None } else { Some(cause.in_part(part)) }
 }
 
-/// The leader key was free for longer than an election takes, and `synchronous_mode` let none of the nodes that were up take it.
-pub(crate) fn not_synchronous(run: &Run<'_>) -> Option<Cause> {
-    let part = run.longest_phase(|phase| phase.seen.state == PhaseState::NoLeader)?;
-    let phase = &run.phases[part];
-    let election = Duration::from_secs(run.environment.timings.loop_wait + ELECTION);
-    if run.setup.synchronous != Some(true) || phase.length() <= election {
-        return None;
-    }
-    let keys = run.all::<Option<LeaderKey>>().filter(|(event, _)| event.boot_ns <= phase.from);
-    let last_leader = &keys.filter_map(|(_, key)| key.as_ref()).next_back()?.holder;
-    let seen = run.of::<Option<Standbys>>(last_leader).filter(|(event, _)| event.boot_ns <= phase.from);
-    let standbys = seen.filter_map(|(_, standbys)| standbys.as_ref()).next_back()?;
-    let middle = phase.from + phase.length() / 2;
-    // A standby that was cut off can have left the leader's list, and still be the synchronous one in the store.
-    let mut allowed = run.view(middle).synchronous();
-    allowed.extend(synchronous(Some(standbys)).into_iter().map(str::to_owned));
-    allowed.insert(last_leader.clone());
-    let refusals: BTreeMap<_, _> = log(run)
-        .rev()
-        .filter(|said| (phase.from..middle).contains(&said.event.boot_ns) && !allowed.contains(said.node))
-        .filter(|said| said.decision() == Some(Decision::NotPromoted(Refusal::NotTheBest)))
-        .map(|said| (said.node, said))
-        .collect();
-    if refusals.is_empty() {
-        return None;
-    }
-    let nodes = in_a_row(refusals.keys().copied(), "and");
-    let what = format!("{nodes} did not take the free leader key for {}.", lasted(phase.from, phase.to));
-    let because = format!(
-        "`synchronous_mode` did not allow {nodes} to take over: only the last leader and its synchronous standbys may, here {}.",
-        in_a_row(&allowed, "and")
-    );
-    let events = refusals.values().map(|said| said.witness(run)).collect();
-    Some(Cause::new("not-synchronous", Subject::Outage, what, because, events).in_part(Some(part)))
+pub(crate) fn lag_advice(run: &Run<'_>) -> Option<Advice> {
+    let varied = Varied { key: LAG, from: run.setting(LAG).unwrap_or("1048576"), to: "1073741824" };
+    let effect =
+        "lets a standby take over that lacks up to 1 GiB of WAL. The writes in that WAL are then lost.";
+    command::advice(run, &varied, &[], effect)
 }
 
 /// The leader when the outage began, and the event that shows the end of its key during the outage.
@@ -163,6 +130,7 @@ pub(crate) fn key_was_kept(run: &Run<'_>) -> Option<Cause> {
         it.seen.node.as_ref() == Some(&old)
             && it.from < renewed
             && it.seen.state != PhaseState::WaitsForStandby
+            && !run.is_route_broken(&old, it.from + it.length() / 2)
     })?;
     let (held, _) = run.all::<Option<LeaderKey>>().rfind(|(event, _)| event.boot_ns <= outage.begin)?;
     let witness =
@@ -220,7 +188,15 @@ pub(crate) fn key_had_to_expire(run: &Run<'_>) -> Option<Cause> {
         // If no standby took the free key, something else kept them, and would do so with any `ttl`.
         && takeover.event.boot_ns <= later(gone.boot_ns, timings.loop_wait + ELECTION)
         && !run.view(gone.boot_ns).list.is_some_and(|list| list.paused);
-    let change = shorter_ttl(run, timings).filter(|_| helps);
+    // An earlier takeover is of no use while a cut keeps the clients or the standbys from the new primary.
+    let then = later(takeover.event.boot_ns, ELECTION);
+    let is_closed = |used_for| run.closed(used_for, then).to(&[takeover.new]).some().is_some();
+    let is_useless = [PathUse::ProxyWrites, PathUse::ProxyChecks].into_iter().any(is_closed)
+        || run
+            .longest_phase(|phase| phase.seen.state == PhaseState::WaitsForStandby && phase.to > then)
+            .is_some()
+            && is_closed(PathUse::Replication);
+    let change = if helps && !is_useless { shorter_ttl(run, timings) } else { None };
     Some(Cause::new("leader-key", Subject::Outage, what, because, events).in_part(part).advising(change))
 }
 

@@ -4,6 +4,8 @@
 //! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
 mod answers;
+mod candidates;
+mod closed;
 mod command;
 mod demotion;
 mod election;
@@ -48,13 +50,15 @@ impl Explained for Patroni {
     }
 }
 
-const CAUSES: [Finder; 11] = [
+const CAUSES: [Finder; 13] = [
     demotion::without_the_store,
     election::key_was_kept,
     election::key_had_to_expire,
     store_election::restarted_the_lease,
     election::refusals,
-    election::not_synchronous,
+    candidates::not_elected,
+    closed::switchover_refused,
+    closed::cannot_follow,
     replication::wait_for_a_standby,
     old_primary::stayed_writable,
     recovery::not_back,

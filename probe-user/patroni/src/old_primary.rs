@@ -3,10 +3,12 @@
 use crate::{
     Said,
     command::{self, Varied},
+    election::renewals_since,
     log,
 };
-use netsplit_causes::{Cause, Run, Subject, Takeover, lasted, later};
+use netsplit_causes::{Cause, Run, Subject, Takeover, earlier, lasted, later};
 use netsplit_model::{
+    clock::BootInstant,
     cluster::Server,
     events::{RestState, ServerProcess},
 };
@@ -41,7 +43,8 @@ pub(crate) fn stayed_writable(run: &Run<'_>) -> Option<Cause> {
         let effect = &format!("lets a watchdog device reset the host of a leader whose Patroni stops working. The host also reboots if Patroni only stalls for {spare} s.");
         let advice = command::advice(run, &Varied { key: "watchdog", from: "false", to: "true" }, &[], effect);
         // A container has no watchdog of its own.
-        let change = advice.filter(|_| !run.is_in_containers()).map(|advice| advice.called("watchdog.mode=required"));
+        let helps = !run.is_in_containers() && would_have_fired(run, old, window.begin);
+        let change = if helps { advice.map(|advice| advice.called("watchdog.mode=required")) } else { None };
         let what = format!("{old} stayed writable for {} beside the new primary {new}.", lasted(window.begin, window.seen_until));
         let instead = if change.is_some() { " No watchdog stopped it either." } else { "" };
         let because = format!("Patroni on {old} {state}, and did not stop its PostgreSQL when {new} took over.{instead}");
@@ -51,4 +54,12 @@ pub(crate) fn stayed_writable(run: &Run<'_>) -> Option<Cause> {
         ];
         Some(Cause::new("no-watchdog", Subject::SplitBrain, what, because, events).advising(change))
     })
+}
+
+/// Returns whether a watchdog would have reset a leader by this moment. A key can vanish earlier, and maintenance mode switches it off.
+fn would_have_fired(run: &Run<'_>, leader: &str, at: BootInstant) -> bool {
+    let (timings, fault) = (run.environment.timings, run.history.start(run.zero));
+    let renewals = renewals_since(run, leader, fault).map(|said| said.event.boot_ns);
+    let fed = renewals.filter(|renewed| *renewed < at).last().unwrap_or(earlier(fault, timings.loop_wait));
+    later(fed, timings.ttl.saturating_sub(5)) <= at && !run.view(at).list.is_some_and(|list| list.paused)
 }

@@ -10,11 +10,11 @@ use netsplit_causes::{
     fatal::{self, Fatal, quoted},
     later,
 };
-use netsplit_model::events::{Applied, InsideState, Reverted};
+use netsplit_model::events::{Applied, InsideState, PathUse, Reverted};
 use netsplit_record::{patroni::Decision, put_back};
 
 /// The seconds in which a standby that can follow a new primary reaches its timeline. PostgreSQL asks again every 5 s.
-const TO_FOLLOW: u64 = 10;
+pub(crate) const TO_FOLLOW: u64 = 10;
 
 /// A node did not serve when the run ended, and its log says why.
 pub(crate) fn not_back(run: &Run<'_>) -> Option<Cause> {
@@ -86,17 +86,19 @@ fn rewind_failed(run: &Run<'_>, own: &[Said<'_>]) -> Option<Cause> {
     if own[last..].iter().any(is_repaired) {
         return None;
     }
+    let failed = own[last].event.boot_ns;
+    let source = Vec::from_iter(run.view(failed).holder().map(str::to_owned));
+    let closed = run.closed(PathUse::Replication, failed).from(&[own[last].node]).to(&source).some();
+    let varied = Varied { key: KEY, from: run.setting(KEY).unwrap_or("false"), to: "true" };
     let error = own[..last].iter().rfind(|said| said.text.trim_start().starts_with("stderr="));
     let effect = "lets Patroni delete the node's data and copy the new primary. Writes that only this node has are then gone for ever.";
     Some(
         blank("rewind-failed", "It has WAL that the new primary lacks, and `pg_rewind` failed.".to_owned())
             .shown_by(error.into_iter().chain([&own[last]]).map(|said| said.witness(run)).collect())
-            .advising(command::advice(
-                run,
-                &Varied { key: KEY, from: run.setting(KEY).unwrap_or("false"), to: "true" },
-                &[],
-                effect,
-            )),
+            .advising(
+                closed
+                    .map_or_else(|| command::advice(run, &varied, &[], effect), |paths| Some(paths.advice())),
+            ),
     )
 }
 

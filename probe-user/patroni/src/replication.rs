@@ -5,10 +5,11 @@ use crate::{
     command::{self, Varied},
     log,
 };
-use netsplit_causes::{Cause, Lost, PhaseState, Run, Subject, lasted, later, synchronous};
+use netsplit_causes::{Cause, Lost, PhaseState, Run, Subject, earlier, lasted, later, synchronous};
 use netsplit_model::{
+    clock::BootInstant,
     document::in_a_row,
-    events::{InsideState, Standbys},
+    events::{InsideState, PathUse, Standbys},
 };
 use netsplit_record::patroni::Decision;
 
@@ -33,7 +34,8 @@ pub(crate) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
     let cause = |name, because, events| {
         Cause::new(name, Subject::Outage, what.clone(), because, events).in_part(Some(part))
     };
-    let (middle, standbys) = run.last::<Option<Standbys>>(primary, phase.from + phase.length() / 2)?;
+    let halfway = phase.from + phase.length() / 2;
+    let (middle, standbys) = run.last::<Option<Standbys>>(primary, halfway)?;
     let is_assigned =
         |said: &Said<'_>| said.node == primary && matches!(said.decision(), Some(Decision::Synchronous(_)));
     let any = Decision::Synchronous(vec!["*".to_owned()]);
@@ -44,12 +46,14 @@ pub(crate) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
     {
         let effect =
             "lets the primary commit alone when it has no standby. Those writes are lost if it fails, too.";
-        let change = command::advice(
-            run,
-            &Varied { key: "synchronous_mode_strict", from: "true", to: "false" },
-            &[],
-            effect,
-        );
+        let varied = Varied { key: "synchronous_mode_strict", from: "true", to: "false" };
+        let up: Vec<_> =
+            run.evidence.nodes.iter().filter(|node| run.why_away(node, halfway).is_none()).collect();
+        let change = match run.closed(PathUse::Replication, halfway).from(&up).to(&[primary]).some() {
+            // Patroni chooses only a standby that has its member key.
+            Some(paths) => Some(paths.and(run.closed(PathUse::Store, halfway).from(&up)).advice()),
+            None => command::advice(run, &varied, &[], effect),
+        };
         let because =
             "No standby streamed, and `synchronous_mode_strict` forbids a commit without one.".to_owned();
         let events = vec![run.witness(middle, format!("no standby streams from {primary}"))];
@@ -88,17 +92,35 @@ pub(crate) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
         Some((name, _, false)) => format!(
             "The standby was {name}, until its stream ended. A silent stream lasts for `wal_sender_timeout`."
         ),
-        None => format!("The standby was {all}, and Patroni chose no other one."),
+        None => format!("The standby was {all}."),
     };
     let effect = "ends a silent stream sooner, so that Patroni chooses another standby. A standby that stalls for 10 s must connect again.";
     let varied =
         Varied { key: SENDER, from: run.setting(SENDER).unwrap_or("60s"), to: &format!("{SENDER_TIMEOUT}s") };
     let helps = phase.to > later(phase.from, SENDER_TIMEOUT + SLACK)
-        && (run.setup.synchronous_strict != Some(true) || standbys.iter().flatten().count() > names.len());
-    Some(
-        cause("synchronous-standby", because, events)
-            .advising(command::advice(run, &varied, &[], effect).filter(|_| helps)),
-    )
+        && can_choose_another(run, primary, &names, later(phase.from, SENDER_TIMEOUT));
+    let change = if helps { command::advice(run, &varied, &[], effect) } else { None };
+    Some(cause("synchronous-standby", because, events).advising(change))
+}
+
+/// Returns whether the primary could have made another standby synchronous at this moment. Without one, it would go on alone, and no
+/// node could replace it.
+fn can_choose_another(run: &Run<'_>, primary: &str, silent: &[&str], at: BootInstant) -> bool {
+    let (view, closed) = (run.view(at), run.closed(PathUse::Replication, at));
+    let works = |node: &str| run.why_away(node, at).is_none() && run.closed_to_the_store(node, at).is_none();
+    let mut others = view.replication.get(primary).into_iter().flatten().flat_map(Standbys::keys);
+    let is_nosync =
+        |node: &str| run.environment.lab.iter().any(|lab| lab.tags.contains(&format!("{node}.nosync=true")));
+    view.etcd != Some(false)
+        && works(primary)
+        && others.any(|node| {
+            run.evidence.nodes.contains(node)
+                && !silent.contains(&node.as_str())
+                && works(node)
+                && !closed.has(node, primary)
+                && !view.nofailover.contains(node)
+                && !is_nosync(node)
+        })
 }
 
 /// Acknowledged writes were lost in a failover to a node that was on an older timeline, or for which commits had not waited.
@@ -168,6 +190,14 @@ pub(crate) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
     let effect = format!("makes each commit wait for the standby that may take over.{needs} {price}");
     let change =
         command::advice(run, &Varied { key: "synchronous_mode", from: "false", to: "true" }, &with, &effect);
-    let because = format!("Replication is asynchronous, so {old} did not wait for a standby.");
+    let mut because = format!("Replication is asynchronous, so {old} did not wait for a standby.");
+    // If the old primary is still up, the phases of the outage name the cut.
+    if run.is_patroni_away(old, takeover.boot_ns)
+        && let Some(outage) = run.outage()
+        && let Some(paths) =
+            run.closed(PathUse::Replication, earlier(outage.begin, 1)).from(&[new]).to(&[old]).some()
+    {
+        because = format!("{because} {new} needs its WAL {}.", paths.on_ports());
+    }
     Some(cause("asynchronous-replication", because, events).advising(change))
 }

@@ -87,7 +87,8 @@ impl<'r> StoreElection<'r> {
         let explains_the_end = if gone.is_some() && until == end {
             earlier(restarted, TO_NOTICE) <= end && has_expired(run, &holder, end)
         } else {
-            elected < due
+            // The key never expired. Standbys have waited for it only if its holder was out of reach.
+            elected < due && is_silent(run, &holder, until)
         };
         let election = Self { before, after, timeout, holder, due, until, has_renewal: renewed.is_some() };
         let is_seen = run.evidence.coverage.hiding(&[Watched::Store], earlier(until, 1), until).is_none();

@@ -79,6 +79,8 @@ pub struct Follower {
     no_primary: Option<(BootInstant, BootInstant)>,
     /// The ends of times with two writable nodes whose length is a lower bound.
     bounded: BTreeSet<BootInstant>,
+    /// The synchronous standbys that the store last had, in words.
+    synchronous: Option<String>,
     /// The highest WAL timeline of a primary.
     timeline: Option<u32>,
     /// Cuts that have hit a packet, by id and node.
@@ -121,6 +123,7 @@ impl Follower {
         self.source = watched_by(event).into_iter().collect();
         self.cut(event);
         self.log(event);
+        self.synchronous(event);
         self.cluster(event);
         self.writes(event);
         self.primaries(event);

@@ -1,7 +1,7 @@
 //! The summary of a run: what happened, where the time went, and what to change. Every format begins or ends with it, and says each of its
 //! facts once.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem::take};
 
 use crate::{
     Tone, applications,
@@ -106,6 +106,9 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
         let bar = if subject == Subject::Outage && is_long { &result.phases[..] } else { &[] };
         let mut notes =
             if subject == Subject::LostWrites { of_losses(&result.losses) } else { of_phases(bar) };
+        for cause in result.causes.iter().filter(|cause| !cause.standbys.is_empty()) {
+            list_standbys(&mut notes, cause);
+        }
         let own = result.causes.iter().filter(|cause| cause.about == subject && cause.part.is_none());
         notes.extend(own.map(of_cause));
         Explanation { bar, name: if has_several { "The longest" } else { "The outage" }, notes }
@@ -117,6 +120,26 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
         notes: crate::recording::lines(result, is_long).into_iter().map(note).collect(),
     };
     [by_time].into_iter().chain(subjects.map(explain)).filter(|it| !it.notes.is_empty()).collect()
+}
+
+/// Moves the sentence about each standby from its phase to a line of its own. The advice and the quotations follow the last one.
+fn list_standbys(notes: &mut Vec<Note<'_>>, cause: &Cause) {
+    let Some(mut place) = notes.iter().position(|note| note.text.contains(&cause.because)) else { return };
+    notes[place].text = notes[place].text.replace(&format!(" {}", cause.because), "");
+    for standby in &cause.standbys {
+        let (changes, evidence) = (take(&mut notes[place].changes), take(&mut notes[place].evidence));
+        place += 1;
+        notes.insert(
+            place,
+            Note {
+                label: "Standby".to_owned(),
+                state: None,
+                text: standby.because.clone(),
+                changes,
+                evidence,
+            },
+        );
+    }
 }
 
 pub(crate) fn length(phase: &Phase) -> f64 {

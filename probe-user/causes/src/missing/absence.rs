@@ -2,11 +2,12 @@
 
 use std::ops::Range;
 
+use super::words::list;
 use crate::Run;
 use netsplit_model::{
     clock::BootInstant,
     cluster::Server,
-    events::{Event, FaultEnded, LastingFault, ServerProcess, StepEffect, StepMark, Watched},
+    events::{Event, FaultEnded, HostRuns, LastingFault, ServerProcess, StepEffect, StepMark, Watched},
 };
 use netsplit_record::end_of_steps;
 use netsplit_scenario::StepKind;
@@ -41,13 +42,45 @@ impl How {
     }
 }
 
-pub(super) struct Absence {
+#[derive(Clone)]
+pub(crate) struct Absence {
     pub(super) away: Away,
     pub(super) time: Range<BootInstant>,
 }
 
+impl Run<'_> {
+    /// Returns how a machine, or one of these servers on it, is away at a moment.
+    fn away(&self, machine: &str, servers: &[Server], at: BootInstant) -> Option<&Away> {
+        let mut now =
+            self.absences.iter().filter(|absence| absence.time.contains(&at)).map(|absence| &absence.away);
+        now.find(|away| away.machine == machine && away.how.server().is_none_or(|own| servers.contains(&own)))
+    }
+
+    /// Says why a node under Patroni cannot do its part, such as `pg2 was off`.
+    #[doc(hidden)]
+    pub fn why_away(&self, node: &str, at: BootInstant) -> Option<String> {
+        self.away(node, &[Server::Patroni, Server::Postgres], at).map(|away| list([away]))
+    }
+
+    #[doc(hidden)]
+    pub fn is_patroni_away(&self, node: &str, at: BootInstant) -> bool {
+        self.away(node, &[Server::Patroni], at).is_some()
+    }
+
+    pub(crate) fn is_store_away(&self, member: &str, at: BootInstant) -> bool {
+        self.away(member, &[Server::Etcd], at).is_some()
+    }
+
+    pub(crate) fn are_proxies_away(&self, at: BootInstant) -> bool {
+        let mut proxies =
+            self.history.layout.hosts.iter().filter(|host| host.runs == HostRuns::Haproxy).peekable();
+        proxies.peek().is_some()
+            && proxies.all(|host| self.away(&host.name, &[Server::Haproxy], at).is_some())
+    }
+}
+
 /// Returns all absences of a run, in the order of [`How`].
-pub(super) fn absences(run: &Run<'_>) -> Vec<Absence> {
+pub(crate) fn absences(run: &Run<'_>) -> Vec<Absence> {
     let mut all = Vec::new();
     all.extend(run.all().filter_map(|(event, ended)| of_fault(event, ended)));
     all.extend(run.all().filter_map(|(event, process)| of_process(run, event, process)));

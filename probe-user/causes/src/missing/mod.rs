@@ -1,17 +1,18 @@
 //! The first thing that was missing in a long phase, for a write or for a takeover.
 
 mod absence;
-mod links;
+mod paths;
 mod scene;
 mod words;
 
-use std::{collections::BTreeMap, mem::discriminant, ops::Range, time::Duration};
+use std::{collections::BTreeMap, mem::discriminant, net::IpAddr, ops::Range, time::Duration};
 
 use crate::{
-    PhaseState, Run,
+    ClosedPaths, PhaseState, Run,
     phases::{LONG, Stretch, TO_NOTICE},
 };
-use absence::{Away, How, absences};
+pub(crate) use absence::{Absence, absences};
+use absence::{Away, How};
 use netsplit_model::{clock::BootInstant, cluster::Server, events::EventKind};
 use netsplit_record::View;
 use scene::Scene;
@@ -25,22 +26,20 @@ enum Missing {
     EnabledServer { leader: String, status: String },
     /// `HAProxy`'s check of the writable leader fails.
     GoodCheck { leader: String, check: String },
-    /// A cut keeps each `HAProxy` from the leader's port for clients.
-    WayFromTheProxy { leader: String },
+    /// A cut has closed these paths.
+    Path(Wanted, ClosedPaths),
+    /// The clients' virtual address is not on the leader.
+    Address { address: IpAddr, holders: Vec<String> },
     /// The leader's pgbouncer does not answer.
     Pooler { leader: String, away: Option<Away>, is_served: bool },
     /// Clients wait in the leader's pgbouncer.
     PooledConnection { leader: String },
     /// Requests to the store fail, although too few members are away to explain that.
     Store(Vec<Away>),
-    /// No majority of the voters is up and connected.
-    Majority { of: Voters, count: usize, away: Vec<Away>, is_cut: bool },
-    /// A cut keeps these standbys, which are all that could take over, from the store.
-    WayToTheStore(Vec<String>),
+    /// No majority of the voters is up and connected. `closed` is there if enough of them are up; it is empty if the ports are unknown.
+    Majority { of: Voters, count: usize, away: Vec<Away>, closed: Option<ClosedPaths> },
     /// Each machine that the system has only for its decisions is away.
     Witness(Vec<Away>),
-    /// A cut keeps all standbys that are up from those machines.
-    WayToTheWitness(Vec<String>),
     /// Each node that could take over, or confirm a commit, is away.
     Standby(Vec<Away>),
     /// A server beside the database, such as repmgrd, is away on each standby or on most nodes.
@@ -57,10 +56,22 @@ enum Missing {
     OtherLeaders(Vec<Away>),
     /// Some of the nodes that a commit can need are away.
     Confirmation(Vec<Away>),
-    /// A cut keeps some of them from the leader.
-    WayToTheStandbys { leader: String, standbys: Vec<String> },
     /// Nothing else is known, and the client differs from the observer only by its proxy.
     AnswerOfTheProxy { leader: String },
+}
+
+/// Why a path is needed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Wanted {
+    ByClients,
+    ByTheProxy,
+    ForChecks,
+    ByOwnPatroni,
+    ToTheStore,
+    ToTheWitness,
+    ForReplication,
+    /// The leader of another system needs its followers.
+    ByTheLeader,
 }
 
 /// Who decides by majority.
@@ -72,6 +83,18 @@ enum Voters {
 }
 
 impl Missing {
+    fn is_like(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Path(own, _), Self::Path(other, _)) => own == other,
+            _ => discriminant(self) == discriminant(other),
+        }
+    }
+
+    /// Returns whether the lines of a late takeover say it for each standby.
+    fn is_about_standbys(&self) -> bool {
+        matches!(self, Self::Standby(_) | Self::Manager(_) | Self::Path(Wanted::ToTheStore, _))
+    }
+
     /// Returns the machines that it names, if the leader can be among them.
     fn away(&self) -> &[Away] {
         match self {
@@ -88,22 +111,27 @@ impl Missing {
         let commits_wait = matches!(state, State::LeaderStalled | State::WaitsForStandby);
         match self {
             Self::Proxy(_)
-            | Self::WayFromTheProxy { .. }
+            | Self::Address { .. }
+            | Self::Path(Wanted::ByClients | Wanted::ByTheProxy, _)
             | Self::EnabledServer { .. }
             | Self::Pooler { .. }
             | Self::OtherLeaders(_) => !has_no_primary,
             Self::AnswerOfTheProxy { .. } => state == State::LeaderUnreachable,
-            Self::GoodCheck { .. } => state == State::NoRoute,
+            Self::GoodCheck { .. } | Self::Path(Wanted::ForChecks | Wanted::ByOwnPatroni, _) => {
+                state == State::NoRoute
+            }
             Self::PooledConnection { .. } => !has_no_primary && !commits_wait,
             // The phase says that already.
             Self::Leader(Away { how: How::Down | How::NotRunning(Server::Postgres), .. }) => {
                 state == State::NoLeader
             }
-            Self::Store(_) | Self::WayToTheWitness(_) | Self::WayToTheStore(_) | Self::Permission => {
+            Self::Store(_) | Self::Path(Wanted::ToTheWitness | Wanted::ToTheStore, _) | Self::Permission => {
                 has_no_primary
             }
             Self::Promotion { .. } | Self::WritableTransactions => state == State::LeaderReadOnly,
-            Self::Confirmation(_) | Self::WayToTheStandbys { .. } => commits_wait,
+            Self::Confirmation(_) | Self::Path(Wanted::ForReplication | Wanted::ByTheLeader, _) => {
+                commits_wait
+            }
             Self::Majority { .. }
             | Self::Witness(_)
             | Self::Standby(_)
@@ -118,7 +146,7 @@ impl Missing {
             self,
             Self::Standby(_)
                 | Self::Confirmation(_)
-                | Self::WayToTheStandbys { .. }
+                | Self::Path(Wanted::ForReplication, _)
                 | Self::Leader(_)
                 | Self::AnswerOfTheProxy { .. }
         )
@@ -149,14 +177,27 @@ pub(crate) struct Obstacles(Vec<Vec<Obstacle>>);
 impl Obstacles {
     pub(crate) fn of(run: &Run<'_>) -> Self {
         let timeline = timeline(run);
-        let (mut all, mut lost_leaders) = (Vec::new(), Vec::new());
+        let (mut all, mut lost_leaders) = (Vec::<Vec<Obstacle>>::new(), Vec::new());
         let is_of_the_leader = |missing: &Missing| matches!(missing, Missing::Leader(_));
-        for phase in &run.phases {
+        let late_takeover = run.late_takeover();
+        for (place, phase) in run.phases.iter().enumerate() {
             if !run.is_long(phase) {
                 all.push(Vec::new());
                 continue;
             }
             let mut own = obstacles(&timeline, phase, |missing| !is_of_the_leader(missing));
+            if late_takeover == Some(place) {
+                own.retain(|obstacle| !obstacle.missing.is_about_standbys());
+            }
+            // Phases in the same state share a line of the summary. Of the other lines, only the longest repeats a path.
+            let earlier = run.phases.iter().zip(&all).filter(|(other, _)| !other.is_like(phase));
+            let said: Vec<_> = earlier.flat_map(|(_, own)| own).map(|obstacle| &obstacle.missing).collect();
+            let is_longest = run.phases.iter().all(|other| other.length() <= phase.length());
+            own.retain(|obstacle| {
+                is_longest
+                    || !matches!(obstacle.missing, Missing::Path(..))
+                    || !said.contains(&&obstacle.missing)
+            });
             // The loss of the leader begins an outage, and does not explain why it lasts. So it is said once, beside the other things.
             if let Some(loss) = obstacles(&timeline, phase, is_of_the_leader).pop()
                 && !lost_leaders.contains(&loss.missing)
@@ -228,8 +269,8 @@ fn obstacles(timeline: &[Lacking], phase: &Stretch, is_wanted: impl Fn(&Missing)
 fn timeline(run: &Run<'_>) -> Vec<Lacking> {
     let Some(wait) = run.wait.filter(|wait| wait.outage.length() >= LONG) else { return Vec::new() };
     let (begin, end) = (wait.outage.begin, wait.outage.end.unwrap_or(wait.outage.seen_until) + TO_NOTICE);
-    let absences = absences(run);
-    let is_change = |kind| View::holds(kind) || kind == EventKind::Pooler;
+    let absences = &run.absences;
+    let is_change = |kind| View::holds(kind) || matches!(kind, EventKind::Pooler | EventKind::Addresses);
     let changes: Vec<_> = run.evidence.events.iter().filter(|event| is_change(event.kind())).collect();
 
     let mut moments: Vec<_> = changes.iter().map(|event| event.boot_ns).collect();
@@ -244,7 +285,7 @@ fn timeline(run: &Run<'_>) -> Vec<Lacking> {
     let mut scene = Scene {
         run,
         client: wait.client,
-        absences: &absences,
+        absences,
         at: begin,
         view: View::default(),
         poolers: BTreeMap::new(),
@@ -273,16 +314,12 @@ fn timeline(run: &Run<'_>) -> Vec<Lacking> {
 fn leave_out_the_needless(timeline: &mut [Lacking], writes_back: BootInstant) {
     let after = &timeline[timeline.partition_point(|lacking| lacking.time.end <= writes_back)..];
     let stays = |missing: &Missing| {
-        let is_same = |other: &Missing| discriminant(other) == discriminant(missing);
+        let is_same = |other: &Missing| other.is_like(missing);
         !missing.can_be_given_up() && after.iter().all(|lacking| lacking.all.iter().any(is_same))
     };
-    let needless: Vec<_> = after
-        .iter()
-        .flat_map(|lacking| &lacking.all)
-        .filter(|missing| stays(missing))
-        .map(discriminant)
-        .collect();
+    let needless: Vec<_> =
+        after.iter().flat_map(|lacking| &lacking.all).filter(|missing| stays(missing)).cloned().collect();
     for lacking in timeline {
-        lacking.all.retain(|missing| !needless.contains(&discriminant(missing)));
+        lacking.all.retain(|missing| !needless.iter().any(|other| other.is_like(missing)));
     }
 }

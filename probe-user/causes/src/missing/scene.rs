@@ -5,13 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     Missing, Voters,
     absence::{Absence, Away, How},
-    links::{self, ETCD_CLIENTS, ETCD_PEERS, POSTGRES, Traffic},
 };
 use crate::Run;
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Server, lab_setting},
-    events::{EtcdState, Event, HostRuns, Inside, NodeRole, PoolerState, PortState, Watched},
+    events::{EtcdState, Event, HostRuns, Inside, NodeRole, PathUse, PoolerState, PortState, Watched},
     system::SystemKind,
 };
 use netsplit_record::{ClientHistory, View};
@@ -55,22 +54,25 @@ impl Scene<'_> {
 
     pub(super) fn missing(&self) -> Vec<Missing> {
         let questions = [
+            Self::path_of_clients,
+            Self::path_to_own_postgres,
+            Self::address,
             Self::route,
-            Self::way_from_the_proxy,
             Self::pooler,
             Self::majority_of_the_store,
             Self::majority_of_peers,
             Self::writable_leader,
             Self::witness,
-            Self::way_to_the_witness,
+            Self::path_to_the_witness,
             Self::standby,
             Self::manager,
             Self::permission,
-            Self::way_to_the_store,
+            Self::path_to_the_store,
+            Self::answer_of_the_store,
             Self::leader,
             Self::other_leaders,
+            Self::path_of_a_commit,
             Self::confirmation,
-            Self::way_to_the_standbys,
             Self::answer_of_the_proxy,
         ];
         questions.iter().filter_map(|ask| ask(self)).collect()
@@ -97,17 +99,9 @@ impl Scene<'_> {
         fails.then(|| Missing::GoodCheck { leader, check: server.check.clone() })
     }
 
-    /// A phase itself says it if the leader cannot be reached from anywhere.
-    fn way_from_the_proxy(&self) -> Option<Missing> {
-        let leader = self.view.holder()?;
-        if self.run.chooses_its_node(self.client) || self.view.ports.get(leader) != Some(&PortState::Accepts)
-        {
-            return None;
-        }
-        let traffic = if self.poolers.is_empty() { POSTGRES } else { links::PGBOUNCER };
-        let proxies: Vec<_> = self.hosts(HostRuns::Haproxy).collect();
-        let is_cut = self.are_cut_off(&proxies, &[leader], traffic);
-        is_cut.then(|| Missing::WayFromTheProxy { leader: leader.to_owned() })
+    fn address(&self) -> Option<Missing> {
+        let (address, holders) = self.run.address_astray(self.view.holder()?, self.at)?;
+        Some(Missing::Address { address, holders })
     }
 
     fn answer_of_the_proxy(&self) -> Option<Missing> {
@@ -146,13 +140,8 @@ impl Scene<'_> {
         self.majority(Voters::Store, &members, |member| self.server_away(member, Server::Etcd))
     }
 
-    fn way_to_the_store(&self) -> Option<Missing> {
+    fn answer_of_the_store(&self) -> Option<Missing> {
         let members = self.store();
-        let mut standbys = self.standbys_up();
-        standbys.retain(|node| !self.view.nofailover.contains(*node));
-        if self.are_cut_off(&standbys, &members, ETCD_CLIENTS) {
-            return Some(Missing::WayToTheStore(standbys.into_iter().map(str::to_owned).collect()));
-        }
         let away = members.iter().filter_map(|member| self.server_away(member, Server::Etcd)).collect();
         (self.view.etcd == Some(false) && self.sees(&Watched::Outside)).then_some(Missing::Store(away))
     }
@@ -179,19 +168,30 @@ impl Scene<'_> {
 
     fn majority(&self, of: Voters, voters: &[&str], away: impl Fn(&str) -> Option<Away>) -> Option<Missing> {
         let count = voters.len();
-        let traffic = match of {
-            Voters::Store => ETCD_PEERS,
-            // netsplit does not know the port on which nodes vote. If the leader is up, and has given up the lead, the cut has hit it.
-            _ if self.view.holder().is_none() && self.leader().is_none() => Traffic::Any,
-            _ => Traffic::All,
+        let up: Vec<_> = voters.iter().copied().filter(|voter| away(voter).is_none()).collect();
+        let has_majority = |are_apart: &dyn Fn(&str, &str) -> bool| {
+            up.iter().any(|one| 2 * up.iter().filter(|other| !are_apart(one, other)).count() > count)
         };
-        let up: Vec<_> = voters.iter().filter(|voter| away(voter).is_none()).collect();
-        let reached_by = |one: &str| up.iter().filter(|other| !self.is_cut(one, other, traffic)).count();
-        if count == 0 || up.iter().any(|voter| 2 * reached_by(voter) > count) {
+        let all = self
+            .run
+            .closed(if of == Voters::Store { PathUse::StorePeer } else { PathUse::Peer }, self.at)
+            .from(&up)
+            .to(&up);
+        // `[system]` does not say on which port the nodes vote. While they have a leader, a single port is not blamed.
+        let is_electing = of == Voters::Store || self.view.holder().is_none();
+        let mut ports = all.port_numbers();
+        ports.retain(|port| {
+            let own = all.clone().only(|path| path.port == *port);
+            is_electing && !has_majority(&|one, other| own.separates(one, other))
+        });
+        if count == 0
+            || ports.is_empty() && has_majority(&|one, other| of != Voters::Store && self.is_cut(one, other))
+        {
             return None;
         }
         let away = voters.iter().filter_map(|voter| away(voter)).collect();
-        Some(Missing::Majority { of, count, away, is_cut: 2 * up.len() > count })
+        let closed = (2 * up.len() > count).then(|| all.only(|path| ports.contains(&path.port)));
+        Some(Missing::Majority { of, count, away, closed })
     }
 
     fn writable_leader(&self) -> Option<Missing> {
@@ -206,20 +206,6 @@ impl Scene<'_> {
     fn witness(&self) -> Option<Missing> {
         let witnesses = self.run.environment.system.as_ref()?.witnesses.iter().map(String::as_str);
         all_away(witnesses, |witness| self.away_on(witness).next().cloned()).map(Missing::Witness)
-    }
-
-    fn way_to_the_witness(&self) -> Option<Missing> {
-        let witnesses = &self.run.environment.system.as_ref()?.witnesses;
-        let standbys = self.standbys_up();
-        let is_cut = self.are_cut_off(&standbys, witnesses, POSTGRES);
-        is_cut.then(|| Missing::WayToTheWitness(standbys.into_iter().map(str::to_owned).collect()))
-    }
-
-    fn way_to_the_standbys(&self) -> Option<Missing> {
-        let leader = self.view.holder()?;
-        let cut = self.standbys().filter(|node| self.is_cut(node, leader, POSTGRES));
-        let standbys: Vec<_> = cut.map(str::to_owned).collect();
-        (!standbys.is_empty()).then(|| Missing::WayToTheStandbys { leader: leader.to_owned(), standbys })
     }
 
     fn standby(&self) -> Option<Missing> {
@@ -290,7 +276,7 @@ impl Scene<'_> {
             .filter(move |node| Some(*node) != self.leader.as_deref() && !without_data.contains(*node))
     }
 
-    fn standbys_up(&self) -> Vec<&str> {
+    pub(super) fn standbys_up(&self) -> Vec<&str> {
         self.standbys().filter(|node| self.node_away(node).is_none()).collect()
     }
 
@@ -308,15 +294,14 @@ impl Scene<'_> {
         members.map(|host| host.name.as_str()).collect()
     }
 
-    fn is_cut(&self, one: &str, other: &str, traffic: Traffic) -> bool {
-        links::is_cut(&self.run.history.layout.links_at(self.at), one, other, traffic)
-    }
-
-    /// Returns whether both sides have machines, and none of the first reaches any of the others.
-    fn are_cut_off(&self, machines: &[&str], others: &[impl AsRef<str>], traffic: Traffic) -> bool {
-        let is_cut_off =
-            |machine: &&str| others.iter().all(|other| self.is_cut(machine, other.as_ref(), traffic));
-        !machines.is_empty() && !others.is_empty() && machines.iter().all(is_cut_off)
+    /// Returns whether a cut stops all traffic between two nodes, in one direction at least. Any traffic counts if the leader is up and
+    /// has given up the lead: the cut has then hit the port on which the nodes vote.
+    fn is_cut(&self, one: &str, other: &str) -> bool {
+        let has_given_up = self.view.holder().is_none() && self.leader().is_none();
+        self.run.history.layout.links_at(self.at).iter().any(|link| {
+            let is_between = [(one, other), (other, one)].contains(&(&link.from, &link.to));
+            is_between && link.action.stops() && !link.partly && (link.traffic.is_none() || has_given_up)
+        })
     }
 
     fn away_on(&self, machine: &str) -> impl Iterator<Item = &Away> {
@@ -336,7 +321,7 @@ impl Scene<'_> {
     }
 
     /// Returns why the database of a node is of no use.
-    fn node_away(&self, node: &str) -> Option<Away> {
+    pub(super) fn node_away(&self, node: &str) -> Option<Away> {
         if let Some(away) = self.server_away(node, Server::Postgres) {
             return Some(away);
         }

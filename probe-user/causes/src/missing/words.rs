@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Missing, Obstacle, Voters,
+    Missing, Obstacle, Voters, Wanted,
     absence::{Away, How},
 };
 use crate::{
-    Run,
+    ClosedPaths, Run,
     news::of_check,
     phases::{Stretch, TO_NOTICE},
 };
@@ -55,28 +55,27 @@ fn clause(missing: &Missing) -> String {
         Missing::Majority { of: Voters::Store, count: 1, away, .. } => {
             format!("The configuration store was away: {}", list(away))
         }
-        Missing::Majority { of, count, away, is_cut } => {
+        Missing::Majority { of, count, away, closed } => {
             let voters = match of {
                 Voters::Store => "members of etcd",
                 Voters::Nodes => "nodes",
                 Voters::LeadersOfGroups => "leaders of groups",
             };
-            let reason = match (is_cut, away.is_empty()) {
+            let reason = match (closed.is_some(), away.is_empty()) {
                 (false, _) => list(away),
                 (true, true) => "the cut kept them apart".to_owned(),
                 (true, false) => format!("{}, and the cut kept the others apart", list(away)),
             };
-            format!("The {count} {voters} had no majority: {reason}")
+            let ports =
+                closed.clone().and_then(ClosedPaths::some).map(|paths| format!(" on {}", paths.ports()));
+            format!("The {count} {voters} had no majority: {reason}{}", ports.unwrap_or_default())
         }
-        Missing::WayToTheStore(nodes) => {
-            format!("The cut kept {} from the configuration store", in_a_row(nodes, "and"))
+        Missing::Path(wanted, paths) => format!("{} {}", need(*wanted, paths), paths.on_ports()),
+        Missing::Address { address, holders } if holders.is_empty() => {
+            format!("No machine held the virtual address {address}")
         }
-        Missing::WayFromTheProxy { leader } => format!("The cut kept HAProxy from the database on {leader}"),
-        Missing::WayToTheWitness(nodes) => {
-            format!("The cut kept {} from the monitor or witness", in_a_row(nodes, "and"))
-        }
-        Missing::WayToTheStandbys { leader, standbys } => {
-            format!("The cut kept {} from {leader}", in_a_row(standbys, "and"))
+        Missing::Address { address, holders } => {
+            format!("The virtual address {address} led to {}", in_a_row(holders, "and"))
         }
         Missing::Witness(away) => format!("No monitor or witness was up: {}", list(away)),
         Missing::Standby(away) => format!("No standby was up: {}", list(away)),
@@ -91,8 +90,22 @@ fn clause(missing: &Missing) -> String {
     }
 }
 
+fn need(wanted: Wanted, paths: &ClosedPaths) -> String {
+    let (who_needs, servers) = (paths.who_needs(), paths.servers());
+    match wanted {
+        Wanted::ByClients => format!("Clients need {servers}"),
+        Wanted::ByTheProxy => format!("HAProxy needs {servers}"),
+        Wanted::ForChecks => format!("HAProxy's health check needs {servers}"),
+        Wanted::ByOwnPatroni => format!("Patroni on {who_needs} its own PostgreSQL"),
+        Wanted::ToTheStore => format!("{who_needs} the DCS"),
+        Wanted::ToTheWitness => format!("{who_needs} the monitor or witness {servers}"),
+        Wanted::ForReplication => format!("{who_needs} the WAL of {servers}"),
+        Wanted::ByTheLeader => format!("{who_needs} {servers}"),
+    }
+}
+
 /// Returns words such as `n1 was off, and sentinel on n2 and n3 did not run`.
-fn list<'a>(all: impl IntoIterator<Item = &'a Away>) -> String {
+pub(super) fn list<'a>(all: impl IntoIterator<Item = &'a Away>) -> String {
     let mut machines = BTreeMap::<How, Vec<&str>>::new();
     for away in all {
         machines.entry(away.how).or_default().push(&away.machine);

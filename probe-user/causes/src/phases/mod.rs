@@ -51,6 +51,15 @@ pub struct Phase {
     pub lines: Vec<Quote>,
 }
 
+/// Why one standby did not take over.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct StandbyReason {
+    /// The standby.
+    pub node: String,
+    /// The first condition of a takeover that it failed, in one sentence.
+    pub because: String,
+}
+
 /// What kept a client from writing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

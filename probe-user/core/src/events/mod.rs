@@ -59,10 +59,12 @@ pub use group::InGroup;
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
+#[doc(hidden)]
+pub use patroni::SynchronousStandbys;
 pub use patroni::{ClusterMember, ClusterView, LogEntry, LogUnread, MemberList, RestState, UNREAD_LOG};
 pub use pgbouncer::PoolerState;
 #[doc(hidden)]
-pub use places::{CutLink, CutLinks, Host, HostRuns, Hosts};
+pub use places::{CutLink, CutLinks, Host, HostRuns, Hosts, NeededPath, PathUse};
 pub use postgres::{
     Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, SmartShutdown, Standbys, Streaming,
     WalPosition, WalReceiver, inside_in_words,
@@ -233,6 +235,9 @@ kinds! {
     /// Such a cut is over on `node`. The event has the last moment at which it was known to be in force.
     #[doc(hidden)]
     OtherCutEnded(OtherCutEnded),
+    /// The synchronous standbys in the DCS. There is no such event until synchronous mode is on.
+    #[doc(hidden)]
+    Synchronous(SynchronousStandbys),
 }
 
 /// A payload with its place in [`Observation`].

@@ -2,13 +2,54 @@
 
 mod line;
 
-use std::{collections::BTreeMap, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use jiff::civil::DateTime;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{LaneState, Payload, PortState, State};
+
+/// What Patroni's key `sync` says.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct SynchronousStandbys {
+    /// Whether synchronous mode is in force.
+    pub is_on: bool,
+    /// The synchronous standbys. Unless netsplit reads etcd itself, it sees only those that have a member key.
+    pub standbys: BTreeSet<String>,
+    /// With quorum commit, the number of other votes that one of them needs to take over. `null` unless netsplit has read that.
+    pub quorum: Option<usize>,
+}
+
+impl SynchronousStandbys {
+    /// Returns those that `patronictl list` shows.
+    pub fn listed(list: &ClusterView) -> Self {
+        let members = list
+            .members
+            .iter()
+            .filter(|(_, member)| ["sync_standby", "quorum_standby"].contains(&&*member.role));
+        Self { is_on: true, standbys: members.map(|(name, _)| name.clone()).collect(), quorum: None }
+    }
+}
+
+impl Payload for SynchronousStandbys {
+    const LANE: Option<&'static str> = Some("Synchronous standbys");
+
+    fn shown(&self) -> Option<LaneState> {
+        Some(LaneState::new(if self.standbys.is_empty() { State::Odd } else { State::Well }, self.in_words()))
+    }
+
+    fn in_words(&self) -> String {
+        if self.standbys.is_empty() {
+            "none".to_owned()
+        } else {
+            self.standbys.iter().cloned().collect::<Vec<_>>().join(" and ")
+        }
+    }
+}
 
 /// What Patroni's REST API on a node answers.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

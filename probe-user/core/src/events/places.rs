@@ -61,6 +61,58 @@ pub struct CutLinks {
     pub cut: String,
     /// An entry for each direction of each link.
     pub links: Vec<CutLink>,
+    /// The connections that the cluster needs under any leader, and what the cut does to each. Missing in an older record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paths: Option<Vec<NeededPath>>,
+}
+
+/// A connection that the cluster needs.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct NeededPath {
+    /// The host that opens it.
+    pub from: String,
+    /// The host that has the port.
+    pub to: String,
+    /// The port of TCP.
+    pub port: u16,
+    /// What the cluster needs it for.
+    pub used_for: PathUse,
+    /// How the cut stops it. Missing if the cut lets some or all of its packets pass.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub closed_by: Option<Action>,
+    /// Whether the cut stops only new connections.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub spares_open: bool,
+}
+
+impl NeededPath {
+    pub fn new(from: &str, to: &str, port: u16, used_for: PathUse) -> Self {
+        Self { from: from.to_owned(), to: to.to_owned(), port, used_for, closed_by: None, spares_open: false }
+    }
+}
+
+/// What a cluster needs a connection for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PathUse {
+    /// Clients connect to a proxy or to a node.
+    Clients,
+    /// A proxy passes writes on.
+    ProxyWrites,
+    /// A proxy checks which node is the primary.
+    ProxyChecks,
+    /// Patroni connects to the DCS.
+    Store,
+    /// The members of the DCS connect to each other.
+    StorePeer,
+    /// Patroni connects to the PostgreSQL of its own node.
+    OwnPostgres,
+    /// A standby streams WAL.
+    Replication,
+    /// Patroni asks another member: in the leader race, before a switchover, and in failsafe mode.
+    RestApi,
+    /// A node connects to one of the `ports` of `[system]` on another node.
+    Peer,
 }
 
 /// One direction of a link that a cut hits.

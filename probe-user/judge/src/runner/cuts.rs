@@ -12,7 +12,7 @@ use netsplit_model::{
     clock::BootInstant,
     cut::{self, Cut, CutId, CutStatus, TcFlavour},
     events::{Applied, CutLinks, Event, Reverted, Source, Trouble},
-    explain::{links, parties_of},
+    explain::{close_paths, links, parties_of},
     policy::{NodePlan, Plan},
     proof::{PlannedEdge, planned_edges},
 };
@@ -75,12 +75,14 @@ impl<'run> Cuts<'run> {
         });
         self.record_applied(&cut, plan, &edges);
         let hosts = inventory.hosts(&self.cluster.connect.sites());
-        if let Ok(links) = links(plan, &parties_of(&hosts, inventory, plan, &located.roles)) {
+        let (parties, mut paths) =
+            (parties_of(&hosts, inventory, plan, &located.roles), netsplit_paths::of_inventory(inventory));
+        if let Ok(links) = close_paths(plan, &parties, &mut paths).and_then(|()| links(plan, &parties)) {
             self.recorder.sink().send(Event::now(
                 None,
                 Source::Cut,
                 None,
-                CutLinks { cut: cut.id.to_string(), links },
+                CutLinks { cut: cut.id.to_string(), links, paths: Some(paths) },
             ));
         }
         for doubt in located.doubts() {

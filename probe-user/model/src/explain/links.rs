@@ -1,11 +1,13 @@
 //! Which links between hosts a plan hits. Pure.
 
+use std::net::Ipv4Addr;
+
 use probe_ebpf::decode::protocol;
 
-use super::{Class, Party, reach_after_cuts};
+use super::{Class, Effect, Party, matrix::cells, reach_after_cuts};
 use netsplit_core::{
     cluster::Inventory,
-    events::{CutLink, Host},
+    events::{CutLink, Host, NeededPath, PathUse},
     policy::{Action, Plan, Roles},
     tables::CompileError,
 };
@@ -24,11 +26,7 @@ pub fn parties_of(hosts: &[Host], cluster: &Inventory, plan: &Plan, roles: &Role
 
 /// Returns each direction of a link between two parties that a plan hits. A link that flaps counts as cut.
 pub fn links(plan: &Plan, parties: &[Party]) -> Result<Vec<CutLink>, CompileError> {
-    let mut steady = plan.clone();
-    for rule in steady.nodes.iter_mut().flat_map(|node| &mut node.rules) {
-        rule.narrowing.flap = None;
-    }
-    let reached = reach_after_cuts(&steady, parties, &[])?;
+    let reached = reach_after_cuts(&without_flapping(plan), parties, &[])?;
     let mut links = Vec::new();
     for (caller, from) in parties.iter().enumerate() {
         for (called, to) in parties.iter().enumerate().filter(|(called, _)| *called != caller) {
@@ -55,6 +53,39 @@ pub fn links(plan: &Plan, parties: &[Party]) -> Result<Vec<CutLink>, CompileErro
         }
     }
     Ok(links)
+}
+
+/// Marks the paths that a plan closes. A path stays open if one of its ends is neither a party nor an address.
+pub fn close_paths(plan: &Plan, parties: &[Party], paths: &mut [NeededPath]) -> Result<(), CompileError> {
+    let party = |name: &String| match parties.iter().find(|party| party.name == *name) {
+        Some(known) => Some(known.clone()),
+        None => Some(Party { name: name.clone(), address: name.parse().ok()?, target: None }),
+    };
+    let (mut known, mut connections) = (Vec::new(), Vec::new());
+    for path in paths {
+        let Some((mut from, mut to)) = party(&path.from).zip(party(&path.to)) else { continue };
+        if path.used_for == PathUse::OwnPostgres {
+            (from.address, to.address) = (Ipv4Addr::LOCALHOST.into(), Ipv4Addr::LOCALHOST.into());
+        }
+        connections.push((from, to, path.port));
+        known.push(path);
+    }
+    let stop = |effect: Effect| {
+        effect.hit.filter(|hit| hit.action.stops() && hit.only.is_none()).map(|hit| hit.action)
+    };
+    for (path, cell) in known.into_iter().zip(cells(&without_flapping(plan), &connections)?) {
+        let (of_new, of_open) = (stop(cell.new), stop(cell.open));
+        (path.closed_by, path.spares_open) = (of_new.or(of_open), of_new.is_some() && of_open.is_none());
+    }
+    Ok(())
+}
+
+fn without_flapping(plan: &Plan) -> Plan {
+    let mut steady = plan.clone();
+    for rule in steady.nodes.iter_mut().flat_map(|node| &mut node.rules) {
+        rule.narrowing.flap = None;
+    }
+    steady
 }
 
 /// Returns whether a class has most ports of TCP.

@@ -132,6 +132,17 @@ pub(super) fn matrix(
     Ok(matrix_of(&Judge::new(&rules.iter().collect::<Vec<_>>())?, parties, class))
 }
 
+/// Returns what a plan does to each of these connections: from a party, to a port of TCP of a party.
+pub(super) fn cells(plan: &Plan, connections: &[(Party, Party, u16)]) -> Result<Vec<Cell>, CompileError> {
+    let judge = Judge::new(&plan.nodes.iter().map(|node| (&node.target, &node.rules)).collect::<Vec<_>>())?;
+    let class = |port| Class {
+        protocol: protocol::TCP,
+        ports: Some(PortRange { first: port, last: port }),
+        alone: false,
+    };
+    Ok(connections.iter().map(|(from, to, port)| judge.cell(from, to, class(*port))).collect())
+}
+
 fn matrix_of(judge: &Judge<'_>, parties: &[Party], class: Class) -> Matrix {
     parties.iter().map(|from| parties.iter().map(|to| judge.cell(from, to, class)).collect()).collect()
 }

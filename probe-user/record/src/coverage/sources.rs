@@ -26,6 +26,7 @@ pub fn watched_by(event: &Event) -> Option<Watched> {
         Observation::LeaderKey(_)
         | Observation::MemberKey(_)
         | Observation::List(_)
+        | Observation::Synchronous(_)
         | Observation::Cluster(_) => Watched::Store,
         Observation::Server(_) => Watched::Proxy,
         Observation::Pod(_) => Watched::Pod(node()?),

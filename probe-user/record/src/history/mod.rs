@@ -4,6 +4,7 @@
 
 mod application;
 mod ending;
+mod old_paths;
 mod other_cuts;
 mod places;
 mod read;

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::{ClientHistory, History};
+use super::{ClientHistory, History, old_paths};
 use crate::{View, Write};
 use netsplit_model::{
     clients::{ANY_SITE, APP, ClientPlan, Counts, Does},
     clock::BootInstant,
     cluster::Site,
     events::{
-        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, Reverted, StepEffect, StepMark,
-        WriteOutcome,
+        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, NeededPath, Reverted, StepEffect,
+        StepMark, WriteOutcome,
     },
     system::Word,
 };
@@ -60,6 +60,7 @@ pub struct LinksCut {
     pub from: BootInstant,
     pub to: BootInstant,
     pub links: Vec<CutLink>,
+    pub paths: Vec<NeededPath>,
 }
 
 /// Where clients run: a site, a node, or another host.
@@ -93,7 +94,7 @@ impl Layout {
         layout.hosts.clone_from(hosts);
         let (mut view, mut step_began) = (View::default(), None);
         for (place, event) in ordered.iter().enumerate() {
-            if let Some(CutLinks { cut, links }) = event.after() {
+            if let Some(CutLinks { cut, links, paths }) = event.after() {
                 let end = ordered[place..]
                     .iter()
                     .rfind(|it| it.after::<Reverted>().is_some_and(|end| end.cut == *cut));
@@ -103,6 +104,13 @@ impl Layout {
                     from: step_began.unwrap_or(event.boot_ns),
                     to,
                     links: links.clone(),
+                    paths: paths.clone().unwrap_or_else(|| {
+                        old_paths::of_links(
+                            links,
+                            hosts,
+                            environment.map(Environment::kind).unwrap_or_default(),
+                        )
+                    }),
                 });
             } else if let Some(mark) = event.after::<StepMark>() {
                 step_began = mark.begins().then_some(event.boot_ns);

@@ -98,6 +98,7 @@ fn of_group(events: &[Event]) -> Lanes {
     rows.extend(writes::lane(&record));
     rows.extend(clients::lanes(&record));
     rows.extend(scenario::lane(&record));
+    rows.extend(scenario::action_lanes(&record));
     rows.extend(cut::lanes(&record));
     rows.extend(cluster);
     for node in nodes(&ordered) {

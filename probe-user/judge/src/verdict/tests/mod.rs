@@ -10,4 +10,5 @@ mod shapes;
 mod speed;
 mod store_election;
 mod systems;
+mod takeover;
 mod verbs;

@@ -36,7 +36,7 @@ fn partition(cut: &[(&str, &str)], stops: [(f64, f64); 3]) -> Story {
             0.0,
             "",
             Source::Cut,
-            CutLinks { cut: "c0ffee".to_owned(), links: cut.iter().map(link).collect() },
+            CutLinks { paths: None, cut: "c0ffee".to_owned(), links: cut.iter().map(link).collect() },
         )
         .hit(0.5, "pg1", 0.0, 9)
         .reverted(30.0, "pg1");

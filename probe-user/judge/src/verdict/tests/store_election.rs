@@ -69,6 +69,11 @@ fn a_timeout_that_is_unknown_or_the_default_gets_no_advice() {
 fn an_election_can_keep_the_key_until_the_primary_is_back() {
     let story = timeout(term(lost().writing(38.0, 40.0), 7.0, 3, "pg3"), 5000);
     assert!(cause(&story, "etcd-election").unwrap().because.ends_with("cost at least 7.8 s."));
+    assert_eq!(
+        cause(&story.rest(10.0, "pg1", "replica"), "etcd-election"),
+        None,
+        "no standby waits for a node that is there"
+    );
 }
 
 #[test]

@@ -33,7 +33,7 @@ use netsplit_model::{
     cluster::{Inventory, Node},
     events::{
         ClusterMember, ClusterView, LeaderKey, LeaderUnseen, MemberKey, MemberList, PortState, RestState,
-        Source, Trouble,
+        Source, SynchronousStandbys, Trouble,
     },
 };
 use netsplit_observe::{Reporter, Subject, poll, timeout};
@@ -163,6 +163,8 @@ pub(crate) struct Keys {
     leader: Subject<Option<LeaderKey>>,
     members: BTreeMap<String, Subject<Option<MemberKey>>>,
     list: Subject<MemberList>,
+    synchronous: Subject<SynchronousStandbys>,
+    was_synchronous: bool,
     /// Reported while no Patroni answers.
     silence: Subject<LeaderUnseen>,
 }
@@ -174,6 +176,8 @@ impl Keys {
             leader: reporter.subject(None, Source::Patroni),
             members: inventory.nodes.iter().map(|node| member(&node.name)).collect(),
             list: reporter.subject(None, Source::Patroni),
+            synchronous: reporter.optional(None, Source::Patroni),
+            was_synchronous: false,
             silence: reporter.optional(None, Source::Patroni),
         }
     }
@@ -182,6 +186,8 @@ impl Keys {
     pub(crate) fn optional(reporter: &Reporter, inventory: &Inventory) -> Self {
         let member = |name: &String| (name.clone(), reporter.optional(Some(name.as_str()), Source::Patroni));
         Self {
+            synchronous: reporter.optional(None, Source::Patroni),
+            was_synchronous: false,
             leader: reporter.optional(None, Source::Patroni),
             members: inventory.nodes.iter().map(|node| member(&node.name)).collect(),
             list: reporter.optional(None, Source::Patroni),
@@ -218,6 +224,7 @@ impl Keys {
         self.silence.forget();
         self.leader.forget();
         self.list.forget();
+        self.synchronous.forget();
         for member in self.members.values_mut() {
             member.forget();
         }
@@ -230,6 +237,11 @@ impl Keys {
             subject.saw(view.members.get(name).map(member_key));
         }
         self.list.saw(MemberList(view.clone()));
+        let listed = SynchronousStandbys::listed(view);
+        self.was_synchronous |= !listed.standbys.is_empty();
+        if self.was_synchronous {
+            self.synchronous.saw(listed);
+        }
     }
 }
 

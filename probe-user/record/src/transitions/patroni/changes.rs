@@ -3,7 +3,7 @@
 use crate::{Follower, TransitionKind, View};
 use netsplit_model::{
     clock::BootInstant,
-    events::{ClusterView, Event, Observation, RestState},
+    events::{ClusterView, Event, Observation, Payload, RestState, SynchronousStandbys},
 };
 
 impl Follower {
@@ -32,6 +32,15 @@ impl Follower {
                 self.rest(at, node, was, &rest.after);
             }
             _ => {}
+        }
+    }
+
+    pub(in crate::transitions) fn synchronous(&mut self, event: &Event) {
+        let Some(now) = event.after().map(SynchronousStandbys::in_words) else { return };
+        if let Some(before) = self.synchronous.replace(now.clone())
+            && before != now
+        {
+            self.push(event.boot_ns, "cluster", TransitionKind::SynchronousChanged, Some(before), Some(now));
         }
     }
 

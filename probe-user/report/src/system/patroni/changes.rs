@@ -27,6 +27,9 @@ pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone,
         TransitionKind::FailsafeHolds => {
             (Tone::Change, "Patroni keeps the primary without the store, by failsafe mode".to_owned())
         }
+        TransitionKind::SynchronousChanged if !from.is_empty() => {
+            (Tone::Change, format!("synchronous in the DCS: {to}, was {from}"))
+        }
         TransitionKind::SynchronousChanged => (Tone::Change, synchronous(to)),
         TransitionKind::RewindFailed => (Tone::Bad, format!("pg_rewind from {to} failed")),
         TransitionKind::RestAnswers => (Tone::Good, format!("REST API answers: {to}")),

@@ -12,14 +12,18 @@ use serde_json::{Map, Value};
 
 use netsplit_model::{
     cluster::{is_on, replayed_hosts},
-    events::{ClusterMember, ClusterView},
+    events::{ClusterMember, ClusterView, SynchronousStandbys},
 };
 
 /// Returns the list for these values. Their keys are without the scope's prefix: `leader`, `members/pg1`, ….
 pub(super) fn list(values: &BTreeMap<String, String>) -> ClusterView {
     let config = object(values.get("config"));
     let leader = values.get("leader").map(String::as_str);
-    let synchronous = Synchronous::of(&config, &object(values.get("sync")));
+    let synchronous = synchronous(values).standbys;
+    let has_quorum = config
+        .get("synchronous_mode")
+        .and_then(Value::as_str)
+        .is_some_and(|mode| mode.eq_ignore_ascii_case("quorum"));
     let standby_cluster = replayed_hosts(&config).is_some();
     let member = |(key, value): (&String, &String)| {
         let name = key.strip_prefix("members/").filter(|name| !name.contains('/'))?;
@@ -27,7 +31,10 @@ pub(super) fn list(values: &BTreeMap<String, String>) -> ClusterView {
         let role = match leader {
             Some(leader) if leader == name && standby_cluster => "standby_leader",
             Some(leader) if leader == name => "leader",
-            _ => synchronous.role_of(name).unwrap_or("replica"),
+            // PostgreSQL ignores case in `synchronous_standby_names`.
+            _ if !synchronous.iter().any(|standby| standby.eq_ignore_ascii_case(name)) => "replica",
+            _ if has_quorum => "quorum_standby",
+            _ => "sync_standby",
         };
         let text = |key| value.get(key).and_then(Value::as_str).filter(|text| !text.is_empty());
         let streaming = text("replication_state").filter(|_| role != "leader");
@@ -42,33 +49,21 @@ pub(super) fn list(values: &BTreeMap<String, String>) -> ClusterView {
     ClusterView { members: values.iter().filter_map(member).collect(), paused: is_on(&config, "pause") }
 }
 
+/// Returns what the key `sync` says. It can name a member whose own key is gone.
+pub(super) fn synchronous(values: &BTreeMap<String, String>) -> SynchronousStandbys {
+    let (config, sync) = (object(values.get("config")), object(values.get("sync")));
+    let text = |key| sync.get(key).and_then(Value::as_str).unwrap_or_default();
+    if !is_on(&config, "synchronous_mode") || replayed_hosts(&config).is_some() || text("leader").is_empty() {
+        return SynchronousStandbys::default();
+    }
+    let names = text("sync_standby").split(',').map(str::trim).filter(|name| !name.is_empty());
+    let quorum = sync.get("quorum").and_then(Value::as_u64).and_then(|quorum| quorum.try_into().ok());
+    SynchronousStandbys { is_on: true, standbys: names.map(str::to_owned).collect(), quorum }
+}
+
 /// Returns whether the list depends on this key, given without the scope's prefix.
 pub(super) fn is_listed_from(key: &str) -> bool {
     matches!(key, "leader" | "config" | "sync") || key.starts_with("members/")
-}
-
-/// The synchronous standbys, and the name of their role.
-struct Synchronous {
-    role: &'static str,
-    standbys: Vec<String>,
-}
-
-impl Synchronous {
-    fn of(config: &Map<String, Value>, sync: &Map<String, Value>) -> Self {
-        let mode = config.get("synchronous_mode");
-        let quorum = mode.and_then(Value::as_str).is_some_and(|mode| mode.eq_ignore_ascii_case("quorum"));
-        let role = if quorum { "quorum_standby" } else { "sync_standby" };
-        let on = is_on(config, "synchronous_mode") && replayed_hosts(config).is_none();
-        let text = |key| sync.get(key).and_then(Value::as_str).unwrap_or_default();
-        let standbys = if on && !text("leader").is_empty() { text("sync_standby") } else { "" };
-        let standbys = standbys.split(',').map(|name| name.trim().to_lowercase()).collect();
-        Self { role, standbys }
-    }
-
-    /// Returns a member's synchronous role. PostgreSQL ignores case in `synchronous_standby_names`.
-    fn role_of(&self, name: &str) -> Option<&'static str> {
-        self.standbys.contains(&name.to_lowercase()).then_some(self.role)
-    }
 }
 
 /// Parses a JSON object. A missing key, or a value that is no object, counts as an empty one.
@@ -145,6 +140,13 @@ mod tests {
         let streams = ("members/pg1", r#"{"state":"running","replication_state":"streaming"}"#);
         let standby = ("config", r#"{"standby_cluster":{"port":5432}}"#);
         assert_eq!(listed(&[standby, ("leader", "pg1"), streams]), ["pg1|standby_leader|streaming|"]);
+    }
+
+    #[test]
+    fn a_standby_without_its_member_key_can_still_be_synchronous() {
+        let keys = [("config", r#"{"synchronous_mode":"quorum"}"#), SYNC];
+        let key = synchronous(&keys.map(|(key, value)| (key.to_owned(), value.to_owned())).into());
+        assert_eq!((key.standbys.contains("pg3"), key.quorum), (true, Some(0)));
     }
 
     #[test]

@@ -13,12 +13,12 @@ use super::{
     fallback::Fallback,
     gateway::{Gateway, Unanswered},
     keys::{Entry, KeySpace, Name},
-    list::{is_listed_from, list},
+    list::{is_listed_from, list, synchronous},
 };
 use crate::access::Access;
 use netsplit_model::{
     cluster::Inventory,
-    events::{EtcdState, LeaderKey, MemberKey, MemberList, Source, Trouble},
+    events::{EtcdState, LeaderKey, MemberKey, MemberList, Source, SynchronousStandbys, Trouble},
 };
 use netsplit_observe::{Reporter, Subject};
 
@@ -39,6 +39,8 @@ pub(crate) struct Keys {
     leader: Subject<Option<LeaderKey>>,
     members: BTreeMap<String, Subject<Option<MemberKey>>>,
     list: Subject<MemberList>,
+    synchronous: Subject<SynchronousStandbys>,
+    was_synchronous: bool,
     reachable: Subject<EtcdState>,
     trouble: Subject<Trouble>,
     reporter: Reporter,
@@ -62,6 +64,8 @@ impl Keys {
             leader: reporter.subject(None, Source::Etcd),
             members: inventory.nodes.iter().map(|node| member(&node.name)).collect(),
             list: reporter.subject(None, Source::Etcd),
+            synchronous: reporter.optional(None, Source::Etcd),
+            was_synchronous: false,
             reachable: reporter.subject(None, Source::Etcd),
             trouble: reporter.trouble(None, Source::Etcd),
             reporter: reporter.clone(),
@@ -112,6 +116,7 @@ impl Keys {
             self.reported = None;
             self.leader.forget();
             self.list.forget();
+            self.synchronous.forget();
             for member in self.members.values_mut() {
                 member.forget();
             }
@@ -185,7 +190,7 @@ impl Keys {
                 }
                 self.reported = self.reported.max(Some(event.kv.mod_revision));
             }
-            self.list.saw(MemberList(list(&self.values)));
+            self.tell_list();
         }
     }
 
@@ -200,7 +205,16 @@ impl Keys {
         for kv in &range.kvs {
             self.put(kv);
         }
+        self.tell_list();
+    }
+
+    fn tell_list(&mut self) {
         self.list.saw(MemberList(list(&self.values)));
+        let key = synchronous(&self.values);
+        self.was_synchronous |= key.is_on;
+        if self.was_synchronous {
+            self.synchronous.saw(key);
+        }
     }
 
     fn put(&mut self, kv: &KeyValue) {

@@ -1,0 +1,312 @@
+//! Says for each standby why it did not take over. The conditions have the order of `is_healthiest_node` in Patroni's `ha.py`.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    Said,
+    election::{ELECTION, lag_advice},
+    log,
+};
+use netsplit_causes::{Cause, ClosedPaths, Run, StandbyReason, Subject, earlier, lasted, later};
+use netsplit_model::{
+    clock::BootInstant,
+    document::in_a_row,
+    events::{LeaderKey, PathUse, SynchronousStandbys},
+};
+use netsplit_record::{
+    View,
+    patroni::{Decision, Refusal},
+};
+
+/// The number of moments in a phase at which each standby is examined. The most frequent result counts.
+const LOOKS: u32 = 9;
+
+/// The first condition of a takeover that a standby has failed.
+#[derive(Clone, Debug, PartialEq)]
+enum Unmet {
+    Away(String),
+    StoreCut(ClosedPaths),
+    StoreDown,
+    StoreUnreached,
+    DatabaseSilent,
+    /// It still counts the primary that has called it in failsafe mode as its leader.
+    Failsafe,
+    Maintenance,
+    Tagged,
+    NotSynchronous {
+        allowed: BTreeSet<String>,
+        since: Option<BootInstant>,
+    },
+    Lag(Option<ClosedPaths>),
+    VotesCut(ClosedPaths),
+    VotersAway(Vec<String>),
+    Logged(Refusal),
+    Unknown,
+}
+
+/// The race for the leader key at one moment.
+struct Race<'r> {
+    run: &'r Run<'r>,
+    old_leader: &'r str,
+    began: BootInstant,
+    at: BootInstant,
+    view: View,
+}
+
+/// No standby took over for longer than an election takes.
+pub(crate) fn not_elected(run: &Run<'_>) -> Option<Cause> {
+    let part = run.late_takeover()?;
+    let phase = &run.phases[part];
+    let keys = run.all::<Option<LeaderKey>>().filter(|(event, _)| event.boot_ns <= phase.from);
+    let (held, key) = keys.filter_map(|(event, key)| Some((event, key.as_ref()?))).next_back()?;
+    let race = |look| {
+        let at = phase.from + phase.length() * look / (LOOKS + 1);
+        Race { run, old_leader: &key.holder, began: phase.from, at, view: run.view(at) }
+    };
+    let races: Vec<_> = (1..=LOOKS).map(race).collect();
+    let (mut all, mut lines, mut closed) = (Vec::new(), Vec::new(), None);
+    let mut events = vec![run.witness(held, format!("{} is the last leader", key.holder))];
+    for node in run.evidence.nodes.iter().filter(|node| **node != key.holder) {
+        let seen: Vec<_> = races.iter().map(|race| race.unmet(node)).collect();
+        let unmet = seen.iter().max_by_key(|unmet| seen.iter().filter(|other| other == unmet).count())?;
+        let race = &races[seen.iter().position(|other| other == unmet)?];
+        let refusal =
+            race.entries(node).find(|said| matches!(said.decision(), Some(Decision::NotPromoted(_))));
+        events.extend(refusal.map(|said| said.witness(run)));
+        lines.push(StandbyReason { node: node.clone(), because: unmet.in_words(run, node) });
+        all.push(unmet.clone());
+        closed = closed.or_else(|| race.paths_to_open(node, unmet));
+    }
+    all.first()?;
+    let has = |is: fn(&Unmet) -> bool| all.iter().any(is);
+    let name = if has(|unmet| matches!(unmet, Unmet::Lag(_))) {
+        "lag"
+    } else if has(|unmet| matches!(unmet, Unmet::NotSynchronous { .. })) {
+        "not-synchronous"
+    } else {
+        "not-promoted"
+    };
+    let change = match closed {
+        Some(paths) => Some(paths.advice()),
+        None if all.contains(&Unmet::Lag(None)) => lag_advice(run),
+        None => None,
+    };
+    let what = format!("No standby took over for {}.", lasted(phase.from, phase.to));
+    let because = lines.iter().map(|line| line.because.as_str()).collect::<Vec<_>>().join(" ");
+    Some(
+        Cause::new(name, Subject::Outage, what, because, events)
+            .in_part(Some(part))
+            .advising(change)
+            .for_standbys(lines),
+    )
+}
+
+impl<'r> Race<'r> {
+    fn unmet(&self, node: &str) -> Unmet {
+        let conditions = [
+            Self::is_up,
+            Self::reaches_the_store,
+            Self::may_lead,
+            Self::has_enough_wal,
+            Self::gets_its_votes,
+        ];
+        let failed = conditions.iter().find_map(|condition| condition(self, node).err());
+        let late = || self.has_not_refused(node, &[Refusal::KeyNotRenewed, Refusal::Script]).err();
+        failed.or_else(late).unwrap_or(Unmet::Unknown)
+    }
+
+    /// Returns the closed paths without which a standby could have taken over.
+    fn paths_to_open(&self, node: &str, first: &Unmet) -> Option<ClosedPaths> {
+        let mut paths = match first {
+            Unmet::StoreCut(paths) | Unmet::VotesCut(paths) | Unmet::Lag(Some(paths)) => paths.clone(),
+            _ => return None,
+        };
+        self.may_lead(node).ok()?;
+        match self.gets_its_votes(node) {
+            Ok(()) => {}
+            Err(Unmet::VotesCut(votes)) => paths = paths.and(votes),
+            Err(_) => return None,
+        }
+        Some(paths.and(self.run.closed(PathUse::Replication, self.at).from(&[node]).to(&[self.old_leader])))
+    }
+
+    /// Returns what a node has logged in the race, up to the end of its present round.
+    fn entries(&self, node: &str) -> impl DoubleEndedIterator<Item = Said<'r>> {
+        let round = self.run.environment.timings.loop_wait + ELECTION;
+        let time = earlier(self.began, 1)..later(self.began, round).max(self.at);
+        log(self.run).filter(move |said| said.node == node && time.contains(&said.event.boot_ns))
+    }
+
+    /// A refusal counts until a later round of the node has ended without it.
+    fn has_not_refused(&self, node: &str, reasons: &[Refusal]) -> Result<(), Unmet> {
+        let mut rounds = 0;
+        for decision in self.entries(node).rev().filter_map(Said::decision) {
+            match decision {
+                Decision::NotPromoted(Refusal::NotTheBest) => rounds += 1,
+                // After a failed script, a node stays out of the race for one `ttl`.
+                Decision::NotPromoted(why)
+                    if reasons.contains(&why) && (rounds < 2 || why == Refusal::Script) =>
+                {
+                    return Err(Unmet::Logged(why));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn is_up(&self, node: &str) -> Result<(), Unmet> {
+        match self.run.why_away(node, self.at) {
+            Some(why) => Err(Unmet::Away(why)),
+            None if self.view.inside_now(node) == Some(&None) => Err(Unmet::DatabaseSilent),
+            None => Ok(()),
+        }
+    }
+
+    fn reaches_the_store(&self, node: &str) -> Result<(), Unmet> {
+        // Under a cut that flaps, a node that refuses the key has read the store.
+        let round = earlier(self.at, self.run.environment.timings.loop_wait + ELECTION)..=self.at;
+        let refuses = |said: Said<'_>| {
+            round.contains(&said.event.boot_ns)
+                && matches!(said.decision(), Some(Decision::NotPromoted(why)) if why != Refusal::KeyNotRenewed)
+        };
+        if self.entries(node).any(refuses) {
+            Ok(())
+        } else if let Some(paths) = self.run.closed_to_the_store(node, self.at) {
+            Err(Unmet::StoreCut(paths))
+        } else if self.view.etcd == Some(false) {
+            Err(Unmet::StoreDown)
+        } else if self.view.members.get(node) == Some(&None) {
+            Err(Unmet::StoreUnreached)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn may_lead(&self, node: &str) -> Result<(), Unmet> {
+        let is_recent = |said: &Said<'_>| {
+            earlier(self.at, self.run.environment.timings.loop_wait + 1) < said.event.boot_ns
+        };
+        let follows =
+            self.entries(node).filter(is_recent).any(|said| said.text.contains("and following a leader"));
+        if follows && self.run.setup.failsafe == Some(true) {
+            return Err(Unmet::Failsafe);
+        }
+        if self.view.list.as_ref().is_some_and(|list| list.paused) {
+            return Err(Unmet::Maintenance);
+        }
+        if self.view.nofailover.contains(node) {
+            return Err(Unmet::Tagged);
+        }
+        self.has_not_refused(node, &[Refusal::Barred, Refusal::NoWatchdog])?;
+        match self.synchronous() {
+            Some(key) if !self.has_quorum_commit() && !key.standbys.contains(node) => {
+                let keys =
+                    self.run.all::<SynchronousStandbys>().rev().filter(|(event, _)| event.boot_ns <= self.at);
+                let since = keys
+                    .take_while(|(_, key)| !key.standbys.contains(node))
+                    .last()
+                    .map(|(event, _)| event.boot_ns);
+                let allowed = key.standbys.into_iter().chain([self.old_leader.to_owned()]).collect();
+                Err(Unmet::NotSynchronous { allowed, since: since.filter(|at| *at > self.run.zero.at) })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn has_enough_wal(&self, node: &str) -> Result<(), Unmet> {
+        if self.has_not_refused(node, &[Refusal::Lag]).is_err() {
+            let last_write = self.run.outage().map_or(self.began, |outage| outage.begin);
+            let closed = self.run.closed(PathUse::Replication, earlier(last_write, 1));
+            return Err(Unmet::Lag(closed.from(&[node]).to(&[self.old_leader]).some()));
+        }
+        self.has_not_refused(node, &[Refusal::OldTimeline, Refusal::PrimaryAlive, Refusal::Behind])
+    }
+
+    /// The voters are the last leader and its synchronous standbys. A candidate that is none of them needs one vote more.
+    /// A member with `nofailover` gives no vote.
+    fn gets_its_votes(&self, node: &str) -> Result<(), Unmet> {
+        let (Some(key), true) = (self.synchronous(), self.has_quorum_commit()) else { return Ok(()) };
+        let confirming =
+            self.run.setting("synchronous_node_count").and_then(|count| count.parse().ok()).unwrap_or(1);
+        let quorum = key.quorum.unwrap_or(key.standbys.len().saturating_sub(confirming));
+        let needed = quorum + usize::from(!key.standbys.contains(node));
+        let voters =
+            key.standbys.iter().map(String::as_str).chain([self.old_leader]).filter(|voter| *voter != node);
+        let (up, away): (Vec<_>, Vec<_>) =
+            voters.partition(|voter| self.is_up(voter).is_ok() && !self.view.nofailover.contains(*voter));
+        let closed = self.run.closed(PathUse::RestApi, self.at).from(&[node]).to(&up);
+        if up.len() < needed {
+            Err(Unmet::VotersAway(away.into_iter().map(str::to_owned).collect()))
+        } else if up.iter().filter(|voter| !closed.has(node, voter)).count() < needed {
+            Err(Unmet::VotesCut(closed))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn has_quorum_commit(&self) -> bool {
+        let mut members = self.view.list.iter().flat_map(|list| list.members.values());
+        self.run.setting("synchronous_mode").is_some_and(|mode| mode.eq_ignore_ascii_case("quorum"))
+            || members.any(|member| member.role == "quorum_standby")
+    }
+
+    /// Returns `None` without synchronous mode. An older record has only the members that were listed.
+    fn synchronous(&self) -> Option<SynchronousStandbys> {
+        if let Some((_, key)) =
+            self.run.all::<SynchronousStandbys>().rfind(|(event, _)| event.boot_ns <= self.at)
+        {
+            return key.is_on.then(|| key.clone());
+        }
+        let is_known = self.run.setup.synchronous == Some(true) && !self.view.standby_cluster;
+        is_known.then(|| self.view.list.as_ref().map(SynchronousStandbys::listed))?
+    }
+}
+
+impl Unmet {
+    fn in_words(&self, run: &Run<'_>, node: &str) -> String {
+        match self {
+            Self::Away(why) => format!("{why}."),
+            Self::DatabaseSilent => format!("PostgreSQL on {node} did not answer."),
+            Self::StoreCut(paths) => format!("{node} needs the DCS {}.", paths.on_ports()),
+            Self::StoreDown => format!("{node} was up, but the DCS did not answer."),
+            Self::StoreUnreached => format!("Patroni on {node} did not renew its member key in the DCS."),
+            Self::Failsafe => format!(
+                "{node} still followed the old primary: with `failsafe_mode`, it does so for `ttl` after the primary's last call."
+            ),
+            Self::Maintenance => format!("{node} may not take over in maintenance mode."),
+            Self::Tagged | Self::Logged(Refusal::Barred) => {
+                format!("{node} may not lead: a tag forbids a promotion.")
+            }
+            Self::NotSynchronous { allowed, since } => {
+                let state = since.map_or_else(
+                    || "it was no synchronous standby".to_owned(),
+                    |at| format!("Patroni had removed it from the synchronous standbys at {}", run.when(at)),
+                );
+                format!(
+                    "`synchronous_mode` did not allow {node} to take over: {state}, and only {} could lead.",
+                    in_a_row(allowed, "or")
+                )
+            }
+            Self::Lag(closed) => {
+                let why = closed
+                    .as_ref()
+                    .map(|paths| format!(": it streams from {} {}", paths.servers(), paths.on_ports()));
+                format!(
+                    "{node} lacked more WAL than `maximum_lag_on_failover` allows{}.",
+                    why.unwrap_or_default()
+                )
+            }
+            Self::VotesCut(paths) => format!(
+                "With quorum commit, {node} needs the vote of {} {}.",
+                paths.servers(),
+                paths.on_ports()
+            ),
+            Self::VotersAway(voters) => {
+                format!("With quorum commit, {node} had too few votes without {}.", in_a_row(voters, "and"))
+            }
+            Self::Logged(why) => format!("Patroni did not promote {node}: {}.", why.in_words()),
+            Self::Unknown => format!("netsplit does not know what kept {node} from taking over."),
+        }
+    }
+}

@@ -242,8 +242,15 @@ fn readers_need_their_port_and_the_standbys_behind_it() {
 #[test]
 fn patroni_needs_the_port_of_its_own_node() {
     let mut cluster = Cluster::up("own", &[]);
-    // netsplit logs in as Patroni does, so an outdated login in the inventory changes nothing.
-    cluster.change_inventory(|inventory| "gone".clone_into(&mut inventory.postgres.as_mut().unwrap().user));
+    // Outside a lab, netsplit logs in as Patroni does, so an outdated login in the inventory changes nothing.
+    cluster.change_inventory(|inventory| {
+        inventory.lab = None;
+        "gone".clone_into(&mut inventory.postgres.as_mut().unwrap().user);
+    });
+    // Without `[lab]`, the inventory lacks the proxy's machine.
+    let unknown = cluster.findings("seen");
+    assert!(unknown.iter().all(|line| line.starts_with(&address("ha"))), "{unknown:?}");
+    cluster.inventory = None;
     let a = &cluster.standbys[0];
     let end_sessions =
         "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'Patroni%'";

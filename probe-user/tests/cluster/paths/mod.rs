@@ -79,7 +79,9 @@ impl Cluster {
         };
         let output = netsplit(&["paths", option, cluster, "--format", "json"]);
         let paths = json(&output.out)["paths"].as_array().unwrap().clone();
-        assert_eq!(output.code, Some(paths.iter().any(|path| path["state"] != "open").into()), "{output:?}");
+        let not_open = paths.iter().filter(|path| path["state"] != "open");
+        let code = not_open.map(|path| if path["state"] == "unknown" { 3 } else { 1 }).min().unwrap_or(0);
+        assert_eq!(output.code, Some(code), "{output:?}");
         paths
     }
 

@@ -36,7 +36,9 @@ fn the_list_has_each_connection_of_a_failover() {
         let is_listed = paths
             .iter()
             .any(|path| path["from"] == *machine && path["to"] == *server && path["port"] == to.port());
-        assert!(is_listed, "{machine} → {to}");
+        // Just after its election, a member of etcd can forward the renewal of a lease to itself. A moment later it serves that directly.
+        let is_forwarded = server == machine && to.port() == 2380;
+        assert!(is_listed || is_forwarded, "{machine} → {to}");
     }
     for port in [2379, 2380, 5432, 6432, 8008] {
         assert!(opened.iter().any(|connection| connection.to.port() == port), "{port}: {opened:?}");

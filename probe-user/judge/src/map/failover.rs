@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{MapHarm, MapTrial, Outcome, Times, limits::LAST_WRITES};
+use super::{MapHarm, MapTrial, Outcome, Times, driver::has_several_writable_nodes, limits::LAST_WRITES};
 use crate::verdict::{Criterion, RunResult, StepDoes};
 use netsplit_model::{accept::CountLimit, cluster::Inventory, events::Event};
 use netsplit_record::{FigureKind, Figures, View, by_group, in_order, zero};
@@ -43,8 +43,7 @@ pub(super) struct UsualFailover(Vec<Outcome>);
 
 impl UsualFailover {
     pub(super) fn of(without_cut: &[MapTrial]) -> Self {
-        let decided = without_cut.iter().filter_map(MapTrial::decided);
-        Self(decided.filter(|outcome| !outcome.harm.contains(&MapHarm::OutageUntilHealed)).cloned().collect())
+        Self(without_cut.iter().filter_map(MapTrial::recovered).cloned().collect())
     }
 
     pub(super) fn was_seen(&self) -> bool {
@@ -105,7 +104,17 @@ impl UsualFailover {
                 _ => self.was_seen() && alike.count() == self.0.len(),
             }
         };
+        let early_s = match result.phases.first().zip(result.phases.last()) {
+            Some((first, end)) if moments.loss_s <= end.to_s => moments.loss_s - first.from_s,
+            _ => 0.0,
+        };
         let mut outcome = Outcome::beyond(&is_usual, result, cluster, times, cut_inside);
+        if !outcome.harm.is_empty() && early_s > 2.0 * LAST_SECONDS {
+            outcome.reasons.insert(
+                0,
+                format!("In this run, writes had stopped {early_s:.0} s before the leader failed."),
+            );
+        }
         if outcome.harm.is_empty() && before.holder() != calm.holder() {
             outcome.doubt = Some("the cut alone had moved the lead in this run".to_owned());
         } else if outcome.harm.is_empty() && takeover.successor.is_none() {
@@ -117,9 +126,7 @@ impl UsualFailover {
 
 /// Where each node takes writes, a quorum acknowledges them, as in etcd.
 fn may_be_asynchronous(cluster: &Inventory, result: &RunResult) -> bool {
-    let writable_nodes =
-        result.clients.iter().filter(|client| client.beside && client.outage.is_some()).count();
-    writable_nodes < 2
+    !has_several_writable_nodes(result)
         && cluster.setup().synchronous != Some(true)
         && cluster.accept.lost_writes != Some(CountLimit::AtMost(0))
 }

@@ -96,6 +96,11 @@ pub struct MapTrial {
 }
 
 impl MapTrial {
+    /// Returns the outcome, if the run shows that the cluster took writes again while its faults lasted.
+    pub fn recovered(&self) -> Option<&Outcome> {
+        self.decided().filter(|outcome| !outcome.harm.contains(&super::MapHarm::OutageUntilHealed))
+    }
+
     /// Returns the outcome, if the run shows what its cut does.
     pub fn decided(&self) -> Option<&Outcome> {
         self.outcome.as_ref().filter(|outcome| outcome.is_decided())

@@ -6,6 +6,7 @@
 mod aim;
 mod cuts;
 mod direction;
+mod driver;
 mod failover;
 mod flows;
 mod journal;

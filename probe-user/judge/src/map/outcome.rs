@@ -167,6 +167,10 @@ impl Outcome {
         }
     }
 
+    pub(super) fn has_only_late_harm(&self) -> bool {
+        !self.harm.is_empty() && self.harm == self.after_healing
+    }
+
     pub fn fails_over_under_the_cut(&self) -> bool {
         self.has_failover && !self.has_late_failover
     }
@@ -290,11 +294,9 @@ fn explain(broken: &Criterion<'_>, result: &RunResult) -> Vec<(String, Vec<Advic
             let mut reasons =
                 Vec::from_iter(longest.map(|phase| (phase.because.clone(), phase.changes.clone())));
             // The setting can be that of what began the outage, and not of its longest phase.
-            if longest.is_none_or(|phase| phase.changes.is_empty()) {
-                let cause =
-                    result.causes.iter().find(|it| it.about == Subject::Outage && it.change.is_some());
-                reasons.splice(..0, cause.map(in_words));
-            }
+            let is_new = |change: &Advice| longest.is_none_or(|phase| !phase.changes.contains(change));
+            let first = result.causes.iter().find(|it| it.about == Subject::Outage && it.change.is_some());
+            reasons.splice(..0, first.filter(|cause| cause.change.iter().any(is_new)).map(in_words));
             reasons
         }
         FigureKind::Stranded => {

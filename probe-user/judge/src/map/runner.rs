@@ -12,6 +12,7 @@ use super::{
     End, Flow, JOURNAL, Layout, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Shape, Survey,
     Surveyed, Tier,
     aim::{Aim, Aimed},
+    driver::{has_several_writable_nodes, has_used},
     failover::UsualFailover,
     journal::{last_settings, surveyed},
     read_journal,
@@ -41,8 +42,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 
 const TURNED: &str = "the cut hit nothing, because the other node had opened the connection this time";
 
-const ELSEWHERE: &str =
-    "the cut was not seen to hit the application, whose driver can have used another node";
+const ELSEWHERE: &str = "the cut was not seen to hit the application, whose driver can have used another node; let it answer `ok ID ADDRESS`, and use each node";
 
 /// The clusters of one worker, which a map can also watch.
 pub trait MapPool: ClusterPool {
@@ -233,12 +233,12 @@ impl<'m> Map<'m> {
     }
 
     /// A cut from everyone also hits the client beside its node. So only the same cut from the clients alone shows what a driver does.
-    fn may_have_missed_the_driver(&self, shape: &Shape, is_idle: bool) -> bool {
+    fn may_have_missed_the_driver(&self, shape: &Shape, is_unnoticed: bool) -> bool {
         let Shape::Flow(flow, action) = *shape else { return false };
         let kind = Flow { from: End::Client, ..flow }.representative(&self.survey.machines);
         let is_of_clients = |other: &&Shape| matches!(other, Shape::Flow(own, by) if *by == action && own.representative(&self.survey.machines) == kind);
         match flow.from {
-            End::Client => is_idle,
+            End::Client => is_unnoticed,
             End::Everyone => {
                 let shapes = self.survey.cuts(Tier::Flows).shapes;
                 shapes.iter().find(is_of_clients).is_some_and(|other| {
@@ -334,6 +334,8 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
             _ => None,
         };
         let (environment, is_valid) = (result.environment.clone(), result.is_valid());
+        let may_write_elsewhere = has_several_writable_nodes(&result)
+            && matches!(*shape, Shape::Flow(Flow { to: End::Machine(place), .. }, _) if !has_used(&layout.0[place].name, &result, &events));
         let mut outcome = if then.is_some() {
             let usual = if *shape == Shape::NO_CUT {
                 UsualFailover::default()
@@ -357,7 +359,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
             outcome.doubt = Some(TURNED.to_owned());
         } else if has_driver
             && outcome.is_calm()
-            && self.may_have_missed_the_driver(&trial.shape, outcome.is_idle)
+            && self.may_have_missed_the_driver(&trial.shape, outcome.is_idle || may_write_elsewhere)
         {
             outcome.doubt = Some(ELSEWHERE.to_owned());
         }

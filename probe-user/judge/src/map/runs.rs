@@ -1,6 +1,6 @@
 //! Decides how many runs a cut needs.
 
-use super::{LeaderIs, MapTrial, Outcome, Shape, Survey, Tier};
+use super::{LeaderIs, MapHarm, MapTrial, Outcome, Shape, Survey, Tier};
 
 /// How many runs of a cut may show nothing, each time that a map begins or continues.
 const MOST_DOUBTS: usize = 3;
@@ -11,6 +11,10 @@ const CLOSE_CALLS: usize = 4;
 /// How many runs a cut needs if it leaves a leader alone that goes on. A race at the end of the cut decides whether its writes stay.
 /// If they stay in half of the runs, as under Sentinel, one map in 256 misses the loss.
 const LONE_LEADER_RUNS: usize = 8;
+
+/// How many runs lose the leader without a cut: at first, and if harm came only when a leader was back after its cut.
+pub(super) const WITHOUT_CUT: usize = 2;
+pub(super) const MOST_WITHOUT_CUT: usize = 8;
 
 /// A standby that can win a failover under a cut.
 pub(super) enum Winner {
@@ -41,6 +45,16 @@ impl Runs {
         self.is_settled = self.decided().count() >= self.needed(tier, &shape, survey);
     }
 
+    /// Takes back the runs that had only this harm, and only after the healing.
+    pub(super) fn take_back(&mut self, usual: &[MapHarm]) {
+        for outcome in self.trials.iter_mut().flat_map(|trial| &mut trial.outcome) {
+            if outcome.has_only_late_harm() && outcome.harm.iter().all(|harm| usual.contains(harm)) {
+                outcome.doubt = Some("the same harm came later without a cut, too".to_owned());
+                self.is_settled = false;
+            }
+        }
+    }
+
     pub(super) fn decided(&self) -> impl Iterator<Item = &Outcome> {
         self.trials.iter().filter_map(MapTrial::decided)
     }
@@ -49,7 +63,7 @@ impl Runs {
         let can_turn = matches!(shape, Shape::Flow(flow, _) if survey.can_turn(*flow));
         let has_stranded = self.decided().flat_map(|it| &it.figures.places).any(|place| place.stranded > 0.0);
         if *shape == Shape::NO_CUT {
-            2
+            WITHOUT_CUT
         } else if self.has_harm() {
             if self.may_be_a_split_vote() { CLOSE_CALLS } else { 2 }
         } else if tier == Tier::Failovers {

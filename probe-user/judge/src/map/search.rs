@@ -3,8 +3,10 @@
 use std::{collections::HashMap, time::Duration};
 
 use super::{
-    LeaderLoss, MapJournalEntry, MapSettings, MapTrial, Shape, Survey, Tier, Times, cuts::TierCuts,
-    failover::UsualFailover, runs::Runs,
+    LeaderLoss, MapHarm, MapJournalEntry, MapSettings, MapTrial, Shape, Survey, Tier, Times,
+    cuts::TierCuts,
+    failover::UsualFailover,
+    runs::{MOST_WITHOUT_CUT, Runs, WITHOUT_CUT},
 };
 use crate::hunt::CutAction;
 
@@ -146,7 +148,9 @@ impl<'s> Search<'s> {
         let is_compared = |tier, shape: &Shape| tier == Tier::Failovers && *shape != Shape::NO_CUT;
         let can_begin = |(tier, shape): &(Tier, &Shape)| {
             let runs = self.runs(*tier, shape);
-            let waits = is_compared(*tier, shape) && self.without_cut().needs_a_run();
+            let waits = is_compared(*tier, shape)
+                && self.without_cut().needs_a_run()
+                && self.without_cut().decided().count() < WITHOUT_CUT;
             runs.needs_a_run() && !runs.is_under_way && !waits
         };
         let (tier, shape) =
@@ -166,8 +170,31 @@ impl<'s> Search<'s> {
     }
 
     pub(super) fn end(&mut self, trial: MapTrial) {
-        let survey = self.survey;
-        self.runs_mut(trial.tier, &trial.shape).add(trial, survey);
+        if trial.shape == Shape::NO_CUT
+            && let Some(outcome) = trial.recovered()
+        {
+            let new: Vec<_> = outcome.harm.iter().copied().filter(|harm| !self.is_usual(*harm)).collect();
+            for runs in self.runs.entry(Tier::Failovers).or_default().values_mut() {
+                runs.take_back(&new);
+            }
+        }
+        let (survey, tier) = (self.survey, trial.tier);
+        self.runs_mut(tier, &trial.shape).add(trial, survey);
+        if tier == Tier::Failovers && self.may_be_usual_by_chance() {
+            self.runs_mut(tier, &Shape::NO_CUT).is_settled = false;
+        }
+    }
+
+    fn is_usual(&self, harm: MapHarm) -> bool {
+        self.without_cut().decided().any(|outcome| outcome.harm.contains(&harm))
+    }
+
+    /// An old leader can do harm in only some of the runs in which it comes back, with or without a cut.
+    fn may_be_usual_by_chance(&self) -> bool {
+        let all =
+            self.runs.get(&Tier::Failovers).into_iter().flat_map(HashMap::values).flat_map(Runs::decided);
+        let mut late = all.filter(|outcome| outcome.has_only_late_harm()).flat_map(|outcome| &outcome.harm);
+        self.without_cut().decided().count() < MOST_WITHOUT_CUT && late.any(|harm| !self.is_usual(*harm))
     }
 
     /// Returns how many of the wanted cuts need no further run in any tier, and how many there are.

@@ -6,7 +6,7 @@ use super::{
 };
 use netsplit_judge::{
     hunt::CutAction,
-    map::{CutResult, LeaderLoss, MapHarm, MapResult, MapTrial},
+    map::{CutResult, LeaderLoss, MapResult, MapTrial},
 };
 
 pub(super) const HURTS_NOW: &str = "Hurts now";
@@ -77,10 +77,7 @@ pub(super) fn is_hidden(cut: &CutResult) -> bool {
 pub(super) fn usual_failover(result: &MapResult) -> Option<String> {
     let runs = &result.failovers_without_cut;
     let harms = |run: &&MapTrial| run.decided().map(|outcome| outcome.harm.len());
-    let is_replaced = |run: &&MapTrial| {
-        run.decided().is_some_and(|outcome| !outcome.harm.contains(&MapHarm::OutageUntilHealed))
-    };
-    let usual = runs.iter().filter(is_replaced).max_by_key(harms);
+    let usual = runs.iter().filter(|run| run.recovered().is_some()).max_by_key(harms);
     let meaning = match usual {
         Some(run) if harms(&run) > Some(0) => " Under a cut, only harm beyond that counts.",
         Some(_) => "",

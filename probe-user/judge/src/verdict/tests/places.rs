@@ -144,3 +144,30 @@ fn a_peer_that_never_wrote_makes_the_figure_unknown() {
     let story = story.tell(-9.0, "pg3", Source::System, netsplit_model::events::NodeRole::Peer);
     assert_eq!(judged(story, "3s").figures.stranded.unwrap().accepted, Accepted::Unknown);
 }
+
+#[test]
+fn a_client_that_went_down_with_its_node_leaves_no_gap() {
+    let stranded = |acted_on| {
+        let host = |node: &str| Host {
+            name: node.to_owned(),
+            target: Target::Netns(node.to_owned()),
+            runs: HostRuns::Node,
+            with_etcd: false,
+            site: None,
+        };
+        let hosts = Hosts { hosts: SITES.map(|(_, node)| host(node)).into() };
+        let mut story =
+            Story::healthy().with_clients().tell(-9.0, "", Source::Scenario, hosts).acted(0.0, 0.1, acted_on);
+        for (node, from, to) in
+            [("pg1", -8.0, 0.6), ("pg1", 20.0, 71.0), ("pg2", -8.0, 71.0), ("pg3", -8.0, 71.0)]
+        {
+            story = story.others_write(&format!("beside-{node}"), node, from, to);
+        }
+        judged(story.writing(-8.0, 71.0).others_write("new-connections", "pg2", -8.0, 71.0), "any")
+            .figures
+            .stranded
+            .unwrap()
+            .rests_on
+    };
+    assert_eq!(["pg1", "pg2"].map(|node| stranded(node).contains("beside-pg1")), [false, true]);
+}

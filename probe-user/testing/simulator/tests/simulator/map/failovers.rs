@@ -112,3 +112,22 @@ fn a_stored_map_goes_on_with_its_own_tiers() {
         assert_eq!(failovers(folder.path(), &[], &usual, &usual).failovers_without_cut, []);
     }
 }
+
+#[test]
+fn harm_that_an_old_leader_also_does_by_chance_is_taken_back() {
+    let (folder, usual) = (tempfile::tempdir().unwrap(), Behaviour::default());
+    let calm = failovers(folder.path(), &[Tier::Failovers], &usual, &usual);
+    let late = |trial: &map::MapTrial| {
+        let mut trial = trial.clone();
+        let outcome = trial.outcome.as_mut().unwrap();
+        (outcome.harm, outcome.after_healing) = (vec![MapHarm::SplitBrain], vec![MapHarm::SplitBrain]);
+        MapJournalEntry::Tried(Box::new(trial))
+    };
+    let mut entries = map::read_journal(folder.path()).unwrap();
+    entries.extend(vec![late(&next(&calm, BETWEEN_FOLLOWERS).runs[0]); 2]);
+    let found = MapResult::of("m", &entries);
+    assert_eq!(next(&found, BETWEEN_FOLLOWERS).harm, Some(vec![MapHarm::SplitBrain]));
+    assert!(!found.complete.contains(&Tier::Failovers), "it needs more runs without a cut");
+    entries.push(late(&calm.failovers_without_cut[0]));
+    assert_ne!(next(&MapResult::of("m", &entries), BETWEEN_FOLLOWERS).harm, Some(vec![MapHarm::SplitBrain]));
+}

@@ -1,0 +1,51 @@
+//! Decides whether a cut of the clients' port has met an application whose driver chooses its node itself.
+
+use crate::verdict::RunResult;
+use netsplit_model::events::{ClientWrite, Event, NamedWrite, WriteOutcome};
+use netsplit_record::zero;
+
+/// A write that takes this long has waited for the cut.
+const WAITED_MS: u64 = 500;
+
+/// Returns whether several nodes took writes from their own hosts, as in etcd.
+pub(super) fn has_several_writable_nodes(result: &RunResult) -> bool {
+    result.clients.iter().filter(|client| client.beside && client.outage.is_some()).count() > 1
+}
+
+/// Returns whether an application wrote to this node, or noticed the cut. Hits do not show that, since a driver can check each node.
+pub(super) fn has_used(node: &str, result: &RunResult, events: &[Event]) -> bool {
+    let Some(zero) = zero(events) else { return false };
+    let is_application = |named: &&NamedWrite| {
+        result.clients.iter().any(|client| client.name == named.client && !client.beside)
+    };
+    events.iter().any(|event| {
+        let named = event.after::<NamedWrite>().filter(is_application).map(|named| &named.write);
+        let Some(write) = named.or(event.after::<ClientWrite>()) else { return false };
+        if event.boot_ns < zero.at {
+            event.node.as_deref() == Some(node)
+        } else {
+            write.outcome == WriteOutcome::Failed || write.took_ms >= WAITED_MS
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::clients::NEW_CONNECTIONS;
+    use netsplit_record::story::Story;
+    use netsplit_scenario::Scenario;
+
+    #[test]
+    fn hits_do_not_show_that_the_application_used_a_node() {
+        let scenario =
+            Scenario::parse("s", "s", "title = 't'\nexpect = []\nstep = [{ wait = '1s' }]").unwrap();
+        let used =
+            |story: Story| has_used("pg1", &RunResult::of("s", &scenario, &story.events), &story.events);
+        let hit =
+            || Story::healthy().with_clients().writing(-8.0, 9.0).applied(0.0, "pg1").hit(0.5, "pg1", 0.1, 9);
+        assert!(!used(hit().others_write("beside-pg1", "pg1", -8.0, 0.0)));
+        assert!(used(hit().others_write(NEW_CONNECTIONS, "pg1", -8.0, 0.0)));
+        assert!(used(hit().write(1.0, 0.7, "unknown")));
+    }
+}

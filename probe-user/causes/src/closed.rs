@@ -6,11 +6,15 @@ use crate::{Advice, Run};
 use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
-    events::{NeededPath, PathUse},
+    events::{LogEntry, NeededPath, PathUse},
     policy::Action,
 };
+use netsplit_record::{
+    View,
+    patroni::{Decision, Demotion, decision},
+};
 
-/// Paths that are closed at one moment.
+/// Paths that are closed at one moment, or severely hindered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClosedPaths(Vec<NeededPath>);
 
@@ -28,7 +32,7 @@ impl Run<'_> {
                 }
                 PathUse::Store | PathUse::StorePeer | PathUse::OwnPostgres | PathUse::Peer => false,
             };
-            let own = cut.paths.iter().filter(|path| path.used_for == used_for && path.closed_by.is_some());
+            let own = cut.paths.iter().filter(|path| path.used_for == used_for && path.is_hit());
             closed.extend(own.filter(|path| is_new || !path.spares_open).cloned());
         }
         ClosedPaths(closed)
@@ -49,15 +53,78 @@ impl Run<'_> {
     pub fn closed_to_the_store(&self, node: &str, at: BootInstant) -> Option<ClosedPaths> {
         let (own, of_peers) =
             (self.closed(PathUse::Store, at).from(&[node]), self.closed(PathUse::StorePeer, at));
-        let members: BTreeSet<_> = self.needed(PathUse::Store).map(|path| path.to.as_str()).collect();
-        let up = || members.iter().filter(|member| !self.is_store_away(member, at));
-        let has_quorum = |member: &str| {
-            2 * up().filter(|other| !of_peers.separates(member, other)).count() > members.len()
-        };
-        let mut working = up().filter(|member| has_quorum(member)).peekable();
-        working.peek()?;
-        if working.all(|member| own.has(node, member)) { own.some() } else { None }
+        let (up, count) = self.store_members(at);
+        let working = with_majority(&up, count, |one, other| of_peers.separates(one, other));
+        if !working.is_empty() && working.iter().all(|member| own.has(node, member)) {
+            own.some()
+        } else {
+            None
+        }
     }
+
+    /// Does the same, but takes a path that lets some packets pass only if the node has lost its member key, or has demoted itself.
+    #[doc(hidden)]
+    pub fn kept_from_the_store(&self, node: &str, view: &View, at: BootInstant) -> Option<ClosedPaths> {
+        let paths = self.closed_to_the_store(node, at)?;
+        let is_seen =
+            || view.members.get(node) == Some(&None) || self.demoted_without_the_store(node, at).is_some();
+        if !paths.are_partial() || is_seen() { Some(paths) } else { None }
+    }
+
+    /// Returns when a primary last gave up because the store did not answer.
+    pub(crate) fn demoted_without_the_store(&self, node: &str, until: BootInstant) -> Option<BootInstant> {
+        let entries = self.of::<LogEntry>(node).take_while(|(event, _)| event.boot_ns <= until);
+        let (event, _) = entries
+            .filter(|(_, entry)| decision(entry) == Some(Decision::Demoted(Demotion::NoStore)))
+            .last()?;
+        Some(event.boot_ns)
+    }
+
+    /// Returns the closed paths without which a standby would have reached a quorum, if the store has none. It leaves out the member on
+    /// the old leader, unless that is needed.
+    #[doc(hidden)]
+    pub fn closed_within_the_store(
+        &self,
+        standby: &str,
+        old_leader: &str,
+        at: BootInstant,
+    ) -> Option<ClosedPaths> {
+        let (mut up, count) = self.store_members(at);
+        let of_peers = self.closed(PathUse::StorePeer, at);
+        if 2 * up.len() <= count
+            || !with_majority(&up, count, |one, other| of_peers.separates(one, other)).is_empty()
+        {
+            return None;
+        }
+        if 2 * (up.len() - 1) > count {
+            up.retain(|member| *member != old_leader);
+        }
+        let (closed, own) =
+            (of_peers.from(&up).to(&up), self.closed(PathUse::Store, at).from(&[standby]).to(&up));
+        Some(if up.iter().all(|member| own.has(standby, member)) { closed.and(own) } else { closed })
+    }
+
+    /// Returns the members that are up, and the number of all.
+    fn store_members(&self, at: BootInstant) -> (Vec<&str>, usize) {
+        let all: BTreeSet<_> = self.needed(PathUse::Store).map(|path| path.to.as_str()).collect();
+        (all.iter().copied().filter(|member| !self.is_store_away(member, at)).collect(), all.len())
+    }
+}
+
+/// Returns the voters that reach a majority of all `count`, themselves included.
+pub(crate) fn with_majority<'v>(
+    up: &[&'v str],
+    count: usize,
+    are_apart: impl Fn(&str, &str) -> bool,
+) -> Vec<&'v str> {
+    up.iter()
+        .copied()
+        .filter(|one| 2 * up.iter().filter(|other| !are_apart(one, other)).count() > count)
+        .collect()
+}
+
+fn is_partial(path: &NeededPath) -> bool {
+    path.flaps || path.closed_by.is_none()
 }
 
 impl ClosedPaths {
@@ -126,18 +193,44 @@ impl ClosedPaths {
 
     /// Returns words such as `on port 8008, which the cut drops`.
     pub fn on_ports(&self) -> String {
-        let verbs = [(Action::Drop, "drops"), (Action::Reject, "rejects"), (Action::Reset, "resets")];
-        let verb = verbs.iter().find(|(action, _)| self.0.iter().all(|path| path.closed_by == Some(*action)));
-        format!("on {}, which the cut {}", self.ports(), verb.map_or("closes", |(_, verb)| verb))
+        let verb = |path: &NeededPath| match (path.closed_by, path.hindered_by) {
+            (Some(Action::Drop), _) => "drops",
+            (Some(Action::Reject), _) => "rejects",
+            (Some(Action::Reset), _) => "resets",
+            (_, Some(Action::Drop)) => "drops in part",
+            (_, Some(Action::Delay)) => "delays",
+            (_, Some(Action::Throttle)) => "throttles",
+            _ => "hinders",
+        };
+        let verbs = Vec::from_iter(self.0.iter().map(verb).collect::<BTreeSet<_>>());
+        let at_times = if self.0.iter().all(|path| path.flaps) { " at times" } else { "" };
+        format!("on {}, which the cut {}{at_times}", self.ports(), in_a_row(verbs, "or"))
+    }
+
+    /// Returns whether each of them lets some packets pass. Such a path is a reason only if no other one is known.
+    pub fn are_partial(&self) -> bool {
+        !self.0.is_empty() && self.0.iter().all(is_partial)
     }
 
     /// Returns the advice that stands in the place of a setting which would give up safety.
     pub fn advice(&self) -> Advice {
-        let effect = format!(
-            "from {} to {}. `netsplit paths` finds such a closed port before a failover needs it.",
-            in_a_row(self.sources(), "and"),
-            self.servers()
-        );
-        Advice { setting: format!("open {}", self.ports()), effect, command: None }
+        let ports = self.port_numbers();
+        let ends = ports.iter().map(|port| {
+            let own = self.clone().only(|path| path.port == *port);
+            let (from, to) = (in_a_row(own.sources(), "and"), own.servers());
+            let ends = if from == to && own.sources().len() > 1 {
+                format!("between {from}")
+            } else {
+                format!("from {from} to {to}")
+            };
+            if ports.len() == 1 { ends } else { format!("{ends} ({port})") }
+        });
+        let (verb, hint) = if self.0.iter().any(is_partial) {
+            ("repair the path to", "")
+        } else {
+            ("open", " `netsplit paths` finds such a closed port before a failover needs it.")
+        };
+        let effect = format!("{}.{hint}", ends.collect::<Vec<_>>().join(", and "));
+        Advice { setting: format!("{verb} {}", self.ports()), effect, command: None }
     }
 }

@@ -39,7 +39,7 @@ pub use postgres_log::LogFilter;
 pub use roles::BY_ROLES;
 pub use run::{Run, Takeover, earlier, lasted, later, synchronous};
 #[doc(hidden)]
-pub use {closed::ClosedPaths, phases::StandbyReason};
+pub use {closed::ClosedPaths, phases::StandbyReason, run::ELECTION};
 
 /// A function that returns a cause if the record has its evidence.
 pub type Finder = fn(&Run<'_>) -> Option<Cause>;

@@ -1,13 +1,13 @@
 //! The faults between the clients and the cluster, which no other leader would mend.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use crate::{ClosedPaths, Run};
 use netsplit_model::{
     clock::BootInstant,
     events::{HeldAddresses, PathUse},
 };
-use netsplit_record::AddressHolders;
+use netsplit_record::{AddressHolders, before};
 
 impl Run<'_> {
     pub(crate) fn host_of_the_client(&self) -> Option<&str> {
@@ -21,18 +21,18 @@ impl Run<'_> {
     }
 
     /// Returns a virtual address that should follow the leader and does not, with the machines that hold it.
-    pub(crate) fn address_astray(&self, leader: &str, at: BootInstant) -> Option<(IpAddr, Vec<String>)> {
+    pub(crate) fn address_astray(
+        &self,
+        holders: &AddressHolders,
+        leader: &str,
+        at: BootInstant,
+    ) -> Option<(IpAddr, Vec<String>)> {
         let route = &self.wait?.client.plan.as_ref()?.route;
-        if self.setup.haproxy == Some(true) || self.last::<Option<HeldAddresses>>(leader, at)?.1.is_none() {
-            return None;
-        }
-        let mut holders = AddressHolders::default();
-        for (event, _) in self.all::<Option<HeldAddresses>>().take_while(|(event, _)| event.boot_ns <= at) {
-            holders.take(event);
-        }
-        holders.now().find(|(address, machines)| {
-            route.contains(&address.to_string()) && machines.iter().all(|machine| machine != leader)
-        })
+        let astray = holders.now().find(|(address, machines)| {
+            names(route, *address) && machines.iter().all(|machine| machine != leader)
+        })?;
+        let is_seen = self.last::<Option<HeldAddresses>>(leader, at)?.1.is_some();
+        if is_seen && self.setup.haproxy != Some(true) { Some(astray) } else { None }
     }
 
     /// Returns whether clients would not have reached another leader either.
@@ -42,9 +42,21 @@ impl Run<'_> {
             let closed = self.closed(used_for, at).some();
             closed.is_some_and(|closed| self.needed(used_for).all(|path| closed.has(&path.from, &path.to)))
         };
-        self.address_astray(leader, at).is_some()
+        let mut holders = AddressHolders::default();
+        for event in before(&self.evidence.events, at) {
+            holders.take(event);
+        }
+        self.address_astray(&holders, leader, at).is_some()
             || self.are_proxies_away(at)
             || self.closed_before_the_proxy(at).is_some()
             || [PathUse::Clients, PathUse::ProxyWrites, PathUse::ProxyChecks].into_iter().any(are_all_closed)
     }
+}
+
+/// Returns whether a route has this address, with or without a port.
+fn names(route: &str, address: IpAddr) -> bool {
+    let mut words = route.split(|sign: char| !sign.is_alphanumeric() && !".:".contains(sign));
+    words.any(|word| {
+        word.parse() == Ok(address) || word.parse().is_ok_and(|socket: SocketAddr| socket.ip() == address)
+    })
 }

@@ -16,10 +16,14 @@ use netsplit_model::{
     system::SystemKind,
 };
 use netsplit_record::{
-    ClientHistory, Group, History, Outage, Unseen, View, Write, Zero, app, before, longest_wait, setup,
-    stops, watched_by,
+    ClientHistory, Group, History, Outage, Unseen, View, Write, Zero, app, before, longest_wait,
+    patroni::{Decision, decision},
+    setup, stops, watched_by,
 };
 use netsplit_scenario::{Evidence, Scenario};
+
+/// The seconds that an election takes beyond one round of Patroni. Each standby waits 2 s for the old primary's answer.
+pub const ELECTION: u64 = 5;
 
 /// A run whose causes are looked for.
 pub struct Run<'r> {
@@ -86,11 +90,8 @@ impl<'r> Run<'r> {
             leaders_of_groups: Vec::new(),
             absences: Vec::new(),
         };
-        Some(Self {
-            phases: wait.map(|wait| divide(&run, wait)).unwrap_or_default(),
-            absences: absences(&run),
-            ..run
-        })
+        let run = Self { absences: absences(&run), ..run };
+        Some(Self { phases: wait.map(|wait| divide(&run, wait)).unwrap_or_default(), ..run })
     }
 
     /// Returns the same run, with this wait in the place of the RTO.
@@ -139,16 +140,34 @@ impl<'r> Run<'r> {
             return None;
         }
         let timings = self.environment.timings;
-        let election = Duration::from_secs(timings.loop_wait) + 2 * TO_NOTICE;
+        let election = Duration::from_secs(timings.loop_wait + ELECTION);
         self.longest_phase(|phase| match phase.seen.state {
             PhaseState::NoLeader => phase.length() > election,
             // A store without a quorum lets no key expire.
-            PhaseState::LeaderDown => {
+            PhaseState::LeaderDown | PhaseState::LeaderReadOnly | PhaseState::LeaderUnreachable => {
                 phase.length() > Duration::from_secs(timings.ttl) + election
                     && self.view(phase.from + phase.length() / 2).etcd == Some(false)
             }
             _ => false,
         })
+    }
+
+    /// Returns whether Patroni's `failsafe_mode` keeps a node the primary.
+    pub(crate) fn leads_by_failsafe(&self, node: &str, view: &View, at: BootInstant) -> bool {
+        let events = &self.evidence.events;
+        let timings = self.environment.timings;
+        // A round without the store can wait for it twice.
+        let since = earlier(at, timings.loop_wait + 2 * timings.retry_timeout + 2);
+        let recent = events[..events.partition_point(|event| event.boot_ns <= at)]
+            .iter()
+            .rev()
+            .take_while(|event| event.boot_ns > since);
+        let mut decisions = recent
+            .filter(|event| event.node.as_deref() == Some(node))
+            .filter_map(|event| decision(event.after()?));
+        view.writable().iter().any(|writable| writable == node)
+            && !self.is_patroni_away(node, at)
+            && decisions.any(|decided| decided == Decision::FailsafeHolds)
     }
 
     /// Returns whether a phase needs a reason. A summary has one line for all phases in the same state, so their lengths add up.
@@ -234,7 +253,8 @@ impl<'r> Run<'r> {
     }
 
     /// Returns the long gap that one of these things has at a moment.
-    pub(crate) fn gap_at(&self, of: &[Watched], at: BootInstant) -> Option<&'r Unseen> {
+    #[doc(hidden)]
+    pub fn gap_at(&self, of: &[Watched], at: BootInstant) -> Option<&'r Unseen> {
         self.evidence.coverage.gaps(of).find(|gap| gap.is_long() && gap.since <= at && at < gap.end())
     }
 

@@ -38,11 +38,17 @@ pub(crate) fn still_stopping(
     let state = format!("PostgreSQL on {node} was still shutting down.");
     // Each shutdown passes through several short waits.
     waits.retain(|_, length| *length > half / 2);
-    if waits.is_empty() {
+    if waits.is_empty() || stays_without_the_store(run, node, to) {
         return Some(state);
     }
     let waits: Vec<_> = waits.into_keys().map(in_words).collect();
     Some(format!("{state} It waited for {}.", waits.join(", and for ")))
+}
+
+/// A primary that a lasting cut keeps from the store can neither release its key nor lead again. So its shutdown costs nothing.
+fn stays_without_the_store(run: &Run<'_>, node: &str, until: BootInstant) -> bool {
+    let Some(demoted) = run.demoted_without_the_store(node, until) else { return false };
+    run.history.cuts.iter().any(|(begin, end)| *begin <= demoted && until <= *end)
 }
 
 fn in_words(wait: &ShutdownWait) -> String {

@@ -148,6 +148,12 @@ impl<T: OfKind> Subject<T> {
         }
     }
 
+    /// Returns whether it has reported a state.
+    #[doc(hidden)]
+    pub fn is_known(&self) -> bool {
+        self.last.is_some()
+    }
+
     /// Forgets the last state, and returns whether there was one. Used when trouble is over, so that the same trouble
     /// becomes an event again.
     pub fn forget(&mut self) -> bool {

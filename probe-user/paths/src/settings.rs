@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::cluster::KnownCluster;
 use netsplit_model::{
-    cluster::{PatroniSetup, is_truthy, replayed_hosts},
+    cluster::{PatroniSetup, replayed_hosts},
     paths::Endpoint,
 };
 
@@ -48,7 +48,7 @@ impl Settings {
             let Some(tags) = cluster.member(node).find_map(|member| member.tags.clone()) else { continue };
             let tags = Value::from(tags);
             setup.tag(node, &tags);
-            if is_truthy(&tags["nosync"]) || word(&tags["sync_priority"]) == "0" {
+            if PatroniSetup::is_nosync(&tags) {
                 nosync.insert(node.clone());
             }
             let source = word(&tags["replicatefrom"]);

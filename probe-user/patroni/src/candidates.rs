@@ -2,16 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::{
-    Said,
-    election::{ELECTION, lag_advice},
-    log,
-};
-use netsplit_causes::{Cause, ClosedPaths, Run, StandbyReason, Subject, earlier, lasted, later};
+use crate::{Said, election::lag_advice, log};
+use netsplit_causes::{Cause, ClosedPaths, ELECTION, Run, StandbyReason, Subject, earlier, lasted, later};
 use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
-    events::{LeaderKey, PathUse, SynchronousStandbys},
+    events::{LeaderKey, PathUse, SynchronousStandbys, Watched},
 };
 use netsplit_record::{
     View,
@@ -26,7 +22,8 @@ const LOOKS: u32 = 9;
 enum Unmet {
     Away(String),
     StoreCut(ClosedPaths),
-    StoreDown,
+    /// It has the paths between its members if they are the reason.
+    StoreDown(Option<ClosedPaths>),
     StoreUnreached,
     DatabaseSilent,
     /// It still counts the primary that has called it in failsafe mode as its leader.
@@ -36,8 +33,11 @@ enum Unmet {
     NotSynchronous {
         allowed: BTreeSet<String>,
         since: Option<BootInstant>,
+        stream: Option<ClosedPaths>,
     },
     Lag(Option<ClosedPaths>),
+    /// Another node has more WAL.
+    Behind(String, Option<ClosedPaths>),
     VotesCut(ClosedPaths),
     VotersAway(Vec<String>),
     Logged(Refusal),
@@ -63,7 +63,9 @@ pub(crate) fn not_elected(run: &Run<'_>) -> Option<Cause> {
         let at = phase.from + phase.length() * look / (LOOKS + 1);
         Race { run, old_leader: &key.holder, began: phase.from, at, view: run.view(at) }
     };
-    let races: Vec<_> = (1..=LOOKS).map(race).collect();
+    // No standby may take a key that a working store still has.
+    let is_open = |race: &Race<'_>| race.view.holder().is_none() || race.view.etcd == Some(false);
+    let races: Vec<_> = (1..=LOOKS).map(race).filter(is_open).collect();
     let (mut all, mut lines, mut closed) = (Vec::new(), Vec::new(), None);
     let mut events = vec![run.witness(held, format!("{} is the last leader", key.holder))];
     for node in run.evidence.nodes.iter().filter(|node| **node != key.holder) {
@@ -73,7 +75,11 @@ pub(crate) fn not_elected(run: &Run<'_>) -> Option<Cause> {
         let refusal =
             race.entries(node).find(|said| matches!(said.decision(), Some(Decision::NotPromoted(_))));
         events.extend(refusal.map(|said| said.witness(run)));
-        lines.push(StandbyReason { node: node.clone(), because: unmet.in_words(run, node) });
+        let mut because = unmet.in_words(run, node);
+        if matches!(unmet, Unmet::StoreCut(_)) && race.view.nofailover.contains(node) {
+            because += " A tag forbids its promotion anyway.";
+        }
+        lines.push(StandbyReason { node: node.clone(), because });
         all.push(unmet.clone());
         closed = closed.or_else(|| race.paths_to_open(node, unmet));
     }
@@ -118,7 +124,11 @@ impl<'r> Race<'r> {
     /// Returns the closed paths without which a standby could have taken over.
     fn paths_to_open(&self, node: &str, first: &Unmet) -> Option<ClosedPaths> {
         let mut paths = match first {
-            Unmet::StoreCut(paths) | Unmet::VotesCut(paths) | Unmet::Lag(Some(paths)) => paths.clone(),
+            Unmet::StoreCut(paths)
+            | Unmet::StoreDown(Some(paths))
+            | Unmet::VotesCut(paths)
+            | Unmet::Lag(Some(paths))
+            | Unmet::Behind(_, Some(paths)) => paths.clone(),
             _ => return None,
         };
         self.may_lead(node).ok()?;
@@ -127,7 +137,18 @@ impl<'r> Race<'r> {
             Err(Unmet::VotesCut(votes)) => paths = paths.and(votes),
             Err(_) => return None,
         }
-        Some(paths.and(self.run.closed(PathUse::Replication, self.at).from(&[node]).to(&[self.old_leader])))
+        // With a store that works, another standby can take over, too.
+        if matches!(first, Unmet::StoreDown(_)) {
+            Some(paths)
+        } else {
+            Some(paths.and(self.closed_stream(node)))
+        }
+    }
+
+    /// Returns the paths that had kept the last writes from a standby.
+    fn closed_stream(&self, node: &str) -> ClosedPaths {
+        let last_write = self.run.outage().map_or(self.began, |outage| outage.begin);
+        self.run.closed(PathUse::Replication, earlier(last_write, 1)).from(&[node]).to(&[self.old_leader])
     }
 
     /// Returns what a node has logged in the race, up to the end of its present round.
@@ -155,10 +176,18 @@ impl<'r> Race<'r> {
         Ok(())
     }
 
+    fn sees(&self, source: Watched) -> bool {
+        self.run.gap_at(&[source], self.at).is_none()
+    }
+
     fn is_up(&self, node: &str) -> Result<(), Unmet> {
         match self.run.why_away(node, self.at) {
             Some(why) => Err(Unmet::Away(why)),
-            None if self.view.inside_now(node) == Some(&None) => Err(Unmet::DatabaseSilent),
+            None if self.view.inside_now(node) == Some(&None)
+                && self.sees(Watched::State(node.to_owned())) =>
+            {
+                Err(Unmet::DatabaseSilent)
+            }
             None => Ok(()),
         }
     }
@@ -172,10 +201,12 @@ impl<'r> Race<'r> {
         };
         if self.entries(node).any(refuses) {
             Ok(())
-        } else if let Some(paths) = self.run.closed_to_the_store(node, self.at) {
+        } else if let Some(paths) = self.run.kept_from_the_store(node, &self.view, self.at) {
             Err(Unmet::StoreCut(paths))
+        } else if !self.sees(Watched::Outside) {
+            Ok(())
         } else if self.view.etcd == Some(false) {
-            Err(Unmet::StoreDown)
+            Err(Unmet::StoreDown(self.run.closed_within_the_store(node, self.old_leader, self.at)))
         } else if self.view.members.get(node) == Some(&None) {
             Err(Unmet::StoreUnreached)
         } else {
@@ -189,7 +220,7 @@ impl<'r> Race<'r> {
         };
         let follows =
             self.entries(node).filter(is_recent).any(|said| said.text.contains("and following a leader"));
-        if follows && self.run.setup.failsafe == Some(true) {
+        if follows && self.view.holder().is_none() && self.run.setup.failsafe == Some(true) {
             return Err(Unmet::Failsafe);
         }
         if self.view.list.as_ref().is_some_and(|list| list.paused) {
@@ -200,27 +231,32 @@ impl<'r> Race<'r> {
         }
         self.has_not_refused(node, &[Refusal::Barred, Refusal::NoWatchdog])?;
         match self.synchronous() {
-            Some(key) if !self.has_quorum_commit() && !key.standbys.contains(node) => {
+            Some(key) if !self.has_quorum_commit() && !key.has(node) => {
                 let keys =
                     self.run.all::<SynchronousStandbys>().rev().filter(|(event, _)| event.boot_ns <= self.at);
-                let since = keys
-                    .take_while(|(_, key)| !key.standbys.contains(node))
-                    .last()
-                    .map(|(event, _)| event.boot_ns);
+                let since = keys.take_while(|(_, key)| !key.has(node)).last().map(|(event, _)| event.boot_ns);
                 let allowed = key.standbys.into_iter().chain([self.old_leader.to_owned()]).collect();
-                Err(Unmet::NotSynchronous { allowed, since: since.filter(|at| *at > self.run.zero.at) })
+                let since = since.filter(|at| *at > self.run.zero.at);
+                let stream = since.and_then(|at| {
+                    self.run.closed(PathUse::Replication, at).from(&[node]).to(&[self.old_leader]).some()
+                });
+                Err(Unmet::NotSynchronous { allowed, since, stream })
             }
             _ => Ok(()),
         }
     }
 
     fn has_enough_wal(&self, node: &str) -> Result<(), Unmet> {
-        if self.has_not_refused(node, &[Refusal::Lag]).is_err() {
-            let last_write = self.run.outage().map_or(self.began, |outage| outage.begin);
-            let closed = self.run.closed(PathUse::Replication, earlier(last_write, 1));
-            return Err(Unmet::Lag(closed.from(&[node]).to(&[self.old_leader]).some()));
-        }
-        self.has_not_refused(node, &[Refusal::OldTimeline, Refusal::PrimaryAlive, Refusal::Behind])
+        let closed = || self.closed_stream(node).some();
+        self.has_not_refused(node, &[Refusal::Lag]).map_err(|_| Unmet::Lag(closed()))?;
+        self.has_not_refused(node, &[Refusal::OldTimeline, Refusal::PrimaryAlive])?;
+        self.has_not_refused(node, &[Refusal::Behind]).map_err(|_| {
+            let ahead = self
+                .entries(node)
+                .rev()
+                .find_map(|said| said.text.strip_prefix("Wal position of ")?.split_once(" is ahead"));
+            Unmet::Behind(ahead.map_or("another node", |(name, _)| name).to_owned(), closed())
+        })
     }
 
     /// The voters are the last leader and its synchronous standbys. A candidate that is none of them needs one vote more.
@@ -230,9 +266,13 @@ impl<'r> Race<'r> {
         let confirming =
             self.run.setting("synchronous_node_count").and_then(|count| count.parse().ok()).unwrap_or(1);
         let quorum = key.quorum.unwrap_or(key.standbys.len().saturating_sub(confirming));
-        let needed = quorum + usize::from(!key.standbys.contains(node));
-        let voters =
-            key.standbys.iter().map(String::as_str).chain([self.old_leader]).filter(|voter| *voter != node);
+        let needed = quorum + usize::from(!key.has(node));
+        let voters = key
+            .standbys
+            .iter()
+            .map(|name| self.as_in_the_inventory(name))
+            .chain([self.old_leader])
+            .filter(|voter| *voter != node);
         let (up, away): (Vec<_>, Vec<_>) =
             voters.partition(|voter| self.is_up(voter).is_ok() && !self.view.nofailover.contains(*voter));
         let closed = self.run.closed(PathUse::RestApi, self.at).from(&[node]).to(&up);
@@ -243,6 +283,15 @@ impl<'r> Race<'r> {
         } else {
             Ok(())
         }
+    }
+
+    fn as_in_the_inventory<'n>(&'n self, name: &'n str) -> &'n str {
+        self.run
+            .evidence
+            .nodes
+            .iter()
+            .find(|node| node.eq_ignore_ascii_case(name))
+            .map_or(name, String::as_str)
     }
 
     fn has_quorum_commit(&self) -> bool {
@@ -265,11 +314,15 @@ impl<'r> Race<'r> {
 
 impl Unmet {
     fn in_words(&self, run: &Run<'_>, node: &str) -> String {
+        let of_stream = |closed: &Option<ClosedPaths>| match closed {
+            Some(paths) => format!(": it streams from {} {}", paths.servers(), paths.on_ports()),
+            None => String::new(),
+        };
         match self {
             Self::Away(why) => format!("{why}."),
             Self::DatabaseSilent => format!("PostgreSQL on {node} did not answer."),
             Self::StoreCut(paths) => format!("{node} needs the DCS {}.", paths.on_ports()),
-            Self::StoreDown => format!("{node} was up, but the DCS did not answer."),
+            Self::StoreDown(_) => format!("{node} was up, but the DCS did not answer."),
             Self::StoreUnreached => format!("Patroni on {node} did not renew its member key in the DCS."),
             Self::Failsafe => format!(
                 "{node} still followed the old primary: with `failsafe_mode`, it does so for `ttl` after the primary's last call."
@@ -278,25 +331,24 @@ impl Unmet {
             Self::Tagged | Self::Logged(Refusal::Barred) => {
                 format!("{node} may not lead: a tag forbids a promotion.")
             }
-            Self::NotSynchronous { allowed, since } => {
+            Self::NotSynchronous { allowed, since, stream } => {
+                let cut = stream
+                    .as_ref()
+                    .map(|paths| format!(" It needs the WAL of {} {}.", paths.servers(), paths.on_ports()));
                 let state = since.map_or_else(
                     || "it was no synchronous standby".to_owned(),
                     |at| format!("Patroni had removed it from the synchronous standbys at {}", run.when(at)),
                 );
                 format!(
-                    "`synchronous_mode` did not allow {node} to take over: {state}, and only {} could lead.",
-                    in_a_row(allowed, "or")
+                    "`synchronous_mode` did not allow {node} to take over: {state}, and only {} could lead.{}",
+                    in_a_row(allowed, "or"),
+                    cut.unwrap_or_default()
                 )
             }
             Self::Lag(closed) => {
-                let why = closed
-                    .as_ref()
-                    .map(|paths| format!(": it streams from {} {}", paths.servers(), paths.on_ports()));
-                format!(
-                    "{node} lacked more WAL than `maximum_lag_on_failover` allows{}.",
-                    why.unwrap_or_default()
-                )
+                format!("{node} lacked more WAL than `maximum_lag_on_failover` allows{}.", of_stream(closed))
             }
+            Self::Behind(ahead, closed) => format!("{node} had less WAL than {ahead}{}.", of_stream(closed)),
             Self::VotesCut(paths) => format!(
                 "With quorum commit, {node} needs the vote of {} {}.",
                 paths.servers(),

@@ -1,7 +1,10 @@
 //! What a closed path costs although clients can write.
 
-use netsplit_causes::{Cause, PhaseState, Run, Subject, later};
-use netsplit_model::events::{PathUse, StepMark};
+use netsplit_causes::{Cause, PhaseState, Run, Subject, Takeover, earlier, later};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{PathUse, StepMark},
+};
 
 use crate::recovery::TO_FOLLOW;
 
@@ -47,19 +50,32 @@ pub(crate) fn switchover_refused(run: &Run<'_>) -> Option<Cause> {
 /// A standby did not stream from the new primary. If commits waited for that, their phase says so.
 pub(crate) fn cannot_follow(run: &Run<'_>) -> Option<Cause> {
     let takeover = run.takeovers().pop()?;
-    let at = later(takeover.event.boot_ns, TO_FOLLOW / 2);
-    if run.longest_phase(|phase| phase.seen.state == PhaseState::WaitsForStandby && phase.to > at).is_some() {
+    let first = later(takeover.event.boot_ns, TO_FOLLOW / 2);
+    let ends_of_cuts = run.history.layout.cuts.iter().map(|cut| earlier(cut.to, 1));
+    [first]
+        .into_iter()
+        .chain(ends_of_cuts.filter(|at| *at > first))
+        .find_map(|at| left_behind(run, &takeover, first, at))
+}
+
+fn left_behind(run: &Run<'_>, takeover: &Takeover<'_>, first: BootInstant, at: BootInstant) -> Option<Cause> {
+    if run
+        .longest_phase(|phase| phase.seen.state == PhaseState::WaitsForStandby && phase.to > first)
+        .is_some()
+    {
         return None;
     }
     let view = run.view(at);
     let streaming = view.replication.get(takeover.new)?.as_ref()?;
     let is_left = |node: &&String| {
-        *node != takeover.old && !streaming.contains_key(*node) && run.why_away(node, at).is_none()
+        // An old primary that is still cut off has not tried to follow.
+        let is_standby = *node != takeover.old || view.members.get(*node).is_some_and(Option::is_some);
+        is_standby && !streaming.contains_key(*node) && run.why_away(node, at).is_none()
     };
     let standbys: Vec<_> = run.evidence.nodes.iter().filter(is_left).collect();
     let paths = run.closed(PathUse::Replication, at).from(&standbys).to(&[takeover.new]).some()?;
     let because = format!("{} the WAL of {} {}.", paths.who_needs(), takeover.new, paths.on_ports());
     let events = vec![run.witness(takeover.event, format!("{} takes the leader key", takeover.new))];
-    let what = "A standby could not follow the new primary.".to_owned();
+    let what = format!("A standby did not follow the new primary at {}.", run.when(at));
     Some(Cause::new("cannot-follow", Subject::Outage, what, because, events))
 }

@@ -52,15 +52,16 @@ pub(crate) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
     let is_away = run.evidence.nodes.iter().any(|member| run.is_patroni_away(member, at));
     let change = if unanswered.is_some() || run.setup.failsafe == Some(true) {
         if let Some(member) = unanswered.and_then(silent_member) {
-            because =
-                format!("{because} Failsafe mode needs an answer from every member, and {member} gave none.");
+            because = format!(
+                "{because} Failsafe mode needs an answer from every member within 2 s, and {member} gave none."
+            );
         }
         events.extend(unanswered.map(|said| said.witness(run)));
         if let Some(paths) = &closed {
             because = format!("{because} {node} asks {} {}.", paths.servers(), paths.on_ports());
         }
         let advice = match closed {
-            Some(paths) if !is_away => Some(paths.advice()),
+            Some(paths) if !is_away && !paths.are_partial() => Some(paths.advice()),
             _ => more_patience(run, timings, at),
         };
         if advice.is_none()

@@ -8,7 +8,7 @@ use crate::{
     log,
     store_election::{StoreElection, false_renewals_until},
 };
-use netsplit_causes::{Advice, Cause, PhaseState, Run, Subject, earlier, fatal, lasted, later};
+use netsplit_causes::{Advice, Cause, ELECTION, PhaseState, Run, Subject, earlier, fatal, lasted, later};
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Server, Timings},
@@ -16,9 +16,6 @@ use netsplit_model::{
     events::{Event, LeaderKey, PathUse, RestState, ServerProcess, Watched},
 };
 use netsplit_record::patroni::{Decision, Refusal, renews_the_key};
-
-/// The seconds that an election takes beyond one round of Patroni. Each standby waits 2 s for the old primary's answer.
-pub(crate) const ELECTION: u64 = 5;
 
 const LAG: &str = "maximum_lag_on_failover";
 
@@ -191,13 +188,32 @@ pub(crate) fn key_had_to_expire(run: &Run<'_>) -> Option<Cause> {
     // An earlier takeover is of no use while a cut keeps the clients or the standbys from the new primary.
     let then = later(takeover.event.boot_ns, ELECTION);
     let is_closed = |used_for| run.closed(used_for, then).to(&[takeover.new]).some().is_some();
-    let is_useless = [PathUse::ProxyWrites, PathUse::ProxyChecks].into_iter().any(is_closed)
-        || run
-            .longest_phase(|phase| phase.seen.state == PhaseState::WaitsForStandby && phase.to > then)
-            .is_some()
-            && is_closed(PathUse::Replication);
+    let is_useless =
+        [PathUse::Clients, PathUse::ProxyWrites, PathUse::ProxyChecks].into_iter().any(is_closed)
+            || run.is_route_broken(takeover.new, then)
+            || run
+                .longest_phase(|phase| phase.seen.state == PhaseState::WaitsForStandby && phase.to > then)
+                .is_some()
+                && is_closed(PathUse::Replication);
     let change = if helps && !is_useless { shorter_ttl(run, timings) } else { None };
     Some(Cause::new("leader-key", Subject::Outage, what, because, events).in_part(part).advising(change))
+}
+
+/// The steps ended a cut between a takeover and the first write.
+pub(crate) fn reverted_during_the_promotion(run: &Run<'_>) -> Option<Cause> {
+    let (outage, takeover) = run.outage().zip(run.takeovers().pop())?;
+    let (led, back) = (takeover.event.boot_ns, outage.end?);
+    let revert = run.history.reverts.iter().find(|at| (led..back).contains(*at))?;
+    let is_of_the_clean_up = run.history.clean_up.is_some_and(|at| at <= *revert);
+    if is_of_the_clean_up || led < outage.begin || *revert > later(led, ELECTION) {
+        return None;
+    }
+    let what =
+        format!("{} had taken over {} before the cut was reverted.", takeover.new, lasted(led, *revert));
+    let because =
+        "To see whether clients need the revert, put the step `until = \"writing\"` before it.".to_owned();
+    let events = vec![run.witness(takeover.event, format!("{} takes the leader key", takeover.new))];
+    Some(Cause::new("early-revert", Subject::Outage, what, because, events))
 }
 
 /// Returns whether a key that was gone at this moment had expired. Otherwise its Patroni has given it up, or may have.

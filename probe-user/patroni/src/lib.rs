@@ -50,13 +50,14 @@ impl Explained for Patroni {
     }
 }
 
-const CAUSES: [Finder; 13] = [
+const CAUSES: [Finder; 14] = [
     demotion::without_the_store,
     election::key_was_kept,
     election::key_had_to_expire,
     store_election::restarted_the_lease,
     election::refusals,
     candidates::not_elected,
+    election::reverted_during_the_promotion,
     closed::switchover_refused,
     closed::cannot_follow,
     replication::wait_for_a_standby,

@@ -9,7 +9,7 @@ use netsplit_causes::{Cause, Lost, PhaseState, Run, Subject, earlier, lasted, la
 use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
-    events::{InsideState, PathUse, Standbys},
+    events::{Configured, InsideState, PathUse, Standbys},
 };
 use netsplit_record::patroni::Decision;
 
@@ -47,8 +47,12 @@ pub(crate) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
         let effect =
             "lets the primary commit alone when it has no standby. Those writes are lost if it fails, too.";
         let varied = Varied { key: "synchronous_mode_strict", from: "true", to: "false" };
-        let up: Vec<_> =
-            run.evidence.nodes.iter().filter(|node| run.why_away(node, halfway).is_none()).collect();
+        let up: Vec<_> = run
+            .evidence
+            .nodes
+            .iter()
+            .filter(|node| run.why_away(node, halfway).is_none() && may_be_synchronous(run, node))
+            .collect();
         let change = match run.closed(PathUse::Replication, halfway).from(&up).to(&[primary]).some() {
             // Patroni chooses only a standby that has its member key.
             Some(paths) => Some(paths.and(run.closed(PathUse::Store, halfway).from(&up)).advice()),
@@ -109,8 +113,6 @@ fn can_choose_another(run: &Run<'_>, primary: &str, silent: &[&str], at: BootIns
     let (view, closed) = (run.view(at), run.closed(PathUse::Replication, at));
     let works = |node: &str| run.why_away(node, at).is_none() && run.closed_to_the_store(node, at).is_none();
     let mut others = view.replication.get(primary).into_iter().flatten().flat_map(Standbys::keys);
-    let is_nosync =
-        |node: &str| run.environment.lab.iter().any(|lab| lab.tags.contains(&format!("{node}.nosync=true")));
     view.etcd != Some(false)
         && works(primary)
         && others.any(|node| {
@@ -118,9 +120,15 @@ fn can_choose_another(run: &Run<'_>, primary: &str, silent: &[&str], at: BootIns
                 && !silent.contains(&node.as_str())
                 && works(node)
                 && !closed.has(node, primary)
-                && !view.nofailover.contains(node)
-                && !is_nosync(node)
+                && may_be_synchronous(run, node)
         })
+}
+
+/// An older record has the tag `nosync` only among those of its lab.
+fn may_be_synchronous(run: &Run<'_>, node: &String) -> bool {
+    let is_nosync = run.all::<Configured>().any(|(_, configured)| configured.nosync.contains(node))
+        || run.environment.lab.iter().any(|lab| lab.tags.contains(&format!("{node}.nosync=true")));
+    !is_nosync && !run.setup.nofailover.contains(node)
 }
 
 /// Acknowledged writes were lost in a failover to a node that was on an older timeline, or for which commits had not waited.

@@ -104,11 +104,11 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
     let has_several = result.recording.as_ref().is_some_and(|recording| recording.outages.len() > 1);
     let explain = |subject| {
         let bar = if subject == Subject::Outage && is_long { &result.phases[..] } else { &[] };
-        let mut notes =
-            if subject == Subject::LostWrites { of_losses(&result.losses) } else { of_phases(bar) };
-        for cause in result.causes.iter().filter(|cause| !cause.standbys.is_empty()) {
-            list_standbys(&mut notes, cause);
-        }
+        let mut notes = if subject == Subject::LostWrites {
+            of_losses(&result.losses)
+        } else {
+            of_phases(bar, &result.causes)
+        };
         let own = result.causes.iter().filter(|cause| cause.about == subject && cause.part.is_none());
         notes.extend(own.map(of_cause));
         Explanation { bar, name: if has_several { "The longest" } else { "The outage" }, notes }
@@ -123,23 +123,23 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
 }
 
 /// Moves the sentence about each standby from its phase to a line of its own. The advice and the quotations follow the last one.
-fn list_standbys(notes: &mut Vec<Note<'_>>, cause: &Cause) {
-    let Some(mut place) = notes.iter().position(|note| note.text.contains(&cause.because)) else { return };
-    notes[place].text = notes[place].text.replace(&format!(" {}", cause.because), "");
+fn with_standbys<'r>(mut note: Note<'r>, cause: Option<&Cause>) -> Vec<Note<'r>> {
+    let Some(cause) = cause else { return vec![note] };
+    note.text = note.text.replace(&format!(" {}", cause.because), "");
+    let mut notes = Vec::new();
     for standby in &cause.standbys {
-        let (changes, evidence) = (take(&mut notes[place].changes), take(&mut notes[place].evidence));
-        place += 1;
-        notes.insert(
-            place,
-            Note {
-                label: "Standby".to_owned(),
-                state: None,
-                text: standby.because.clone(),
-                changes,
-                evidence,
-            },
-        );
+        let (changes, evidence) = (take(&mut note.changes), take(&mut note.evidence));
+        notes.push(note);
+        note = Note {
+            label: "Standby".to_owned(),
+            state: None,
+            text: standby.because.clone(),
+            changes,
+            evidence,
+        };
     }
+    notes.push(note);
+    notes
 }
 
 pub(crate) fn length(phase: &Phase) -> f64 {
@@ -147,7 +147,7 @@ pub(crate) fn length(phase: &Phase) -> f64 {
 }
 
 /// Returns a line for each state, in the order of time. A state that comes again has one line.
-fn of_phases(phases: &[Phase]) -> Vec<Note<'_>> {
+fn of_phases<'r>(phases: &'r [Phase], causes: &[Cause]) -> Vec<Note<'r>> {
     let mut all = grouped(phases.iter().map(|phase| ((phase.state, &phase.node), phase)));
     let sum = |same: &[&Phase]| same.iter().copied().map(length).sum::<f64>();
     let weight =
@@ -164,15 +164,19 @@ fn of_phases(phases: &[Phase]) -> Vec<Note<'_>> {
     round_together(&mut seconds);
     let shown = best_quotes(phases);
     let mut labels = seconds.into_iter().map(in_seconds);
-    let notes = all.iter().zip(labels.by_ref()).map(|(((state, _), same), label)| {
+    let notes = all.iter().zip(labels.by_ref()).flat_map(|(((state, _), same), label)| {
         let fullest = same.iter().rev().max_by_key(|phase| phase.because.len());
-        Note {
+        let note = Note {
             label,
             state: Some(*state),
             text: fullest.map(|phase| phase.because.clone()).unwrap_or_default(),
             changes: same.iter().flat_map(|phase| &phase.changes).collect(),
             evidence: same.iter().flat_map(|phase| &phase.evidence).filter(|it| shown.contains(it)).collect(),
-        }
+        };
+        let is_own = |cause: &&Cause| {
+            cause.part.and_then(|part| phases.get(part)).is_some_and(|phase| same.contains(&phase))
+        };
+        with_standbys(note, causes.iter().filter(|cause| !cause.standbys.is_empty()).find(is_own))
     });
     let mut notes: Vec<_> = notes.collect();
     notes.extend(labels.map(|label| Note {
@@ -301,7 +305,7 @@ mod tests {
         };
         let phases: Vec<_> = (0..6).map(phase).collect();
         let lines: Vec<_> =
-            of_phases(&phases).into_iter().map(|it| format!("{} {}", it.label, it.text)).collect();
+            of_phases(&phases, &[]).into_iter().map(|it| format!("{} {}", it.label, it.text)).collect();
         assert_eq!([&lines[0], &lines[4]], ["1.0 s n0", "20.0 s The remaining phases together."]);
     }
 

@@ -49,11 +49,14 @@ pub(crate) struct Absence {
 }
 
 impl Run<'_> {
+    pub(super) fn away_on(&self, machine: &str, at: BootInstant) -> impl Iterator<Item = &Away> {
+        let now = self.absences.iter().filter(move |absence| absence.time.contains(&at));
+        now.map(|absence| &absence.away).filter(move |away| away.machine == machine)
+    }
+
     /// Returns how a machine, or one of these servers on it, is away at a moment.
-    fn away(&self, machine: &str, servers: &[Server], at: BootInstant) -> Option<&Away> {
-        let mut now =
-            self.absences.iter().filter(|absence| absence.time.contains(&at)).map(|absence| &absence.away);
-        now.find(|away| away.machine == machine && away.how.server().is_none_or(|own| servers.contains(&own)))
+    pub(super) fn away(&self, machine: &str, servers: &[Server], at: BootInstant) -> Option<&Away> {
+        self.away_on(machine, at).find(|away| away.how.server().is_none_or(|own| servers.contains(&own)))
     }
 
     /// Says why a node under Patroni cannot do its part, such as `pg2 was off`.

@@ -14,7 +14,7 @@ use crate::{
 pub(crate) use absence::{Absence, absences};
 use absence::{Away, How};
 use netsplit_model::{clock::BootInstant, cluster::Server, events::EventKind};
-use netsplit_record::View;
+use netsplit_record::{AddressHolders, View};
 use scene::Scene;
 
 /// What a write or a takeover needs, and did not have.
@@ -110,6 +110,9 @@ impl Missing {
         let has_no_primary = matches!(state, State::NoLeader | State::LeaderDown | State::LeaderReadOnly);
         let commits_wait = matches!(state, State::LeaderStalled | State::WaitsForStandby);
         match self {
+            Self::Path(Wanted::ByClients | Wanted::ByTheProxy, paths) if paths.are_partial() => {
+                !has_no_primary && !commits_wait
+            }
             Self::Proxy(_)
             | Self::Address { .. }
             | Self::Path(Wanted::ByClients | Wanted::ByTheProxy, _)
@@ -129,15 +132,18 @@ impl Missing {
                 has_no_primary
             }
             Self::Promotion { .. } | Self::WritableTransactions => state == State::LeaderReadOnly,
-            Self::Confirmation(_) | Self::Path(Wanted::ForReplication | Wanted::ByTheLeader, _) => {
-                commits_wait
-            }
+            Self::Path(Wanted::ByTheLeader, _) => commits_wait || state == State::Refused,
+            Self::Confirmation(_) | Self::Path(Wanted::ForReplication, _) => commits_wait,
             Self::Majority { .. }
             | Self::Witness(_)
             | Self::Standby(_)
             | Self::Manager(_)
             | Self::Leader(_) => !state.is_of_the_client(),
         }
+    }
+
+    fn is_partial(&self) -> bool {
+        matches!(self, Self::Path(_, paths) | Self::Majority { closed: Some(paths), .. } if paths.are_partial())
     }
 
     /// Returns whether it can have mattered, although clients write again without a change in it. A leader gives a standby up, for example.
@@ -269,12 +275,12 @@ fn obstacles(timeline: &[Lacking], phase: &Stretch, is_wanted: impl Fn(&Missing)
 fn timeline(run: &Run<'_>) -> Vec<Lacking> {
     let Some(wait) = run.wait.filter(|wait| wait.outage.length() >= LONG) else { return Vec::new() };
     let (begin, end) = (wait.outage.begin, wait.outage.end.unwrap_or(wait.outage.seen_until) + TO_NOTICE);
-    let absences = &run.absences;
+
     let is_change = |kind| View::holds(kind) || matches!(kind, EventKind::Pooler | EventKind::Addresses);
     let changes: Vec<_> = run.evidence.events.iter().filter(|event| is_change(event.kind())).collect();
 
     let mut moments: Vec<_> = changes.iter().map(|event| event.boot_ns).collect();
-    moments.extend(absences.iter().flat_map(|absence| [absence.time.start, absence.time.end]));
+    moments.extend(run.absences.iter().flat_map(|absence| [absence.time.start, absence.time.end]));
     moments.extend(run.history.layout.cuts.iter().flat_map(|cut| [cut.from, cut.to]));
     moments.extend(run.evidence.coverage.all().iter().flat_map(|gap| [gap.since, gap.end()]));
     moments.retain(|at| (begin..end).contains(at));
@@ -285,7 +291,7 @@ fn timeline(run: &Run<'_>) -> Vec<Lacking> {
     let mut scene = Scene {
         run,
         client: wait.client,
-        absences,
+        addresses: AddressHolders::default(),
         at: begin,
         view: View::default(),
         poolers: BTreeMap::new(),
@@ -315,7 +321,9 @@ fn leave_out_the_needless(timeline: &mut [Lacking], writes_back: BootInstant) {
     let after = &timeline[timeline.partition_point(|lacking| lacking.time.end <= writes_back)..];
     let stays = |missing: &Missing| {
         let is_same = |other: &Missing| other.is_like(missing);
-        !missing.can_be_given_up() && after.iter().all(|lacking| lacking.all.iter().any(is_same))
+        !missing.can_be_given_up()
+            && !missing.is_partial()
+            && after.iter().all(|lacking| lacking.all.iter().any(is_same))
     };
     let needless: Vec<_> =
         after.iter().flat_map(|lacking| &lacking.all).filter(|missing| stays(missing)).cloned().collect();

@@ -10,7 +10,7 @@ impl Scene<'_> {
     }
 
     fn working_leader(&self) -> Option<&str> {
-        self.view.holder().filter(|leader| self.node_away(leader).is_none())
+        self.primary().filter(|leader| self.node_away(leader).is_none())
     }
 
     pub(super) fn path_of_clients(&self) -> Option<Missing> {
@@ -25,13 +25,16 @@ impl Scene<'_> {
                 self.closed(PathUse::Clients).from(&[self.run.host_of_the_client()?]).to(&[leader]).some()?;
             return is_writable.then_some(Missing::Path(Wanted::ByClients, paths));
         }
-        [(PathUse::ProxyWrites, Wanted::ByTheProxy), (PathUse::ProxyChecks, Wanted::ForChecks)]
-            .into_iter()
-            .find_map(|(used_for, wanted)| {
-                let paths = self.closed(used_for).to(&[leader]).some()?;
-                let is_of_each_proxy = self.run.needed(used_for).all(|path| paths.has(&path.from, leader));
-                is_of_each_proxy.then_some(Missing::Path(wanted, paths))
-            })
+        let of_each_proxy = |used_for| {
+            let paths = self.closed(used_for).to(&[leader]).some()?;
+            self.run.needed(used_for).all(|path| paths.has(&path.from, leader)).then_some(paths)
+        };
+        match (of_each_proxy(PathUse::ProxyWrites), of_each_proxy(PathUse::ProxyChecks)) {
+            (Some(writes), checks) => {
+                Some(Missing::Path(Wanted::ByTheProxy, writes.and(checks.unwrap_or_default())))
+            }
+            (None, checks) => Some(Missing::Path(Wanted::ForChecks, checks?)),
+        }
     }
 
     pub(super) fn path_to_own_postgres(&self) -> Option<Missing> {
@@ -43,7 +46,7 @@ impl Scene<'_> {
 
     /// A leader that is up needs the store to stay one. A standby needs it to take over.
     pub(super) fn path_to_the_store(&self) -> Option<Missing> {
-        let is_cut = |node: &&str| self.run.closed_to_the_store(node, self.at).is_some();
+        let is_cut = |node: &&str| self.run.kept_from_the_store(node, &self.view, self.at).is_some();
         let mut nodes = self.standbys_up();
         nodes.retain(|node| !self.view.nofailover.contains(*node));
         // The standbys would have had to wait for the leader key anyway.

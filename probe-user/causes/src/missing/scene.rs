@@ -4,24 +4,25 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Missing, Voters,
-    absence::{Absence, Away, How},
+    absence::{Away, How},
 };
-use crate::Run;
+use crate::{Run, closed::with_majority};
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Server, lab_setting},
     events::{EtcdState, Event, HostRuns, Inside, NodeRole, PathUse, PoolerState, PortState, Watched},
     system::SystemKind,
 };
-use netsplit_record::{ClientHistory, View};
+use netsplit_record::{AddressHolders, ClientHistory, View};
 
 pub(super) struct Scene<'s> {
     pub(super) run: &'s Run<'s>,
     /// The client that waits.
     pub(super) client: &'s ClientHistory,
-    pub(super) absences: &'s [Absence],
+
     pub(super) at: BootInstant,
     pub(super) view: View,
+    pub(super) addresses: AddressHolders,
     /// The state of each pgbouncer that has ever answered, by node.
     pub(super) poolers: BTreeMap<String, PoolerState>,
     /// The number of endpoints of etcd that failed last.
@@ -35,6 +36,7 @@ pub(super) struct Scene<'s> {
 impl Scene<'_> {
     pub(super) fn take(&mut self, event: &Event) {
         self.view.take(event);
+        self.addresses.take(event);
         if let Some(endpoints) = event.after().and_then(EtcdState::failed_endpoints) {
             self.endpoints = endpoints;
         }
@@ -75,7 +77,15 @@ impl Scene<'_> {
             Self::confirmation,
             Self::answer_of_the_proxy,
         ];
-        questions.iter().filter_map(|ask| ask(self)).collect()
+        let mut all: Vec<_> = questions.iter().filter_map(|ask| ask(self)).collect();
+        all.sort_by_key(Missing::is_partial);
+        all
+    }
+
+    /// Returns the node that should take the writes.
+    pub(super) fn primary(&self) -> Option<&str> {
+        let by_failsafe = |last: &&str| self.run.leads_by_failsafe(last, &self.view, self.at);
+        self.view.holder().or_else(|| self.leader.as_deref().filter(by_failsafe))
     }
 
     fn route(&self) -> Option<Missing> {
@@ -84,11 +94,12 @@ impl Scene<'_> {
         }
         if !self.sees(&Watched::Proxy) {
             let mut proxies: BTreeSet<_> = self.hosts(HostRuns::Haproxy).collect();
-            let acted_on = self.absences.iter().filter(|it| it.away.how.server() == Some(Server::Haproxy));
+            let acted_on =
+                self.run.absences.iter().filter(|it| it.away.how.server() == Some(Server::Haproxy));
             proxies.extend(acted_on.map(|absence| absence.away.machine.as_str()));
             return all_away(proxies, |proxy| self.server_away(proxy, Server::Haproxy)).map(Missing::Proxy);
         }
-        let leader = self.view.holder()?.to_owned();
+        let leader = self.primary()?.to_owned();
         let server = self.view.servers.get(&(leader.clone(), "primary".to_owned()))?;
         if server.status.starts_with("MAINT") || server.status.starts_with("DRAIN") {
             return Some(Missing::EnabledServer { leader, status: server.status.clone() });
@@ -100,7 +111,7 @@ impl Scene<'_> {
     }
 
     fn address(&self) -> Option<Missing> {
-        let (address, holders) = self.run.address_astray(self.view.holder()?, self.at)?;
+        let (address, holders) = self.run.address_astray(&self.addresses, self.primary()?, self.at)?;
         Some(Missing::Address { address, holders })
     }
 
@@ -116,7 +127,7 @@ impl Scene<'_> {
     }
 
     fn pooler(&self) -> Option<Missing> {
-        let leader = self.view.holder()?.to_owned();
+        let leader = self.primary()?.to_owned();
         let pooler = self.poolers.get(&leader)?;
         if !self.inside_the_leader()?.writable() || self.node_away(&leader).is_some() {
             return None;
@@ -134,7 +145,8 @@ impl Scene<'_> {
     /// The inventory need not have the machines of all members. So they count only if the store fails, and has no further endpoint.
     fn majority_of_the_store(&self) -> Option<Missing> {
         let members = self.store();
-        if self.view.etcd != Some(false) || self.endpoints > members.len() {
+        let fails_at_times = self.endpoints > 0 && self.run.closed(PathUse::StorePeer, self.at).are_partial();
+        if self.view.etcd != Some(false) && !fails_at_times || self.endpoints > members.len() {
             return None;
         }
         self.majority(Voters::Store, &members, |member| self.server_away(member, Server::Etcd))
@@ -169,9 +181,8 @@ impl Scene<'_> {
     fn majority(&self, of: Voters, voters: &[&str], away: impl Fn(&str) -> Option<Away>) -> Option<Missing> {
         let count = voters.len();
         let up: Vec<_> = voters.iter().copied().filter(|voter| away(voter).is_none()).collect();
-        let has_majority = |are_apart: &dyn Fn(&str, &str) -> bool| {
-            up.iter().any(|one| 2 * up.iter().filter(|other| !are_apart(one, other)).count() > count)
-        };
+        let has_majority =
+            |are_apart: &dyn Fn(&str, &str) -> bool| !with_majority(&up, count, are_apart).is_empty();
         let all = self
             .run
             .closed(if of == Voters::Store { PathUse::StorePeer } else { PathUse::Peer }, self.at)
@@ -216,13 +227,16 @@ impl Scene<'_> {
         let standbys = self.standbys_up();
         let on_standbys = standbys.iter().flat_map(|node| self.away_on(node));
         let servers: BTreeSet<_> = on_standbys.filter_map(|away| away.how.server()).collect();
+        let is_leader_cut_off =
+            self.leader.iter().any(|leader| standbys.iter().all(|node| self.is_cut(leader, node)));
         let has_another_job =
             |server: &Server| [Server::Etcd, Server::Haproxy, Server::PGBOUNCER].contains(server);
         servers.into_iter().filter(|server| !has_another_job(server)).find_map(|server| {
             let away: Vec<_> = self.nodes().filter_map(|node| self.server_away(node, server)).collect();
             let is_on_each_standby = standbys.iter().all(|node| away.iter().any(|it| it.machine == *node));
             // One Patroni can take over alone.
-            let is_on_most = server != Server::Patroni && 2 * away.len() >= self.nodes().count();
+            let is_on_most = server != Server::Patroni
+                && 2 * (away.len() + usize::from(is_leader_cut_off)) >= self.nodes().count();
             (is_on_each_standby || is_on_most).then_some(Missing::Manager(away))
         })
     }
@@ -247,7 +261,10 @@ impl Scene<'_> {
     fn confirmation(&self) -> Option<Missing> {
         let begin = self.run.phases.first()?.from;
         let is_new = |away: &Away| {
-            self.absences.iter().any(|it| it.away == *away && begin.since(it.time.start) < super::TO_NOTICE)
+            self.run
+                .absences
+                .iter()
+                .any(|it| it.away == *away && begin.since(it.time.start) < super::TO_NOTICE)
         };
         let away: Vec<_> = self.standbys().filter_map(|node| self.node_away(node)).filter(is_new).collect();
         (!away.is_empty()).then_some(Missing::Confirmation(away))
@@ -305,12 +322,11 @@ impl Scene<'_> {
     }
 
     fn away_on(&self, machine: &str) -> impl Iterator<Item = &Away> {
-        let now = self.absences.iter().filter(|absence| absence.time.contains(&self.at));
-        now.map(|absence| &absence.away).filter(move |away| away.machine == machine)
+        self.run.away_on(machine, self.at)
     }
 
     fn server_away(&self, machine: &str, server: Server) -> Option<Away> {
-        self.away_on(machine).find(|away| away.how.server().is_none_or(|own| own == server)).cloned()
+        self.run.away(machine, &[server], self.at).cloned()
     }
 
     /// A node votes as long as one of its servers works, such as the Sentinel beside a dead Redis.

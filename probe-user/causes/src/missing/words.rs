@@ -66,8 +66,9 @@ fn clause(missing: &Missing) -> String {
                 (true, true) => "the cut kept them apart".to_owned(),
                 (true, false) => format!("{}, and the cut kept the others apart", list(away)),
             };
-            let ports =
-                closed.clone().and_then(ClosedPaths::some).map(|paths| format!(" on {}", paths.ports()));
+            let ports = closed.clone().and_then(ClosedPaths::some).map(|paths| {
+                format!(" on {}{}", paths.ports(), if paths.are_partial() { " at times" } else { "" })
+            });
             format!("The {count} {voters} had no majority: {reason}{}", ports.unwrap_or_default())
         }
         Missing::Path(wanted, paths) => format!("{} {}", need(*wanted, paths), paths.on_ports()),
@@ -118,7 +119,7 @@ pub(super) fn list<'a>(all: impl IntoIterator<Item = &'a Away>) -> String {
             How::Paused(server) => format!("{server} on {names} was paused"),
             How::NotRunning(server) => format!("{server} on {names} did not run"),
             How::Killed(server) => format!("{server} on {names} had been killed"),
-            How::LinkDown => format!("a link of {names} was down"),
+            How::LinkDown => format!("{names} had a link down"),
             How::Down => format!("the database on {names} did not answer"),
         }
     });

@@ -6,7 +6,7 @@ use super::{PhaseState, Wait};
 use crate::{Run, kubernetes, run::synchronous};
 use netsplit_model::{
     clock::BootInstant,
-    events::{PortState, Standbys, Watched, WriteOutcome},
+    events::{PathUse, PortState, Standbys, Watched, WriteOutcome},
 };
 use netsplit_record::{ClientHistory, View, WRITE_PAUSE, Write, sources_of_lead};
 
@@ -86,6 +86,9 @@ impl Moment<'_> {
                 _ => ((PhaseState::Unknown, By::Gap(why)), None),
             },
             (None, Some(leader), _) => (self.under(leader), Some(leader)),
+            (None, None, Some(last)) if self.run.leads_by_failsafe(last, self.view, self.at) => {
+                (self.under(last), Some(last))
+            }
             (None, None, Some(_)) => ((PhaseState::NoLeader, By::Nothing), None),
             (None, None, None) if self.attempt() == Some(Went::Error) => {
                 ((PhaseState::Refused, By::Nothing), None)
@@ -188,6 +191,16 @@ impl Moment<'_> {
         let is_away =
             |node: &&str| self.view.inside_now(node) == Some(&None) || self.view.denies_streaming(node);
         let is_cut = self.run.history.cuts.iter().any(|(from, to)| (*from..=*to).contains(&self.at));
+        // After a cut, a stream stays silent until TCP sends again.
+        let was_cut = self
+            .run
+            .history
+            .layout
+            .cuts
+            .iter()
+            .filter(|cut| (self.wait.outage.begin..=self.at).contains(&cut.to))
+            .flat_map(|cut| &cut.paths)
+            .any(|path| path.used_for == PathUse::Replication && path.to == leader && path.is_hit());
         let end = self.wait.outage.seen_until + WRITE_PAUSE;
         let mut later = self
             .run
@@ -195,7 +208,7 @@ impl Moment<'_> {
             .filter(|(event, _)| (self.at..=end).contains(&event.boot_ns));
         let is_given_up = later
             .any(|(_, now)| now.is_some() && needed.iter().any(|it| !synchronous(now.as_ref()).contains(it)));
-        needed.iter().any(is_away) || is_given_up || is_cut && beside.is_some()
+        needed.iter().any(is_away) || is_given_up || (is_cut || was_cut) && beside.is_some()
     }
 
     /// Returns the client's last attempt that has begun.

@@ -2,14 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use super::{Phase, PhaseState, Stretch, Wait, state::By};
+use super::{Phase, PhaseState, Stretch, TO_NOTICE, Wait, state::By};
 use crate::{
     Explained, Run,
     fatal::quoted,
     missing::Obstacles,
     shutdown::{held_by_clients, held_by_sessions, still_stopping},
 };
-use netsplit_model::{clock::BootInstant, document::in_a_row, events::PortState};
+use netsplit_model::{
+    clock::BootInstant,
+    document::in_a_row,
+    events::{PortState, Watched},
+};
 use netsplit_record::{WRITE_PAUSE, milliseconds};
 
 /// Returns the phases of the longest outage. Only phases in the same state, which share a line of the summary, quote the same words.
@@ -28,6 +32,12 @@ pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained, obstacles: &Obstac
             sentences.push(format!("{who} {words}."));
         }
         sentences.extend(missing);
+        if is_by_failsafe(run, stretch) {
+            sentences.push(
+                "The primary had lost the DCS, but `failsafe_mode` kept it, so no standby took over."
+                    .to_owned(),
+            );
+        }
         Phase {
             from_s: seconds(stretch.from),
             to_s: seconds(stretch.to),
@@ -45,7 +55,13 @@ pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained, obstacles: &Obstac
 fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String {
     let node = stretch.seen.node.as_deref().unwrap_or_default();
     let is_peer = run.view(stretch.from).roles.is_peer(node);
-    let led = if is_peer { format!("{node} was a peer") } else { system.led(node) };
+    let led = if is_peer {
+        format!("{node} was a peer")
+    } else if is_by_failsafe(run, stretch) {
+        format!("{node} was the primary")
+    } else {
+        system.led(node)
+    };
     let leader = if matches!(stretch.seen.by, By::Gap(_)) { "the last known leader" } else { "the leader" };
     match (stretch.seen.state, &stretch.seen.by) {
         (PhaseState::NoLeader, _) if run.evidence.start.roles.has_peers() => "No node was a peer.".to_owned(),
@@ -87,9 +103,22 @@ fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String 
         (PhaseState::ClientSearches, _) => {
             format!("{node} was ready, but the client did not write there yet.")
         }
+        (PhaseState::Unknown, By::Gap(why))
+            if run.gap_at(&[Watched::Store], stretch.from + stretch.length() / 2).is_some() =>
+        {
+            format!("netsplit did not see the leader key in the DCS: {why}.")
+        }
         (PhaseState::Unknown, By::Gap(why)) => format!("netsplit did not see which node led: {why}."),
         (PhaseState::Unknown, _) => "netsplit did not see what kept the client from writing.".to_owned(),
     }
+}
+
+/// Returns whether the primary of a phase outlasted its leader key.
+fn is_by_failsafe(run: &Run<'_>, stretch: &Stretch) -> bool {
+    let at = stretch.to - TO_NOTICE.min(stretch.length() / 2);
+    let view = run.view(at);
+    view.holder().is_none()
+        && stretch.seen.node.as_ref().is_some_and(|node| run.leads_by_failsafe(node, &view, at))
 }
 
 fn met(port: &PortState) -> &'static str {

@@ -25,6 +25,11 @@ pub struct SynchronousStandbys {
 }
 
 impl SynchronousStandbys {
+    /// Patroni ignores the case of these names, as PostgreSQL does.
+    pub fn has(&self, member: &str) -> bool {
+        self.standbys.iter().any(|standby| standby.eq_ignore_ascii_case(member))
+    }
+
     /// Returns those that `patronictl list` shows.
     pub fn listed(list: &ClusterView) -> Self {
         let members = list

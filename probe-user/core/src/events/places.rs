@@ -83,16 +83,36 @@ pub struct NeededPath {
     /// Whether the cut stops only new connections.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_open: bool,
+    /// Whether the cut stops it only at times, by `flap`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub flaps: bool,
+    /// The action that hinders it severely without closing it, such as a drop of long packets. Missing for light loss and short delays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hindered_by: Option<Action>,
 }
 
 impl NeededPath {
+    /// Returns whether the cut closes or hinders it.
+    pub fn is_hit(&self) -> bool {
+        self.closed_by.or(self.hindered_by).is_some()
+    }
+
     pub fn new(from: &str, to: &str, port: u16, used_for: PathUse) -> Self {
-        Self { from: from.to_owned(), to: to.to_owned(), port, used_for, closed_by: None, spares_open: false }
+        Self {
+            from: from.to_owned(),
+            to: to.to_owned(),
+            port,
+            used_for,
+            closed_by: None,
+            spares_open: false,
+            flaps: false,
+            hindered_by: None,
+        }
     }
 }
 
 /// What a cluster needs a connection for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PathUse {
     /// Clients connect to a proxy or to a node.

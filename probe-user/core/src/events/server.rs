@@ -38,11 +38,15 @@ impl Payload for ServerLine {
 pub struct Configured {
     /// The values by their keys in Patroni's dynamic configuration, such as `postgresql.use_pg_rewind`. Keys that it lacks are missing.
     pub settings: BTreeMap<String, String>,
+    /// The members that a tag keeps from being synchronous standbys.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nosync: Vec<String>,
 }
 
 impl Configured {
     pub fn new(settings: BTreeMap<String, String>) -> Self {
-        Self { settings }
+        Self { settings, nosync: Vec::new() }
     }
 
     /// Returns the settings with the types that Patroni's answer had.

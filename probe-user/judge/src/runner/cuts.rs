@@ -62,6 +62,10 @@ impl<'run> Cuts<'run> {
             protect: protect.copied().collect(),
             edges: edges.clone(),
         };
+        let parties =
+            parties_of(&inventory.hosts(&self.cluster.connect.sites()), inventory, plan, &located.roles);
+        let mut paths = netsplit_paths::of_inventory(inventory);
+        let links = close_paths(plan, &parties, &mut paths).and_then(|()| links(plan, &parties));
         let place = self.recorder.read(<[Event]>::len);
         let id: CutId = self.agent.call(Request::Prepare(Box::new(request)), TO_THE_END)?;
         let cut: Cut = self.agent.call(Request::Commit(id), TO_THE_END)?;
@@ -74,10 +78,7 @@ impl<'run> Cuts<'run> {
             place,
         });
         self.record_applied(&cut, plan, &edges);
-        let hosts = inventory.hosts(&self.cluster.connect.sites());
-        let (parties, mut paths) =
-            (parties_of(&hosts, inventory, plan, &located.roles), netsplit_paths::of_inventory(inventory));
-        if let Ok(links) = close_paths(plan, &parties, &mut paths).and_then(|()| links(plan, &parties)) {
+        if let Ok(links) = links {
             self.recorder.sink().send(Event::now(
                 None,
                 Source::Cut,

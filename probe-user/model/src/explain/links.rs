@@ -8,7 +8,7 @@ use super::{Class, Effect, Party, matrix::cells, reach_after_cuts};
 use netsplit_core::{
     cluster::Inventory,
     events::{CutLink, Host, NeededPath, PathUse},
-    policy::{Action, Plan, Roles},
+    policy::{Action, Plan, PlannedRule, Roles},
     tables::CompileError,
 };
 
@@ -73,11 +73,37 @@ pub fn close_paths(plan: &Plan, parties: &[Party], paths: &mut [NeededPath]) -> 
     let stop = |effect: Effect| {
         effect.hit.filter(|hit| hit.action.stops() && hit.only.is_none()).map(|hit| hit.action)
     };
-    for (path, cell) in known.into_iter().zip(cells(&without_flapping(plan), &connections)?) {
+    let mut severe = plan.clone();
+    for node in &mut severe.nodes {
+        node.rules.retain(is_severe);
+    }
+    let steady = without_flapping(&severe);
+    for (path, cell) in known.iter_mut().zip(cells(&steady, &connections)?) {
+        let action = cell.open.hit.as_ref().or(cell.new.hit.as_ref()).map(|hit| hit.action);
         let (of_new, of_open) = (stop(cell.new), stop(cell.open));
         (path.closed_by, path.spares_open) = (of_new.or(of_open), of_new.is_some() && of_open.is_none());
+        if path.closed_by.is_none() {
+            path.hindered_by = action;
+        }
+    }
+    if steady != severe {
+        for (path, cell) in known.into_iter().zip(cells(&severe, &connections)?) {
+            path.flaps = path.closed_by.is_some() && stop(cell.new).or(stop(cell.open)).is_none();
+        }
     }
     Ok(())
+}
+
+/// Returns whether a rule can explain an outage. TCP bears light loss, and it is unknown which paths a program has.
+fn is_severe(rule: &PlannedRule) -> bool {
+    const LEAST_SHARE: f64 = 0.1;
+    const LEAST_DELAY_NS: u64 = 250_000_000;
+    let only = &rule.narrowing;
+    let is_short = rule.action == Action::Delay
+        && rule.delay.iter().all(|delay| delay.time_ns + delay.jitter_ns < LEAST_DELAY_NS);
+    let is_rare = only.probability.is_some_and(|chance| chance.share() < LEAST_SHARE)
+        || only.nth.is_some_and(|nth| 1.0 / f64::from(nth.every) < LEAST_SHARE);
+    !is_short && !is_rare && only.process.is_none() && rule.action != Action::Duplicate
 }
 
 fn without_flapping(plan: &Plan) -> Plan {

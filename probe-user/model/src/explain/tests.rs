@@ -206,3 +206,31 @@ fn a_plan_of_many_prefixes_has_few_rows() {
     assert_eq!(parties[1].address, "10.0.0.1".parse::<IpAddr>().expect("an address"));
     assert_eq!(Policy::default().part(0), "topology 1");
 }
+
+#[test]
+fn a_path_is_closed_or_hindered_or_open() {
+    use netsplit_core::{
+        cluster::Sites,
+        events::{NeededPath, PathUse},
+        policy::{
+            Action::{Delay, Drop},
+            Roles,
+        },
+    };
+    let cluster = cluster(3);
+    for (terms, expected) in [
+        ("action = 'drop'", (Some(Drop), false, None)),
+        ("action = 'drop'\nflap = { period = '9s', on = '3s' }", (Some(Drop), true, None)),
+        ("action = 'drop'\nlonger_than = 1000", (None, false, Some(Drop))),
+        ("action = 'drop'\nprobability = 0.8", (None, false, Some(Drop))),
+        ("action = 'drop'\nprobability = 0.01", (None, false, None)),
+        ("action = 'delay'\ndelay = '3s'", (None, false, Some(Delay))),
+        ("action = 'delay'\ndelay = '20ms'", (None, false, None)),
+    ] {
+        let plan = plan(&format!("[[rule]]\nnode = 'pg1'\n{terms}"), Some(&cluster));
+        let parties = parties_of(&cluster.hosts(&Sites::default()), &cluster, &plan, &Roles::default());
+        let mut paths = [NeededPath::new("pg2", "pg1", 5432, PathUse::Replication)];
+        close_paths(&plan, &parties, &mut paths).unwrap();
+        assert_eq!((paths[0].closed_by, paths[0].flaps, paths[0].hindered_by), expected, "{terms}");
+    }
+}

@@ -10,7 +10,7 @@ use crate::{
     settings::Settings,
 };
 use netsplit_model::{
-    cluster::{Server, Store},
+    cluster::{Server, Store, endpoint_address},
     paths::{Credentials, Endpoint, Handshake, StoreMember},
 };
 
@@ -48,8 +48,8 @@ fn of_client(cluster: &KnownCluster, node: &str, kind: Store, members: &[StoreMe
     };
     let Some(patroni) = cluster.patroni(node) else {
         let finding = unread_patroni(cluster, node);
-        let named = cluster.inventory.etcd.endpoints.iter().filter_map(|url| Endpoint::parse(url, 2379));
-        return named
+        return etcd_of_inventory(cluster)
+            .into_iter()
             .map(|endpoint| Need { finding: Some(finding.clone()), ..of_patroni(&endpoint) })
             .collect();
     };
@@ -62,6 +62,23 @@ fn of_client(cluster: &KnownCluster, node: &str, kind: Store, members: &[StoreMe
     }
     if all.is_empty() {
         all.push(Need::untried(node, "dcs", 0, Purpose::StoreClient, Finding::StoreUnnamed));
+    }
+    all
+}
+
+/// Patroni uses each member of etcd, and the inventory may name the endpoint of only one.
+fn etcd_of_inventory(cluster: &KnownCluster) -> Vec<Endpoint> {
+    const PORT: u16 = 2379;
+    let inventory = cluster.inventory.with_lab_machines();
+    let urls = &inventory.etcd.endpoints;
+    let mut all: Vec<_> = urls.iter().filter_map(|url| Endpoint::parse(url, PORT)).collect();
+    for machine in inventory.machines() {
+        let may_be_its = |url: &String| {
+            endpoint_address(url).is_none_or(|address| machine.addresses().any(|own| own == address))
+        };
+        if inventory.all_servers_on(&machine.name).contains(&Server::Etcd) && !urls.iter().any(may_be_its) {
+            all.push(Endpoint::new(machine.address, PORT));
+        }
     }
     all
 }

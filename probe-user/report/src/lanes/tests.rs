@@ -4,7 +4,10 @@ use std::fmt::Write;
 
 use super::{BandKind, CLIENTS, CLUSTER, DONE, Lane, Lanes, Plot, lanes};
 use netsplit_judge::record::story::{Story, boot};
-use netsplit_model::events::{EtcdState, OpenSession, PortState, RestState, Source, State, StepMark};
+use netsplit_model::events::{
+    EndedBy, EtcdState, FaultEnded, LastingFault, OpenSession, PortState, RestState, Source, State, StepMark,
+    SynchronousStandbys,
+};
 
 /// Describes a picture in words, with everything that the drawing shows.
 fn printed(lanes: &Lanes) -> String {
@@ -197,4 +200,17 @@ fn a_step_that_never_ended_lasts_until_the_end_and_one_that_failed_says_why() {
 #[test]
 fn an_empty_record_has_no_lanes() {
     assert_eq!(lanes(&[]), Lanes::default());
+}
+
+#[test]
+fn a_power_failure_and_the_synchronous_standbys_have_their_lanes() {
+    let key =
+        |name: &str| SynchronousStandbys { is_on: true, standbys: [name.to_owned()].into(), quorum: None };
+    let story = Story::healthy()
+        .tell(-9.0, "", Source::Etcd, key("pg2"))
+        .acted(0.0, 0.2, "pg2")
+        .tell(5.0, "", Source::Etcd, key("pg3"))
+        .tell(30.0, "pg2", Source::Agent, FaultEnded::new(LastingFault::Power, boot(0.1), EndedBy::Netsplit));
+    assert_eq!(spans(&story, DONE, "an action"), ["0.0-30.0 step an action (pg2)"]);
+    assert_eq!(spans(&story, CLUSTER, "Synchronous standbys"), ["-9.0-5.0 well pg2", "5.0-30.0 well pg3"]);
 }

@@ -312,6 +312,12 @@ impl PatroniSetup {
         }
     }
 
+    /// Returns whether a member's tags keep it from being a synchronous standby.
+    #[doc(hidden)]
+    pub fn is_nosync(tags: &Value) -> bool {
+        is_truthy(&tags["nosync"]) || tags["sync_priority"] == 0 || tags["sync_priority"] == "0"
+    }
+
     /// Adds what is known of a lab.
     #[must_use]
     pub fn or_of(self, lab: Option<&LabFacts>) -> Self {

@@ -8,7 +8,7 @@ use super::rest::answer;
 use crate::{access::Access, observe::postgres::inside::first_column};
 use netsplit_host::is_here;
 use netsplit_model::{
-    cluster::{Inventory, Node},
+    cluster::{Inventory, Node, PatroniSetup},
     events::Configured,
 };
 
@@ -52,7 +52,15 @@ pub(crate) async fn configured(cluster: &Inventory, access: &Access) -> Option<C
         if let Some(here) = cluster.nodes.iter().find(|node| is_here(&node.transport)) {
             settings.extend(of_postgres(here, access).await);
         }
-        return Some(Configured::new(settings));
+        let list = Value::from(answer(&access.rest(node), "/cluster").await.unwrap_or_default());
+        let nosync = list["members"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|member| PatroniSetup::is_nosync(&member["tags"]));
+        let mut configured = Configured::new(settings);
+        configured.nosync.extend(nosync.filter_map(|member| member["name"].as_str()).map(str::to_owned));
+        return Some(configured);
     }
     None
 }

@@ -164,7 +164,6 @@ pub(crate) struct Keys {
     members: BTreeMap<String, Subject<Option<MemberKey>>>,
     list: Subject<MemberList>,
     synchronous: Subject<SynchronousStandbys>,
-    was_synchronous: bool,
     /// Reported while no Patroni answers.
     silence: Subject<LeaderUnseen>,
 }
@@ -177,7 +176,6 @@ impl Keys {
             members: inventory.nodes.iter().map(|node| member(&node.name)).collect(),
             list: reporter.subject(None, Source::Patroni),
             synchronous: reporter.optional(None, Source::Patroni),
-            was_synchronous: false,
             silence: reporter.optional(None, Source::Patroni),
         }
     }
@@ -187,7 +185,6 @@ impl Keys {
         let member = |name: &String| (name.clone(), reporter.optional(Some(name.as_str()), Source::Patroni));
         Self {
             synchronous: reporter.optional(None, Source::Patroni),
-            was_synchronous: false,
             leader: reporter.optional(None, Source::Patroni),
             members: inventory.nodes.iter().map(|node| member(&node.name)).collect(),
             list: reporter.optional(None, Source::Patroni),
@@ -238,8 +235,7 @@ impl Keys {
         }
         self.list.saw(MemberList(view.clone()));
         let listed = SynchronousStandbys::listed(view);
-        self.was_synchronous |= !listed.standbys.is_empty();
-        if self.was_synchronous {
+        if !listed.standbys.is_empty() || self.synchronous.is_known() {
             self.synchronous.saw(listed);
         }
     }

@@ -19,7 +19,7 @@ use netsplit_model::{
 pub(super) fn list(values: &BTreeMap<String, String>) -> ClusterView {
     let config = object(values.get("config"));
     let leader = values.get("leader").map(String::as_str);
-    let synchronous = synchronous(values).standbys;
+    let synchronous = synchronous(values);
     let has_quorum = config
         .get("synchronous_mode")
         .and_then(Value::as_str)
@@ -31,8 +31,7 @@ pub(super) fn list(values: &BTreeMap<String, String>) -> ClusterView {
         let role = match leader {
             Some(leader) if leader == name && standby_cluster => "standby_leader",
             Some(leader) if leader == name => "leader",
-            // PostgreSQL ignores case in `synchronous_standby_names`.
-            _ if !synchronous.iter().any(|standby| standby.eq_ignore_ascii_case(name)) => "replica",
+            _ if !synchronous.has(name) => "replica",
             _ if has_quorum => "quorum_standby",
             _ => "sync_standby",
         };

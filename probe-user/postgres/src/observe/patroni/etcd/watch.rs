@@ -40,7 +40,6 @@ pub(crate) struct Keys {
     members: BTreeMap<String, Subject<Option<MemberKey>>>,
     list: Subject<MemberList>,
     synchronous: Subject<SynchronousStandbys>,
-    was_synchronous: bool,
     reachable: Subject<EtcdState>,
     trouble: Subject<Trouble>,
     reporter: Reporter,
@@ -65,7 +64,6 @@ impl Keys {
             members: inventory.nodes.iter().map(|node| member(&node.name)).collect(),
             list: reporter.subject(None, Source::Etcd),
             synchronous: reporter.optional(None, Source::Etcd),
-            was_synchronous: false,
             reachable: reporter.subject(None, Source::Etcd),
             trouble: reporter.trouble(None, Source::Etcd),
             reporter: reporter.clone(),
@@ -211,8 +209,7 @@ impl Keys {
     fn tell_list(&mut self) {
         self.list.saw(MemberList(list(&self.values)));
         let key = synchronous(&self.values);
-        self.was_synchronous |= key.is_on;
-        if self.was_synchronous {
+        if key.is_on || self.synchronous.is_known() {
             self.synchronous.saw(key);
         }
     }

@@ -128,6 +128,9 @@ fn of_cuts(cuts: &[&CutResult]) -> String {
         notes[0] +=
             if is_cut { ", when the cut node took over" } else { ", when a node outside the cut took over" };
     }
+    if may_be_a_split_vote(cuts[0]) {
+        notes[0] += ", which can be a split vote";
+    }
     let unlike =
         others.iter().find(|other| other.harm.is_empty() || other.harm.first() != worst.harm.first());
     notes.extend(unlike.map(|other| format!("another: {}", of_outcome(other))));
@@ -144,6 +147,13 @@ fn of_cuts(cuts: &[&CutResult]) -> String {
         }
     }
     format!("{words} ({})", notes.join("; "))
+}
+
+/// Returns whether no node took over in one run, and three or more others had no harm.
+pub(super) fn may_be_a_split_vote(cut: &CutResult) -> bool {
+    let (calm, harmful): (Vec<_>, Vec<_>) = decided(cut).partition(|outcome| outcome.harm.is_empty());
+    let [only] = harmful[..] else { return false };
+    calm.len() >= 3 && only.takeover.as_ref().is_some_and(|takeover| takeover.successor.is_none())
 }
 
 fn differ(one: &Outcome, other: &Outcome) -> bool {

@@ -33,7 +33,9 @@ impl<'r> Classes<'r> {
     pub(super) fn of(result: &'r MapResult) -> Self {
         let with = |grade| result.cuts.iter().filter(move |cut| Grade::of(cut) == grade);
         let mut latent: Vec<_> = with(Grade::Latent).filter_map(CutResult::at_next_failover).collect();
-        latent.sort_by_key(|cut| (!is_hidden(cut), cut.links.len(), cut.harms().first().copied()));
+        latent.sort_by_key(|cut| {
+            (!is_hidden(cut), cell::may_be_a_split_vote(cut), cut.links.len(), cut.harms().first().copied())
+        });
         let (open, variants): (Vec<_>, Vec<_>) =
             with(Grade::Survived).partition(|cut| cut.action == CutAction::Drop);
         Self {

@@ -132,3 +132,15 @@ fn a_stored_map_has_its_three_classes_with_the_hidden_cuts_first() {
         assert!(Scenario::parse("s", "s", &text).unwrap().title.ends_with("then the leader fails"));
     }
 }
+
+#[test]
+fn one_failed_election_among_four_can_be_a_split_vote() {
+    let mut cut = map().cuts.into_iter().find(CutResult::is_survived).unwrap();
+    cut.runs = vec![cut.worst_run().unwrap().0.clone(); 4];
+    let failed = cut.runs[0].outcome.as_mut().unwrap();
+    failed.harm.push(netsplit_judge::map::MapHarm::OutageUntilHealed);
+    failed.takeover = serde_json::from_str(r#"{"is_hidden": true, "oldest_lost_s": 0}"#).unwrap();
+    assert!(cell::of_cut(&cut).contains("1 of 4 runs, which can be a split vote"));
+    cut.runs[1] = cut.runs[0].clone();
+    assert!(!cell::of_cut(&cut).contains("split vote"));
+}

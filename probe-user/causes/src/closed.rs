@@ -52,7 +52,7 @@ impl Run<'_> {
     #[doc(hidden)]
     pub fn closed_to_the_store(&self, node: &str, at: BootInstant) -> Option<ClosedPaths> {
         let (own, of_peers) =
-            (self.closed(PathUse::Store, at).from(&[node]), self.closed(PathUse::StorePeer, at));
+            (self.closed(PathUse::Store, at).from(&[node]), self.closed(PathUse::StorePeer, at).fully());
         let (up, count) = self.store_members(at);
         let working = with_majority(&up, count, |one, other| of_peers.separates(one, other));
         if !working.is_empty() && working.iter().all(|member| own.has(node, member)) {
@@ -147,6 +147,17 @@ impl ClosedPaths {
     pub(crate) fn only(mut self, is_kept: impl Fn(&NeededPath) -> bool) -> Self {
         self.0.retain(is_kept);
         self
+    }
+
+    /// Leaves out the paths that are only hindered.
+    #[must_use]
+    pub fn fully(self) -> Self {
+        self.only(|path| path.closed_by.is_some())
+    }
+
+    /// Returns whether they only have a delay or a throttle, as the path to a distant site has.
+    pub fn are_only_slow(&self) -> bool {
+        self.0.iter().all(|path| matches!(path.hindered_by, Some(Action::Delay | Action::Throttle)))
     }
 
     /// Returns `None` if no path is closed.

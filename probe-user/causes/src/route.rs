@@ -39,7 +39,7 @@ impl Run<'_> {
     #[doc(hidden)]
     pub fn is_route_broken(&self, leader: &str, at: BootInstant) -> bool {
         let are_all_closed = |used_for| {
-            let closed = self.closed(used_for, at).some();
+            let closed = self.closed(used_for, at).fully().some();
             closed.is_some_and(|closed| self.needed(used_for).all(|path| closed.has(&path.from, &path.to)))
         };
         let mut holders = AddressHolders::default();
@@ -48,7 +48,7 @@ impl Run<'_> {
         }
         self.address_astray(&holders, leader, at).is_some()
             || self.are_proxies_away(at)
-            || self.closed_before_the_proxy(at).is_some()
+            || self.closed_before_the_proxy(at).is_some_and(|paths| !paths.are_partial())
             || [PathUse::Clients, PathUse::ProxyWrites, PathUse::ProxyChecks].into_iter().any(are_all_closed)
     }
 }

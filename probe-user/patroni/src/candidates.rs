@@ -93,6 +93,9 @@ pub(crate) fn not_elected(run: &Run<'_>) -> Option<Cause> {
         "not-promoted"
     };
     let change = match closed {
+        Some(paths) if paths.are_only_slow() && has(|unmet| matches!(unmet, Unmet::Lag(_))) => {
+            lag_advice(run)
+        }
         Some(paths) => Some(paths.advice()),
         None if all.contains(&Unmet::Lag(None)) => lag_advice(run),
         None => None,

@@ -60,8 +60,9 @@ pub(crate) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
         if let Some(paths) = &closed {
             because = format!("{because} {node} asks {} {}.", paths.servers(), paths.on_ports());
         }
+        let is_store_closed = run.closed_to_the_store(node, at).is_some_and(|paths| !paths.are_partial());
         let advice = match closed {
-            Some(paths) if !is_away && !paths.are_partial() => Some(paths.advice()),
+            Some(paths) if !is_away && (is_store_closed || !paths.are_partial()) => Some(paths.advice()),
             _ => more_patience(run, timings, at),
         };
         if advice.is_none()

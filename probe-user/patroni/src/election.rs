@@ -57,7 +57,10 @@ pub(crate) fn refusals(run: &Run<'_>) -> Option<Cause> {
     let cause = if why == Refusal::Lag {
         let because = format!("{nodes} lacked more WAL than `{LAG}` allows.");
         let closed = run.closed(PathUse::Replication, from).from(&each.keys().collect::<Vec<_>>()).some();
-        let change = closed.map_or_else(|| lag_advice(run), |paths| Some(paths.advice()));
+        let change = match closed {
+            Some(paths) if !paths.are_only_slow() => Some(paths.advice()),
+            _ => lag_advice(run),
+        };
         Cause::new("lag", Subject::Outage, what, because, events).advising(change)
     } else {
         let because = format!("Patroni did not promote {nodes}: {}.", why.in_words());
@@ -187,7 +190,7 @@ pub(crate) fn key_had_to_expire(run: &Run<'_>) -> Option<Cause> {
         && !run.view(gone.boot_ns).list.is_some_and(|list| list.paused);
     // An earlier takeover is of no use while a cut keeps the clients or the standbys from the new primary.
     let then = later(takeover.event.boot_ns, ELECTION);
-    let is_closed = |used_for| run.closed(used_for, then).to(&[takeover.new]).some().is_some();
+    let is_closed = |used_for| run.closed(used_for, then).fully().to(&[takeover.new]).some().is_some();
     let is_useless =
         [PathUse::Clients, PathUse::ProxyWrites, PathUse::ProxyChecks].into_iter().any(is_closed)
             || run.is_route_broken(takeover.new, then)

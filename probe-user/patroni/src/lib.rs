@@ -51,6 +51,7 @@ impl Explained for Patroni {
 }
 
 const CAUSES: [Finder; 14] = [
+    replication::wait_for_a_standby,
     demotion::without_the_store,
     election::key_was_kept,
     election::key_had_to_expire,
@@ -60,7 +61,6 @@ const CAUSES: [Finder; 14] = [
     election::reverted_during_the_promotion,
     closed::switchover_refused,
     closed::cannot_follow,
-    replication::wait_for_a_standby,
     old_primary::stayed_writable,
     recovery::not_back,
     route::proxy_keeps_sessions,

@@ -88,7 +88,7 @@ fn rewind_failed(run: &Run<'_>, own: &[Said<'_>]) -> Option<Cause> {
     }
     let failed = own[last].event.boot_ns;
     let source = Vec::from_iter(run.view(failed).holder().map(str::to_owned));
-    let closed = run.closed(PathUse::Replication, failed).from(&[own[last].node]).to(&source).some();
+    let closed = run.closed(PathUse::Replication, failed).from(&[own[last].node]).to(&source).fully().some();
     let varied = Varied { key: KEY, from: run.setting(KEY).unwrap_or("false"), to: "true" };
     let error = own[..last].iter().rfind(|said| said.text.trim_start().starts_with("stderr="));
     let effect = "lets Patroni delete the node's data and copy the new primary. Writes that only this node has are then gone for ever.";

@@ -13,7 +13,11 @@ use crate::{
 };
 pub(crate) use absence::{Absence, absences};
 use absence::{Away, How};
-use netsplit_model::{clock::BootInstant, cluster::Server, events::EventKind};
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::Server,
+    events::{EventKind, PathUse},
+};
 use netsplit_record::{AddressHolders, View};
 use scene::Scene;
 
@@ -95,6 +99,10 @@ impl Missing {
         matches!(self, Self::Standby(_) | Self::Manager(_) | Self::Path(Wanted::ToTheStore, _))
     }
 
+    fn blocks_a_takeover(&self) -> bool {
+        matches!(self, Self::Majority { .. } | Self::Witness(_) | Self::Standby(_) | Self::Manager(_))
+    }
+
     /// Returns the machines that it names, if the leader can be among them.
     fn away(&self) -> &[Away] {
         match self {
@@ -132,6 +140,10 @@ impl Missing {
                 has_no_primary
             }
             Self::Promotion { .. } | Self::WritableTransactions => state == State::LeaderReadOnly,
+            // The closed stream is the nearer reason.
+            Self::Majority { of: Voters::Store, closed: Some(_), .. } if state == State::WaitsForStandby => {
+                false
+            }
             Self::Path(Wanted::ByTheLeader, _) => commits_wait || state == State::Refused,
             Self::Confirmation(_) | Self::Path(Wanted::ForReplication, _) => commits_wait,
             Self::Majority { .. }
@@ -192,6 +204,11 @@ impl Obstacles {
                 continue;
             }
             let mut own = obstacles(&timeline, phase, |missing| !is_of_the_leader(missing));
+            if outlasts_a_failover(run, phase)
+                && !own.iter().any(|obstacle| obstacle.missing.blocks_a_takeover())
+            {
+                own.extend(obstacles(&timeline, phase, Missing::blocks_a_takeover));
+            }
             if late_takeover == Some(place) {
                 own.retain(|obstacle| !obstacle.missing.is_about_standbys());
             }
@@ -240,6 +257,12 @@ impl Obstacles {
             _ => false,
         })
     }
+}
+
+/// Returns whether the leader of a system from a file was cut from its peers, and was not replaced in time.
+fn outlasts_a_failover(run: &Run<'_>, phase: &Stretch) -> bool {
+    let closed = run.closed(PathUse::Peer, phase.from + phase.length() / 2);
+    phase.length() > run.history.layout.failover && closed.to(phase.seen.node.as_slice()).some().is_some()
 }
 
 /// Returns what came first for at least a third of a phase, in order of time.

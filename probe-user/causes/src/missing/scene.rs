@@ -153,6 +153,9 @@ impl Scene<'_> {
     }
 
     fn answer_of_the_store(&self) -> Option<Missing> {
+        if self.majority_of_the_store().is_some() {
+            return None;
+        }
         let members = self.store();
         let away = members.iter().filter_map(|member| self.server_away(member, Server::Etcd)).collect();
         (self.view.etcd == Some(false) && self.sees(&Watched::Outside)).then_some(Missing::Store(away))
@@ -183,11 +186,13 @@ impl Scene<'_> {
         let up: Vec<_> = voters.iter().copied().filter(|voter| away(voter).is_none()).collect();
         let has_majority =
             |are_apart: &dyn Fn(&str, &str) -> bool| !with_majority(&up, count, are_apart).is_empty();
-        let all = self
-            .run
-            .closed(if of == Voters::Store { PathUse::StorePeer } else { PathUse::Peer }, self.at)
-            .from(&up)
-            .to(&up);
+        // The store is asked about only if it has failed. Other voters can have borne a hindered path.
+        let all = if of == Voters::Store {
+            self.run.closed(PathUse::StorePeer, self.at)
+        } else {
+            self.run.closed(PathUse::Peer, self.at).fully()
+        };
+        let all = all.from(&up).to(&up);
         // `[system]` does not say on which port the nodes vote. While they have a leader, a single port is not blamed.
         let is_electing = of == Voters::Store || self.view.holder().is_none();
         let mut ports = all.port_numbers();
@@ -227,16 +232,16 @@ impl Scene<'_> {
         let standbys = self.standbys_up();
         let on_standbys = standbys.iter().flat_map(|node| self.away_on(node));
         let servers: BTreeSet<_> = on_standbys.filter_map(|away| away.how.server()).collect();
-        let is_leader_cut_off =
-            self.leader.iter().any(|leader| standbys.iter().all(|node| self.is_cut(leader, node)));
+        let is_cut_off = |node: &str| standbys.iter().all(|standby| self.is_cut(node, standby));
         let has_another_job =
             |server: &Server| [Server::Etcd, Server::Haproxy, Server::PGBOUNCER].contains(server);
         servers.into_iter().filter(|server| !has_another_job(server)).find_map(|server| {
             let away: Vec<_> = self.nodes().filter_map(|node| self.server_away(node, server)).collect();
             let is_on_each_standby = standbys.iter().all(|node| away.iter().any(|it| it.machine == *node));
+            let lost =
+                self.nodes().filter(|node| self.server_away(node, server).is_some() || is_cut_off(node));
             // One Patroni can take over alone.
-            let is_on_most = server != Server::Patroni
-                && 2 * (away.len() + usize::from(is_leader_cut_off)) >= self.nodes().count();
+            let is_on_most = server != Server::Patroni && 2 * lost.count() >= self.nodes().count();
             (is_on_each_standby || is_on_most).then_some(Missing::Manager(away))
         })
     }

@@ -1,8 +1,10 @@
 //! Decides whether a cut of the clients' port has met an application whose driver chooses its node itself.
 
+use std::time::Duration;
+
 use crate::verdict::RunResult;
 use netsplit_model::events::{ClientWrite, Event, NamedWrite, WriteOutcome};
-use netsplit_record::zero;
+use netsplit_record::{WRITE_PAUSE, zero};
 
 /// A write that takes this long has waited for the cut.
 const WAITED_MS: u64 = 500;
@@ -24,7 +26,9 @@ pub(super) fn has_used(node: &str, result: &RunResult, events: &[Event]) -> bool
         if event.boot_ns < zero.at {
             event.node.as_deref() == Some(node)
         } else {
-            write.outcome == WriteOutcome::Failed || write.took_ms >= WAITED_MS
+            let began = event.boot_ns - Duration::from_millis(write.took_ms);
+            began < zero.at + WRITE_PAUSE
+                && (write.outcome == WriteOutcome::Failed || write.took_ms >= WAITED_MS)
         }
     })
 }
@@ -47,5 +51,6 @@ mod tests {
         assert!(!used(hit().others_write("beside-pg1", "pg1", -8.0, 0.0)));
         assert!(used(hit().others_write(NEW_CONNECTIONS, "pg1", -8.0, 0.0)));
         assert!(used(hit().write(1.0, 0.7, "unknown")));
+        assert!(!used(hit().write(8.0, 0.7, "unknown")));
     }
 }

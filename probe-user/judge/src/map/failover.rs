@@ -137,6 +137,17 @@ pub fn lost_writes(figures: &Figures) -> f64 {
     figures.uncounted.iter().map(|client| client.lost_writes as f64).chain(figures.lost_writes.value).sum()
 }
 
+/// Returns whether a run without a cut has lost about as many writes as this one, and had two primaries for about as long.
+pub(super) fn is_as_bad(usual: &Outcome, outcome: &Outcome) -> bool {
+    let oldest_s = outcome.takeover.as_ref().map_or(0.0, |takeover| takeover.oldest_lost_s);
+    outcome.harm.iter().all(|harm| match harm {
+        _ if !usual.harm.contains(harm) => false,
+        MapHarm::LostWrites => loses_as_much(usual, lost_writes(&outcome.figures), oldest_s),
+        MapHarm::SplitBrain => has_as_much(usual, FigureKind::SplitBrain, outcome.figures.split_brain.value),
+        _ => false,
+    })
+}
+
 /// The old leader can lose many writes after the loss. They must not hide those that the cut had kept from the standbys.
 fn loses_as_much(usual: &Outcome, lost: f64, oldest_s: f64) -> bool {
     let usual_oldest_s = usual.takeover.as_ref().map_or(0.0, |takeover| takeover.oldest_lost_s);

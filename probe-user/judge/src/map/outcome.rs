@@ -295,8 +295,9 @@ fn explain(broken: &Criterion<'_>, result: &RunResult) -> Vec<(String, Vec<Advic
                 Vec::from_iter(longest.map(|phase| (phase.because.clone(), phase.changes.clone())));
             // The setting can be that of what began the outage, and not of its longest phase.
             let is_new = |change: &Advice| longest.is_none_or(|phase| !phase.changes.contains(change));
-            let first = result.causes.iter().find(|it| it.about == Subject::Outage && it.change.is_some());
-            reasons.splice(..0, first.filter(|cause| cause.change.iter().any(is_new)).map(in_words));
+            let first =
+                result.causes.iter().find(|it| it.about == Subject::Outage && it.change.iter().any(is_new));
+            reasons.splice(..0, first.map(in_words));
             reasons
         }
         FigureKind::Stranded => {

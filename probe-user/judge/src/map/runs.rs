@@ -1,6 +1,6 @@
 //! Decides how many runs a cut needs.
 
-use super::{LeaderIs, MapHarm, MapTrial, Outcome, Shape, Survey, Tier};
+use super::{LeaderIs, MapTrial, Outcome, Shape, Survey, Tier, failover::is_as_bad};
 
 /// How many runs of a cut may show nothing, each time that a map begins or continues.
 const MOST_DOUBTS: usize = 3;
@@ -45,10 +45,10 @@ impl Runs {
         self.is_settled = self.decided().count() >= self.needed(tier, &shape, survey);
     }
 
-    /// Takes back the runs that had only this harm, and only after the healing.
-    pub(super) fn take_back(&mut self, usual: &[MapHarm]) {
+    /// Takes back the runs that did harm only after the healing, and no more than this run without a cut.
+    pub(super) fn take_back(&mut self, usual: &Outcome) {
         for outcome in self.trials.iter_mut().flat_map(|trial| &mut trial.outcome) {
-            if outcome.has_only_late_harm() && outcome.harm.iter().all(|harm| usual.contains(harm)) {
+            if outcome.has_only_late_harm() && is_as_bad(usual, outcome) {
                 outcome.doubt = Some("the same harm came later without a cut, too".to_owned());
                 self.is_settled = false;
             }

@@ -125,6 +125,10 @@ impl<'s> Search<'s> {
             if self.lacks_usual_failover() {
                 return false;
             }
+            // Further runs without a cut can only take a finding back.
+            if self.has_first_runs_without_cut() {
+                work.retain(|(_, shape)| **shape != Shape::NO_CUT);
+            }
             work.extend(self.drops());
         }
         let has_more = |tier| self.tiers.iter().any(|(own, cuts)| *own == tier && cuts.has_more);
@@ -150,7 +154,7 @@ impl<'s> Search<'s> {
             let runs = self.runs(*tier, shape);
             let waits = is_compared(*tier, shape)
                 && self.without_cut().needs_a_run()
-                && self.without_cut().decided().count() < WITHOUT_CUT;
+                && !self.has_first_runs_without_cut();
             runs.needs_a_run() && !runs.is_under_way && !waits
         };
         let (tier, shape) =
@@ -173,9 +177,10 @@ impl<'s> Search<'s> {
         if trial.shape == Shape::NO_CUT
             && let Some(outcome) = trial.recovered()
         {
-            let new: Vec<_> = outcome.harm.iter().copied().filter(|harm| !self.is_usual(*harm)).collect();
-            for runs in self.runs.entry(Tier::Failovers).or_default().values_mut() {
-                runs.take_back(&new);
+            for (shape, runs) in self.runs.entry(Tier::Failovers).or_default() {
+                if *shape != Shape::NO_CUT {
+                    runs.take_back(outcome);
+                }
             }
         }
         let (survey, tier) = (self.survey, trial.tier);
@@ -185,8 +190,16 @@ impl<'s> Search<'s> {
         }
     }
 
+    fn has_first_runs_without_cut(&self) -> bool {
+        self.without_cut().decided().count() >= WITHOUT_CUT
+    }
+
     fn is_usual(&self, harm: MapHarm) -> bool {
-        self.without_cut().decided().any(|outcome| outcome.harm.contains(&harm))
+        self.without_cut()
+            .trials
+            .iter()
+            .filter_map(MapTrial::recovered)
+            .any(|outcome| outcome.harm.contains(&harm))
     }
 
     /// An old leader can do harm in only some of the runs in which it comes back, with or without a cut.

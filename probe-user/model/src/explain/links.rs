@@ -97,7 +97,8 @@ pub fn close_paths(plan: &Plan, parties: &[Party], paths: &mut [NeededPath]) -> 
 /// Returns whether a rule can explain an outage. TCP bears light loss, and it is unknown which paths a program has.
 fn is_severe(rule: &PlannedRule) -> bool {
     const LEAST_SHARE: f64 = 0.1;
-    const LEAST_DELAY_NS: u64 = 250_000_000;
+    // Patroni gives a member 2 s to answer, which takes two round trips.
+    const LEAST_DELAY_NS: u64 = 1_000_000_000;
     let only = &rule.narrowing;
     let is_short = rule.action == Action::Delay
         && rule.delay.iter().all(|delay| delay.time_ns + delay.jitter_ns < LEAST_DELAY_NS);

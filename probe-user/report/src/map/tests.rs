@@ -3,7 +3,7 @@
 use super::{cell, html::html, listing, terminal, text::markdown, write};
 use crate::Paint;
 use netsplit_judge::{
-    map::{CutResult, MapJournalEntry, MapResult},
+    map::{CutResult, MapHarm, MapJournalEntry, MapResult},
     scenario::Scenario,
 };
 
@@ -137,8 +137,9 @@ fn a_stored_map_has_its_three_classes_with_the_hidden_cuts_first() {
 fn one_failed_election_among_four_can_be_a_split_vote() {
     let mut cut = map().cuts.into_iter().find(CutResult::is_survived).unwrap();
     cut.runs = vec![cut.worst_run().unwrap().0.clone(); 4];
+    cut.harm = Some(vec![MapHarm::OutageUntilHealed]);
     let failed = cut.runs[0].outcome.as_mut().unwrap();
-    failed.harm.push(netsplit_judge::map::MapHarm::OutageUntilHealed);
+    failed.harm.push(MapHarm::OutageUntilHealed);
     failed.takeover = serde_json::from_str(r#"{"is_hidden": true, "oldest_lost_s": 0}"#).unwrap();
     assert!(cell::of_cut(&cut).contains("1 of 4 runs, which can be a split vote"));
     cut.runs[1] = cut.runs[0].clone();

@@ -2,16 +2,20 @@
 
 use super::{
     causes::{DEMOTING, RENEWS, advice, result, stopped, with_timings},
-    systems::{COMMANDS, begin, cluster},
+    systems::{COMMANDS, begin, cluster, scenario},
+};
+use crate::{
+    map::{Outcome, Times},
+    verdict::{RunResult, RunVerdict},
 };
 use PathUse::{Peer, ProxyWrites, Replication, RestApi, Store, StorePeer};
 use netsplit_model::{
     clients::{APP, NEW_CONNECTIONS, Patience},
-    cluster::{Target, Timings},
+    cluster::{Server, Target, Timings},
     events::{
         Acted, Configured, CutLinks, EndedBy, EtcdState, FaultEnded, HeldAddresses, Host, HostRuns, Hosts,
         LastingFault, NeededPath, NodeRole, Observation, PathUse, Reverted, ShutdownWait, Source, Standbys,
-        StepMark, Stopping, Streaming, SynchronousStandbys,
+        StepMark, Stopping, Streaming, SynchronousStandbys, Writable,
     },
     policy::Action,
 };
@@ -341,14 +345,49 @@ fn a_refused_switchover_names_only_the_path_to_its_candidate() {
     assert_eq!(because("pg3"), None);
 }
 
-#[test]
-fn a_system_from_a_file_has_its_closed_port_named() {
+/// Clients of a system from a file cannot write from the zero on.
+fn of_commands() -> Story {
     let roles = NODES.into_iter().zip([NodeRole::Leader, NodeRole::Follower, NodeRole::Follower]);
     let story = roles
         .fold(begin(&cluster(COMMANDS)), |story, (node, role)| story.tell(-9.0, node, Source::System, role));
+    story.writing(-8.0, 0.1).applied(0.0, "pg2").write(2.2, 2.0, "unknown").write(60.0, 2.0, "failed")
+}
+
+#[test]
+fn a_leader_that_is_cut_off_and_stays_has_both_reasons() {
+    let stop = FaultEnded::new(
+        LastingFault::Stop(Server::named("keeper".parse().unwrap())),
+        boot(0.0),
+        EndedBy::Netsplit,
+    );
+    let story = of_commands().port(0.5, "pg1", "times-out").tell(0.5, "pg1", Source::Client, Writable::Yes);
     let story =
-        story.writing(-8.0, 0.1).applied(0.0, "pg2").write(2.2, 2.0, "unknown").write(60.0, 2.0, "failed");
-    let story = off(story, "pg1").tell(0.2, "pg1", Source::System, NodeRole::Down("off".to_owned()));
+        ["pg2", "pg3"].iter().fold(story, |story, node| story.tell(60.0, node, Source::Agent, stop.clone()));
+    let host = Host {
+        name: "mon".to_owned(),
+        target: Target::Local,
+        runs: HostRuns::Clients,
+        with_etcd: false,
+        site: None,
+    };
+    let mut story = story.with_clients().tell(-11.0, "", Source::Scenario, Hosts { hosts: vec![host] });
+    for event in &mut story.events {
+        if let Observation::Client(plan) = &mut event.observation {
+            plan.after.from = Target::Local;
+        }
+    }
+    let story = closing(story, PathUse::Clients, &[("mon", "pg1")]);
+    assert!(!said(&story).contains("keeper"), "{}", said(&story));
+    let said = said(&closing(story, Peer, &[("pg2", "pg1"), ("pg3", "pg1")]));
+    assert!(
+        said.contains("Clients need pg1") && said.contains("keeper on pg2 and pg3 did not run"),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_system_from_a_file_has_its_closed_port_named() {
+    let story = off(of_commands(), "pg1").tell(0.2, "pg1", Source::System, NodeRole::Down("off".to_owned()));
     let said = said(&closing(story, Peer, &[("pg2", "pg3")]));
     assert!(
         said.contains("no majority: pg1 was off, and the cut kept the others apart on port 6222"),
@@ -467,4 +506,26 @@ fn heavy_loss_on_the_way_to_the_store_is_a_reason_only_if_the_member_key_is_gone
         lines(&story.member(15.0, "pg2", None))[0],
         "pg2 needs the DCS on port 2379, which the cut drops in part."
     );
+}
+
+#[test]
+fn lag_behind_a_slow_path_gets_its_setting_and_a_path_with_loss_is_to_be_repaired() {
+    let story = without_leader().log(20.5, "pg2", "INFO", "My wal position exceeds maximum replication lag");
+    let story = hindering(closing(story, Replication, &[("pg2", "pg1")]));
+    assert_eq!(advice(&story, "lag").unwrap(), "repair the path to port 5432");
+    let slow = changing(story, |path| path.hindered_by = Some(Action::Delay));
+    assert!(advice(&slow, "lag").unwrap().starts_with("maximum_lag_on_failover="));
+}
+
+#[test]
+fn a_map_has_the_setting_of_what_began_an_outage_beside_the_closed_port() {
+    let story = stopped().log(2.5, "pg1", "INFO", DEMOTING).leader(20.0, None).write(60.0, 2.0, "failed");
+    let story = closing(story, Store, &NODES.map(|node| (node, "dcs")));
+    let mut result = RunResult::of("s", &scenario("accept = { outage = '29s' }"), &story.events);
+    // The story has no proof of its cut, and no end.
+    result.verdict = RunVerdict::NotAcceptable;
+    let cluster = cluster(COMMANDS);
+    let outcome = Outcome::of(result, &cluster, Times::of(&cluster, None), None);
+    let settings: Vec<_> = outcome.advice.iter().map(|advice| advice.setting.as_str()).collect();
+    assert_eq!(settings, ["failsafe_mode=true", "open port 2379"]);
 }

@@ -117,17 +117,23 @@ fn a_stored_map_goes_on_with_its_own_tiers() {
 fn harm_that_an_old_leader_also_does_by_chance_is_taken_back() {
     let (folder, usual) = (tempfile::tempdir().unwrap(), Behaviour::default());
     let calm = failovers(folder.path(), &[Tier::Failovers], &usual, &usual);
-    let late = |trial: &map::MapTrial| {
+    let late = |trial: &map::MapTrial, seconds| {
         let mut trial = trial.clone();
         let outcome = trial.outcome.as_mut().unwrap();
         (outcome.harm, outcome.after_healing) = (vec![MapHarm::SplitBrain], vec![MapHarm::SplitBrain]);
+        outcome.figures.split_brain.value = Some(seconds);
         MapJournalEntry::Tried(Box::new(trial))
     };
     let mut entries = map::read_journal(folder.path()).unwrap();
-    entries.extend(vec![late(&next(&calm, BETWEEN_FOLLOWERS).runs[0]); 2]);
+    entries.extend(vec![late(&next(&calm, BETWEEN_FOLLOWERS).runs[0], 5.0); 2]);
     let found = MapResult::of("m", &entries);
     assert_eq!(next(&found, BETWEEN_FOLLOWERS).harm, Some(vec![MapHarm::SplitBrain]));
-    assert!(!found.complete.contains(&Tier::Failovers), "it needs more runs without a cut");
-    entries.push(late(&calm.failovers_without_cut[0]));
+    assert!(
+        found.tiers.iter().any(|tier| tier.tier == Tier::Failovers && tier.left_s > 0),
+        "it wants more runs without a cut"
+    );
+    entries.push(late(&calm.failovers_without_cut[0], 0.5));
+    assert_eq!(next(&MapResult::of("m", &entries), BETWEEN_FOLLOWERS).harm, Some(vec![MapHarm::SplitBrain]));
+    entries.push(late(&calm.failovers_without_cut[0], 4.0));
     assert_ne!(next(&MapResult::of("m", &entries), BETWEEN_FOLLOWERS).harm, Some(vec![MapHarm::SplitBrain]));
 }

@@ -3,8 +3,8 @@
 use std::{
     collections::BTreeSet,
     path::Path,
-    sync::Arc,
     sync::atomic::{AtomicBool, Ordering},
+    sync::{Arc, LazyLock},
     time::{Duration, Instant},
 };
 
@@ -295,13 +295,15 @@ pub(crate) fn look_up_in_passing(on: &Target, lookup: &Lookup) -> Result<Vec<Fou
     ask().map_err(|refused| in_a_line(&refused))
 }
 
-/// Returns the addresses that a machine has now. There are none if it gives no answer.
-pub(crate) fn addresses_now(machine: &Node, cluster: Option<&Inventory>) -> Vec<Found> {
-    if machine.transport.pod().is_none() {
-        return look_up_in_passing(&machine.transport, &Lookup::Addresses).unwrap_or_default();
+/// Returns a function that asks a machine for its addresses. There are none if it gives no answer. The pods are listed only once.
+pub(crate) fn address_lookup(cluster: Option<&Inventory>) -> impl Fn(&Node) -> Vec<Found> + Sync {
+    let pods = LazyLock::new(move || kubernetes::addresses_today(cluster?, Duration::ZERO).ok());
+    move |machine| {
+        if machine.transport.pod().is_none() {
+            return look_up_in_passing(&machine.transport, &Lookup::Addresses).unwrap_or_default();
+        }
+        vec![Found::at(pods.as_ref().and_then(|pods| pods.of_machine(&machine.name)))]
     }
-    let pods = cluster.and_then(|cluster| kubernetes::addresses_today(cluster, Duration::ZERO).ok());
-    vec![Found::at(pods.and_then(|pods| pods.of_machine(&machine.name)))]
 }
 
 /// Returns which node has which role, as it is seen from outside. If the inventory has no `[observer]`, and one node cannot say that, asks

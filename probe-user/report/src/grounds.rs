@@ -46,8 +46,7 @@ pub(crate) fn sentences(result: &RunResult) -> Vec<(Tone, String)> {
 /// Names only the longest gap. An overloaded machine makes dozens.
 fn gaps_in_short(result: &RunResult) -> Option<String> {
     let gaps = &result.grounds.gaps;
-    let length = |gap: &GapRecord| gap.to_s.map_or(f64::INFINITY, |to_s| to_s - gap.from_s);
-    let longest = gap_in_words(gaps.iter().max_by(|one, other| length(one).total_cmp(&length(other)))?);
+    let longest = gap_in_words(gaps.iter().max_by(|one, other| one.length_s().total_cmp(&other.length_s()))?);
     let mut sentence = match gaps.len() {
         1 => format!("Monitoring had a gap {longest}."),
         count => format!("Monitoring had {count} gaps, the longest {longest}."),

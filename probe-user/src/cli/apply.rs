@@ -18,7 +18,7 @@ use super::{
     revert::revert_command,
 };
 use crate::{
-    agents::{addresses_now, agent_on, check_whereabouts, refused, why_nft},
+    agents::{address_lookup, agent_on, check_whereabouts, refused, why_nft},
     words::listed,
 };
 use netsplit_agent::backend::Capabilities;
@@ -196,7 +196,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     }
     let leaked = edges_of(&cut).any(|edge| edge.verdict == EdgeVerdict::Leaked);
     if let Some(during) = during {
-        let moved = || survey.lapses(&cut.id, |machine| addresses_now(machine, cluster.as_ref()));
+        let moved = || survey.lapses(&cut.id, address_lookup(cluster.as_ref()));
         let code = during.run(&*agent, &cut, leaked, &moved)?;
         drop(agent);
         // The command can have any exit code, and `ExitCode` has only netsplit's own.

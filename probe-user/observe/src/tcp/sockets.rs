@@ -115,9 +115,7 @@ impl Open {
     /// Returns for how long no data has come in, if the program was the last to send.
     pub(crate) fn unanswered_for(&self, owners: &Owners) -> Option<Duration> {
         let socket = owners.by_inode.get(&self.inode)?.copy()?;
-        // The beginning of `struct tcp_info`.
-        let [.., since_sent, _, since_received, since_ack] =
-            numbers::<15>(socket, libc::IPPROTO_TCP, libc::TCP_INFO).ok()?;
+        let TcpInfo { since_sent, since_received, since_ack, .. } = TcpInfo::of(&socket).ok()?;
         // A request can follow an answer within one tick of the kernel. The server's delayed ACK then shows it.
         let is_acknowledged_later =
             since_sent == since_received && (1..500).contains(&since_sent.saturating_sub(since_ack));
@@ -178,6 +176,25 @@ impl Descriptor {
     }
 }
 
+/// Some fields of the kernel's `struct tcp_info`. The times since a packet are in milliseconds.
+struct TcpInfo {
+    retransmits: u32,
+    probes: u32,
+    rto_us: u32,
+    since_sent: u32,
+    since_received: u32,
+    since_ack: u32,
+}
+
+impl TcpInfo {
+    fn of(socket: &OwnedFd) -> io::Result<Self> {
+        let [counters, _, rto_us, .., since_sent, _, since_received, since_ack] =
+            numbers::<15>(socket, libc::IPPROTO_TCP, libc::TCP_INFO)?;
+        let [_, _, retransmits, probes] = counters.to_ne_bytes().map(u32::from);
+        Ok(Self { retransmits, probes, rto_us, since_sent, since_received, since_ack })
+    }
+}
+
 /// For an option that the program has not set, the kernel returns the host's setting.
 fn details(socket: &OwnedFd) -> io::Result<Details> {
     /// From Linux 6.15 on.
@@ -185,10 +202,7 @@ fn details(socket: &OwnedFd) -> io::Result<Details> {
     const TCP_RTO_MIN_US: c_int = 45;
     let option = |name| numbers(socket, libc::IPPROTO_TCP, name).map(|[value]| value);
     let seconds = |milliseconds: u32| f64::from(milliseconds) / 1e3;
-    // The beginning of `struct tcp_info`.
-    let [counters, _, rto_us, .., last_data, last_ack] =
-        numbers::<15>(socket, libc::IPPROTO_TCP, libc::TCP_INFO)?;
-    let [_, _, retransmits, probes] = counters.to_ne_bytes().map(u32::from);
+    let TcpInfo { retransmits, probes, rto_us, since_received, since_ack, .. } = TcpInfo::of(socket)?;
     let keepalive = Keepalive {
         idle: option(libc::TCP_KEEPIDLE)?.into(),
         interval: option(libc::TCP_KEEPINTVL)?.into(),
@@ -206,7 +220,7 @@ fn details(socket: &OwnedFd) -> io::Result<Details> {
         rto_max: option(TCP_RTO_MAX_MS).map_or(120.0, seconds),
         retransmits,
         probes,
-        silence: seconds(last_data.min(last_ack)),
+        silence: seconds(since_received.min(since_ack)),
     })
 }
 

@@ -62,12 +62,8 @@ pub(super) fn of(gaps: &[GapRecord]) -> Ground {
     }
     let mut said: Vec<_> = reasons.iter().take(MOST_REASONS).map(|same| in_words(same)).collect();
     said.extend((reasons.len() > MOST_REASONS).then(|| format!("and {} more", reasons.len() - MOST_REASONS)));
-    let is_long = gaps.iter().any(|gap| length(gap) >= RESOLUTION.as_secs_f64());
+    let is_long = gaps.iter().any(|gap| gap.length_s() >= RESOLUTION.as_secs_f64());
     Ground::new(if is_long { Accepted::Unknown } else { Accepted::Yes }, said.join("; "))
-}
-
-fn length(gap: &GapRecord) -> f64 {
-    gap.to_s.map_or(f64::INFINITY, |to_s| to_s - gap.from_s)
 }
 
 /// Describes the gaps with one reason.
@@ -79,7 +75,7 @@ fn in_words(same: &[&GapRecord]) -> String {
             format!("from {} to {}", in_seconds(one.from_s), in_seconds(one.to_s.unwrap_or_default()))
         }
         (all, None) => {
-            format!("{} times, {} in all", all.len(), in_seconds(all.iter().map(|gap| length(gap)).sum()))
+            format!("{} times, {} in all", all.len(), in_seconds(all.iter().map(|gap| gap.length_s()).sum()))
         }
     };
     match &first.of[..] {

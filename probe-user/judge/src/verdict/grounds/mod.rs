@@ -75,6 +75,14 @@ pub struct GapRecord {
     pub why: String,
 }
 
+impl GapRecord {
+    /// Returns its length in seconds. A gap without an end is the longest.
+    #[doc(hidden)]
+    pub fn length_s(&self) -> f64 {
+        self.to_s.map_or(f64::INFINITY, |to_s| to_s - self.from_s)
+    }
+}
+
 impl Ground {
     fn new(holds: Accepted, said: impl Into<String>) -> Self {
         Self { holds, said: said.into() }

@@ -333,6 +333,32 @@ impl Leaders {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::observe::fakes;
+    use netsplit_model::{
+        cluster::{Node, Timings},
+        policy::Target,
+    };
+
+    #[tokio::test]
+    async fn a_lone_answer_that_can_be_a_copy_needs_a_leader_that_confirms_it() {
+        for (store, primary, counts) in [
+            (None, "503 Service Unavailable", false),
+            (Some(Store::Kubernetes), "503 Service Unavailable", false),
+            (None, "200 OK", true),
+            (Some(Store::Consul), "503 Service Unavailable", true),
+        ] {
+            let lone = fakes::patroni(move |request| {
+                let members = r#"{"members": [{"name": "pg1", "role": "leader", "state": "running"}]}"#;
+                (if request.starts_with("GET /primary") { primary } else { "200 OK" }, members.to_owned())
+            });
+            let nodes = [("pg1", lone), ("pg2", fakes::refuses().address), ("pg3", fakes::refuses().address)]
+                .map(|(name, at)| Node { rest_port: at.port(), ..Node::new(name, Target::Local, at.ip()) });
+            let mut cluster = Inventory::new("main", Timings::DEFAULT, nodes.into());
+            cluster.patroni.store = store;
+            let view = Patronis::new(&cluster, &Access::default()).view().await;
+            assert_eq!(view.is_ok(), counts, "{store:?}, {primary}: {view:?}");
+        }
+    }
 
     #[test]
     fn an_answer_from_a_member_of_etcd_that_lags_does_not_move_the_key_back() {

@@ -236,6 +236,13 @@ impl Account {
                 cause.add_to(&mut phase.because, &mut phase.changes);
             }
         }
+        for place in 0..phases.len() {
+            if let Some(advice) = obstacles.advice(run, place)
+                && phases.iter().all(|phase| !phase.changes.contains(&advice))
+            {
+                phases[place].changes.push(advice);
+            }
+        }
         let has_recovered = !failures.contains(&Subject::Recovery) && !recovery::ends_with_a_node_down(run);
         let has_outage = run.longest_phase(|_| true).is_some();
         if !has_recovered || has_outage {

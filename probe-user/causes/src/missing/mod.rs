@@ -8,7 +8,7 @@ mod words;
 use std::{collections::BTreeMap, mem::discriminant, net::IpAddr, ops::Range, time::Duration};
 
 use crate::{
-    ClosedPaths, PhaseState, Run,
+    Advice, ClosedPaths, PhaseState, Run,
     phases::{LONG, Stretch, TO_NOTICE},
 };
 pub(crate) use absence::{Absence, absences};
@@ -243,6 +243,20 @@ impl Obstacles {
     pub(crate) fn in_words(&self, run: &Run<'_>) -> impl Iterator<Item = Vec<String>> {
         let phases = run.phases.iter().zip(&self.0);
         phases.map(|(phase, own)| own.iter().map(|obstacle| words::sentence(run, obstacle, phase)).collect())
+    }
+
+    /// Returns the advice for a phase in which only a closed path kept HAProxy from a working leader.
+    pub(crate) fn advice(&self, run: &Run<'_>, place: usize) -> Option<Advice> {
+        self.0[place].iter().find_map(|obstacle| match &obstacle.missing {
+            Missing::Path(Wanted::ForChecks, paths) => Some(paths.advice()),
+            // An isolated leader loses this path, too. A failover then ends the outage.
+            Missing::Path(Wanted::ByTheProxy, paths)
+                if run.phases[place].length() > run.history.layout.failover =>
+            {
+                Some(paths.advice())
+            }
+            _ => None,
+        })
     }
 
     /// Returns whether a complaint that a machine began at this moment follows from an obstacle. Without a majority, each member finds its

@@ -147,10 +147,10 @@ impl Holder {
             return self
                 .process
                 .is_paused()
-                .then(|| format!("its controller is stopped (process {})", self.process.pid()));
+                .then(|| format!("its netsplit command is stopped (process {})", self.process.pid()));
         }
         let silence = self.heard()?.elapsed().ok().filter(|silence| *silence >= GONE)?;
-        Some(format!("its controller has been silent for {} s", silence.as_secs()))
+        Some(format!("its netsplit command has been silent for {} s", silence.as_secs()))
     }
 
     /// Waits until the controller has been silent for this long. Returns `false` as soon as it sends a message, or the agent ends.

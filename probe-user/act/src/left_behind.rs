@@ -81,8 +81,11 @@ fn end_abandoned(folder: &Path, manager: &dyn ClusterManager) -> Vec<String> {
             NotedChange::Link { link } => format!("{link} is up again"),
             _ => "maintenance mode is off again".to_owned(),
         });
-        let run =
-            format!("{} is ended on {}, because its controller is gone", holder.run_in_words(), this_host());
+        let run = format!(
+            "{} is ended on {}, because its netsplit command is gone",
+            holder.run_in_words(),
+            this_host()
+        );
         [run].into_iter().chain(undone).collect()
     });
     let mut done = Vec::new();
@@ -106,7 +109,7 @@ fn describe(holders: &[&Holder], manager: &dyn ClusterManager) -> Vec<Undone> {
         let remark = |LeftBehind { what, node, .. }| {
             let node = node.map(|node| format!("{node}: ")).unwrap_or_default();
             Ok(Some(format!(
-                "{node}{what} by {run}; its controller was there a moment ago, and undoes that when the run ends"
+                "{node}{what} by {run}; its netsplit command was there a moment ago, and undoes that when the run ends"
             )))
         };
         return changes.into_iter().map(remark).collect();
@@ -193,7 +196,7 @@ mod tests {
         let found = left_in(folder.path(), false, &Unused);
         let [left] = &found.failed[..] else { panic!("{found:?}") };
         assert!(
-            left.to_string().starts_with(&format!("{named}, and its controller has been silent")),
+            left.to_string().starts_with(&format!("{named}, and its netsplit command has been silent")),
             "{left}"
         );
         assert!(agent.child.try_wait().is_ok_and(|status| status.is_none()), "looking ends nothing");

@@ -83,7 +83,7 @@ fn end_if_abandoned(folder: &Path, file: &Path, manager: &dyn ClusterManager) ->
         let node = left.node.map(|node| format!(" on {node}")).unwrap_or_default();
         let (what, run, command) = (left.what, keeper.run_in_words(), revert_command());
         let said = format!(
-            "{what}{node} by {run}, and its controller is gone; `{command}` ends that run there, and undoes this"
+            "{what}{node} by {run}, and its netsplit command is gone; `{command}` ends that run there, and undoes this"
         );
         return Err(Refused::of(RefusalReason::Host, said));
     }

@@ -30,7 +30,7 @@ pub fn is_here(target: &Target) -> bool {
 pub fn own_name(cluster: &Inventory) -> String {
     let node = cluster.machines().into_iter().find(|machine| is_own(&machine.transport));
     let name = node.map(|node| node.name.clone()).or_else(|| OWN_NAME.get().map(Target::host_name));
-    name.unwrap_or_else(|| "the controller's machine".to_owned())
+    name.unwrap_or_else(|| "netsplit's own machine".to_owned())
 }
 
 /// Returns the command with which an operator ends what netsplit has left on this host.

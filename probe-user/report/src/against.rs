@@ -7,16 +7,15 @@ use netsplit_judge::{
     suite::SuiteVerdict,
 };
 
-/// Returns the versions and settings that differ, the changes of each scenario, the margins, and the answer.
+/// Returns the answer, the changes of each scenario, the versions and settings that differ, and the margins.
 pub fn terminal(changes: &Changes) -> String {
     let mut rows: Vec<_> = changes.rows.iter().filter(|row| !row.changes.is_empty()).collect();
     rows.sort_by_key(|row| !row.has(Trend::Worse));
-    let mut parts =
-        vec![vec![format!("{} against the earlier {}", changes.new, changes.old)], settings(changes)];
+    let mut parts = vec![answer(changes)];
     for row in rows {
         parts.push([row.scenario.clone()].into_iter().chain(row.changes.iter().map(line)).collect());
     }
-    parts.extend([margins(changes), answer(changes)]);
+    parts.extend([settings(changes), margins(changes)]);
     parts.retain(|lines| !lines.is_empty());
     parts.iter().map(|lines| lines.join("\n") + "\n").collect::<Vec<_>>().join("\n")
 }
@@ -110,7 +109,7 @@ fn name(measure: &Measure) -> String {
         Measure::GroupOutage(group) => return format!("group {group} took no writes"),
         Measure::ApplicationOutage(application) => return format!("application {application} was down"),
         Measure::ClusterOutage => "the cluster took no writes",
-        Measure::UncountedLostWrites => "writes lost by clients that do not count",
+        Measure::UncountedLostWrites => "writes lost by clients other than the applications",
         Measure::SeenThenLost => "rows read and then lost",
         Measure::Figure(kind) => kind.row().name,
     };
@@ -172,11 +171,12 @@ fn answer(changes: &Changes) -> Vec<String> {
     list("No results to compare", |row| row.noise.is_none());
     list("Not worse, but not passed", |row| row.verdict != SuiteVerdict::Pass && !row.has(Trend::Worse));
     let worse = changes.rows.iter().filter(|row| row.has(Trend::Worse)).count();
-    lines.push(match (&changes.ended_early, changes.rows.len()) {
+    let verdict = match (&changes.ended_early, changes.rows.len()) {
         _ if !changes.worse => format!("NOT WORSE than {}.", changes.old),
         (Some(reason), _) => format!("WORSE than {}. The suite ended early: {reason}", changes.old),
         (None, 1) => format!("WORSE than {}.", changes.old),
         (None, all) => format!("WORSE than {} in {worse} of {all} scenarios.", changes.old),
-    });
+    };
+    lines.insert(0, format!("{} is {verdict}", changes.new));
     lines
 }

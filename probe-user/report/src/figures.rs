@@ -134,12 +134,25 @@ pub(super) fn worst<'r>(
     let three = also.into_iter().enumerate().filter_map(|(place, also)| {
         let mut figure = worst(place)?.with(also);
         if place == 1 && elsewhere > 0 {
+            figure.total = most_lost_in_a_run(runs.clone().map(|(.., figures)| figures));
             "from applications".clone_into(&mut figure.value[0].1);
             figure.value.push((elsewhere.to_string(), "from other clients".to_owned()));
         }
         Some(figure)
     });
     three.chain(worst_of_others(runs.clone())).collect()
+}
+
+/// Returns what all clients together lost in the worst run.
+#[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
+fn most_lost_in_a_run<'r>(runs: impl Iterator<Item = &'r Figures>) -> Option<String> {
+    let lost = |figures: &Figures| {
+        let elsewhere: u64 = figures.uncounted.iter().map(|met| met.lost_writes).sum();
+        figures.lost_writes.value.unwrap_or_default() + elsewhere as f64
+    };
+    let worst = runs.max_by(|one, other| lost(one).total_cmp(&lost(other)))?;
+    let bound = if worst.lost_writes.is_open() { "≥ " } else { "" };
+    Some(format!("{bound}{} in one run", lost(worst)))
 }
 
 /// Returns the worst run of each further figure that shows harm, or is not known to be acceptable.

@@ -67,7 +67,7 @@ pub use exposition::exposition;
 pub use paint::Paint;
 pub use run::write;
 #[doc(hidden)]
-pub use terminal::before_summary;
+pub use terminal::{before_summary, folded_closing};
 pub use terminal::{closing, details, main_timeline, terminal};
 pub use timeline::{Line, is_main, line, line_on, signed};
 pub use tone::Tone;

@@ -18,11 +18,7 @@ const MOST_FINDINGS: usize = 6;
 
 /// With `is_whole`, the text lists every path.
 pub fn terminal(result: &PathsResult, is_whole: bool, width: u16, paint: Paint) -> String {
-    let mut parts = Vec::from_iter(matrix(result, width));
-    if is_whole {
-        let row = |path: &PathResult| [name(path), state(path), path.needed_for.clone()];
-        parts.push(columns(result.paths.iter().map(row), width));
-    }
+    let mut parts = Vec::new();
     if !result.warnings.is_empty() {
         parts.push(paint.tone(&result.warnings.join(" "), Tone::Bad));
     }
@@ -35,6 +31,11 @@ pub fn terminal(result: &PathsResult, is_whole: bool, width: u16, paint: Paint) 
     }
     if closed.is_empty() && unknown.is_empty() {
         parts.push(paint.tone(&format!("All {all} paths are open."), Tone::Good));
+    }
+    parts.extend(matrix(result, width));
+    if is_whole {
+        let row = |path: &PathResult| [name(path), state(path), path.needed_for.clone()];
+        parts.push(columns(result.paths.iter().map(row), width));
     }
     if !result.not_checked.is_empty() {
         parts.push(columns([["Not checked:", &result.not_checked.join("\n")]], width));

@@ -26,6 +26,9 @@ const MOST_QUOTES: usize = 4;
 const MOST_LOSSES: usize = 2;
 const MOST_UNMET: usize = 2;
 
+/// The number of quoted lines, and of the problems at the end, in a folded summary.
+const MOST_FOLDED: usize = 2;
+
 pub(crate) struct Summary<'r> {
     pub(crate) word: &'static str,
     pub(crate) tone: Tone,
@@ -87,6 +90,36 @@ impl<'r> Summary<'r> {
             why: if has_begun { why(result) } else { Vec::new() },
             ending: if has_begun { grounds::sentences(result) } else { Vec::new() },
         }
+    }
+
+    /// Leaves out what is fine or minor. The verdict, the figures and all advice stay.
+    pub(crate) fn folded(mut self) -> Self {
+        self.ending.retain(|(tone, _)| *tone != Tone::Good);
+        for (_, sentence) in self.ending.iter_mut().filter(|(tone, _)| *tone == Tone::Bad) {
+            // An unhealthy cluster has a clause for each problem of each node.
+            if let Some((end, _)) = sentence.match_indices("; ").nth(MOST_FOLDED - 1) {
+                sentence.replace_range(end.., "; …");
+            }
+        }
+        self.why.iter_mut().for_each(Explanation::fold);
+        self
+    }
+}
+
+impl Explanation<'_> {
+    /// Removes the bar, the phases that took little of the outage, and all but the best quoted lines.
+    fn fold(&mut self) {
+        let phases = take(&mut self.bar);
+        let best = best_quotes(phases);
+        let minor_quotes = best.get(MOST_FOLDED..).unwrap_or_default();
+        let whole: f64 = phases.iter().map(length).sum();
+        self.notes.retain_mut(|note| {
+            note.evidence.retain(|quote| !minor_quotes.contains(quote));
+            let Some(state) = note.state.take() else { return true };
+            note.label.insert_str(0, "For ");
+            let seconds: f64 = phases.iter().filter(|phase| phase.state == state).map(length).sum();
+            seconds >= whole / 10.0 || !note.changes.is_empty() || !note.evidence.is_empty()
+        });
     }
 }
 

@@ -96,7 +96,16 @@ pub fn details(result: &RunResult, paint: Paint) -> String {
 
 /// Returns the summary, after an empty line: the verdict, the figures, how the cluster ended, and the explanations.
 pub fn closing(result: &RunResult, paint: Paint) -> String {
-    let summary = Summary::of(result);
+    summary_in_lines(&Summary::of(result), paint)
+}
+
+/// Returns the same without what is fine or minor, for a summary that does not fit a screen.
+#[doc(hidden)]
+pub fn folded_closing(result: &RunResult, paint: Paint) -> String {
+    summary_in_lines(&Summary::of(result).folded(), paint)
+}
+
+fn summary_in_lines(summary: &Summary<'_>, paint: Paint) -> String {
     let mut lines = vec![format!("\n{}  {}", paint.tone(summary.word, summary.tone), summary.sentence)];
     lines.extend(summary.also.iter().map(|(tone, sentence)| paint.tone(sentence, *tone)));
     lines.extend(summary.left_behind.iter().map(|line| paint.tone(line, Tone::Bad)));

@@ -92,7 +92,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         _ if interrupt.came() => return Ok(ExitCode::Interrupted),
         tried => tried?,
     };
-    args.format.print(&tried, |_| tried.text(width()))?;
+    args.format.print_wrapped(&tried, |_| tried.text(width()))?;
     Ok(if tried.has_failed() {
         ExitCode::ExpectationFailed
     } else if tried.has_unknown() {

@@ -38,7 +38,7 @@ use netsplit_model::{
     cut::BackendChoice,
     document::{self, FileKind},
 };
-use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
+use netsplit_report::compare::{closing, each, markdown, runs_csv, terminal, write};
 
 /// Compare DROP with REJECT, or one setting with another.
 ///
@@ -126,7 +126,7 @@ pub(super) enum Format {
     Json,
 }
 
-pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     for (index, Factor { key, .. }) in args.vary.iter().enumerate() {
         let is_new = args.vary[..index].iter().all(|earlier| earlier.key != *key);
         miette::ensure!(is_new, help = "name all its values in one --vary", "`{key}` is varied twice");
@@ -174,7 +174,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         compare::run(&settings, &variants, &directory, &mut pools(&mut labs), &stop, &mut progress)?;
     write(&directory, &comparison)?;
     drop(progress);
-    show(&comparison, &directory, args.format)
+    show(&comparison, &directory, args.format, verbose)
 }
 
 /// Reads the files of `--vary app=…`, and refuses their mistakes. Returns the application of each variant, by the variant's name.
@@ -296,9 +296,15 @@ fn check_labs(main: &Options, factors: &[Factor], variants: &[Variant]) -> miett
     Ok(())
 }
 
-pub(super) fn show(comparison: &Comparison, directory: &Path, format: Format) -> miette::Result<ExitCode> {
+pub(super) fn show(
+    comparison: &Comparison,
+    directory: &Path,
+    format: Format,
+    verbose: bool,
+) -> miette::Result<ExitCode> {
     match format {
-        Format::Table => print_wide_summary(|paint| terminal(comparison, paint, width()))?,
+        Format::Table if verbose => print_wide_summary(|paint| terminal(comparison, paint, width()))?,
+        Format::Table => print_wide_summary(|paint| closing(comparison, paint, width()))?,
         Format::Markdown => print(&markdown(comparison))?,
         Format::Csv => print(&runs_csv(comparison)?)?,
         Format::Json => print_json(comparison)?,

@@ -47,7 +47,7 @@ pub(super) struct Args {
     /// The inventory to write; `-` prints it
     #[arg(long, value_name = "FILE", default_value = "inventory.toml")]
     out: PathBuf,
-    /// Replace the file if it exists. Keep its tables `[accept]`, `[client]` and `[site]` if it is about the same cluster
+    /// Replace the file if it exists. Keep its `[accept]`, `[client]`, `[[clients]]`, `[site]` and `virtual_address` if it is about the same cluster
     #[arg(long)]
     force: bool,
     /// The Patroni to take if a host has several: its scope, `SCOPE/GROUP` for Citus, its member's name, its configuration file or its

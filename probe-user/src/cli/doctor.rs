@@ -49,7 +49,7 @@ pub(super) struct Args {
     /// What to examine: `local`, `netns:NAME`, `container:NAME`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`
     #[arg(long, value_name = "TARGET", default_value = "local", conflicts_with = "cluster")]
     on: Target,
-    /// Examine every host of this inventory, and say what a run can and cannot do there; each command of [system] is tried, so one id is written, and each port gets the connections of `netsplit paths`
+    /// Examine every host of this inventory, and say what a run can and cannot do there. This includes the checks of `netsplit paths`, and each command of [system], which writes one test record
     #[arg(long, value_name = "FILE")]
     cluster: Option<PathBuf>,
     /// How to print it

@@ -21,7 +21,7 @@ use netsplit_judge::{
     verdict::figures::in_a_line,
 };
 use netsplit_model::{cluster::Inventory, cut::BackendChoice};
-use netsplit_report::hunt::{terminal, write};
+use netsplit_report::hunt::{closing, terminal, write};
 
 /// Search for the combinations of faults that hurt most.
 ///
@@ -49,10 +49,10 @@ pub(super) struct Args {
     /// The seed for the random choices; if not given, one is chosen.
     #[arg(long, value_name = "NUMBER")]
     seed: Option<u64>,
-    /// Choose every run at random: a cut, and at most one more event. Use it to compare the search with.
+    /// Choose every run at random: a cut, and at most one more event. This is a baseline for the guided search.
     #[arg(long)]
     by_chance: bool,
-    /// Allow the hunt on a cluster that netsplit did not make. It can lose data there and leave it broken, so this must be its scope, or its system's name.
+    /// Allow the hunt on a cluster that netsplit did not make. It can lose data there and leave it broken. To confirm, give Patroni's `scope`, or the name in [system].
     #[arg(long, value_name = "SCOPE", conflicts_with = "own_lab")]
     may_destroy: Option<String>,
     #[command(flatten)]
@@ -60,7 +60,7 @@ pub(super) struct Args {
     /// The backend that enforces the cuts.
     #[arg(long, value_enum, default_value_t)]
     backend: BackendChoice,
-    /// The hunt's directory; if it has a hunt, that one goes on. If not given, runs/TIME-hunt.
+    /// The hunt's directory; an earlier hunt there is resumed. If not given, runs/TIME-hunt.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// What to print at the end: the findings, or result.json.
@@ -68,7 +68,7 @@ pub(super) struct Args {
     format: Format,
 }
 
-pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
     let (mut labs, _occupied) = args.cluster.labs("hunt", Some(args.labs), args.backend, &stop)?;
@@ -90,7 +90,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let result = hunt::run(&settings, &directory, &mut pools(&mut labs), &stop, &mut progress)?;
     write(&directory, &result)?;
     drop(progress);
-    let code = show(&result, &directory, args.format)?;
+    let code = show(&result, &directory, args.format, verbose)?;
     applications::say_how_to_repeat(&labs[0].applications);
     Ok(if interrupt.came() { ExitCode::Interrupted } else { code })
 }
@@ -114,8 +114,15 @@ pub(super) fn check_may_destroy(
     Ok(())
 }
 
-pub(super) fn show(result: &HuntResult, directory: &Path, format: Format) -> miette::Result<ExitCode> {
-    format.print_wrapped(result, |paint| terminal(result, paint, width()))?;
+pub(super) fn show(
+    result: &HuntResult,
+    directory: &Path,
+    format: Format,
+    verbose: bool,
+) -> miette::Result<ExitCode> {
+    format.print_wrapped(result, |paint| {
+        if verbose { terminal(result, paint, width()) } else { closing(result, paint) }
+    })?;
     say_reports(directory, &["report.html", "report.md", "result.json", "finds"]);
     Ok(match (result.runs, result.finds.len()) {
         (0, _) => ExitCode::HostCannot,

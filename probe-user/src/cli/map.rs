@@ -49,7 +49,7 @@ const BUSY_PACE: Duration = Duration::from_millis(700);
 /// Block each connection in turn, and show which partitions hurt.
 ///
 /// netsplit watches who connects to whose port, in calm times and through a failover. Then it tries each kind of connection by drop,
-/// reject and reset, and each set of one machine's links. On labs, it also lets the leader fail under each cut that the cluster has
+/// reject and reset, and it partitions each machine from each combination of the others. On labs, it also lets the leader fail under each cut that the cluster has
 /// survived. The map's directory has a page, a scenario for each cut, and the directory of each run.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
@@ -65,7 +65,7 @@ pub(super) struct Args {
     /// Begin no run after this time. If not given, the map ends when its tiers are complete.
     #[arg(long = "for", value_name = "SPAN", value_parser = span)]
     time: Option<Duration>,
-    /// The tiers to try. If not given, those of a stored map. Else flows and links; failovers on labs; and all, with --for or if it is no larger than links.
+    /// Which groups of tests to run; a resumed map keeps its own. By default flows and links, and on labs also failovers. `all` is added with --for, or if it has no more tests than links.
     #[arg(long, value_enum, value_name = "TIER", value_delimiter = ',')]
     tiers: Vec<TierName>,
     /// Exit with 3 instead of 0 if a cut is unknown or was not tried. The tier `all` counts only if --tiers names it.
@@ -77,7 +77,7 @@ pub(super) struct Args {
     /// How many labs to use in parallel. A run waits while the processors are full. If not given, two or three for each processor.
     #[arg(long, value_name = "N", requires = "own_lab", value_parser = clap::value_parser!(u32).range(1..=64))]
     labs: Option<u32>,
-    /// Allow the map of a cluster that netsplit did not make. It can lose data there and leave it broken, so this must be its scope, or its system's name.
+    /// Allow the map of a cluster that netsplit did not make. It can lose data there and leave it broken. To confirm, give Patroni's `scope`, or the name in [system].
     #[arg(long, value_name = "SCOPE", conflicts_with = "own_lab")]
     may_destroy: Option<String>,
     #[command(flatten)]
@@ -85,7 +85,7 @@ pub(super) struct Args {
     /// The backend that enforces the cuts.
     #[arg(long, value_enum, default_value_t)]
     backend: BackendChoice,
-    /// The map's directory; if it has a map, that one goes on. If not given, runs/TIME-map.
+    /// The map's directory; an earlier map there is resumed. If not given, runs/TIME-map.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// What to print at the end: the summary, or result.json.
@@ -95,11 +95,11 @@ pub(super) struct Args {
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 enum TierName {
-    /// Each kind of connection, and each such port from everyone: by drop, reject and reset.
+    /// Each kind of connection, and each of their ports blocked for all sources: by drop, reject and reset.
     Flows,
-    /// Each set of one machine's links, each site, and each link between two sites.
+    /// One machine partitioned from each combination of the others, each site, and each link between two sites.
     Links,
-    /// Every other set of links.
+    /// All remaining partitions.
     All,
     /// The loss of the leader, under each drop of flows and links that the cluster has survived.
     Failovers,

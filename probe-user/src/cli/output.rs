@@ -14,7 +14,7 @@ use clap::ValueEnum;
 use miette::{Diagnostic, IntoDiagnostic, MietteHandlerOpts, ReportHandler, WrapErr};
 use serde::Serialize;
 
-use super::wrap::{text_width, wrapped};
+use super::wrap::{text_width, wanted_width, wrapped};
 use netsplit_model::{secrets::KNOWN, visible::visible};
 use netsplit_report::Paint;
 
@@ -116,11 +116,12 @@ pub(super) fn print_json(value: &impl Serialize) -> miette::Result<()> {
     print(&(text + "\n"))
 }
 
-/// Returns the width for tables on stdout: the terminal's, or a readable one if there is no terminal.
+/// Returns the width for tables on stdout: the terminal's, or a readable one if there is no terminal. `COLUMNS` can lower it.
 pub(super) fn width() -> u16 {
     const WITHOUT_TERMINAL: u16 = 120;
     // A terminal reports 0 if its size was never set.
-    comfy_table::Table::new().width().filter(|width| *width > 0).unwrap_or(WITHOUT_TERMINAL)
+    let room = comfy_table::Table::new().width().filter(|width| *width > 0).unwrap_or(WITHOUT_TERMINAL);
+    wanted_width().map_or(room, |wanted| wanted.min(room))
 }
 
 fn write_out(text: &str) -> miette::Result<()> {

@@ -9,7 +9,7 @@ use super::{
     ExitCode,
     cluster::{ClusterArgs, report},
     consent::ask,
-    output::{print, print_json, print_painted, say, width},
+    output::{print, print_json, print_wide_summary, say, width},
 };
 use crate::{
     agents::{reachable_within, refused},
@@ -82,7 +82,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     let (agent, away) = reachable_within(Some(SSH_TIMEOUT), &hosts, &inventory, &EventSink::discard());
     let result = check(cluster, &*agent, &away);
     match args.format {
-        Format::Table => print_painted(|paint| terminal(&result, verbose > 0, width(), paint))?,
+        Format::Table => print_wide_summary(|paint| terminal(&result, verbose > 0, width(), paint))?,
         Format::Json => print_json(&result)?,
         Format::Prometheus => print(&exposition(&result).text(Dialect::Prometheus).into_diagnostic()?)?,
     }

@@ -32,7 +32,7 @@ pub(super) struct PolicyArgs {
     rule: RuleOptions,
     #[command(flatten)]
     cluster: ClusterArgs,
-    /// What `local` means: `local`, `netns:NAME`, `container:NAME`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`
+    /// Where to apply the rule, or a policy's rules for the node `local`: `local`, `netns:NAME`, `container:NAME`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`
     #[arg(long, value_name = "TARGET", default_value = "local")]
     on: Target,
 }

@@ -49,6 +49,8 @@ pub(super) struct Args {
 enum Format {
     /// The timeline, or the suite's table.
     Table,
+    /// Only the summary, as the command that made the result prints it.
+    Summary,
     /// `result.json`.
     Json,
     /// The numbers for Prometheus, when it scrapes.
@@ -74,6 +76,7 @@ pub(super) fn run(Args { run: directory, against, format }: &Args) -> miette::Re
     if let Some(old) = against {
         return against_earlier(directory, old, *format);
     }
+    let verbose = *format == Format::Table;
     let has = |journal| directory.join(journal).exists();
     if has(SUITE) {
         of_suite(directory, *format)
@@ -82,12 +85,12 @@ pub(super) fn run(Args { run: directory, against, format }: &Args) -> miette::Re
             output::Format::Table => compare::Format::Table,
             output::Format::Json => compare::Format::Json,
         };
-        compare::show(&netsplit_report::compare::rebuild(directory)?, directory, format)
+        compare::show(&netsplit_report::compare::rebuild(directory)?, directory, format, verbose)
     } else if has(crate::tune::JOURNAL) {
-        tune::show_again(directory, table_or_json(directory, "a tuning", *format)?)
+        tune::show_again(directory, table_or_json(directory, "a tuning", *format)?, verbose)
     } else if has(HUNT) {
         let format = table_or_json(directory, "a hunt", *format)?;
-        hunt::show(&netsplit_report::hunt::rebuild(directory)?, directory, format)
+        hunt::show(&netsplit_report::hunt::rebuild(directory)?, directory, format, verbose)
     } else if has(MAP) {
         let format = table_or_json(directory, "a map", *format)?;
         map::show(&netsplit_report::map::rebuild(directory)?, directory, format)
@@ -98,7 +101,7 @@ pub(super) fn run(Args { run: directory, against, format }: &Args) -> miette::Re
 
 fn against_earlier(new: &Path, old: &Path, format: Format) -> miette::Result<ExitCode> {
     let format = match format {
-        Format::Table => output::Format::Table,
+        Format::Table | Format::Summary => output::Format::Table,
         Format::Json => output::Format::Json,
         Format::OpenMetrics | Format::Prometheus | Format::Trace => {
             return Err(miette!(
@@ -108,7 +111,7 @@ fn against_earlier(new: &Path, old: &Path, format: Format) -> miette::Result<Exi
         }
     };
     let found = changes(&Side::read(new)?, &Side::read(old)?)?;
-    format.print(&found, |_| against::terminal(&found))?;
+    format.print_wrapped(&found, |_| against::terminal(&found))?;
     Ok(if found.worse { ExitCode::ExpectationFailed } else { ExitCode::Success })
 }
 
@@ -116,8 +119,9 @@ fn of_run(directory: &Path, format: Format) -> miette::Result<ExitCode> {
     let (result, events) = rebuild(directory)?;
     write(directory, &result, &events)?;
     match format {
-        Format::Table => show(&result, directory, output::Format::Table, before_summary)?,
-        Format::Json => show(&result, directory, output::Format::Json, before_summary)?,
+        Format::Table => show(&result, directory, output::Format::Table, before_summary, true)?,
+        Format::Summary => show(&result, directory, output::Format::Table, |_, _| String::new(), false)?,
+        Format::Json => show(&result, directory, output::Format::Json, before_summary, true)?,
         Format::OpenMetrics => print(&exposition(&result).text(Dialect::OpenMetrics).into_diagnostic()?)?,
         Format::Prometheus => print(&exposition(&result).text(Dialect::Prometheus).into_diagnostic()?)?,
         Format::Trace => print(&trace_events(&result, &events)?)?,
@@ -135,7 +139,12 @@ fn of_suite(directory: &Path, format: Format) -> miette::Result<ExitCode> {
     match format {
         Format::OpenMetrics => print(&numbers(Dialect::OpenMetrics)?)?,
         Format::Prometheus => print(&numbers(Dialect::Prometheus)?)?,
-        other => show_suite(&result, directory, table_or_json(directory, "a suite", other)?)?,
+        other => show_suite(
+            &result,
+            directory,
+            table_or_json(directory, "a suite", other)?,
+            other == Format::Table,
+        )?,
     }
     Ok(suite_exit_code(&result))
 }
@@ -143,7 +152,7 @@ fn of_suite(directory: &Path, format: Format) -> miette::Result<ExitCode> {
 /// Refuses the other formats. `what` is what the directory holds.
 fn table_or_json(directory: &Path, what: &str, format: Format) -> miette::Result<output::Format> {
     match format {
-        Format::Table => Ok(output::Format::Table),
+        Format::Table | Format::Summary => Ok(output::Format::Table),
         Format::Json => Ok(output::Format::Json),
         Format::OpenMetrics | Format::Prometheus => {
             Err(only_of_one_run(directory, what, "what Prometheus takes"))

@@ -34,7 +34,7 @@ pub(super) struct Args {
     /// End every cut, and remove every program, link, qdisc, pin and map that netsplit made, also incomplete ones
     #[arg(long)]
     all: bool,
-    /// With `--all`: also end the cuts of every other host or container that shares this kernel
+    /// With `--all`: also end the cuts that this machine or its other containers have made. For remote hosts, use --cluster
     #[arg(long, requires = "all")]
     every_host: bool,
     /// The hosts: `local`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`. With --all, the copy of netsplit's agent is removed there, too. With

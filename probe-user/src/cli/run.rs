@@ -57,7 +57,7 @@ pub(super) use policy::{PolicyArgs, PolicyFile};
 pub(super) use progress::ProgressOutput;
 pub(super) use reserve::reserve;
 pub(super) use settings::complete;
-pub(super) use show::{exit_code, name_reports, show, show_suite, suite_exit_code};
+pub(super) use show::{exit_code, name_reports, print_closing, show, show_suite, suite_exit_code};
 use suite_progress::SuiteProgress;
 
 /// Partition a cluster, and report RTO, RPO and split brain.
@@ -65,7 +65,7 @@ use suite_progress::SuiteProgress;
 /// A policy is held long enough for a failover, and reverted; the run then waits for the recovery. A scenario has its own steps.
 ///
 /// One file is one run. A folder, or several files, are a suite: all of them on one cluster, which is brought back to
-/// health between them, with the procedure's table at the end. A folder's suite.toml gives them an order and headings.
+/// health between them, with a summary at the end. A folder's suite.toml gives them an order and headings.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     netsplit run policies/cuts/primary-5432-drop.toml --lab fast\n  \
@@ -85,7 +85,7 @@ pub(super) struct Args {
     /// The run directory, or the suite's; must not contain a run yet. If not given, runs/TIME-NAME.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// What to print at the end: the timeline or the suite's table, or result.json.
+    /// What to print at the end: the summary (with -v, all details), or result.json.
     #[arg(long, value_enum, default_value = "table")]
     format: Format,
     /// The backend that enforces the cuts.
@@ -105,8 +105,8 @@ pub(super) struct Args {
     /// End the suite after the first scenario that does not pass.
     #[arg(long)]
     fail_fast: bool,
-    /// Continue even if a lab cannot be made, or if your own cluster is not ready for a run: each scenario tries again. Without it, a
-    /// suite ends then, but continues after failures, errors and a replaced lab.
+    /// Continue even if a lab cannot be made, or if your own cluster is not ready for a run: each scenario tries again. By default,
+    /// those two cases end a suite. A failed scenario, an error or a replaced lab does not.
     #[arg(long, conflicts_with = "fail_fast")]
     keep_going: bool,
 }
@@ -296,7 +296,7 @@ fn one(
             (false, true) => details,
             (false, false) => |_, _| String::new(),
         };
-    show(&result, &directory, args.format, draw)?;
+    show(&result, &directory, args.format, draw, verbose)?;
     Ok(exit_code(&result))
 }
 
@@ -314,6 +314,6 @@ fn several(
     let (result, runs) = run_suite(suite, options, &directory, &mut pools(labs), stop, &mut progress)?;
     write_suite(&directory, &result, &runs)?;
     drop(progress);
-    show_suite(&result, &directory, args.format)?;
+    show_suite(&result, &directory, args.format, verbose > 0)?;
     Ok(suite_exit_code(&result))
 }

@@ -34,7 +34,7 @@ use netsplit_report::{prometheus::Dialect, status::exposition, table::ruled};
 ///
 /// One line for each rule: what enforces it, how many packets it hit and when, whether probes confirmed it, and when the kernel
 /// ends it. Prints nothing on stdout if no cut is in force. Also names the servers that a run has stopped, the cluster that it has put
-/// into maintenance mode, and the run if its controller is gone. Also says if other hosts on the same kernel, such as containers, have cuts that
+/// into maintenance mode, and the run if its netsplit command is gone. Also says if other hosts on the same kernel, such as containers, have cuts that
 /// it does not list.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:

@@ -17,7 +17,7 @@ use super::{
     examples::shell_word,
     interrupt::Interrupt,
     lab::{LabChoice, LikeArgs, Preset, warnings::warn_of_settings},
-    output::{Format, say, say_reports, width},
+    output::{Format, print, print_wide_summary, say, say_reports, width},
     run::directory,
 };
 use crate::{
@@ -48,8 +48,8 @@ const CONFIRMATION: &str = "confirm.toml";
 ///
 /// It looks for the smallest change that meets your goals for a failover.
 ///
-/// netsplit measures today's settings and some candidates on lab copies of your cluster, and repeats the best at five moments of
-/// Patroni's loop. It prints the lines for `patronictl edit-config` and `haproxy.cfg`. It only reads the real cluster.
+/// netsplit measures today's settings and some candidates on lab copies of your cluster, and tests the best with the fault at five
+/// offsets within `loop_wait`. It prints the lines for `patronictl edit-config` and `haproxy.cfg`. It only reads the real cluster.
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("own_lab").args(["like", "lab"]).required(true)))]
 #[command(after_help = "Examples:
@@ -87,7 +87,7 @@ pub(super) struct Args {
     /// What the names of the labs begin with.
     #[arg(long, value_name = "NAME", default_value = "tune")]
     name: LabName,
-    /// The tuning's directory; if it has a tuning, that one goes on. If not given, runs/TIME-tune.
+    /// The tuning's directory; an earlier tuning there is resumed. If not given, runs/TIME-tune.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// What to print at the end: the answer, or result.json.
@@ -101,7 +101,7 @@ fn goal(text: &str) -> Result<f64, String> {
         .ok_or_else(|| "it must be at most 10m, because each run can take so long".to_owned())
 }
 
-pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let began = Instant::now();
     let twin = args.like.twin()?;
     let settings = Settings { dynamic: args.set.clone(), tags: Vec::new() };
@@ -112,7 +112,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     warn_of_settings(&options);
     let question = question(args, twin, &options)?;
     if question.today.smallest_change(&question.goal, Bounds::NONE).is_none() {
-        return show(&Answer::excluded(&question), args.format);
+        return show(&Answer::excluded(&question), args.format, verbose);
     }
     if !rustix::process::geteuid().is_root() {
         return Err(report(LabError::NotRoot));
@@ -128,7 +128,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let ended =
         Rounds { twin: &options, labs, directory: &directory, stop: &stop }.run(&mut search, &mut journal);
     let answer = answer_in(&directory, &search);
-    let code = write_and_show(&answer, &directory, args.format)?;
+    let code = write_and_show(&answer, &directory, args.format, verbose)?;
     if answer.state != State::Unfinished {
         return Ok(code);
     }
@@ -253,16 +253,21 @@ fn read(directory: &Path) -> miette::Result<(Vec<Entry>, Search)> {
     Ok((entries, search))
 }
 
-pub(super) fn show_again(directory: &Path, format: Format) -> miette::Result<ExitCode> {
-    write_and_show(&answer_in(directory, &read(directory)?.1), directory, format)
+pub(super) fn show_again(directory: &Path, format: Format, verbose: bool) -> miette::Result<ExitCode> {
+    write_and_show(&answer_in(directory, &read(directory)?.1), directory, format, verbose)
 }
 
 fn answer_in(directory: &Path, search: &Search) -> Answer {
     Answer::of(search).confirmed_by(&shell_word(&directory.join(CONFIRMATION)))
 }
 
-fn write_and_show(answer: &Answer, directory: &Path, format: Format) -> miette::Result<ExitCode> {
-    let code = show(answer, format)?;
+fn write_and_show(
+    answer: &Answer,
+    directory: &Path,
+    format: Format,
+    verbose: bool,
+) -> miette::Result<ExitCode> {
+    let code = show(answer, format, verbose)?;
     let files = [
         ("report.html", page::html(answer)),
         ("result.json", serde_json::to_string_pretty(answer).into_diagnostic()? + "\n"),
@@ -287,8 +292,15 @@ fn write_and_show(answer: &Answer, directory: &Path, format: Format) -> miette::
     Ok(code)
 }
 
-fn show(answer: &Answer, format: Format) -> miette::Result<ExitCode> {
-    format.print(answer, |paint| answer.terminal(paint, width()))?;
+fn show(answer: &Answer, format: Format, verbose: bool) -> miette::Result<ExitCode> {
+    format.print_wrapped(answer, |paint| answer.terminal(paint, width(), verbose))?;
+    if format == Format::Table {
+        for (step, line) in answer.next_steps() {
+            print_wide_summary(|_| format!("\n{step}"))?;
+            // A wrapped line could not be copied.
+            print(&format!("    {line}\n"))?;
+        }
+    }
     Ok(match answer.state {
         State::Found => ExitCode::Success,
         State::NotFound | State::Excluded => ExitCode::ExpectationFailed,

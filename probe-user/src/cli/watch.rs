@@ -56,7 +56,7 @@ use netsplit_report::screen::ScreenLook;
 pub(super) struct Args {
     #[command(flatten)]
     cluster: ClusterArgs,
-    /// Also write ten small rows a second, as `netsplit run` does, into a table that is removed at the end; with kind = "commands", ids by `write`.
+    /// Also write ten small rows a second, as `netsplit run` does, into a table that is removed at the end; with kind = "commands", run your command `write` instead.
     #[arg(long)]
     writes: bool,
     /// How changes are printed.
@@ -76,12 +76,12 @@ pub(super) struct Args {
     command: Vec<OsString>,
 }
 
-pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let mut view = View::new(args)?;
     let file = args.cluster.inventory().map_err(report)?;
     let Some(directory) = &args.out else { return view.show(Feed::begin(file, args.writes)?, &|| false) };
     NO_LOGS.store(args.no_logs, Ordering::Relaxed);
-    match recording::record(args, &file, directory, &mut view)? {
+    match recording::record(args, &file, directory, &mut view, verbose)? {
         // The command can have any exit code, and `ExitCode` has only netsplit's own.
         ExitCode::Success if view.code_of_command != 0 => process::exit(view.code_of_command.into()),
         own => Ok(own),

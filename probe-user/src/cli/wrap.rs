@@ -14,8 +14,17 @@ const WIDEST: usize = 100;
 
 /// Returns the width for sentences: that in `COLUMNS`, or else the terminal's.
 pub(super) fn text_width() -> usize {
-    let wanted = env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
-    wanted.filter(|columns| *columns > 0).unwrap_or_else(|| WIDEST.min(width().into()))
+    wanted_width().map_or_else(|| WIDEST.min(width().into()), usize::from)
+}
+
+/// Returns the width in `COLUMNS`.
+pub(super) fn wanted_width() -> Option<u16> {
+    env::var("COLUMNS").ok()?.parse().ok().filter(|columns| *columns > 0)
+}
+
+/// Returns the number of lines of the wrapped text.
+pub(super) fn height(text: &str) -> usize {
+    wrapped(text.trim(), text_width()).lines().count()
 }
 
 /// Wraps each line. A line continues below its text, and not below its label.

@@ -27,7 +27,7 @@ pub(crate) struct Choice {
     /// Cut in every turn from the start, however many there are. A turn is a request with its answer, and takes up to twelve cases
     #[arg(long, conflicts_with_all = ["after", "turn"])]
     every_turn: bool,
-    /// Cut only in this turn, counted from 1 [default: first the last whose answer the program waits for]
+    /// Cut only at the Nth request and its answer (a turn). By default, netsplit begins with the last request whose answer the program waits for
     #[arg(long, value_name = "N", conflicts_with = "after")]
     turn: Option<NonZeroUsize>,
 }

@@ -53,7 +53,7 @@ pub(crate) struct Row {
 pub(crate) const COLUMNS: [&str; 7] =
     ["settings", "dead", "isolated", "model's worst", "interruptions survived", "lost writes", "goals met"];
 
-pub(crate) const LEGEND: &str = "Outages and lost writes are those of the worst run. Lost writes include a client beside the old primary.";
+pub(crate) const LEGEND: &str = "Outages and lost writes are those of the worst run. Lost writes include a client on the old primary itself.";
 
 pub(crate) const LACKED: &str = "The real cluster can differ, because the lab copy lacked:";
 
@@ -244,7 +244,7 @@ impl Answer {
             _ => Self::new(
                 question,
                 State::Unfinished,
-                vec!["The tuning is not finished, so netsplit recommends nothing yet. The same command with this `--out` goes on.".to_owned()],
+                vec!["The tuning is not finished, so netsplit recommends nothing yet. The same command with this `--out` resumes it.".to_owned()],
             ),
         };
         if question.leaders_together {
@@ -318,21 +318,31 @@ impl Answer {
         all.into_iter().filter_map(|(place, line)| Some((place, line.as_deref()?))).collect()
     }
 
-    pub(crate) fn terminal(&self, paint: Paint, width: u16) -> String {
-        let mut parts = vec![format!("{}\n{}", self.goal(), self.today())];
-        if !self.measured.is_empty() {
+    /// Returns the answer for a terminal. With `verbose`, it has the table of all candidates.
+    pub(crate) fn terminal(&self, paint: Paint, width: u16, verbose: bool) -> String {
+        let mut parts = vec![
+            [&[paint.bold(&self.summary[0])], &self.summary[1..]].concat().join("\n"),
+            format!("{}\n{}", self.goal(), self.today()),
+        ];
+        if verbose && !self.measured.is_empty() {
             parts.push(format!(
                 "{}\n{LEGEND}",
                 ruled(COLUMNS, self.measured.iter().map(Row::cells), width).trim_fmt()
             ));
+        } else if let Some(today) = self.measured.iter().find(|row| row.changes.is_empty() && !row.chosen) {
+            parts[1] = format!("{} Today's worst failover: {}.", parts[1], outage(today.worst_failover()));
         }
-        parts.push([&[paint.bold(&self.summary[0])], &self.summary[1..]].concat().join("\n"));
         if !self.measured.is_empty() && !self.question.lacks.is_empty() {
             parts.push(format!("{LACKED}\n  {}", self.question.lacks.join("\n  ")));
         }
-        parts.extend(self.instructions().iter().map(|(place, line)| format!("{place}\n    {line}")));
-        parts.extend(self.confirm.iter().map(|line| format!("{}\n    {line}", self.how_to_confirm())));
         parts.join("\n\n") + "\n"
+    }
+
+    /// Returns the changes and their confirmation: what to do, and the line to copy.
+    pub(crate) fn next_steps(&self) -> Vec<(String, &str)> {
+        let mut steps = self.instructions();
+        steps.extend(self.confirm.as_deref().map(|line| (self.how_to_confirm().to_owned(), line)));
+        steps
     }
 }
 
@@ -369,7 +379,7 @@ fn found(Question { goal, today, watchdog, .. }: &Question, best: &Candidate, ro
             format!("The smallest change that met the goals in all {runs} runs: `{}`.", row.name())
         },
         format!(
-            "The worst failover took {}. The model's worst case is {}.",
+            "The worst failover took {}. A model of the timeouts gives {} as the worst case.",
             outage(row.worst_failover()),
             in_seconds(best.worst_s())
         ),
@@ -406,7 +416,7 @@ fn found(Question { goal, today, watchdog, .. }: &Question, best: &Candidate, ro
     if row.has_lost_writes() {
         lines.push(format!("Acknowledged writes were LOST in {}.", row.losses(|run| run.lost_writes)));
         lines.push(format!(
-            "Applications lost writes in {}. The client beside the old primary lost writes in {}.",
+            "Applications lost writes in {}. A client on the old primary itself lost writes in {}.",
             row.losses(|run| run.lost_by_applications),
             row.losses(|run| Some(run.lost_writes? - run.lost_by_applications?))
         ));

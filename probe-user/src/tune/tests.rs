@@ -173,7 +173,10 @@ fn every_case_is_a_valid_scenario() {
 #[test]
 fn the_answer_has_the_figures_and_the_lines() {
     let answer = Answer::of(&KIND.tune(search(29.0, 5.0, false))).confirmed_by("out/confirm.toml");
-    insta::assert_snapshot!(answer.terminal(Paint::Plain, 140));
+    insta::assert_snapshot!(printed(&answer));
+    let short = answer.terminal(Paint::Plain, 140, false);
+    assert!(short.starts_with("The smallest change") && short.lines().count() < 10, "{short}");
+    assert!(short.contains("Today's worst failover: 40.0 s."), "{short}");
     let page = page::html(&answer);
     assert!(page.contains("&lt;b&gt;shop") && !page.contains("<b>shop"));
     assert_eq!(page.matches("r=\"5\"").count(), answer.measured.len());
@@ -265,7 +268,7 @@ fn a_confirmation_needs_both_leaders_on_one_machine() {
     assert!(text.contains("ports = [22, 2200]"), "{text}");
     assert!(text.contains("@etcd-leader") && text.contains("new-leader"));
     Scenario::parse("confirm", "confirm", &text).unwrap();
-    let words = Answer::of(&KIND.tune(asked)).confirmed_by("confirm.toml").terminal(Paint::Plain, 140);
+    let words = printed(&Answer::of(&KIND.tune(asked)).confirmed_by("confirm.toml"));
     assert!(words.contains("also led etcd") && words.contains("move-leader") && !words.contains("--repeat"));
 }
 
@@ -278,4 +281,10 @@ fn a_verdict_for_another_store_promises_no_time() {
         summary[0].contains("With ZooKeeper, all times are unknown") && summary[1].contains("tickTime"),
         "{summary:?}"
     );
+}
+
+fn printed(answer: &Answer) -> String {
+    let steps: Vec<_> =
+        answer.next_steps().iter().map(|(step, line)| format!("\n{step}\n    {line}\n")).collect();
+    answer.terminal(Paint::Plain, 140, true) + &steps.concat()
 }

@@ -147,8 +147,13 @@ fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
     assert!((time.waiting_s + time.labs_s + time.own_s - time.wall_s).abs() < 0.1, "{time:?}");
     assert!(time.waiting_s > 5.0 && time.labs_s > 2.0, "{time:?}");
 
-    for said in ["First", "Nothing happens.", "writes continue:", "2 of 3 rows passed"] {
-        assert!(table.contains(said), "{said}\n{table}");
+    assert!(
+        table.starts_with("\nFAIL  2 of 3 scenarios passed") && table.contains("FAIL fails: "),
+        "{table}"
+    );
+    let whole = netsplit_report::suite::terminal(&suite, netsplit_report::Paint::Plain, 200);
+    for said in ["First", "Nothing happens.", "writes continue:"] {
+        assert!(whole.contains(said), "{said}\n{whole}");
     }
     assert!(table.contains("Left out: long, late (not selected by `--only`)"), "{table}");
     for said in ["PASS quiet", "PASS stopped", "FAIL fails", "healthy again after"] {
@@ -187,7 +192,7 @@ fn a_scenario_whose_patroni_is_missing_is_named_before_the_first_run() {
     assert_eq!(output.status.code(), Some(0), "{talk}{table}");
     let first = talk.lines().next().unwrap();
     assert!(first.starts_with("`late` is left out: ") && first.contains(fix), "{talk}");
-    assert!(table.contains("1 of 1 rows passed") && table.contains("Left out: late ("), "{table}");
+    assert!(table.contains("1 of 1 scenarios passed") && table.contains("Left out: late ("), "{table}");
     let suite: SuiteResult = result(&bench.out());
     let late = suite.left_out.iter().find(|scenario| scenario.id == "late").unwrap();
     assert!(late.reason.contains("not installed: Patroni 0.0.1"), "{late:?}");

@@ -75,6 +75,24 @@ fn a_stored_hunt_has_the_same_result() {
 }
 
 #[test]
+fn a_summary_begins_with_its_finding_and_fits_a_narrow_terminal() {
+    for (kind, finding) in [
+        ("hunt", "lost acknowledged"),
+        ("comparison", "Too few runs"),
+        ("tuning", "recommends nothing yet"),
+        ("map-with-failovers", "Hurts now"),
+    ] {
+        let (folder, from) = stored(kind, &[]);
+        assert!(Command::new("cp").arg("-r").arg(from).arg(folder.path()).status().unwrap().success());
+        let mut report = Command::new(env!("CARGO_BIN_EXE_netsplit"));
+        report.args(["report", "--format", "summary"]).arg(folder.path().join(kind)).env("COLUMNS", "80");
+        let text = String::from_utf8(report.output().unwrap().stdout).unwrap();
+        assert!(text.lines().take(5).any(|line| line.contains(finding)), "{text}");
+        assert!(text.lines().count() <= 30 && text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    }
+}
+
+#[test]
 fn a_stored_map_has_the_same_cells() {
     let (folder, from) = stored("map", &["map.jsonl"]);
     let then: Value = serde_json::from_str(&fs::read_to_string(from.join("cells.json")).unwrap()).unwrap();

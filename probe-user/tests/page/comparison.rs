@@ -9,7 +9,7 @@ fn a_comparison_begins_with_answers_in_sentences() {
     let made = records::comparison();
     let reader = Reader::of(&made.page());
     let said = reader.text(".verdict");
-    for answer in ["Another node led after", "never with reset", "hung for", "Larger than the noise"] {
+    for answer in ["Another node led after", "never with reset", "hung for", "Significant differences"] {
         assert!(said.contains(answer), "{answer}: {said}");
     }
 }

@@ -68,7 +68,20 @@ impl HarmKind {
     }
 }
 
+/// A stored hunt groups its runs by their stories, so this text cannot change.
+const LOST_ELSEWHERE: &str = "Acknowledged writes are gone, but only those of clients that do not count";
+
 impl Harm {
+    /// Returns the story for people.
+    #[doc(hidden)]
+    pub fn in_words(&self) -> &str {
+        if self.story == LOST_ELSEWHERE {
+            "Clients other than the applications lost acknowledged writes"
+        } else {
+            &self.story
+        }
+    }
+
     /// Returns the worst harm in a run's record; `None` if none was seen. The run's last step waits for a healthy cluster.
     pub(super) fn of(result: &RunResult, events: &[Event], cluster: &Inventory) -> Option<Self> {
         let (groups, hunted) = (by_group(events), hunted(cluster.system_facts().as_ref()));
@@ -90,9 +103,7 @@ impl Harm {
     /// Holds the clients that do not count against the limits of those that do.
     fn of_uncounted_clients(result: &RunResult) -> Option<Self> {
         if has_lost_elsewhere(result) {
-            let story =
-                "Acknowledged writes are gone, but only those of clients that do not count".to_owned();
-            return Some(Self { kind: HarmKind::LostWrites, story });
+            return Some(Self { kind: HarmKind::LostWrites, story: LOST_ELSEWHERE.to_owned() });
         }
         let most = result.figures.outage.limit?;
         let story = "A client without a timeout hung, while others could write".to_owned();

@@ -23,7 +23,7 @@ pub(super) fn watch(events: EventSink) -> Sender<()> {
         while ended.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
             let since = std::mem::replace(&mut last, BootInstant::now());
             if last.since(since) >= TICK + RESOLUTION {
-                let (of, why) = (vec![Watched::Steps], "netsplit's controller stalled".to_owned());
+                let (of, why) = (vec![Watched::Steps], "the netsplit command stalled".to_owned());
                 events.send(event(Gap { of, cause: GapCause::Stall, why, until: Some(last) }).seen_at(since));
             }
         }

@@ -113,8 +113,8 @@ pub fn lost_elsewhere(figures: &Figures) -> Option<String> {
     let lost = each(figures, |met| {
         (met.lost_writes > 0).then(|| format!("LOST {}", counted(met.lost_writes, "acknowledged write")))
     });
-    let lost =
-        lost.map(|lost| format!("{lost}, which counts only with `lost_writes_anywhere = 0` in [accept]"));
+    let lost = lost
+        .map(|lost| format!("{lost}, which fails a run only with `lost_writes_anywhere = 0` in [accept]"));
     let seen = each(figures, |met| {
         (met.seen_then_lost > 0)
             .then(|| format!("read {} that the cluster then lost", counted(met.seen_then_lost, "row")))
@@ -122,12 +122,12 @@ pub fn lost_elsewhere(figures: &Figures) -> Option<String> {
     lost.into_iter().chain(seen).reduce(|lost, seen| format!("{lost}; {seen}"))
 }
 
-/// Returns the same for a narrow column, such as `+35 uncounted`.
+/// Returns the same for a narrow column, such as `+35 by other clients`.
 pub fn lost_elsewhere_in_short(figures: &Figures) -> Option<String> {
     let sum = |of: fn(&Uncounted) -> u64| {
         Some(figures.uncounted.iter().map(of).sum::<u64>()).filter(|sum| *sum > 0)
     };
-    let lost = sum(|met| met.lost_writes).map(|lost| format!("+{lost} uncounted"));
+    let lost = sum(|met| met.lost_writes).map(|lost| format!("+{lost} by other clients"));
     lost.or_else(|| sum(|met| met.seen_then_lost).map(|seen| format!("{seen} read, then lost")))
 }
 

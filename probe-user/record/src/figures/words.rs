@@ -183,9 +183,7 @@ impl fmt::Display for LatencyBasis<'_> {
         match self {
             Self::NoFault => f.write_str("nothing was done to the cluster"),
             Self::ClientUnseen { gap } => write!(f, "a client was not seen all the time: {}", gap.why),
-            Self::NoAcknowledgement => {
-                f.write_str("a client that counts had no acknowledgement under the fault")
-            }
+            Self::NoAcknowledgement => f.write_str("a client had no acknowledgement under the fault"),
             Self::Measured { slowest } => slowest.fmt(f),
         }
     }

@@ -30,6 +30,8 @@ use netsplit_judge::{
 pub use csv::runs_csv;
 pub use markdown::markdown;
 pub use table::each;
+#[doc(hidden)]
+pub use terminal::closing;
 pub use terminal::terminal;
 
 /// Writes every report of a comparison into its directory, which also has the run directories.

@@ -36,7 +36,7 @@ pub(super) fn overview(comparison: &Comparison) -> Option<Overview> {
 fn in_words(cell: &Combination) -> String {
     let counted = || cell.runs.iter().filter(|run| run.counts);
     if counted().next().is_none() {
-        return "no run counts".to_owned();
+        return "no valid run".to_owned();
     }
     let figures = || counted().filter_map(|run| run.figures.as_ref());
     let bound =
@@ -56,7 +56,7 @@ fn in_words(cell: &Combination) -> String {
     let anywhere = readings(cell, "lost_anywhere").filter_map(|it| it.counted()).fold(0.0, f64::max);
     let split = figures().filter_map(|it| it.split_brain.value).fold(0.0, f64::max);
     parts.extend((lost > 0.0).then(|| format!("{}{lost} lost in one run", bound(|it| &it.lost_writes))));
-    parts.extend((anywhere > lost).then(|| format!("{anywhere} lost with the uncounted clients")));
+    parts.extend((anywhere > lost).then(|| format!("{anywhere} lost by all clients together")));
     parts.extend(
         (split > 0.0)
             .then(|| format!("split brain for {}{}", bound(|it| &it.split_brain), in_seconds(split))),
@@ -74,7 +74,7 @@ fn in_words(cell: &Combination) -> String {
         (with(RunVerdict::Fail), "not as expected"),
         (with(RunVerdict::NotAcceptable), "not acceptable"),
         (with(RunVerdict::Unknown), "unknown"),
-        (cell.runs.len() - counted().count(), "not counted"),
+        (cell.runs.len() - counted().count(), "left out"),
     ] {
         parts.extend((count > 0).then(|| format!("{count} of {} {words}", cell.runs.len())));
     }

@@ -58,16 +58,32 @@ const QUESTIONS: &[Question] = &[
     },
     Question {
         measure: "lost_anywhere",
-        words: "lost by all clients, also those that do not count:",
-        none: "that holds for every client",
+        words: "lost by all clients, also those on the nodes themselves:",
+        none: "no other client lost one",
     },
 ];
 
 /// Summarises a table in a few sentences.
 pub(super) fn short(section: &Section<'_>) -> String {
     let answers: Vec<_> = QUESTIONS.iter().filter_map(|question| answer(question, section)).collect();
-    let said = capitalised(&answers.join("; "));
-    [said, pairs(section)].into_iter().filter(|one| !one.is_empty()).collect::<Vec<_>>().join(". ")
+    [differences(section), in_a_sentence(&answers)].into_iter().flatten().collect::<Vec<_>>().join(" ")
+}
+
+/// Returns whether a measure answers one of the questions.
+pub(super) fn is_main(measure: &str) -> bool {
+    QUESTIONS.iter().any(|question| question.measure == measure)
+}
+
+/// Answers only the questions that have no row in the table.
+pub(super) fn beside_the_table(section: &Section<'_>) -> Option<String> {
+    let open = QUESTIONS
+        .iter()
+        .filter(|question| section.rows.iter().all(|row| row.measure.name != question.measure));
+    in_a_sentence(&open.filter_map(|question| answer(question, section)).collect::<Vec<_>>())
+}
+
+fn in_a_sentence(answers: &[String]) -> Option<String> {
+    (!answers.is_empty()).then(|| capitalised(&answers.join("; ")) + ".")
 }
 
 fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
@@ -94,7 +110,7 @@ fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
         }
         // A described system can lose all its writes beside the nodes. "None was lost" would hide them.
         _ if question.measure == "writes_lost" && section.is_described && has_row("lost_anywhere") => {
-            Some("the clients that count lost no write".to_owned())
+            Some("the applications lost no write".to_owned())
         }
         _ if is_open_in_a_run(question, section) => Some(format!("{}, as far as it was seen", question.none)),
         _ => Some(question.none.to_owned()),
@@ -123,21 +139,21 @@ fn figures(spreads: &[(&str, &Spread)], unit: Unit) -> String {
 }
 
 /// Describes in how many of the table's rows each pair of levels differs.
-fn pairs(section: &Section<'_>) -> String {
-    let rows = section.rows.len();
-    if section.differences.iter().any(|one| one.strength == Strength::TooFew) {
-        return "Too few runs to tell a difference from noise.".to_owned();
+pub(super) fn differences(section: &Section<'_>) -> Option<String> {
+    let has = |strength| section.differences.iter().any(|one| one.strength == strength);
+    if has(Strength::TooFew) && !has(Strength::Larger) {
+        return Some("Too few runs to tell a difference from noise: raise `--repeat`.".to_owned());
     }
     let pairs = grouped(section.differences.iter().map(|one| ((&one.one, &one.other), one.strength)));
     let words = pairs.iter().map(|((level, other), strengths)| {
-        let count = strengths.iter().filter(|strength| **strength == Strength::Larger).count();
-        format!("{level} and {other} differ in {count}")
+        match strengths.iter().filter(|strength| **strength == Strength::Larger).count() {
+            0 if strengths.contains(&Strength::TooFew) => format!("too few runs for {level} and {other}"),
+            0 => format!("none between {level} and {other}"),
+            count => format!("{count} between {level} and {other}"),
+        }
     });
-    let words: Vec<_> = words.collect();
-    if words.is_empty() {
-        return String::new();
-    }
-    format!("Larger than the noise, of {rows} numbers: {}.", words.join(", "))
+    let words = words.reduce(|one, other| format!("{one}, {other}"))?;
+    Some(format!("Significant differences, in {} measurements: {words}.", section.rows.len()))
 }
 
 fn and(words: &[&str]) -> String {
@@ -172,7 +188,8 @@ mod tests {
             cell.spreads.extend(spread.map(|spread| (measure.to_owned(), spread)));
         }
         let said = short(&sections(&comparison)[0]);
-        said.split(". Larger").next().unwrap_or_default().to_owned()
+        let first = differences(&sections(&comparison)[0]).unwrap_or_default();
+        said.strip_prefix(&first).unwrap().trim().trim_end_matches('.').to_owned()
     }
 
     #[test]

@@ -138,7 +138,6 @@ fn differs(differences: &[&Difference]) -> String {
 pub(super) fn introduction(comparison: &Comparison) -> Vec<String> {
     let varied =
         comparison.factors.iter().map(|factor| format!("{} ({})", factor.key, factor.levels.join(", ")));
-    let (counted, made) = comparison.counted();
     let mut lines = vec![format!(
         "Varied: {}. {} combinations, {}, in random order (seed {}), on {}.",
         varied.collect::<Vec<_>>().join(" × "),
@@ -153,14 +152,21 @@ pub(super) fn introduction(comparison: &Comparison) -> Vec<String> {
     )];
     let actions = comparison.factors.iter().filter(|factor| factor.key == "action");
     lines.extend(actions.flat_map(|factor| &factor.levels).filter_map(|level| what_it_does(level)));
-    lines.extend(timings_in_force(comparison));
+    lines.extend(warnings(comparison));
+    lines
+}
+
+/// Says where the runs were not as planned.
+pub(super) fn warnings(comparison: &Comparison) -> Vec<String> {
+    let mut lines = Vec::from_iter(timings_in_force(comparison));
+    let (counted, made) = comparison.counted();
     let planned = comparison.cells.len() * comparison.repeat as usize;
     if made < planned {
         lines.push(format!("{made} of {planned} runs were made."));
     }
     if counted < made {
         lines.push(format!(
-            "{} of {made} runs do not count: their cut hit nothing or let traffic through, or the run was not completed.",
+            "{} of {made} runs are left out: their cut hit nothing or let traffic through, or the run was not completed.",
             made - counted
         ));
     }
@@ -216,7 +222,7 @@ pub(super) fn exceptions(comparison: &Comparison) -> Vec<String> {
     let runs = comparison.cells.iter().flat_map(|cell| &cell.runs);
     let lines = runs.filter_map(|run| {
         let reason = run.reason.as_deref()?;
-        let counts = if run.counts { "" } else { " (does not count)" };
+        let counts = if run.counts { "" } else { " (left out)" };
         Some(format!("{}{counts}: {reason}", run.directory))
     });
     lines.collect()

@@ -4,21 +4,64 @@ use comfy_table::{Attribute, Cell, Table, TableComponent, presets};
 
 use super::{
     overview::{LEGEND, overview},
-    short::short,
-    table::{Section, exceptions, introduction, legend, sections, worst},
+    short::{beside_the_table, differences, is_main, short},
+    table::{Section, exceptions, introduction, legend, sections, warnings, worst},
 };
 use crate::{
     Paint,
     figures::in_terminal,
     table::{fit, ruled},
+    text::trimmed,
 };
 use netsplit_judge::compare::Comparison;
 
+/// The number of runs that the summary names.
+const MOST_EXCEPTIONS: usize = 3;
+
 /// Returns the tables, at most `width` columns wide.
 pub fn terminal(comparison: &Comparison, paint: Paint, width: u16) -> String {
+    let mut lines = findings(comparison, paint, width, |section| {
+        [vec![short(&section), table(&section, paint, width).trim_fmt()], section.quiet].concat()
+    });
+    if overview(comparison).is_none() {
+        lines.push(format!("\n{}", legend(comparison)));
+    }
+    lines.extend(introduction(comparison));
+    lines.extend(unusual_runs(comparison, usize::MAX));
+    trimmed(lines)
+}
+
+/// Returns the same with only the main rows of each table.
+#[doc(hidden)]
+pub fn closing(comparison: &Comparison, paint: Paint, width: u16) -> String {
+    let mut lines = findings(comparison, paint, width, |mut section| {
+        let mut lines = Vec::from_iter(differences(&section));
+        let others = section.rows.extract_if(.., |row| !is_main(&row.measure.name));
+        let differing: Vec<_> =
+            others.filter(|row| row.larger).map(|row| row.measure.title.as_str()).collect();
+        if !section.rows.is_empty() {
+            lines.push(table(&section, paint, width).trim_fmt());
+            lines.push("Each cell has the median of its runs, and their range.".to_owned());
+        }
+        lines.extend(beside_the_table(&section));
+        if !differing.is_empty() {
+            lines.push(format!("These differ, too: {}.", differing.join("; ")));
+        }
+        lines
+    });
+    lines.extend(warnings(comparison));
+    lines.extend(unusual_runs(comparison, MOST_EXCEPTIONS));
+    trimmed(lines)
+}
+
+/// Returns the title, the tables and the worst figures. `draw` makes the lines of one table.
+fn findings(
+    comparison: &Comparison,
+    paint: Paint,
+    width: u16,
+    draw: impl Fn(Section<'_>) -> Vec<String>,
+) -> Vec<String> {
     let mut lines = vec![format!("{}  {}", comparison.scenario, comparison.title)];
-    lines.push(String::new());
-    lines.extend(in_terminal(&worst(comparison), paint));
     if let Some(all) = overview(comparison) {
         lines.push(format!(
             "\n{}\n{LEGEND} The page has all measures.",
@@ -30,19 +73,22 @@ pub fn terminal(comparison: &Comparison, paint: Paint, width: u16) -> String {
             if !section.heading.is_empty() {
                 lines.push(paint.bold(&section.heading));
             }
-            lines.push(short(&section));
-            lines.extend(table(&section, paint, width).lines().map(|line| line.trim_end().to_owned()));
-            lines.extend(section.quiet);
+            lines.extend(draw(section));
         }
-        lines.push(format!("\n{}", legend(comparison)));
     }
-    lines.extend(introduction(comparison));
-    let exceptions = exceptions(comparison);
-    if !exceptions.is_empty() {
-        lines.push("\nNot as expected, or not acceptable:".to_owned());
-        lines.extend(exceptions.iter().map(|line| format!("  {line}")));
+    lines.push(String::new());
+    lines.extend(in_terminal(&worst(comparison), paint));
+    lines
+}
+
+fn unusual_runs(comparison: &Comparison, most: usize) -> Vec<String> {
+    let all = exceptions(comparison);
+    let mut lines = Vec::from_iter(all.first().map(|_| "\nNot as expected, or not acceptable:".to_owned()));
+    lines.extend(all.iter().take(most).map(|line| format!("  {line}")));
+    if all.len() > most {
+        lines.push(format!("  and {} more", all.len() - most));
     }
-    lines.join("\n") + "\n"
+    lines
 }
 
 fn table(section: &Section<'_>, paint: Paint, width: u16) -> Table {

@@ -22,6 +22,11 @@ fn the_terminal() {
 }
 
 #[test]
+fn the_summary() {
+    insta::assert_snapshot!(super::closing(&comparison(), Paint::Plain, 100));
+}
+
+#[test]
 fn the_markdown() {
     insta::assert_snapshot!(markdown(&comparison()));
 }

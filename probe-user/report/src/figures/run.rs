@@ -218,7 +218,7 @@ fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
     }
     let is_left_out = result.figures.uncounted.iter().any(|met| met.lost_writes > 0);
     figure.with(is_left_out.then(|| {
-        "the verdict counts only the first kind of client; `lost_writes_anywhere` in [accept] counts all"
+        "the verdict counts only the applications' writes, unless you set `lost_writes_anywhere` in [accept]"
             .to_owned()
     }))
 }

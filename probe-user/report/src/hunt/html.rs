@@ -43,7 +43,7 @@ fn find(find: &Find, directory: &Path) -> Markup {
     let panel = Panel { lanes: lanes(&events), events_in: page.clone(), ..Panel::default() };
     html! {
         h3 id=(find.id) { (find.title) }
-        p { (find.harm.story) ". " (times(find)) "." }
+        p { (find.harm.in_words()) ". " (times(find)) "." }
         (in_html(&of_find(&find.figures, &page)))
         p { a href=(scenario_link(find)) { "The scenario that shows it" } ", " a href=(page) { "its worst run" } "." }
         @if !find.variants.is_empty() {

@@ -2,33 +2,33 @@
 
 mod html;
 mod map;
+mod terminal;
 #[cfg(test)]
 mod tests;
 
 use std::{fs, path::Path};
 
 use crate::{
-    Paint, ReportError,
+    ReportError,
     directory::{json, link, write_files},
-    figures::{ReportFigure, in_markdown, in_terminal, worst as worst_of},
+    figures::{ReportFigure, in_markdown, worst as worst_of},
     system::tested,
-    table::{plain, ruled},
-    text::trimmed,
+    table::plain,
 };
 use netsplit_judge::{
     hunt::{Find, HuntResult, read_journal},
     verdict::{
-        figures::{lost_elsewhere_in_short, rows, stranded_places},
+        figures::{rows, stranded_places},
         name,
     },
 };
 
+#[doc(hidden)]
+pub use terminal::closing;
+pub use terminal::terminal;
+
 /// The folder with the scenarios of the finds.
 const FINDS: &str = "finds";
-
-/// The headings of the table of finds.
-const HEADINGS: [&str; 7] =
-    ["Finding", "What was done", "What came of it", "Outage", "Lost writes", "Split brain", "Shown"];
 
 /// Writes every report of a hunt into its directory, and a scenario for each find.
 pub fn write(directory: &Path, result: &HuntResult) -> Result<(), ReportError> {
@@ -52,22 +52,6 @@ pub fn rebuild(directory: &Path) -> Result<HuntResult, ReportError> {
     Ok(result)
 }
 
-/// Returns the report for a terminal, at most `width` columns wide.
-pub fn terminal(result: &HuntResult, paint: Paint, width: u16) -> String {
-    let mut lines = summary(result);
-    let circumstances = lines.split_off(1);
-    if !result.finds.is_empty() {
-        lines.push(String::new());
-        lines.extend(in_terminal(&worst(result), paint));
-        lines.extend([String::new(), paint.bold("Findings, the worst first")]);
-        lines.push(ruled(HEADINGS, result.finds.iter().map(cells), width).to_string());
-    }
-    lines.extend([String::new(), paint.bold("Cuts that were tried: runs that did harm, of all runs")]);
-    lines.push(ruled(map::headings(result), map::rows(result), width).to_string());
-    lines.extend(circumstances);
-    trimmed(lines.join("\n").lines())
-}
-
 /// Returns `report.md`, with links to files in the same directory.
 fn markdown(result: &HuntResult) -> String {
     let finds = counted(result.finds.len(), "finding");
@@ -78,7 +62,7 @@ fn markdown(result: &HuntResult) -> String {
             "\n## {}: {}\n\n{}.",
             plain(&find.id),
             plain(&find.title),
-            plain(&find.harm.story)
+            plain(find.harm.in_words())
         ));
         let run = link(&find.directory, "report.md");
         let scenario = scenario_link(find);
@@ -133,10 +117,12 @@ fn summary(result: &HuntResult) -> Vec<String> {
             if pause_s > BUSY_S { ": the machine is too busy for so many clusters" } else { "" }
         ));
     }
-    if result.errors > 0 {
-        lines.push(format!("{} could not be made or judged.", counted(result.errors, "run")));
-    }
+    lines.extend(unjudged(result));
     lines
+}
+
+fn unjudged(result: &HuntResult) -> Option<String> {
+    (result.errors > 0).then(|| format!("{} could not be made or judged.", counted(result.errors, "run")))
 }
 
 /// A healthy cluster on an idle machine lets no client wait as long as this.
@@ -145,18 +131,6 @@ const BUSY_S: f64 = 1.0;
 fn worst(result: &HuntResult) -> Vec<ReportFigure> {
     let each = result.finds.iter();
     worst_of(&each.map(|find| (find.id.as_str(), Some(find.directory.as_str()), &find.figures)))
-}
-
-fn cells(find: &Find) -> [String; 7] {
-    let [outage, lost, split] = rows(&find.figures).map(|row| row.short());
-    let lost = lost_elsewhere_in_short(&find.figures).map_or(lost.clone(), |more| format!("{lost}, {more}"));
-    let shown = format!("{} of {}", find.did, find.ran);
-    let story = [find.harm.story.clone()]
-        .into_iter()
-        .chain(stranded_places(&find.figures))
-        .collect::<Vec<_>>()
-        .join("; ");
-    [find.id.clone(), find.title.clone(), story, outage, lost, split, shown]
 }
 
 fn counted(count: usize, word: &str) -> String {

@@ -29,7 +29,10 @@ pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
     let mut lines =
         vec![paint.bold(&format!("The map of {}: {}", summary::subject(result), summary::machines(result)))];
     if result.tiers.iter().any(|tier| tier.is_wanted && !result.complete.contains(&tier.tier)) {
-        lines.push("It is NOT complete: it can lack cuts that hurt.".to_owned());
+        lines.push(
+            "It is NOT complete: untested cuts can hurt, too. The same command with this `--out` resumes it."
+                .to_owned(),
+        );
     }
     let classes = Classes::of(result);
     lines.push(String::new());
@@ -41,6 +44,14 @@ pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
                 .into_iter()
                 .map(|cut| (Grade::of(cut), cut.title.clone(), cell::of_cut(cut)));
             lines.extend(first_rows(smallest.collect(), MOST_PARTITIONS, paint, width));
+            let partitions = summary::tried_partitions(result);
+            let larger = partitions.iter().filter(|cut| !cut.harms().is_empty() && !cut.is_smallest).count();
+            if larger > 0 {
+                lines.push(format!(
+                    "  and {} with the same kinds of harm",
+                    counted(larger, "larger partition")
+                ));
+            }
         } else if grade == Grade::Latent {
             let rows = classes.latent.iter().map(|cut| (grade, latent_title(cut), cell::of_cut(cut)));
             lines.extend(first_rows(rows.collect(), MOST_LATENT, paint, width));

@@ -3,17 +3,21 @@
 use super::{
     limits::Limits,
     sentence::{figures_of, harms_of, sentence},
-    table::{counts, early_end, left_out_by_reason},
+    table::{DIFFERS, counts, early_end, left_out_by_reason},
 };
-use crate::{text::grouped, verdict::end_with_help};
+use crate::{
+    Tone,
+    text::grouped,
+    verdict::{end_with_help, tone_of_pass},
+};
 use netsplit_judge::{
     record::OutageEnd,
     suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
 };
 
-pub(super) const NOT_PASSED: &str = "Rows that did not pass";
-pub(super) const LOOSENED: &str = "Rows that loosen a limit";
-pub(super) const HARMED: &str = "Rows that passed with harm";
+pub(super) const NOT_PASSED: &str = "Scenarios that did not pass";
+pub(super) const LOOSENED: &str = "Scenarios that loosen a limit";
+pub(super) const HARMED: &str = "Scenarios that passed with harm";
 
 /// A sentence, and the rows of which it is true.
 pub(super) struct Remark<'r> {
@@ -113,7 +117,23 @@ pub(super) fn harmed(result: &SuiteResult) -> Vec<Remark<'_>> {
         }
         let is_uncounted =
             figures_of(row).flat_map(|figures| &figures.uncounted).any(|met| met.lost_writes > 0);
-        let note = if is_uncounted { " Clients that the limit does not count have lost writes." } else { "" };
+        let note = if is_uncounted { " The verdict counts only the applications' writes." } else { "" };
         Some((format!("{}.{note}", harm.join(", ")), row))
     }))
+}
+
+/// Returns the rows that passed with harm, with another warning, or against the procedure's observation.
+pub(super) fn doubtful(result: &SuiteResult) -> Vec<Remark<'_>> {
+    let mut all = harmed(result);
+    let passed = result.scenarios.iter().filter(|row| row.verdict == SuiteVerdict::Pass);
+    let is_named =
+        |row: &ScenarioRecord| all.iter().flat_map(|remark| &remark.rows).any(|named| named.id == row.id);
+    let warned = passed.clone().filter(|row| tone_of_pass(figures_of(row)) != Tone::Good && !is_named(row));
+    let warned = warned.map(|row| (format!("{} Its report has a warning.", sentence(row)), row));
+    let differing = passed
+        .filter(|row| row.differs)
+        .map(|row| (format!("{DIFFERS}. The page has the claim and the measurement."), row));
+    let others = remarks(warned.chain(differing));
+    all.extend(others);
+    all
 }

@@ -29,6 +29,8 @@ use netsplit_judge::{
 
 pub use exposition::exposition;
 pub use table::{run_tone, tone};
+#[doc(hidden)]
+pub use terminal::closing;
 pub use terminal::terminal;
 
 /// The results of the runs, by directory.

@@ -13,7 +13,7 @@ use netsplit_model::document::in_a_row;
 /// Says why a row did not pass, or else what its clients met.
 pub(super) fn sentence(row: &ScenarioRecord) -> String {
     let clauses = match row.runs.iter().find(|run| run.verdict == row.verdict) {
-        None => vec!["the suite ended before this row".to_owned()],
+        None => vec!["the suite ended before this scenario".to_owned()],
         Some(_) if row.verdict == SuiteVerdict::Pass => passed(row),
         Some(run) => with_end_of_outage(not_passed(run), run),
     };

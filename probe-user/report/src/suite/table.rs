@@ -271,7 +271,7 @@ pub(super) fn counts(result: &SuiteResult, left_out: usize) -> Vec<String> {
         (totals.interrupted, "interrupted"),
         (totals.not_run, "not run"),
     ];
-    let mut rows = vec![format!("{} of {} rows passed", totals.passed, totals.scenarios)];
+    let mut rows = vec![format!("{} of {} scenarios passed", totals.passed, totals.scenarios)];
     rows.extend(others.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}")));
     let mut lines = vec![rows.join(", ")];
     match left_out {
@@ -282,7 +282,7 @@ pub(super) fn counts(result: &SuiteResult, left_out: usize) -> Vec<String> {
     let differing = result.scenarios.iter().filter(|one| one.differs).count();
     if differing > 0 {
         lines.push(format!(
-            "{differing} of the rows {} marked {DIFFERS}: the cluster contradicts the procedure's observation there",
+            "{differing} of them {} marked {DIFFERS}: the cluster contradicts the procedure's observation there",
             if differing == 1 { "is" } else { "are" }
         ));
     }

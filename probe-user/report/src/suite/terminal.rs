@@ -2,9 +2,10 @@
 
 use comfy_table::{Attribute, Cell, Color, ColumnConstraint, ContentArrangement, Table, Width, presets};
 
+use super::cover::{NOT_PASSED, Remark, doubtful, not_passed};
 use super::table::{
-    HEADER, cells, failures, healings, left_out, notes, reasons, repetition, sections, summary, tone,
-    tone_of, unmet, worst,
+    HEADER, cells, counts, early_end, failures, healings, left_out, notes, reasons, repetition, sections,
+    summary, tone, tone_of, unmet, worst,
 };
 use crate::{Paint, Tone, figures::in_terminal, terminal::expectation, text::trimmed};
 use netsplit_judge::suite::{ScenarioRecord, SuiteResult, SuiteVerdict};
@@ -43,6 +44,34 @@ pub fn terminal(result: &SuiteResult, paint: Paint, width: u16) -> String {
     trimmed(lines)
 }
 
+/// Returns the verdict, the scenarios that need a look, and the worst figures.
+#[doc(hidden)]
+pub fn closing(result: &SuiteResult, paint: Paint) -> String {
+    let verdict = paint.tone(&result.verdict.to_string(), tone_of(result.verdict, &result.scenarios));
+    let mut lines = vec![format!("\n{verdict}  {}", counts(result, result.left_out.len()).join("\n  "))];
+    lines.extend(early_end(result).map(|reason| format!("  {reason}")));
+    for (heading, remarks) in
+        [(NOT_PASSED, not_passed(result)), ("Scenarios that passed, but need a look", doubtful(result))]
+    {
+        if !remarks.is_empty() {
+            lines.push(format!("\n{}", paint.bold(heading)));
+        }
+        for Remark { rows, sentence } in remarks {
+            let names: Vec<_> = rows.iter().map(|row| row.id.as_str()).collect();
+            let verdict = match rows[0].verdict {
+                SuiteVerdict::Pass => String::new(),
+                other => paint.tone(&format!("{other} "), tone(other)),
+            };
+            lines.push(format!("  {verdict}{}: {sentence}", names.join(", ")));
+        }
+    }
+    lines.push(String::new());
+    lines.extend(in_terminal(&worst(result), paint));
+    lines.extend(healings(result));
+    lines.extend(left_out(result).iter().map(|line| paint.tone(line, Tone::Change)));
+    trimmed(lines)
+}
+
 fn table(scenarios: &[ScenarioRecord], paint: Paint, width: u16) -> Table {
     let mut table = Table::new();
     table.load_preset(presets::UTF8_FULL_CONDENSED);
@@ -72,7 +101,7 @@ fn table(scenarios: &[ScenarioRecord], paint: Paint, width: u16) -> Table {
         share(20),
         share(30),
         fixed(11),
-        fixed(7),
+        ColumnConstraint::Absolute(Width::Fixed(9)),
         fixed(11),
         fixed(12),
     ]);

@@ -166,6 +166,11 @@ fn result() -> (SuiteResult, BTreeMap<String, RunResult>) {
 }
 
 #[test]
+fn the_summary() {
+    insta::assert_snapshot!(super::closing(&result().0, Paint::Plain));
+}
+
+#[test]
 fn the_terminal() {
     let (result, _) = result();
     insta::assert_snapshot!(terminal(&result, Paint::Plain, 150));
@@ -185,7 +190,7 @@ fn the_table_of_a_described_system_has_the_harm_on_the_side_that_was_cut_off() {
         SuiteJournalEntry::Ended { took_s: 80.0, interrupted: false, stopped: None },
     ];
     let report = markdown(&SuiteResult::of("out", &entries, &[("cut".to_owned(), run)].into()));
-    for said in ["+50 uncounted", "19.0 s", "waiting for kv"] {
+    for said in ["+50 by other clients", "19.0 s", "waiting for kv"] {
         assert!(report.contains(said), "{said}: {report}");
     }
 }

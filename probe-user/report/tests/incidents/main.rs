@@ -10,7 +10,7 @@ use std::{
 
 use netsplit_judge::verdict::{RunResult, rebuild};
 use netsplit_model::events::Event;
-use netsplit_report::{Paint, closing};
+use netsplit_report::{Paint, closing, folded_closing};
 use serde::Deserialize;
 
 /// The incidents whose reason the summary does not name.
@@ -44,6 +44,10 @@ struct Incident {
     why: String,
 }
 
+fn why(summary: &str) -> String {
+    summary.split("\n\n").find(|part| part.trim_start().starts_with("Why")).unwrap_or_default().to_owned()
+}
+
 impl Incident {
     fn read(folder: &Path) -> Self {
         let run = tempfile::tempdir().unwrap();
@@ -53,12 +57,11 @@ impl Incident {
             Command::new("gzip").arg("-dc").arg(folder.join("events.jsonl.gz")).stdout(record).status();
         assert!(unpacked.unwrap().success(), "{}", folder.display());
         let (result, events) = rebuild(run.path()).unwrap();
-        let summary = closing(&result, Paint::Plain);
-        let why = summary.split("\n\n").find(|part| part.trim_start().starts_with("Why")).unwrap_or_default();
+
         Self {
             name: folder.file_name().unwrap().to_string_lossy().into_owned(),
             truth: toml::from_str(&fs::read_to_string(folder.join("truth.toml")).unwrap()).unwrap(),
-            why: why.to_owned(),
+            why: why(&closing(&result, Paint::Plain)),
             result,
             events,
         }
@@ -127,5 +130,18 @@ fn the_summary_names_the_true_reason_and_no_false_one() {
             "no incident on {}",
             system.display()
         );
+    }
+
+    for incident in all {
+        let folded = folded_closing(&incident.result, Paint::Plain);
+        for advice in incident.why.lines().filter(|line| line.contains("Change:")) {
+            assert!(folded.contains(advice), "{folded}");
+        }
+        if incident.name == "patroni-proxy-check-blocked" {
+            assert!(folded.contains("Change: `open port 8008` from ha to pg2."), "{folded}");
+        }
+        let was_explained = incident.is_explained();
+        let incident = Incident { why: why(&folded), ..incident };
+        assert_eq!(incident.is_explained(), was_explained, "{}: {folded}", incident.name);
     }
 }

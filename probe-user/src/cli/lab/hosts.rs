@@ -21,7 +21,7 @@ use netsplit_lab::{
 /// How long a command may go on after netsplit was asked to end.
 const GRACE: Duration = Duration::from_mins(1);
 
-/// Boot three servers like those of a real cluster, and open a shell on a laptop from which `ssh` reaches them.
+/// Simulate three servers on this machine, and open a shell with SSH access to them.
 ///
 /// The servers have systemd, sshd and a cluster as playbooks make it: TLS, the Unix socket, `failsafe_mode`, pgbouncer and no load
 /// balancer. Try `discover`, `doctor` and `run` there before you use them on your own cluster. Everything ends with the shell, and

@@ -5,12 +5,13 @@ use std::path::Path;
 use crate::cli::{
     ExitCode,
     output::{Format, print_summary, say, width},
+    wrap::height,
 };
 use netsplit_judge::{
     suite::{SuiteResult, SuiteVerdict},
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_report::{Paint, closing, suite};
+use netsplit_report::{Paint, closing, folded_closing, suite};
 
 /// Prints a result on stdout, and the paths of its reports on stderr. `draw` makes what stands before the summary.
 pub(in crate::cli) fn show(
@@ -18,22 +19,37 @@ pub(in crate::cli) fn show(
     directory: &Path,
     format: Format,
     draw: fn(&RunResult, Paint) -> String,
+    verbose: bool,
 ) -> miette::Result<()> {
     format.print(result, |paint| draw(result, paint))?;
     if format == Format::Table {
-        print_summary(|paint| closing(result, paint))?;
+        print_closing(result, verbose)?;
     }
     name_reports(directory);
     Ok(())
 }
 
-/// Does the same for a suite.
+/// Prints the summary of a run. Without `verbose`, it is folded if it does not fit a screen.
+pub(in crate::cli) fn print_closing(result: &RunResult, verbose: bool) -> miette::Result<()> {
+    const SCREEN: usize = 24;
+    let folded =
+        |paint| folded_closing(result, paint) + "This is shortened. `netsplit report DIR` prints all of it.";
+    if verbose || height(&closing(result, Paint::Plain)) <= SCREEN.max(height(&folded(Paint::Plain))) {
+        return print_summary(|paint| closing(result, paint));
+    }
+    print_summary(folded)
+}
+
+/// Does the same as [`show`] for a suite.
 pub(in crate::cli) fn show_suite(
     result: &SuiteResult,
     directory: &Path,
     format: Format,
+    verbose: bool,
 ) -> miette::Result<()> {
-    format.print_wrapped(result, |paint| suite::terminal(result, paint, width()))?;
+    format.print_wrapped(result, |paint| {
+        if verbose { suite::terminal(result, paint, width()) } else { suite::closing(result, paint) }
+    })?;
     name_reports(directory);
     Ok(())
 }

@@ -21,8 +21,8 @@ use crate::{
     agents::{GUESS, agent_here, as_recorded, hosts_of, refused},
     cli::{
         ExitCode,
-        output::{print_summary, say, say_painted},
-        run::{exit_code, name_reports, spare},
+        output::{say, say_painted},
+        run::{exit_code, name_reports, print_closing, spare},
     },
     pool::write_reports,
 };
@@ -49,6 +49,7 @@ pub(super) fn record(
     file: &Path,
     directory: &Path,
     view: &mut View,
+    verbose: bool,
 ) -> miette::Result<ExitCode> {
     let path = directory.join(EVENTS_FILE);
     if path.exists() {
@@ -85,7 +86,7 @@ pub(super) fn record(
     });
     let result = result?;
     match args.format {
-        Format::Table => print_summary(|paint| closing(&result, paint))?,
+        Format::Table => print_closing(&result, verbose)?,
         Format::Json => say_painted(|paint| closing(&result, paint)),
     }
     name_reports(directory);

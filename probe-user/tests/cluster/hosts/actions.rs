@@ -184,10 +184,13 @@ fn the_run_of_a_frozen_controller_is_ended(hosts: &Hosts) {
     let run = Frozen(run);
     kill_process(Pid::from_child(&run.0), Signal::STOP).unwrap();
     let refused = netsplit(&format!("run next.toml --yes {inventory} --out refused"));
-    assert!(refused.code == Some(3) && refused.complaint().contains("its controller is gone"), "{refused:?}");
+    assert!(
+        refused.code == Some(3) && refused.complaint().contains("its netsplit command is gone"),
+        "{refused:?}"
+    );
     let status = netsplit(&format!("status {inventory} --format json"));
     assert!(
-        status.err.contains(stopped) && status.out.contains("its controller has been silent"),
+        status.err.contains(stopped) && status.out.contains("its netsplit command has been silent"),
         "{status:?}"
     );
     let revert = netsplit("revert --all --on ssh:pg1");

@@ -31,8 +31,9 @@ pub(super) fn of(evidence: &Evidence<'_>, history: &History, zero: Zero, error: 
         None if history.clients.is_empty() => {
             Ground::new(Accepted::Yes, "the cluster lacked nothing that netsplit watches")
         }
-        None => {
-            Ground::new(Accepted::Yes, "the cluster was healthy, and each client that counts wrote steadily")
-        }
+        None => Ground::new(
+            Accepted::Yes,
+            "the cluster was healthy, and the clients behind the RTO wrote steadily",
+        ),
     }
 }

@@ -334,10 +334,7 @@ impl Leaders {
 mod tests {
     use super::*;
     use crate::observe::fakes;
-    use netsplit_model::{
-        cluster::{Node, Timings},
-        policy::Target,
-    };
+    use netsplit_model::cluster::{Node, Target, Timings};
 
     #[tokio::test]
     async fn a_lone_answer_that_can_be_a_copy_needs_a_leader_that_confirms_it() {

@@ -94,7 +94,7 @@ fn runs(comparison: &Comparison) -> Markup {
                 }
                 @for level in &cell.levels { td { (level) } }
                 @let (class, word) = verdict(run.verdict);
-                td class=(class) { (word) @if !run.counts { ", does not count" } }
+                td class=(class) { (word) @if !run.counts { ", left out" } }
                 td { (run.lab) } td.n { (run.turn) } td.n { (format!("{:.0}", run.took_s)) }
             }
         } }

@@ -44,7 +44,7 @@ fn the_top_has_the_facts_and_each_row_that_did_not_pass() {
         "observed: 1 of 83 lost",
         "Patroni 3.0.2 is not installed",
         "late-1",
-        "Rows that loosen a limit",
+        "Scenarios that loosen a limit",
         "a split brain, lost writes",
     ] {
         assert!(top.contains(part), "{part}: {top}");
@@ -107,7 +107,7 @@ fn every_format_names_what_was_left_out_and_why() {
         LeftOut { id: "log-1".to_owned(), title: String::new(), row: None, reason: reason.to_owned() };
     let (result, runs) = suite(vec![run("a", "", &Story::failover())], vec![left_out]);
     for report in for_people(&result) {
-        assert!(report.contains("1 of 1 rows passed; 1 more was left out and not tested"), "{report}");
+        assert!(report.contains("1 of 1 scenarios passed; 1 more was left out and not tested"), "{report}");
     }
     let for_programs = [
         json(&result).expect("plain data"),
@@ -129,7 +129,7 @@ fn a_row_that_contradicts_the_procedure_says_so_beside_its_verdict() {
     assert!(markdown(&result).contains("[PASS<br>DIFFERS]"));
     assert!(html(&result).contains("PASS</a><br><strong class=\"change\">DIFFERS</strong>"));
     let shown = terminal(&result, Paint::Plain, 150);
-    assert!(shown.contains("┆ DIFFERS") && shown.contains("1 of the rows is marked DIFFERS"), "{shown}");
+    assert!(shown.contains("┆ DIFFERS") && shown.contains("1 of them is marked DIFFERS"), "{shown}");
 }
 
 #[test]

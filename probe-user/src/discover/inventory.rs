@@ -153,8 +153,20 @@ fn keep_old_store(cluster: &mut Inventory, old: &Inventory) {
     if cluster.etcd.endpoints.is_empty() {
         cluster.etcd.endpoints.clone_from(&old.etcd.endpoints);
     }
-    let apart = cluster.store_members_apart();
-    cluster.etcd.on.extend(old.etcd.on.iter().filter(|machine| apart.contains(&machine.address)).cloned());
+    add_store_machines(cluster, &old.etcd.on);
+}
+
+/// Adds the machines of those members that have none yet. A name that is taken gets the first free number.
+pub(super) fn add_store_machines(cluster: &mut Inventory, machines: &[Node]) {
+    for machine in machines {
+        let numbered = (1..=cluster.machines().len() + 1).map(|number| format!("store{number}"));
+        let is_free = |name: &String| cluster.machines().iter().all(|known| known.name != *name);
+        if cluster.store_members_apart().contains(&machine.address)
+            && let Some(name) = [machine.name.clone()].into_iter().chain(numbered).find(is_free)
+        {
+            cluster.etcd.on.push(Node { name, ..machine.clone() });
+        }
+    }
 }
 
 fn full_name(cluster: &Inventory) -> String {
@@ -165,6 +177,16 @@ fn full_name(cluster: &Inventory) -> String {
 mod tests {
     use super::*;
     use netsplit_model::cluster::{Client, HaproxyEndpoints, Target, Timings};
+
+    #[test]
+    fn each_member_of_the_store_gets_one_machine_with_its_own_name() {
+        let machine =
+            |name, last| Node::new(name, format!("ssh:h{last}").parse().unwrap(), [10, 0, 0, last].into());
+        let mut cluster = Inventory::new("main", Timings::DEFAULT, vec![machine("pg1", 1)]);
+        cluster.etcd.endpoints = (1..=3).map(|last| format!("10.0.0.{last}:2181")).collect();
+        add_store_machines(&mut cluster, &[1, 2, 2, 3].map(|last| machine("store1", last)));
+        assert_eq!(cluster.etcd.on, [machine("store1", 2), machine("store2", 3)]);
+    }
 
     #[test]
     fn a_new_inventory_keeps_what_the_operator_wrote() {

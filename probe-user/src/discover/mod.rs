@@ -107,7 +107,7 @@ fn find_postgres(
     found.look_for_unlisted(context);
     found.look_for_etcd(context);
     if let Some(cluster) = &mut found.cluster {
-        cluster.etcd.on.extend(of_store);
+        inventory::add_store_machines(cluster, &of_store);
     }
     found.readdress_servers();
     found.describe_haproxy(&query.haproxy, context.notify)?;

@@ -17,6 +17,7 @@ use netsplit_model::{
     agent::{Discovered, FoundPatroni, PatroniChoice, RefusalReason, Request, TO_THE_END},
     causes::in_a_line,
     cluster::{Inventory, Misplaced, Node, SshHost, Target},
+    policy::{Found, Lookup},
 };
 
 impl DiscoveredCluster {
@@ -96,6 +97,8 @@ impl DiscoveredCluster {
     fn store_machine(&self, target: &Target, context: &Context<'_>) -> Option<Node> {
         let cluster = self.cluster.as_ref().filter(|cluster| cluster.etcd_urls().is_empty())?;
         let agent = context.hosts.known(target, None).ok()?;
+        // `Locate` objects to no target that it cannot enter.
+        agent.call::<Vec<Found>>(Request::LookUp(target.clone(), Lookup::Addresses), TO_THE_END).ok()?;
         let members = (1..).zip(cluster.store_members_apart());
         members.map(|(number, address)| Node::new(&format!("store{number}"), target.clone(), address)).find(
             |machine| {

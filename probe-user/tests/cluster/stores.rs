@@ -100,6 +100,9 @@ fn a_zookeeper_is_entered_if_the_operator_names_it() {
     assert_eq!(found.etcd.endpoints, ["10.213.8.4:2181"]);
     run_the_rows(&cluster);
 
+    let mistyped = cluster.netsplit(&format!("discover --force {} {}x", target("pg1"), target("store")));
+    assert_ne!(mistyped.code, Some(0), "{mistyped:?}");
+
     // The second time, the old inventory names the machine.
     for hosts in [&["pg1", "pg2", "pg3", "store"][..], &NODES] {
         let targets: Vec<_> = hosts.iter().map(|host| target(host).to_string()).collect();

@@ -189,6 +189,19 @@ fn the_page_is_self_contained_and_escapes_text() {
 }
 
 #[test]
+fn a_hit_before_the_first_probe_is_real_traffic() {
+    for (first_hit, of_probes) in [(0.5, 0), (1.9, 1)] {
+        let cut = Story::healthy().step(-0.1, 0, "apply", "begin").applied(0.0, "pg1");
+        let story = cut.probed(2.0, "pg2", "silence", true).hit(3.0, "pg1", first_hit, 1);
+        let result = judged(&story.reverted(5.0, "pg1").over(6.0, 4, None));
+        assert_eq!(
+            (result.cuts[0].of_probes, result.verdict == RunVerdict::Invalid),
+            (of_probes, of_probes == 1)
+        );
+    }
+}
+
+#[test]
 fn the_verdict_of_a_record() {
     let cut = || Story::healthy().step(-0.1, 0, "apply", "begin").applied(0.0, "pg1");
     for (story, verdict, reason) in [
@@ -198,7 +211,7 @@ fn the_verdict_of_a_record() {
         (
             cut().reverted(5.0, "pg1").over(6.0, 4, None),
             RunVerdict::Invalid,
-            "the cut `primary-5432-drop` had to hit",
+            "the cut `primary-5432-drop` hit no",
         ),
         // A hit by netsplit's own probe shows nothing about the cluster.
         (
@@ -208,7 +221,7 @@ fn the_verdict_of_a_record() {
                 .reverted(5.0, "pg1")
                 .over(6.0, 4, None),
             RunVerdict::Invalid,
-            "the cut `primary-5432-drop` had to hit packets but hit only netsplit's own probes",
+            "the cut `primary-5432-drop` hit no more packets than netsplit's own probes",
         ),
         (
             cut().hit(1.0, "pg1", 0.5, 9).probed(2.0, "pg2", "passes", false).over(6.0, 4, None),

@@ -9,6 +9,7 @@ use netsplit_model::{
     policy::Protocol,
     proof::{Edge, EdgeVerdict, PlannedEdge, ProbeKind, RuleHits, RuleId, edges, edges_enforced},
 };
+use netsplit_record::{Zero, own_probes};
 
 /// How long a cut can be in force before the run records it.
 const UNRECORDED: Duration = Duration::from_secs(1);
@@ -39,8 +40,10 @@ pub(super) fn prove(
     parts: &[RulePart],
     planned: &[(&str, &PlannedEdge)],
     ordered: &[&Event],
+    zero: Zero,
 ) {
     let probes = undisturbed_probes(planned, ordered);
+    let first_probe_s = own_probes(ordered).iter().map(|probe| probe.began).min().map(|at| zero.seconds(at));
     let unenforced: Vec<_> = ordered
         .iter()
         .filter_map(|event| Some((event.node.as_ref()?, event.after::<Unenforced>()?)))
@@ -62,7 +65,11 @@ pub(super) fn prove(
             })
         };
         let own: u64 = of_cut.iter().filter(|probe| by(probe)).map(|probe| probe.own_hits).sum();
-        record.of_probes = (record.of_probes + own).min(record.packets);
+        // `own` is an upper bound, which can exceed the few packets of a reset connection. No probe has caused an earlier hit.
+        let was_hit_earlier =
+            record.of_probes == 0 && record.first_hit_s.is_some_and(|hit_s| Some(hit_s) < first_probe_s);
+        record.of_probes =
+            (record.of_probes + own).min(record.packets.saturating_sub(was_hit_earlier.into()));
         let hits = [RuleHits { rule: id, packets: record.packets }];
         let mut shown = of_cut;
         shown.retain(|probe| part.can_hit(ProbeKind::Datagram) || !may_be_passed_datagram(probe, planned));

@@ -58,11 +58,12 @@ impl fmt::Display for Reason<'_> {
                 write!(f, "traffic got through `{cut}` on {first}, and {more} more: {}", first.why)
             }
             Self::NoHit { cut, has_hit_probes } => {
-                let hit = if *has_hit_probes { "only netsplit's own probes and observers" } else { "none" };
-                write!(
-                    f,
-                    "the cut `{cut}` had to hit packets but hit {hit}, so it caused nothing of what followed"
-                )
+                let hit = if *has_hit_probes {
+                    "no more packets than netsplit's own probes and monitoring can have sent"
+                } else {
+                    "no packet"
+                };
+                write!(f, "the cut `{cut}` hit {hit}; check its `ports`, `peer_ports` and `direction`")
             }
             Self::NotAsExpected { expectations } => write!(f, "{NOT_AS_EXPECTED}{}", expectations.join(", ")),
             Self::NotJudged { expectations } => write!(f, "{} could not be judged", expectations.join(", ")),

@@ -92,7 +92,7 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
             _ => {}
         }
     }
-    proof::prove(&mut record.cuts, &parts, &planned, ordered);
+    proof::prove(&mut record.cuts, &parts, &planned, ordered, zero);
     record
 }
 

@@ -247,7 +247,7 @@ fn a_cut_that_leaks_proves_nothing_and_one_that_does_not_is_proven() {
         let world = MadeUp { meets: leaks.then_some(ProbeMet::Passes), ..MadeUp::default() };
         let result = go_on(&inventory, &world, CUT_AND_REVERT);
         assert_eq!(result.cuts[0].edges[0].verdict, proof);
-        let reason = if leaks { "traffic got through `cut` on pg2" } else { "only netsplit's own probes" };
+        let reason = if leaks { "traffic got through `cut` on pg2" } else { "than netsplit's own probes" };
         assert_ends(&result, verdict, reason);
     }
 }

@@ -107,6 +107,20 @@ impl PathsResult {
         self.paths.iter().filter(|path| path.state.is_closed()).collect()
     }
 
+    /// Returns whether a path keeps clients from today's primary.
+    #[doc(hidden)]
+    pub fn hurts_now(&self, path: &PathResult) -> bool {
+        let is_in_use = match path.purpose {
+            Purpose::Entry => true,
+            Purpose::ProxyWrites
+            | Purpose::ProxyChecksPrimary
+            | Purpose::ListedNode
+            | Purpose::FollowedPrimary => self.primary.as_ref() == Some(&path.to),
+            _ => false,
+        };
+        is_in_use && path.state.is_closed()
+    }
+
     pub fn unknown(&self) -> Vec<&PathResult> {
         self.paths.iter().filter(|path| path.state == PathState::Unknown).collect()
     }

@@ -26,7 +26,7 @@ pub fn terminal(result: &PathsResult, is_whole: bool, width: u16, paint: Paint) 
     for (paths, word, tone) in [(&closed, "closed", Tone::Bad), (&unknown, "unknown", Tone::Change)] {
         if !paths.is_empty() {
             let heading = paint.tone(&format!("{}.", share(paths.len(), all, word)), tone);
-            parts.push(format!("{heading}\n{}", findings(paths, is_whole, width)));
+            parts.push(format!("{heading}\n{}", findings(result, paths, is_whole, width)));
         }
     }
     if closed.is_empty() && unknown.is_empty() {
@@ -135,7 +135,7 @@ fn cell(paths: &[&PathResult], has_ports: bool) -> String {
 }
 
 /// Lists the paths. What several have in common stands once, below them.
-fn findings(paths: &[&PathResult], is_whole: bool, width: u16) -> String {
+fn findings(result: &PathsResult, paths: &[&PathResult], is_whole: bool, width: u16) -> String {
     let mut paths = paths.to_vec();
     paths.sort_by_key(|path| path.purpose);
     let is_alike = |one: &PathResult, other: &PathResult| (&one.seen, &one.fix) == (&other.seen, &other.fix);
@@ -144,7 +144,7 @@ fn findings(paths: &[&PathResult], is_whole: bool, width: u16) -> String {
         .chunk_by(|one, next| one.purpose == next.purpose)
         .flat_map(|same| same.iter().enumerate())
         .collect();
-    shown.sort_by_key(|(place, _)| *place);
+    shown.sort_by_key(|(place, path)| (!result.hurts_now(path), *place));
     let mut groups: Vec<Vec<&PathResult>> = Vec::new();
     let mut room = if is_whole { usize::MAX } else { MOST_FINDINGS };
     for (_, path) in shown {
@@ -160,7 +160,7 @@ fn findings(paths: &[&PathResult], is_whole: bool, width: u16) -> String {
         room -= 1;
     }
     let left_out = paths.len() - groups.iter().map(Vec::len).sum::<usize>();
-    let rows = groups.iter().flat_map(|group| rows_of(group));
+    let rows = groups.iter().flat_map(|group| rows_of(result, group));
     let mut lines: Vec<_> =
         columns(rows, width.saturating_sub(2)).lines().map(|line| format!("  {line}")).collect();
     if left_out > 0 {
@@ -169,7 +169,7 @@ fn findings(paths: &[&PathResult], is_whole: bool, width: u16) -> String {
     lines.join("\n")
 }
 
-fn rows_of(alike: &[&PathResult]) -> Vec<[String; 2]> {
+fn rows_of(result: &PathsResult, alike: &[&PathResult]) -> Vec<[String; 2]> {
     let PathResult { seen, fix, state, .. } = alike[0];
     let reason =
         format!("{}. Fix: {}.", seen.as_deref().unwrap_or_default(), fix.as_deref().unwrap_or_default());
@@ -177,8 +177,12 @@ fn rows_of(alike: &[&PathResult]) -> Vec<[String; 2]> {
         let more = if alike.len() > 1 { format!("(and {} more) ", alike.len() - 1) } else { String::new() };
         return vec![[name(alike[0]), more + &reason]];
     }
-    let costs = alike.iter().map(|path| [name(path), path.cost.clone().unwrap_or_default()]);
-    costs.chain([[String::new(), format!("Seen: {reason}")]]).collect()
+    let costs = alike.iter().map(|path| {
+        let when = if result.hurts_now(path) { "NOW: " } else { "" };
+        [name(path), format!("{when}{}", path.cost.as_deref().unwrap_or_default())]
+    });
+    let label = if alike.len() > 1 { "Seen on each" } else { "Seen" };
+    costs.chain([[String::new(), format!("{label}: {reason}")]]).collect()
 }
 
 pub fn exposition(result: &PathsResult) -> Exposition {
@@ -252,6 +256,19 @@ mod tests {
             assert_exposition(|| exposition(&result)),
         ];
         insta::assert_snapshot!(formats.join("\n"));
+    }
+
+    #[test]
+    fn an_outage_of_today_comes_first() {
+        let mut result = result(7, |_, _| PathState::TimedOut);
+        for path in &mut result.paths {
+            path.purpose = netsplit_paths::Purpose::ProxyWrites;
+        }
+        let text = terminal(&result, false, 80, Paint::Plain);
+        assert!(
+            text.lines().nth(1).is_some_and(|line| line.contains("→ db1:") && line.contains("NOW: ")),
+            "{text}"
+        );
     }
 
     #[test]

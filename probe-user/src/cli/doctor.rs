@@ -30,7 +30,7 @@ use netsplit_model::{
     policy::{Direction, NodePlan, PlannedRule},
     secrets::KNOWN,
 };
-use netsplit_paths::KnownCluster;
+use netsplit_paths::{KnownCluster, PathResult, PathsResult};
 
 /// Check that a host or a cluster is ready for tests.
 ///
@@ -99,7 +99,9 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
         findings.extend(without_leader(cluster, &*agent).filter(|_| away.is_empty()));
         findings.extend(away.iter().map(|(host, why)| unreachable(host, why)));
         health::check(cluster, &*agent, &events, &mut findings);
-        findings.extend(paths(cluster, &*agent, &away));
+        let tried = crate::paths::check(KnownCluster::new(cluster), &*agent, &away);
+        name_closed_route(&tried, &mut findings);
+        findings.extend(paths(&tried));
     } else {
         findings.extend(match &args.on {
             Target::Local => vec![servers()],
@@ -130,14 +132,27 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     Ok(if can { ExitCode::Success } else { ExitCode::HostCannot })
 }
 
+/// Begins the fix of a failed client with the closed path to the primary, if there is one. No other login would help.
+fn name_closed_route(tried: &PathsResult, findings: &mut [CheckResult]) {
+    let Some(PathResult { from, to, port, .. }) = tried.paths.iter().find(|path| tried.hurts_now(path))
+    else {
+        return;
+    };
+    let of_client = findings.iter_mut().filter(|finding| finding.what == CheckResult::CLIENT);
+    for fix in of_client.filter_map(|finding| finding.fix.as_mut()) {
+        *fix = format!(
+            "{from} cannot reach {to} on port {port}, which clients need now; `netsplit paths` says why. If the client still fails after that: {fix}"
+        );
+    }
+}
+
 /// Returns the row for `netsplit paths`. A closed path prevents no run, so it does not change the exit code.
-fn paths(cluster: &Inventory, agent: &dyn Agent, away: &[(Target, Refused)]) -> Option<CheckResult> {
+fn paths(result: &PathsResult) -> Option<CheckResult> {
     const WHAT: &str = "paths";
-    let result = crate::paths::check(KnownCluster::new(cluster), agent, away);
     if result.paths.is_empty() {
         return None;
     }
-    let seen = netsplit_report::paths::in_a_line(&result);
+    let seen = netsplit_report::paths::in_a_line(result);
     if result.closed().is_empty() && result.unknown().is_empty() {
         return Some(CheckResult::works(WHAT, seen));
     }
@@ -241,6 +256,36 @@ mod tests {
     impl Agent for Refusing {
         fn ask(&self, _: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
             Err(Refused::of(self.0.clone(), "no".to_owned()))
+        }
+    }
+
+    #[test]
+    fn a_closed_route_comes_before_the_advice_on_logins() {
+        let path = PathResult {
+            from: "ha".to_owned(),
+            to: "pg1".to_owned(),
+            port: 8008,
+            state: netsplit_paths::PathState::TimedOut,
+            needed_for: String::new(),
+            cause: None,
+            seen: None,
+            cost: None,
+            fix: None,
+            purpose: netsplit_paths::Purpose::ProxyChecksPrimary,
+        };
+        for (primary, begin) in [("pg1", "ha cannot reach pg1 on port 8008"), ("pg2", "log in")] {
+            let tried = PathsResult {
+                schema: "",
+                cluster: String::new(),
+                primary: Some(primary.to_owned()),
+                paths: vec![path.clone()],
+                warnings: Vec::new(),
+                not_checked: Vec::new(),
+            };
+            let mut findings =
+                [CheckResult::fails(CheckResult::CLIENT, Ability::Missing, String::new(), "log in")];
+            name_closed_route(&tried, &mut findings);
+            assert!(findings[0].fix.as_ref().unwrap().starts_with(begin), "{findings:?}");
         }
     }
 

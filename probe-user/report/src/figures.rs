@@ -145,24 +145,28 @@ pub(super) fn worst<'r>(
 
 /// Returns what all clients together lost in the worst run.
 #[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
-fn most_lost_in_a_run<'r>(runs: impl Iterator<Item = &'r Figures>) -> Option<String> {
+fn most_lost_in_a_run<'r>(runs: impl Iterator<Item = &'r Figures> + Clone) -> Option<String> {
     let lost = |figures: &Figures| {
         let elsewhere: u64 = figures.uncounted.iter().map(|met| met.lost_writes).sum();
         figures.lost_writes.value.unwrap_or_default() + elsewhere as f64
     };
-    let worst = runs.max_by(|one, other| lost(one).total_cmp(&lost(other)))?;
-    let bound = if worst.lost_writes.is_open() { "≥ " } else { "" };
-    Some(format!("{bound}{} in one run", lost(worst)))
+    let bound = if runs.clone().any(|figures| figures.lost_writes.is_open()) { "≥ " } else { "" };
+    Some(format!("{bound}{} in one run", runs.map(lost).reduce(f64::max)?))
 }
 
-/// Returns the worst run of each further figure that shows harm, or is not known to be acceptable.
+/// Returns the worst run of each further figure that shows harm or stale reads, or is not known to be acceptable.
 fn worst_of_others<'r>(
     runs: impl Iterator<Item = (&'r str, Option<&'r str>, &'r Figures)>,
 ) -> Vec<ReportFigure> {
-    let rows =
-        runs.flat_map(|(name, directory, figures)| all_rows(figures).map(move |row| (row, name, directory)));
+    let rows = runs.flat_map(|(name, directory, figures)| {
+        all_rows(figures)
+            .filter(|row| !run::repeats_the_rto(row, figures))
+            .map(move |row| (row, name, directory))
+    });
     let mut rows: Vec<_> = rows.filter(|(row, ..)| !FigureKind::MAIN.contains(&row.kind)).collect();
-    let of_note = rows.iter().filter(|(row, ..)| row.shows_harm() || row.figure.accepted != Accepted::Yes);
+    let of_note = rows
+        .iter()
+        .filter(|(row, ..)| row.shows_harm() || row.is_about_reads() || row.figure.accepted != Accepted::Yes);
     let of_note: Vec<_> = of_note.map(|(row, ..)| row.kind).collect();
     rows.retain(|(row, ..)| of_note.contains(&row.kind));
     // A broken limit comes first, and an unknown value before 0.

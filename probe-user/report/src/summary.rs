@@ -9,7 +9,7 @@ use crate::{
     grounds,
     text::grouped,
     timeline::signed,
-    verdict::{left_behind, sentence, unmet, verdict_word},
+    verdict::{idle_rules, left_behind, sentence, unmet, verdict_word},
 };
 use netsplit_judge::{
     causes::{Advice, Cause, Loss, Phase, PhaseState, Quote, Subject},
@@ -27,7 +27,8 @@ const MOST_LOSSES: usize = 2;
 const MOST_UNMET: usize = 2;
 
 /// The number of quoted lines, and of the problems at the end, in a folded summary.
-const MOST_FOLDED: usize = 2;
+const MOST_FOLDED_QUOTES: usize = 2;
+const MOST_FOLDED_PROBLEMS: usize = 3;
 
 pub(crate) struct Summary<'r> {
     pub(crate) word: &'static str,
@@ -55,6 +56,7 @@ pub(crate) struct Explanation<'r> {
 }
 
 /// One line of an explanation.
+#[derive(Default)]
 pub(crate) struct Note<'r> {
     /// A length of time for a phase, or else the subject.
     pub(crate) label: String,
@@ -62,6 +64,8 @@ pub(crate) struct Note<'r> {
     pub(crate) text: String,
     pub(crate) changes: Vec<&'r Advice>,
     pub(crate) evidence: Vec<&'r Quote>,
+    /// Whether it is about phases that took little of the outage.
+    is_brief: bool,
 }
 
 impl<'r> Summary<'r> {
@@ -79,6 +83,7 @@ impl<'r> Summary<'r> {
             accepted_because(result).map(|because| (Tone::Step, format!("The scenario's reason: {because}"))),
         );
         also.extend(applications::remarks(&result.figures));
+        also.extend(idle_rules(result).map(|sentence| (Tone::Change, sentence)));
         let has_begun = result.has_begun();
         Self {
             word,
@@ -92,13 +97,13 @@ impl<'r> Summary<'r> {
         }
     }
 
-    /// Leaves out what is fine or minor. The verdict, the figures and all advice stay.
+    /// Leaves out what is minor. The verdict, the figures and all advice stay.
     pub(crate) fn folded(mut self) -> Self {
-        self.ending.retain(|(tone, _)| *tone != Tone::Good);
         for (_, sentence) in self.ending.iter_mut().filter(|(tone, _)| *tone == Tone::Bad) {
             // An unhealthy cluster has a clause for each problem of each node.
-            if let Some((end, _)) = sentence.match_indices("; ").nth(MOST_FOLDED - 1) {
-                sentence.replace_range(end.., "; …");
+            if let Some((end, _)) = sentence.match_indices("; ").nth(MOST_FOLDED_PROBLEMS - 1) {
+                let more = sentence[end..].matches("; ").count();
+                sentence.replace_range(end.., &format!("; and {more} more."));
             }
         }
         self.why.iter_mut().for_each(Explanation::fold);
@@ -111,15 +116,14 @@ impl Explanation<'_> {
     fn fold(&mut self) {
         let phases = take(&mut self.bar);
         let best = best_quotes(phases);
-        let minor_quotes = best.get(MOST_FOLDED..).unwrap_or_default();
-        let whole: f64 = phases.iter().map(length).sum();
-        self.notes.retain_mut(|note| {
+        let minor_quotes = best.get(MOST_FOLDED_QUOTES..).unwrap_or_default();
+        for note in &mut self.notes {
             note.evidence.retain(|quote| !minor_quotes.contains(quote));
-            let Some(state) = note.state.take() else { return true };
-            note.label.insert_str(0, "For ");
-            let seconds: f64 = phases.iter().filter(|phase| phase.state == state).map(length).sum();
-            seconds >= whole / 10.0 || !note.changes.is_empty() || !note.evidence.is_empty()
-        });
+            if note.state.take().is_some() {
+                note.label.insert_str(0, "For ");
+            }
+        }
+        self.notes.retain(|note| !note.is_brief || !note.changes.is_empty() || !note.evidence.is_empty());
     }
 }
 
@@ -146,7 +150,7 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
         notes.extend(own.map(of_cause));
         Explanation { bar, name: if has_several { "The longest" } else { "The outage" }, notes }
     };
-    let note = |(label, text)| Note { label, state: None, text, changes: Vec::new(), evidence: Vec::new() };
+    let note = |(label, text)| Note { label, text, ..Note::default() };
     let by_time = Explanation {
         bar: &[],
         name: "",
@@ -159,6 +163,7 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
 fn with_standbys<'r>(mut note: Note<'r>, cause: Option<&Cause>) -> Vec<Note<'r>> {
     let Some(cause) = cause else { return vec![note] };
     note.text = note.text.replace(&format!(" {}", cause.because), "");
+    note.is_brief = false;
     let mut notes = Vec::new();
     for standby in &cause.standbys {
         let (changes, evidence) = (take(&mut note.changes), take(&mut note.evidence));
@@ -167,6 +172,7 @@ fn with_standbys<'r>(mut note: Note<'r>, cause: Option<&Cause>) -> Vec<Note<'r>>
             label: "Standby".to_owned(),
             state: None,
             text: standby.because.clone(),
+            is_brief: false,
             changes,
             evidence,
         };
@@ -202,6 +208,7 @@ fn of_phases<'r>(phases: &'r [Phase], causes: &[Cause]) -> Vec<Note<'r>> {
         let note = Note {
             label,
             state: Some(*state),
+            is_brief: sum(same) < phases.iter().map(length).sum::<f64>() / 10.0,
             text: fullest.map(|phase| phase.because.clone()).unwrap_or_default(),
             changes: same.iter().flat_map(|phase| &phase.changes).collect(),
             evidence: same.iter().flat_map(|phase| &phase.evidence).filter(|it| shown.contains(it)).collect(),
@@ -214,10 +221,9 @@ fn of_phases<'r>(phases: &'r [Phase], causes: &[Cause]) -> Vec<Note<'r>> {
     let mut notes: Vec<_> = notes.collect();
     notes.extend(labels.map(|label| Note {
         label,
-        state: None,
         text: "The remaining phases together.".to_owned(),
-        changes: Vec::new(),
-        evidence: Vec::new(),
+        is_brief: true,
+        ..Note::default()
     }));
     notes
 }
@@ -262,19 +268,13 @@ fn of_losses(losses: &[Loss]) -> Vec<Note<'_>> {
             if losses.len() == 1 { "Lost writes".to_owned() } else { format!("{} lost", count(loss)) };
         let is_new = |advice: &&Advice| notes.iter().all(|note| !note.changes.contains(advice));
         let changes = loss.changes.iter().filter(is_new).collect();
-        notes.push(Note { label, state: None, text: loss.because.clone(), changes, evidence: Vec::new() });
+        notes.push(Note { label, text: loss.because.clone(), changes, ..Note::default() });
     }
     let rest = losses[shown..].iter().map(count).reduce(|one, other| one + other);
     let by = losses[shown..].iter().map(|loss| loss.node.as_deref().unwrap_or("an unknown node"));
     let by: Vec<_> = by.collect::<BTreeSet<_>>().into_iter().collect();
     let text = format!("The remaining ones were acknowledged by {}.", by.join(" and "));
-    notes.extend(rest.map(|rest| Note {
-        label: format!("{rest} lost"),
-        state: None,
-        text,
-        changes: Vec::new(),
-        evidence: Vec::new(),
-    }));
+    notes.extend(rest.map(|rest| Note { label: format!("{rest} lost"), text, ..Note::default() }));
     notes
 }
 
@@ -294,6 +294,7 @@ fn of_cause(cause: &Cause) -> Note<'_> {
         text,
         changes: cause.change.iter().collect(),
         evidence: cause.evidence.iter().collect(),
+        is_brief: false,
     }
 }
 

@@ -99,7 +99,7 @@ pub fn closing(result: &RunResult, paint: Paint) -> String {
     summary_in_lines(&Summary::of(result), paint)
 }
 
-/// Returns the same without what is fine or minor, for a summary that does not fit a screen.
+/// Returns the same without what is minor, for a summary that does not fit a screen.
 #[doc(hidden)]
 pub fn folded_closing(result: &RunResult, paint: Paint) -> String {
     summary_in_lines(&Summary::of(result).folded(), paint)

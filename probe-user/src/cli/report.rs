@@ -141,6 +141,7 @@ fn of_suite(directory: &Path, format: Format) -> miette::Result<ExitCode> {
         Format::Prometheus => print(&numbers(Dialect::Prometheus)?)?,
         other => show_suite(
             &result,
+            &runs,
             directory,
             table_or_json(directory, "a suite", other)?,
             other == Format::Table,

@@ -314,6 +314,6 @@ fn several(
     let (result, runs) = run_suite(suite, options, &directory, &mut pools(labs), stop, &mut progress)?;
     write_suite(&directory, &result, &runs)?;
     drop(progress);
-    show_suite(&result, &directory, args.format, verbose > 0)?;
+    show_suite(&result, &runs, &directory, args.format, verbose > 0)?;
     Ok(suite_exit_code(&result))
 }

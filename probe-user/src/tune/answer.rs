@@ -260,6 +260,15 @@ impl Answer {
                 ));
             }
         }
+        let losing: Vec<_> = measured.iter().filter(|row| !row.chosen && row.has_lost_writes()).collect();
+        if let Some(row) = losing.first() {
+            let others = if losing.len() > 1 { " Other candidates lost some, too." } else { "" };
+            answer.summary.push(format!(
+                "With `{}`, acknowledged writes were lost in {}.{others}",
+                row.name(),
+                row.losses(|run| run.lost_writes)
+            ));
+        }
         let undecided: Vec<_> =
             measured.iter().flat_map(|row| &row.runs).filter(|run| run.met.is_none()).collect();
         if let Some(Outcome { directory, reason, .. }) = undecided.last() {

@@ -175,7 +175,7 @@ fn the_answer_has_the_figures_and_the_lines() {
     let answer = Answer::of(&KIND.tune(search(29.0, 5.0, false))).confirmed_by("out/confirm.toml");
     insta::assert_snapshot!(printed(&answer));
     let short = answer.terminal(Paint::Plain, 140, false);
-    assert!(short.starts_with("The smallest change") && short.lines().count() < 10, "{short}");
+    assert!(short.starts_with("The smallest change") && !short.contains('─'), "{short}");
     assert!(short.contains("Today's worst failover: 40.0 s."), "{short}");
     let page = page::html(&answer);
     assert!(page.contains("&lt;b&gt;shop") && !page.contains("<b>shop"));
@@ -191,11 +191,13 @@ fn the_summary_counts_every_run_that_lost_writes_and_is_not_green() {
         run.lost_writes = Some(lost);
         run.lost_by_applications = Some(if lost < 3.0 { lost } else { 0.0 });
     }
+    done.measured[0].runs[0].lost_writes = Some(9.0);
     let page = page::html(&Answer::of(&done));
     for words in [
+        "were lost in 1 of 3 runs, at most 9 in",
         "LOST in 7 of 15 runs, at most 158 in",
         "Applications lost writes in 2 of 15 runs, at most 2 in",
-        "old primary lost writes in 5 of 15 runs, at most 158 in",
+        "old primary itself lost writes in 5 of 15 runs, at most 158 in",
     ] {
         assert!(page.contains(words), "{words}");
     }

@@ -247,16 +247,16 @@ impl Obstacles {
 
     /// Returns the advice for a phase in which only a closed path kept HAProxy from a working leader.
     pub(crate) fn advice(&self, run: &Run<'_>, place: usize) -> Option<Advice> {
-        self.0[place].iter().find_map(|obstacle| match &obstacle.missing {
-            Missing::Path(Wanted::ForChecks, paths) => Some(paths.advice()),
-            // An isolated leader loses this path, too. A failover then ends the outage.
-            Missing::Path(Wanted::ByTheProxy, paths)
-                if run.phases[place].length() > run.history.layout.failover =>
-            {
-                Some(paths.advice())
-            }
-            _ => None,
-        })
+        let [Obstacle { missing: Missing::Path(wanted, paths), .. }] = &self.0[place][..] else {
+            return None;
+        };
+        let phase = &run.phases[place];
+        let commits_wait =
+            matches!(phase.seen.state, PhaseState::LeaderStalled | PhaseState::WaitsForStandby);
+        // An isolated leader loses this path, too. A failover then ends the outage.
+        let is_lasting =
+            *wanted == Wanted::ByTheProxy && !commits_wait && phase.length() > run.history.layout.failover;
+        (*wanted == Wanted::ForChecks || is_lasting).then(|| paths.advice())
     }
 
     /// Returns whether a complaint that a machine began at this moment follows from an obstacle. Without a majority, each member finds its

@@ -201,6 +201,20 @@ pub struct LabRecord {
     pub error: Option<String>,
 }
 
+impl SuiteVerdict {
+    #[doc(hidden)]
+    pub fn of_run(verdict: RunVerdict) -> Self {
+        match verdict {
+            RunVerdict::Pass => Self::Pass,
+            RunVerdict::Unknown => Self::Unknown,
+            RunVerdict::NotAcceptable => Self::NotAcceptable,
+            RunVerdict::Fail => Self::Fail,
+            RunVerdict::Invalid => Self::Invalid,
+            RunVerdict::Error => Self::Error,
+        }
+    }
+}
+
 impl fmt::Display for SuiteVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
@@ -225,17 +239,7 @@ pub fn judge(
 ) -> (SuiteVerdict, Option<String>) {
     let (verdict, reason) = match result {
         Some(result) if result.interrupted => (SuiteVerdict::Interrupted, result.reason.clone()),
-        Some(result) => {
-            let verdict = match result.verdict {
-                RunVerdict::Pass => SuiteVerdict::Pass,
-                RunVerdict::Unknown => SuiteVerdict::Unknown,
-                RunVerdict::NotAcceptable => SuiteVerdict::NotAcceptable,
-                RunVerdict::Fail => SuiteVerdict::Fail,
-                RunVerdict::Invalid => SuiteVerdict::Invalid,
-                RunVerdict::Error => SuiteVerdict::Error,
-            };
-            (verdict, result.reason.clone())
-        }
+        Some(result) => (SuiteVerdict::of_run(result.verdict), result.reason.clone()),
         None => (SuiteVerdict::Error, Some(error.unwrap_or("there is no record of it").to_owned())),
     };
     let Some(lost) = lost else { return (verdict, reason) };

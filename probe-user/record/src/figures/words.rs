@@ -70,7 +70,7 @@ impl fmt::Display for OutageBasis<'_> {
             ),
             Self::RevertedBeforeLimit { figure, limit_s } => write!(
                 f,
-                "{}; put the step `{{ until = \"limits-decided\", within = \"{:.0}s\" }}` before the revert",
+                "{}; make the cut longer, or put the step `{{ until = \"limits-decided\", within = \"{:.0}s\" }}` before the revert",
                 figure.rests_on,
                 limit_s.ceil()
             ),
@@ -366,7 +366,7 @@ mod tests {
         ];
         insta::assert_snapshot!(all.join("\n"), @r#"
         why; add the last step `{ until = "writing", within = "10s" }`
-        why; put the step `{ until = "limits-decided", within = "30s" }` before the revert
+        why; make the cut longer, or put the step `{ until = "limits-decided", within = "30s" }` before the revert
         in a later outage, writes came back only after the cut was reverted
         7 acknowledged writes, looked for on the leader after the run
         7 acknowledged writes of a, b, looked for on the leader after the run

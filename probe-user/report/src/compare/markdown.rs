@@ -3,9 +3,10 @@
 use super::{
     overview::{LEGEND, overview},
     short::short,
-    table::{exceptions, introduction, legend, sections, worst},
+    table::{exceptions, introduction, legend, not_passed, sections, worst},
 };
 use crate::{
+    Paint,
     figures::in_markdown,
     table::plain,
     text::{paragraphs, with_code},
@@ -15,6 +16,7 @@ use netsplit_judge::compare::Comparison;
 pub fn markdown(comparison: &Comparison) -> String {
     let mut lines = vec![format!("# {}\n", plain(&comparison.title))];
     lines.extend(comparison.description.iter().map(|description| paragraphs(description)));
+    lines.extend(not_passed(comparison, Paint::Plain).iter().map(|line| plain(line) + "\n"));
     lines.push(in_markdown(&worst(comparison)) + "\n");
     lines.extend(introduction(comparison).into_iter().map(|line| with_code(&line) + "\n"));
     if let Some(all) = overview(comparison) {

@@ -1,9 +1,9 @@
 //! Answers the most common questions about a comparison in sentences, before any table.
 
-use super::table::{Section, lacks_an_outage, median};
+use super::table::{Section, bound, figures_behind, lacks_an_outage, median, readings};
 use crate::text::{capitalised, grouped};
 use netsplit_judge::{
-    compare::{Combination, Spread, Strength, Unit},
+    compare::{Combination, Reading, Spread, Strength, Unit},
     record::{Figure, WRITE_PAUSE},
 };
 
@@ -87,7 +87,7 @@ fn in_a_sentence(answers: &[String]) -> Option<String> {
 }
 
 fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
-    let spread = |cell: &&'s Combination| Some((cell.level(), cell.spreads.get(question.measure)?));
+    let spread = |cell: &&'s Combination| Some((*cell, cell.spreads.get(question.measure)?));
     let spreads: Vec<_> = section.cells.iter().filter_map(spread).collect();
     let row = section.rows.iter().find(|row| row.measure.name == question.measure);
     let has_row = |name: &str| section.rows.iter().any(|row| row.measure.name == name);
@@ -100,7 +100,7 @@ fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
         }
         _ if question.measure == "writes_stopped" && has_row("cluster_outage") => None,
         Some(row) if spreads.iter().any(|(_, spread)| spread.happened > 0) => {
-            Some(format!("{} {}", question.words, figures(&spreads, row.measure.unit)))
+            Some(format!("{} {}", question.words, figures(&spreads, question.measure, row.measure.unit)))
         }
         Some(_) if question.measure == "cluster_outage" => {
             Some("the cluster never took writes again".to_owned())
@@ -108,9 +108,10 @@ fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
         Some(_) if question.measure == "application_outage" => {
             Some("the application never worked again".to_owned())
         }
-        // A described system can lose all its writes beside the nodes. "None was lost" would hide them.
-        _ if question.measure == "writes_lost" && section.is_described && has_row("lost_anywhere") => {
-            Some("the applications lost no write".to_owned())
+        // Clients on the nodes can lose writes, too. "None was lost" would hide them.
+        _ if question.measure == "writes_lost" && has_row("lost_anywhere") => {
+            let seen = if is_open_in_a_run(question, section) { ", as far as it was seen" } else { "" };
+            Some(format!("the applications lost no write{seen}"))
         }
         _ if is_open_in_a_run(question, section) => Some(format!("{}, as far as it was seen", question.none)),
         _ => Some(question.none.to_owned()),
@@ -119,21 +120,19 @@ fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
 
 /// Returns whether the figure behind a question is unknown, or only a bound, in a run that counts.
 fn is_open_in_a_run(question: &Question, section: &Section<'_>) -> bool {
-    let runs = section.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
-    let mut figures =
-        runs.filter_map(|run| run.figures.as_ref()).filter_map(|figures| match question.measure {
-            "writes_stopped" => Some(&figures.outage),
-            "stranded" => figures.stranded.as_ref(),
-            "two_primaries" => Some(&figures.split_brain),
-            "writes_lost" | "lost_anywhere" => Some(&figures.lost_writes),
-            _ => None,
-        });
-    figures.any(Figure::is_open)
+    section.cells.iter().any(|cell| {
+        figures_behind(cell, question.measure).any(Figure::is_open)
+            || question.measure == "lost_anywhere"
+                && readings(cell, question.measure).any(|it| *it == Reading::Nothing)
+    })
 }
 
 /// Lists the medians by level, and groups levels with the same text: `21.8 s with drop and reject, never with reset`.
-fn figures(spreads: &[(&str, &Spread)], unit: Unit) -> String {
-    let same = grouped(spreads.iter().map(|(level, spread)| (median(spread, unit), *level)));
+fn figures(spreads: &[(&Combination, &Spread)], measure: &str, unit: Unit) -> String {
+    let same =
+        grouped(spreads.iter().map(|(cell, spread)| {
+            (format!("{}{}", bound(cell, measure), median(spread, unit)), cell.level())
+        }));
     let words = same.iter().map(|(median, levels)| format!("{median} with {}", and(levels)));
     words.collect::<Vec<_>>().join(", ")
 }
@@ -168,7 +167,7 @@ fn and(words: &[&str]) -> String {
 mod tests {
     use super::*;
     use crate::compare::table::sections;
-    use netsplit_judge::compare::{Comparison, Named, Reading, sample};
+    use netsplit_judge::compare::{Comparison, Named, sample};
 
     /// Returns the text for the first table of a comparison in which every run of a level has this reading.
     fn sentence(measure: &str, readings: &[Reading]) -> String {

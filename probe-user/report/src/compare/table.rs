@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::{figures, system::meanings, text::grouped};
+use crate::{Paint, figures, suite::tone, system::meanings, text::grouped};
 use netsplit_judge::compare::{
     Combination, Comparison, Difference, Given, Named, Reading, Spread, Strength, Unit,
 };
+use netsplit_judge::{record::Figure, suite::SuiteVerdict};
 use netsplit_model::{clock::in_seconds, policy::Action};
 
 pub(super) struct Section<'c> {
@@ -21,8 +22,6 @@ pub(super) struct Section<'c> {
     pub(super) differences: Vec<&'c Difference>,
     /// The sentences about the measures that are zero or have no value in all runs of the table.
     pub(super) quiet: Vec<String>,
-    /// Whether a `[system]` describes the cluster.
-    pub(super) is_described: bool,
 }
 
 /// A measure, and its value in each cell.
@@ -76,7 +75,10 @@ fn table<'c>(
             .filter(|one| one.measure == measure.name && one.factor == factor && one.given == given)
             .collect();
         let words = |cell: &&Combination| {
-            cell.spreads.get(&measure.name).map_or_else(|| "–".to_owned(), |one| spread(one, measure.unit))
+            cell.spreads.get(&measure.name).map_or_else(
+                || "–".to_owned(),
+                |one| format!("{}{}", bound(cell, &measure.name), spread(one, measure.unit)),
+            )
         };
         rows.push(Row {
             measure,
@@ -87,13 +89,11 @@ fn table<'c>(
         all.extend(differences);
     }
     let heading = given.iter().map(|one| format!("{} {}", one.key, one.level)).collect::<Vec<_>>().join(", ");
-    let is_described =
-        comparison.environments.iter().any(|on| crate::system::of(on.kind()).shows_lost_of_app());
     let quiet = grouped(quiet)
         .into_iter()
         .map(|(label, titles)| format!("{label}: {}.", titles.join(", ")))
         .collect();
-    Section { factor, heading, cells, rows, differences: all, quiet, is_described }
+    Section { factor, heading, cells, rows, differences: all, quiet }
 }
 
 /// Returns whether a measure is zero or unknown in all runs of a cell.
@@ -103,6 +103,26 @@ fn is_quiet(cell: &Combination, measure: &str) -> bool {
         Reading::Never(_) => false,
         Reading::Nothing => true,
     })
+}
+
+/// Returns the figures behind a measure, in the runs that count.
+pub(super) fn figures_behind<'c>(
+    cell: &'c Combination,
+    measure: &'c str,
+) -> impl Iterator<Item = &'c Figure> {
+    let all = cell.runs.iter().filter(|run| run.counts).filter_map(|run| run.figures.as_ref());
+    all.filter_map(move |figures| match measure {
+        "writes_stopped" => Some(figures.outage_of_the_cluster()),
+        "stranded" => figures.stranded.as_ref(),
+        "two_primaries" => Some(&figures.split_brain),
+        "writes_lost" | "lost_anywhere" => Some(&figures.lost_writes),
+        _ => None,
+    })
+}
+
+/// Returns the sign for a median of which some values are only lower bounds.
+pub(super) fn bound(cell: &Combination, measure: &str) -> &'static str {
+    if figures_behind(cell, measure).any(|figure| figure.at_least) { "≥ " } else { "" }
 }
 
 /// Returns a measure's readings in the runs that count.
@@ -215,6 +235,22 @@ pub(super) fn legend(comparison: &Comparison) -> String {
         one in twenty may differ by chance. “Within the noise” means no proven difference; “alike” means the same in all runs.",
         meanings(comparison.environments.first())
     )
+}
+
+/// Counts the runs of each verdict but PASS, and gives the reason of the first one.
+pub(super) fn not_passed(comparison: &Comparison, paint: Paint) -> Vec<String> {
+    let runs = || comparison.cells.iter().flat_map(|cell| &cell.runs);
+    let unusual = runs().filter_map(|run| {
+        Some((
+            run.verdict.map_or(SuiteVerdict::Error, SuiteVerdict::of_run),
+            (&run.directory, run.reason.as_ref()?),
+        ))
+    });
+    let line = |(verdict, same): (SuiteVerdict, Vec<(&String, &String)>)| {
+        let (word, (name, reason)) = (paint.tone(&verdict.to_string(), tone(verdict)), same[0]);
+        format!("{word}  in {} of {} runs. In {name}: {reason}", same.len(), runs().count())
+    };
+    grouped(unusual).into_iter().map(line).collect()
 }
 
 /// Lists the runs that did not go as their scenario expects, or that do not count: one line each.

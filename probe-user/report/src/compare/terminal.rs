@@ -5,7 +5,7 @@ use comfy_table::{Attribute, Cell, Table, TableComponent, presets};
 use super::{
     overview::{LEGEND, overview},
     short::{beside_the_table, differences, is_main, short},
-    table::{Section, exceptions, introduction, legend, sections, warnings, worst},
+    table::{Section, exceptions, introduction, legend, not_passed, sections, warnings, worst},
 };
 use crate::{
     Paint,
@@ -14,9 +14,6 @@ use crate::{
     text::trimmed,
 };
 use netsplit_judge::compare::Comparison;
-
-/// The number of runs that the summary names.
-const MOST_EXCEPTIONS: usize = 3;
 
 /// Returns the tables, at most `width` columns wide.
 pub fn terminal(comparison: &Comparison, paint: Paint, width: u16) -> String {
@@ -27,7 +24,9 @@ pub fn terminal(comparison: &Comparison, paint: Paint, width: u16) -> String {
         lines.push(format!("\n{}", legend(comparison)));
     }
     lines.extend(introduction(comparison));
-    lines.extend(unusual_runs(comparison, usize::MAX));
+    let exceptions = exceptions(comparison);
+    lines.extend(exceptions.first().map(|_| "\nRuns that did not pass:".to_owned()));
+    lines.extend(exceptions.iter().map(|line| format!("  {line}")));
     trimmed(lines)
 }
 
@@ -49,8 +48,7 @@ pub fn closing(comparison: &Comparison, paint: Paint, width: u16) -> String {
         }
         lines
     });
-    lines.extend(warnings(comparison));
-    lines.extend(unusual_runs(comparison, MOST_EXCEPTIONS));
+    lines.splice(1..1, not_passed(comparison, paint).into_iter().chain(warnings(comparison)));
     trimmed(lines)
 }
 
@@ -61,7 +59,12 @@ fn findings(
     width: u16,
     draw: impl Fn(Section<'_>) -> Vec<String>,
 ) -> Vec<String> {
-    let mut lines = vec![format!("{}  {}", comparison.scenario, comparison.title)];
+    let Comparison { scenario, title, .. } = comparison;
+    let mut lines = vec![if title == scenario {
+        format!("A comparison of {title}")
+    } else {
+        format!("{scenario}  {title}")
+    }];
     if let Some(all) = overview(comparison) {
         lines.push(format!(
             "\n{}\n{LEGEND} The page has all measures.",
@@ -78,16 +81,6 @@ fn findings(
     }
     lines.push(String::new());
     lines.extend(in_terminal(&worst(comparison), paint));
-    lines
-}
-
-fn unusual_runs(comparison: &Comparison, most: usize) -> Vec<String> {
-    let all = exceptions(comparison);
-    let mut lines = Vec::from_iter(all.first().map(|_| "\nNot as expected, or not acceptable:".to_owned()));
-    lines.extend(all.iter().take(most).map(|line| format!("  {line}")));
-    if all.len() > most {
-        lines.push(format!("  and {} more", all.len() - most));
-    }
     lines
 }
 

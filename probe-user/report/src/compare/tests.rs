@@ -27,6 +27,23 @@ fn the_summary() {
 }
 
 #[test]
+fn the_summary_shows_a_lower_bound_and_an_unknown_run() {
+    let mut comparison = comparison();
+    let run = &mut comparison.cells[0].runs[0];
+    run.figures.as_mut().unwrap().outage.at_least = true;
+    (run.verdict, run.reason) =
+        (Some(netsplit_judge::verdict::RunVerdict::Unknown), Some("too short".to_owned()));
+    for report in [markdown(&comparison), html(&comparison, &Pictures::new())] {
+        assert!(report.contains("UNKNOWN  in 1 of 30 runs"), "{report}");
+    }
+    let text = super::closing(&comparison, Paint::Plain, 120);
+    assert!(
+        text.lines().nth(1).unwrap().starts_with("UNKNOWN  in 1 of 30 runs") && text.contains("≥ 26.8 s"),
+        "{text}"
+    );
+}
+
+#[test]
 fn the_markdown() {
     insta::assert_snapshot!(markdown(&comparison()));
 }

@@ -33,7 +33,7 @@ pub(crate) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
 }
 
 /// Returns whether it is the number or the sum of at most one outage, and has no effect on the verdict.
-fn repeats_the_rto(row: &InWords<'_>, figures: &Figures) -> bool {
+pub(super) fn repeats_the_rto(row: &InWords<'_>, figures: &Figures) -> bool {
     let is_single = match row.kind {
         FigureKind::Outages => row.figure.value <= Some(1.0),
         FigureKind::TotalOutage => row.figure.value <= figures.outage.value,

@@ -9,15 +9,19 @@ use crate::{
 };
 use netsplit_judge::{
     hunt::{Find, HuntResult},
-    verdict::figures::{lost_elsewhere_in_short, rows, stranded_places},
+    verdict::figures::{lost_elsewhere, rows, stranded_places},
 };
 
 /// With this many findings, the summary fits one screen.
-const MOST_FINDS: usize = 3;
+const MOST_FINDS: usize = 4;
 
 /// Returns the report for a terminal. Its table is at most `width` columns wide.
 pub fn terminal(result: &HuntResult, paint: Paint, width: u16) -> String {
     let mut lines = findings(result, paint, usize::MAX);
+    if !result.finds.is_empty() {
+        lines.push(String::new());
+        lines.extend(in_terminal(&worst(result), paint));
+    }
     lines.extend([String::new(), paint.bold("Cuts that were tried: runs that did harm, of all runs")]);
     lines.push(ruled(map::headings(result), map::rows(result), width).trim_fmt());
     lines.extend(summary(result).split_off(1));
@@ -52,20 +56,20 @@ fn findings(result: &HuntResult, paint: Paint, most: usize) -> Vec<String> {
     lines.push(format!(
         "The folder `{FINDS}` has a scenario for each. `netsplit run` repeats it, and says why it hurts."
     ));
-    lines.push(String::new());
-    lines.extend(in_terminal(&worst(result), paint));
+
     lines
 }
 
 fn finding(find: &Find, paint: Paint) -> [String; 3] {
     let [outage, lost, split] = rows(&find.figures).map(|row| row.value());
     let elsewhere =
-        lost_elsewhere_in_short(&find.figures).map(|more| format!(" ({more})")).unwrap_or_default();
+        lost_elsewhere(&find.figures).map(|more| format!(" Besides, {more}.")).unwrap_or_default();
+    let whose = if elsewhere.is_empty() { "" } else { " from applications" };
     let partial =
         stranded_places(&find.figures).map(|words| format!(" {}.", capitalised(&words))).unwrap_or_default();
     [
         format!("{}  {}.{partial}", paint.bold(&find.id), find.harm.in_words()),
         format!("    Fault: {}. {}.", find.title, times(find)),
-        format!("    Outage {outage}, lost writes {lost}{elsewhere}, split brain {split}."),
+        format!("    Outage {outage}, lost writes {lost}{whose}, split brain {split}.{elsewhere}"),
     ]
 }

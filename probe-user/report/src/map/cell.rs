@@ -133,7 +133,7 @@ fn of_cuts(cuts: &[&CutResult]) -> String {
     }
     let unlike =
         others.iter().find(|other| other.harm.is_empty() || other.harm.first() != worst.harm.first());
-    notes.extend(unlike.map(|other| format!("another: {}", of_outcome(other))));
+    notes.extend(unlike.or(others.first()).map(|other| format!("another: {}", of_outcome(other))));
     if cuts.iter().filter_map(|cut| cut.worst_run()).any(|(_, other)| of_outcome(other) != words) {
         notes.push(format!("measured with {}", action_name(cuts[0].action)));
     }
@@ -303,7 +303,7 @@ fn has_pause(outcome: &Outcome) -> bool {
 }
 
 /// Returns the age of the stalest read, if that is more than a busy standby has.
-fn old_reads(outcome: &Outcome) -> Option<&Figure> {
+pub(super) fn old_reads(outcome: &Outcome) -> Option<&Figure> {
     outcome.figures.stale_reads.as_ref().filter(|stale| stale.value > Some(10.0))
 }
 

@@ -61,6 +61,7 @@ pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
             lines.push(format!("  {}", classes::PATHS));
         }
     }
+    lines.extend(stale_reads(result));
     let mut unknown = result.cuts.iter().filter(|cut| cut.harm.is_none() && !cut.runs.is_empty());
     if let Some(first) = unknown.next() {
         let others = match unknown.count() {
@@ -78,6 +79,20 @@ pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
     }
 
     trimmed(lines.join("\n").lines())
+}
+
+/// Names the survived cuts under which a standby fell behind, although there was no failover.
+fn stale_reads(result: &MapResult) -> Option<String> {
+    let lags = |cut: &&CutResult| {
+        cut.is_survived()
+            && cut
+                .worst_run()
+                .is_some_and(|(_, outcome)| !outcome.has_failover && cell::old_reads(outcome).is_some())
+    };
+    let mut titles: Vec<_> = result.cuts.iter().filter(lags).map(|cut| cut.title.as_str()).collect();
+    titles.dedup();
+    let more = if titles.len() > 1 { format!(", and {} more", titles.len() - 1) } else { String::new() };
+    Some(format!("Writes went on, but reads became stale: {}{more}", titles.first()?))
 }
 
 fn latent_title(cut: &CutResult) -> String {

@@ -1,22 +1,25 @@
 //! The top of a suite's report: all that a person has to know before signing it.
 
 use super::{
+    Runs,
     limits::Limits,
     sentence::{figures_of, harms_of, sentence},
     table::{DIFFERS, counts, early_end, left_out_by_reason},
 };
 use crate::{
-    Tone,
-    text::grouped,
-    verdict::{end_with_help, tone_of_pass},
+    Tone, applications,
+    text::{capitalised, grouped},
+    verdict::{end_with_help, idle_rules, tone_of_pass},
 };
 use netsplit_judge::{
     record::OutageEnd,
     suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
+    verdict::figures::waited_longer,
 };
 
 pub(super) const NOT_PASSED: &str = "Scenarios that did not pass";
 pub(super) const LOOSENED: &str = "Scenarios that loosen a limit";
+pub(super) const IDLE: &str = "Scenarios with an unused rule";
 pub(super) const HARMED: &str = "Scenarios that passed with harm";
 
 /// A sentence, and the rows of which it is true.
@@ -102,38 +105,52 @@ pub(super) fn loosened<'r>(result: &'r SuiteResult, limits: &Limits) -> Vec<Rema
     }))
 }
 
+pub(super) fn idle<'r>(result: &'r SuiteResult, runs: &Runs) -> Vec<Remark<'r>> {
+    remarks(result.scenarios.iter().filter_map(|row| Some((idle_rules_of(row, runs)?, row))))
+}
+
+fn idle_rules_of(row: &ScenarioRecord, runs: &Runs) -> Option<String> {
+    row.runs.iter().find_map(|run| idle_rules(runs.get(run.directory.as_ref()?)?))
+}
+
 /// Returns the harm that `PASS` would hide.
 pub(super) fn harmed(result: &SuiteResult) -> Vec<Remark<'_>> {
     let passed = result.scenarios.iter().filter(|row| row.verdict == SuiteVerdict::Pass);
-    remarks(passed.filter_map(|row| {
-        let mut harm: Vec<_> = harms_of(row).into_iter().map(str::to_owned).collect();
-        harm.extend(figures_of(row).find_map(end_with_help).map(ToString::to_string));
-        let applications = figures_of(row).flat_map(|figures| &figures.applications);
-        let helped = applications
-            .filter(|one| one.relapses > 0 || one.end.as_ref().is_some_and(OutageEnd::needed_help));
-        harm.extend(helped.map(ToString::to_string));
-        if harm.is_empty() {
-            return None;
-        }
-        let is_uncounted =
-            figures_of(row).flat_map(|figures| &figures.uncounted).any(|met| met.lost_writes > 0);
-        let note = if is_uncounted { " The verdict counts only the applications' writes." } else { "" };
-        Some((format!("{}.{note}", harm.join(", ")), row))
-    }))
+    remarks(passed.filter_map(|row| Some((harm(row)?, row))))
 }
 
-/// Returns the rows that passed with harm, with another warning, or against the procedure's observation.
-pub(super) fn doubtful(result: &SuiteResult) -> Vec<Remark<'_>> {
-    let mut all = harmed(result);
-    let passed = result.scenarios.iter().filter(|row| row.verdict == SuiteVerdict::Pass);
-    let is_named =
-        |row: &ScenarioRecord| all.iter().flat_map(|remark| &remark.rows).any(|named| named.id == row.id);
-    let warned = passed.clone().filter(|row| tone_of_pass(figures_of(row)) != Tone::Good && !is_named(row));
-    let warned = warned.map(|row| (format!("{} Its report has a warning.", sentence(row)), row));
-    let differing = passed
-        .filter(|row| row.differs)
-        .map(|row| (format!("{DIFFERS}. The page has the claim and the measurement."), row));
-    let others = remarks(warned.chain(differing));
-    all.extend(others);
-    all
+fn harm(row: &ScenarioRecord) -> Option<String> {
+    let mut harm: Vec<_> = harms_of(row).into_iter().map(str::to_owned).collect();
+    harm.extend(figures_of(row).find_map(end_with_help).map(ToString::to_string));
+    let applications = figures_of(row).flat_map(|figures| &figures.applications);
+    let helped =
+        applications.filter(|one| one.relapses > 0 || one.end.as_ref().is_some_and(OutageEnd::needed_help));
+    harm.extend(helped.map(ToString::to_string));
+    if harm.is_empty() {
+        return None;
+    }
+    let is_uncounted = figures_of(row).flat_map(|figures| &figures.uncounted).any(|met| met.lost_writes > 0);
+    let note = if is_uncounted { " The limit for lost writes covers only the applications." } else { "" };
+    Some(format!("{}.{note}", harm.join(", ")))
+}
+
+/// Returns the rows that passed with harm, by their own limits, with another warning, or against the procedure's observation. Harm comes first.
+pub(super) fn doubtful<'r>(result: &'r SuiteResult, runs: &Runs, limits: &Limits) -> Vec<Remark<'r>> {
+    let mut passed: Vec<_> =
+        result.scenarios.iter().filter(|row| row.verdict == SuiteVerdict::Pass).collect();
+    passed.sort_by_key(|row| (harms_of(row).is_empty(), harm(row).is_none()));
+    remarks(passed.into_iter().filter_map(|row| {
+        let mut said = Vec::from_iter(harm(row));
+        said.extend(figures_of(row).find_map(waited_longer).map(|words| capitalised(&words) + "."));
+        said.extend(distinct(figures_of(row).flat_map(applications::remarks).map(|(_, remark)| remark)));
+        if said.is_empty() && tone_of_pass(figures_of(row)) != Tone::Good {
+            said.push(format!("{} Its report has the warning.", sentence(row)));
+        }
+        said.extend(idle_rules_of(row, runs));
+        if let Some(loosening) = limits.loosened_by(row) {
+            said.push(format!("Its own [accept] loosens a limit: {}.", loosening.limits.join(", ")));
+        }
+        said.extend(row.differs.then(|| format!("It {DIFFERS} from the procedure.")));
+        (!said.is_empty()).then(|| (said.join(" "), row))
+    }))
 }

@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 
 use super::{
+    Runs,
     cover::{self, Fact, Remark},
     environment,
     limits::Limits,
@@ -27,7 +28,7 @@ use netsplit_judge::{
 const HEADER: [&str; 7] = ["ID", "Test", "Result", "RTO", "RPO", "Split brain", "Verdict"];
 
 /// Returns the report as a self-contained page, with links to files in the same directory.
-pub(super) fn html(result: &SuiteResult, limits: &Limits) -> String {
+pub(super) fn html(result: &SuiteResult, results: &Runs, limits: &Limits) -> String {
     let healings = healings(result);
     let mut parts = vec![Section::new("table", "The table", tables(result, limits))];
     let reasons = reasons(result);
@@ -53,10 +54,10 @@ pub(super) fn html(result: &SuiteResult, limits: &Limits) -> String {
     if !result.labs.is_empty() {
         parts.push(Section::new("labs", "Labs", labs(result)));
     }
-    page(&format!("{}: {}", result.title, result.verdict), &header(result, limits), &parts)
+    page(&format!("{}: {}", result.title, result.verdict), &header(result, results, limits), &parts)
 }
 
-fn header(result: &SuiteResult, limits: &Limits) -> Markup {
+fn header(result: &SuiteResult, results: &Runs, limits: &Limits) -> Markup {
     let class = tone_of(result.verdict, &result.scenarios).class();
     html! {
         div.cover {
@@ -70,6 +71,7 @@ fn header(result: &SuiteResult, limits: &Limits) -> Markup {
             (remarks(cover::NOT_PASSED, &cover::not_passed(result), with_verdict))
             (remarks(cover::LOOSENED, &cover::loosened(result, limits), names))
             (remarks(cover::HARMED, &cover::harmed(result), names))
+            (remarks(cover::IDLE, &cover::idle(result, results), names))
             (in_html(&worst(result)))
             // The facts above already say what was tested.
             (signature(&[]))

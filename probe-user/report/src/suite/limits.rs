@@ -34,6 +34,7 @@ struct RowLimits {
 }
 
 /// The limits of all rows.
+#[derive(Default)]
 pub(super) struct Limits {
     rows: Vec<RowLimits>,
 }

@@ -1,6 +1,7 @@
 //! A suite's `report.md`.
 
 use super::{
+    Runs,
     cover::{self, Fact, Remark},
     environment,
     limits::Limits,
@@ -31,9 +32,9 @@ const HEADER: [&str; 9] = [
 ];
 
 /// Returns the report in Markdown, with links to files in the same directory.
-pub(super) fn markdown(result: &SuiteResult, limits: &Limits) -> String {
+pub(super) fn markdown(result: &SuiteResult, results: &Runs, limits: &Limits) -> String {
     let item = |text: &String| format!("- {}", plain(text));
-    let mut lines = top(result, limits);
+    let mut lines = top(result, results, limits);
     lines.push("## The table\n".to_owned());
     lines.extend(result.description.iter().map(|description| paragraphs(description)));
     lines.extend(result.source.iter().map(|source| format!("Source: *{}*\n", plain(source))));
@@ -94,7 +95,7 @@ pub(super) fn markdown(result: &SuiteResult, limits: &Limits) -> String {
     lines.join("\n") + "\n"
 }
 
-fn top(result: &SuiteResult, limits: &Limits) -> Vec<String> {
+fn top(result: &SuiteResult, results: &Runs, limits: &Limits) -> Vec<String> {
     let mut lines = vec![format!("# {}: {}\n", plain(&result.title), result.verdict)];
     for Fact { name, value } in cover::facts(result, limits) {
         lines.push(format!("- **{name}:** {}", plain(&value)));
@@ -104,6 +105,7 @@ fn top(result: &SuiteResult, limits: &Limits) -> Vec<String> {
     lines.extend(remarks(cover::NOT_PASSED, &cover::not_passed(result), with_verdict));
     lines.extend(remarks(cover::LOOSENED, &cover::loosened(result, limits), names));
     lines.extend(remarks(cover::HARMED, &cover::harmed(result), names));
+    lines.extend(remarks(cover::IDLE, &cover::idle(result, results), names));
     lines.push(format!("\n{}\n", figures::in_markdown(&worst(result))));
     lines
 }

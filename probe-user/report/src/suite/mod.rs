@@ -29,9 +29,9 @@ use netsplit_judge::{
 
 pub use exposition::exposition;
 pub use table::{run_tone, tone};
-#[doc(hidden)]
-pub use terminal::closing;
 pub use terminal::terminal;
+#[doc(hidden)]
+pub use terminal::{closing, details};
 
 /// The results of the runs, by directory.
 type Runs = BTreeMap<String, RunResult>;
@@ -45,8 +45,8 @@ pub fn write(
     let limits = limits::Limits::read(directory, result, runs);
     let files = [
         ("result.json", json(result)?),
-        ("report.md", markdown::markdown(result, &limits)),
-        ("report.html", html::html(result, &limits)),
+        ("report.md", markdown::markdown(result, runs, &limits)),
+        ("report.html", html::html(result, runs, &limits)),
         ("junit.xml", junit::junit(result, runs)?),
     ];
     write_files(directory, files)

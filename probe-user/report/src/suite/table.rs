@@ -247,14 +247,6 @@ pub(super) fn healings(result: &SuiteResult) -> Vec<String> {
     first.chain(later).filter_map(line).collect()
 }
 
-/// Summarises the suite: how many rows passed, how long it took, and how the time was spent.
-pub(super) fn summary(result: &SuiteResult) -> Vec<String> {
-    let mut lines = counts(result, result.left_out.len());
-    lines.extend(times(result));
-    lines.extend(early_end(result));
-    lines
-}
-
 pub(super) fn early_end(result: &SuiteResult) -> Option<String> {
     result.reason.as_ref().map(|reason| format!("some scenarios were not run: {reason}"))
 }
@@ -264,7 +256,7 @@ pub(super) fn counts(result: &SuiteResult, left_out: usize) -> Vec<String> {
     let totals = &result.totals;
     let others = [
         (totals.not_acceptable, "not acceptable"),
-        (totals.unknown, "not known to be acceptable"),
+        (totals.unknown, "unknown"),
         (totals.failed, "failed"),
         (totals.invalid, "invalid"),
         (totals.error, "could not be made or judged"),
@@ -282,7 +274,7 @@ pub(super) fn counts(result: &SuiteResult, left_out: usize) -> Vec<String> {
     let differing = result.scenarios.iter().filter(|one| one.differs).count();
     if differing > 0 {
         lines.push(format!(
-            "{differing} of them {} marked {DIFFERS}: the cluster contradicts the procedure's observation there",
+            "{differing} {} marked {DIFFERS}: the cluster contradicts the procedure's observation there",
             if differing == 1 { "is" } else { "are" }
         ));
     }

@@ -1,17 +1,26 @@
 //! A suite's report on a terminal.
 
+use std::path::Path;
+
 use comfy_table::{Attribute, Cell, Color, ColumnConstraint, ContentArrangement, Table, Width, presets};
 
 use super::cover::{NOT_PASSED, Remark, doubtful, not_passed};
 use super::table::{
     HEADER, cells, counts, early_end, failures, healings, left_out, notes, reasons, repetition, sections,
-    summary, tone, tone_of, unmet, worst,
+    times, tone, tone_of, unmet, worst,
 };
+use super::{Runs, limits::Limits};
 use crate::{Paint, Tone, figures::in_terminal, terminal::expectation, text::trimmed};
 use netsplit_judge::suite::{ScenarioRecord, SuiteResult, SuiteVerdict};
 
 /// Returns the whole report, wrapped to `width` columns: the table, the failures with their reasons, and a summary.
 pub fn terminal(result: &SuiteResult, paint: Paint, width: u16) -> String {
+    details(result, paint, width) + &summary(result, &Runs::new(), &Limits::default(), paint)
+}
+
+/// Returns all that stands before the summary.
+#[doc(hidden)]
+pub fn details(result: &SuiteResult, paint: Paint, width: u16) -> String {
     let painted = |verdict: SuiteVerdict| paint.tone(&verdict.to_string(), tone(verdict));
     let mut lines = vec![paint.bold(&result.title)];
     lines.extend(result.source.iter().map(|source| format!("Source: {source}")));
@@ -36,22 +45,30 @@ pub fn terminal(result: &SuiteResult, paint: Paint, width: u16) -> String {
     }
     lines.extend(healings.iter().map(|line| format!("  {line}")));
     lines.push(String::new());
-    lines.extend(in_terminal(&worst(result), paint));
     lines.extend(reasons(result));
-    lines.extend(left_out(result).iter().map(|line| paint.tone(line, Tone::Change)));
-    let verdict = paint.tone(&result.verdict.to_string(), tone_of(result.verdict, &result.scenarios));
-    lines.push(format!("\n{verdict}  {}", summary(result).join("\n  ")));
+    lines.extend(times(result));
     trimmed(lines)
 }
 
 /// Returns the verdict, the scenarios that need a look, and the worst figures.
 #[doc(hidden)]
-pub fn closing(result: &SuiteResult, paint: Paint) -> String {
-    let verdict = paint.tone(&result.verdict.to_string(), tone_of(result.verdict, &result.scenarios));
-    let mut lines = vec![format!("\n{verdict}  {}", counts(result, result.left_out.len()).join("\n  "))];
+pub fn closing(directory: &Path, result: &SuiteResult, runs: &Runs, paint: Paint) -> String {
+    summary(result, runs, &Limits::read(directory, result, runs), paint)
+}
+
+pub(super) fn summary(result: &SuiteResult, runs: &Runs, limits: &Limits, paint: Paint) -> String {
+    let (mut counts, doubtful) = (counts(result, result.left_out.len()), doubtful(result, runs, limits));
+    if !doubtful.is_empty() {
+        let count: usize = doubtful.iter().map(|remark| remark.rows.len()).sum();
+        counts[0] = format!("{}; {count} passed with a warning", counts[0]);
+    }
+    let has_warning = result.verdict == SuiteVerdict::Pass && !doubtful.is_empty();
+    let verdict = paint
+        .tone(&result.verdict.to_string(), if has_warning { Tone::Change } else { tone(result.verdict) });
+    let mut lines = vec![format!("\n{verdict}  {}", counts.join("\n  "))];
     lines.extend(early_end(result).map(|reason| format!("  {reason}")));
     for (heading, remarks) in
-        [(NOT_PASSED, not_passed(result)), ("Scenarios that passed, but need a look", doubtful(result))]
+        [(NOT_PASSED, not_passed(result)), ("Scenarios that passed with a warning", doubtful)]
     {
         if !remarks.is_empty() {
             lines.push(format!("\n{}", paint.bold(heading)));
@@ -62,12 +79,11 @@ pub fn closing(result: &SuiteResult, paint: Paint) -> String {
                 SuiteVerdict::Pass => String::new(),
                 other => paint.tone(&format!("{other} "), tone(other)),
             };
-            lines.push(format!("  {verdict}{}: {sentence}", names.join(", ")));
+            lines.push(format!("  -  {verdict}{}: {sentence}", names.join(", ")));
         }
     }
     lines.push(String::new());
     lines.extend(in_terminal(&worst(result), paint));
-    lines.extend(healings(result));
     lines.extend(left_out(result).iter().map(|line| paint.tone(line, Tone::Change)));
     trimmed(lines)
 }

@@ -48,11 +48,11 @@ fn limits(result: &SuiteResult) -> Limits {
 }
 
 fn html(result: &SuiteResult) -> String {
-    super::html::html(result, &limits(result))
+    super::html::html(result, &BTreeMap::new(), &limits(result))
 }
 
 fn markdown(result: &SuiteResult) -> String {
-    super::markdown::markdown(result, &limits(result))
+    super::markdown::markdown(result, &BTreeMap::new(), &limits(result))
 }
 
 fn run(id: &str, expectations: &str, story: &Story) -> RunResult {
@@ -167,7 +167,8 @@ fn result() -> (SuiteResult, BTreeMap<String, RunResult>) {
 
 #[test]
 fn the_summary() {
-    insta::assert_snapshot!(super::closing(&result().0, Paint::Plain));
+    let (result, _) = result();
+    insta::assert_snapshot!(terminal::summary(&result, &BTreeMap::new(), &limits(&result), Paint::Plain));
 }
 
 #[test]
@@ -380,5 +381,7 @@ fn the_parts_of_the_time_add_up() {
 fn text_stays_text() {
     let (result, _) = result();
     let limits = limits(&result);
-    crate::tests::text::assert_stays_text(&result, |changed| super::markdown::markdown(changed, &limits));
+    crate::tests::text::assert_stays_text(&result, |changed| {
+        super::markdown::markdown(changed, &BTreeMap::new(), &limits)
+    });
 }

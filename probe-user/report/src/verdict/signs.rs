@@ -1,6 +1,7 @@
 //! The labels and colours of verdicts.
 
 use super::facts::gravest_caveat;
+use super::idle::idle_rules;
 use crate::{Tone, applications};
 use netsplit_judge::{
     record::{Figures, OutageEnd},
@@ -13,6 +14,7 @@ pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
         RunVerdict::Pass if !result.other_cuts.is_empty() && result.recording.is_none() => {
             ("PASS", Tone::Change)
         }
+        RunVerdict::Pass if idle_rules(result).is_some() => ("PASS", Tone::Change),
         RunVerdict::Pass => ("PASS", tone_of_pass([&result.figures])),
         RunVerdict::Unknown => ("UNKNOWN", Tone::Change),
         RunVerdict::NotAcceptable => ("NOT ACCEPTABLE", Tone::Bad),

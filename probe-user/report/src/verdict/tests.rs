@@ -198,7 +198,9 @@ fn each_unmet_expectation_is_named_once() {
 #[test]
 fn an_undecided_outage_shows_its_advice_once() {
     let steps_are_over = outage().step(0.0, 0, "wait 30s", "begin").step(30.1, 0, "wait 30s", "end");
-    for (story, advice) in [(outage(), "put the step"), (steps_are_over, "add the last step")] {
+    for (story, advice) in
+        [(outage(), "make the cut longer, or put the step"), (steps_are_over, "add the last step")]
+    {
         let story = reverted(story);
         let result = judged(&story, "accept.outage = '60s'");
         assert_eq!(result.figures.outage.accepted, Accepted::Unknown);

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{Tone, applications, text::capitalised};
 use netsplit_judge::{
+    record::Accepted,
     scenario::{ExpectationVerdict, Judgement},
     verdict::{Criterion, RunResult, RunVerdict},
 };
@@ -32,9 +33,13 @@ pub(crate) fn sentence(result: &RunResult) -> String {
     if has_applications_in_the_verdict(result) {
         sentences.extend(applications::sentences(&result.figures));
     }
-    // After the word PASS, the harm comes first.
-    let place =
-        if result.verdict == RunVerdict::Pass && needed_help(&result.figures) { sentences.len() } else { 0 };
+    // The harm comes first after the word PASS, and where a broken cluster would read as an error of netsplit.
+    let is_broken = result.verdict == RunVerdict::Error && result.grounds.recovery.holds == Accepted::No;
+    let place = if is_broken || result.verdict == RunVerdict::Pass && needed_help(&result.figures) {
+        sentences.len()
+    } else {
+        0
+    };
     sentences.insert(place, Finding::of(result).to_string());
     sentences.join(" ")
 }

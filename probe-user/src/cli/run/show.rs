@@ -1,9 +1,10 @@
 //! Prints the result of a run on stdout.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
 use crate::cli::{
     ExitCode,
+    examples::shell_word,
     output::{Format, print_summary, say, width},
     wrap::height,
 };
@@ -23,17 +24,21 @@ pub(in crate::cli) fn show(
 ) -> miette::Result<()> {
     format.print(result, |paint| draw(result, paint))?;
     if format == Format::Table {
-        print_closing(result, verbose)?;
+        print_closing(result, directory, verbose)?;
     }
     name_reports(directory);
     Ok(())
 }
 
 /// Prints the summary of a run. Without `verbose`, it is folded if it does not fit a screen.
-pub(in crate::cli) fn print_closing(result: &RunResult, verbose: bool) -> miette::Result<()> {
+pub(in crate::cli) fn print_closing(
+    result: &RunResult,
+    directory: &Path,
+    verbose: bool,
+) -> miette::Result<()> {
     const SCREEN: usize = 24;
-    let folded =
-        |paint| folded_closing(result, paint) + "This is shortened. `netsplit report DIR` prints all of it.";
+    let hint = format!("All details: `netsplit report {}`", shell_word(directory));
+    let folded = |paint| folded_closing(result, paint) + &hint;
     if verbose || height(&closing(result, Paint::Plain)) <= SCREEN.max(height(&folded(Paint::Plain))) {
         return print_summary(|paint| closing(result, paint));
     }
@@ -43,12 +48,14 @@ pub(in crate::cli) fn print_closing(result: &RunResult, verbose: bool) -> miette
 /// Does the same as [`show`] for a suite.
 pub(in crate::cli) fn show_suite(
     result: &SuiteResult,
+    runs: &BTreeMap<String, RunResult>,
     directory: &Path,
     format: Format,
     verbose: bool,
 ) -> miette::Result<()> {
     format.print_wrapped(result, |paint| {
-        if verbose { suite::terminal(result, paint, width()) } else { suite::closing(result, paint) }
+        let details = if verbose { suite::details(result, paint, width()) } else { String::new() };
+        details + &suite::closing(directory, result, runs, paint)
     })?;
     name_reports(directory);
     Ok(())

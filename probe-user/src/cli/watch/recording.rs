@@ -86,7 +86,7 @@ pub(super) fn record(
     });
     let result = result?;
     match args.format {
-        Format::Table => print_closing(&result, verbose)?,
+        Format::Table => print_closing(&result, directory, verbose)?,
         Format::Json => say_painted(|paint| closing(&result, paint)),
     }
     name_reports(directory);

@@ -8,9 +8,10 @@ use maud::{Markup, html};
 use super::{
     overview::{LEGEND, overview},
     short::short,
-    table::{Section as Table, exceptions, introduction, legend, sections, worst},
+    table::{Section as Table, exceptions, introduction, legend, not_passed, sections, worst},
 };
 use crate::{
+    Paint,
     directory::link,
     figures::in_html,
     html::facts,
@@ -24,7 +25,11 @@ pub(super) use overlay::{Pictures, essence};
 pub(super) fn html(comparison: &Comparison, pictures: &Pictures) -> String {
     let tables = sections(comparison);
     let mut parts = vec![
-        Section::new("differs", "What differs", medians(&tables)),
+        Section::new(
+            "differs",
+            "What differs",
+            html! { (medians(&tables)) p.quiet { (legend(comparison)) } },
+        ),
         Section::new("numbers", "Every run's numbers", strip::section(&tables)),
     ];
     if !pictures.is_empty() {
@@ -40,6 +45,7 @@ fn header(comparison: &Comparison, tables: &[Table<'_>]) -> Markup {
     html! {
         h1 { "A comparison: " (comparison.scenario) }
         p.asked { (prose(&comparison.title)) }
+        @for line in not_passed(comparison, Paint::Plain) { p { strong { (prose(&line)) } } }
         (in_html(&worst(comparison)))
         @if let Some(all) = overview(comparison) {
             (table("Settings against scenarios", &all.columns.iter().map(String::as_str).collect::<Vec<_>>(), &html! {
@@ -48,11 +54,10 @@ fn header(comparison: &Comparison, tables: &[Table<'_>]) -> Markup {
             p.quiet { (LEGEND) }
         }
         div.verdict {
-            @for one in tables { p.told { @if !one.heading.is_empty() { strong { (one.heading) } } (short(one)) } }
+            @for one in tables { p.told { @if !one.heading.is_empty() { strong { (one.heading) } } (prose(&short(one))) } }
         }
         @for line in introduction(comparison) { p { (line) } }
         @if let Some(description) = &comparison.description { (paragraphs(description)) }
-        p.quiet { (legend(comparison)) }
         @if let Some(begun) = comparison.begun {
             p.quiet { "Comparison " code { (comparison.id) } ", begun " (format!("{begun:.0}"))
                 @if let Some(took_s) = comparison.took_s { ", in " (format!("{:.0} min", took_s / 60.0)) } "." }

@@ -54,6 +54,24 @@ fn the_top_has_the_facts_and_each_row_that_did_not_pass() {
 }
 
 #[test]
+fn a_rule_without_real_traffic_is_named_although_another_one_hit() {
+    let mut passed = run("half", "", &Story::failover());
+    assert!(!closing(&passed, Paint::Plain).contains("tested nothing"));
+    let mut idle = passed.cuts[0].clone();
+    (idle.rule, idle.of_probes, idle.edges[0].rule) = ("drop tcp to 2379".to_owned(), idle.packets, 1);
+    passed.cuts.push(idle);
+    let of_run = closing(&passed, Paint::Plain);
+    let (result, runs) = suite(vec![passed], Vec::new());
+    let folder = tempfile::tempdir().unwrap();
+    crate::suite::write(folder.path(), &result, &runs).unwrap();
+    let [page, text] =
+        ["report.html", "report.md"].map(|name| std::fs::read_to_string(folder.path().join(name)).unwrap());
+    for report in [of_run, page, text, crate::suite::closing(folder.path(), &result, &runs, Paint::Plain)] {
+        assert!(report.contains("«drop tcp to 2379» on pg1 may have tested nothing"), "{report}");
+    }
+}
+
+#[test]
 fn rows_that_were_not_selected_are_one_number() {
     let reason = "not selected by `--only`";
     let rows = ["other-1", "other-2"].map(|id| LeftOut {
@@ -129,7 +147,7 @@ fn a_row_that_contradicts_the_procedure_says_so_beside_its_verdict() {
     assert!(markdown(&result).contains("[PASS<br>DIFFERS]"));
     assert!(html(&result).contains("PASS</a><br><strong class=\"change\">DIFFERS</strong>"));
     let shown = terminal(&result, Paint::Plain, 150);
-    assert!(shown.contains("┆ DIFFERS") && shown.contains("1 of them is marked DIFFERS"), "{shown}");
+    assert!(shown.contains("┆ DIFFERS") && shown.contains("1 is marked DIFFERS"), "{shown}");
 }
 
 #[test]
@@ -154,7 +172,7 @@ fn an_outage_until_the_revert_is_not_called_acceptable_without_a_limit() {
         (
             "60s",
             "The limit of 60.0 s for the outage was not decided: writes came back only after the cut was reverted; \
-             put the step `{ until = \"limits-decided\", within = \"60s\" }` before the revert.",
+             make the cut longer, or put the step `{ until = \"limits-decided\", within = \"60s\" }` before the revert.",
         ),
     ] {
         let scenario = Scenario::parse("s.toml", "a", &format!("accept.outage = '{limit}'\n{text}"));

@@ -200,7 +200,7 @@ fn the_manual_has_the_limits_of_the_code() {
         ("Any time span", of(LONGEST_SPAN, 86_400, "days")),
         ("`delay`", of(Delay::LONGEST, 60, "minutes")),
         ("A client's `timeout`", of(Patience::LONGEST, 3600, "hours")),
-        ("A calculated time span", format!("{} bytes", Expression::LONGEST_TEXT)),
+        ("The text of a time such as `2 * ttl`", format!("{} bytes", Expression::LONGEST_TEXT)),
     ] {
         let row = page
             .lines()

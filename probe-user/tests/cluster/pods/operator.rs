@@ -99,7 +99,7 @@ fn without_the_secret_only_the_clients_are_missing(pods: &Namespace<'_>) {
     assert!(found.err.contains("the outage and lost writes are unknown"), "{found:?}");
     let (output, run) = run(pods, UNUSED, "inventory.toml", "unused");
     assert_eq!((run.verdict, run.figures.outage.value), (RunVerdict::Invalid, None), "{output:?}");
-    assert!(run.reason.unwrap().contains("probes and observers") && run.cuts[0].packets > 2, "{output:?}");
+    assert!(run.reason.unwrap().contains("probes and monitoring") && run.cuts[0].packets > 2, "{output:?}");
 }
 
 fn run(pods: &Namespace<'_>, scenario: &str, inventory: &str, out: &str) -> (CommandOutput, RunResult) {

@@ -6,6 +6,7 @@ use maud::{Markup, html};
 
 use super::{Paint, Tone, directory::link, page::code, table::plain, text::capitalised};
 use netsplit_judge::{
+    map::lost_writes,
     record::{Accepted, FigureKind, Figures, PlaceResult},
     verdict::figures::{InWords, all_rows, compare, lost_elsewhere, rows, waited_longer},
 };
@@ -144,14 +145,9 @@ pub(super) fn worst<'r>(
 }
 
 /// Returns what all clients together lost in the worst run.
-#[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
 fn most_lost_in_a_run<'r>(runs: impl Iterator<Item = &'r Figures> + Clone) -> Option<String> {
-    let lost = |figures: &Figures| {
-        let elsewhere: u64 = figures.uncounted.iter().map(|met| met.lost_writes).sum();
-        figures.lost_writes.value.unwrap_or_default() + elsewhere as f64
-    };
     let bound = if runs.clone().any(|figures| figures.lost_writes.is_open()) { "≥ " } else { "" };
-    Some(format!("{bound}{} in one run", runs.map(lost).reduce(f64::max)?))
+    Some(format!("{bound}{} in one run", runs.map(lost_writes).reduce(f64::max)?))
 }
 
 /// Returns the worst run of each further figure that shows harm or stale reads, or is not known to be acceptable.

@@ -116,7 +116,7 @@ impl Missing {
     fn can_explain(&self, state: PhaseState) -> bool {
         use PhaseState as State;
         let has_no_primary = matches!(state, State::NoLeader | State::LeaderDown | State::LeaderReadOnly);
-        let commits_wait = matches!(state, State::LeaderStalled | State::WaitsForStandby);
+        let commits_wait = commits_wait_in(state);
         match self {
             Self::Path(Wanted::ByClients | Wanted::ByTheProxy, paths) if paths.are_partial() => {
                 !has_no_primary && !commits_wait
@@ -169,6 +169,10 @@ impl Missing {
                 | Self::AnswerOfTheProxy { .. }
         )
     }
+}
+
+fn commits_wait_in(state: PhaseState) -> bool {
+    matches!(state, PhaseState::LeaderStalled | PhaseState::WaitsForStandby)
 }
 
 /// All that is missing for a time, in the order in which it is needed.
@@ -251,8 +255,7 @@ impl Obstacles {
             return None;
         };
         let phase = &run.phases[place];
-        let commits_wait =
-            matches!(phase.seen.state, PhaseState::LeaderStalled | PhaseState::WaitsForStandby);
+        let commits_wait = commits_wait_in(phase.seen.state);
         // An isolated leader loses this path, too. A failover then ends the outage.
         let is_lasting =
             *wanted == Wanted::ByTheProxy && !commits_wait && phase.length() > run.history.layout.failover;

@@ -56,7 +56,9 @@ fn in_words(cell: &Combination) -> String {
     let anywhere = readings(cell, "lost_anywhere").filter_map(|it| it.counted()).fold(0.0, f64::max);
     let split = figures().filter_map(|it| it.split_brain.value).fold(0.0, f64::max);
     parts.extend((lost > 0.0).then(|| format!("{}{lost} lost in one run", bound(|it| &it.lost_writes))));
-    parts.extend((anywhere > lost).then(|| format!("{anywhere} lost by all clients together")));
+    if anywhere > lost {
+        parts.push(format!("{anywhere} lost by all clients together"));
+    }
     parts.extend(
         (split > 0.0)
             .then(|| format!("split brain for {}{}", bound(|it| &it.split_brain), in_seconds(split))),

@@ -25,7 +25,9 @@ pub fn terminal(comparison: &Comparison, paint: Paint, width: u16) -> String {
     }
     lines.extend(introduction(comparison));
     let exceptions = exceptions(comparison);
-    lines.extend(exceptions.first().map(|_| "\nRuns that did not pass:".to_owned()));
+    if !exceptions.is_empty() {
+        lines.push("\nRuns that did not pass:".to_owned());
+    }
     lines.extend(exceptions.iter().map(|line| format!("  {line}")));
     trimmed(lines)
 }

@@ -150,7 +150,9 @@ pub(super) fn doubtful<'r>(result: &'r SuiteResult, runs: &Runs, limits: &Limits
         if let Some(loosening) = limits.loosened_by(row) {
             said.push(format!("Its own [accept] loosens a limit: {}.", loosening.limits.join(", ")));
         }
-        said.extend(row.differs.then(|| format!("It {DIFFERS} from the procedure.")));
+        if row.differs {
+            said.push(format!("It {DIFFERS} from the procedure."));
+        }
         (!said.is_empty()).then(|| (said.join(" "), row))
     }))
 }

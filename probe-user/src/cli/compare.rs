@@ -38,7 +38,7 @@ use netsplit_model::{
     cut::BackendChoice,
     document::{self, FileKind},
 };
-use netsplit_report::compare::{closing, each, markdown, runs_csv, terminal, write};
+use netsplit_report::compare::{closing, each, markdown, runs_csv, terminal, unused_rule, write};
 
 /// Compare DROP with REJECT, or one setting with another.
 ///
@@ -302,6 +302,11 @@ pub(super) fn show(
     format: Format,
     verbose: bool,
 ) -> miette::Result<ExitCode> {
+    match unused_rule(directory, comparison) {
+        Some(warning) if format == Format::Table => print_wide_summary(|_| warning.clone())?,
+        Some(warning) => say(&warning),
+        None => {}
+    }
     match format {
         Format::Table if verbose => print_wide_summary(|paint| terminal(comparison, paint, width()))?,
         Format::Table => print_wide_summary(|paint| closing(comparison, paint, width()))?,

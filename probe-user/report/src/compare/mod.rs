@@ -10,7 +10,7 @@ mod terminal;
 #[cfg(test)]
 mod tests;
 
-use std::path::Path;
+use std::{fs, path::Path};
 
 use csv::summary_csv;
 use html::{Pictures, essence, html};
@@ -20,6 +20,8 @@ use crate::{
     directory::{json, write_files},
     lanes::lanes,
     run::rebuild_runs,
+    table::plain,
+    verdict::idle_rules,
 };
 use netsplit_judge::{
     compare::{Comparison, ComparisonJournalEntry, Run, read_journal},
@@ -40,14 +42,27 @@ pub fn write(directory: &Path, comparison: &Comparison) -> Result<(), ReportErro
 }
 
 fn write_all(directory: &Path, comparison: &Comparison, pictures: &Pictures) -> Result<(), ReportError> {
+    let warning = unused_rule(directory, comparison);
+    let above = warning.as_ref().map(|warning| plain(warning) + "\n\n").unwrap_or_default();
     let files = [
         ("result.json", json(comparison)?),
-        ("report.md", markdown(comparison)),
-        ("report.html", html(comparison, pictures)),
+        ("report.md", above + &markdown(comparison)),
+        ("report.html", html(comparison, pictures, warning.as_deref())),
         ("runs.csv", runs_csv(comparison)?),
         ("summary.csv", summary_csv(comparison)?),
     ];
     write_files(directory, files)
+}
+
+/// Warns of the first valid run with a rule that hit no real traffic. Only the results of the runs have the counters.
+#[doc(hidden)]
+pub fn unused_rule(directory: &Path, comparison: &Comparison) -> Option<String> {
+    let mut runs = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
+    runs.find_map(|run| {
+        let stored = fs::read(directory.join(&run.directory).join("result.json")).ok()?;
+        let warning = idle_rules(&serde_json::from_slice(&stored).ok()?)?;
+        Some(format!("WARNING  in {}: {warning}", run.directory))
+    })
 }
 
 /// Returns the lanes of the runs that count, if their records can be read.

@@ -33,7 +33,7 @@ fn the_summary_shows_a_lower_bound_and_an_unknown_run() {
     run.figures.as_mut().unwrap().outage.at_least = true;
     (run.verdict, run.reason) =
         (Some(netsplit_judge::verdict::RunVerdict::Unknown), Some("too short".to_owned()));
-    for report in [markdown(&comparison), html(&comparison, &Pictures::new())] {
+    for report in [markdown(&comparison), html(&comparison, &Pictures::new(), None)] {
         assert!(report.contains("UNKNOWN  in 1 of 30 runs"), "{report}");
     }
     let text = super::closing(&comparison, Paint::Plain, 120);
@@ -41,6 +41,28 @@ fn the_summary_shows_a_lower_bound_and_an_unknown_run() {
         text.lines().nth(1).unwrap().starts_with("UNKNOWN  in 1 of 30 runs") && text.contains("≥ 26.8 s"),
         "{text}"
     );
+}
+
+#[test]
+fn an_unused_rule_of_a_run_is_named() {
+    let (folder, comparison) = (tempfile::tempdir().unwrap(), comparison());
+    let scenario = netsplit_judge::scenario::Scenario::parse(
+        "s",
+        "s",
+        "title = 't'\nexpect = []\n[[step]]\napply = 'a.toml'",
+    );
+    let mut run = netsplit_judge::verdict::RunResult::of("s", &scenario.unwrap(), &Story::failover().events);
+    let mut idle = run.cuts[0].clone();
+    (idle.of_probes, idle.edges[0].rule) = (idle.packets, 1);
+    run.cuts.push(idle);
+    let place = folder.path().join(&comparison.cells[0].runs[0].directory);
+    std::fs::create_dir(&place).unwrap();
+    crate::write(&place, &run, &[]).unwrap();
+    write(folder.path(), &comparison).unwrap();
+    for name in ["report.html", "report.md"] {
+        let report = std::fs::read_to_string(folder.path().join(name)).unwrap();
+        assert!(report.contains("may have tested nothing"), "{name}");
+    }
 }
 
 #[test]
@@ -77,7 +99,7 @@ fn the_json_reads_back() {
 fn the_page_escapes_text() {
     let mut comparison = comparison();
     comparison.title = "<script>alert(1)</script>".to_owned();
-    let page = html(&comparison, &Pictures::new());
+    let page = html(&comparison, &Pictures::new(), None);
     assert!(page.contains("&lt;script&gt;") && !page.contains("<script>alert"));
 }
 
@@ -87,7 +109,7 @@ fn the_name_of_a_run_cannot_turn_a_link_into_a_script() {
     let name = "javascript:alert(1)//";
     let mut comparison = comparison();
     comparison.cells[0].runs[0].directory = name.to_owned();
-    let page = html(&comparison, &[(name.to_owned(), lanes(&Story::failover().events))].into());
+    let page = html(&comparison, &[(name.to_owned(), lanes(&Story::failover().events))].into(), None);
     assert!(!page.contains("href=\"javascript:"));
     for end in ["\"", "#number-", "#event-"] {
         assert!(page.contains(&format!("href=\"javascript%3Aalert%281%29%2F%2F/report.html{end}")), "{end}");
@@ -103,7 +125,7 @@ fn a_comparison_without_runs_has_reports() {
     });
     nothing.differences.clear();
     assert!(terminal(&nothing, Paint::Plain, 80).contains("0 of 30 runs were made"));
-    assert!(!html(&nothing, &Pictures::new()).is_empty() && !markdown(&nothing).is_empty());
+    assert!(!html(&nothing, &Pictures::new(), None).is_empty() && !markdown(&nothing).is_empty());
 }
 
 #[test]

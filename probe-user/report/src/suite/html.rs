@@ -14,6 +14,7 @@ use super::{
     },
 };
 use crate::{
+    Tone,
     directory::link as address,
     figures::in_html,
     html::{signature, table_of_facts},
@@ -58,7 +59,11 @@ pub(super) fn html(result: &SuiteResult, results: &Runs, limits: &Limits) -> Str
 }
 
 fn header(result: &SuiteResult, results: &Runs, limits: &Limits) -> Markup {
-    let class = tone_of(result.verdict, &result.scenarios).class();
+    let idle = cover::idle(result, results);
+    let class = match tone_of(result.verdict, &result.scenarios) {
+        Tone::Good if !idle.is_empty() => Tone::Change.class(),
+        tone => tone.class(),
+    };
     html! {
         div.cover {
             h1 { (result.title) ": " span class=(class) { (result.verdict) } }
@@ -71,7 +76,7 @@ fn header(result: &SuiteResult, results: &Runs, limits: &Limits) -> Markup {
             (remarks(cover::NOT_PASSED, &cover::not_passed(result), with_verdict))
             (remarks(cover::LOOSENED, &cover::loosened(result, limits), names))
             (remarks(cover::HARMED, &cover::harmed(result), names))
-            (remarks(cover::IDLE, &cover::idle(result, results), names))
+            (remarks(cover::IDLE, &idle, names))
             (in_html(&worst(result)))
             // The facts above already say what was tested.
             (signature(&[]))

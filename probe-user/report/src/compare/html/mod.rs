@@ -22,7 +22,7 @@ use netsplit_judge::{compare::Comparison, verdict::RunVerdict};
 pub(super) use overlay::{Pictures, essence};
 
 /// Returns the report as a self-contained page.
-pub(super) fn html(comparison: &Comparison, pictures: &Pictures) -> String {
+pub(super) fn html(comparison: &Comparison, pictures: &Pictures, warning: Option<&str>) -> String {
     let tables = sections(comparison);
     let mut parts = vec![
         Section::new(
@@ -38,14 +38,15 @@ pub(super) fn html(comparison: &Comparison, pictures: &Pictures) -> String {
     parts.push(Section::new("runs", "The runs", runs(comparison)));
     let environments = html! { @for environment in &comparison.environments { (facts(environment)) } };
     parts.push(Section::new("environment", "What they ran on", environments));
-    page(&format!("{}: a comparison", comparison.scenario), &header(comparison, &tables), &parts)
+    page(&format!("{}: a comparison", comparison.scenario), &header(comparison, &tables, warning), &parts)
 }
 
-fn header(comparison: &Comparison, tables: &[Table<'_>]) -> Markup {
+fn header(comparison: &Comparison, tables: &[Table<'_>], warning: Option<&str>) -> Markup {
     html! {
         h1 { "A comparison: " (comparison.scenario) }
         p.asked { (prose(&comparison.title)) }
         @for line in not_passed(comparison, Paint::Plain) { p { strong { (prose(&line)) } } }
+        @if let Some(warning) = warning { p { strong.change { (warning) } } }
         (in_html(&worst(comparison)))
         @if let Some(all) = overview(comparison) {
             (table("Settings against scenarios", &all.columns.iter().map(String::as_str).collect::<Vec<_>>(), &html! {

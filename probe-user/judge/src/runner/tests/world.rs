@@ -323,7 +323,8 @@ impl MadeUpAgent<'_> {
                 rule: edge.rule,
                 peer: edge.peer.clone(),
                 to: planned.to,
-                began: BootInstant::now(),
+                // The one hit is counted when the cut begins. It can be the probe's only if the probe began earlier.
+                began: self.began,
                 met,
                 hits: u64::from(self.world.meets.is_none()),
                 probes: 1,

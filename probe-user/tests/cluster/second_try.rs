@@ -73,14 +73,14 @@ fn why_spoiled(run: &RunResult, expected: RunVerdict) -> Option<String> {
     let stall = longest_stall(run);
     let is_spoiled = match run.verdict {
         RunVerdict::Pass => false,
-        RunVerdict::Unknown => stall.is_some(),
+        RunVerdict::Unknown => was_overloaded(run),
         RunVerdict::Invalid => run.grounds.fault.holds == Accepted::No && run.grounds.late_by_s.is_some(),
         RunVerdict::Error => {
             // A refusal on a cluster that was healthy all along has nothing to do with a late server.
             let was_refused =
                 !run.has_begun() && stall.is_none() && run.grounds.recovery.holds == Accepted::Yes;
             run.grounds.baseline.holds == Accepted::No && !was_refused
-                || stall.is_some() && has_unjudged_expectation(run)
+                || was_overloaded(run) && has_unjudged_expectation(run)
         }
         RunVerdict::Fail | RunVerdict::NotAcceptable => {
             expected == RunVerdict::Pass && stall >= Some(LONG_STALL)
@@ -95,7 +95,14 @@ fn has_unjudged_expectation(run: &RunResult) -> bool {
 }
 
 fn is_figure_spoiled(run: &RunResult, figure: &Figure, most: f64) -> bool {
-    longest_stall(run).is_some() && figure.value.is_none_or(|value| figure.at_least && value <= most)
+    was_overloaded(run) && figure.value.is_none_or(|value| figure.at_least && value <= most)
+}
+
+/// Returns whether netsplit, or the command of a client, had to wait for a CPU. Only the text of a gap tells the latter from other
+/// trouble of a client.
+fn was_overloaded(run: &RunResult) -> bool {
+    let mut of_clients = run.grounds.gaps.iter().filter(|gap| gap.cause == GapCause::Client);
+    longest_stall(run).is_some() || of_clients.any(|gap| gap.why.contains("waits for a CPU"))
 }
 
 /// Returns the seconds of the longest time in which the machine did not let netsplit run.
@@ -157,6 +164,20 @@ mod tests {
         unsteady.steps.clear();
         unsteady.grounds.recovery.holds = Accepted::Yes;
         assert_eq!(why_spoiled(&unsteady, Pass), None);
+    }
+
+    #[test]
+    fn a_client_that_waited_for_a_cpu_explains_only_what_is_unknown() {
+        for (why, is_spoiled) in [("it computes, or waits for a CPU", true), ("`write` was not found", false)]
+        {
+            let mut run = run(Unknown, Some(3.0));
+            (run.grounds.gaps[0].cause, run.grounds.gaps[0].why) = (GapCause::Client, why.to_owned());
+            let bound = Figure { value: Some(5.0), at_least: true, ..run.figures.outage.clone() };
+            assert_eq!(is_figure_spoiled(&run, &bound, 20.0), is_spoiled);
+            assert_eq!(why_spoiled(&run, Pass).is_some(), is_spoiled);
+            run.verdict = Fail;
+            assert_eq!(why_spoiled(&run, Pass), None);
+        }
     }
 
     #[test]

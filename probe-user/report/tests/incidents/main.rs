@@ -137,8 +137,10 @@ fn the_summary_names_the_true_reason_and_no_false_one() {
         for advice in incident.why.lines().filter(|line| line.contains("Change:")) {
             assert!(folded.contains(advice), "{folded}");
         }
-        if incident.name == "patroni-proxy-check-blocked" {
-            assert!(folded.contains("Change: `open port 8008` from ha to pg2."), "{folded}");
+        for (name, port) in [("patroni-proxy-check-blocked", 8008), ("patroni-proxy-port-blocked", 5432)] {
+            if incident.name == name {
+                assert!(folded.contains(&format!("Change: `open port {port}` from ha to pg2.")), "{folded}");
+            }
         }
         let was_explained = incident.is_explained();
         let incident = Incident { why: why(&folded), ..incident };

@@ -202,6 +202,25 @@ fn a_hit_before_the_first_probe_is_real_traffic() {
 }
 
 #[test]
+fn a_probe_of_an_earlier_cut_explains_a_hit_only_while_it_can_send() {
+    for (ended, met, own_hits, of_probes) in
+        [(-3.0, "silence", 1, 0), (-3.0, "silence", 6, 1), (-3.0, "passes", 1, 1), (0.6, "silence", 1, 1)]
+    {
+        let mut story = Story::healthy().probed(ended, "pg2", met, true);
+        let netsplit_model::events::Observation::Probe(probe) =
+            &mut story.events.last_mut().unwrap().observation
+        else {
+            panic!("no probe")
+        };
+        (probe.after.cut, probe.after.own_hits) = ("earlier".to_owned(), own_hits);
+        let cut = story.step(-0.1, 0, "apply", "begin").applied(0.0, "pg1");
+        let story = cut.probed(2.0, "pg2", "silence", true).hit(3.0, "pg1", 0.5, 1);
+        let result = judged(&story.reverted(5.0, "pg1").over(6.0, 4, None));
+        assert_eq!(result.cuts[0].of_probes, of_probes, "{ended} {met} {own_hits}");
+    }
+}
+
+#[test]
 fn the_verdict_of_a_record() {
     let cut = || Story::healthy().step(-0.1, 0, "apply", "begin").applied(0.0, "pg1");
     for (story, verdict, reason) in [

@@ -9,7 +9,7 @@ use netsplit_model::{
     policy::Protocol,
     proof::{Edge, EdgeVerdict, PlannedEdge, ProbeKind, RuleHits, RuleId, edges, edges_enforced},
 };
-use netsplit_record::{Zero, own_probes};
+use netsplit_record::Zero;
 
 /// How long a cut can be in force before the run records it.
 const UNRECORDED: Duration = Duration::from_secs(1);
@@ -43,7 +43,6 @@ pub(super) fn prove(
     zero: Zero,
 ) {
     let probes = undisturbed_probes(planned, ordered);
-    let first_probe_s = own_probes(ordered).iter().map(|probe| probe.began).min().map(|at| zero.seconds(at));
     let unenforced: Vec<_> = ordered
         .iter()
         .filter_map(|event| Some((event.node.as_ref()?, event.after::<Unenforced>()?)))
@@ -65,9 +64,8 @@ pub(super) fn prove(
             })
         };
         let own: u64 = of_cut.iter().filter(|probe| by(probe)).map(|probe| probe.own_hits).sum();
-        // `own` is an upper bound, which can exceed the few packets of a reset connection. No probe has caused an earlier hit.
-        let was_hit_earlier =
-            record.of_probes == 0 && record.first_hit_s.is_some_and(|hit_s| Some(hit_s) < first_probe_s);
+        // `own` is an upper bound, which can exceed the few packets of a reset connection.
+        let was_hit_earlier = record.of_probes == 0 && is_first_hit_real(record, ordered, zero);
         record.of_probes =
             (record.of_probes + own).min(record.packets.saturating_sub(was_hit_earlier.into()));
         let hits = [RuleHits { rule: id, packets: record.packets }];
@@ -79,6 +77,20 @@ pub(super) fn prove(
             record.edges.iter_mut().for_each(|edge| place.withdraw_proof(edge));
         }
     }
+}
+
+/// Returns whether no probe can have caused the first hit of a rule.
+fn is_first_hit_real(record: &RuleResult, ordered: &[&Event], zero: Zero) -> bool {
+    let Some(hit_s) = record.first_hit_s else { return false };
+    let mut probes = ordered.iter().filter_map(|event| Some((event.boot_ns, event.after::<EdgeProbe>()?)));
+    probes.all(|(ended, probe)| {
+        // If a rule stops the first packet of a probe, no socket is left to send another. Other probes can cause late hits.
+        let was_stopped = probe.own_hits == 1
+            && probe.hits >= probe.probes
+            && matches!(probe.met, ProbeMet::Silence | ProbeMet::Rejected | ProbeMet::Reset);
+        let was_over = probe.cut != record.cut && was_stopped && zero.seconds(ended + UNRECORDED) < hit_s;
+        hit_s < zero.seconds(probe.began) || was_over
+    })
 }
 
 /// Returns whether a probe may be a datagram that a rule for only some packets has let through. The record does not say the kind of a probe,

@@ -72,3 +72,5 @@ pub use terminal::{closing, details, main_timeline, terminal};
 pub use timeline::{Line, is_main, line, line_on, signed};
 pub use tone::Tone;
 pub use trace_events::trace_events;
+#[doc(hidden)]
+pub use verdict::idle_rules;

@@ -51,3 +51,10 @@ pub(crate) fn paragraphs(text: &str) -> String {
 pub(crate) fn code(name: &str) -> String {
     format!("`{}`", name.replace(['`', '\n', '\r'], " "))
 }
+
+/// Returns `3.4.23` for `etcd Version: 3.4.23`, and the whole text if it has no such number.
+pub(crate) fn version_number(text: &str) -> &str {
+    let is_number =
+        |word: &&str| word.starts_with(|first: char| first.is_ascii_digit()) && word.contains('.');
+    text.split_whitespace().find(is_number).unwrap_or(text)
+}

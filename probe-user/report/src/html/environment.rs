@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 
-use crate::{page::table, system, text::grouped};
+use crate::{
+    page::table,
+    system,
+    text::{grouped, version_number},
+};
 use netsplit_judge::verdict::RunResult;
 use netsplit_model::events::{Environment, HostSeen};
 
@@ -60,7 +64,8 @@ pub(crate) fn table_of_facts(rows: &[(String, String)]) -> Markup {
 /// Returns what was tested and by which versions, with lines for a signature. Only paper shows it.
 pub(crate) fn signature(environments: &[Environment]) -> Markup {
     let versions = |on: &Environment| {
-        let each = on.versions.iter().map(|(program, version)| format!("{program} {version}"));
+        let each =
+            on.versions.iter().map(|(program, version)| format!("{program} {}", version_number(version)));
         each.collect::<Vec<_>>().join(", ")
     };
     let tested = grouped(environments.iter().map(|on| ((&on.cluster, versions(on)), ())));

@@ -8,18 +8,19 @@ use super::{
 };
 use crate::{
     Tone, applications,
-    text::{capitalised, grouped},
+    text::{capitalised, grouped, version_number},
     verdict::{end_with_help, idle_rules, tone_of_pass},
 };
 use netsplit_judge::{
     record::OutageEnd,
-    suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
+    suite::{RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
     verdict::figures::waited_longer,
 };
 
 pub(super) const NOT_PASSED: &str = "Scenarios that did not pass";
 pub(super) const LOOSENED: &str = "Scenarios that loosen a limit";
 pub(super) const IDLE: &str = "Scenarios with an unused rule";
+pub(super) const HAS_IDLE_RULE: &str = "It has an unused rule.";
 pub(super) const HARMED: &str = "Scenarios that passed with harm";
 
 /// A sentence, and the rows of which it is true.
@@ -67,13 +68,6 @@ fn distinct<T: PartialEq>(values: impl Iterator<Item = T>) -> Vec<T> {
     grouped(values.map(|value| (value, ()))).into_iter().map(|(value, _)| value).collect()
 }
 
-/// Returns `3.4.23` for `etcd Version: 3.4.23`, and the whole text if it has no such number.
-fn version_number(text: &str) -> &str {
-    let is_number =
-        |word: &&str| word.starts_with(|first: char| first.is_ascii_digit()) && word.contains('.');
-    text.split_whitespace().find(is_number).unwrap_or(text)
-}
-
 /// Returns the lines beside the verdict. Rows that were not selected are only counted.
 pub(super) fn verdict(result: &SuiteResult) -> Vec<String> {
     let (unselected, unfit): (Vec<_>, Vec<_>) = result.left_out.iter().partition(|row| row.is_unselected());
@@ -109,8 +103,12 @@ pub(super) fn idle<'r>(result: &'r SuiteResult, runs: &Runs) -> Vec<Remark<'r>> 
     remarks(result.scenarios.iter().filter_map(|row| Some((idle_rules_of(row, runs)?, row))))
 }
 
-fn idle_rules_of(row: &ScenarioRecord, runs: &Runs) -> Option<String> {
-    row.runs.iter().find_map(|run| idle_rules(runs.get(run.directory.as_ref()?)?))
+pub(super) fn idle_rules_of(row: &ScenarioRecord, runs: &Runs) -> Option<String> {
+    row.runs.iter().find_map(|run| idle_rules_of_run(run, runs))
+}
+
+pub(super) fn idle_rules_of_run(run: &RunRecord, runs: &Runs) -> Option<String> {
+    idle_rules(runs.get(run.directory.as_ref()?)?)
 }
 
 /// Returns the harm that `PASS` would hide.

@@ -42,7 +42,7 @@ pub(super) fn markdown(result: &SuiteResult, results: &Runs, limits: &Limits) ->
     for (title, scenarios) in sections(result) {
         lines.extend(title.map(|title| format!("### {}\n", plain(title))));
         lines.push(format!("{}\n|{}", row(&HEADER), "---|".repeat(HEADER.len())));
-        lines.extend(scenarios.iter().map(scenario));
+        lines.extend(scenarios.iter().map(|one| scenario(one, results)));
         lines.push(String::new());
         lines.extend(notes(scenarios).iter().map(item));
         lines.push(String::new());
@@ -130,7 +130,7 @@ fn with_verdict(rows: &[&ScenarioRecord]) -> String {
     if let [one] = rows { format!("{subject}, {}", plain(&test_name(one))) } else { subject }
 }
 
-fn scenario(one: &ScenarioRecord) -> String {
+fn scenario(one: &ScenarioRecord, results: &Runs) -> String {
     let cell = |lines: Vec<String>| lines.iter().map(|line| plain(line)).collect::<Vec<_>>().join("<br>");
     let quotation = |text: Option<&String>| vec![text.map_or("–".to_owned(), |text| format!("“{text}”"))];
     let mut columns = cells(one);
@@ -139,6 +139,9 @@ fn scenario(one: &ScenarioRecord) -> String {
     *commands = quotation(one.row.as_ref().map(|row| &row.commands));
     *claim = quotation(one.document.as_ref());
     *outcome = vec![sentence(one)];
+    if cover::idle_rules_of(one, results).is_some() {
+        outcome.push(cover::HAS_IDLE_RULE.to_owned());
+    }
     let [first @ .., verdict] = columns.map(cell);
     format!("| {} | {} |", first.join(" | "), linked(&verdict, decided_by(one)))
 }

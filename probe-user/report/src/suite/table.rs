@@ -48,10 +48,10 @@ pub fn run_tone(verdict: SuiteVerdict, figures: Option<&Figures>) -> Tone {
     if verdict == SuiteVerdict::Pass { tone_of_pass(figures) } else { tone(verdict) }
 }
 
-/// Does the same for the verdict on these scenarios.
-pub(super) fn tone_of(verdict: SuiteVerdict, scenarios: &[ScenarioRecord]) -> Tone {
-    let figures = scenarios.iter().flat_map(|one| &one.runs).filter_map(|run| run.figures.as_ref());
-    if verdict == SuiteVerdict::Pass { tone_of_pass(figures) } else { tone(verdict) }
+/// Does the same for the verdict on all runs of a scenario.
+pub(super) fn tone_of(row: &ScenarioRecord) -> Tone {
+    let figures = row.runs.iter().filter_map(|run| run.figures.as_ref());
+    if row.verdict == SuiteVerdict::Pass { tone_of_pass(figures) } else { tone(row.verdict) }
 }
 
 /// Returns every run with its scenario.

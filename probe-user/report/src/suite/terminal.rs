@@ -62,9 +62,8 @@ pub(super) fn summary(result: &SuiteResult, runs: &Runs, limits: &Limits, paint:
         let count: usize = doubtful.iter().map(|remark| remark.rows.len()).sum();
         counts[0] = format!("{}; {count} passed with a warning", counts[0]);
     }
-    let has_warning = result.verdict == SuiteVerdict::Pass && !doubtful.is_empty();
-    let verdict = paint
-        .tone(&result.verdict.to_string(), if has_warning { Tone::Change } else { tone(result.verdict) });
+    let verdict =
+        paint.tone(&result.verdict.to_string(), tone(result.verdict).with_warning(!doubtful.is_empty()));
     let mut lines = vec![format!("\n{verdict}  {}", counts.join("\n  "))];
     lines.extend(early_end(result).map(|reason| format!("  {reason}")));
     for (heading, remarks) in
@@ -99,7 +98,7 @@ fn table(scenarios: &[ScenarioRecord], paint: Paint, width: u16) -> Table {
     table.set_header(HEADER.map(|name| Cell::new(name).add_attribute(Attribute::Bold)));
     for one in scenarios {
         let [first @ .., verdict] = cells(one).map(|lines| lines.join("\n"));
-        let color = match tone_of(one.verdict, std::slice::from_ref(one)) {
+        let color = match tone_of(one) {
             Tone::Good => Color::Green,
             Tone::Bad => Color::Red,
             Tone::Change => Color::Yellow,

@@ -4,7 +4,8 @@ use crate::text::grouped;
 use netsplit_judge::verdict::{RuleResult, RunResult};
 
 /// Warns of the rules that hit no real traffic on any node. The run is valid, because another rule of their cut did.
-pub(crate) fn idle_rules(result: &RunResult) -> Option<String> {
+#[doc(hidden)]
+pub fn idle_rules(result: &RunResult) -> Option<String> {
     let has_hit = |line: &RuleResult| line.packets > line.of_probes;
     let is_valid =
         |line: &&RuleResult| result.cuts.iter().any(|other| other.name == line.name && has_hit(other));

@@ -10,6 +10,6 @@ mod words;
 pub(crate) use facts::{
     end_in_the_verdict, end_with_help, has_applications_in_the_verdict, has_open_outage, needed_help,
 };
-pub(crate) use idle::idle_rules;
+pub use idle::idle_rules;
 pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_word};
 pub(crate) use words::{NO_LIMIT, left_behind, sentence, unmet};

@@ -72,6 +72,27 @@ fn a_rule_without_real_traffic_is_named_although_another_one_hit() {
 }
 
 #[test]
+fn no_pass_on_a_page_is_green_with_an_unused_rule() {
+    let cut = Story::healthy().step(-0.1, 0, "apply", "begin").applied(0.0, "pg1").hit(1.0, "pg1", 0.0, 9);
+    let story = cut.writing(-8.0, 5.0).reverted(4.0, "pg1").rows(5.5, &[]).over(6.0, 1, None);
+    let scenario = Scenario::parse("s", "s", "title = 't'\nexpect = []\n[[step]]\napply = 'a.toml'").unwrap();
+    let mut passed = RunResult::of("half", &scenario, &story.events);
+    for (green, has_warning) in [(4, false), (0, true)] {
+        if has_warning {
+            let mut idle = passed.cuts[0].clone();
+            (idle.of_probes, idle.edges[0].rule) = (idle.packets, 1);
+            passed.cuts.push(idle);
+        }
+        let (result, runs) = suite(vec![passed.clone()], Vec::new());
+        let page = crate::suite::html::html(&result, &runs, &Limits::default());
+        let classes = ["<span class=\"good", "verdict brief good", "<td class=\"good", "nowrap good"];
+        assert_eq!(classes.iter().filter(|class| page.contains(*class)).count(), green, "{result:?}");
+        let text = crate::suite::markdown::markdown(&result, &runs, &Limits::default());
+        assert_eq!([page, text].map(|report| report.contains("It has an unused rule.")), [has_warning; 2]);
+    }
+}
+
+#[test]
 fn rows_that_were_not_selected_are_one_number() {
     let reason = "not selected by `--only`";
     let rows = ["other-1", "other-2"].map(|id| LeftOut {

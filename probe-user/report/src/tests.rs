@@ -203,16 +203,25 @@ fn a_hit_before_the_first_probe_is_real_traffic() {
 
 #[test]
 fn a_probe_of_an_earlier_cut_explains_a_hit_only_while_it_can_send() {
-    for (ended, met, own_hits, of_probes) in
-        [(-3.0, "silence", 1, 0), (-3.0, "silence", 6, 1), (-3.0, "passes", 1, 1), (0.6, "silence", 1, 1)]
-    {
-        let mut story = Story::healthy().probed(ended, "pg2", met, true);
+    for (cut, ended, met, is_hit, own_hits, of_probes) in [
+        (Some("earlier"), -3.0, "silence", true, 1, 0),
+        (Some("earlier"), -3.0, "reset", true, 1, 0),
+        (Some("earlier"), -3.0, "silence", true, 6, 1),
+        (Some("earlier"), -3.0, "silence", false, 1, 1),
+        (Some("earlier"), -3.0, "passes", true, 1, 1),
+        (Some("earlier"), 0.6, "silence", true, 1, 1),
+        (None, -3.0, "silence", true, 1, 1),
+    ] {
+        let mut story = Story::healthy().probed(ended, "pg2", met, is_hit);
         let netsplit_model::events::Observation::Probe(probe) =
             &mut story.events.last_mut().unwrap().observation
         else {
             panic!("no probe")
         };
-        (probe.after.cut, probe.after.own_hits) = ("earlier".to_owned(), own_hits);
+        probe.after.own_hits = own_hits;
+        if let Some(cut) = cut {
+            probe.after.cut = cut.to_owned();
+        }
         let cut = story.step(-0.1, 0, "apply", "begin").applied(0.0, "pg1");
         let story = cut.probed(2.0, "pg2", "silence", true).hit(3.0, "pg1", 0.5, 1);
         let result = judged(&story.reverted(5.0, "pg1").over(6.0, 4, None));

@@ -1,4 +1,4 @@
-//! Decides whether a stall or a late server explains why a test cannot go on. Such a test ends here, and gets a second try. In any other
+//! Decides whether overload or a late server explains why a test cannot go on. Such a test ends here, and gets a second try. In any other
 //! case, the test's own assertion follows, and its failure is final.
 
 use std::{path::Path, time::Duration};
@@ -11,6 +11,7 @@ use netsplit_judge::{
 };
 use netsplit_lab::LabError;
 use netsplit_model::events::GapCause;
+use netsplit_observe::SLOW_COMMAND;
 
 use crate::{fixture::result, harness::happens_within, spoiled::end_test};
 
@@ -42,10 +43,10 @@ pub(crate) fn if_suite_is_spoiled(directory: &Path) {
     }
 }
 
-/// Ends the test if a stall has left a figure unknown, or only a true lower bound. An independent client allows at most `most`.
+/// Ends the test if overload has left a figure unknown, or only a true lower bound. An independent client allows at most `most`.
 pub(crate) fn if_figure_is_spoiled(run: &RunResult, figure: &Figure, most: f64) {
     if is_figure_spoiled(run, figure, most) {
-        end_test(&format!("a stall hid a figure: {figure:?}"));
+        end_test(&format!("overload hid a figure: {figure:?}"));
     }
 }
 
@@ -86,8 +87,9 @@ fn why_spoiled(run: &RunResult, expected: RunVerdict) -> Option<String> {
             expected == RunVerdict::Pass && stall >= Some(LONG_STALL)
         }
     };
-    is_spoiled
-        .then(|| format!("{}: {:?}, {:?}; longest stall: {stall:?} s", run.scenario, run.verdict, run.reason))
+    is_spoiled.then(|| {
+        format!("{}: {:?}, {:?}; gaps: {:?}", run.scenario, run.verdict, run.reason, run.grounds.gaps)
+    })
 }
 
 fn has_unjudged_expectation(run: &RunResult) -> bool {
@@ -102,7 +104,7 @@ fn is_figure_spoiled(run: &RunResult, figure: &Figure, most: f64) -> bool {
 /// trouble of a client.
 fn was_overloaded(run: &RunResult) -> bool {
     let mut of_clients = run.grounds.gaps.iter().filter(|gap| gap.cause == GapCause::Client);
-    longest_stall(run).is_some() || of_clients.any(|gap| gap.why.contains("waits for a CPU"))
+    longest_stall(run).is_some() || of_clients.any(|gap| gap.why.contains(SLOW_COMMAND))
 }
 
 /// Returns the seconds of the longest time in which the machine did not let netsplit run.
@@ -168,8 +170,7 @@ mod tests {
 
     #[test]
     fn a_client_that_waited_for_a_cpu_explains_only_what_is_unknown() {
-        for (why, is_spoiled) in [("it computes, or waits for a CPU", true), ("`write` was not found", false)]
-        {
+        for (why, is_spoiled) in [(SLOW_COMMAND, true), ("`write` was not found", false)] {
             let mut run = run(Unknown, Some(3.0));
             (run.grounds.gaps[0].cause, run.grounds.gaps[0].why) = (GapCause::Client, why.to_owned());
             let bound = Figure { value: Some(5.0), at_least: true, ..run.figures.outage.clone() };

@@ -14,6 +14,9 @@ use netsplit_record::Zero;
 /// How long a cut can be in force before the run records it.
 const UNRECORDED: Duration = Duration::from_secs(1);
 
+/// How long the packet of a probe, or the answer to it, can be under way after the probe has ended.
+const IN_FLIGHT: Duration = Duration::from_secs(1);
+
 /// The rule of a line in the report.
 pub(super) struct RulePart {
     /// Its place in the policy.
@@ -88,7 +91,7 @@ fn is_first_hit_real(record: &RuleResult, ordered: &[&Event], zero: Zero) -> boo
         let was_stopped = probe.own_hits == 1
             && probe.hits >= probe.probes
             && matches!(probe.met, ProbeMet::Silence | ProbeMet::Rejected | ProbeMet::Reset);
-        let was_over = probe.cut != record.cut && was_stopped && zero.seconds(ended + UNRECORDED) < hit_s;
+        let was_over = probe.cut != record.cut && was_stopped && zero.seconds(ended + IN_FLIGHT) < hit_s;
         hit_s < zero.seconds(probe.began) || was_over
     })
 }

@@ -38,7 +38,9 @@ use netsplit_model::{
     cut::BackendChoice,
     document::{self, FileKind},
 };
-use netsplit_report::compare::{closing, each, markdown, runs_csv, terminal, unused_rule, write};
+use netsplit_report::compare::{
+    closing, each, markdown_with_warning, runs_csv, terminal, unused_rule, write,
+};
 
 /// Compare DROP with REJECT, or one setting with another.
 ///
@@ -302,15 +304,16 @@ pub(super) fn show(
     format: Format,
     verbose: bool,
 ) -> miette::Result<ExitCode> {
-    match unused_rule(directory, comparison) {
+    let warning = unused_rule(directory, comparison);
+    match &warning {
         Some(warning) if format == Format::Table => print_wide_summary(|_| warning.clone())?,
-        Some(warning) => say(&warning),
-        None => {}
+        Some(warning) if format != Format::Markdown => say(warning),
+        _ => {}
     }
     match format {
         Format::Table if verbose => print_wide_summary(|paint| terminal(comparison, paint, width()))?,
         Format::Table => print_wide_summary(|paint| closing(comparison, paint, width()))?,
-        Format::Markdown => print(&markdown(comparison))?,
+        Format::Markdown => print(&markdown_with_warning(comparison, warning.as_deref()))?,
         Format::Csv => print(&runs_csv(comparison)?)?,
         Format::Json => print_json(comparison)?,
     }

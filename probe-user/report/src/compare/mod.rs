@@ -20,7 +20,6 @@ use crate::{
     directory::{json, write_files},
     lanes::lanes,
     run::rebuild_runs,
-    table::plain,
     verdict::idle_rules,
 };
 use netsplit_judge::{
@@ -31,6 +30,8 @@ use netsplit_judge::{
 
 pub use csv::runs_csv;
 pub use markdown::markdown;
+#[doc(hidden)]
+pub use markdown::markdown_with_warning;
 pub use table::each;
 #[doc(hidden)]
 pub use terminal::closing;
@@ -43,10 +44,9 @@ pub fn write(directory: &Path, comparison: &Comparison) -> Result<(), ReportErro
 
 fn write_all(directory: &Path, comparison: &Comparison, pictures: &Pictures) -> Result<(), ReportError> {
     let warning = unused_rule(directory, comparison);
-    let above = warning.as_ref().map(|warning| plain(warning) + "\n\n").unwrap_or_default();
     let files = [
         ("result.json", json(comparison)?),
-        ("report.md", above + &markdown(comparison)),
+        ("report.md", markdown_with_warning(comparison, warning.as_deref())),
         ("report.html", html(comparison, pictures, warning.as_deref())),
         ("runs.csv", runs_csv(comparison)?),
         ("summary.csv", summary_csv(comparison)?),
@@ -54,15 +54,16 @@ fn write_all(directory: &Path, comparison: &Comparison, pictures: &Pictures) -> 
     write_files(directory, files)
 }
 
-/// Warns of the first valid run with a rule that hit no real traffic. Only the results of the runs have the counters.
+/// Warns of the valid runs with a rule that hit no real traffic. Only their own results have the counters.
 #[doc(hidden)]
 pub fn unused_rule(directory: &Path, comparison: &Comparison) -> Option<String> {
-    let mut runs = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
-    runs.find_map(|run| {
+    let runs: Vec<_> = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts).collect();
+    let mut warnings = runs.iter().filter_map(|run| {
         let stored = fs::read(directory.join(&run.directory).join("result.json")).ok()?;
-        let warning = idle_rules(&serde_json::from_slice(&stored).ok()?)?;
-        Some(format!("WARNING  in {}: {warning}", run.directory))
-    })
+        Some((&run.directory, idle_rules(&serde_json::from_slice(&stored).ok()?)?))
+    });
+    let (first, warning) = warnings.next()?;
+    Some(format!("WARNING  in {} of {} runs, such as {first}: {warning}", 1 + warnings.count(), runs.len()))
 }
 
 /// Returns the lanes of the runs that count, if their records can be read.

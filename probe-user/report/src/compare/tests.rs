@@ -55,13 +55,18 @@ fn an_unused_rule_of_a_run_is_named() {
     let mut idle = run.cuts[0].clone();
     (idle.of_probes, idle.edges[0].rule) = (idle.packets, 1);
     run.cuts.push(idle);
-    let place = folder.path().join(&comparison.cells[0].runs[0].directory);
-    std::fs::create_dir(&place).unwrap();
-    crate::write(&place, &run, &[]).unwrap();
+    for cell in &comparison.cells[..2] {
+        let place = folder.path().join(&cell.runs[0].directory);
+        std::fs::create_dir(&place).unwrap();
+        crate::write(&place, &run, &[]).unwrap();
+    }
     write(folder.path(), &comparison).unwrap();
     for name in ["report.html", "report.md"] {
         let report = std::fs::read_to_string(folder.path().join(name)).unwrap();
-        assert!(report.contains("may have tested nothing"), "{name}");
+        assert!(
+            report.contains("in 2 of 30 runs, such as") && report.contains("may have tested nothing"),
+            "{name}"
+        );
     }
 }
 

@@ -14,8 +14,9 @@ pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
         RunVerdict::Pass if !result.other_cuts.is_empty() && result.recording.is_none() => {
             ("PASS", Tone::Change)
         }
-        RunVerdict::Pass if idle_rules(result).is_some() => ("PASS", Tone::Change),
-        RunVerdict::Pass => ("PASS", tone_of_pass([&result.figures])),
+        RunVerdict::Pass => {
+            ("PASS", tone_of_pass([&result.figures]).with_warning(idle_rules(result).is_some()))
+        }
         RunVerdict::Unknown => ("UNKNOWN", Tone::Change),
         RunVerdict::NotAcceptable => ("NOT ACCEPTABLE", Tone::Bad),
         RunVerdict::Fail => ("FAIL", Tone::Bad),

@@ -174,8 +174,12 @@ impl NodeView {
             let mut summary = HitSummary::new(cut.id.to_string(), record.rule.origin, record.rule.action);
             (summary.part, summary.example) = (part_of(&origins, place), rule.example.clone());
             (summary.packets, summary.bytes) = (sum.packets, sum.bytes);
-            let is_apart = record.rule.ignores_observers() && self.has_own_ports;
-            summary.of_others = is_apart.then(|| sum.packets.saturating_sub(sum.of_observers));
+            let of_others = self.has_own_ports.then(|| sum.packets.saturating_sub(sum.of_observers));
+            if record.rule.ignores_observers() {
+                summary.of_others = of_others;
+            } else if record.rule.counts_observers() && sum.of_observers > 0 {
+                summary.without_observers = of_others;
+            }
             (summary.first, summary.last) = (sum.first, sum.last);
             let before =
                 rule.reported.replace((Instant::now(), summary.clone())).map(|(_, reported)| reported);

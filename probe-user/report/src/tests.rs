@@ -230,6 +230,23 @@ fn a_probe_of_an_earlier_cut_explains_a_hit_only_while_it_can_send() {
 }
 
 #[test]
+fn a_rule_that_hits_only_observers_and_probes_gets_a_warning() {
+    for (without_observers, has_warning) in [(None, false), (Some(1), true), (Some(2), false)] {
+        let cut = Story::healthy().step(-0.1, 0, "apply", "begin").applied(0.0, "pg1");
+        let mut story = cut.probed(2.0, "pg2", "silence", true).hit(3.0, "pg1", 0.5, 140);
+        let netsplit_model::events::Observation::Hit(hit) = &mut story.events.last_mut().unwrap().observation
+        else {
+            panic!("no hit")
+        };
+        hit.after.without_observers = without_observers;
+        // The last counters do not tell the observers apart.
+        let result = judged(&story.hit(4.9, "pg1", 0.5, 145).reverted(5.0, "pg1").over(6.0, 4, None));
+        assert_ne!(result.verdict, RunVerdict::Invalid);
+        assert_eq!(crate::idle_rules(&result).is_some(), has_warning, "{without_observers:?}");
+    }
+}
+
+#[test]
 fn the_verdict_of_a_record() {
     let cut = || Story::healthy().step(-0.1, 0, "apply", "begin").applied(0.0, "pg1");
     for (story, verdict, reason) in [

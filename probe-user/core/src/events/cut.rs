@@ -171,6 +171,9 @@ pub struct HitSummary {
     /// the rule's peers are not single hosts: an observer then stands for any client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub of_others: Option<u64>,
+    /// The same number as `of_others`, if the rule's peers are not single hosts and an observer was hit. It decides no verdict.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub without_observers: Option<u64>,
     /// The number of bytes in these packets.
     pub bytes: u64,
     /// When the rule hit the first packet, in nanoseconds since boot. `null` if it is unknown.
@@ -192,6 +195,7 @@ impl HitSummary {
             action,
             packets: 0,
             of_others: None,
+            without_observers: None,
             bytes: 0,
             first: None,
             last: None,

@@ -46,9 +46,13 @@ impl PlannedRule {
     pub fn ignores_observers(&self) -> bool {
         let are_hosts =
             !self.peers.is_empty() && self.peers.iter().all(|it| it.prefix_len() == it.max_prefix_len());
-        are_hosts
-            && self.narrowing.process.is_none()
-            && matches!(self.protocol, Protocol::Tcp | Protocol::Any)
+        are_hosts && self.counts_observers()
+    }
+
+    /// Returns whether the kernel counts the packets of netsplit's observers apart from the others.
+    #[doc(hidden)]
+    pub fn counts_observers(&self) -> bool {
+        self.narrowing.process.is_none() && matches!(self.protocol, Protocol::Tcp | Protocol::Any)
     }
 
     /// Returns the directions in which the kernel has to see the rule's packets.

@@ -105,6 +105,7 @@ impl RunResult {
             transitions,
             groups,
             cuts: record.cuts,
+            hit_only_observers: record.hit_only_observers,
             other_cuts: CutByHand::all(&ordered).into_iter().map(Into::into).collect(),
             recording,
             steps: record.steps,

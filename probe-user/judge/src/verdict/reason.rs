@@ -63,7 +63,10 @@ impl fmt::Display for Reason<'_> {
                 } else {
                     "no packet"
                 };
-                write!(f, "the cut `{cut}` hit {hit}; check its `ports`, `peer_ports` and `direction`")
+                write!(
+                    f,
+                    "the cut `{cut}` hit {hit}; check its `peers`, `ports`, `peer_ports` and `direction`, or set `must_hit = false` in its step if the path is idle"
+                )
             }
             Self::NotAsExpected { expectations } => write!(f, "{NOT_AS_EXPECTED}{}", expectations.join(", ")),
             Self::NotJudged { expectations } => write!(f, "{} could not be judged", expectations.join(", ")),

@@ -93,6 +93,9 @@ pub struct RunResult {
     pub metrics: Metrics,
     /// Each rule that netsplit enforced on a node, with its counters.
     pub cuts: Vec<RuleResult>,
+    /// The places in `cuts`, from 0, of the rules for a network or for all peers that may have hit only netsplit's observers and probes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hit_only_observers: Vec<usize>,
     /// The cuts that other commands had in force on the cluster meanwhile. Missing if netsplit saw none.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -18,6 +18,7 @@ use netsplit_scenario::{Condition, Judgement, Scenario, StepKind};
 pub(super) struct StepsAndCuts {
     pub(super) steps: Vec<StepRecord>,
     pub(super) cuts: Vec<RuleResult>,
+    pub(super) hit_only_observers: Vec<usize>,
     pub(super) end: EndMark,
 }
 
@@ -29,10 +30,16 @@ pub(super) enum EndMark {
 }
 
 pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Option<Zero>) -> StepsAndCuts {
-    let mut record = StepsAndCuts { steps: Vec::new(), cuts: Vec::new(), end: EndMark::Missing };
+    let mut record = StepsAndCuts {
+        steps: Vec::new(),
+        cuts: Vec::new(),
+        hit_only_observers: Vec::new(),
+        end: EndMark::Missing,
+    };
     let Some(zero) = zero else { return record };
     let counters = last_counters(ordered);
     let mut parts = Vec::new();
+    let mut without_observers = Vec::new();
     let mut planned = Vec::new();
     let mut step = None;
     for event in ordered {
@@ -86,6 +93,7 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
                         edges: Vec::new(),
                     });
                     parts.push(part);
+                    without_observers.push(hit.and_then(|hit| hit.without_observers));
                 }
                 planned.extend(applied.edges.iter().map(|edge| (applied.cut.as_str(), edge)));
             }
@@ -93,6 +101,11 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
         }
     }
     proof::prove(&mut record.cuts, &parts, &planned, ordered, zero);
+    for (place, (rule, packets)) in record.cuts.iter().zip(without_observers).enumerate() {
+        if packets.is_some_and(|packets| packets <= rule.of_probes) {
+            record.hit_only_observers.push(place);
+        }
+    }
     record
 }
 
@@ -130,10 +143,12 @@ fn last_counters<'run>(ordered: &[&'run Event]) -> Counters<'run> {
             let example = hit.example.clone().or(known.example.take());
             // The last counters of a cut do not tell the observers apart.
             let of_others = hit.of_others.max(known.of_others);
+            let without_observers = hit.without_observers.max(known.without_observers);
             if hit.packets >= known.packets {
                 *known = hit.clone();
             }
-            (known.example, known.of_others) = (example, of_others);
+            (known.example, known.of_others, known.without_observers) =
+                (example, of_others, without_observers);
         }
     }
     counters

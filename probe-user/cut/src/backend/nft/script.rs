@@ -182,7 +182,7 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
         let _ = writeln!(text, "table {family} {TABLE} {{");
         for rule in &record.cut.rules {
             let _ = writeln!(text, "\tcounter {} {{ }}", counter(id, rule.counter));
-            if rule.rule.ignores_observers() {
+            if rule.rule.counts_observers() {
                 let _ = writeln!(text, "\tcounter {} {{ }}", observers_counter(id, rule.counter));
             }
         }
@@ -210,7 +210,7 @@ fn own_chains(record: &NftCutRecord, hook: Hook) -> String {
         };
         let mut verdict = verdict(&rule.rule, hook, record.layout, &counter);
         later.extend(of_later_fragments(rule).iter().flat_map(|rule| clauses(rule, &verdict)));
-        if rule.rule.ignores_observers() && places.iter().any(|place| !place.reserves) {
+        if rule.rule.counts_observers() && places.iter().any(|place| !place.reserves) {
             let name = format!("{own}_{}", rule.counter);
             let [from, to] = counting_observers(&observers_counter(id, rule.counter));
             text += &chain(&name, &[from, to, verdict]);

@@ -5,6 +5,7 @@ use std::{
     fs,
     io::Write,
     net::{SocketAddr, TcpStream},
+    ops::RangeInclusive,
     thread,
     time::{Duration, Instant},
 };
@@ -18,6 +19,7 @@ use netsplit_lab::{LabMachine, Options};
 use netsplit_model::{
     agent::Watching,
     clock::BootInstant,
+    cluster::Node,
     events::{ClusterMember, ClusterView, Event, EventKind, LogEntry, MemberList, Standbys, Streaming},
 };
 use rustix::process::Signal;
@@ -157,17 +159,11 @@ fn read_and_recorded(name: &str, patroni: &str, well: &str, abandoned: Option<Tr
     let inventory = lab.inventory().clone();
     let dir = tempfile::tempdir().unwrap();
     let recorder = Recorder::create(dir.path()).unwrap();
-    let logs = || {
-        inventory
-            .nodes
-            .iter()
-            .map(|node| fs::read_to_string(node.patroni_log.as_ref().unwrap().to_string()).unwrap())
-    };
-    let began = Instant::now();
-    let logged_before: Vec<usize> = logs().map(|log| log.len()).collect();
+    let logs = || inventory.nodes.iter().map(first_lines_of_entries).collect::<Vec<_>>();
+    let before_start = logs();
     let watch = Watch::start(&inventory, recorder.sink(), Watching::Live { writes: false }).unwrap();
     watch.ready(Duration::from_secs(20)).unwrap();
-    let start_took = began.elapsed();
+    let after_start = logs();
     let listed = ListedCluster { lab, seen: RecordedEvents { recorder } };
     let leader = listed.leader();
     let replicas: Vec<_> =
@@ -217,9 +213,9 @@ fn read_and_recorded(name: &str, patroni: &str, well: &str, abandoned: Option<Tr
         listed.seen.wait("the next round", abandoned_at, |event| event.kind() == EventKind::Log);
     }
 
+    let before_stop = logs();
     watch.stop(Duration::from_secs(20));
-    // The logs are read at once, because Patroni continues to write to them.
-    let logged: Vec<_> = logs().collect();
+    let after_stop = logs();
     let events = listed.seen.recorder.finish().unwrap();
     what_happened_is_reported(&events, &leader, stopped, other, well);
     let tracebacks = transitions(&events).into_iter().map(|transition| transition.what);
@@ -227,8 +223,10 @@ fn read_and_recorded(name: &str, patroni: &str, well: &str, abandoned: Option<Tr
         tracebacks.filter(|what| format!("{what:?}").contains("Traceback")).collect();
     tracebacks.dedup();
     assert_eq!(tracebacks, abandoned.into_iter().collect::<Vec<_>>());
-    for ((node, log), before) in inventory.nodes.iter().zip(logged).zip(logged_before) {
-        every_entry_is_reported_once(&events, &node.name, &log[before..], start_took);
+    for (index, node) in inventory.nodes.iter().enumerate() {
+        let start = before_start[index].len()..=after_start[index].len();
+        let stop = before_stop[index].len()..=after_stop[index].len();
+        every_entry_is_reported_once(&events, &node.name, &after_stop[index], &start, &stop);
     }
 }
 
@@ -251,9 +249,23 @@ fn what_happened_is_reported(events: &[Event], leader: &str, stopped: &str, othe
     assert_transition("cluster", TransitionKind::MaintenanceEnds, None, None);
 }
 
-/// Checks that the record has the entries of Patroni's log in the file's order. Only a few entries at the beginning and the end
-/// may be missing.
-fn every_entry_is_reported_once(events: &[Event], node: &str, log: &str, start_took: Duration) {
+fn first_lines_of_entries(node: &Node) -> Vec<String> {
+    let log = fs::read_to_string(node.patroni_log.as_ref().unwrap().to_string()).unwrap();
+    let headers = [" INFO: ", " WARNING: ", " ERROR: "];
+    let is_entry =
+        |line: &&str| headers.iter().any(|level| line.get(23..).is_some_and(|rest| rest.starts_with(level)));
+    log.lines().filter(is_entry).map(|line| line.trim_end().to_owned()).collect()
+}
+
+/// Checks that the record has the entries of Patroni's log in the file's order. `start` and `stop` have the file's number of
+/// entries before and after these calls of the watch.
+fn every_entry_is_reported_once(
+    events: &[Event],
+    node: &str,
+    log: &[String],
+    start: &RangeInclusive<usize>,
+    stop: &RangeInclusive<usize>,
+) {
     let of_node = events.iter().filter(|event| event.node.as_deref() == Some(node));
     let entries = of_node.filter_map(|event| event.after::<LogEntry>());
     let recorded: Vec<String> = entries
@@ -262,25 +274,12 @@ fn every_entry_is_reported_once(events: &[Event], node: &str, log: &str, start_t
             Some(format!("{written} {}: {}", entry.level, entry.text.lines().next().unwrap_or_default()))
         })
         .collect();
-    let headers = [" INFO: ", " WARNING: ", " ERROR: "];
-    let is_entry =
-        |line: &&str| headers.iter().any(|level| line.get(23..).is_some_and(|rest| rest.starts_with(level)));
-    let there: Vec<&str> = log.lines().filter(is_entry).map(str::trim_end).collect();
     let first = recorded.first().unwrap();
-    let missed = there.iter().take_while(|line| *line != first).count();
-    // Patroni writes an entry each second.
-    assert!(
-        missed as u64 <= 2 + start_took.as_secs(),
-        "{missed} entries between the look at the file and the watch"
-    );
-    let rest = &there[missed..];
-    assert!(
-        recorded.len() <= rest.len() && rest.len() - recorded.len() <= 6,
-        "{} of {}",
-        recorded.len(),
-        rest.len()
-    );
-    for (one, other) in recorded.iter().zip(rest) {
+    let missed = log.iter().take_while(|line| *line != first).count();
+    assert!(start.contains(&missed), "{node}: the record begins at entry {missed}, not in {start:?}");
+    let end = missed + recorded.len();
+    assert!(stop.contains(&end), "{node}: the record ends before entry {end}, not in {stop:?}");
+    for (one, other) in recorded.iter().zip(&log[missed..]) {
         assert_eq!(one.trim_end(), *other, "{node}");
     }
     assert!(recorded.len() > 10, "{node}: {recorded:?}");

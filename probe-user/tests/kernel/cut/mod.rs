@@ -21,6 +21,7 @@ mod iptables_lines;
 mod killed;
 mod lease;
 mod lost_targets;
+mod monitoring;
 mod names;
 mod nat;
 mod netns_exec;

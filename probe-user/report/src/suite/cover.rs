@@ -68,8 +68,16 @@ fn distinct<T: PartialEq>(values: impl Iterator<Item = T>) -> Vec<T> {
     grouped(values.map(|value| (value, ()))).into_iter().map(|(value, _)| value).collect()
 }
 
+/// Returns what follows the counts of verdicts. It is empty if no row passed with a warning.
+pub(super) fn warning_count(doubtful: &[Remark<'_>]) -> String {
+    match doubtful.iter().map(|remark| remark.rows.len()).sum::<usize>() {
+        0 => String::new(),
+        count => format!("; {count} passed with a warning"),
+    }
+}
+
 /// Returns the lines beside the verdict. Rows that were not selected are only counted.
-pub(super) fn verdict(result: &SuiteResult) -> Vec<String> {
+pub(super) fn verdict(result: &SuiteResult, doubtful: &[Remark<'_>]) -> Vec<String> {
     let (unselected, unfit): (Vec<_>, Vec<_>) = result.left_out.iter().partition(|row| row.is_unselected());
     let mut lines = counts(result, unfit.len());
     match unselected.len() {
@@ -77,6 +85,7 @@ pub(super) fn verdict(result: &SuiteResult) -> Vec<String> {
         1 => lines[0] += "; 1 more was not selected",
         many => lines[0] = format!("{}; {many} more were not selected", lines[0]),
     }
+    lines[0] += &warning_count(doubtful);
     lines.extend(early_end(result));
     lines.extend(left_out_by_reason(unfit));
     lines

@@ -58,14 +58,14 @@ pub(super) fn html(result: &SuiteResult, results: &Runs, limits: &Limits) -> Str
 }
 
 fn header(result: &SuiteResult, results: &Runs, limits: &Limits) -> Markup {
-    let has_warning = !cover::doubtful(result, results, limits).is_empty();
-    let class = tone(result.verdict).with_warning(has_warning).class();
+    let doubtful = cover::doubtful(result, results, limits);
+    let class = tone(result.verdict).with_warning(!doubtful.is_empty()).class();
     html! {
         div.cover {
             h1 { (result.title) ": " span class=(class) { (result.verdict) } }
             dl.facts { @for Fact { name, value } in cover::facts(result, limits) { dt { (name) } dd { (value) } } }
             div class={ "verdict brief " (class) } {
-                @for (index, line) in cover::verdict(result).iter().enumerate() {
+                @for (index, line) in cover::verdict(result, &doubtful).iter().enumerate() {
                     p.told.sentence[index == 0] { (prose(&capitalised(line))) "." }
                 }
             }

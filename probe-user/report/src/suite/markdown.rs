@@ -101,7 +101,8 @@ fn top(result: &SuiteResult, results: &Runs, limits: &Limits) -> Vec<String> {
         lines.push(format!("- **{name}:** {}", plain(&value)));
     }
     lines.push(String::new());
-    lines.extend(cover::verdict(result).iter().map(|line| format!("{}.  ", plain(&capitalised(line)))));
+    let verdict = cover::verdict(result, &cover::doubtful(result, results, limits));
+    lines.extend(verdict.iter().map(|line| format!("{}.  ", plain(&capitalised(line)))));
     lines.extend(remarks(cover::NOT_PASSED, &cover::not_passed(result), with_verdict));
     lines.extend(remarks(cover::LOOSENED, &cover::loosened(result, limits), names));
     lines.extend(remarks(cover::HARMED, &cover::harmed(result), names));

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use comfy_table::{Attribute, Cell, Color, ColumnConstraint, ContentArrangement, Table, Width, presets};
 
-use super::cover::{NOT_PASSED, Remark, doubtful, idle_rules_of, not_passed};
+use super::cover::{NOT_PASSED, Remark, doubtful, idle_rules_of, not_passed, warning_count};
 use super::table::{
     HEADER, cells, counts, early_end, failures, healings, left_out, notes, reasons, repetition, sections,
     times, tone, tone_of, unmet, worst,
@@ -58,10 +58,7 @@ pub fn closing(directory: &Path, result: &SuiteResult, runs: &Runs, paint: Paint
 
 pub(super) fn summary(result: &SuiteResult, runs: &Runs, limits: &Limits, paint: Paint) -> String {
     let (mut counts, doubtful) = (counts(result, result.left_out.len()), doubtful(result, runs, limits));
-    if !doubtful.is_empty() {
-        let count: usize = doubtful.iter().map(|remark| remark.rows.len()).sum();
-        counts[0] = format!("{}; {count} passed with a warning", counts[0]);
-    }
+    counts[0] += &warning_count(&doubtful);
     let verdict =
         paint.tone(&result.verdict.to_string(), tone(result.verdict).with_warning(!doubtful.is_empty()));
     let mut lines = vec![format!("\n{verdict}  {}", counts.join("\n  "))];

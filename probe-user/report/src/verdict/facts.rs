@@ -1,5 +1,6 @@
 //! Finds why a run has its verdict.
 
+use super::idle::idle_rules;
 use netsplit_judge::{
     record::{Accepted, Figures, OutageEnd},
     scenario::{ExpectationVerdict, Judgement},
@@ -55,6 +56,8 @@ pub(super) enum Caveat {
     OpenOutage,
     /// None of the three figures is known.
     NoFigures,
+    /// A rule hit no real traffic.
+    UnusedRule,
 }
 
 impl<'r> Finding<'r> {
@@ -62,7 +65,10 @@ impl<'r> Finding<'r> {
         let has_expectations = !result.expectations.is_empty();
         let reason = result.reason.as_deref();
         match result.verdict {
-            RunVerdict::Pass => Self::Pass { has_expectations, caveat: gravest_caveat(&result.figures) },
+            RunVerdict::Pass => {
+                let unused_rule = idle_rules(result).map(|_| Caveat::UnusedRule);
+                Self::Pass { has_expectations, caveat: gravest_caveat(&result.figures).or(unused_rule) }
+            }
             RunVerdict::Unknown if result.recording.is_some() && result.accepted == Accepted::Yes => {
                 Self::CutOff
             }

@@ -88,7 +88,15 @@ fn no_pass_on_a_page_is_green_with_an_unused_rule() {
         let classes = ["<span class=\"good", "verdict brief good", "<td class=\"good", "nowrap good"];
         assert_eq!(classes.iter().filter(|class| page.contains(*class)).count(), green, "{result:?}");
         let text = crate::suite::markdown::markdown(&result, &runs, &Limits::default());
-        assert_eq!([page, text].map(|report| report.contains("It has an unused rule.")), [has_warning; 2]);
+        for words in ["It has an unused rule.", "1 passed with a warning"] {
+            assert_eq!([&page, &text].map(|report| report.contains(words)), [has_warning; 2], "{words}");
+        }
+        let headline = if has_warning {
+            "The run passes, but the test may be incomplete."
+        } else {
+            "What happened is acceptable."
+        };
+        assert_eq!(crate::verdict::sentence(&passed), headline);
     }
 }
 

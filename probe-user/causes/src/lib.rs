@@ -17,11 +17,14 @@ mod news;
 mod outages;
 mod phases;
 mod postgres_log;
+mod read_outage;
 mod recovery;
 mod roles;
 mod route;
 mod run;
 mod shutdown;
+mod slow_stream;
+mod unreplicated;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -41,7 +44,13 @@ pub use postgres_log::LogFilter;
 pub use roles::BY_ROLES;
 pub use run::{Run, Takeover, earlier, lasted, later, synchronous};
 #[doc(hidden)]
-pub use {closed::ClosedPaths, phases::StandbyReason, run::ELECTION};
+pub use {
+    closed::ClosedPaths,
+    phases::StandbyReason,
+    run::ELECTION,
+    slow_stream::{STREAM_TIMEOUT, SlowStreams},
+    unreplicated::Unreplicated,
+};
 
 /// A function that returns a cause if the record has its evidence.
 pub type Finder = fn(&Run<'_>) -> Option<Cause>;
@@ -111,6 +120,12 @@ pub enum Subject {
     /// Why an application was down while the cluster took writes.
     #[doc(hidden)]
     Application,
+    /// Why acknowledged writes reached no standby.
+    #[doc(hidden)]
+    Replication,
+    /// Why reads had no answer.
+    #[doc(hidden)]
+    Reads,
 }
 
 /// An event that shows a cause.
@@ -206,6 +221,9 @@ impl Subject {
             _ => vec![Self::Outage],
         };
         let limits = [Self::Outage, Self::LostWrites, Self::SplitBrain].into_iter().zip(figures.each());
+        let limits = limits
+            .chain(figures.unreplicated.iter().map(|figure| (Self::Replication, figure)))
+            .chain(figures.read_outage.iter().map(|figure| (Self::Reads, figure)));
         let exceeded =
             limits.filter(|(_, figure)| figure.accepted == Accepted::No).map(|(subject, _)| subject);
         let recovery = (recovery == Accepted::No).then_some(Self::Recovery);
@@ -228,6 +246,7 @@ impl Account {
     pub fn of(run: &Run<'_>, system: &dyn Explained, failures: &[Subject]) -> Self {
         let mut causes: Vec<Cause> = system.causes().iter().filter_map(|find| find(run)).collect();
         causes.extend(kubernetes::service_led_astray(run));
+        causes.extend(read_outage::cause(run));
         causes.retain(|cause| run.is_in_time(cause));
         let obstacles = missing::Obstacles::of(run);
         let mut phases = phases::in_words(run, system, &obstacles);

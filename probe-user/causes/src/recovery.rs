@@ -1,6 +1,6 @@
 //! The evidence for a node that did not come back, in every system.
 
-use crate::{Cause, Run, Subject, Witness, news::News};
+use crate::{Cause, Run, Subject, Witness, news::News, slow_stream};
 use netsplit_model::events::NodeRole;
 use netsplit_record::put_back;
 
@@ -17,7 +17,8 @@ pub(crate) fn ends_with_a_node_down(run: &Run<'_>) -> bool {
 /// Adds a node's new lines to the system's own cause, or else makes a cause of them.
 pub(crate) fn add_evidence(run: &Run<'_>, news: &mut News<'_>, causes: &mut Vec<Cause>) -> Option<()> {
     let since = put_back(&run.evidence.events)?;
-    let own = causes.iter_mut().find(|cause| cause.about == Subject::Recovery);
+    let own =
+        causes.iter_mut().find(|cause| cause.about == Subject::Recovery && cause.name != slow_stream::NAME);
     let said = own.as_ref().map(|cause| cause.because.clone()).unwrap_or_default();
     let last = &run.evidence.last;
     let mut absent: Vec<_> = run.evidence.nodes.iter().filter(|node| !last.serves(node)).collect();

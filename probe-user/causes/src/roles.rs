@@ -5,6 +5,7 @@ use crate::{
     fatal::quoted,
     news::is_refused_by_the_leader,
     run::{earlier, lasted, later},
+    slow_stream, unreplicated,
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -19,7 +20,14 @@ struct ByRoles;
 
 impl Explained for ByRoles {
     fn causes(&self) -> &'static [Finder] {
-        &[failover, no_failover, after_the_revert, node_took_no_writes]
+        &[
+            failover,
+            no_failover,
+            after_the_revert,
+            node_took_no_writes,
+            unreplicated::cause,
+            slow_stream::cause,
+        ]
     }
 }
 

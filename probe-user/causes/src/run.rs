@@ -9,6 +9,7 @@ use crate::{
     phases::{LONG, Stretch, TO_NOTICE, Wait, divide},
 };
 use netsplit_model::{
+    accept::Limit,
     clients::{ANY_SITE, APP},
     clock::{BootInstant, in_seconds},
     cluster::{PatroniSetup, Target, lab_setting},
@@ -289,6 +290,12 @@ impl<'r> Run<'r> {
             Some((_, configured)) => configured.settings.get(key).map(String::as_str),
             None => self.lab_value(key),
         }
+    }
+
+    /// Returns whether a time is longer than the run's limit for it.
+    pub(crate) fn breaks(&self, limit: Limit, length: Duration) -> bool {
+        let most = self.environment.accept.as_ref().unwrap_or(&self.scenario.accept);
+        limit.in_force(most).is_some_and(|most| length.as_secs_f64() > most)
     }
 
     /// Returns a moment in words, such as `9.3 s`.

@@ -39,6 +39,15 @@ pub struct Accept {
     /// The largest acceptable age of what a client reads, such as `5s`, or `any`. The default is `any`, if no table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_reads: Option<TimeLimit>,
+    /// The longest acceptable time for which an acknowledged write has reached no standby of PostgreSQL, such as `10s`, or `any`. netsplit measures
+    /// times from 2 s. The default is `any`, if no table sets it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreplicated: Option<TimeLimit>,
+    /// The longest acceptable time in which a client gets no answer to its reads, such as `10s`, or `any`. The default is `any`, if no table sets it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_outage: Option<TimeLimit>,
     /// The longest acceptable time until the cluster is healthy after the faults are removed, such as `2m`. With `any`, the run does not wait. If no
     /// table sets it, the run waits for a minute more than two failovers take.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -70,7 +79,7 @@ pub struct Accept {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stranded_optional: Option<bool>,
-    /// Whether the run ends its faults as soon as `outage`, `outages`, `total_outage`, `split_brain` or `stale_reads` can no longer be met. The default is `false`, if no
+    /// Whether the run ends its faults as soon as `outage`, `outages`, `total_outage`, `split_brain`, `stale_reads`, `unreplicated` or `read_outage` can no longer be met. The default is `false`, if no
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub abort: Option<bool>,
@@ -128,6 +137,7 @@ impl Accept {
         let (outages, total_outage) = (number("outages"), span("total_outage"));
         let (stored_twice, failed_but_stored) = (number("stored_twice"), number("failed_but_stored"));
         let stranded = span("stranded");
+        let (unreplicated, read_outage) = (span("unreplicated"), span("read_outage"));
         let stranded_optional = table.optional("stranded_optional").map(|value| value.boolean()).transpose();
         let because = table.optional("because").map(|value| value.text()).transpose();
         let abort = table.optional("abort").map(|value| value.boolean()).transpose();
@@ -140,6 +150,8 @@ impl Accept {
             split_brain: split_brain?,
             lost_writes_anywhere: anywhere?,
             stale_reads: stale_reads?,
+            unreplicated: unreplicated?,
+            read_outage: read_outage?,
             recovery: recovery?,
             latency: latency?,
             outages: outages?,

@@ -4,7 +4,7 @@ use crate::store_election::StoreElection;
 use netsplit_causes::{Advice, Run};
 use netsplit_model::{
     cluster::{LocalConnection, Timings, lab_setting},
-    events::Standbys,
+    events::{MadeFrom, Standbys},
 };
 use netsplit_scenario::{ApplyStep, CutSource, SCENARIO, StepKind};
 
@@ -39,9 +39,24 @@ pub(crate) fn advice(run: &Run<'_>, varied: &Varied<'_>, with: &[String], effect
             let mut words = vec!["netsplit".to_owned(), "compare".to_owned(), scenario_file(run)];
             words.extend(["--vary".to_owned(), format!("{key}={from},{to}")]);
             words.extend(lab_options(run, key, with));
-            words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
+            command_line(&words)
         }),
     })
+}
+
+/// Returns the command that repeats the run on a lab, and lets the leader crash before the last fault ends.
+pub(crate) fn crash(run: &Run<'_>) -> Option<String> {
+    if !fits_a_lab(run) {
+        return None;
+    }
+    let file = run.all::<MadeFrom>().next().map_or_else(|| scenario_file(run), |(_, made)| made.file.clone());
+    let mut words: Vec<_> = ["netsplit", "run", &file, "--then", "crash"].map(str::to_owned).into();
+    words.extend(lab_options(run, "", &[]));
+    Some(command_line(&words))
+}
+
+fn command_line(words: &[String]) -> String {
+    words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
 }
 
 /// Says why times that hold with etcd need not hold with the run's store.

@@ -40,7 +40,7 @@ pub(crate) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
     }
     let timings = run.environment.timings;
     let mut because = format!(
-        "Patroni demoted {node}, because the DCS did not answer within {} s (`retry_timeout`).",
+        "Patroni demoted {node}, because its requests to the DCS failed. `retry_timeout` gives them at most {} s.",
         timings.retry_timeout
     );
     let mut events = vec![demoted.witness(run)];
@@ -73,8 +73,10 @@ pub(crate) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
         }
         advice
     } else {
-        let effect = "keeps the primary without the DCS, as long as it reaches the REST API of every member. Each has 2 s to answer, \
-            in each round.";
+        let effect = &format!(
+            "keeps the primary without the DCS, as long as each member's REST API answers it within 2 s. {}",
+            price_of_failsafe(run, node, at)
+        );
         let advice =
             command::advice(run, &Varied { key: "failsafe_mode", from: "false", to: "true" }, &[], effect);
         // netsplit can reach a primary that its standbys cannot.
@@ -101,6 +103,18 @@ pub(crate) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
     let what = format!("{node} demoted itself at {}.", run.when(at));
     let cause = Cause::new("demoted-without-store", Subject::Outage, what, because, events);
     Some(cause.in_part(part).advising(change.filter(|_| is_wanted)))
+}
+
+/// Says what `failsafe_mode` gives up in this run.
+fn price_of_failsafe(run: &Run<'_>, primary: &str, at: BootInstant) -> &'static str {
+    let closed = run.closed(PathUse::Replication, at);
+    let is_hindered =
+        |node: &String| closed.has(node, primary) || run.closed_to_the_store(node, at).is_some();
+    if run.evidence.nodes.iter().filter(|node| *node != primary).all(is_hindered) {
+        "Writes then go on also when no standby can follow, and here each standby was cut off from the DCS or from the WAL."
+    } else {
+        "Writes then go on also when no standby can follow."
+    }
 }
 
 /// Returns whether the REST API of each member answers, as far as it is watched.

@@ -16,6 +16,7 @@ mod old_primary;
 mod recovery;
 mod replication;
 mod route;
+mod standbys;
 mod start;
 mod store_election;
 
@@ -51,7 +52,7 @@ impl Explained for Patroni {
     }
 }
 
-const CAUSES: [Finder; 15] = [
+const CAUSES: [Finder; 17] = [
     replication::wait_for_a_standby,
     demotion::without_the_store,
     early_key::vanished,
@@ -64,7 +65,9 @@ const CAUSES: [Finder; 15] = [
     closed::switchover_refused,
     closed::cannot_follow,
     old_primary::stayed_writable,
+    standbys::unreplicated,
     recovery::not_back,
+    standbys::slow_stream,
     route::proxy_keeps_sessions,
     route::no_connect_timeout,
 ];

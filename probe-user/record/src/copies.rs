@@ -159,6 +159,24 @@ pub(crate) fn diverged(ordered: &[&Event]) -> Option<Divergence> {
     })
 }
 
+/// Returns the nodes that only lacked the leader's newest writes after the run, each with their number. A standby of PostgreSQL is never among
+/// them, because its WAL positions show more.
+pub fn nodes_behind<'e>(ordered: &[&'e Event]) -> Vec<(&'e str, usize)> {
+    let on = ordered.iter().find_map(|event| event.after::<Environment>());
+    if on.is_none_or(|on| on.kind().profile().replays_a_log) {
+        return Vec::new();
+    }
+    let Some(copies) = Copies::of(ordered) else { return Vec::new() };
+    let mut behind = Vec::new();
+    for (node, rows) in copies.read() {
+        let lacked = copies.kept.beyond(rows).count();
+        if lacked > 0 && rows.beyond(copies.kept).next().is_none() && !copies.has_a_hole(rows) {
+            behind.push((node, lacked));
+        }
+    }
+    behind
+}
+
 /// Returns the times in which two nodes acknowledged writes that never reached each other.
 pub(crate) fn times_apart(ordered: &[&Event]) -> Vec<TwoPrimaries> {
     let Some(copies) = Copies::of(ordered) else { return Vec::new() };

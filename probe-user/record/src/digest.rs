@@ -4,7 +4,7 @@
 //! the whole record.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashSet},
     time::Duration,
 };
 
@@ -18,6 +18,9 @@ use netsplit_model::{
 
 /// Reads stay for this long, and all other events for twice as long at least.
 const RECENT: Duration = Duration::from_secs(15);
+
+/// Reads and WAL positions stay if they are this near to the baseline, a step or a revert. The recovery is judged by them.
+const NEAR: Duration = Duration::from_secs(5);
 
 /// The events that a run needs for its decisions, in the order of their arrival.
 #[derive(Debug, Default)]
@@ -70,6 +73,10 @@ impl Digest {
         let zero = zero(events).map(|zero| zero.at);
         let (mut stays, mut joined) = (vec![true; events.len()], Vec::new());
         let mut hanging = BTreeMap::new();
+        let marks: BTreeSet<_> =
+            events.iter().filter(|event| is_a_mark(event)).map(|mark| mark.boot_ns).collect();
+        let is_near_a_mark =
+            |event: &Event| marks.range(event.boot_ns - NEAR..=event.boot_ns + NEAR).next().is_some();
         // The last event of each series, and whether it repeats the one before it.
         let (mut last, mut logged) = (BTreeMap::<Series<'_>, (usize, bool)>::new(), HashSet::new());
         for (place, event) in events.iter().enumerate() {
@@ -81,7 +88,13 @@ impl Digest {
                         hanging.insert(&look.after.application, ports.clone()).unwrap_or_default() != ports;
                     stays[place] = is_change || event.boot_ns + RECENT > now;
                 }
-                Observation::ClientRead(_) | Observation::ServerLine(_) | Observation::AppLine(_) => {
+                Observation::ClientRead(_) => {
+                    stays[place] = event.boot_ns + RECENT + self.memory > now || is_near_a_mark(event);
+                }
+                Observation::Lsn(_) | Observation::Replay(_) if is_near_a_mark(event) => {
+                    series(event).and_then(|series| last.remove(&series));
+                }
+                Observation::ServerLine(_) | Observation::AppLine(_) => {
                     stays[place] = event.boot_ns + RECENT > now;
                 }
                 _ if event.boot_ns > old => {}
@@ -108,6 +121,10 @@ impl Digest {
     }
 }
 
+fn is_a_mark(event: &Event) -> bool {
+    matches!(event.kind(), EventKind::Checkpoint | EventKind::Step | EventKind::Reverted)
+}
+
 fn own(event: &Event) -> (Option<Word>, &Observation) {
     match &event.observation {
         Observation::InGroup(own) => (Some(own.after.group), &own.after.event),
@@ -124,7 +141,10 @@ fn series(event: &Event) -> Option<Series<'_>> {
         }
         Observation::Hit(it) => (node, &*it.after.cut, [it.after.rule, it.after.part.unwrap_or_default()]),
         Observation::AppProbe(it) => (None, &*it.after.application, [0; 2]),
-        Observation::Lsn(_) | Observation::Lease(_) | Observation::PatroniRound(_) => (node, "", [0; 2]),
+        Observation::Lsn(_)
+        | Observation::Replay(_)
+        | Observation::Lease(_)
+        | Observation::PatroniRound(_) => (node, "", [0; 2]),
         _ => return None,
     };
     Some((group, seen.kind(), node, name, numbers))
@@ -154,12 +174,14 @@ fn repeats(last: &Event, next: &Event, extra: Duration) -> bool {
         && (is_joined || begin.since(last.boot_ns) <= WRITE_PAUSE + extra)
 }
 
-/// Notes that writes like this one came before it. No client sends a write with a `before`.
+/// Notes that events like this one came before it. No source sends an event whose `before` is its `after`.
 fn join(observation: &mut Observation) {
     match observation {
         Observation::InGroup(own) => join(&mut own.after.event),
         Observation::Write(it) => it.before = Some(it.after.clone()),
         Observation::ClientWrite(it) => it.before = Some(it.after.clone()),
+        Observation::Lsn(it) => it.before = Some(it.after.clone()),
+        Observation::Replay(it) => it.before = Some(it.after.clone()),
         _ => {}
     }
 }
@@ -167,4 +189,13 @@ fn join(observation: &mut Observation) {
 /// Returns when a write began, if a digest has left out the writes before it. Its client was not silent then.
 pub(crate) fn follows_left_out(event: &Event) -> Option<BootInstant> {
     write(event).and_then(|(_, begin, is_joined)| is_joined.then_some(begin))
+}
+
+/// Returns whether a digest has left out the WAL positions before this one. Its node did not stand still then.
+pub(crate) fn is_after_left_out(event: &Event) -> bool {
+    match &event.observation {
+        Observation::Lsn(it) => it.before.as_ref() == Some(&it.after),
+        Observation::Replay(it) => it.before.as_ref() == Some(&it.after),
+        _ => false,
+    }
 }

@@ -6,7 +6,7 @@
 //!
 //! 1. Single facts: `zero`, `marks`, `operations`, `spans`, `overlap`, `rules`, `transition`, `patroni`.
 //! 2. The cluster at one moment: `claims`, `kubernetes`, `view`.
-//! 3. What was seen over time: `digest`, `coverage`, `writes`, `clients`, `moves`, `copies`, `primaries`, `holders`.
+//! 3. What was seen over time: `digest`, `coverage`, `writes`, `reads`, `wal`, `clients`, `moves`, `copies`, `primaries`, `holders`.
 //! 4. The whole run: `transitions`, `history`.
 //! 5. What follows from it: `health`, `figures`, `metrics`, `groups`.
 
@@ -28,6 +28,7 @@ mod operations;
 mod overlap;
 pub mod patroni;
 mod primaries;
+mod reads;
 mod rules;
 mod spans;
 #[cfg(any(test, feature = "made-up"))]
@@ -36,11 +37,14 @@ pub mod story;
 mod story_of_applications;
 #[cfg(any(test, feature = "made-up"))]
 mod story_of_clients;
+#[cfg(any(test, feature = "made-up"))]
+mod story_of_standbys;
 #[cfg(test)]
 mod tests;
 mod transition;
 mod transitions;
 mod view;
+mod wal;
 mod writes;
 mod zero;
 
@@ -75,14 +79,19 @@ pub use writes::{Outage, longest_wait_before, outages, stops, writing};
 pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseconds, own_probes, zero};
 #[doc(hidden)]
 pub use {
-    figures::{ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, Severity},
-    health::ClusterLack,
+    copies::nodes_behind,
+    figures::{
+        ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, Severity, WritesAtRisk,
+    },
+    health::{ClusterLack, lacks_of_work, unchecked_standbys},
     history::{
         ActionDone, ApplicationHistory, CutByHand, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd,
         Place, STEADY,
     },
-    history::{Defect, RecoveryDoubt},
+    history::{Defect, HARMFUL_WAIT, RecoveryDoubt, Replication, UnreplicatedTime, WaitEnd, WriteWait},
     marks::recording,
+    reads::Reader,
     rules::rules_in_words,
+    wal::{Stall, Wal},
     zero::{first_fault, fixed_zero},
 };

@@ -9,6 +9,7 @@ use crate::{
     ClientResult, ClientsMet, Figures, History, MarkedTwice, Outage, PrimaryMark, Speed, Transition,
     TransitionKind, TwoPrimaries, View, Zero, ZeroFrom, checkpoint,
     clients::clients_met,
+    health::Work,
     outages, transitions, two_holders, two_primaries,
     zero::{in_order, milliseconds, zero},
 };
@@ -16,8 +17,8 @@ use netsplit_model::{
     clients::APP,
     clock::BootInstant,
     events::{
-        Checkpoint, ClientWrite, Event, EventKind, InsideState, NodeRole, OfKind, RowsFound, RowsKept,
-        StepMark, WriteOutcome,
+        Checkpoint, ClientWrite, Environment, Event, EventKind, InsideState, NodeRole, OfKind, RowsFound,
+        RowsKept, StepMark, WriteOutcome,
     },
 };
 
@@ -42,7 +43,7 @@ pub struct Metrics {
     /// member key exists, its REST API answers 200, and `HAProxy` has it UP.
     #[serde(default)]
     pub member_lost_s: Option<f64>,
-    /// When all nodes that had a cut or an action [served](View::serves) again, in seconds: each takes part, and leads or replicates. Only
+    /// When all nodes that had a cut or an action [served](View::serves) again, in seconds: each takes part, the standbys have caught up, and reads are answered. Only
     /// the time after the last revert or action counts.
     pub member_back_s: Option<f64>,
     /// The time in seconds from the last revert or action until all nodes that had a cut or an action served again.
@@ -86,6 +87,14 @@ pub struct Metrics {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stranded_s: Option<f64>,
+    /// The longest time for which an acknowledged write had reached no standby, in seconds. Missing if that is unknown.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreplicated_s: Option<f64>,
+    /// The longest time in which a client got no answer to its reads, in seconds. Missing if that is unknown.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_outage_s: Option<f64>,
     /// The latency and the rate of the client `app` under the fault. Missing if they are unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub under_the_fault: Option<Speed>,
@@ -287,10 +296,26 @@ fn is_away(view: &View, node: &str) -> bool {
 /// Returns the last revert or action on a node, and when every node that was cut or acted on served again after it. Returns
 /// `None` if none of these nodes ever stopped taking part, or if some never came back.
 ///
+/// They are back only when the standbys have replayed what the leader had after that revert or action, and reads are answered.
+///
 /// Each action is judged by itself: a node must have been away since the last action began, or at that moment.
 ///
 /// `events` must be in order.
 pub fn member_back(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
+    let (last, serves) = member_serves(ordered)?;
+    let environment = ordered.iter().find_map(|event| event.after::<Environment>());
+    let nodes: Vec<_> = environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
+    let work = Work::since_the_last_change(ordered, &nodes);
+    // An older run did not wait for the work, so only what it has seen counts against it.
+    let can_wait = checkpoint(ordered, Checkpoint::End).is_none();
+    if work.has_failed() || can_wait && work.is_undecided() {
+        return None;
+    }
+    Some((last, work.since.map_or(serves, |since| since.max(serves))))
+}
+
+/// Does the same by what the servers list.
+fn member_serves(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
     let cuts: Vec<_> = cuts(ordered).collect();
     let actions: Vec<_> = actions(ordered).collect();
     let nodes = touched(ordered);

@@ -126,7 +126,13 @@ fn about(out: &mut Exposition, runs: &Runs<'_>) {
 /// A number of a run: its name, its help text, and the function that reads it.
 type RunNumber = (&'static str, &'static str, fn(&Metrics) -> Option<f64>);
 
-const SECONDS: [RunNumber; 12] = [
+const SECONDS: [RunNumber; 14] = [
+    ("run_unreplicated", "The longest time for which an acknowledged write had reached no standby.", |of| {
+        of.unreplicated_s
+    }),
+    ("run_read_outage", "The longest time in which a client got no answer to its reads.", |of| {
+        of.read_outage_s
+    }),
     (
         "run_stranded",
         "The longest time in which the clients in one location could not write while others could.",

@@ -56,6 +56,18 @@ pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
             client,
         ),
         ("partial outage", seconds(metrics.stranded_s), Behind::Events(EventKind::ClientWrite), client),
+        (
+            "writes reached no standby",
+            seconds(metrics.unreplicated_s),
+            Behind::Events(EventKind::Lsn),
+            client,
+        ),
+        (
+            "clients could not read",
+            seconds(metrics.read_outage_s),
+            Behind::Events(EventKind::ClientRead),
+            unread,
+        ),
         ("stalest read", seconds(all.stalest_read_s), Behind::Events(EventKind::ClientRead), unread),
         ("writes a second under the fault", rate, Behind::Writes(acknowledged), client),
         writes("median latency under the fault, ms", speed.and_then(|speed| speed.median_ms), acknowledged),

@@ -133,6 +133,8 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
         Subject::Application,
         Subject::LostWrites,
         Subject::SplitBrain,
+        Subject::Replication,
+        Subject::Reads,
         Subject::Recovery,
         Subject::Client,
     ];
@@ -283,6 +285,8 @@ fn of_cause(cause: &Cause) -> Note<'_> {
     let whole = || format!("{} {}", cause.what, cause.because);
     let (label, text) = match cause.about {
         Subject::SplitBrain => ("Split brain", cause.because.clone()),
+        Subject::Replication => ("No standby", cause.because.clone()),
+        Subject::Reads => ("No reads", cause.because.clone()),
         Subject::Client => ("Longer wait", cause.because.clone()),
         Subject::Recovery => ("Recovery", whole()),
         Subject::Application => ("Application", whole()),

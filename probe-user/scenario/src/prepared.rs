@@ -24,6 +24,7 @@ pub struct UnusablePolicy {
 #[derive(Clone, Debug)]
 pub struct PreparedScenario {
     scenario: Scenario,
+    made_from: Option<String>,
     /// One entry for each step; `None` if the step applies no policy.
     pub policies: Vec<Option<Policy>>,
 }
@@ -47,7 +48,20 @@ impl PreparedScenario {
             _ => Ok(None),
         };
         let policies = scenario.steps.iter().map(policy).collect::<Result<_, _>>()?;
-        Ok(Self { scenario, policies })
+        Ok(Self { scenario, made_from: None, policies })
+    }
+
+    /// Notes that netsplit has made the scenario from this file, such as a policy.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn made_of(mut self, file: Option<String>) -> Self {
+        self.made_from = file;
+        self
+    }
+
+    #[doc(hidden)]
+    pub fn made_from(&self) -> Option<&str> {
+        self.made_from.as_deref()
     }
 
     /// Adds these limits where the scenario has none.

@@ -35,8 +35,9 @@ use crate::{
 };
 use netsplit_judge::{
     crew::{ClusterPool, GoOn},
+    map::with_a_crash,
     runner::{Cluster, run as run_scenario},
-    scenario::{LabNeeds, PreparedScenario},
+    scenario::{LabNeeds, PreparedScenario, Scenario},
     suite::{SUITE_FILE, Suite, SuiteOptions, run as run_suite},
     verdict::RunResult,
 };
@@ -70,6 +71,7 @@ use suite_progress::SuiteProgress;
 #[command(after_help = "Examples:\n  \
     netsplit run policies/cuts/primary-5432-drop.toml --lab fast\n  \
     netsplit run policies/cuts/replica-8008-drop.toml --lab fast --then switchover\n  \
+    netsplit run policies/cuts/primary-5432-drop.toml --lab fast --survive 2s --repeat 5\n  \
     netsplit run policies/scenarios/primary-5432-drop.toml\n  \
     netsplit run policies/patroni-ha --lab fast --labs 4\n  \
     netsplit run policies/failovers --lab fast --app shop.toml\n  \
@@ -133,6 +135,10 @@ impl Args {
                 let file = PolicyFile::read(path, text)?;
                 let is_up = self.cluster.options("run")?.is_none();
                 self.policy.scenario(&file, &self.cluster.planned()?, is_up).map(Some)
+            }
+            Some(FileKind::Scenario) if self.policy.adds_only_a_crash() => {
+                let scenario = Scenario::of_file(path, text)?;
+                Ok(Some(with_a_crash(&scenario, &self.cluster.planned()?)))
             }
             Some(FileKind::Scenario) => self.policy.refuse_for(path).map(|()| None),
             // A mistyped `[[rules]]` gets the errors of a policy.

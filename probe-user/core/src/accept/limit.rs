@@ -56,6 +56,8 @@ limits! {
     STORED_TWICE: Count(stored_twice), "writes stored twice", ANY;
     FAILED_BUT_STORED: Count(failed_but_stored), "failed writes stored", ANY;
     STRANDED: Time(stranded), "a partial outage", ANY;
+    UNREPLICATED: Time(unreplicated), "writes without a standby", ANY;
+    READ_OUTAGE: Time(read_outage), "outage of reads", ANY;
 }
 
 impl Limit {

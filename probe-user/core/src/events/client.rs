@@ -157,6 +157,15 @@ pub struct ClientRead {
 
 impl Payload for ClientRead {}
 
+/// After the run, a node lacked the newest writes that the leader had.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct NodeBehind {
+    /// The number of these writes.
+    pub writes: usize,
+}
+
+impl Payload for NodeBehind {}
+
 /// The rows could not be read back, so it is unknown whether acknowledged rows were lost.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct RowsUnread {

@@ -126,3 +126,12 @@ pub struct ClockOffset {
 
 /// Why netsplit does not see a node from the start of its container until a new agent runs there.
 pub const CONTAINER_STARTS: &str = "its container had started, and netsplit's agent not yet";
+
+/// The policy, or the other scenario, from which netsplit made the run's scenario.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct MadeFrom {
+    /// The absolute path of its file on the controller.
+    pub file: String,
+}
+
+impl Payload for MadeFrom {}

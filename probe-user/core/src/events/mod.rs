@@ -77,6 +77,8 @@ pub use shutdown::{ShutdownWait, Stopping};
 pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
 pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo};
+#[doc(hidden)]
+pub use {client::NodeBehind, environment::MadeFrom, postgres::WalReplay};
 
 use crate::clients::ClientPlan;
 use kind::{NOTHING, as_recorded, kinds};
@@ -249,6 +251,15 @@ kinds! {
     /// Rounds of concurrent requests have ended: once before the fault, and once after the recovery.
     #[doc(hidden)]
     AppRounds(AppRounds),
+    /// How far the standby `node` has replayed its WAL, read together with `lsn`. There is at most one event per second.
+    #[doc(hidden)]
+    Replay(WalReplay),
+    /// `node` has not caught up with the leader, in a system that commands describe. There is an event for each look after the clients have ended.
+    #[doc(hidden)]
+    NodeBehind(NodeBehind),
+    /// The file from which netsplit made the scenario. Missing if the scenario was read from a file as it stands.
+    #[doc(hidden)]
+    MadeFrom(MadeFrom),
 }
 
 /// A payload with its place in [`Observation`].

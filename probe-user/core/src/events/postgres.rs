@@ -209,6 +209,21 @@ impl WalPosition {
 
 impl Payload for WalPosition {}
 
+/// How far a standby has replayed its WAL.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct WalReplay {
+    /// The end of the last record that it has replayed.
+    pub position: WalPosition,
+    /// Whether it has a `recovery_min_apply_delay`. Missing if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_delayed: bool,
+    /// Whether `pg_wal_replay_pause()` holds it. Missing if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_paused: bool,
+}
+
+impl Payload for WalReplay {}
+
 /// The standbys that stream from a server, by name.
 pub type Standbys = BTreeMap<String, Streaming>;
 

@@ -32,7 +32,7 @@ impl Secrets {
         }
         let kind = event.kind();
         // These have only numbers and fixed words, under the keys of messages.
-        if matches!(kind, EventKind::Lsn | EventKind::Reverted) {
+        if matches!(kind, EventKind::Lsn | EventKind::Replay | EventKind::Reverted) {
             return event;
         }
         match self.changed(&event, |masked| masked.kind() == kind) {

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Change, Difference, Measure, Noise, Trend, side::Run};
-use netsplit_record::{Accepted, Figure, FigureKind, FigureUnit, Uncounted, WRITE_PAUSE};
+use netsplit_record::{Accepted, Figure, FigureKind, FigureUnit, HARMFUL_WAIT, Uncounted, WRITE_PAUSE};
 
 type Readings = BTreeMap<Measure, Figure>;
 
 /// Returns the changes of figures and their limits. Each new run is held against the worst old one.
 pub(super) fn changes(new: &[&Run], old: &[&Run], noise: Noise) -> Vec<Change> {
-    let with_sums = new
+    let runs = [new, old].concat();
+    let with_sums = runs
         .iter()
-        .chain(old)
         .any(|run| run.result.figures.total_outage.is_some() || run.result.figures.outages.is_some());
     let [new, old] =
         [new, old].map(|runs| runs.iter().map(|run| readings(run, with_sums)).collect::<Vec<_>>());
@@ -23,9 +23,7 @@ pub(super) fn changes(new: &[&Run], old: &[&Run], noise: Noise) -> Vec<Change> {
         let limit = |side: &[Readings]| side.iter().find_map(|run| run.get(measure)?.limit);
         let allowed = limit(&new);
         let is_measured = new.iter().any(|run| run.contains_key(measure));
-        // Chance decides these two, such as the node that a reader is connected to.
-        let is_ignored =
-            matches!(measure.kind(), FigureKind::StaleReads | FigureKind::Latency) && allowed.is_none();
+        let is_ignored = allowed.is_none() && is_by_chance(measure.kind(), &runs);
         if let Some(before) = limit(&old)
             && (is_measured || is_ignored)
             && allowed.is_none_or(|allowed| allowed > before)
@@ -40,6 +38,17 @@ pub(super) fn changes(new: &[&Run], old: &[&Run], noise: Noise) -> Vec<Change> {
         }
     }
     all
+}
+
+/// Returns whether chance decides a figure of these runs, such as the node that a reader is connected to.
+fn is_by_chance(kind: FigureKind, runs: &[&Run]) -> bool {
+    match kind {
+        FigureKind::StaleReads | FigureKind::Latency => true,
+        FigureKind::Unreplicated | FigureKind::ReadOutage => {
+            !runs.iter().any(|run| kind.shows_harm(&run.result.figures))
+        }
+        _ => false,
+    }
 }
 
 fn against_all(measure: &Measure, new: Option<&Figure>, earlier: &[Readings], noise: Noise) -> Change {
@@ -64,6 +73,9 @@ fn margin(measure: &Measure, smaller: f64, noise: Noise) -> f64 {
     match measure {
         Measure::Figure(FigureKind::Outages) => 1.0,
         Measure::Figure(FigureKind::Latency) => smaller / 2.0,
+        Measure::Figure(FigureKind::Unreplicated | FigureKind::ReadOutage) if smaller < pause => {
+            noise.seconds().min(HARMFUL_WAIT.as_secs_f64() - pause)
+        }
         // A client on a machine that dies can have one write on its way to the standbys.
         Measure::UncountedLostWrites if smaller <= 0.0 => 1.0,
         _ if measure.is_harm() && smaller <= 0.0 => 0.0,

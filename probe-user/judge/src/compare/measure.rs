@@ -150,6 +150,12 @@ pub(super) const SPEED: &[Measure] = &[
 pub(super) const OF_PLACES: &[Measure] =
     &[measure("stranded", "partial outage", Seconds, |of| known(of.stranded_s))];
 
+/// The measures of the standbys. They are newer still.
+pub(super) const OF_STANDBYS: &[Measure] = &[
+    measure("unreplicated", "writes reached no standby", Seconds, |of| known(of.unreplicated_s)),
+    measure("read_outage", "clients could not read", Seconds, |of| known(of.read_outage_s)),
+];
+
 /// The measures that would say "never" if no role was watched.
 pub(super) const NEED_ROLES: [&str; 5] =
     ["detection", "leader_lost", "new_leader", "member_lost", "member_back"];

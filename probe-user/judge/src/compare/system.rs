@@ -4,14 +4,14 @@ pub(super) use super::patroni::{LAB, SETTINGS, is_version, mistyped_setting, tim
 
 use super::{
     Factor, VariantError, described,
-    measure::{COURSE, FIGURES, Measure, NEED_ROLES, OF_ALL_CLIENTS, OF_PLACES, SPEED, joined},
+    measure::{COURSE, FIGURES, Measure, NEED_ROLES, OF_ALL_CLIENTS, OF_PLACES, OF_STANDBYS, SPEED, joined},
     patroni, postgres,
 };
 use crate::system::judged;
 use netsplit_model::{cluster::Inventory, events::Environment};
 
 /// All measures, in the order of the reports: RTO, RPO and split brain come first.
-pub const MEASURES: &[Measure] = &joined::<27>(&[
+pub const MEASURES: &[Measure] = &joined::<29>(&[
     FIGURES,
     COURSE,
     postgres::MEASURES,
@@ -19,6 +19,7 @@ pub const MEASURES: &[Measure] = &joined::<27>(&[
     OF_ALL_CLIENTS,
     SPEED,
     OF_PLACES,
+    OF_STANDBYS,
 ]);
 
 /// Returns the measures that runs in this environment can have.
@@ -26,7 +27,7 @@ pub(super) fn measures(on: Option<&Environment>) -> Vec<Measure> {
     let Some(system) = on.and_then(|on| on.system.as_ref()) else { return MEASURES.to_vec() };
     let own = judged(system.kind).measures();
     // A system can do all its harm on the side that was cut off, so the numbers of all clients stand beside the figures.
-    let mut all = [FIGURES, OF_ALL_CLIENTS, COURSE, own, SPEED, OF_PLACES].concat();
+    let mut all = [FIGURES, OF_ALL_CLIENTS, COURSE, own, SPEED, OF_PLACES, OF_STANDBYS].concat();
     all.retain(|measure| system.roles || !NEED_ROLES.contains(&measure.name));
     all
 }

@@ -63,7 +63,9 @@ impl HarmKind {
             Severity::WrongData => Self::LostWrites,
             Severity::NoRecovery => Self::NotHealthy,
             Severity::SplitBrain => Self::SplitBrain,
-            Severity::Outage | Severity::PartialOutage | Severity::StaleReads => Self::Outage,
+            Severity::Outage | Severity::PartialOutage | Severity::Unreplicated | Severity::StaleReads => {
+                Self::Outage
+            }
         }
     }
 }

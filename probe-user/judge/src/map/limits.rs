@@ -70,6 +70,15 @@ pub(super) fn of_a_policy(cluster: &Inventory, times: Times, then: Option<Leader
     own.or(&defaults)
 }
 
+/// Returns the limits for a cut whose end may end its outage. Such an outage is only a lower bound, which would leave a limit undecided.
+pub(super) fn of_a_short_cut(own: &Accept, times: Times) -> Accept {
+    let mut limits = own.or(&of_a_run(own, times));
+    limits.because.clone_from(&own.because);
+    (limits.outage, limits.total_outage) = (Some(TimeLimit::Any), own.total_outage.map(|_| TimeLimit::Any));
+    limits.stranded = own.stranded.map(|_| TimeLimit::Any);
+    limits
+}
+
 /// Returns the inventory's limits for a run in which the leader crashes.
 pub(super) fn with_last_writes(cluster: &Inventory) -> Accept {
     let mut own = cluster.accept.clone();

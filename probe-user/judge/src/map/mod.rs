@@ -4,6 +4,7 @@
 //! symmetry. A run tries a cut, and [`Outcome`] says what came of it. The next run and the [`MapResult`] are functions of the journal.
 
 mod aim;
+mod crash;
 mod cuts;
 mod direction;
 mod driver;
@@ -25,6 +26,8 @@ mod survey;
 mod tests;
 mod winners;
 
+#[doc(hidden)]
+pub use crash::with_a_crash;
 pub use cuts::{Shape, Tier};
 pub use failover::{LeaderLoss, Takeover, lost_writes};
 pub use flows::{End, Flow, SeenFlow};

@@ -31,7 +31,7 @@ pub enum MapHarm {
     LongOutage,
     /// One place could not write while another one could.
     Stranded,
-    /// Reads were staler than is acceptable.
+    /// The standbys broke a limit: reads were too old or had no answer, or writes reached no standby.
     StaleReads,
 }
 
@@ -113,7 +113,7 @@ impl Outcome {
             Severity::Outage if until_healed => MapHarm::OutageUntilHealed,
             Severity::Outage => MapHarm::LongOutage,
             Severity::PartialOutage => MapHarm::Stranded,
-            Severity::StaleReads => MapHarm::StaleReads,
+            Severity::Unreplicated | Severity::StaleReads => MapHarm::StaleReads,
         };
         let (usual, broken): (Vec<_>, Vec<_>) =
             result.harm().into_iter().partition(|criterion| is_usual(criterion, nearest(criterion)));
@@ -275,6 +275,8 @@ fn explain(broken: &Criterion<'_>, result: &RunResult) -> Vec<(String, Vec<Advic
             vec![(format!("Acknowledged writes were lost. {}", loss.because), loss.changes.clone())]
         }
         FigureKind::SplitBrain => about(Subject::SplitBrain),
+        FigureKind::Unreplicated => about(Subject::Replication),
+        FigureKind::ReadOutage => about(Subject::Reads),
         FigureKind::Outage if let Some(application) = figures.failed_application() => {
             let causes = result.causes.iter().filter(|cause| cause.about == Subject::Application);
             [(format!("{application}."), Vec::new())].into_iter().chain(causes.map(in_words)).collect()

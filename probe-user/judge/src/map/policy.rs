@@ -11,7 +11,12 @@ use super::{
 use netsplit_model::{
     cluster::Inventory,
     policy::{Policy, Role},
+    system::SystemKind,
 };
+
+/// The steps that wait for the worst moment of a short cut. Such a cut would miss most rounds of Patroni.
+const BEFORE_A_RENEWAL: &str = "# The cut begins just before Patroni renews the leader key.\n\
+    [[step]]\nuntil = \"leader-renewed\"\nwithin = \"2 * loop_wait + 2s\"\n\n[[step]]\nwait = \"loop_wait - 800ms\"";
 
 /// What happens to the leader while the cut holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,6 +74,57 @@ impl PolicyRun<'_> {
             accept_table(&limits::of_a_policy(self.cluster, times, self.then), None),
             steps_around(self.cut().trim(), &under_the_cut, times)
         )
+    }
+
+    /// Returns the text of the scenario that asks whether the leader survives a cut of this length.
+    pub fn survival(&self, length: Duration) -> String {
+        let times = Times::of(self.cluster, Some(length));
+        let title = self.policy.description.split_whitespace().collect::<Vec<_>>().join(" ");
+        let title = format!(
+            "{}; the leader survives {} s of that",
+            title.trim_end_matches('.'),
+            length.as_secs_f64()
+        );
+        let is_patroni = self.cluster.kind() == SystemKind::Patroni;
+        let mut parts = vec![
+            format!("title = {}", Value::from(title)),
+            accept_table(&limits::of_a_short_cut(&self.cluster.accept, times), None),
+        ];
+        if is_patroni {
+            parts.push(BEFORE_A_RENEWAL.to_owned());
+        }
+        parts.push(self.cut().trim().to_owned());
+        parts.push(format!("[[step]]\nwait = \"{}s\"\n\n[[step]]\nrevert = true", length.as_secs_f64()));
+        let after = if is_patroni {
+            "2 * retry_timeout + loop_wait".to_owned()
+        } else {
+            format!("{}s", times.after_s)
+        };
+        parts.push(format!("# A request that met the cut can fail later.\n[[step]]\nwait = \"{after}\""));
+        parts.extend(self.signs_of_survival().iter().map(|keys| format!("[[expect]]\n{keys}")));
+        parts.join("\n\n") + "\n"
+    }
+
+    /// Returns the keys of each expectation that the leader is neither demoted nor replaced.
+    fn signs_of_survival(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        let is_postgres = self.cluster.kind().profile().replays_a_log;
+        if is_postgres
+            && self.cluster.clone().spelled_out().nodes_with_data().all(|node| node.socket_dir.is_some())
+        {
+            if self.cluster.setup().standby_cluster.is_none() {
+                all.push(
+                    "that = \"inside\"\nnode = \"@leader\"\nwritable = true\nthroughout = true".to_owned(),
+                );
+            }
+        } else if self.cluster.kind() == SystemKind::Patroni {
+            all.push("that = \"log\"\nlacks = \"Demoting self\"".to_owned());
+        }
+        all.push("that = \"leader-unchanged\"".to_owned());
+        if let Some(most) = self.cluster.accept.outage_s() {
+            all.push(format!("that = \"writes-stop\"\nat_most = \"{most}s\""));
+        }
+        all
     }
 
     /// Returns the step that applies the policy, with the policy's own text and comments.
@@ -177,6 +233,20 @@ mod tests {
             assert_eq!(waits.sum::<u64>(), 120, "{text}");
             assert!(!under_the_cut.contains("until"), "{text}");
         }
+    }
+
+    #[test]
+    fn a_short_cut_must_keep_its_leader_and_may_end_its_outage() {
+        let (text, mut cluster) = (&rule("node = '@leader'"), patroni());
+        cluster.accept.outage = Some(TimeLimit::AtMost(Duration::from_secs(9)));
+        let policy = &parse("p", text).unwrap();
+        let run = PolicyRun { policy, text, cluster: &cluster, length: None, then: None, leader: None };
+        let scenario = Scenario::parse("s", "s", &run.survival(Duration::from_millis(2500))).unwrap();
+        for part in ["wait = \"2.5s\"\n\n[[step]]\nrevert", "that = \"leader-unchanged\"", "at_most = \"9s\""]
+        {
+            assert!(scenario.text.contains(part), "{}", scenario.text);
+        }
+        assert_eq!((scenario.expectations.len(), scenario.accept.or(&cluster.accept).outage_s()), (3, None));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::{
 use super::live::rest_after;
 use crate::recorder::Recorder;
 use netsplit_model::{
-    accept::Accept,
+    accept::Limit,
     clock::BootInstant,
     cluster::Timings,
     events::{Environment, Event},
@@ -47,8 +47,9 @@ impl<'run> Abort<'run> {
                 | Check::Lag { at_most: Some(Amount::Time(age)), .. } => evidence.span(age).ok(),
                 _ => None,
             });
-            let oldest =
-                ages.chain(accept.and_then(Accept::stale_reads_s).map(Duration::from_secs_f64)).max();
+            let limits = [Limit::STALE_READS, Limit::UNREPLICATED, Limit::READ_OUTAGE];
+            let limits = limits.into_iter().filter_map(|limit| limit.in_force(accept?));
+            let oldest = ages.chain(limits.map(Duration::from_secs_f64)).max();
             (BootInstant::now(), Digest::remembering(oldest.unwrap_or_default()))
         });
     }

@@ -62,7 +62,7 @@ use netsplit_model::{
     causes::{Failure, full_disk, in_a_line},
     clock::{BootInstant, sleep},
     cluster::{Inventory, InventoryError, Observer},
-    events::{Configured, Event, EventSink, Hosts, StepMark, Trouble},
+    events::{Configured, Event, EventSink, Hosts, MadeFrom, StepMark, Trouble},
     policy::Roles,
 };
 use netsplit_record::{in_order, outdated_cuts};
@@ -233,6 +233,9 @@ fn record<E>(
     let environment = environment::environment(scenario, cluster.inventory, facts.unwrap_or_default());
     sink.send(event(environment));
     sink.send(event(Hosts { hosts: inventory.hosts(&sites) }));
+    if let Some(file) = prepared.made_from() {
+        sink.send(event(MadeFrom { file: file.to_owned() }));
+    }
     if let Some(configured) = configured {
         sink.send(event(configured));
     }

@@ -12,12 +12,12 @@ use netsplit_model::{
     clients::{APP, ClientPlan},
     clock::{BootInstant, sleep},
     events::{
-        ClientReady, ClientWrite, Environment, Event, LostAgent, NodeRole, NodeRows, OfKind, RowsFound,
-        RowsKept, RowsTwice, RowsUnread, Source, WriteOutcome,
+        ClientReady, ClientWrite, Environment, Event, LostAgent, NodeBehind, NodeRole, NodeRows, OfKind,
+        RowsFound, RowsKept, RowsTwice, RowsUnread, Source, WriteOutcome,
     },
     system::RunNumber,
 };
-use netsplit_record::{View, in_order};
+use netsplit_record::{View, in_order, put_back};
 
 /// The time limit for one `read`.
 const READ: Duration = Duration::from_secs(20);
@@ -95,7 +95,10 @@ impl Attempt<'_> {
         // The clients of a host that does not answer have ended with its agent.
         let _ = self.agent.call::<()>(Request::EndClients, TO_THE_END);
         let on = self.live.events().iter().find_map(Event::after::<Environment>);
-        let has_recovered = on.and_then(Environment::recovery).is_some();
+        let recovery = on.and_then(Environment::recovery);
+        let has_recovered = recovery.is_some();
+        let recovery_ends =
+            put_back(&in_order(self.live.events())).zip(recovery).map(|(from, limit)| from + limit);
         for (group, reading) in self.readings.clone().into_iter().enumerate() {
             let Some(reading) = reading else { continue };
             let mut kept = match self.read_when_settled(group, limit) {
@@ -106,7 +109,8 @@ impl Attempt<'_> {
                 }
             };
             let compares = is_complete && (has_recovered || self.view_of(group).roles.has_peers());
-            let copies = if compares { self.compare(group, &mut kept, reading) } else { Vec::new() };
+            let copies =
+                if compares { self.compare(group, &mut kept, reading, recovery_ends) } else { Vec::new() };
             self.tell_rows(group, &kept, copies, reading);
         }
     }
@@ -129,10 +133,18 @@ impl Attempt<'_> {
         }
     }
 
-    /// Reads the other nodes, and the leader again, until all have the same ids or have had time for that.
-    fn compare(&mut self, group: usize, kept: &mut Kept, reading: Reading) -> Vec<OfNode> {
+    /// Reads the other nodes, and the leader again, until all have the same ids or have had time for that. A node that is only behind
+    /// has until `recovery_ends`.
+    fn compare(
+        &mut self,
+        group: usize,
+        kept: &mut Kept,
+        reading: Reading,
+        recovery_ends: Option<BootInstant>,
+    ) -> Vec<OfNode> {
         let began = BootInstant::now();
         loop {
+            let asked = BootInstant::now();
             let copies = self.read_on_others(group, kept, CATCH_UP);
             let (view, run) = (self.view_of(group), kept.run);
             let own = |ids: &[u64]| -> BTreeSet<_> { ids.iter().filter_map(|id| run.parts(*id)).collect() };
@@ -140,7 +152,11 @@ impl Attempt<'_> {
                 Ok(ids) => own(ids) == own(&kept.ids),
                 Err(_) => !reading.works_everywhere || !view.roles.of(node).is_some_and(NodeRole::is_up),
             };
-            if copies.iter().all(agrees) || BootInstant::now().since(began) >= CATCH_UP {
+            // Before the fault, each node had a write within the time of the trial.
+            let is_behind =
+                reading.works_everywhere && self.tell_who_is_behind(group, kept, &copies, asked - TRIAL);
+            let may_catch_up = is_behind && recovery_ends.is_some_and(|end| asked < end);
+            if copies.iter().all(agrees) || BootInstant::now().since(began) >= CATCH_UP && !may_catch_up {
                 return copies;
             }
             if (self.stop)() {
@@ -153,6 +169,28 @@ impl Attempt<'_> {
                 *kept = now;
             }
         }
+    }
+
+    /// Records each node that lacks the last write of `app` before the moment `due`, and has no ids that the leader lacks. Returns
+    /// whether there is one.
+    fn tell_who_is_behind(&self, group: usize, kept: &Kept, copies: &[OfNode], due: BootInstant) -> bool {
+        let of_run =
+            |ids: &[u64]| -> BTreeSet<_> { ids.iter().filter_map(|id| kept.run.parts(*id)).collect() };
+        let of_leader = of_run(&kept.ids);
+        let events = self.record_of(group);
+        let rows = events.iter().filter(|event| event.boot_ns <= due).filter_map(acknowledged_row);
+        let Some(needed) = rows.map(|row| (0, row)).filter(|id| of_leader.contains(id)).max() else {
+            return false;
+        };
+        let mut is_any_behind = false;
+        for (node, ids) in copies {
+            let Ok(own) = ids.as_deref().map(of_run) else { continue };
+            if own.is_subset(&of_leader) && !own.contains(&needed) {
+                self.tell(group, Some(node), NodeBehind { writes: of_leader.len() - own.len() });
+                is_any_behind = true;
+            }
+        }
+        is_any_behind
     }
 
     fn tell_rows(&self, group: usize, kept: &Kept, copies: Vec<OfNode>, reading: Reading) {

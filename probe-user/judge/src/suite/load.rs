@@ -128,7 +128,7 @@ impl Suite {
                 continue;
             }
             let text = document::load(path).map_err(SuiteError::from)?;
-            let prepared = prepare(path, &text, stands_for(path, &text)?)?;
+            let prepared = prepare(path, &text, stands_for(path, &text)?.as_deref())?;
             match sections.last_mut() {
                 Some(Section { title: None, scenarios }) => scenarios.push(prepared),
                 _ => sections.push(Section { title: None, scenarios: vec![prepared] }),
@@ -152,14 +152,12 @@ fn read(folder: &Path, names: &[String]) -> Result<Vec<PreparedScenario>, SuiteE
     files.map(|file| prepare(&file, &document::load(&file)?, None)).collect()
 }
 
-fn prepare(file: &Path, text: &str, replacement: Option<String>) -> Result<PreparedScenario, SuiteError> {
+fn prepare(file: &Path, text: &str, replacement: Option<&str>) -> Result<PreparedScenario, SuiteError> {
     // A mistake is shown with the lines around it.
     KNOWN.learn(|secrets| secrets.add_scenario(text));
-    let scenario = match replacement {
-        Some(text) => Scenario { file: None, ..Scenario::of_file(file, &text)? },
-        None => Scenario::of_file(file, text)?,
-    };
-    Ok(PreparedScenario::new(scenario, folder_of(file))?)
+    let mut scenario = Scenario::of_file(file, replacement.unwrap_or(text))?;
+    let made_from = scenario.file.take_if(|_| replacement.is_some());
+    Ok(PreparedScenario::new(scenario, folder_of(file))?.made_of(made_from))
 }
 
 fn folder_of(file: &Path) -> &Path {

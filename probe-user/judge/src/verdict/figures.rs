@@ -23,12 +23,13 @@ pub struct InWords<'f> {
     pub(crate) application: Option<&'f ApplicationResult>,
     /// What ended the outage, if the figure only says how long netsplit waited.
     end: Option<&'f OutageEnd>,
+    is_harm: bool,
 }
 
 impl<'f> InWords<'f> {
     fn new(kind: FigureKind, figure: &'f Figure, figures: &'f Figures) -> Self {
-        let mut row =
-            Self { name: kind.row().name, term: kind.row().term, figure, kind, application: None, end: None };
+        let (name, term, is_harm) = (kind.row().name, kind.row().term, kind.shows_harm(figures));
+        let mut row = Self { name, term, figure, kind, application: None, end: None, is_harm };
         if kind == FigureKind::Outage {
             row.end = cut_short_by(figures);
 
@@ -131,10 +132,11 @@ pub fn lost_elsewhere_in_short(figures: &Figures) -> Option<String> {
     lost.or_else(|| sum(|met| met.seen_then_lost).map(|seen| format!("{seen} read, then lost")))
 }
 
-/// Names the harm that a run did to the data or to a place, whether or not it is acceptable.
+/// Names the harm that a run did to the data, to a place or to reads, whether or not it is acceptable.
 pub fn harms(figures: &Figures) -> Vec<&'static str> {
     let has_lost_elsewhere = figures.uncounted.iter().any(|met| met.lost_writes > 0);
     let each = all_rows(figures).filter_map(|row| match row.kind {
+        FigureKind::Unreplicated if are_lost_instead(figures) => None,
         _ if row.shows_harm() => row.kind.row().harm,
         FigureKind::LostWrites if has_lost_elsewhere => row.kind.row().harm,
         FigureKind::LostWrites if lost_elsewhere(figures).is_some() => {
@@ -143,6 +145,23 @@ pub fn harms(figures: &Figures) -> Vec<&'static str> {
         _ => None,
     });
     each.collect()
+}
+
+/// Returns whether the writes that had reached no standby are among the lost ones.
+fn are_lost_instead(figures: &Figures) -> bool {
+    figures.at_risk.as_ref().is_some_and(|writes| writes.ended_by_promotion)
+        && figures.lost_writes.value > Some(0.0)
+}
+
+/// Says what a crash would have lost while writes reached no standby, or why that time is usual.
+#[doc(hidden)]
+pub fn at_risk(figures: &Figures) -> Option<String> {
+    let writes = figures.at_risk.as_ref().filter(|writes| !writes.ended_by_promotion)?;
+    if writes.is_usual {
+        return Some(format!("the usual time until a standby follows the new primary {}", writes.primary));
+    }
+    let count = counted(writes.writes as u64, "write");
+    Some(format!("a crash of {} would have lost about {count}", writes.primary))
 }
 
 /// Says how long Kubernetes took two pods for the primary, if it did.
@@ -170,8 +189,9 @@ impl InWords<'_> {
     /// Returns whether a reader has to know it. Some figures are there in most runs, and matter only above their usual value.
     fn matters(&self) -> bool {
         let usual = match self.kind {
-            FigureKind::StaleReads => WRITE_PAUSE.as_secs_f64(),
+            FigureKind::StaleReads | FigureKind::ReadOutage => WRITE_PAUSE.as_secs_f64(),
             FigureKind::Diverged
+            | FigureKind::Unreplicated
             | FigureKind::TwoHolders
             | FigureKind::TwoLabelled
             | FigureKind::TwoEndpoints => 0.0,
@@ -247,7 +267,7 @@ impl InWords<'_> {
     /// Returns whether it shows harm, whatever its limit is.
     #[doc(hidden)]
     pub fn shows_harm(&self) -> bool {
-        self.kind.row().harm.is_some() && self.figure.value > Some(0.0)
+        self.is_harm
     }
 
     pub fn is_about_latency(&self) -> bool {

@@ -14,7 +14,7 @@ use netsplit_model::events::Checkpoint;
 use netsplit_model::{
     clients::APP,
     cluster::{Setup, Timings},
-    events::{Environment, Event, StepMark},
+    events::{Environment, Event, MadeFrom, StepMark},
 };
 use netsplit_record::{Accepted, AllClients, CutByHand, OutageEnd, in_order, recording, setup, zero};
 use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario, StepKind};
@@ -75,11 +75,17 @@ impl RunResult {
         (metrics.all_clients, metrics.under_the_fault) =
             (AllClients::of(&clients, &figures), of_app.and_then(|app| app.speed.under));
         metrics.stranded_s = figures.stranded.as_ref().and_then(|figure| figure.value);
+        metrics.unreplicated_s = figures.unreplicated.as_ref().and_then(|figure| figure.value);
+        metrics.read_outage_s = figures.read_outage.as_ref().and_then(|figure| figure.value);
         Self {
             schema: SCHEMA,
             outage_ended_after: figures.outage_end.as_ref().and_then(OutageEnd::step).map(str::to_owned),
             scenario: scenario.id.clone(),
             id: id.to_owned(),
+            made_from: ordered
+                .iter()
+                .find_map(|event| event.after::<MadeFrom>())
+                .map(|made| made.file.clone()),
             title: scenario.title.clone(),
             description: scenario.description.clone(),
             document: scenario.document.clone(),

@@ -26,6 +26,10 @@ pub struct RunResult {
     pub scenario: String,
     /// The run's own id: the name of its directory.
     pub id: String,
+    /// The file from which netsplit made the scenario, such as a policy. Missing if the scenario was read from a file as it stands.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub made_from: Option<String>,
     /// The question that the scenario answers, in one line.
     pub title: String,
     /// More about the scenario.

@@ -14,6 +14,7 @@ pub fn watched_by(event: &Event) -> Option<Watched> {
         Observation::Writable(_) => Watched::Writable(node()?),
         Observation::Inside(_)
         | Observation::Lsn(_)
+        | Observation::Replay(_)
         | Observation::Replication(_)
         | Observation::Receiver(_) => Watched::State(node()?),
         Observation::Addresses(_) => Watched::Addresses(node()?),

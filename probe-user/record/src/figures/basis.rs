@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{Figure, Speeds};
-use crate::{OutageEnd, Unseen, copies::Divergence};
+use crate::{OutageEnd, Unseen, copies::Divergence, history::ReplicationDoubt};
 use netsplit_model::system::Word;
 
 /// A fact that can become [`Figure::rests_on`]. A plain text is none.
@@ -14,6 +14,7 @@ impl RestsOn for OutageBasis<'_> {}
 impl RestsOn for CountBasis {}
 impl RestsOn for LossBasis<'_> {}
 impl RestsOn for ReadBasis<'_> {}
+impl RestsOn for ReplicationBasis<'_> {}
 impl RestsOn for OverlapBasis<'_> {}
 impl RestsOn for PlaceBasis<'_> {}
 impl RestsOn for LatencyBasis<'_> {}
@@ -112,14 +113,43 @@ pub(super) enum LossBasis<'a> {
     ReadTooEarly,
 }
 
-/// What the age of the stalest read rests on.
+/// What the age of the stalest read, or the outage of reads, rests on.
 #[derive(Clone, Copy)]
 pub(super) enum ReadBasis<'a> {
-    Stalest { client: &'a str },
+    Stalest {
+        client: &'a str,
+    },
     NoReader,
-    NoAnswer { client: &'a str },
-    ClientUnseen { client: &'a str, why: &'a str },
+    NoAnswer {
+        client: &'a str,
+    },
+    ClientUnseen {
+        client: &'a str,
+        why: &'a str,
+    },
     KeptWritesUnknown,
+    /// Reads had no answer for longer than the limit of their age.
+    Unanswered {
+        client: &'a str,
+        seconds: f64,
+    },
+    LongestWait {
+        client: &'a str,
+    },
+    StillUnanswered {
+        client: &'a str,
+    },
+    NoWorkingReader,
+}
+
+/// What the time rests on for which a write had reached no standby.
+#[derive(Clone, Copy)]
+pub(super) enum ReplicationBasis<'a> {
+    Positions,
+    NoLongWait,
+    LimitTooShort,
+    NoPositions,
+    Doubt { doubt: &'a ReplicationDoubt },
 }
 
 /// What a time rests on in which two nodes were writable, held an address, or were marked as the primary.

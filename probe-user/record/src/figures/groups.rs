@@ -15,6 +15,7 @@ impl Figures {
                 whole = History { clients: Vec::new(), ..history.clone() };
             } else {
                 whole.add_doubts_of(history);
+                whole.readers.extend(history.readers.iter().cloned());
                 let named = |client: &ClientHistory| ClientHistory {
                     name: format!("{}:{group}", client.name),
                     ..client.clone()

@@ -18,6 +18,7 @@ mod rto;
 mod speed;
 mod split_brain;
 mod stale;
+mod standbys;
 mod stranded;
 mod table;
 #[cfg(test)]
@@ -29,6 +30,7 @@ pub use client::{ClientResult, CutOff, at_most, longest_wait};
 pub use figure::{Accepted, Figure};
 pub use speed::{Speed, Speeds};
 pub use stale::stale_reads;
+pub use standbys::WritesAtRisk;
 pub use stranded::PlaceResult;
 pub use table::{FigureKind, FigureRow, FigureUnit, Severity};
 
@@ -94,6 +96,20 @@ pub struct Figures {
     /// The age of the stalest read of a client, in seconds. Missing if no client read, and no limit is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_reads: Option<Figure>,
+    /// The longest time for which an acknowledged write of a client that counts had reached no standby, in seconds. A standby with `nofailover`
+    /// does not count. A time below 2 s is 0. Missing if netsplit saw no WAL positions, and no limit is set.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreplicated: Option<Figure>,
+    /// The worst time in which writes had reached no standby. Missing if none reached 2 s.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_risk: Option<WritesAtRisk>,
+    /// The longest time in which a client got no answer to its reads, in seconds. Missing if no read had an answer before the fault, and no
+    /// limit is set.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_outage: Option<Figure>,
     /// The time within which 99 % of the acknowledged writes under the fault ended, in seconds, of the slowest client that counts. Missing if
     /// no limit is set, and writes were not clearly slower than before the fault.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -181,7 +197,11 @@ impl Figures {
             lost_writes: anywhere.unwrap_or(counted),
             split_brain: run.map_or_else(unknown, split_brain).judge(accept.split_brain_s()),
             diverged: run.and_then(|(history, _)| diverged(history, accept)),
-            stale_reads: stale_reads.map(|figure| figure.judge(accept.stale_reads_s())),
+            stale_reads: stale_reads
+                .map(|figure| standbys::unless_unanswered(figure.judge(accept.stale_reads_s()), run)),
+            unreplicated: standbys::unreplicated(run.map(|run| run.0), Limit::UNREPLICATED.in_force(accept)),
+            at_risk: run.and_then(|(history, zero)| WritesAtRisk::of(history, zero)),
+            read_outage: standbys::read_outage(run, Limit::READ_OUTAGE.in_force(accept)),
             latency: speed::latency(run.map(|(history, _)| history), accept.latency_s()),
             two_holders: run.and_then(two_holders).map(|figure| figure.judge(accept.split_brain_s())),
             two_labelled: run.and_then(|run| two_pods(&run.0.roles.two_labelled, PrimaryMark::Label, run)),
@@ -197,8 +217,9 @@ impl Figures {
 
     /// Returns the figures that can only grow while a run goes on, each with its key in `[accept]`.
     pub fn growing(&self) -> impl Iterator<Item = (&'static str, &Figure)> {
-        use FigureKind::{Outage, Outages, SplitBrain, StaleReads, TotalOutage};
-        let kinds = [Outage, Outages, TotalOutage, SplitBrain, StaleReads].into_iter();
+        use FigureKind::{Outage, Outages, ReadOutage, SplitBrain, StaleReads, TotalOutage, Unreplicated};
+        let kinds =
+            [Outage, Outages, TotalOutage, SplitBrain, StaleReads, Unreplicated, ReadOutage].into_iter();
         kinds.filter_map(|kind| Some((kind.row().limit?.key, kind.get(self)?)))
     }
 

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::{Figure, Figures};
+use crate::HARMFUL_WAIT;
 use netsplit_model::accept::Limit;
 
 /// What is the same for a figure in every run.
@@ -18,7 +19,7 @@ pub struct FigureRow {
     pub subject: &'static str,
     /// The clause for a value above the limit.
     pub breach: &'static str,
-    /// The name of the harm, if every value above 0 is one.
+    /// The name of the harm, if the figure [can show one](FigureKind::shows_harm) whatever its limit is.
     pub harm: Option<&'static str>,
 }
 
@@ -40,6 +41,9 @@ pub enum Severity {
     SplitBrain,
     Outage,
     PartialOutage,
+    /// Clients could write, but a crash would have lost their writes.
+    Unreplicated,
+    /// Reads had no answer, or an old one.
     StaleReads,
 }
 
@@ -72,7 +76,7 @@ macro_rules! figures {
 }
 
 figures! {
-    details: places, outage_of, outage_end, uncounted, applications, cluster_outage;
+    details: places, outage_of, outage_end, uncounted, applications, cluster_outage, at_risk;
     Outage(outage) {
         name: "clients could not write", term: "RTO", unit: FigureUnit::Seconds,
         limit: Some(Limit::OUTAGE), severity: Severity::Outage, harm: None,
@@ -123,6 +127,16 @@ figures! {
         limit: Some(Limit::LATENCY), severity: Severity::Outage, harm: None,
         subject: "the latency", breach: "writes were too slow",
     }
+    Unreplicated(unreplicated) {
+        name: "writes reached no standby", term: "unreplicated", unit: FigureUnit::Seconds,
+        limit: Some(Limit::UNREPLICATED), severity: Severity::Unreplicated, harm: Some("writes that no standby had"),
+        subject: "whether writes reached a standby", breach: "writes reached no standby for too long",
+    }
+    ReadOutage(read_outage) {
+        name: "clients could not read", term: "read outage", unit: FigureUnit::Seconds,
+        limit: Some(Limit::READ_OUTAGE), severity: Severity::StaleReads, harm: Some("failed reads"),
+        subject: "the outage of reads", breach: "reads failed for too long",
+    }
     StaleReads(stale_reads) {
         name: "reads lagged by up to", term: "stale reads", unit: FigureUnit::Seconds,
         limit: Some(Limit::STALE_READS), severity: Severity::StaleReads, harm: None,
@@ -148,4 +162,14 @@ figures! {
 impl FigureKind {
     /// RTO, RPO and split brain. Every run has them.
     pub const MAIN: [Self; 3] = [Self::Outage, Self::LostWrites, Self::SplitBrain];
+
+    /// Returns whether this figure of a run shows harm. Writes wait for a standby, and reads for an answer, for a moment in any failover.
+    pub fn shows_harm(self, figures: &Figures) -> bool {
+        let value = self.get(figures).and_then(|figure| figure.value);
+        match self {
+            Self::Unreplicated => figures.at_risk.as_ref().is_some_and(|writes| writes.is_harm),
+            Self::ReadOutage => value >= Some(HARMFUL_WAIT.as_secs_f64()),
+            _ => self.row().harm.is_some() && value > Some(0.0),
+        }
+    }
 }

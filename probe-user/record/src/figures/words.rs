@@ -6,12 +6,13 @@ use super::{
     Accepted, ApplicationResult,
     basis::{
         Basis, CountBasis, LatencyBasis, LossBasis, OutageBasis, OverlapBasis, PlaceBasis, ReadBasis,
-        SlowestClient, Surplus, SurplusBasis,
+        ReplicationBasis, SlowestClient, Surplus, SurplusBasis,
     },
 };
 use crate::{
     OutageEnd,
     copies::{Difference, Divergence, Doubt, StoredWrite},
+    history::ReplicationDoubt,
 };
 use netsplit_model::events::{AppCommand, AppExit};
 use netsplit_model::{
@@ -128,6 +129,38 @@ impl fmt::Display for ReadBasis<'_> {
             Self::NoAnswer { client } => write!(f, "no read of {client} had an answer"),
             Self::ClientUnseen { client, why } => Basis::ClientUnseen { client, why }.fmt(f),
             Self::KeptWritesUnknown => f.write_str("it is unknown which writes the cluster kept"),
+            Self::Unanswered { client, seconds } => {
+                write!(f, "no read of {client} had an answer for {}", in_seconds(*seconds))
+            }
+            Self::LongestWait { client } => write!(f, "the longest wait of {client} for an answer"),
+            Self::StillUnanswered { client } => {
+                write!(f, "the reads of {client} still had no answer when the run ended")
+            }
+            Self::NoWorkingReader => f.write_str("no read had an answer before the fault"),
+        }
+    }
+}
+
+impl fmt::Display for ReplicationBasis<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Positions => f.write_str("the WAL positions of all nodes, read once a second"),
+            Self::NoLongWait => f.write_str("each write reached a standby within 2 s"),
+            Self::LimitTooShort => f.write_str(
+                "netsplit reads the WAL positions once a second, so it can judge only limits from 2 s",
+            ),
+            Self::NoPositions => f.write_str(
+                "netsplit did not see both the writes and the WAL positions of a primary and a standby",
+            ),
+            Self::Doubt { doubt } => match doubt {
+                ReplicationDoubt::NodeUnseen { node } => {
+                    write!(f, "the WAL position of {node} was not seen all the time")
+                }
+                ReplicationDoubt::ClientUnseen { client, why } => Basis::ClientUnseen { client, why }.fmt(f),
+                ReplicationDoubt::NotReceivedAtTheEnd => {
+                    f.write_str("no standby had received them when the run ended")
+                }
+            },
         }
     }
 }

@@ -28,6 +28,18 @@ pub(super) enum Lack<'a> {
     NoAcknowledgement {
         error: Option<&'a str>,
     },
+    /// A reader's attempts have failed for this long.
+    NoReads {
+        client: String,
+        length: Duration,
+    },
+    /// A gap hides whether something works.
+    Unseen {
+        gap: Unseen,
+    },
+    NoReadYet {
+        client: String,
+    },
     /// The standby has not received the clients' table.
     NoTable {
         node: &'a str,
@@ -102,6 +114,20 @@ pub(super) enum NodeLack<'a> {
     },
     /// It leads a standby cluster, and does not replay the other cluster.
     NotReplaying,
+    /// It lacks the WAL that its leader has written for this long.
+    Behind {
+        stage: WalStage,
+        length: Duration,
+        is_paused: bool,
+    },
+    NotCaughtUpYet,
+}
+
+/// How far a standby takes its leader's WAL.
+#[derive(Clone, Copy)]
+pub(super) enum WalStage {
+    Received,
+    Replayed,
 }
 
 /// Why a client's session does not write steadily.

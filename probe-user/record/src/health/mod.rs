@@ -9,9 +9,11 @@ mod patroni;
 mod recovery;
 mod system;
 mod words;
+mod work;
 
 pub use baseline::lacks_for_a_fault;
 pub use hopeless::Hopeless;
 pub use lack::ClusterLack;
-pub use recovery::{Health, health};
+pub use recovery::{Health, health, lacks_of_work, unchecked_standbys};
 pub use system::lacks_now;
+pub(crate) use work::Work;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{system::lack_of_writes, words::in_words};
+use super::{system::lack_of_writes, words::in_words, work::Work};
 use crate::{Coverage, Unseen, View, WRITE_PAUSE, Write, app, checkpoint, stops, watched_by, writing};
 use netsplit_model::{
     clients::Session,
@@ -45,6 +45,8 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
     let mut later = ordered.iter().filter(|event| event.boot_ns > now);
     let next = later.find_map(|event| Some(Write::of(event, event.after()?, Session::Kept)));
     let hangs = next.is_some_and(|write| write.begin + WRITE_PAUSE < now);
+    // A run sets that mark only when the work is shown. An older run did not wait for it, so only what it has seen counts against it.
+    let is_marked_healthy = checkpoint(ordered, Checkpoint::Healthy).is_some();
     let so_far = ordered.iter().copied().take_while(|event| event.boot_ns <= now);
     let ordered = &so_far.filter(|event| !is_blink(event)).collect::<Vec<_>>();
     let of_nodes =
@@ -90,9 +92,33 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
     if let Some(gap) = idle {
         return Health::Unseen(gap);
     }
+    let work = Work::of(ordered, &coverage, nodes, from, now);
+    if work.has_failed() {
+        return Health::Lacks(in_words(&work.lacks));
+    }
+    if work.is_undecided() && !is_marked_healthy {
+        return work.unseen.map_or(Health::Unsettled, Health::Unseen);
+    }
+    let listed = listed_as_healthy_since(ordered, nodes, from);
+    let since = work.since.map_or(listed, |works| works.max(listed));
+    let written = stops(ordered, &coverage).last().and_then(|stop| stop.end);
+    let of_app = coverage.gaps(&app()).filter(|gap| gap.hides()).collect::<Vec<_>>();
+    let seen = gaps().chain(of_app).filter_map(|gap| gap.until).filter(|until| *until <= now);
+    let at = seen.chain(written).fold(since, BootInstant::max);
+    if now.since(at) < SETTLE {
+        return Health::Unsettled;
+    }
+    // A gap after the last change delays the proof, and not the recovery.
+    let all = [&sources[..], &app()].concat();
+    let earliest = written.into_iter().chain([since]).map(|at| coverage.earliest(&all, at));
+    Health::Since { at, earliest: earliest.fold(from, BootInstant::max) }
+}
+
+/// Returns since when the view of the cluster has lacked nothing, from the moment `from` on.
+fn listed_as_healthy_since(ordered: &[&Event], nodes: &[&str], from: BootInstant) -> BootInstant {
     let (mut view, mut since, mut was_healthy) = (View::default(), from, false);
     for event in ordered.iter().filter(|event| View::holds(event.kind())) {
-        // The end of its gap counts below.
+        // The end of its gap counts in `health`.
         if event.after().is_some_and(|role| matches!(role, NodeRole::Unknown(_))) {
             continue;
         }
@@ -108,15 +134,25 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
             was_healthy = is_healthy;
         }
     }
-    let written = stops(ordered, &coverage).last().and_then(|stop| stop.end);
-    let of_app = coverage.gaps(&app()).filter(|gap| gap.hides()).collect::<Vec<_>>();
-    let seen = gaps().chain(of_app).filter_map(|gap| gap.until).filter(|until| *until <= now);
-    let at = seen.chain(written).fold(since, BootInstant::max);
-    if now.since(at) < SETTLE {
-        return Health::Unsettled;
-    }
-    // A gap after the last change delays the proof, and not the recovery.
-    let all = [&sources[..], &app()].concat();
-    let earliest = written.into_iter().chain([since]).map(|at| coverage.earliest(&all, at));
-    Health::Since { at, earliest: earliest.fold(from, BootInstant::max) }
+    since
+}
+
+/// Returns, in words, which standbys and readers were seen not to work between two moments. `ordered` must be in order.
+pub fn lacks_of_work(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootInstant) -> Vec<String> {
+    in_words(&work_between(ordered, nodes, from, now).lacks)
+}
+
+/// Returns, in words, which standbys count as healthy although they have shown no work between two moments.
+pub fn unchecked_standbys(
+    ordered: &[&Event],
+    nodes: &[&str],
+    from: BootInstant,
+    now: BootInstant,
+) -> Vec<String> {
+    in_words(&work_between(ordered, nodes, from, now).unchecked)
+}
+
+fn work_between<'a>(ordered: &[&Event], nodes: &[&'a str], from: BootInstant, now: BootInstant) -> Work<'a> {
+    let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
+    Work::of(so_far, &Coverage::of(ordered), nodes, from, now)
 }

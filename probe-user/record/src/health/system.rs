@@ -4,6 +4,7 @@ use super::{
     lack::{ClusterLack, Lack, NodeLack},
     patroni::{Patroni, Postgres},
     words::in_words,
+    work::Work,
 };
 use crate::{Coverage, View, app, writing};
 use netsplit_model::{
@@ -12,11 +13,18 @@ use netsplit_model::{
 };
 
 /// Returns what the cluster of these nodes lacks to be healthy after these events: what [its view lacks](View::lacks), and a fresh
-/// acknowledged write if a client writes. Commits can wait for a standby while everything else looks well. `ordered` must be in order.
+/// acknowledged write if a client writes. Commits can wait for a standby while everything else looks well. After a fault, the standbys
+/// must also have caught up, and reads must be answered. `ordered` must be in order.
 pub fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
     let view = View::after(ordered.iter().copied());
     let mut lacks = view.lacking(nodes);
     lacks.extend(lack_of_writes(ordered, view.kind));
+    if lacks.is_empty() {
+        let work = Work::since_the_last_change(ordered, nodes);
+        lacks.extend(work.lacks);
+        lacks.extend(work.pending);
+        lacks.extend(work.unseen.map(|gap| Lack::Unseen { gap }));
+    }
     in_words(&lacks)
 }
 

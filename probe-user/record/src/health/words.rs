@@ -2,7 +2,10 @@
 
 use std::{fmt, time::Duration};
 
-use super::lack::{ClusterLack, Lack, NodeLack, Unsteady};
+use super::{
+    lack::{ClusterLack, Lack, NodeLack, Unsteady, WalStage},
+    work::Unchecked,
+};
 use netsplit_model::clock::in_seconds;
 
 pub(super) fn in_words(lacks: &[impl ToString]) -> Vec<String> {
@@ -22,6 +25,11 @@ impl fmt::Display for Lack<'_> {
             Self::NoAcknowledgement { error: Some(error) } => {
                 write!(f, "the client's writes are not acknowledged ({error})")
             }
+            Self::NoReads { client, length } => {
+                write!(f, "no read of the client `{client}` has had an answer for {}", seconds(*length))
+            }
+            Self::Unseen { gap } => write!(f, "{} is not seen: {}", gap.of, gap.why),
+            Self::NoReadYet { client } => write!(f, "no read of the client `{client}` has had an answer yet"),
             Self::NoTable { node } => write!(
                 f,
                 "{node} has not received the clients' table. Check its replication, or leave it out of the inventory"
@@ -78,6 +86,32 @@ impl fmt::Display for NodeLack<'_> {
             Self::NotStreaming => f.write_str("it does not stream"),
             Self::OldTimeline { timeline } => write!(f, "it is still on WAL timeline {timeline}"),
             Self::NotReplaying => f.write_str("it does not replay the other cluster"),
+            Self::Behind { stage, length, is_paused } => {
+                let (verb, why) = match stage {
+                    WalStage::Received => ("received", ""),
+                    WalStage::Replayed if *is_paused => ("replayed", ", because its replay is paused"),
+                    WalStage::Replayed => ("replayed", ""),
+                };
+                write!(f, "it has not {verb} the WAL of the last {}{why}", seconds(*length))
+            }
+            Self::NotCaughtUpYet => f.write_str("it has not been seen to catch up yet"),
+        }
+    }
+}
+
+impl fmt::Display for Unchecked<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoWalMoved => {
+                f.write_str("no WAL moved, so only the servers' lists show that the standbys stream")
+            }
+            Self::NotWatched { node } => write!(f, "netsplit does not see whether {node} has caught up"),
+            Self::DidNotFollowBefore { node } => {
+                write!(
+                    f,
+                    "{node} did not have to catch up, because it did not stream before the fault either"
+                )
+            }
         }
     }
 }

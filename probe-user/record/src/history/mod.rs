@@ -9,6 +9,7 @@ mod old_paths;
 mod other_cuts;
 mod places;
 mod read;
+mod unreplicated;
 mod unseen;
 
 pub use application::{ApplicationHistory, LONGEST_PROOF, STEADY};
@@ -17,11 +18,14 @@ pub use ending::{Intervention, OutageEnd};
 pub use other_cuts::CutByHand;
 pub use places::{ActionDone, Layout, LinksCut, Place};
 pub use read::{as_app, blind_spots, unseen};
+pub(crate) use unreplicated::Doubt as ReplicationDoubt;
+pub use unreplicated::{HARMFUL_WAIT, Replication, UnreplicatedTime, WaitEnd, WriteWait};
 
 use std::{collections::BTreeMap, net::IpAddr};
 
 use crate::{
-    MarkedTwice, Outage, Read, TwoPrimaries, Unseen, Write, Zero, copies::Divergence, writes::whole_waits,
+    MarkedTwice, Outage, Read, Reader, TwoPrimaries, Unseen, Wal, Write, Zero, copies::Divergence,
+    writes::whole_waits,
 };
 use netsplit_model::{
     clients::{ClientPlan, Counts, Session},
@@ -76,6 +80,14 @@ pub struct History {
     /// The applications of `--app`. They are not among the clients.
     #[doc(hidden)]
     pub applications: Vec<ApplicationHistory>,
+    /// The clients that read, with the reads that had no answer.
+    pub(crate) readers: Vec<Reader>,
+    /// The WAL positions of the nodes.
+    #[doc(hidden)]
+    pub wal: Wal,
+    /// How the writes reached the standbys. `None` if the record does not show that.
+    #[doc(hidden)]
+    pub replication: Option<Replication>,
     /// For each group with clients in several sites: these clients as one.
     pub(crate) any_site: Vec<ClientHistory>,
 }

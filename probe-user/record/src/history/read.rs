@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    ApplicationHistory, ClientHistory, CutByHand, History, Layout, RoleHistory,
+    ApplicationHistory, ClientHistory, CutByHand, History, Layout, Replication, RoleHistory,
     unseen::{hiding_two_writable, leads_after_the_clients},
 };
 use crate::{
-    Coverage, MarkedTwice, PrimaryMark, Read, View, WRITE_PAUSE, Write, Zero, ZeroFrom, app, checkpoint,
-    clean_up,
+    Coverage, MarkedTwice, PrimaryMark, Read, Reader, View, WRITE_PAUSE, Wal, Write, Zero, ZeroFrom, app,
+    checkpoint, clean_up,
     copies::{diverged, uncompared},
     cut_ends,
     digest::follows_left_out,
@@ -58,6 +58,8 @@ impl History {
             has_own_fault: first_fault(ordered).is_some(),
             other_cuts: CutByHand::all(ordered),
             layout: Layout::of(ordered),
+            readers: Reader::all(ordered, &coverage, ordered.last().map_or(zero.at, |last| last.boot_ns)),
+            wal: Wal::of(ordered, &coverage),
             applications: ApplicationHistory::all(ordered, &coverage, zero),
             // If a cut ends with a reset of its host, that is the cluster's own reaction.
             reverts: cut_ends(ordered)
@@ -80,6 +82,7 @@ impl History {
         history.was_read_too_early = history.roles.by_clients && history.is_read_too_early(ordered);
         history.clients.retain(|client| client.plan.is_some() || !client.writes.is_empty());
         history.any_site = history.sites_as_one().into_iter().collect();
+        history.replication = Replication::of(&history, ordered, &coverage, zero);
         history
     }
 
@@ -144,16 +147,23 @@ impl History {
 
 /// Returns when the lead last went from one node to another.
 fn last_takeover(ordered: &[&Event]) -> Option<BootInstant> {
-    let (mut view, mut leader, mut last) = (View::default(), None, None);
+    let (at, _) = leaders(ordered).into_iter().skip(1).next_back()?;
+    Some(at)
+}
+
+/// Returns the first leader, and each that took the lead from another node.
+pub(super) fn leaders(ordered: &[&Event]) -> Vec<(BootInstant, String)> {
+    let mut view = View::default();
+    let mut leaders: Vec<(BootInstant, String)> = Vec::new();
     for event in ordered.iter().filter(|event| View::moves_the_lead(event.kind())) {
         view.take(event);
-        if let Some(now) = view.holder()
-            && leader.replace(now.to_owned()).is_some_and(|before| before != now)
+        if let Some(holder) = view.holder()
+            && leaders.last().is_none_or(|(_, last)| last != holder)
         {
-            last = Some(event.boot_ns);
+            leaders.push((event.boot_ns, holder.to_owned()));
         }
     }
-    last
+    leaders
 }
 
 /// Returns the record with the writes and the gaps of this client in the place of those of `app`. Of several sessions, it keeps the one that
@@ -163,11 +173,13 @@ pub fn as_app(ordered: &[&Event], client: &ClientHistory) -> Vec<Event> {
     let session = longest.map(|(session, _)| session);
     let replaced = ordered.iter().filter_map(|&event| match &event.observation {
         Observation::Write(_) if client.name != APP => None,
-        Observation::ClientRead(_) | Observation::Log(_) | Observation::Lsn(_) | Observation::InGroup(_) => {
-            None
-        }
+        Observation::ClientRead(_)
+        | Observation::Log(_)
+        | Observation::Lsn(_)
+        | Observation::Replay(_)
+        | Observation::InGroup(_)
         // The client's gaps are known already.
-        Observation::Gap(_)
+        | Observation::Gap(_)
         | Observation::SeenAgain(_)
         | Observation::LostAgent(_)
         | Observation::Checkpoint(_) => None,
@@ -340,7 +352,7 @@ pub fn blind_spots(ordered: &[&Event]) -> Vec<String> {
 }
 
 /// Returns every member of the cluster, even if the inventory does not name it.
-fn members(ordered: &[&Event]) -> BTreeSet<String> {
+pub(super) fn members(ordered: &[&Event]) -> BTreeSet<String> {
     let mut members = BTreeSet::new();
     for event in ordered {
         match &event.observation {

@@ -114,6 +114,8 @@ pub(super) fn figures_behind<'c>(
     all.filter_map(move |figures| match measure {
         "writes_stopped" => Some(figures.outage_of_the_cluster()),
         "stranded" => figures.stranded.as_ref(),
+        "unreplicated" => figures.unreplicated.as_ref(),
+        "read_outage" => figures.read_outage.as_ref(),
         "two_primaries" => Some(&figures.split_brain),
         "writes_lost" | "lost_anywhere" => Some(&figures.lost_writes),
         _ => None,

@@ -4,14 +4,17 @@ use super::ReportFigure;
 use crate::{
     Tone,
     number_row::{OF_FIGURES, anchor},
-    verdict::{end_in_the_verdict, has_applications_in_the_verdict, needed_help},
+    verdict::{
+        end_in_the_verdict, has_applications_in_the_verdict, has_risk_in_the_verdict, is_ended_too_early,
+        needed_help,
+    },
 };
 use netsplit_judge::{
     causes::Loss,
     record::{Accepted, ClientResult, FigureKind, Figures, PlaceResult, WRITE_PAUSE},
     verdict::{
         RunResult,
-        figures::{InWords, all_rows, harms, rows, waited_longer},
+        figures::{InWords, all_rows, at_risk, harms, rows, waited_longer},
     },
 };
 use netsplit_model::{
@@ -70,6 +73,9 @@ fn notes(result: &RunResult, row: &InWords<'_>, place: usize) -> Vec<String> {
     if row.kind == FigureKind::Stranded {
         notes.extend(PlaceResult::in_words(&result.figures.places));
     }
+    if row.kind == FigureKind::Unreplicated && !has_risk_in_the_verdict(result) {
+        notes.extend(at_risk(&result.figures));
+    }
     let limit_matters =
         row.figure.value.is_some_and(|value| value > 0.0 || row.figure.accepted != Accepted::Yes);
     if limit_matters && let Some(limit) = row.limit() {
@@ -77,7 +83,10 @@ fn notes(result: &RunResult, row: &InWords<'_>, place: usize) -> Vec<String> {
     }
     if needs_its_basis(result, row) {
         notes.push(row.figure.rests_on.clone());
-    } else if let Some(advice) = row.figure.basis().advice {
+    } else if let Some(advice) = row.figure.basis().advice
+        // That advice is a step, and a policy has none.
+        && !(result.made_from.is_some() && is_ended_too_early(result))
+    {
         notes.push(advice.to_owned());
     }
     notes

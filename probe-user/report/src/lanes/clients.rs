@@ -12,8 +12,7 @@ use netsplit_model::{
     events::{State, Watched, WriteOutcome},
 };
 
-pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
-    let history = History::of(record.events, record.zero);
+pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
     let probed = history.applications.iter().filter(|application| !application.probes.is_empty());
     let mut lanes: Vec<_> = probed.map(|application| of_application(record, application)).collect();
     let has_lost = |client: &ClientHistory| history.lost_by(client).is_some_and(|lost| !lost.is_empty());
@@ -24,9 +23,9 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
         let sessions = client.plan.as_ref().map_or(&[][..], |plan| &plan.sessions);
         for &session in sessions {
             let spans = if client.writes.is_empty() {
-                reads(record, &history, client)
+                reads(record, history, client)
             } else {
-                writes(record, &history, client, session)
+                writes(record, history, client, session)
             };
             let name = match (sessions.len(), session) {
                 (1, _) => label(&client.name),
@@ -65,7 +64,7 @@ fn label(name: &str) -> String {
         (APP, _) => "Lost writes".to_owned(),
         (NEW_CONNECTIONS, _) => "New connections".to_owned(),
         (PATIENT, _) => "No timeout".to_owned(),
-        (READER, _) => "Reads on standbys".to_owned(),
+        (READER, _) => "Age of reads".to_owned(),
         (_, Some(node)) => format!("On {node} itself"),
         (_, None) => name.to_owned(),
     }

@@ -13,6 +13,7 @@ mod marks;
 mod model;
 mod node;
 mod scenario;
+mod standbys;
 #[cfg(test)]
 mod tests;
 mod track;
@@ -26,7 +27,7 @@ pub(crate) use cluster::WRITABLE;
 #[cfg(test)]
 pub(crate) use marks::lane_of;
 
-use netsplit_judge::record::{Coverage, View, Zero, by_group, in_order, transitions, zero};
+use netsplit_judge::record::{Coverage, History, View, Zero, by_group, in_order, transitions, zero};
 use netsplit_model::{
     events::{Environment, Event, NodeRole, OfKind, Payload, Writable},
     system::SystemKind,
@@ -96,7 +97,9 @@ fn of_group(events: &[Event]) -> Lanes {
     let (mut rows, cluster): (Vec<_>, _) =
         cluster::lanes(&record).into_iter().partition(|it| it.group == CLIENTS);
     rows.extend(writes::lane(&record));
-    rows.extend(clients::lanes(&record));
+    let history = History::of(&ordered, zero);
+    rows.extend(standbys::lanes(&record, &history));
+    rows.extend(clients::lanes(&record, &history));
     rows.extend(scenario::lane(&record));
     rows.extend(scenario::action_lanes(&record));
     rows.extend(cut::lanes(&record));

@@ -220,13 +220,41 @@ fn of_outcome(outcome: &Outcome) -> String {
         MapHarm::LongOutage if is_only_slow(figures) => "slow writes".to_owned(),
         MapHarm::LongOutage => format!("no writes for {}", outages(outcome)),
         MapHarm::Stranded => "partial outage".to_owned(),
-        MapHarm::StaleReads => "stale reads".to_owned(),
+        MapHarm::StaleReads => of_standbys(figures).to_owned(),
     };
     let timed = |harm| {
         if outcome.after_healing.contains(harm) { word(harm) + " after the cut ended" } else { word(harm) }
     };
     let words = outcome.harm.iter().map(timed).collect::<Vec<_>>().join(", ");
     if outcome.is_accepted { format!("{words} (accepted)") } else { words }
+}
+
+/// Names the worst limit that the standbys have broken.
+fn of_standbys(figures: &Figures) -> &'static str {
+    let is_broken =
+        |kind: FigureKind| kind.get(figures).is_some_and(|figure| figure.accepted == Accepted::No);
+    if is_broken(FigureKind::Unreplicated) {
+        "no standby"
+    } else if is_broken(FigureKind::ReadOutage) {
+        "no reads"
+    } else {
+        "stale reads"
+    }
+}
+
+/// Says for how long writes reached no standby, and reads had no answer, as far as that is harm without a broken limit.
+fn useless_standbys(figures: &Figures) -> Vec<String> {
+    let mut said = Vec::new();
+    for row in all_rows(figures).filter(|row| row.shows_harm() && row.figure.accepted != Accepted::No) {
+        match row.kind {
+            FigureKind::Unreplicated if lost_writes(figures) == 0.0 => {
+                said.push(format!("no standby for {}", seconds(row.figure)));
+            }
+            FigureKind::ReadOutage => said.push(format!("no reads for {}", seconds(row.figure))),
+            _ => {}
+        }
+    }
+    said
 }
 
 fn wrong_data(figures: &Figures) -> Vec<String> {
@@ -263,6 +291,7 @@ fn of_survival(outcome: &Outcome) -> String {
     } else if let Some(stale) = old_reads(outcome) {
         met.push(format!("reads are {} old", seconds(stale)));
     }
+    met.extend(useless_standbys(&outcome.figures));
     if !outcome.usual_harm.is_empty() {
         let usual = Outcome { harm: outcome.usual_harm.clone(), is_accepted: false, ..outcome.clone() };
         met.push(format!("usual in a failover: {}", of_outcome(&usual).to_lowercase()));
@@ -331,7 +360,9 @@ pub(super) fn headline(cuts: &[&CutResult]) -> &'static str {
         Some(MapHarm::NoRecovery) => "no recovery",
         Some(MapHarm::OutageUntilHealed | MapHarm::LongOutage) => "no writes",
         Some(MapHarm::Stranded) => "partial outage",
-        Some(MapHarm::StaleReads) => "stale reads",
+        Some(MapHarm::StaleReads) => {
+            harmed.next().map_or("stale reads", |outcome| of_standbys(&outcome.figures))
+        }
         None if worst(cuts) == Grade::Latent => "next failover",
         None if worst(cuts) == Grade::Failover => "failover",
         None => "",
@@ -355,6 +386,9 @@ pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
         && !is_in_the_cell
     {
         remarks.push(format!("reads were {} old", seconds(stale)));
+    }
+    if !outcome.harm.is_empty() {
+        remarks.extend(useless_standbys(figures));
     }
     if !outcome.opened_by.is_empty() {
         remarks.push(format!("the connections were opened by: {}", outcome.opened_by.join(", ")));

@@ -7,7 +7,7 @@ use crate::{
     verdict::{NO_LIMIT, end_with_help, has_open_outage, tone_of_pass},
 };
 use netsplit_judge::{
-    record::{Accepted, Figures},
+    record::{Accepted, FigureKind, Figures},
     scenario::{ExpectationVerdict, Judgement},
     suite::{Healing, LeftOut, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
     verdict::figures::{
@@ -127,6 +127,7 @@ pub(super) fn cells(one: &ScenarioRecord) -> [Vec<String>; 9] {
     }
     measured.extend(of_pods(one));
     measured.extend(stranded(one));
+    measured.extend(of_standbys(one));
     if measured.is_empty() {
         measured.push(dash());
     }
@@ -145,6 +146,20 @@ fn stranded(one: &ScenarioRecord) -> Option<String> {
     let seconds = |figures: &&Figures| figures.stranded.as_ref().and_then(|it| it.value).unwrap_or_default();
     let runs = one.runs.iter().filter_map(|run| run.figures.as_ref());
     stranded_places(runs.max_by(|one, other| seconds(one).total_cmp(&seconds(other)))?)
+}
+
+/// Says for how long writes reached no standby and reads had no answer, from the worst runs of a scenario in which that was harm.
+fn of_standbys(one: &ScenarioRecord) -> Vec<String> {
+    let mut said = Vec::new();
+    for kind in [FigureKind::Unreplicated, FigureKind::ReadOutage] {
+        let rows = one.runs.iter().filter_map(|run| run.figures.as_ref()).flat_map(all_rows);
+        let harmful =
+            rows.filter(|row| row.kind == kind && (row.shows_harm() || row.figure.accepted == Accepted::No));
+        let worst =
+            harmful.reduce(|worst, row| if row.figure.value > worst.figure.value { row } else { worst });
+        said.extend(worst.map(|row| format!("{} for {}", row.name, row.value())));
+    }
+    said
 }
 
 /// Says that Kubernetes took two pods for the primary, from the first run of a scenario in which it did.

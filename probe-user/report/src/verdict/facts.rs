@@ -2,11 +2,11 @@
 
 use super::idle::idle_rules;
 use netsplit_judge::{
-    record::{Accepted, Figures, OutageEnd},
+    record::{Accepted, FigureKind, Figures, OutageEnd, WRITE_PAUSE},
     scenario::{ExpectationVerdict, Judgement},
     verdict::{
         Criterion, RunResult, RunVerdict,
-        figures::{all_rows, harms},
+        figures::{all_rows, at_risk, harms},
     },
 };
 
@@ -48,6 +48,14 @@ pub(super) enum Caveat {
     AllowedHarm { harms: Vec<&'static str> },
     /// The run did harm of a kind that needs no permission.
     HarmWithinLimits { harms: Vec<&'static str> },
+    /// The only harm is that writes reached no standby, or that reads had no answer, or both.
+    UselessStandbys {
+        could_write: bool,
+        unreplicated: Option<String>,
+        read_outage: Option<String>,
+        /// What a crash would have lost.
+        at_risk: Option<String>,
+    },
     /// Writes stopped several times, and that has no limit.
     SeveralOutages,
     /// An outage without a limit did not end by itself.
@@ -92,6 +100,9 @@ impl<'r> Finding<'r> {
 pub(super) fn gravest_caveat(figures: &Figures) -> Option<Caveat> {
     let harms = harms(figures);
     if !harms.is_empty() {
+        if let Some(caveat) = useless_standbys(figures, harms.len()) {
+            return Some(caveat);
+        }
         let has_lost_elsewhere = figures.uncounted.iter().any(|client| client.lost_writes > 0);
         if has_lost_elsewhere || all_rows(figures).any(|row| row.needs_reason()) {
             return Some(Caveat::AllowedHarm { harms });
@@ -111,6 +122,29 @@ pub(super) fn gravest_caveat(figures: &Figures) -> Option<Caveat> {
         return Some(Caveat::NoFigures);
     }
     None
+}
+
+/// Returns that caveat if it has all `harms` of the run.
+fn useless_standbys(figures: &Figures, harms: usize) -> Option<Caveat> {
+    let time =
+        |kind| all_rows(figures).find(|row| row.kind == kind && row.shows_harm()).map(|row| row.value());
+    let (unreplicated, read_outage) = (time(FigureKind::Unreplicated), time(FigureKind::ReadOutage));
+    let is_all = unreplicated.iter().chain(&read_outage).count() == harms;
+    if !is_all || figures.lost_writes.value > Some(0.0) {
+        return None;
+    }
+    Some(Caveat::UselessStandbys {
+        could_write: !figures.outage.is_open() && figures.outage.value < Some(WRITE_PAUSE.as_secs_f64()),
+        at_risk: unreplicated.as_ref().and_then(|_| at_risk(figures)),
+        unreplicated,
+        read_outage,
+    })
+}
+
+/// Returns whether the verdict's own line says what a crash would have lost.
+pub(crate) fn has_risk_in_the_verdict(result: &RunResult) -> bool {
+    result.verdict == RunVerdict::Pass
+        && matches!(gravest_caveat(&result.figures), Some(Caveat::UselessStandbys { at_risk: Some(_), .. }))
 }
 
 /// Returns whether the cluster or an application did not end an outage by itself.

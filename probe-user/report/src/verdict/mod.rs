@@ -2,14 +2,17 @@
 
 mod facts;
 mod idle;
+mod short_cut;
 mod signs;
 #[cfg(test)]
 mod tests;
 mod words;
 
 pub(crate) use facts::{
-    end_in_the_verdict, end_with_help, has_applications_in_the_verdict, has_open_outage, needed_help,
+    end_in_the_verdict, end_with_help, has_applications_in_the_verdict, has_open_outage,
+    has_risk_in_the_verdict, needed_help,
 };
 pub use idle::idle_rules;
+pub(crate) use short_cut::is_ended_too_early;
 pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_word};
 pub(crate) use words::{NO_LIMIT, left_behind, sentence, unmet};

@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::{
     facts::{Caveat, Finding, end_in_the_verdict, has_applications_in_the_verdict, needed_help, other_unmet},
+    short_cut::{hint, is_ended_too_early, seen_and_untried, survival},
     signs::expectation_sign,
 };
 use crate::{Tone, applications, text::capitalised};
@@ -21,6 +22,13 @@ pub(crate) const NO_LIMIT: &str = "No limit was set for it (`outage` in `[accept
 
 /// Returns the verdict's own line.
 pub(crate) fn sentence(result: &RunResult) -> String {
+    let finding = if is_ended_too_early(result) { seen_and_untried(result) } else { finding(result) };
+    let all: Vec<_> = survival(result).into_iter().chain([finding]).chain(hint(result)).collect();
+    all.join(" ")
+}
+
+/// Says what has decided the verdict, and how the outage ended.
+fn finding(result: &RunResult) -> String {
     let mut sentences = Vec::new();
     if let Some(end) = end_in_the_verdict(result) {
         let which = if result.figures.outages.as_ref().is_some_and(|count| count.value > Some(1.0)) {
@@ -67,6 +75,10 @@ impl fmt::Display for Finding<'_> {
             Self::Pass { has_expectations: true, caveat: None } => {
                 write!(f, "{}, and what happened is acceptable.", opening(true))
             }
+            Self::Pass {
+                has_expectations: false,
+                caveat: Some(caveat @ Caveat::UselessStandbys { could_write: true, .. }),
+            } => write!(f, "Clients could write, {caveat}."),
             Self::Pass { has_expectations, caveat: Some(caveat) } => {
                 write!(f, "{}, {caveat}.", opening(*has_expectations))
             }
@@ -109,6 +121,16 @@ impl fmt::Display for Caveat {
             }
             Self::HarmWithinLimits { harms } => {
                 write!(f, "but it did harm that breaks no limit: {}", listed(harms))
+            }
+            Self::UselessStandbys { unreplicated, read_outage, at_risk, .. } => {
+                let reads = read_outage.iter().map(|time| format!("no read was answered for {time}"));
+                let writes =
+                    unreplicated.iter().map(|time| format!("no standby received the writes for {time}"));
+                write!(f, "but {}", reads.chain(writes).collect::<Vec<_>>().join(", and "))?;
+                match at_risk {
+                    Some(at_risk) => write!(f, ". {}", capitalised(at_risk)),
+                    None => Ok(()),
+                }
             }
             Self::SeveralOutages => {
                 f.write_str("but writes stopped several times, and no limit is set for that")

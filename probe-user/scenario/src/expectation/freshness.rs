@@ -120,8 +120,14 @@ pub(super) fn stale(
         .filter(|(read, _)| Some(read.end) > evidence.zero.map(|zero| zero.at))
         .max_by_key(|(_, age)| *age);
     let peak = stalest.map(|(read, age)| (Size::Time(age), read.node.clone().unwrap_or_default(), read.end));
+    let unanswered = evidence.zero.and_then(|zero| history.longest_wait_of(history.reader(name), zero));
+    let limit = at_most.and_then(|most| evidence.span(most).ok());
     let unseen = if peak.is_none() {
         Some(format!("no read of {name} had an answer"))
+    } else if let Some(((_, wait), limit)) = unanswered.zip(limit)
+        && wait.length() > limit
+    {
+        Some(format!("no read of {name} had an answer for {}", Size::Time(wait.length())))
     } else {
         client.and_then(|it| it.unseen.clone())
     };

@@ -1,4 +1,4 @@
-//! `--for` and `--then`: a policy in the place of a scenario.
+//! `--for`, `--then` and `--survive`: a policy in the place of a scenario.
 
 use std::{path::Path, time::Duration};
 
@@ -19,9 +19,12 @@ pub(in crate::cli) struct PolicyArgs {
     /// With a policy: how long the cut lasts. If not given, long enough for a failover.
     #[arg(long = "for", value_name = "SPAN", value_parser = span)]
     length: Option<Duration>,
-    /// With a policy: change the leader while the cut still holds.
+    /// With a policy: change the leader while the cut still holds. `run` takes `crash` with a scenario, too.
     #[arg(long, value_enum, value_name = "EVENT")]
     then: Option<Then>,
+    /// With a policy: cut for this long, and fail if the leader is demoted or replaced.
+    #[arg(long, value_name = "SPAN", value_parser = span, conflicts_with_all = ["length", "then"])]
+    survive: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -58,12 +61,17 @@ impl PolicyArgs {
     /// Fails if an option is given that a scenario would ignore.
     pub(in crate::cli) fn refuse_for(&self, scenarios: &Path) -> miette::Result<()> {
         ensure!(
-            self.length.is_none() && self.then.is_none(),
+            self.length.is_none() && self.then.is_none() && self.survive.is_none(),
             help = "leave them out: a scenario has its own steps",
-            "`--for` and `--then` are for a policy, and {} is none",
+            "`--for`, `--then` and `--survive` are for a policy, and {} is none",
             scenarios.display()
         );
         Ok(())
+    }
+
+    /// Returns whether the leader of a scenario is to crash.
+    pub(in crate::cli) fn adds_only_a_crash(&self) -> bool {
+        self.then == Some(Then::Crash) && self.length.is_none()
     }
 
     /// Returns the text of the scenario for which a policy stands on this cluster. `is_up` is false for a lab that is still to be made.
@@ -102,6 +110,9 @@ impl PolicyArgs {
             then,
             leader: leader.as_deref(),
         };
+        if let Some(length) = self.survive {
+            return Ok(run.survival(length));
+        }
         let needed = run.after_the_event();
         ensure!(
             then.is_none() || self.length.is_none_or(|length| length > needed),

@@ -68,6 +68,17 @@ pub struct Behaviour {
     pub hiccup: Ms,
     /// Whether the last write of `app` is stored, but has no answer when the run ends.
     pub write_in_flight: bool,
+    /// The streams that deliver nothing from the first fault on, although the servers list them.
+    pub stall: Option<Stall>,
+    /// For how long reads fail from the first fault on.
+    pub reads_fail: Ms,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Stall {
+    /// The one standby whose stream stalls. `None` for all.
+    pub node: Option<usize>,
+    pub lasts: Ms,
 }
 
 impl Default for Behaviour {
@@ -84,6 +95,8 @@ impl Default for Behaviour {
             backlog: 0,
             hiccup: 0,
             write_in_flight: false,
+            stall: None,
+            reads_fail: 0,
         }
     }
 }
@@ -112,6 +125,9 @@ impl Case {
             }
             _ => {}
         }
+        if case.system == System::Patroni && case.observer == Place::Apart {
+            case.behaviour.draw_useless_standbys(rng);
+        }
         case
     }
 
@@ -127,6 +143,16 @@ impl Case {
 }
 
 impl Behaviour {
+    fn draw_useless_standbys(&mut self, rng: &mut Rng) {
+        let lasts = if one_in(rng, 5) { 3_600_000 } else { rng.u64(6000..45_000) };
+        match rng.u8(..8) {
+            0 => self.stall = Some(Stall { node: None, lasts }),
+            1 => self.stall = Some(Stall { node: Some(pick(rng, [1, 2])), lasts }),
+            2 => self.reads_fail = lasts,
+            _ => {}
+        }
+    }
+
     fn draw(rng: &mut Rng, system: System) -> Self {
         let has_backlog = system == System::Patroni && one_in(rng, 6);
         Self {
@@ -140,6 +166,7 @@ impl Behaviour {
             backlog: if has_backlog { pick(rng, [4000, 6000, 8000, 3_600_000]) } else { 0 },
             hiccup: if one_in(rng, 8) { rng.u64(500..5000) } else { 0 },
             write_in_flight: one_in(rng, 5),
+            ..Self::default()
         }
     }
 }

@@ -256,6 +256,7 @@ impl Client {
     fn read(&mut self, session: usize, cluster: &Cluster, out: &mut Outbox) {
         self.sessions[session].0 = out.now + self.period(session);
         let standby = cluster.state.nodes.iter().rposition(|node| node.runs && !node.leads);
+        let standby = standby.filter(|_| cluster.state.can_read);
         let newest =
             |node| cluster.rows(node).rfind(|(client, _)| *client == 0).map(|(_, id)| (APP, [id, id]));
         let rows = standby.map(|node| newest(node).into_iter().collect());

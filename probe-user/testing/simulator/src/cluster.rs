@@ -1,8 +1,10 @@
 //! The simulated cluster: who leads, who takes writes, and which rows each node has. It knows nothing of netsplit.
 
+use std::collections::BTreeMap;
+
 use crate::{
     Behaviour, System,
-    time::{Ms, START},
+    time::{Ms, START, Span},
     truth::{NodeState, State},
 };
 
@@ -20,6 +22,10 @@ pub(crate) struct Cluster {
     chosen: Option<usize>,
     election_at: Ms,
     paused_until: Ms,
+    /// When the first fault began.
+    pub(crate) fault: Option<Ms>,
+    /// Each row that a leader has stored, with the time until a standby had it or another node took over.
+    pub(crate) alone: BTreeMap<Row, Span>,
     pub(crate) state: State,
 }
 
@@ -56,8 +62,17 @@ impl Cluster {
     pub(crate) fn new(system: System, behaviour: Behaviour) -> Self {
         let nodes = [true, false, false].map(|leads| Node { leads, timeline: 1, ..Node::default() });
         let state = State::default();
-        let mut cluster =
-            Self { system, behaviour, nodes, chosen: Some(0), election_at: 0, paused_until: 0, state };
+        let mut cluster = Self {
+            system,
+            behaviour,
+            nodes,
+            chosen: Some(0),
+            election_at: 0,
+            paused_until: 0,
+            fault: None,
+            alone: BTreeMap::new(),
+            state,
+        };
         cluster.step(START);
         cluster
     }
@@ -99,6 +114,7 @@ impl Cluster {
             return Reply::Refused("the table does not exist");
         }
         self.nodes[store].log.push((row, now));
+        self.alone.insert(row, Span { from: now, to: Ms::MAX });
         self.replicate(now);
         Reply::Stored(node)
     }
@@ -125,6 +141,9 @@ impl Cluster {
                 (0..self.nodes.len()).rev().filter(can_lead).max_by_key(|place| self.position(*place));
             if let Some(new) = self.chosen {
                 self.nodes[new].timeline += 1;
+                for alone in self.alone.values_mut() {
+                    alone.to = alone.to.min(now);
+                }
             }
         }
     }
@@ -148,16 +167,21 @@ impl Cluster {
 
     fn replicate(&mut self, now: Ms) {
         let Some(leader) = self.chosen.filter(|_| now >= START + self.behaviour.backlog) else { return };
-        for place in (0..self.nodes.len()).filter(|place| self.state.nodes[*place].streams) {
+        for place in (0..self.nodes.len()).filter(|place| self.state.nodes[*place].receives()) {
             while let Some(&(row, at)) = self.nodes[leader].log.get(self.nodes[place].log.len())
                 && at + self.behaviour.lag <= now
             {
                 self.nodes[place].log.push((row, at));
+                if let Some(alone) = self.alone.get_mut(&row) {
+                    alone.to = alone.to.min(now);
+                }
             }
         }
     }
 
     fn state_at(&self, now: Ms) -> State {
+        let goes_on = |lasts: Ms| self.fault.is_some_and(|fault| now < fault + lasts);
+        let stall = self.behaviour.stall.filter(|stall| goes_on(stall.lasts));
         let is_patroni = self.system == System::Patroni;
         let working = self.chosen.filter(|it| self.nodes[*it].leads && !self.nodes[*it].is_away());
         let is_available = working.is_some() && now >= self.paused_until;
@@ -183,12 +207,15 @@ impl Cluster {
                 takes_writes,
                 is_member,
                 streams,
+                is_stalled: streams && stall.is_some_and(|stall| stall.node.is_none_or(|node| node == place)),
                 serves,
                 timeline: node.timeline,
             }
         });
         // Without a leader key, the leader is the node that last began to lead.
         let claimed = || self.chosen.into_iter().chain(0..nodes.len()).find(|it| self.nodes[*it].leads);
-        State { leader: if is_patroni { self.chosen } else { claimed() }, is_available, nodes }
+        let can_read = !goes_on(self.behaviour.reads_fail)
+            && nodes.iter().any(|node: &NodeState| node.runs && !node.leads);
+        State { leader: if is_patroni { self.chosen } else { claimed() }, is_available, can_read, nodes }
     }
 }

@@ -20,7 +20,7 @@ mod time;
 mod truth;
 mod world;
 
-pub use case::{Behaviour, Case, Place, System};
+pub use case::{Behaviour, Case, Place, Stall, System};
 pub use disturbance::{Disturbance, Hindrance, OBSERVER};
 pub use night::{Night, night, recorded_night};
 pub use oracle::Contradiction;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use netsplit_model::events::{
     ClusterView, EtcdState, Gap, GapCause, Inside, InsideState, LeaderKey, LeaderUnseen, LostAgent,
     MemberKey, MemberList, NodeRole, OfKind, Payload, PortState, RestState, SeenAgain, Source, Standbys,
-    Streaming, WalPosition, WalReceiver, Watched, Writable,
+    Streaming, WalPosition, WalReceiver, WalReplay, Watched, Writable,
 };
 
 use crate::{
@@ -40,7 +40,8 @@ struct Host {
     inside: Last<InsideState>,
     standbys: Last<Option<Standbys>>,
     receiver: Last<Option<WalReceiver>>,
-    position: Last<WalPosition>,
+    /// The WAL position that it has reported last, with the role and the timeline at that time.
+    position: Option<(usize, bool, u32)>,
     position_due: Ms,
     role: Last<NodeRole>,
     rest: Last<RestState>,
@@ -113,7 +114,10 @@ impl Observers {
                 }
                 (OBSERVER, System::Patroni) => self.look_at_store(was_lost, out),
                 (OBSERVER, _) => {}
-                (node, _) => self.look_at_node(node, cluster, out),
+                (node, _) => {
+                    self.look_at_node(node, cluster, out);
+                    self.look_at_wal(node, cluster, out);
+                }
             }
             if was_lost {
                 out.tell(host, None, Source::Agent, SeenAgain { of: watched(self.system, host, clients) });
@@ -202,15 +206,32 @@ impl Observers {
         self.unread.drain(..self.unread.len() - 1);
     }
 
+    /// Reports a position that moves once a second, and at once in a new role or on a new timeline.
+    fn look_at_wal(&mut self, place: usize, cluster: &Cluster, out: &mut Outbox) {
+        let (host, node) = (&mut self.hosts[place], cluster.state.nodes[place]);
+        if self.system != System::Patroni || !node.runs || out.has(Hindrance::NoAnswer(place)) {
+            return;
+        }
+        let rows = cluster.position(place);
+        if let Some((last, led, timeline)) = host.position
+            && (led, timeline) == (node.leads, node.timeline)
+            && (last == rows || out.now < host.position_due)
+        {
+            return;
+        }
+        (host.position, host.position_due) = (Some((rows, node.leads, node.timeline)), out.now + 1000);
+        let position = WalPosition(format!("0/{:X}", 0x300_0000 + 0x100 * rows));
+        out.tell(place, Some(place), Source::Postgres, position.clone());
+        if !node.leads {
+            let replay = WalReplay { position, is_delayed: false, is_paused: false };
+            out.tell(place, Some(place), Source::Postgres, replay);
+        }
+    }
+
     fn look_at_node(&mut self, place: usize, cluster: &Cluster, out: &mut Outbox) {
         let (host, state, here) = (&mut self.hosts[place], cluster.state, (place, Some(place)));
         let (node, is_seen) = (state.nodes[place], !out.has(Hindrance::NoAnswer(place)));
         let answers = is_seen && node.runs;
-        if self.system == System::Patroni && answers && out.now >= host.position_due {
-            let position = format!("0/{:X}", 0x300_0000 + 0x100 * cluster.position(place));
-            host.position.saw(out, here, Source::Postgres, WalPosition(position));
-            host.position_due = out.now + 1000;
-        }
         if host.looked_at.replace((state, is_seen)) == Some((state, is_seen)) {
             return;
         }

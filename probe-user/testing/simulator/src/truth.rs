@@ -15,6 +15,8 @@ pub(crate) struct State {
     pub(crate) leader: Option<usize>,
     /// Whether an application that has no trouble of its own can write.
     pub(crate) is_available: bool,
+    /// Whether a standby answers reads.
+    pub(crate) can_read: bool,
     pub(crate) nodes: [NodeState; 3],
 }
 
@@ -28,12 +30,18 @@ pub(crate) struct NodeState {
     pub(crate) takes_writes: bool,
     pub(crate) is_member: bool,
     pub(crate) streams: bool,
+    /// Whether its stream delivers nothing, although both ends list it.
+    pub(crate) is_stalled: bool,
     /// Whether it has its place in the cluster: as the leader, or as a follower.
     pub(crate) serves: bool,
     pub(crate) timeline: u32,
 }
 
 impl NodeState {
+    pub(crate) fn receives(self) -> bool {
+        self.streams && !self.is_stalled
+    }
+
     pub(crate) fn is_writable(self) -> bool {
         self.leads && self.takes_writes
     }
@@ -45,7 +53,11 @@ impl State {
     }
 
     pub(crate) fn is_healthy(&self) -> bool {
-        self.is_available && self.nodes.iter().all(|node| node.serves)
+        self.is_available && self.standbys_work() && self.nodes.iter().all(|node| node.serves)
+    }
+
+    pub(crate) fn standbys_work(&self) -> bool {
+        self.can_read && !self.nodes.iter().any(|node| node.is_stalled)
     }
 }
 
@@ -79,6 +91,8 @@ pub struct Truth {
     pub(crate) ended: Ms,
     /// For each client: how many of its acknowledged rows the leader lacks when the cluster has come to rest.
     pub(crate) lost: Vec<(String, u64)>,
+    /// For each acknowledged row of the applications: the time in which no standby had it.
+    pub(crate) alone: Vec<Span>,
 }
 
 impl Truth {
@@ -122,6 +136,17 @@ impl Truth {
 
     pub(crate) fn longest_outage(&self) -> Ms {
         self.outages().into_iter().map(Span::length).max().unwrap_or_default()
+    }
+
+    /// Returns the longest time for which a row of the applications had reached no standby, from the first fault on.
+    pub fn unreplicated(&self) -> Ms {
+        let spans = self.alone.iter().filter(|span| Some(span.to) > self.first_fault);
+        spans.map(|span| span.to.min(self.ended).saturating_sub(span.from)).max().unwrap_or_default()
+    }
+
+    /// Returns the longest time in which no standby answered reads.
+    pub fn read_outage(&self) -> Ms {
+        self.refusals(|state| state.can_read).into_iter().map(Span::length).max().unwrap_or_default()
     }
 
     /// Returns the total time with two writable nodes, in milliseconds.
@@ -203,12 +228,16 @@ impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let writes = if self.is_available { "clients can write" } else { "OUTAGE" };
         write!(f, "leader {}, {writes}", self.leader.map_or("none", |it| NODES[it]))?;
+        if !self.can_read {
+            f.write_str(", NO READS")?;
+        }
         for (name, node) in NODES.iter().zip(self.nodes) {
             let facts = [
                 (!node.runs, " down"),
                 (node.leads, " leads"),
                 (node.takes_writes, " takes-writes"),
                 (node.streams, " streams"),
+                (node.is_stalled, " STALLED"),
                 (!node.is_member, " no-member"),
                 (!node.serves, " not-serving"),
             ];

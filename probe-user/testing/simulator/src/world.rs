@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use netsplit_model::{
-    clients::ClientPlan,
+    clients::{ClientPlan, Counts},
     cluster::Server,
     cut::CutStatus,
     events::{
@@ -165,7 +165,7 @@ impl World {
         if self.truth.first_fault.is_none() {
             let has_table = |node| self.case.system != System::Patroni || self.cluster.position(node) > 0;
             self.truth.was_ready = self.cluster.state.is_healthy() && (0..OBSERVER).all(has_table);
-            self.truth.first_fault = Some(now);
+            (self.truth.first_fault, self.cluster.fault) = (Some(now), Some(now));
             self.out.schedule.begin(&self.case.disturbances, false, now);
         }
     }
@@ -304,6 +304,12 @@ impl World {
             let lost = client.acknowledged.iter().filter(|id| !kept.contains(&(place, **id)));
             (client.plan.name.clone(), lost.count() as u64)
         });
-        Truth { lost: lost.collect(), schedule: self.out.schedule.clone(), ..self.truth.clone() }
+        let mut alone = Vec::new();
+        for (place, client) in
+            self.clients.0.iter().enumerate().filter(|(_, it)| it.plan.counts == Counts::Always)
+        {
+            alone.extend(client.acknowledged.iter().filter_map(|id| self.cluster.alone.get(&(place, *id))));
+        }
+        Truth { alone, lost: lost.collect(), schedule: self.out.schedule.clone(), ..self.truth.clone() }
     }
 }

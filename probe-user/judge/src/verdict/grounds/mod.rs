@@ -1,6 +1,7 @@
 //! The four grounds that a run rests on. A laboratory checks its instruments before it believes a reading.
 
 mod baseline;
+mod catch_up;
 mod coverage;
 mod fault;
 mod overtime;

@@ -50,7 +50,9 @@ impl Overtime {
             let is_timeless = |one: &&Expectation| {
                 matches!(one.check, Check::WritesLost { .. } | Check::LeaderIs(_) | Check::Timeline { .. })
             };
-            let of_standbys = figures.stale_reads.iter().map(|it| it.accepted).fold(recovery, Ord::max);
+            let of_standbys = [&figures.stale_reads, &figures.unreplicated, &figures.read_outage];
+            let of_standbys =
+                of_standbys.into_iter().flatten().map(|it| it.accepted).fold(recovery, Ord::max);
             is_quiet && failed.iter().all(is_timeless) && of_standbys != Accepted::No
         };
         !is_harmless && !self.had_failed_before(outcome, zero)

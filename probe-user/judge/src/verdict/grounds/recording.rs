@@ -9,11 +9,12 @@ use netsplit_model::{
     events::{Checkpoint, Environment},
 };
 use netsplit_record::{
-    Accepted, Health, OutageEnd, WRITE_PAUSE, Zero, before, checkpoint, health, lacks_now, stale_reads,
+    Accepted, Health, OutageEnd, WRITE_PAUSE, Zero, before, checkpoint, health, lacks_now, lacks_of_work,
+    stale_reads, unchecked_standbys,
 };
 
-/// The reads of this last time show the state at the end.
-const LAST_READS: Duration = Duration::from_secs(5);
+/// The reads and the WAL of this last time show the state at the end.
+const LAST_SECONDS: Duration = Duration::from_secs(5);
 
 pub(super) fn of(outcome: &Outcome<'_>, zero: Zero) -> Grounds {
     let evidence = outcome.evidence;
@@ -35,7 +36,16 @@ fn at_the_end(outcome: &Outcome<'_>, nodes: &[&str], begin: BootInstant) -> Grou
     let evidence = outcome.evidence;
     let end = checkpoint(&evidence.events, Checkpoint::End).unwrap_or(evidence.end);
     match health(&evidence.events, nodes, begin, end) {
-        Health::Since { .. } | Health::Unsettled => state("ended", &lasting_faults(outcome, end)),
+        Health::Since { .. } | Health::Unsettled => {
+            let last_seconds = begin.max(end - LAST_SECONDS);
+            let mut lacks = lasting_faults(outcome, end);
+            if lacks.is_empty() {
+                lacks = lacks_of_work(&evidence.events, nodes, last_seconds, end);
+            }
+            let ground = state("ended", &lacks);
+            let unchecked = unchecked_standbys(&evidence.events, nodes, last_seconds, end);
+            Ground { said: [vec![ground.said], unchecked].concat().join("; "), ..ground }
+        }
         Health::Lacks(lacks) => state("ended", &lacks),
         Health::Unseen(gap) => Ground::new(
             Accepted::Unknown,
@@ -58,12 +68,12 @@ fn lasting_faults(outcome: &Outcome<'_>, end: BootInstant) -> Vec<String> {
         if client.plan.as_ref().is_none_or(|plan| plan.does != Does::Read) {
             continue;
         }
-        if client.reads.last().is_some_and(|read| end.since(read.end) > LAST_READS) {
+        if client.reads.last().is_some_and(|read| end.since(read.end) > LAST_SECONDS) {
             signs.push(format!("{} gets no answer", client_in_words(&client.name)));
         }
         let last = stale_reads(client, outcome.history)
             .into_iter()
-            .filter(|(read, _)| end.since(read.end) <= LAST_READS);
+            .filter(|(read, _)| end.since(read.end) <= LAST_SECONDS);
         ages.extend(last.map(|(read, age)| (read.node.as_deref().unwrap_or("a standby"), age)));
     }
     ages.retain(|_, age| *age >= WRITE_PAUSE);

@@ -1,12 +1,14 @@
 //! How the cluster ended.
 
-use super::{Ground, Timetable};
+use super::{Ground, Timetable, catch_up};
 use netsplit_model::{
     accept::TimeLimit,
     clock::{BootInstant, in_seconds},
     events::{Checkpoint, Environment, EventKind, NodeRole},
 };
-use netsplit_record::{Accepted, Health, RESOLUTION, app, checkpoint, health, milliseconds, put_back};
+use netsplit_record::{
+    Accepted, Health, RESOLUTION, app, checkpoint, health, milliseconds, put_back, unchecked_standbys,
+};
 use netsplit_scenario::{Evidence, Scenario};
 
 #[derive(Default)]
@@ -97,11 +99,23 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
         state = before;
     }
     let mut after_s = None;
-    let ground = match state {
+    let ground = match catch_up::delayed(state, events) {
         Health::Since { .. } if let Some(node) = went_down(evidence, end) => Ground::new(
             Accepted::No,
             format!("the cluster had become healthy, but {node} was down when the run ended"),
         ),
+        Health::Since { .. }
+            if let Some(catch_up::Behind { node, writes, at }) = catch_up::still_behind(events) =>
+        {
+            let has_waited = limit.is_some_and(|limit| at >= from + limit);
+            Ground::new(
+                if has_waited { Accepted::No } else { Accepted::Unknown },
+                format!(
+                    "{node} had not caught up {}: it lacked the last {writes} writes",
+                    of_limit.until(at)
+                ),
+            )
+        }
         Health::Since { at, earliest } => {
             let is_exact = at.since(earliest) < RESOLUTION;
             let has_client =
@@ -127,7 +141,10 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
                     )
                 }
                 _ if !has_client => unknown(said),
-                _ => Ground::new(Accepted::Yes, said),
+                _ => {
+                    let unchecked = unchecked_standbys(events, &nodes, from, end);
+                    Ground::new(Accepted::Yes, [vec![said], unchecked].concat().join("; "))
+                }
             }
         }
         _ if end < from || (end == from && waited_from.is_none()) => {

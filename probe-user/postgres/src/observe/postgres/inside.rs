@@ -4,7 +4,8 @@
 //! one at once, so that the end of a session alone is no event. PostgreSQL is silent if its socket is missing or refuses, if it says that it
 //! starts or shuts down, or if a signal has stopped it. If it only does not answer within 1 s, it is unseen from the beginning of that query.
 //! If a running server refuses the session, the observer reports its message; whether it is writable is unknown then. An event's time is
-//! accurate to 0.2 s, and to 1.2 s when the server is paused. The LSN is reported at most once a second.
+//! accurate to 0.2 s, and to 1.2 s when the server is paused. A position in the WAL that moves is reported once a second. One that begins
+//! to move is reported at once, and so is the first one in a new role or on a new timeline.
 //!
 //! The same query returns the standbys that stream from this server, whatever its role: a standby may have standbys of
 //! its own. It also returns whether this server streams itself, because a primary can list a dead standby for a minute.
@@ -20,7 +21,10 @@ use std::{pin::pin, time::Duration};
 use tokio::time::Instant;
 use tokio_postgres::{Config, SimpleQueryRow};
 
-use super::session::{OpenError, PostgresSession, StatementError};
+use super::{
+    paced::Paced,
+    session::{OpenError, PostgresSession, StatementError},
+};
 use crate::{
     access::{Access, OBSERVER},
     postmaster::{data_dir_by_socket, socket, waits_for_sessions},
@@ -31,7 +35,7 @@ use netsplit_model::{
     cluster::{LogLocation, Node, Server},
     events::{
         Inside, InsideState, NodeRole, ServerLine, SmartShutdown, Source, Standbys, Streaming, Trouble,
-        WalPosition, WalReceiver,
+        WalPosition, WalReceiver, WalReplay,
     },
 };
 use netsplit_observe::{Reporter, Subject, poll, timeout};
@@ -45,7 +49,8 @@ const WAITS: u32 = 5;
 /// A fast shutdown ends each session at once. One that answers this often belongs to a smart shutdown. The first answer may be older.
 const SMART: u32 = 4;
 
-const LSN_PERIOD: Duration = Duration::from_secs(1);
+/// For how long a process must wait for the same thing to be reported.
+const LONG_WAIT: Duration = Duration::from_secs(1);
 
 /// In recovery, the timeline is that of the WAL being received. If no WAL is being received, it is the control file's.
 /// On a primary, it is in the name of the current WAL file, immediately after a promotion; the control file has it only
@@ -56,7 +61,7 @@ const LSN_PERIOD: Duration = Duration::from_secs(1);
 /// A standby's name is its `application_name`, which Patroni sets to the member's name. If two connections have the
 /// same name, the one that streams counts, or else the younger one. A base backup is not a standby.
 ///
-/// The seventh column has what processes wait for, other than for work.
+/// The seventh column has what processes wait for, other than for work. The last three say how a standby replays.
 const PREPARE: &str = "
 PREPARE netsplit_look AS
 SELECT pg_is_in_recovery(),
@@ -78,7 +83,10 @@ SELECT pg_is_in_recovery(),
        (SELECT string_agg(DISTINCT format('%s process waits for %s (%s)', backend_type, wait_event, wait_event_type), ';')
           FROM pg_stat_get_activity(NULL)
          WHERE wait_event_type NOT IN ('Activity', 'Client', 'Extension', 'Timeout') OR wait_event = 'RecoveryApplyDelay'),
-       current_setting('log_destination')";
+       current_setting('log_destination'),
+       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
+       current_setting('recovery_min_apply_delay', true) <> '0',
+       CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END";
 
 const LOOK: &str = "EXECUTE netsplit_look";
 
@@ -127,10 +135,11 @@ pub(crate) struct PostgresInside {
     node: Node,
     asker: Asker,
     states: States,
-    lsn: Subject<WalPosition>,
-    lsn_due: Instant,
-    /// What processes have waited for in each look since the last LSN.
+    received: Paced<WalPosition>,
+    replayed: Paced<WalReplay>,
+    /// What processes have waited for in each look since their waits were last reported.
     waits: Vec<String>,
+    waits_due: Instant,
     reporter: Reporter,
     /// How often in a row the server has answered although it was stopping.
     outlived: u32,
@@ -168,9 +177,10 @@ impl PostgresInside {
                 replication: reporter.subject(Some(&node.name), Source::Postgres),
                 receiver: reporter.subject(Some(&node.name), Source::Postgres),
             },
-            lsn: reporter.optional(Some(&node.name), Source::Postgres),
-            lsn_due: Instant::now(),
+            received: Paced::new(reporter.optional(Some(&node.name), Source::Postgres)),
+            replayed: Paced::new(reporter.optional(Some(&node.name), Source::Postgres)),
             waits: Vec::new(),
+            waits_due: Instant::now(),
             reporter: reporter.clone(),
             outlived: 0,
             shutdown: reporter.optional(Some(&node.name), Source::Postgres),
@@ -257,9 +267,13 @@ impl PostgresInside {
             self.asker.followed = self.asker.followed.max(inside.timeline);
             inside.timeline = self.asker.followed;
         }
-        self.states.saw(BootInstant::now(), InsideState::Answers(inside));
+        self.states.saw(BootInstant::now(), InsideState::Answers(inside.clone()));
         self.states.replication.saw(standbys);
         self.states.receiver.saw(receiver(row.try_get(5).ok().flatten()));
+        self.received.saw(WalPosition(lsn), &inside);
+        if let Some(replay) = replay(row) {
+            self.replayed.saw(replay, &inside);
+        }
         if row.try_get(7).ok().flatten().is_some_and(|destination| misses_syslog(&self.node, destination)) {
             self.trouble.saw(ONLY_SYSLOG.to_owned());
         }
@@ -272,7 +286,7 @@ impl PostgresInside {
             .map(str::to_owned)
             .collect();
         self.waits.retain(|wait| waits.contains(wait));
-        if Instant::now() >= self.lsn_due {
+        if Instant::now() >= self.waits_due {
             for wait in std::mem::replace(&mut self.waits, waits) {
                 self.reporter.send(
                     Some(&self.node.name),
@@ -280,8 +294,7 @@ impl PostgresInside {
                     ServerLine::new("pg_stat_activity", &wait),
                 );
             }
-            self.lsn.saw(WalPosition(lsn));
-            self.lsn_due = Instant::now() + LSN_PERIOD;
+            self.waits_due = Instant::now() + LONG_WAIT;
         }
     }
 }
@@ -356,6 +369,16 @@ fn read(row: &SimpleQueryRow) -> Option<(Inside, String, Standbys)> {
     let [recovery, read_only, timeline, lsn, standbys] =
         std::array::from_fn(|column| row.try_get(column).ok().flatten());
     Some((parse(recovery?, read_only?, timeline?)?, lsn?.to_owned(), of_standbys(standbys)?))
+}
+
+/// Returns `None` for a primary.
+fn replay(row: &SimpleQueryRow) -> Option<WalReplay> {
+    let [position, is_delayed, is_paused] = [8, 9, 10].map(|column| row.try_get(column).ok().flatten());
+    Some(WalReplay {
+        position: WalPosition(position?.to_owned()),
+        is_delayed: is_delayed == Some("t"),
+        is_paused: is_paused == Some("t"),
+    })
 }
 
 /// Parses the state of the process that receives WAL. `NULL` means that there is no such process.

@@ -7,6 +7,7 @@ pub(crate) mod inside;
 pub(crate) mod members;
 pub(crate) mod open_session;
 pub(crate) mod own_errors;
+mod paced;
 pub(crate) mod peers;
 pub(crate) mod pgbouncer;
 pub(crate) mod port;

@@ -131,7 +131,9 @@ impl Oracle<'_> {
         let Some(from) = from.filter(|_| truth.hindrances().all(|it| it != Hindrance::Undone)) else {
             return Fact::Close;
         };
-        let back = truth.first(from + 100, |state| self.touched().all(|node| state.nodes[node].serves));
+        let back = truth.first(from + 100, |state| {
+            state.standbys_work() && self.touched().all(|node| state.nodes[node].serves)
+        });
         // The manual lets the expectation fail for a node that never left.
         let away = truth.spans(|state| self.touched().any(|node| !state.nodes[node].is_member));
         let before = away.into_iter().filter(|span| back.is_none_or(|back| span.from <= back));

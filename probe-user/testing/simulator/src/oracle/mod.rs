@@ -10,6 +10,7 @@ mod expectations;
 mod figures;
 mod grounds;
 mod shards;
+mod standbys;
 mod stranded;
 mod verbs;
 mod verdict;
@@ -85,6 +86,7 @@ pub(crate) fn contradictions(case: &Case, truth: &Truth, result: &RunResult) -> 
         oracle.check_figures();
         oracle.check_ending();
         oracle.check_stranded();
+        oracle.check_standbys();
         oracle.check_expectations();
         oracle.check_metrics();
         oracle.check_phases();

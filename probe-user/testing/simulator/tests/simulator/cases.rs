@@ -8,7 +8,7 @@ use netsplit_judge::{
 use netsplit_model::clients::APP;
 use netsplit_simulator::{
     Behaviour, Case, Disturbance, Ending, Expect, Fault, Hindrance, Limits, OBSERVER, Place, Recovery, Run,
-    Script, System, simulate,
+    Script, Stall, System, simulate,
 };
 
 /// Returns a case that isolates a node for twelve seconds.
@@ -339,5 +339,52 @@ fn a_late_hit_neither_shortens_a_failover_nor_hides_its_outage() {
         assert!(run.result.cuts[0].first_hit_s > Some(2.0), "{run}");
         assert_eq!(run.result.verdict, RunVerdict::Fail, "{run}");
         assert_outage(&run, 5.0);
+    }
+}
+
+/// Returns a case in which a standby is isolated, and these streams stall for so many seconds.
+fn stalled(system: System, node: Option<usize>, seconds: u64) -> Case {
+    let mut case = cut(system, 1, &[]);
+    case.behaviour.stall = Some(Stall { node, lasts: seconds * 1000 });
+    case
+}
+
+#[test]
+fn a_cluster_has_recovered_only_when_its_streams_deliver_again() {
+    let run = truthful(stalled(System::Patroni, None, 30));
+    let figures = &run.result.figures;
+    assert_eq!(run.result.verdict, RunVerdict::Pass, "{run}");
+    assert!(figures.at_risk.as_ref().is_some_and(|writes| writes.is_harm && writes.seconds > 28.0), "{run}");
+    assert!(run.result.grounds.healthy_after_s.is_some_and(|seconds| (seconds - 18.0).abs() < 1.0), "{run}");
+
+    let one = truthful(stalled(System::Patroni, Some(1), 30));
+    assert_eq!(one.result.figures.unreplicated.as_ref().unwrap().value, Some(0.0), "{one}");
+    assert!(one.result.grounds.healthy_after_s > Some(17.0), "{one}");
+}
+
+#[test]
+fn a_node_that_stays_behind_has_not_recovered() {
+    for system in [System::Patroni, System::Commands] {
+        let run = truthful(stalled(system, Some(2), 3600));
+        assert_eq!(run.result.verdict, RunVerdict::NotAcceptable, "{run}");
+        assert!(run.result.grounds.recovery.said.contains("n3"), "{run}");
+    }
+}
+
+#[test]
+fn a_run_waits_for_a_node_of_commands_that_is_only_behind() {
+    let run = truthful(stalled(System::Commands, Some(2), 50));
+    assert_eq!(run.result.verdict, RunVerdict::Pass, "{run}");
+    assert!(run.result.grounds.healthy_after_s > Some(36.0), "{run}");
+}
+
+#[test]
+fn a_cluster_has_recovered_only_when_reads_are_answered() {
+    for (seconds, verdict) in [(30, RunVerdict::Pass), (3600, RunVerdict::NotAcceptable)] {
+        let mut case = cut(System::Patroni, 1, &[]);
+        case.behaviour.reads_fail = seconds * 1000;
+        let run = truthful(case);
+        assert_eq!(run.result.verdict, verdict, "{run}");
+        assert!(run.result.figures.read_outage.as_ref().unwrap().value > Some(28.0), "{run}");
     }
 }

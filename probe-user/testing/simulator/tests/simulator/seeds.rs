@@ -12,7 +12,7 @@ const FEATURES: &str = "Patroni Commands Quorum Cut Link Stop failover lost-writ
     cut-ends-early NoAnswer StoreUnseen Late Stall Lost Slow SlowUnmarked Silent WritesContinue WritesStopWithin \
     WritesStopAtMost WritesBack LeaderUnchanged LeaderLost NewLeader LeaderIs NeverTwoWritable TwoWritableAtLeast NothingLost \
     MemberBack Pass Unknown NotAcceptable Fail Invalid Error undisturbed NoLeader LeaderDown LeaderReadOnly LeaderUnreachable \
-    LeaderStalled losses Undone Suspended Behind Chosen shard Cluster Revert Step CleanUp Nothing";
+    LeaderStalled stalled-stream failing-reader unreplicated losses Undone Suspended Behind Chosen shard Cluster Revert Step CleanUp Nothing";
 
 fn name(value: impl std::fmt::Debug) -> String {
     format!("{value:?}").chars().take_while(char::is_ascii_alphabetic).collect()
@@ -27,6 +27,9 @@ fn features(Run { case, truth, result, .. }: &Run) -> Vec<String> {
         ("backlog", case.behaviour.backlog > 0),
         ("write-in-flight", case.behaviour.write_in_flight),
         ("cut-ends-early", truth.cut_short_by() > 0),
+        ("stalled-stream", case.behaviour.stall.is_some()),
+        ("failing-reader", truth.read_outage() > 10_000),
+        ("unreplicated", truth.unreplicated() > 10_000),
         ("shard", case.shard.is_some()),
         ("losses", !result.losses.is_empty()),
         ("undisturbed", !truth.is_disturbed()),

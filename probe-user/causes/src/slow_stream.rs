@@ -1,0 +1,96 @@
+//! A stream of WAL that stays stalled after its cut has ended, because TCP waits for its next retransmission.
+
+use std::time::Duration;
+
+use crate::{Advice, Cause, Run, Subject, Witness, earlier, lasted};
+use netsplit_model::{
+    clock::BootInstant,
+    document::in_a_row,
+    events::{InsideState, PathUse},
+    policy::Action,
+};
+use netsplit_record::Stall;
+
+pub(crate) const NAME: &str = "slow-stream";
+
+/// A shorter time can be a standby's own pause between two attempts to connect, which is 5 s.
+const SHORTEST: Duration = Duration::from_secs(6);
+
+/// The proposed timeout of both ends of a stream.
+pub const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The standbys whose streams stood still long after a revert, although both ends ran all the time.
+pub struct SlowStreams<'r> {
+    standbys: Vec<&'r str>,
+    revert: BootInstant,
+    /// The stall that ended last.
+    last: Stall,
+}
+
+impl<'r> SlowStreams<'r> {
+    pub fn find(run: &Run<'r>) -> Option<Self> {
+        let revert = run.history.reverts.iter().copied().max()?;
+        let leader = run.evidence.last.holder()?;
+        // A reset ends a stream, so there is nothing to send again.
+        let closed = run
+            .closed(PathUse::Replication, earlier(revert, 1))
+            .only(|path| path.closed_by != Some(Action::Reset) && path.hindered_by.is_none());
+        let (mut standbys, mut stalls) = (Vec::new(), Vec::new());
+        for standby in run.evidence.nodes.iter().filter(|node| closed.has(node, leader)) {
+            if let Some(stall) = run.history.wal.stall_at(standby, leader, revert)
+                && stall.until.since(revert) >= SHORTEST
+                && !has_restarted(run, standby, stall)
+                && !has_restarted(run, leader, stall)
+            {
+                standbys.push(standby.as_str());
+                stalls.push(stall);
+            }
+        }
+        Some(Self { standbys, revert, last: stalls.into_iter().max_by_key(|stall| stall.until)? })
+    }
+
+    pub fn cause(&self, run: &Run<'_>) -> Cause {
+        let what = format!(
+            "{} received WAL again only {} after the cut had ended.",
+            in_a_row(self.standbys.iter().copied(), "and"),
+            lasted(self.revert, self.last.until)
+        );
+        let because = "TCP doubles its pause after each lost attempt, so it can need as long as the cut to resume a stream.";
+        let resumed = Witness {
+            line: self.last.line,
+            at_s: run.zero.seconds(self.last.until),
+            shows: "the last of these standbys receives WAL".to_owned(),
+        };
+        Cause::new(NAME, Subject::Recovery, what, because.to_owned(), vec![resumed])
+    }
+
+    /// Returns what the proposed timeouts do, and what they cost.
+    pub fn effect() -> String {
+        let seconds = STREAM_TIMEOUT.as_secs();
+        format!(
+            "with `wal_sender_timeout={seconds}s` ends a silent stream, so that the standby connects again. \
+             A stream that only stalls for {seconds} s then ends, too."
+        )
+    }
+}
+
+/// Returns whether a node's PostgreSQL stopped, or changed its role or its timeline, during a stall.
+fn has_restarted(run: &Run<'_>, node: &str, stall: Stall) -> bool {
+    let states =
+        run.of::<InsideState>(node).filter(|(_, state)| !matches!(state, InsideState::Unseen { .. }));
+    let mut earlier_state = None;
+    for (event, state) in states.take_while(|(event, _)| event.boot_ns <= stall.until) {
+        if event.boot_ns >= earlier(stall.since, 2) && earlier_state != Some(state) {
+            return true;
+        }
+        earlier_state = Some(state);
+    }
+    false
+}
+
+/// Returns the cause for a system whose labs cannot measure the advice.
+pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
+    let setting = format!("wal_receiver_timeout={}s", STREAM_TIMEOUT.as_secs());
+    let advice = Advice { setting, effect: SlowStreams::effect(), command: None };
+    Some(SlowStreams::find(run)?.cause(run).advising(Some(advice)))
+}

@@ -1,0 +1,158 @@
+//! Why acknowledged writes reached no standby, and what a crash would have lost.
+
+use std::time::Duration;
+
+use crate::{Advice, Cause, ClosedPaths, Run, Subject, Witness, lasted};
+use netsplit_model::{
+    accept::Limit,
+    clock::BootInstant,
+    document::in_a_row,
+    events::{PathUse, WalReceiver},
+};
+use netsplit_record::{UnreplicatedTime, WaitEnd, put_back};
+
+/// A time without a standby that needs a reason.
+pub struct Unreplicated<'r> {
+    pub time: &'r UnreplicatedTime,
+    /// The moment at which the obstacles are looked for.
+    pub at: BootInstant,
+    /// Each standby that could have had the writes, with what kept it from that.
+    standbys: Vec<(&'r str, Obstacle)>,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+enum Obstacle {
+    /// Its machine or its server was away, in these words.
+    Away(String),
+    ClosedPath,
+    /// It did not stream, and a cut kept it from the DCS.
+    WithoutDcs,
+    NotStreaming,
+    Unknown,
+}
+
+impl<'r> Unreplicated<'r> {
+    /// Returns the worst such time, if it is harm or breaks a limit.
+    pub fn find(run: &Run<'r>) -> Option<Self> {
+        let time = run.history.replication.as_ref()?.worst()?;
+        if !time.is_harm() && !run.breaks(Limit::UNREPLICATED, time.longest.length()) {
+            return None;
+        }
+        // A stream can stay stalled for long after its cut, so the beginning shows the reason best.
+        let at = time.longest.acknowledged + Duration::from_secs(1);
+        let standbys =
+            time.standbys.iter().map(|standby| (standby.as_str(), Obstacle::of(run, standby, time, at)));
+        Some(Self { time, at, standbys: standbys.collect() })
+    }
+
+    /// Returns the cause, with the advice to open a path if one was closed.
+    pub fn cause(&self, run: &Run<'_>) -> Cause {
+        let UnreplicatedTime { primary, longest, .. } = self.time;
+        let what = format!(
+            "No standby received the writes of {primary} for {}, from {} on.",
+            lasted(longest.acknowledged, longest.until),
+            run.when(longest.acknowledged)
+        );
+        let acknowledged = Witness {
+            line: longest.line,
+            at_s: run.zero.seconds(longest.acknowledged),
+            shows: format!("{primary} acknowledges the write that waits longest for a standby"),
+        };
+        Cause::new(
+            "unreplicated",
+            Subject::Replication,
+            what,
+            self.reasons(run).join(" "),
+            vec![acknowledged],
+        )
+    }
+
+    /// Returns the advice to open the closed paths, if there are any.
+    pub fn open_the_path(&self, run: &Run<'_>) -> Option<Advice> {
+        Some(self.closed_paths(run).some()?.advice())
+    }
+
+    /// Returns whether the writes were still on the primary alone when the last fault ended. That is where `--then crash` stops the primary.
+    pub fn lasts_to_the_end_of_the_fault(&self, run: &Run<'_>) -> bool {
+        let wait = self.time.longest;
+        let end = run.history.fault.map(|(_, end)| end).min(put_back(&run.evidence.events));
+        wait.end != WaitEnd::Promotion
+            && end.is_some_and(|end| (wait.acknowledged..=wait.until).contains(&end))
+    }
+
+    fn with(&self, obstacle: &Obstacle) -> Vec<&'r str> {
+        self.standbys.iter().filter(|(_, own)| own == obstacle).map(|(standby, _)| *standby).collect()
+    }
+
+    fn closed_paths(&self, run: &Run<'_>) -> ClosedPaths {
+        run.closed(PathUse::Replication, self.at)
+            .from(&self.with(&Obstacle::ClosedPath))
+            .to(&[&self.time.primary])
+    }
+
+    /// Returns a sentence for each kind of obstacle.
+    fn reasons(&self, run: &Run<'_>) -> Vec<String> {
+        let mut sentences = Vec::new();
+        if let Some(paths) = self.closed_paths(run).some() {
+            sentences.push(format!(
+                "{} the WAL of {} {}.",
+                paths.who_needs(),
+                self.time.primary,
+                paths.on_ports()
+            ));
+        }
+        for (standby, obstacle) in &self.standbys {
+            if let Obstacle::Away(how) = obstacle {
+                sentences.push(format!("{standby} was away: {how}."));
+            }
+        }
+        for (obstacle, words) in [
+            (Obstacle::WithoutDcs, "did not stream after a cut had closed the path to the DCS"),
+            (Obstacle::NotStreaming, "did not stream"),
+            (Obstacle::Unknown, "fell behind, and netsplit knows no cause"),
+        ] {
+            let standbys = self.with(&obstacle);
+            if !standbys.is_empty() {
+                sentences.push(format!("{} {words}.", in_a_row(standbys, "and")));
+            }
+        }
+        let barred = run.setup.nofailover.iter().filter(|node| **node != self.time.primary);
+        sentences.extend(barred.map(|node| format!("{node} does not count, because it may not take over.")));
+        if self.standbys.len() < 2 {
+            sentences.push("No standby was left.".to_owned());
+        }
+        sentences
+    }
+}
+
+impl Obstacle {
+    fn of(run: &Run<'_>, standby: &str, time: &UnreplicatedTime, at: BootInstant) -> Self {
+        if run.closed(PathUse::Replication, at).has(standby, &time.primary) {
+            return Self::ClosedPath;
+        }
+        let halfway = time.longest.acknowledged + time.longest.length() / 2;
+        if let Some(how) = run.why_away(standby, at).or_else(|| run.why_away(standby, halfway)) {
+            return Self::Away(how);
+        }
+        let receiver = run.last::<Option<WalReceiver>>(standby, halfway).map(|(_, receiver)| *receiver);
+        if matches!(receiver, Some(Some(WalReceiver::Streaming | WalReceiver::Hidden)) | None) {
+            return Self::Unknown;
+        }
+        let mut cuts = run.history.layout.cuts.iter().filter(|cut| cut.from <= at);
+        if cuts.any(|cut| run.closed_to_the_store(standby, cut.from).is_some()) {
+            Self::WithoutDcs
+        } else {
+            Self::NotStreaming
+        }
+    }
+}
+
+/// Returns the cause for a system of which netsplit knows no setting.
+pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
+    let found = Unreplicated::find(run)?;
+    let mut cause = found.cause(run).advising(found.open_the_path(run));
+    if found.lasts_to_the_end_of_the_fault(run) {
+        cause.because += " To try a crash at that point, repeat the command with `--then crash`.";
+    }
+    Some(cause)
+}

@@ -1,0 +1,35 @@
+//! Whether the nodes of a system of commands have caught up with their leader. They show that only when their ids are read after the run.
+
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Event, NodeBehind},
+};
+use netsplit_record::{Health, nodes_behind};
+
+/// A node that lacked the leader's newest writes.
+pub(super) struct Behind<'e> {
+    pub(super) node: &'e str,
+    pub(super) writes: usize,
+    /// When it was last seen to lack them.
+    pub(super) at: BootInstant,
+}
+
+/// Returns a node that was still behind when the run ended.
+pub(super) fn still_behind<'e>(ordered: &[&'e Event]) -> Option<Behind<'e>> {
+    let (node, writes) = nodes_behind(ordered).into_iter().next()?;
+    Some(Behind { node, writes, at: last_seen_behind(ordered).or(Some(ordered.last()?.boot_ns))? })
+}
+
+/// Returns the same health, but not since before a node was last seen to be behind.
+pub(super) fn delayed(health: Health, ordered: &[&Event]) -> Health {
+    match (health, last_seen_behind(ordered)) {
+        (Health::Since { at, earliest }, Some(seen)) => {
+            Health::Since { at: at.max(seen), earliest: earliest.max(seen) }
+        }
+        (health, _) => health,
+    }
+}
+
+fn last_seen_behind(ordered: &[&Event]) -> Option<BootInstant> {
+    ordered.iter().rfind(|event| event.after::<NodeBehind>().is_some()).map(|event| event.boot_ns)
+}

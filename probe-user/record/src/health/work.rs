@@ -1,0 +1,260 @@
+//! Whether the standbys and the routes for reads do their work again. A server lists a standby as streaming long after its stream has stalled.
+//!
+//! Each standby must have replayed what the leader had after a moment, and each reader must have had an answer since. That is a fixed
+//! position, so a steady load does not keep a standby from reaching it. Only what worked before the fault is asked for.
+
+use std::time::Duration;
+
+use super::lack::{Lack, NodeLack, WalStage};
+use crate::{
+    Coverage, Unseen, View, checkpoint, first_fault,
+    operations::began,
+    put_back,
+    reads::Reader,
+    wal::{NodeWal, Position, Positions, SAMPLING, Wal},
+};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Checkpoint, ClientWrite, Event, EventKind, GapCause, NamedWrite, WriteOutcome},
+};
+
+/// A standby that gets no further for this long, while its leader is ahead, does not work.
+const STANDSTILL: Duration = Duration::from_secs(3);
+
+/// What the standbys and the readers have shown since a moment.
+#[derive(Default)]
+pub(crate) struct Work<'a> {
+    /// What was seen not to work.
+    pub(super) lacks: Vec<Lack<'a>>,
+    /// What has had too little time to show that it works.
+    pub(super) pending: Vec<Lack<'a>>,
+    /// A gap that hides whether a reader gets answers.
+    pub(super) unseen: Option<Unseen>,
+    /// When the last of them was seen to work again. `None` if all worked from the first moment.
+    pub(crate) since: Option<BootInstant>,
+    pub(super) unchecked: Vec<Unchecked<'a>>,
+}
+
+/// Why only the servers' own lists say that a standby works.
+pub(super) enum Unchecked<'a> {
+    NoWalMoved,
+    NotWatched { node: &'a str },
+    DidNotFollowBefore { node: &'a str },
+}
+
+/// The moments that the work is judged by.
+#[derive(Clone, Copy)]
+struct Moments {
+    /// The last moment before the first fault.
+    baseline: BootInstant,
+    from: BootInstant,
+    now: BootInstant,
+}
+
+/// The leader's positions that the standbys are compared with.
+struct Leader<'w> {
+    /// All on its present timeline.
+    positions: &'w [Position],
+    /// The last one before the moment `from`.
+    before: Option<&'w Position>,
+    /// The one that each standby needs. `None` while it is not known yet.
+    target: Option<&'w Position>,
+}
+
+impl<'a> Work<'a> {
+    /// Returns the work of these nodes since the last cut, revert or action. `ordered` must be in order.
+    pub(crate) fn since_the_last_change(ordered: &[&Event], nodes: &[&'a str]) -> Self {
+        let applied =
+            ordered.iter().rfind(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns);
+        let Some((from, last)) = put_back(ordered).max(applied).zip(ordered.last()) else {
+            return Self::default();
+        };
+        // The clients end after that mark.
+        let now = checkpoint(ordered, Checkpoint::End).unwrap_or(last.boot_ns);
+        let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
+        Self::of(so_far, &Coverage::of(ordered), nodes, from, now)
+    }
+
+    /// Returns the work of these nodes since `from`. `ordered` must be in order, and end at `now`.
+    pub(super) fn of(
+        ordered: &[&Event],
+        coverage: &Coverage,
+        nodes: &[&'a str],
+        from: BootInstant,
+        now: BootInstant,
+    ) -> Self {
+        let baseline = checkpoint(ordered, Checkpoint::Baseline).or_else(|| first_fault(ordered));
+        let moments = Moments { baseline: baseline.unwrap_or(from), from, now };
+        let mut work = Self::default();
+        work.add_standbys(ordered, &Wal::of(ordered, coverage), nodes, moments);
+        for reader in Reader::all(ordered, coverage, now) {
+            if reader.was_answered_by(moments.baseline) {
+                work.add_reader(&reader, moments);
+            }
+        }
+        work
+    }
+
+    /// Returns whether something was seen not to work.
+    pub(crate) fn has_failed(&self) -> bool {
+        !self.lacks.is_empty()
+    }
+
+    /// Returns whether something has yet to show that it works.
+    pub(crate) fn is_undecided(&self) -> bool {
+        !self.pending.is_empty() || self.unseen.is_some()
+    }
+
+    fn works_since(&mut self, at: BootInstant) {
+        self.since = self.since.max(Some(at));
+    }
+
+    fn add_standbys(&mut self, ordered: &[&Event], wal: &Wal, nodes: &[&'a str], moments: Moments) {
+        let view = View::after(ordered.iter().copied());
+        let Some(of_leader) = view.holder().and_then(|leader| wal.nodes.get(leader)) else { return };
+        let leader = Leader::of(of_leader, ordered, moments.from);
+        let earlier =
+            View::after(ordered.iter().copied().take_while(|event| event.boot_ns <= moments.baseline));
+        let first_leader = earlier.holder().and_then(|leader| wal.nodes.get(leader));
+        let without_data = view.roles.without_data();
+        // The leader of a standby cluster has to replay what it receives, too.
+        let is_standby = |node: &&&str| view.holder() != Some(node) || view.standby_cluster;
+        let mut is_compared = false;
+        for &node in nodes.iter().filter(is_standby).filter(|node| !without_data.contains(**node)) {
+            let Some(standby) = wal.nodes.get(node) else {
+                self.unchecked.push(Unchecked::NotWatched { node });
+                continue;
+            };
+            match stage_before_the_fault(standby, first_leader, moments) {
+                Some(stage) if !view.nostream.contains(node) => {
+                    is_compared = true;
+                    self.add_standby(node, standby, stage, &leader, moments);
+                }
+                _ => self.unchecked.push(Unchecked::DidNotFollowBefore { node }),
+            }
+        }
+        if is_compared && leader.target.is_some_and(|target| target.at <= moments.from) {
+            self.unchecked.push(Unchecked::NoWalMoved);
+        }
+    }
+
+    fn add_standby(
+        &mut self,
+        node: &'a str,
+        standby: &NodeWal,
+        stage: WalStage,
+        leader: &Leader<'_>,
+        Moments { from, now, .. }: Moments,
+    ) {
+        let positions = standby.at_stage(stage);
+        let Some(last) = positions.0.last() else { return };
+        let has_target = leader.target.is_some_and(|target| last.has(target));
+        let lacked = last.first_lacked(leader.positions);
+        let behind = lacked.map_or(Duration::ZERO, |lacked| now.since(lacked.at));
+        // A standby that has its target may lag under a load, as long as it moves.
+        let late = if has_target { behind.min(now.since(last.at)) } else { behind };
+        if !has_target || late > SAMPLING {
+            let is_received = lacked.is_some_and(|lacked| standby.received.first_with(lacked).is_some());
+            let lack = if late >= STANDSTILL {
+                let stage = if is_received { WalStage::Replayed } else { WalStage::Received };
+                NodeLack::Behind { stage, length: behind, is_paused: standby.replay_mode(now).is_paused }
+            } else {
+                NodeLack::NotCaughtUpYet
+            };
+            let is_seen_late = late >= STANDSTILL && standby.unseen_since.is_none();
+            if is_seen_late {
+                self.lacks.push(Lack::of_node(node, lack));
+            } else {
+                self.pending.push(Lack::of_node(node, lack));
+            }
+            return;
+        }
+        for needed in leader.before.into_iter().chain(leader.target) {
+            if let Some(first) = positions.first_with(needed)
+                && first.at > from
+                && first.at.since(needed.at) > SAMPLING
+            {
+                self.works_since(first.at);
+            }
+        }
+        if let Some(end) = end_of_last_standstill(positions, leader.positions).filter(|end| *end > from) {
+            self.works_since(end);
+        }
+    }
+
+    fn add_reader(&mut self, reader: &Reader, Moments { from, now, .. }: Moments) {
+        let gap = reader.gaps.iter().find(|gap| gap.is_long() && gap.end() + SAMPLING >= now);
+        let outage = reader.waits().into_iter().rfind(|wait| wait.is_stop() && wait.seen_until > from);
+        let is_answered = reader.was_answered_since(from) && outage.is_none_or(|outage| outage.end.is_some());
+        let client = reader.name.clone();
+        match (gap, outage) {
+            _ if is_answered => self.since = self.since.max(outage.and_then(|outage| outage.end)),
+            // A client that went with its agent is no part of the cluster's health.
+            (Some(gap), _) if gap.cause == GapCause::Connection => {}
+            (Some(gap), _) => self.unseen = Some(gap.clone()),
+            (None, Some(outage)) => self.lacks.push(Lack::NoReads { client, length: outage.length() }),
+            (None, None) => self.pending.push(Lack::NoReadYet { client }),
+        }
+    }
+}
+
+impl<'w> Leader<'w> {
+    fn of(leader: &'w NodeWal, ordered: &[&Event], from: BootInstant) -> Self {
+        let positions = leader.received.on_last_timeline();
+        let first_after = |at| positions.iter().find(|position| position.at > at);
+        // An earlier position can have reached a standby just before its stream broke.
+        let target = match first_write_since(ordered, from) {
+            Some(acknowledged) => first_after(acknowledged),
+            None => first_after(from).or(positions.last()),
+        };
+        Self { positions, before: positions.iter().rfind(|position| position.at <= from), target }
+    }
+}
+
+impl NodeWal {
+    fn at_stage(&self, stage: WalStage) -> &Positions {
+        match stage {
+            WalStage::Received => &self.received,
+            WalStage::Replayed => &self.replayed,
+        }
+    }
+}
+
+/// Returns how far a standby took the leader's WAL before the fault. `None` if it did not even receive it.
+fn stage_before_the_fault(standby: &NodeWal, leader: Option<&NodeWal>, moments: Moments) -> Option<WalStage> {
+    let of_leader = leader.map_or(&[][..], |leader| leader.received.until(moments.baseline));
+    let stood_still = |positions: &Positions| match positions.until(moments.baseline) {
+        [first, .., last] if first.bytes != last.bytes => false,
+        [.., last] if last.in_recovery => {
+            last.first_lacked(of_leader).is_some_and(|lacked| moments.baseline.since(lacked.at) >= STANDSTILL)
+        }
+        _ => false,
+    };
+    let (before, now) = (standby.replay_mode(moments.baseline), standby.replay_mode(moments.now));
+    let is_held_back = before.is_paused || before.is_delayed && !now.is_paused;
+    if stood_still(&standby.received) {
+        None
+    } else if standby.replayed.0.is_empty() || is_held_back || stood_still(&standby.replayed) {
+        Some(WalStage::Received)
+    } else {
+        Some(WalStage::Replayed)
+    }
+}
+
+/// Returns when a standby last moved on after a standstill.
+fn end_of_last_standstill(standby: &Positions, of_leader: &[Position]) -> Option<BootInstant> {
+    standby.0.windows(2).rev().find_map(|pair| {
+        let since = pair[0].first_lacked(of_leader)?.at.max(pair[0].at);
+        (pair[1].earliest.since(since) >= STANDSTILL).then_some(pair[1].at)
+    })
+}
+
+/// Returns when the first write of any client was acknowledged that began at or after a moment.
+fn first_write_since(ordered: &[&Event], from: BootInstant) -> Option<BootInstant> {
+    let later = &ordered[ordered.partition_point(|event| event.boot_ns < from)..];
+    later.iter().find_map(|event| {
+        let write = event.after::<ClientWrite>().or_else(|| Some(&event.after::<NamedWrite>()?.write))?;
+        let counts = write.outcome == WriteOutcome::Acknowledged && began(event, write.took_ms) >= from;
+        counts.then_some(event.boot_ns)
+    })
+}

@@ -1,0 +1,302 @@
+//! Finds the times in which acknowledged writes had reached no standby.
+//!
+//! A write has no position of its own in the record. But it lies beyond the primary's last position before it began. So a standby that has
+//! not passed that position lacks the write. Each time here is therefore one that was seen, and is up to 1.5 s too short.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use super::{
+    History,
+    read::{leaders, members},
+};
+use crate::{
+    Coverage, RESOLUTION, Write, Zero,
+    spans::Spans,
+    wal::{NodeWal, Position, SAMPLING, Wal},
+};
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::Timings,
+    events::{Environment, Event, Watched},
+};
+
+/// From this time on, writes without a standby or reads without an answer are harm.
+pub const HARMFUL_WAIT: Duration = Duration::from_secs(10);
+
+/// The clocks of two hosts can differ by this much in a record.
+const CLOCK_ERROR: Duration = Duration::from_millis(200);
+
+/// The seconds that a standby needs to follow a new primary, beyond two rounds of Patroni.
+const TO_FOLLOW: u64 = 5;
+
+/// How the acknowledged writes of the clients that count reached the standbys.
+#[derive(Clone, Debug)]
+pub struct Replication {
+    /// The times in which a write waited 2 s or more for its first standby, in order.
+    pub waits: Vec<UnreplicatedTime>,
+    /// Why a write may have waited longer.
+    pub(crate) doubt: Option<Doubt>,
+    /// The times in which writes may have waited unseen.
+    unseen: Vec<(BootInstant, BootInstant)>,
+}
+
+/// A time in which acknowledged writes were on one node only.
+#[derive(Clone, Debug)]
+pub struct UnreplicatedTime {
+    /// The node that acknowledged them.
+    pub primary: String,
+    /// The standbys that could have had them: all other members without the tag `nofailover`.
+    pub standbys: Vec<String>,
+    /// When the first of them was acknowledged.
+    pub begin: BootInstant,
+    /// When the last of them stopped waiting.
+    pub end: BootInstant,
+    /// The wait of the write that waited longest.
+    pub longest: WriteWait,
+    /// The number of writes that were on the primary alone at the end of that wait.
+    pub writes: usize,
+    /// Whether it began with a promotion, and a standby followed the new primary in the usual time.
+    pub is_usual: bool,
+}
+
+/// The time for which one write had reached no standby.
+#[derive(Clone, Copy, Debug)]
+pub struct WriteWait {
+    pub acknowledged: BootInstant,
+    pub until: BootInstant,
+    pub end: WaitEnd,
+    /// The line of the write's event.
+    pub line: Option<usize>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WaitEnd {
+    Received,
+    /// Another node took the lead.
+    Promotion,
+    /// From then on, a standby may have had the write unseen.
+    Unseen,
+    EndOfRecord,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Doubt {
+    NodeUnseen { node: String },
+    ClientUnseen { client: String, why: String },
+    NotReceivedAtTheEnd,
+}
+
+impl WriteWait {
+    pub fn length(&self) -> Duration {
+        self.until.since(self.acknowledged)
+    }
+}
+
+impl UnreplicatedTime {
+    pub fn is_harm(&self) -> bool {
+        self.longest.length() >= HARMFUL_WAIT && !self.is_usual
+    }
+}
+
+/// What the waits of the writes follow from.
+struct Cluster<'r> {
+    wal: &'r Wal,
+    coverage: &'r Coverage,
+    /// The members that may take over.
+    candidates: BTreeSet<String>,
+    /// Each leader, from the moment at which it took the lead from another node.
+    leaders: Vec<(BootInstant, String)>,
+    /// How long standbys may take to follow a new primary.
+    to_follow: Duration,
+    end: BootInstant,
+}
+
+impl Replication {
+    /// Returns `None` if the record has no standby, no write or no WAL position of a primary.
+    pub(super) fn of(history: &History, ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Option<Self> {
+        let cluster = Cluster::of(&history.wal, ordered, coverage)?;
+        let writes = counted_writes(history);
+        let mut found = Self { waits: Vec::new(), doubt: None, unseen: Vec::new() };
+        let mut is_measured = false;
+        for (write, is_lost) in &writes {
+            let Some(primary) = cluster.primary_of(write) else { continue };
+            let (wait, doubt) = cluster.wait_of(write, *is_lost, primary);
+            if wait.until <= history.start(zero) && wait.acknowledged <= history.start(zero) {
+                continue;
+            }
+            is_measured |= wait.end != WaitEnd::Unseen || wait.length() >= RESOLUTION;
+            found.doubt = found.doubt.or(doubt);
+            if wait.end == WaitEnd::Unseen {
+                let from = wait.until.max(wait.acknowledged);
+                found.unseen.push((from, from + SAMPLING));
+            }
+            if wait.length() >= RESOLUTION {
+                found.add(wait, primary, &cluster);
+            }
+        }
+        for time in &mut found.waits {
+            let then = time.longest.acknowledged..=time.longest.until;
+            let is_on_primary = |write: &Write| cluster.primary_of(write) == Some(&time.primary);
+            time.writes =
+                writes.iter().filter(|(write, _)| then.contains(&write.end) && is_on_primary(write)).count();
+            time.is_usual = cluster.is_usual(time);
+        }
+        for client in history.counted() {
+            if let Some(why) = client.unseen.clone() {
+                found.doubt.get_or_insert(Doubt::ClientUnseen { client: client.name.clone(), why });
+            }
+        }
+        is_measured.then_some(found)
+    }
+
+    /// Adds the wait of the next write.
+    fn add(&mut self, wait: WriteWait, primary: &str, cluster: &Cluster<'_>) {
+        match self.waits.last_mut() {
+            Some(time) if time.primary == primary && wait.acknowledged <= time.end => {
+                time.end = time.end.max(wait.until);
+                if wait.length() > time.longest.length() {
+                    time.longest = wait;
+                }
+            }
+            _ => self.waits.push(UnreplicatedTime {
+                primary: primary.to_owned(),
+                standbys: cluster.standbys_of(primary).cloned().collect(),
+                begin: wait.acknowledged,
+                end: wait.until,
+                longest: wait,
+                writes: 0,
+                is_usual: false,
+            }),
+        }
+    }
+
+    /// Returns the times in which writes may have waited unseen, in order.
+    pub fn unseen(&self) -> Vec<(BootInstant, BootInstant)> {
+        self.unseen.iter().copied().collect::<Spans>().iter().collect()
+    }
+
+    /// Returns the longest time that is harm, or else the longest one.
+    pub fn worst(&self) -> Option<&UnreplicatedTime> {
+        self.waits.iter().max_by_key(|time| (time.is_harm(), time.longest.length()))
+    }
+}
+
+/// Returns the acknowledged writes of the clients that count, by their ends, each with whether it was lost.
+fn counted_writes(history: &History) -> Vec<(&Write, bool)> {
+    let mut writes = Vec::new();
+    for client in history.counted() {
+        let lost = BTreeSet::from_iter(history.lost_by(client).unwrap_or_default());
+        writes.extend(client.acknowledged().map(|write| (write, lost.contains(&write.id))));
+    }
+    writes.sort_by_key(|(write, _)| write.end);
+    writes
+}
+
+impl<'r> Cluster<'r> {
+    fn of(wal: &'r Wal, ordered: &[&Event], coverage: &'r Coverage) -> Option<Self> {
+        let environment = ordered.iter().find_map(|event| event.after::<Environment>())?;
+        if wal.nodes.is_empty() {
+            return None;
+        }
+        let mut candidates = members(ordered);
+        if candidates.len() < 2 {
+            return None;
+        }
+        candidates.retain(|member| !environment.setup().nofailover.contains(member));
+        let timings = if environment.timings.is_none() { Timings::DEFAULT } else { environment.timings };
+        Some(Self {
+            wal,
+            coverage,
+            candidates,
+            leaders: leaders(ordered),
+            to_follow: Duration::from_secs(2 * timings.loop_wait + TO_FOLLOW),
+            end: ordered.last()?.boot_ns,
+        })
+    }
+
+    fn standbys_of(&self, primary: &str) -> impl Iterator<Item = &String> {
+        self.candidates.iter().filter(move |member| *member != primary)
+    }
+
+    /// Returns the node that acknowledged a write, unless it had been replaced already. Behind a pooler, a write names no node.
+    fn primary_of(&self, write: &Write) -> Option<&String> {
+        let (_, leader) = self.leaders.iter().rfind(|(since, _)| *since <= write.end)?;
+        write.node.as_ref().is_none_or(|node| node == leader).then_some(leader)
+    }
+
+    /// Returns for how long a write was seen to have reached no standby, and why it can have been longer.
+    fn wait_of(&self, write: &Write, is_lost: bool, primary: &str) -> (WriteWait, Option<Doubt>) {
+        let until = |until, end| WriteWait { acknowledged: write.end, until, end, line: write.line };
+        let promotion = self.leaders.iter().map(|(at, _)| *at).find(|at| *at > write.end);
+        let Some(needed) = self.position_of(write, is_lost && promotion.is_some(), primary) else {
+            return (until(write.end, WaitEnd::Unseen), Some(Doubt::NodeUnseen { node: primary.to_owned() }));
+        };
+        let mut wait = match promotion {
+            Some(at) => until(at, WaitEnd::Promotion),
+            None => until(self.end, WaitEnd::EndOfRecord),
+        };
+        // The first moment from which a standby may have had the write unseen.
+        let mut unseen: Option<(BootInstant, &String)> = None;
+        for standby in self.standbys_of(primary) {
+            let receipt = Receipt::of(self.wal.nodes.get(standby), &needed);
+            if let Some(at) = receipt.seen.filter(|at| *at < wait.until) {
+                wait = until(at, WaitEnd::Received);
+            }
+            unseen = unseen.into_iter().chain(receipt.unseen_since.map(|since| (since, standby))).min();
+        }
+        if wait.length() < RESOLUTION {
+            return (wait, None);
+        }
+        match unseen {
+            Some((since, standby)) if wait.until.since(since) >= RESOLUTION => {
+                (until(since, WaitEnd::Unseen), Some(Doubt::NodeUnseen { node: standby.clone() }))
+            }
+            _ if wait.end == WaitEnd::EndOfRecord => (wait, Some(Doubt::NotReceivedAtTheEnd)),
+            _ => (wait, None),
+        }
+    }
+
+    /// Returns the position from which a standby counts as having a write. `None` if the primary's positions were not seen then.
+    fn position_of(&self, write: &Write, is_lost: bool, primary: &str) -> Option<Position> {
+        if self.coverage.is_blind(&[Watched::State(primary.to_owned())], write.begin) {
+            return None;
+        }
+        let written = &self.wal.nodes.get(primary)?.received;
+        let before = written.until(write.begin - CLOCK_ERROR).last()?;
+        // The new leader lacked a lost write. Another standby had it only if it got the primary's next position.
+        let bytes = match written.after(write.end).first() {
+            Some(next) if is_lost => next.bytes.max(before.bytes + 1),
+            None if is_lost => u64::MAX,
+            _ => before.bytes + 1,
+        };
+        Some(Position { bytes, ..*before })
+    }
+
+    fn is_usual(&self, time: &UnreplicatedTime) -> bool {
+        let Some((promoted, _)) = self.leaders[1..].iter().rfind(|(at, _)| *at <= time.begin) else {
+            return false;
+        };
+        let mut standbys = time.standbys.iter().filter_map(|standby| self.wal.nodes.get(standby));
+        standbys.any(|standby| standby.is_standby_at(*promoted))
+            && time.longest.end == WaitEnd::Received
+            // The promotion follows the change of the leader by a moment.
+            && time.longest.until <= *promoted + self.to_follow + RESOLUTION
+    }
+}
+
+/// When one standby got a position.
+struct Receipt {
+    seen: Option<BootInstant>,
+    /// Since when it may have had the position unseen.
+    unseen_since: Option<BootInstant>,
+}
+
+impl Receipt {
+    fn of(standby: Option<&NodeWal>, needed: &Position) -> Self {
+        let Some(standby) = standby else { return Self { seen: None, unseen_since: Some(needed.at) } };
+        match standby.received.first_with(needed) {
+            Some(first) => Self { seen: Some(first.at), unseen_since: Some(first.earliest) },
+            None => Self { seen: None, unseen_since: standby.unseen_since },
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Finds the times in which a client's reads had no answer.
+
+use std::time::Duration;
+
+use crate::{Coverage, Outage, Unseen, operations::began};
+use netsplit_model::{
+    clients::{ClientPlan, Does},
+    clock::BootInstant,
+    events::{Checkpoint, ClientRead, Environment, Event, GapCause, Watched},
+};
+
+/// A reader begins a read at least once a second. One that begins none for this long does not work.
+const SILENCE: Duration = Duration::from_secs(4);
+
+/// A client that reads, with all its sessions as one.
+#[derive(Clone, Debug)]
+pub struct Reader {
+    pub name: String,
+    /// Its reads, by their ends.
+    reads: Vec<Attempt>,
+    /// The times in which it did not work, or was not seen.
+    pub(crate) gaps: Vec<Unseen>,
+}
+
+/// One read, with or without an answer.
+#[derive(Clone, Copy, Debug)]
+struct Attempt {
+    begin: BootInstant,
+    end: BootInstant,
+    is_answered: bool,
+}
+
+impl Reader {
+    /// Returns the readers of a record. They were meant to read until its end, or until `now` if that is earlier.
+    pub(crate) fn all(ordered: &[&Event], coverage: &Coverage, now: BootInstant) -> Vec<Self> {
+        let end = crate::checkpoint(ordered, Checkpoint::End).map_or(now, |end| end.min(now));
+        let extra = ordered.iter().find_map(|event| event.after()).map(Environment::extra_pause);
+        let plans = ordered.iter().filter_map(|event| event.after::<ClientPlan>());
+        let mut readers = Vec::new();
+        for plan in plans.filter(|plan| plan.does == Does::Read) {
+            let name = plan.name.clone();
+            let reads = ordered.iter().filter_map(|event| Attempt::of(event, &name)).collect();
+            let gaps = coverage.gaps(&[Watched::Client(name.clone())]).cloned().collect();
+            let mut reader = Self { name, reads, gaps };
+            reader.add_silences(SILENCE + extra.unwrap_or_default(), end);
+            readers.push(reader);
+        }
+        readers
+    }
+
+    /// Adds a gap for each time in which it had no read under way for longer than `most`.
+    fn add_silences(&mut self, most: Duration, end: BootInstant) {
+        let mut next_begin = None;
+        for read in self.reads.iter().rev() {
+            if next_begin.unwrap_or(end).since(read.end) > most {
+                self.gaps.push(Unseen {
+                    of: Watched::Client(self.name.clone()),
+                    since: read.end,
+                    until: next_begin,
+                    cause: GapCause::Client,
+                    why: format!("the client {} ended no read", self.name),
+                    caught_up: false,
+                });
+            }
+            next_begin = Some(next_begin.map_or(read.begin, |next: BootInstant| next.min(read.begin)));
+        }
+    }
+
+    /// Returns whether a read had its answer at or before a moment.
+    pub(crate) fn was_answered_by(&self, at: BootInstant) -> bool {
+        self.reads.iter().any(|read| read.is_answered && read.end <= at)
+    }
+
+    /// Returns whether a read that began at or after a moment had an answer.
+    pub(crate) fn was_answered_since(&self, at: BootInstant) -> bool {
+        self.reads.iter().rev().any(|read| read.is_answered && read.begin >= at)
+    }
+
+    /// Returns every time in which it waited for an answer, however short. A gap of the client is no wait.
+    pub fn waits(&self) -> Vec<Outage> {
+        let mut waits = Vec::new();
+        let mut last_answer = BootInstant::default();
+        let mut open: Option<Outage> = None;
+        for read in &self.reads {
+            // Another session can have had an answer while this one waited.
+            let own_begin = read.begin.max(last_answer);
+            let begin = open.take().map_or(own_begin, |wait| wait.begin.min(own_begin));
+            if read.is_answered {
+                waits.push(Outage { begin, end: Some(read.end), seen_until: read.end });
+                last_answer = read.end;
+            } else {
+                open = Some(Outage { begin, end: None, seen_until: read.end });
+            }
+        }
+        waits.extend(open);
+        waits.into_iter().flat_map(|wait| wait.without(&self.gaps)).collect()
+    }
+}
+
+impl Attempt {
+    fn of(event: &Event, client: &str) -> Option<Self> {
+        let read = event.after::<ClientRead>().filter(|read| read.client == client)?;
+        Some(Self { begin: began(event, read.took_ms), end: event.boot_ns, is_answered: read.rows.is_some() })
+    }
+}

@@ -1,0 +1,191 @@
+//! The WAL positions of the nodes over time. They show whether a standby works, whatever its servers list.
+//!
+//! A node reports its position when it has changed, at most once a second. All positions of one timeline can be compared, so it does not matter
+//! from which node a standby streams.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use crate::{Coverage, View, digest::is_after_left_out};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Event, InsideState, Observation, WalReceiver, Watched},
+};
+
+/// The longest time between two reports of a position that moves. A standby that gets a position within this time was not seen to lack it.
+pub(crate) const SAMPLING: Duration = Duration::from_millis(1500);
+
+/// What the nodes have reported of their WAL.
+#[derive(Clone, Debug, Default)]
+pub struct Wal {
+    pub(crate) nodes: BTreeMap<String, NodeWal>,
+}
+
+/// What one node has reported of its WAL.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct NodeWal {
+    /// What it has received, or has written as a primary.
+    pub(crate) received: Positions,
+    /// What it has replayed as a standby. An old record has none.
+    pub(crate) replayed: Positions,
+    /// The changes of how it replays.
+    replay_modes: Vec<(BootInstant, ReplayMode)>,
+    /// The moments from which it was a running standby, or no longer was.
+    is_standby: Vec<(BootInstant, bool)>,
+    /// Since when netsplit has not seen it, if that lasts at the end of the record.
+    pub(crate) unseen_since: Option<BootInstant>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ReplayMode {
+    pub(crate) is_delayed: bool,
+    pub(crate) is_paused: bool,
+}
+
+/// The positions of one node, in the order of time.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Positions(pub(crate) Vec<Position>);
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Position {
+    /// When the node reported it.
+    pub(crate) at: BootInstant,
+    /// When the node can first have had it. That is earlier than `at` after a gap.
+    pub(crate) earliest: BootInstant,
+    pub(crate) bytes: u64,
+    /// `None` if PostgreSQL hides it from netsplit's login.
+    pub(crate) timeline: Option<u32>,
+    pub(crate) in_recovery: bool,
+    /// The line of its event.
+    pub(crate) line: Option<usize>,
+}
+
+/// A time in which a standby got no further, although its leader was ahead.
+#[derive(Clone, Copy, Debug)]
+pub struct Stall {
+    pub since: BootInstant,
+    /// When the standby moved again.
+    pub until: BootInstant,
+    /// The line of the event that shows that.
+    pub line: Option<usize>,
+}
+
+impl Wal {
+    /// `ordered` must be in order.
+    pub(crate) fn of(ordered: &[&Event], coverage: &Coverage) -> Self {
+        let (mut wal, mut view) = (Self::default(), View::default());
+        for event in ordered {
+            let Some(name) = &event.node else { continue };
+            match &event.observation {
+                Observation::Receiver(_) => view.take(event),
+                Observation::Inside(state) => {
+                    view.take(event);
+                    let is_standby =
+                        matches!(&state.after, InsideState::Answers(inside) if inside.in_recovery);
+                    wal.entry(name).is_standby.push((event.boot_ns, is_standby));
+                }
+                Observation::Lsn(lsn) => {
+                    let received = &mut wal.entry(name).received;
+                    received.add(event, lsn.after.bytes(), &view, coverage);
+                }
+                Observation::Replay(replay) => {
+                    let (node, replay) = (wal.entry(name), &replay.after);
+                    node.replayed.add(event, replay.position.bytes(), &view, coverage);
+                    let mode = ReplayMode { is_delayed: replay.is_delayed, is_paused: replay.is_paused };
+                    if node.replay_modes.last().is_none_or(|(_, last)| *last != mode) {
+                        node.replay_modes.push((event.boot_ns, mode));
+                    }
+                }
+                _ => {}
+            }
+        }
+        wal.nodes.retain(|_, node| !node.received.0.is_empty());
+        for (name, node) in &mut wal.nodes {
+            let state = [Watched::State(name.clone())];
+            node.unseen_since = coverage.gaps(&state).find(|gap| gap.until.is_none()).map(|gap| gap.since);
+        }
+        wal
+    }
+
+    fn entry(&mut self, node: &str) -> &mut NodeWal {
+        self.nodes.entry(node.to_owned()).or_default()
+    }
+
+    /// Returns the time around a moment in which a standby received nothing from a leader that was ahead, if that time has ended.
+    pub fn stall_at(&self, standby: &str, leader: &str, at: BootInstant) -> Option<Stall> {
+        let received = &self.nodes.get(standby)?.received;
+        let (last, next) = (received.until(at).last()?, received.after(at).first()?);
+        let lacked = last.first_lacked(self.nodes.get(leader)?.received.on_last_timeline())?;
+        let since = lacked.at.max(last.at);
+        (since <= at && next.earliest == next.at).then_some(Stall { since, until: next.at, line: next.line })
+    }
+}
+
+impl NodeWal {
+    /// Returns how it replayed at a moment. If it was no standby until then, returns how it began to replay.
+    pub(crate) fn replay_mode(&self, at: BootInstant) -> ReplayMode {
+        let then = self.replay_modes.iter().rfind(|(since, _)| *since <= at);
+        then.or(self.replay_modes.first()).map(|(_, mode)| *mode).unwrap_or_default()
+    }
+
+    /// Returns whether it was seen to run as a standby at a moment.
+    pub(crate) fn is_standby_at(&self, at: BootInstant) -> bool {
+        self.is_standby.iter().rfind(|(since, _)| *since <= at).is_some_and(|(_, is_standby)| *is_standby)
+    }
+}
+
+impl Positions {
+    fn add(&mut self, event: &Event, bytes: Option<u64>, view: &View, coverage: &Coverage) {
+        let (Some(node), Some(bytes)) = (&event.node, bytes) else { return };
+        let Some(Some(inside)) = view.inside.get(node) else { return };
+        // Without the receiver's timeline, PostgreSQL has only that of its last restart point.
+        let is_hidden = view.receivers.get(node) == Some(&Some(WalReceiver::Hidden));
+        let earliest = match self.0.last() {
+            Some(last) if is_after_left_out(event) => last.at,
+            _ => coverage.earliest(&[Watched::State(node.clone())], event.boot_ns),
+        };
+        self.0.push(Position {
+            at: event.boot_ns,
+            earliest,
+            bytes,
+            timeline: if is_hidden { None } else { Some(inside.timeline) },
+            in_recovery: inside.in_recovery,
+            line: event.line,
+        });
+    }
+
+    /// Returns those at or before a moment.
+    pub(crate) fn until(&self, at: BootInstant) -> &[Position] {
+        &self.0[..self.0.partition_point(|position| position.at <= at)]
+    }
+
+    pub(crate) fn after(&self, at: BootInstant) -> &[Position] {
+        &self.0[self.until(at).len()..]
+    }
+
+    /// Returns those since the node last changed its role or its timeline.
+    pub(crate) fn on_last_timeline(&self) -> &[Position] {
+        let Some(last) = self.0.last() else { return &[] };
+        let differs =
+            |other: &Position| (other.timeline, other.in_recovery) != (last.timeline, last.in_recovery);
+        &self.0[self.0.iter().rposition(differs).map_or(0, |place| place + 1)..]
+    }
+
+    /// Returns the first position with which a standby had a position of its leader.
+    pub(crate) fn first_with(&self, needed: &Position) -> Option<&Position> {
+        let current = self.until(needed.at).len().saturating_sub(1);
+        self.0[current..].iter().find(|position| position.has(needed))
+    }
+}
+
+impl Position {
+    /// Returns whether a standby with this position has the leader's WAL up to `needed`. An old primary can be further on its own timeline.
+    pub(crate) fn has(&self, needed: &Self) -> bool {
+        let is_on_timeline = self.timeline.is_none() || self.timeline >= needed.timeline;
+        self.in_recovery && is_on_timeline && self.bytes >= needed.bytes
+    }
+
+    /// Returns the first of a leader's positions on one timeline that a standby with this position lacks.
+    pub(crate) fn first_lacked<'p>(&self, of_leader: &'p [Self]) -> Option<&'p Self> {
+        of_leader.get(of_leader.partition_point(|needed| self.has(needed)))
+    }
+}

@@ -1,0 +1,45 @@
+//! Checks the two figures of the standbys.
+
+use netsplit_judge::record::Figure;
+
+use super::{Oracle, RESOLUTION, excuses::ALL};
+use crate::{
+    System,
+    time::{Ms, seconds},
+};
+
+impl Oracle<'_> {
+    pub(super) fn check_standbys(&mut self) {
+        let (truth, figures) = (self.truth, &self.result.figures);
+        if self.case.system != System::Patroni {
+            if figures.unreplicated.is_some() {
+                self.object(
+                    "figure unreplicated",
+                    format!("{:?}", figures.unreplicated),
+                    "no node has a WAL",
+                );
+            }
+            return;
+        }
+        let has_lasted = truth.alone.iter().any(|span| span.to > truth.ended);
+        self.check_wait("unreplicated", figures.unreplicated.as_ref(), truth.unreplicated(), has_lasted);
+        let has_lasted = !truth.at(truth.clients_ended - RESOLUTION).can_read;
+        self.check_wait("read outage", figures.read_outage.as_ref(), truth.read_outage(), has_lasted);
+    }
+
+    /// WAL positions and reads come once a second, so each end of a wait can be wrong by that.
+    fn check_wait(&mut self, name: &str, figure: Option<&Figure>, length: Ms, has_lasted: bool) {
+        let is_hidden = self.is_hidden(ALL) || self.is_start_hidden();
+        let slack = seconds(self.slack + RESOLUTION);
+        let is_right = match figure.and_then(|figure| Some((figure.value?, figure.at_least))) {
+            None => is_hidden,
+            Some((said, _)) if said > seconds(length) + slack => false,
+            Some((_, true)) if is_hidden => true,
+            Some((said, at_least)) => said >= seconds(length) - slack && (!at_least || has_lasted),
+        };
+        if !is_right {
+            let truth = format!("the truth is {:.2}", seconds(length));
+            self.object(format!("figure {name}"), format!("{figure:?}"), truth);
+        }
+    }
+}

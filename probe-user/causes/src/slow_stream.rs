@@ -6,7 +6,7 @@ use crate::{Advice, Cause, Run, Subject, Witness, earlier, lasted};
 use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
-    events::{InsideState, PathUse},
+    events::{InsideState, PathUse, Reverted},
     policy::Action,
 };
 use netsplit_record::Stall;
@@ -29,16 +29,17 @@ pub struct SlowStreams<'r> {
 
 impl<'r> SlowStreams<'r> {
     pub fn find(run: &Run<'r>) -> Option<Self> {
-        let revert = run.history.reverts.iter().copied().max()?;
+        let revert = run.all::<Reverted>().next_back()?.0.boot_ns;
         let leader = run.evidence.last.holder()?;
         // A reset ends a stream, so there is nothing to send again.
         let closed = run
-            .closed(PathUse::Replication, earlier(revert, 1))
+            .closed(PathUse::Replication, earlier(revert, 2))
             .only(|path| path.closed_by != Some(Action::Reset) && path.hindered_by.is_none());
         let (mut standbys, mut stalls) = (Vec::new(), Vec::new());
         for standby in run.evidence.nodes.iter().filter(|node| closed.has(node, leader)) {
             if let Some(stall) = run.history.wal.stall_at(standby, leader, revert)
                 && stall.until.since(revert) >= SHORTEST
+                && run.evidence.last.serves(standby)
                 && !has_restarted(run, standby, stall)
                 && !has_restarted(run, leader, stall)
             {
@@ -69,7 +70,8 @@ impl<'r> SlowStreams<'r> {
         let seconds = STREAM_TIMEOUT.as_secs();
         format!(
             "with `wal_sender_timeout={seconds}s` ends a silent stream, so that the standby connects again. \
-             A stream that only stalls for {seconds} s then ends, too."
+             It also ends a stream that only stalls for {seconds} s. New connections back off, too, unless \
+             `net.ipv4.tcp_syn_retries` is low."
         )
     }
 }

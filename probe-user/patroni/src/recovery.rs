@@ -34,7 +34,9 @@ pub(crate) fn not_back(run: &Run<'_>) -> Option<Cause> {
         let mut cause =
             of_rewind.and_then(|it| rewind_failed(run, &own).or_else(|| not_rewound(run, it, &own)));
         if let Some(words) = words {
-            let cause = cause.get_or_insert_with(|| blank("not-back", String::new()).advising(access(words)));
+            let cause = cause.get_or_insert_with(|| {
+                blank("not-back", String::new()).advising(access(words).or_else(|| keep_wal(run, words)))
+            });
             let space = if cause.because.is_empty() { "" } else { " " };
             cause.because = format!("{}{space}Its log says {}.", cause.because, quoted(words.words));
             cause.events.push(run.witness(words.event, format!("{node} logs its error")));
@@ -66,6 +68,26 @@ fn access(fatal: Fatal<'_>) -> Option<Advice> {
         effect,
         command: None,
     })
+}
+
+/// Returns the advice for a standby that needs WAL which the primary has removed.
+fn keep_wal(run: &Run<'_>, fatal: Fatal<'_>) -> Option<Advice> {
+    const SLOTS: &str = "postgresql.use_slots";
+    const SIZE: &str = "postgresql.parameters.wal_keep_size";
+    if !fatal.words.contains("has already been removed") {
+        return None;
+    }
+    let repair = "This standby needs `patronictl reinit` now.";
+    if run.setting(SLOTS) == Some("false") {
+        let effect = format!(
+            "lets the primary keep the WAL that an absent standby needs. That can fill its disk. {repair}"
+        );
+        return command::advice(run, &Varied { key: SLOTS, from: "false", to: "true" }, &[], &effect);
+    }
+    let effect = format!(
+        "must hold all WAL of the time for which a standby has no slot. The primary needs that much disk. {repair}"
+    );
+    Some(Advice { setting: SIZE.to_owned(), effect, command: None })
 }
 
 /// Returns the new primary's WAL timeline, if the old primary has not reached it.

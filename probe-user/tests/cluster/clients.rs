@@ -49,7 +49,7 @@ that = "new-leader"
 within = "2 * ttl"
 "#;
 
-fn lab(what: &str, settings: &[&str]) -> TestLab {
+pub(crate) fn lab(what: &str, settings: &[&str]) -> TestLab {
     let dynamic = settings.iter().map(|setting| setting.parse().unwrap()).collect();
     let lab =
         TestLab::with(what, |fast| Options { settings: Settings { dynamic, ..Settings::default() }, ..fast });
@@ -57,14 +57,14 @@ fn lab(what: &str, settings: &[&str]) -> TestLab {
     lab
 }
 
-fn sql(lab: &TestLab, machine: &str, connect: &str, statement: &str) -> Option<String> {
+pub(crate) fn sql(lab: &TestLab, machine: &str, connect: &str, statement: &str) -> Option<String> {
     let output =
         lab.on(machine, &["timeout", "10", "psql", "-XqAt", connect, "-c", statement]).output().unwrap();
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// Runs a scenario while `beside` works. Returns the result, the terminal's text, and what `beside` has seen.
-fn run<T: Send>(
+pub(crate) fn run<T: Send>(
     inventory: &Inventory,
     scenario: &str,
     beside: impl FnOnce(&AtomicBool) -> T + Send,
@@ -93,13 +93,13 @@ fn client<'r>(result: &'r RunResult, name: &str) -> &'r ClientResult {
 }
 
 /// Returns the longest time between two of these moments, in seconds.
-fn longest_gap(moments: impl IntoIterator<Item = BootInstant>) -> f64 {
+pub(crate) fn longest_gap(moments: impl IntoIterator<Item = BootInstant>) -> f64 {
     let moments: Vec<_> = moments.into_iter().collect();
     moments.windows(2).map(|pair| pair[1].seconds_after(pair[0])).fold(0.0, f64::max)
 }
 
 #[track_caller]
-fn assert_near(reported: Option<f64>, independent: f64, said: &str) {
+pub(crate) fn assert_near(reported: Option<f64>, independent: f64, said: &str) {
     assert!(independent > TOLERANCE, "the independent client met only {independent} s\n{said}");
     assert!((reported.unwrap() - independent).abs() < TOLERANCE, "{reported:?}, not {independent}\n{said}");
 }

@@ -35,6 +35,7 @@ mod second_try;
 mod shapes;
 mod sites;
 mod spoiled;
+mod standbys;
 mod store_behind_the_cut;
 mod stores;
 mod suite;

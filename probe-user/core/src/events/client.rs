@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{NOT_READ_BACK, Payload, kind::as_recorded};
+use super::{NOT_READ_BACK, Payload, WalPosition, kind::as_recorded};
 use crate::clients::{ClientPlan, ClusterIdentity, Session};
 
 /// One write of netsplit's client, from its beginning to its end.
@@ -156,6 +156,19 @@ pub struct ClientRead {
 }
 
 impl Payload for ClientRead {}
+
+/// Where the last acknowledged write before a failed one lies in the WAL. Without later writes, only this shows whether a standby has it.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct LastWrite {
+    /// The client's name.
+    pub client: String,
+    /// The number of the row.
+    pub id: u64,
+    /// A position between its row and its commit.
+    pub position: WalPosition,
+}
+
+impl Payload for LastWrite {}
 
 /// After the run, a node lacked the newest writes that the leader had.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

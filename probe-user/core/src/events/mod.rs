@@ -78,7 +78,11 @@ pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
 pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo};
 #[doc(hidden)]
-pub use {client::NodeBehind, environment::MadeFrom, postgres::WalReplay};
+pub use {
+    client::{LastWrite, NodeBehind},
+    environment::MadeFrom,
+    postgres::WalReplay,
+};
 
 use crate::clients::ClientPlan;
 use kind::{NOTHING, as_recorded, kinds};
@@ -254,6 +258,9 @@ kinds! {
     /// How far the standby `node` has replayed its WAL, read together with `lsn`. There is at most one event per second.
     #[doc(hidden)]
     Replay(WalReplay),
+    /// A client's write has failed, and this is the acknowledged one before it.
+    #[doc(hidden)]
+    LastWrite(LastWrite),
     /// `node` has not caught up with the leader, in a system that commands describe. There is an event for each look after the clients have ended.
     #[doc(hidden)]
     NodeBehind(NodeBehind),

@@ -114,7 +114,7 @@ impl PolicyRun<'_> {
         {
             if self.cluster.setup().standby_cluster.is_none() {
                 all.push(
-                    "that = \"inside\"\nnode = \"@leader\"\nwritable = true\nthroughout = true".to_owned(),
+                    "that = \"inside\"\nnode = \"@leader\"\nwritable = true\nthroughout = true\nuntil = \"end\"".to_owned(),
                 );
             }
         } else if self.cluster.kind() == SystemKind::Patroni {

@@ -157,6 +157,9 @@ impl fmt::Display for ReplicationBasis<'_> {
                     write!(f, "the WAL position of {node} was not seen all the time")
                 }
                 ReplicationDoubt::ClientUnseen { client, why } => Basis::ClientUnseen { client, why }.fmt(f),
+                ReplicationDoubt::LeaderUnseen => {
+                    f.write_str("netsplit did not see when another node took over")
+                }
                 ReplicationDoubt::NotReceivedAtTheEnd => {
                     f.write_str("no standby had received them when the run ended")
                 }

@@ -1,23 +1,27 @@
 //! Finds the times in which acknowledged writes had reached no standby.
 //!
 //! A write has no position of its own in the record. But it lies beyond the primary's last position before it began. So a standby that has
-//! not passed that position lacks the write. Each time here is therefore one that was seen, and is up to 1.5 s too short.
+//! not passed that position lacks the write. Each time here is therefore one that was seen, and is up to 1.5 s too short. Only the last write
+//! before an outage has its own position, because no later write would show that it waits.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use super::{
     History,
     read::{leaders, members},
 };
 use crate::{
-    Coverage, RESOLUTION, Write, Zero,
+    Coverage, RESOLUTION, Write, Zero, sources_of_lead,
     spans::Spans,
     wal::{NodeWal, Position, SAMPLING, Wal},
 };
 use netsplit_model::{
     clock::BootInstant,
     cluster::Timings,
-    events::{Environment, Event, Watched},
+    events::{Environment, Event, LastWrite, Watched},
 };
 
 /// From this time on, writes without a standby or reads without an answer are harm.
@@ -83,6 +87,7 @@ pub enum WaitEnd {
 pub(crate) enum Doubt {
     NodeUnseen { node: String },
     ClientUnseen { client: String, why: String },
+    LeaderUnseen,
     NotReceivedAtTheEnd,
 }
 
@@ -106,6 +111,7 @@ struct Cluster<'r> {
     candidates: BTreeSet<String>,
     /// Each leader, from the moment at which it took the lead from another node.
     leaders: Vec<(BootInstant, String)>,
+    sources_of_lead: Vec<Watched>,
     /// How long standbys may take to follow a new primary.
     to_follow: Duration,
     end: BootInstant,
@@ -115,12 +121,12 @@ impl Replication {
     /// Returns `None` if the record has no standby, no write or no WAL position of a primary.
     pub(super) fn of(history: &History, ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Option<Self> {
         let cluster = Cluster::of(&history.wal, ordered, coverage)?;
-        let writes = counted_writes(history);
+        let writes = counted_writes(history, ordered);
         let mut found = Self { waits: Vec::new(), doubt: None, unseen: Vec::new() };
         let mut is_measured = false;
-        for (write, is_lost) in &writes {
-            let Some(primary) = cluster.primary_of(write) else { continue };
-            let (wait, doubt) = cluster.wait_of(write, *is_lost, primary);
+        for counted in &writes {
+            let Some(primary) = cluster.primary_of(counted.write) else { continue };
+            let (wait, doubt) = cluster.wait_of(counted, primary);
             if wait.until <= history.start(zero) && wait.acknowledged <= history.start(zero) {
                 continue;
             }
@@ -136,9 +142,9 @@ impl Replication {
         }
         for time in &mut found.waits {
             let then = time.longest.acknowledged..=time.longest.until;
-            let is_on_primary = |write: &Write| cluster.primary_of(write) == Some(&time.primary);
-            time.writes =
-                writes.iter().filter(|(write, _)| then.contains(&write.end) && is_on_primary(write)).count();
+            let meanwhile =
+                writes.iter().map(|counted| counted.write).filter(|write| then.contains(&write.end));
+            time.writes = meanwhile.filter(|write| cluster.primary_of(write) == Some(&time.primary)).count();
             time.is_usual = cluster.is_usual(time);
         }
         for client in history.counted() {
@@ -181,14 +187,28 @@ impl Replication {
     }
 }
 
-/// Returns the acknowledged writes of the clients that count, by their ends, each with whether it was lost.
-fn counted_writes(history: &History) -> Vec<(&Write, bool)> {
+/// An acknowledged write of a client that counts.
+struct Counted<'h> {
+    write: &'h Write,
+    is_lost: bool,
+    /// A position between its row and its commit, if the record has one.
+    position: Option<u64>,
+}
+
+/// Returns all such writes, by their ends.
+fn counted_writes<'h>(history: &'h History, ordered: &[&Event]) -> Vec<Counted<'h>> {
+    let last_writes = ordered.iter().filter_map(|event| event.after::<LastWrite>());
+    let positions: BTreeMap<_, _> =
+        last_writes.map(|last| ((&last.client, last.id), &last.position)).collect();
     let mut writes = Vec::new();
     for client in history.counted() {
         let lost = BTreeSet::from_iter(history.lost_by(client).unwrap_or_default());
-        writes.extend(client.acknowledged().map(|write| (write, lost.contains(&write.id))));
+        for write in client.acknowledged() {
+            let position = positions.get(&(&client.name, write.id)).and_then(|position| position.bytes());
+            writes.push(Counted { write, is_lost: lost.contains(&write.id), position });
+        }
     }
-    writes.sort_by_key(|(write, _)| write.end);
+    writes.sort_by_key(|counted| counted.write.end);
     writes
 }
 
@@ -209,6 +229,7 @@ impl<'r> Cluster<'r> {
             coverage,
             candidates,
             leaders: leaders(ordered),
+            sources_of_lead: sources_of_lead(environment.kind(), &environment.nodes),
             to_follow: Duration::from_secs(2 * timings.loop_wait + TO_FOLLOW),
             end: ordered.last()?.boot_ns,
         })
@@ -225,50 +246,56 @@ impl<'r> Cluster<'r> {
     }
 
     /// Returns for how long a write was seen to have reached no standby, and why it can have been longer.
-    fn wait_of(&self, write: &Write, is_lost: bool, primary: &str) -> (WriteWait, Option<Doubt>) {
+    fn wait_of(&self, counted: &Counted<'_>, primary: &str) -> (WriteWait, Option<Doubt>) {
+        let write = counted.write;
         let until = |until, end| WriteWait { acknowledged: write.end, until, end, line: write.line };
-        let promotion = self.leaders.iter().map(|(at, _)| *at).find(|at| *at > write.end);
-        let Some(needed) = self.position_of(write, is_lost && promotion.is_some(), primary) else {
+        let Some(needed) = self.position_of(counted, primary) else {
             return (until(write.end, WaitEnd::Unseen), Some(Doubt::NodeUnseen { node: primary.to_owned() }));
         };
-        let mut wait = match promotion {
-            Some(at) => until(at, WaitEnd::Promotion),
-            None => until(self.end, WaitEnd::EndOfRecord),
-        };
-        // The first moment from which a standby may have had the write unseen.
-        let mut unseen: Option<(BootInstant, &String)> = None;
+        let mut wait = until(self.end, WaitEnd::EndOfRecord);
+        // The first moment from which the wait may have ended unseen, with the standby. `None` stands for a promotion.
+        let mut unseen: (BootInstant, Option<&String>) = (self.end, None);
+        if let Some(promotion) = self.promotion_after(write) {
+            wait = until(promotion, WaitEnd::Promotion);
+            unseen = (self.coverage.earliest(&self.sources_of_lead, promotion), None);
+        }
         for standby in self.standbys_of(primary) {
             let receipt = Receipt::of(self.wal.nodes.get(standby), &needed);
             if let Some(at) = receipt.seen.filter(|at| *at < wait.until) {
                 wait = until(at, WaitEnd::Received);
             }
-            unseen = unseen.into_iter().chain(receipt.unseen_since.map(|since| (since, standby))).min();
+            if let Some(since) = receipt.unseen_since {
+                unseen = unseen.min((since, Some(standby)));
+            }
         }
         if wait.length() < RESOLUTION {
             return (wait, None);
         }
-        match unseen {
-            Some((since, standby)) if wait.until.since(since) >= RESOLUTION => {
-                (until(since, WaitEnd::Unseen), Some(Doubt::NodeUnseen { node: standby.clone() }))
-            }
-            _ if wait.end == WaitEnd::EndOfRecord => (wait, Some(Doubt::NotReceivedAtTheEnd)),
-            _ => (wait, None),
+        let (unseen_since, standby) = unseen;
+        if wait.until.since(unseen_since) >= RESOLUTION {
+            let doubt = standby.map_or(Doubt::LeaderUnseen, |node| Doubt::NodeUnseen { node: node.clone() });
+            return (until(unseen_since, WaitEnd::Unseen), Some(doubt));
         }
+        (wait, (wait.end == WaitEnd::EndOfRecord).then_some(Doubt::NotReceivedAtTheEnd))
+    }
+
+    fn promotion_after(&self, write: &Write) -> Option<BootInstant> {
+        self.leaders.iter().map(|(at, _)| *at).find(|at| *at > write.end)
     }
 
     /// Returns the position from which a standby counts as having a write. `None` if the primary's positions were not seen then.
-    fn position_of(&self, write: &Write, is_lost: bool, primary: &str) -> Option<Position> {
+    fn position_of(&self, counted: &Counted<'_>, primary: &str) -> Option<Position> {
+        let write = counted.write;
         if self.coverage.is_blind(&[Watched::State(primary.to_owned())], write.begin) {
             return None;
         }
         let written = &self.wal.nodes.get(primary)?.received;
         let before = written.until(write.begin - CLOCK_ERROR).last()?;
-        // The new leader lacked a lost write. Another standby had it only if it got the primary's next position.
-        let bytes = match written.after(write.end).first() {
-            Some(next) if is_lost => next.bytes.max(before.bytes + 1),
-            None if is_lost => u64::MAX,
-            _ => before.bytes + 1,
-        };
+        let mut bytes = counted.position.unwrap_or(before.bytes) + 1;
+        // The new leader lacked a lost write. Another standby was seen to have it only if it got the primary's next position.
+        if counted.position.is_none() && counted.is_lost && self.promotion_after(write).is_some() {
+            bytes = written.after(write.end).first().map_or(u64::MAX, |next| next.bytes.max(bytes));
+        }
         Some(Position { bytes, ..*before })
     }
 

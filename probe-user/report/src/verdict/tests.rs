@@ -9,7 +9,7 @@ use netsplit_judge::{
     scenario::{ExpectationVerdict, Judgement, Scenario},
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::events::LeftBehind;
+use netsplit_model::events::{LeftBehind, MadeFrom, Source, State};
 
 /// A change to the result of a quiet run, and the sentence that follows from it.
 type Case = (fn(&mut RunResult), &'static str);
@@ -210,4 +210,75 @@ fn an_undecided_outage_shows_its_advice_once() {
             assert!(report.contains(&format!("the limit is 60.0 s; {advice}")), "{report}");
         }
     }
+}
+
+/// Returns a run whose cut lasts from 0 s to this moment.
+fn cut_until(story: Story, at: f64) -> Story {
+    let applied = story.step(-0.1, 0, "apply", "begin").applied(0.0, "pg1").step(0.0, 0, "apply", "end");
+    let reverted = applied.step(at, 1, "revert", "begin").reverted(at, "pg1").step(at, 1, "revert", "end");
+    reverted.rows(50.5, &[]).over(51.0, 2, None)
+}
+
+/// Judges it as the run of a policy.
+fn of_a_policy(story: Story, more: &str) -> RunResult {
+    let steps =
+        "step = [{ must_hit = false, rule = [{ node = 'pg1', action = 'drop' }] }, { revert = true }]";
+    let scenario = Scenario::parse("s.toml", "s", &format!("title = 't'\n{steps}\n{more}")).unwrap();
+    let story = story.tell(-9.0, "", Source::Scenario, MadeFrom { file: "/cut.toml".to_owned() });
+    RunResult::of("r", &scenario, &story.events)
+}
+
+#[test]
+fn a_pass_with_useless_standbys_is_not_green_and_has_their_lanes() {
+    let mut story = Story::healthy().writing(-8.0, 50.0).wal("pg1", -8.0, 50.0).with_reader();
+    for standby in ["pg2", "pg3"] {
+        story = story.following(standby, -8.0, 0.1).following(standby, 40.0, 50.0);
+    }
+    let story =
+        cut_until(story.reading(-8.0, 1.0, true).reading(1.0, 21.0, false).reading(21.0, 50.0, true), 35.0);
+    let result = of_a_policy(story.clone(), "");
+    assert_eq!(verdict_word(&result), ("PASS", Tone::Change));
+    assert_eq!(
+        sentence(&result),
+        "Clients could write, but no read was answered for 20.0 s, and no standby received the writes for 39.5 s. \
+         A crash of pg1 would have lost about 80 writes."
+    );
+    assert!(closing(&result, Paint::Plain).contains("netsplit run /cut.toml --then crash"));
+    let lanes = crate::lanes::lanes(&story.events).rows;
+    for (name, harm) in [("Writes on a standby", "only on pg1, for up to 39.5 s"), ("Reads", "no answer")] {
+        let lane = lanes.iter().find(|lane| lane.name == name).expect(name);
+        let words: Vec<_> =
+            lane.spans.iter().map(|span| (span.state == State::Bad).then_some(&*span.words)).collect();
+        assert_eq!(words, [None, Some(harm), None]);
+    }
+}
+
+#[test]
+fn a_short_cut_says_what_it_saw_and_what_it_did_not_try() {
+    const HINT: &str = "`--survive 2s` asks whether the leader survives such a cut.";
+    let demotion = "demoting self because DCS is not accessible and I was a leader";
+    let stopped =
+        Story::healthy().writing(-8.0, 0.1).log(2.2, "pg1", "INFO", demotion).write(6.0, 5.9, "failed");
+    let unknown = of_a_policy(cut_until(stopped.writing(6.1, 50.0), 2.0), "accept.outage = '29s'");
+    assert_eq!(
+        sentence(&unknown),
+        format!(
+            "Patroni demoted pg1, and clients could not write until the cut had ended. The run did not try whether \
+             the cluster ends that outage by itself within 29.0 s. Leave out `--for` to try that. {HINT}"
+        )
+    );
+    let said = closing(&unknown, Paint::Plain);
+    assert!(!said.contains("make the cut longer") && !said.contains("within 3 s"), "{said}");
+
+    let calm = || cut_until(Story::healthy().writing(-8.0, 50.0), 2.0);
+    assert_eq!(
+        sentence(&of_a_policy(calm(), "")),
+        format!(
+            "What happened is acceptable. The cut was shorter than a failover can take, so the run did not try one. {HINT}"
+        )
+    );
+    let survival = "expect = [{ that = 'leader-unchanged' }]";
+    assert!(sentence(&of_a_policy(calm(), survival)).starts_with("The leader survived the cut of 2.0 s."));
+    let replaced = of_a_policy(calm().leader(9.0, Some("pg2")), survival);
+    assert!(sentence(&replaced).starts_with("The leader did not survive the cut of 2.0 s."));
 }

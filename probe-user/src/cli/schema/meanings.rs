@@ -14,7 +14,7 @@ const CONDITIONS: &[(&str, &str)] = &[
     (
         "member-back",
         "The nodes that were cut or acted upon serve again after the last revert or action: by their member key, REST \
-         API, HAProxy and `ready`, and a standby streams.",
+         API, HAProxy and `ready`, and a standby streams. The standbys have replayed what the leader had then, and reads are answered.",
     ),
     ("server", "HAProxy reports this status of the node."),
     ("rest", "The node's Patroni answers `GET /patroni` like this."),
@@ -63,7 +63,10 @@ const EXPECTATIONS: &[(&str, &str)] = &[
         "The largest lag of these nodes after the start of the fault is within the bounds. A size is the leader's WAL that a node has \
          not received. A time span is the age of the oldest such WAL.",
     ),
-    ("stale-reads", "The stalest read of the client after the start of the fault is within the bounds."),
+    (
+        "stale-reads",
+        "The stalest read of the client after the start of the fault is within the bounds. It is unknown if no read was answered for longer than `at_most`.",
+    ),
     ("timeline-grows", "A primary begins a new WAL timeline."),
     ("timeline-unchanged", "No primary begins a new WAL timeline."),
     (
@@ -100,7 +103,8 @@ const WAITS: &[(&str, &str)] = &[
         "healthy",
         "The cluster is healthy. Under Patroni: one node holds the leader key and is the only writable one, every node takes part, each standby \
          streams on the leader's WAL timeline, and a new write of `app` is acknowledged. Without Patroni: one node leads, \
-         the others follow, `ready` succeeds, and `app` writes.",
+         the others follow, `ready` succeeds, and `app` writes. Standbys of PostgreSQL have also replayed what the leader had after the last \
+         cut, revert or action, and reads are answered.",
     ),
     ("log", "Patroni on one of the nodes logs a line with this text after the start of the fault."),
 ];

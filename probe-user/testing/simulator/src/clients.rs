@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use netsplit_model::{
     clients::{APP, BESIDE, ClientPlan, Does, Patience, Session},
     events::{
-        ClientRead, ClientReady, ClientWrite, Gap, GapCause, NamedWrite, NodeRole, Source, Watched, Writable,
-        WriteOutcome,
+        ClientRead, ClientReady, ClientWrite, Gap, GapCause, LastWrite, NamedWrite, NodeRole, Source,
+        Watched, Writable, WriteOutcome,
     },
 };
 
@@ -14,7 +14,7 @@ use crate::{
     Hindrance, OBSERVER, System,
     case::NODES,
     cluster::{Cluster, Reply},
-    observers::role,
+    observers::{role, wal_position},
     outbox::{Outbox, event},
     time::{Ms, instant},
 };
@@ -42,6 +42,8 @@ pub(crate) struct Client {
     pace: Option<Ms>,
     beside: Option<usize>,
     last_id: u64,
+    /// Where its last write lies in the WAL, if that was acknowledged.
+    last_write: Option<LastWrite>,
     /// For each session: when its next write is due, and its write in flight.
     sessions: Vec<(Ms, Option<Attempt>)>,
     slow_since: Option<Ms>,
@@ -79,6 +81,7 @@ impl Clients {
             place: self.0.len(),
             beside,
             last_id: 0,
+            last_write: None,
             slow_since: None,
             is_following: false,
             writable: None,
@@ -203,8 +206,13 @@ impl Client {
         );
         let due = if result.is_ok() { begin + self.period(session) } else { out.now + BACK_OFF };
         self.sessions[session] = (due, None);
-        if result.is_ok() {
+        if let Ok(node) = result {
             self.acknowledged.insert(id);
+            let position = cluster.rows_before(node, (self.place, id)).map(wal_position);
+            self.last_write =
+                position.map(|position| LastWrite { client: self.plan.name.clone(), id, position });
+        } else if let Some(last) = self.last_write.take().filter(|_| self.system == System::Patroni) {
+            out.tell(self.host(), None, Source::Client, last);
         }
         if let Some(node) = self.beside.filter(|_| self.system != System::Patroni) {
             let role = role(node, &cluster.state, out);

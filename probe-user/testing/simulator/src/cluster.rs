@@ -101,6 +101,11 @@ impl Cluster {
         self.nodes[node].log.len()
     }
 
+    /// Returns how much of a node's log comes before a row.
+    pub(crate) fn rows_before(&self, node: usize, row: Row) -> Option<usize> {
+        self.nodes[node].log.iter().rposition(|(own, _)| *own == row)
+    }
+
     /// Writes a row to one node, or else on the applications' route.
     pub(crate) fn write(&mut self, beside: Option<usize>, row: Row, now: Ms) -> Reply {
         let Some(node) = beside.or(self.chosen) else { return Reply::Refused("no node leads") };

@@ -220,7 +220,7 @@ impl Observers {
             return;
         }
         (host.position, host.position_due) = (Some((rows, node.leads, node.timeline)), out.now + 1000);
-        let position = WalPosition(format!("0/{:X}", 0x300_0000 + 0x100 * rows));
+        let position = wal_position(rows);
         out.tell(place, Some(place), Source::Postgres, position.clone());
         if !node.leads {
             let replay = WalReplay { position, is_delayed: false, is_paused: false };
@@ -259,6 +259,11 @@ impl Observers {
         host.standbys.saw(out, here, Source::Postgres, answers.then_some(standbys));
         host.receiver.saw(out, here, Source::Postgres, answers.then_some(receiver));
     }
+}
+
+/// Returns the position at the end of a log with so many rows.
+pub(crate) fn wal_position(rows: usize) -> WalPosition {
+    WalPosition(format!("0/{:X}", 0x300_0000 + 0x100 * rows))
 }
 
 /// Returns what the command `role` shows on a node.

@@ -8,6 +8,7 @@ mod missing;
 mod places;
 mod shapes;
 mod speed;
+mod standbys;
 mod store_election;
 mod systems;
 mod takeover;

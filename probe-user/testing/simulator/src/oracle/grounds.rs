@@ -7,7 +7,7 @@ use super::{
     excuses::{ALL, Need},
 };
 use crate::{
-    Hindrance, Recovery,
+    Behaviour, Hindrance, Recovery, System,
     time::{START, Span, seconds},
     truth::State,
 };
@@ -49,9 +49,10 @@ impl Oracle<'_> {
         if let Some((said, restored)) = grounds.healthy_after_s.zip(truth.restored) {
             let after = self.healthy_since().map(|since| seconds(since.saturating_sub(restored)));
             // A shorter pause of writes is no outage, and so does not delay the recovery.
-            if after
-                .is_none_or(|after| (after - said).abs() > seconds(self.slack.max(self.pause_at_revert())))
-            {
+            let slack = seconds(self.slack.max(self.pause_at_revert()));
+            if after.is_none_or(|after| {
+                said < after - slack || said > after + slack + seconds(self.to_catch_up())
+            }) {
                 self.object("healthy_after_s", said.to_string(), format!("the truth is {after:?}"));
             }
         }
@@ -95,6 +96,15 @@ impl Oracle<'_> {
         });
         let longest = hidden.max().unwrap_or_default();
         self.at_most(longest.saturating_sub(PACE), 0)
+    }
+
+    /// Returns how much later than the cluster's own lists a follower can be seen to have the leader's rows.
+    fn to_catch_up(&self) -> u64 {
+        let Behaviour { lag, rejoin, .. } = self.case.behaviour;
+        // Without Patroni, a node says that it follows before it does.
+        let until_it_streams = if self.case.system == System::Patroni { 0 } else { rejoin };
+        // The leader's position and the follower's come once a second.
+        until_it_streams + if lag > 0 { lag + 2000 } else { 0 }
     }
 
     fn pause_at_revert(&self) -> u64 {

@@ -87,11 +87,12 @@ impl Table {
         session.run_within(Patience::USUAL, &sql).await.map(drop)
     }
 
-    /// Returns the statement that adds a row. Its answer is the address of the node.
+    /// Returns the statement that adds a row. Its answer is the address of the node, and a position in the WAL before the commit.
     pub(super) fn insert(&self, client: &str, id: u64) -> String {
         let client = escape_literal(client);
         format!(
-            "INSERT INTO {} (client, id) VALUES ({client}, {id}) RETURNING host(node) || ' port ' || inet_server_port()",
+            "INSERT INTO {} (client, id) VALUES ({client}, {id}) \
+             RETURNING host(node) || ' port ' || inet_server_port(), pg_current_wal_insert_lsn()",
             self.0
         )
     }

@@ -12,7 +12,7 @@ mod tests;
 use std::{collections::BTreeSet, time::Duration};
 
 use tokio::time::sleep;
-use tokio_postgres::error::SqlState;
+use tokio_postgres::{SimpleQueryRow, error::SqlState};
 
 use super::{
     OwnCluster,
@@ -25,7 +25,7 @@ use crate::observe::postgres::session::{PostgresSession, StatementError};
 use netsplit_model::{
     clients::{DEPENDENTS, Does, Patience, Session},
     clock::BootInstant,
-    events::{ClientReady, ClientWrite, Source, WriteOutcome},
+    events::{ClientReady, ClientWrite, LastWrite, Source, WalPosition, WriteOutcome},
 };
 use netsplit_observe::{Client, Operations, StopSignal, limit, milliseconds, timeout, unless_stopped, work};
 
@@ -54,6 +54,8 @@ pub(super) struct Writer {
     pub(super) waits_for_its_node: bool,
     /// The acknowledged rows, if it remembers them.
     pub(super) acknowledged: Option<BTreeSet<u64>>,
+    /// Where the last write lies in the WAL, if it was acknowledged.
+    last_write: Option<LastWrite>,
 }
 
 impl Writer {
@@ -72,6 +74,7 @@ impl Writer {
             late: Late::Close,
             waits_for_its_node: false,
             acknowledged: None,
+            last_write: None,
         }
     }
 
@@ -205,19 +208,24 @@ impl Writer {
         if is_writable { Ok(()) } else { Err(NoSession::Cluster(READ_ONLY.to_owned())) }
     }
 
-    async fn send(&self, id: u64) -> Attempt {
+    async fn send(&mut self, id: u64) -> Attempt {
         let Some((session, _)) = &self.session else {
             return Attempt::NotSent(NoSession::Own("no session".to_owned()));
         };
         let cancels = matches!(self.late, Late::Cancel | Late::CancelAndDoubt);
         let sql = self.table.insert(self.operations.client(), id);
         let Answer { rows, was_cancelled } = self.way.ask(session, &sql, self.patience, cancels).await;
-        let address = rows.map(|rows| {
-            rows.first().and_then(|row| row.try_get(0).ok().flatten()).unwrap_or_default().to_owned()
-        });
-        match address {
+        let column =
+            |rows: &[SimpleQueryRow], index: usize| Some(rows.first()?.try_get(index).ok()??.to_owned());
+        let position = rows.as_ref().ok().and_then(|rows| column(rows, 1)).map(WalPosition);
+        match rows.map(|rows| column(&rows, 0).unwrap_or_default()) {
             Ok(address) if was_cancelled => Attempt::Cancelled(address),
             Ok(address) if session.has_cancelled_wait() => Attempt::Unconfirmed(address),
+            Ok(address) => {
+                let client = self.operations.client().to_owned();
+                self.last_write = position.map(|position| LastWrite { client, id, position });
+                Attempt::Sent(Ok(address))
+            }
             answer => Attempt::Sent(answer),
         }
     }
@@ -228,6 +236,11 @@ impl Writer {
             (attempt.outcome(self.late), attempt.address(), attempt.error(self.late));
         if let Some(all) = self.acknowledged.as_mut().filter(|_| outcome == WriteOutcome::Acknowledged) {
             all.insert(id);
+        }
+        if outcome != WriteOutcome::Acknowledged
+            && let Some(last) = self.last_write.take()
+        {
+            self.operations.reporter().send(None, Source::Client, last);
         }
         // PostgreSQL has no address for a session over its Unix socket.
         let is_local = address.is_some_and(str::is_empty);

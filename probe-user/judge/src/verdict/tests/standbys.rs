@@ -1,0 +1,261 @@
+//! Tests the figures of the standbys, and the recovery that their work shows.
+
+use crate::verdict::{RunResult, RunVerdict, figures::harms};
+use netsplit_model::{
+    cluster::Timings,
+    events::{Checkpoint, EventKind, GapCause, LastWrite, Observation, Source, WalPosition, Watched},
+};
+use netsplit_record::{
+    Accepted, Figure, in_order, member_back,
+    story::{NODES, Story, boot},
+};
+use netsplit_scenario::{Condition, ExpectationVerdict, Scenario};
+
+/// When each run ends.
+const END: f64 = 70.0;
+
+/// Returns a run whose cut lasts from 0 s to 20 s. All servers list the cluster as healthy all the time.
+fn listed_as_healthy() -> Story {
+    Story::healthy()
+        .streaming(-9.0, "pg1", &["pg2", "pg3"])
+        .checked(-0.2, Checkpoint::Baseline)
+        .step(-0.1, 0, "apply", "begin")
+        .applied(0.0, "pg1")
+        .step(0.0, 0, "apply", "end")
+        .step(0.0, 1, "wait 20s", "begin")
+        .step(19.9, 1, "wait 20s", "end")
+        .step(19.9, 2, "revert", "begin")
+        .reverted(20.0, "pg1")
+        .step(20.0, 2, "revert", "end")
+}
+
+/// Returns the same while clients write to pg1, and both standbys work until the cut.
+fn cut() -> Story {
+    listed_as_healthy()
+        .writing(-8.0, END)
+        .wal("pg1", -8.0, END)
+        .following("pg2", -8.0, 0.1)
+        .following("pg3", -8.0, 0.1)
+}
+
+fn judged(story: Story, more: &str) -> RunResult {
+    let steps = "step = [{ must_hit = false, rule = [{ node = 'pg1', action = 'drop' }] }, { wait = '20s' }, { revert = true }]";
+    let text = format!("title = 't'\n{steps}\naccept.recovery = '45s'\n{more}");
+    let scenario = Scenario::parse("s.toml", "s", &text).expect("a good scenario");
+    let story = story.checked(20.2, Checkpoint::PutBack).checked(END, Checkpoint::End);
+    let mut story = story.rows(END + 0.5, &[]).over(END + 1.0, 3, None);
+    if let Observation::Environment(on) = &mut story.events[0].observation {
+        on.after.accept = Some(scenario.accept.clone());
+    }
+    RunResult::of("r", &scenario, &story.events)
+}
+
+/// Returns the whole seconds of a figure, and whether it is a lower bound.
+fn seconds(figure: Option<&Figure>) -> (String, bool) {
+    let figure = figure.expect("the run has the figure");
+    (format!("{:.0}", figure.value.expect("it is known")), figure.at_least)
+}
+
+fn both_from(at: f64) -> Story {
+    cut().following("pg2", at, END).following("pg3", at, END)
+}
+
+#[test]
+fn writes_without_a_standby_are_harm_and_end_with_the_first_stream() {
+    let result = judged(cut().following("pg2", 30.0, END).following("pg3", 40.0, END), "");
+    assert_eq!(result.verdict, RunVerdict::Pass, "{:?}", result.reason);
+    assert_eq!(seconds(result.figures.unreplicated.as_ref()), ("30".to_owned(), false));
+    assert_eq!(harms(&result.figures), ["writes that no standby had"]);
+    assert_eq!(result.figures.at_risk.as_ref().map(|writes| writes.writes), Some(60));
+    assert_eq!(result.grounds.healthy_after_s, Some(20.0));
+    assert!(
+        result
+            .causes
+            .iter()
+            .any(|cause| cause.name == "unreplicated" && cause.because.contains("--then crash"))
+    );
+    for (limit, verdict) in [("25s", RunVerdict::NotAcceptable), ("35s", RunVerdict::Pass)] {
+        assert_eq!(judged(both_from(30.0), &format!("accept.unreplicated = '{limit}'")).verdict, verdict);
+    }
+}
+
+#[test]
+fn one_standby_that_works_is_enough_unless_it_may_not_take_over() {
+    let story = || cut().following("pg2", 1.0, END).following("pg3", 40.0, END);
+    let result = judged(story(), "accept.unreplicated = '2s'");
+    assert_eq!((result.verdict, harms(&result.figures)), (RunVerdict::Pass, vec![]));
+    assert_eq!(seconds(result.figures.unreplicated.as_ref()), ("0".to_owned(), false));
+    assert_eq!(judged(story(), "accept.unreplicated = '1s'").verdict, RunVerdict::Unknown);
+
+    let barred = judged(story().set_up(|setup| setup.nofailover = ["pg2".to_owned()].into()), "");
+    assert_eq!(seconds(barred.figures.unreplicated.as_ref()), ("40".to_owned(), false));
+    assert!(barred.causes.iter().any(|cause| cause.because.contains("No standby was left.")));
+}
+
+#[test]
+fn what_was_not_seen_meets_no_limit() {
+    let limit = "accept.unreplicated = '25s'";
+    let hidden = both_from(30.0).gap(10.0, Some(29.5), GapCause::Stall, &[Watched::State("pg2".to_owned())]);
+    let result = judged(hidden, limit);
+    assert_eq!(seconds(result.figures.unreplicated.as_ref()), ("10".to_owned(), true));
+    assert_eq!(result.verdict, RunVerdict::Unknown);
+
+    let without_positions = || listed_as_healthy().writing(-8.0, END);
+    assert_eq!(judged(without_positions(), "").figures.unreplicated, None);
+    assert_eq!(judged(without_positions(), limit).verdict, RunVerdict::Unknown);
+    assert_eq!(judged(both_from(1.0), "accept.read_outage = '9s'").verdict, RunVerdict::Unknown);
+}
+
+#[test]
+fn the_last_write_before_an_outage_waits_by_its_own_position() {
+    let story = listed_as_healthy().writing(-8.0, 0.1).write(20.0, 19.0, "unknown").writing(21.0, END);
+    let story = story.wal("pg1", -8.0, 0.1).wal("pg1", 21.0, END);
+    let story = NODES[1..]
+        .iter()
+        .fold(story, |story, node| story.following(node, -8.0, 0.1).following(node, 21.0, END));
+    assert_eq!(seconds(judged(story.clone(), "").figures.unreplicated.as_ref()).0, "0");
+    let last = LastWrite { client: "app".to_owned(), id: 17, position: WalPosition("0/F4241".to_owned()) };
+    let result = judged(story.tell(20.0, "", Source::Client, last), "");
+    assert_eq!(seconds(result.figures.unreplicated.as_ref()).0, "21");
+}
+
+/// pg2 takes over at 5 s. pg1 is further on its own timeline, and pg3 follows at this moment.
+fn failover(follows: f64, timings: Timings) -> Story {
+    let mut story = listed_as_healthy().writing(-8.0, 0.0).write(5.0, 5.0, "failed").writing(5.5, END);
+    story = story.wal("pg1", -8.0, 0.1).following("pg2", -8.0, 0.1).following("pg3", -8.0, 0.1);
+    story = story.leader(5.0, Some("pg2")).inside(5.0, "pg2", true, 2).wal("pg2", 5.0, END);
+    story =
+        story.inside(6.0, "pg1", false, 1).tell(6.0, "pg1", Source::Postgres, WalPosition("9/0".to_owned()));
+    if let Observation::Environment(on) = &mut story.events[0].observation {
+        on.after.timings = timings;
+    }
+    story.inside(follows, "pg3", false, 2).following("pg3", follows, END)
+}
+
+#[test]
+fn standbys_have_two_rounds_to_follow_a_new_primary() {
+    for (follows, timings, is_harm) in [
+        (12.0, Timings::FAST, false),
+        (25.0, Timings::FAST, true),
+        (25.0, Timings::DEFAULT, false),
+        (40.0, Timings::DEFAULT, true),
+    ] {
+        let writes = judged(failover(follows, timings), "").figures.at_risk.expect("writes have waited");
+        assert!((writes.seconds - (follows - 5.5)).abs() < 1.0, "{writes:?}");
+        assert_eq!(writes.is_harm, is_harm, "{writes:?}");
+    }
+    let alone = judged(failover(25.0, Timings::DEFAULT).stopped(4.0, "pg3"), "");
+    assert!(alone.figures.at_risk.is_some_and(|writes| writes.is_harm), "no standby was there to follow");
+}
+
+#[test]
+fn a_standby_that_is_listed_and_does_not_work_has_not_recovered() {
+    let pg2 = || cut().following("pg2", 1.0, END);
+    let paused = pg2().wal("pg3", 1.0, END).replayed(3.0, "pg3", 2.0, |replay| replay.is_paused = true);
+    for (story, lack) in [
+        (pg2(), "pg3: it has not received the WAL of the last 69.0 s"),
+        (pg2().wal("pg3", 1.0, END), "pg3: it has not replayed the WAL of the last 69.0 s"),
+        (paused, "pg3: it has not replayed the WAL of the last 67.0 s, because its replay is paused"),
+        (pg2().following("pg3", 21.0, 50.0), "pg3: it has not received the WAL of the last 20.0 s"),
+    ] {
+        assert!(!Condition::Healthy.holds(&story.events, &NODES, Timings::FAST), "{lack}");
+        let result = judged(story, "");
+        assert_eq!(result.verdict, RunVerdict::NotAcceptable);
+        assert!(result.grounds.recovery.said.ends_with(lack), "{}", result.grounds.recovery.said);
+    }
+    let result = judged(cut(), "");
+    assert_eq!(seconds(result.figures.unreplicated.as_ref()), ("70".to_owned(), true));
+}
+
+#[test]
+fn only_what_worked_before_the_fault_is_asked_for() {
+    let others = || listed_as_healthy().writing(-8.0, END).wal("pg1", -8.0, END).following("pg2", -8.0, END);
+    let receiving = || others().wal("pg3", -8.0, END);
+    let delayed = (0..78).map(|second| f64::from(second) - 8.0).fold(receiving(), |story, at| {
+        story.replayed(at, "pg3", at - 600.0, |replay| replay.is_delayed = true)
+    });
+    let nostream =
+        others().following("pg3", -8.0, -7.0).set_up(|setup| setup.nostream = ["pg3".to_owned()].into());
+    let stayed = "the cluster was healthy when the faults were removed, and stayed so";
+    for (story, said) in [
+        (receiving().replaying("pg3", -8.0, END, 0.0), stayed.to_owned()),
+        (delayed, stayed.to_owned()),
+        (receiving().replayed(-8.0, "pg3", -9.0, |replay| replay.is_paused = true), stayed.to_owned()),
+        // An old record has only the received position.
+        (receiving().without(|event| event.kind() == EventKind::Replay), stayed.to_owned()),
+        (
+            nostream,
+            format!(
+                "{stayed}; pg3 did not have to catch up, because it did not stream before the fault either"
+            ),
+        ),
+        (others(), format!("{stayed}; netsplit does not see whether pg3 has caught up")),
+        // Under a steady load, the lag never ends.
+        (
+            receiving().replaying("pg3", -8.0, END, 8.0),
+            "the cluster was healthy 9.0 s after the faults were removed".to_owned(),
+        ),
+    ] {
+        let result = judged(story, "");
+        assert_eq!((result.verdict, result.grounds.recovery.said), (RunVerdict::Pass, said));
+    }
+}
+
+#[test]
+fn without_wal_the_lists_decide_and_the_result_says_so() {
+    let idle =
+        listed_as_healthy().wal("pg1", -8.0, -7.0).following("pg2", -8.0, -7.0).following("pg3", -8.0, -7.0);
+    let recovery = judged(idle, "").grounds.recovery;
+    assert_eq!(recovery.holds, Accepted::Yes);
+    assert!(
+        recovery.said.ends_with("no WAL moved, so only the servers' lists show that the standbys stream")
+    );
+}
+
+#[test]
+fn a_member_is_back_when_it_has_caught_up() {
+    let away = |story: Story| story.member(10.0, "pg1", None).member(21.0, "pg1", Some("primary"));
+    let back = |story: Story| member_back(&in_order(&away(story).events)).map(|(_, back)| back);
+    assert_eq!(back(both_from(1.0)), Some(boot(21.0)));
+    assert_eq!(back(both_from(33.0)), Some(boot(33.0)));
+    assert_eq!(back(cut()), None);
+}
+
+fn without_reads_until(at: f64) -> Story {
+    both_from(1.0).with_reader().reading(-8.0, 1.0, true).reading(1.0, at, false).reading(at, END, true)
+}
+
+#[test]
+fn failed_reads_are_a_figure_and_delay_the_recovery() {
+    for (until, is_harm, healthy_after_s) in [(6.0, false, 0.0), (29.0, true, 9.0)] {
+        let result = judged(without_reads_until(until), "");
+        assert_eq!(result.figures.read_outage.as_ref().and_then(|figure| figure.value), Some(until - 1.0));
+        assert_eq!(harms(&result.figures) == ["failed reads"], is_harm);
+        assert_eq!(result.causes.iter().any(|cause| cause.name == "read-outage"), is_harm);
+        assert_eq!(
+            (result.verdict, result.grounds.healthy_after_s),
+            (RunVerdict::Pass, Some(healthy_after_s))
+        );
+    }
+    let never = judged(without_reads_until(END), "");
+    assert_eq!(
+        (never.verdict, seconds(never.figures.read_outage.as_ref()).1),
+        (RunVerdict::NotAcceptable, true)
+    );
+
+    let never_did = judged(both_from(1.0).with_reader().reading(-8.0, END, false), "");
+    assert_eq!((never_did.verdict, never_did.figures.read_outage), (RunVerdict::Pass, None));
+}
+
+#[test]
+fn reads_that_failed_meet_no_limit_on_their_age() {
+    for (limit, verdict, expected) in [
+        ("2s", RunVerdict::Unknown, ExpectationVerdict::Error),
+        ("30s", RunVerdict::Pass, ExpectationVerdict::Pass),
+    ] {
+        let story = || without_reads_until(29.0);
+        assert_eq!(judged(story(), &format!("accept.stale_reads = '{limit}'")).verdict, verdict);
+        let expectation = format!("expect = [{{ that = 'stale-reads', at_most = '{limit}' }}]");
+        assert_eq!(judged(story(), &expectation).expectations[0].verdict, expected);
+    }
+}

@@ -303,18 +303,28 @@ fn is_away(view: &View, node: &str) -> bool {
 /// `events` must be in order.
 pub fn member_back(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
     let (last, serves) = member_serves(ordered)?;
-    let environment = ordered.iter().find_map(|event| event.after::<Environment>());
-    let nodes: Vec<_> = environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
-    let work = Work::since_the_last_change(ordered, &nodes);
+    let work = work_of_all_nodes(ordered);
     // An older run did not wait for the work, so only what it has seen counts against it.
-    let can_wait = checkpoint(ordered, Checkpoint::End).is_none();
-    if work.has_failed() || can_wait && work.is_undecided() {
+    let is_older = checkpoint(ordered, Checkpoint::End).is_some()
+        && ordered.iter().all(|event| event.kind() != EventKind::Replay);
+    if work.has_failed() || work.is_undecided() && !is_older {
         return None;
     }
     Some((last, work.since.map_or(serves, |since| since.max(serves))))
 }
 
-/// Does the same by what the servers list.
+/// Returns whether these nodes serve again, but the record does not show since when the standbys and the readers work.
+pub fn is_return_unseen(ordered: &[&Event]) -> bool {
+    member_serves(ordered).is_some() && work_of_all_nodes(ordered).is_inexact()
+}
+
+fn work_of_all_nodes<'e>(ordered: &[&'e Event]) -> Work<'e> {
+    let environment = ordered.iter().find_map(|event| event.after::<Environment>());
+    let nodes: Vec<_> = environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
+    Work::since_the_last_change(ordered, &nodes)
+}
+
+/// Does what [`member_back`] does, by what the servers list.
 fn member_serves(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
     let cuts: Vec<_> = cuts(ordered).collect();
     let actions: Vec<_> = actions(ordered).collect();

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use crate::{Coverage, View, digest::is_after_left_out};
+use crate::{Coverage, Unseen, View, digest::is_after_left_out};
 use netsplit_model::{
     clock::BootInstant,
     events::{Event, InsideState, Observation, WalReceiver, Watched},
@@ -31,8 +31,8 @@ pub(crate) struct NodeWal {
     replay_modes: Vec<(BootInstant, ReplayMode)>,
     /// The moments from which it was a running standby, or no longer was.
     is_standby: Vec<(BootInstant, bool)>,
-    /// Since when netsplit has not seen it, if that lasts at the end of the record.
-    pub(crate) unseen_since: Option<BootInstant>,
+    /// The times in which netsplit did not see it.
+    gaps: Vec<Unseen>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -100,8 +100,7 @@ impl Wal {
         }
         wal.nodes.retain(|_, node| !node.received.0.is_empty());
         for (name, node) in &mut wal.nodes {
-            let state = [Watched::State(name.clone())];
-            node.unseen_since = coverage.gaps(&state).find(|gap| gap.until.is_none()).map(|gap| gap.since);
+            node.gaps = coverage.gaps(&[Watched::State(name.clone())]).cloned().collect();
         }
         wal
     }
@@ -125,6 +124,15 @@ impl NodeWal {
     pub(crate) fn replay_mode(&self, at: BootInstant) -> ReplayMode {
         let then = self.replay_modes.iter().rfind(|(since, _)| *since <= at);
         then.or(self.replay_modes.first()).map(|(_, mode)| *mode).unwrap_or_default()
+    }
+
+    pub(crate) fn is_seen_between(&self, from: BootInstant, to: BootInstant) -> bool {
+        !self.gaps.iter().any(|gap| gap.overlaps(from, to))
+    }
+
+    /// Returns since when netsplit has not seen it, if that lasts to the end of the record.
+    pub(crate) fn unseen_since(&self) -> Option<BootInstant> {
+        self.gaps.iter().find(|gap| gap.until.is_none()).map(|gap| gap.since)
     }
 
     /// Returns whether it was seen to run as a standby at a moment.

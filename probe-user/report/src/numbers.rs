@@ -57,12 +57,6 @@ pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
         ),
         ("partial outage", seconds(metrics.stranded_s), Behind::Events(EventKind::ClientWrite), client),
         (
-            "writes reached no standby",
-            seconds(metrics.unreplicated_s),
-            Behind::Events(EventKind::Lsn),
-            client,
-        ),
-        (
             "clients could not read",
             seconds(metrics.read_outage_s),
             Behind::Events(EventKind::ClientRead),

@@ -146,7 +146,10 @@ fn stored_recordings_tell_the_same_story() {
             "recording",
             "15:25:49 UTC  Another command applied the cut 46f385 on pg3 (reset tcp to 5432). It held for 4.0 s.",
         ),
-        ("recording-without-replication", "not healthy when the recording ended: pg1 is"),
+        (
+            "recording-without-replication",
+            "not healthy when the recording ended: pg1: it has not received the WAL",
+        ),
         ("recording-in-maintenance", "Patroni is in maintenance mode"),
         ("recording-without-writes", "led for 7.0 s while HAProxy had no primary."),
     ] {

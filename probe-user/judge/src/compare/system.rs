@@ -29,6 +29,7 @@ pub(super) fn measures(on: Option<&Environment>) -> Vec<Measure> {
     // A system can do all its harm on the side that was cut off, so the numbers of all clients stand beside the figures.
     let mut all = [FIGURES, OF_ALL_CLIENTS, COURSE, own, SPEED, OF_PLACES, OF_STANDBYS].concat();
     all.retain(|measure| system.roles || !NEED_ROLES.contains(&measure.name));
+    all.retain(|measure| system.kind.profile().replays_a_log || measure.name != "unreplicated");
     all
 }
 

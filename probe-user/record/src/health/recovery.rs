@@ -99,19 +99,18 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
     if work.is_undecided() && !is_marked_healthy {
         return work.unseen.map_or(Health::Unsettled, Health::Unseen);
     }
-    let listed = listed_as_healthy_since(ordered, nodes, from);
-    let since = work.since.map_or(listed, |works| works.max(listed));
+    let since = listed_as_healthy_since(ordered, nodes, from);
     let written = stops(ordered, &coverage).last().and_then(|stop| stop.end);
     let of_app = coverage.gaps(&app()).filter(|gap| gap.hides()).collect::<Vec<_>>();
     let seen = gaps().chain(of_app).filter_map(|gap| gap.until).filter(|until| *until <= now);
-    let at = seen.chain(written).fold(since, BootInstant::max);
+    let at = seen.chain(written).chain(work.since).fold(since, BootInstant::max);
     if now.since(at) < SETTLE {
         return Health::Unsettled;
     }
     // A gap after the last change delays the proof, and not the recovery.
     let all = [&sources[..], &app()].concat();
     let earliest = written.into_iter().chain([since]).map(|at| coverage.earliest(&all, at));
-    Health::Since { at, earliest: earliest.fold(from, BootInstant::max) }
+    Health::Since { at, earliest: earliest.chain(work.earliest).fold(from, BootInstant::max) }
 }
 
 /// Returns since when the view of the cluster has lacked nothing, from the moment `from` on.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::lack::{Lack, NodeLack, WalStage};
 use crate::{
-    Coverage, Unseen, View, checkpoint, first_fault,
+    Coverage, Outage, RESOLUTION, Unseen, View, checkpoint, first_fault,
     operations::began,
     put_back,
     reads::Reader,
@@ -32,6 +32,8 @@ pub(crate) struct Work<'a> {
     pub(super) unseen: Option<Unseen>,
     /// When the last of them was seen to work again. `None` if all worked from the first moment.
     pub(crate) since: Option<BootInstant>,
+    /// Since when all of them can have worked. That is earlier than `since` after a gap.
+    pub(super) earliest: Option<BootInstant>,
     pub(super) unchecked: Vec<Unchecked<'a>>,
 }
 
@@ -105,8 +107,16 @@ impl<'a> Work<'a> {
         !self.pending.is_empty() || self.unseen.is_some()
     }
 
-    fn works_since(&mut self, at: BootInstant) {
+    /// Returns whether nothing was seen to fail, and yet the record does not show since when all works.
+    pub(crate) fn is_inexact(&self) -> bool {
+        let is_seen_late =
+            self.since.zip(self.earliest).is_some_and(|(at, earliest)| at.since(earliest) >= RESOLUTION);
+        !self.has_failed() && (self.is_undecided() || is_seen_late)
+    }
+
+    fn works_since(&mut self, at: BootInstant, earliest: BootInstant) {
         self.since = self.since.max(Some(at));
+        self.earliest = self.earliest.max(Some(earliest));
     }
 
     fn add_standbys(&mut self, ordered: &[&Event], wal: &Wal, nodes: &[&'a str], moments: Moments) {
@@ -161,8 +171,7 @@ impl<'a> Work<'a> {
             } else {
                 NodeLack::NotCaughtUpYet
             };
-            let is_seen_late = late >= STANDSTILL && standby.unseen_since.is_none();
-            if is_seen_late {
+            if late >= STANDSTILL && standby.is_seen_between(now - STANDSTILL, now) {
                 self.lacks.push(Lack::of_node(node, lack));
             } else {
                 self.pending.push(Lack::of_node(node, lack));
@@ -174,11 +183,13 @@ impl<'a> Work<'a> {
                 && first.at > from
                 && first.at.since(needed.at) > SAMPLING
             {
-                self.works_since(first.at);
+                // After a gap of the leader, an earlier position would have been enough.
+                let is_target_late = needed.at.since(needed.earliest) > SAMPLING;
+                self.works_since(first.at, if is_target_late { needed.earliest } else { first.earliest });
             }
         }
-        if let Some(end) = end_of_last_standstill(positions, leader.positions).filter(|end| *end > from) {
-            self.works_since(end);
+        if let Some(end) = end_of_last_standstill(positions, leader.positions).filter(|end| end.at > from) {
+            self.works_since(end.at, end.earliest);
         }
     }
 
@@ -188,7 +199,10 @@ impl<'a> Work<'a> {
         let is_answered = reader.was_answered_since(from) && outage.is_none_or(|outage| outage.end.is_some());
         let client = reader.name.clone();
         match (gap, outage) {
-            _ if is_answered => self.since = self.since.max(outage.and_then(|outage| outage.end)),
+            (_, Some(Outage { end: Some(end), seen_until, .. })) if is_answered => {
+                self.works_since(end, seen_until);
+            }
+            _ if is_answered => {}
             // A client that went with its agent is no part of the cluster's health.
             (Some(gap), _) if gap.cause == GapCause::Connection => {}
             (Some(gap), _) => self.unseen = Some(gap.clone()),
@@ -241,11 +255,11 @@ fn stage_before_the_fault(standby: &NodeWal, leader: Option<&NodeWal>, moments: 
     }
 }
 
-/// Returns when a standby last moved on after a standstill.
-fn end_of_last_standstill(standby: &Positions, of_leader: &[Position]) -> Option<BootInstant> {
+/// Returns the position with which a standby last moved on after a standstill.
+fn end_of_last_standstill(standby: &Positions, of_leader: &[Position]) -> Option<Position> {
     standby.0.windows(2).rev().find_map(|pair| {
         let since = pair[0].first_lacked(of_leader)?.at.max(pair[0].at);
-        (pair[1].earliest.since(since) >= STANDSTILL).then_some(pair[1].at)
+        (pair[1].earliest.since(since) >= STANDSTILL).then_some(pair[1])
     })
 }
 

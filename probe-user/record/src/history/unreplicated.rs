@@ -127,7 +127,9 @@ impl Replication {
         for counted in &writes {
             let Some(primary) = cluster.primary_of(counted.write) else { continue };
             let (wait, doubt) = cluster.wait_of(counted, primary);
-            if wait.until <= history.start(zero) && wait.acknowledged <= history.start(zero) {
+            // A write that was not followed can have waited into the fault.
+            let margin = if wait.end == WaitEnd::Unseen { RESOLUTION } else { Duration::ZERO };
+            if wait.until.max(wait.acknowledged) + margin <= history.start(zero) {
                 continue;
             }
             is_measured |= wait.end != WaitEnd::Unseen || wait.length() >= RESOLUTION;
@@ -323,7 +325,7 @@ impl Receipt {
         let Some(standby) = standby else { return Self { seen: None, unseen_since: Some(needed.at) } };
         match standby.received.first_with(needed) {
             Some(first) => Self { seen: Some(first.at), unseen_since: Some(first.earliest) },
-            None => Self { seen: None, unseen_since: standby.unseen_since },
+            None => Self { seen: None, unseen_since: standby.unseen_since() },
         }
     }
 }

@@ -42,8 +42,5 @@ fn no_format_says_pass_without_the_writes_that_were_lost_beside_a_node() {
     );
     let of_clients =
         lanes(&events).rows.into_iter().filter(|lane| lane.group == "Clients").map(|lane| lane.name);
-    assert_eq!(
-        of_clients.collect::<Vec<_>>(),
-        ["Accepts writes", "Writes", "On pg1 itself", "Reads on standbys"]
-    );
+    assert_eq!(of_clients.collect::<Vec<_>>(), ["Accepts writes", "Writes", "On pg1 itself", "Age of reads"]);
 }

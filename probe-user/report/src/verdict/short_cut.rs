@@ -1,5 +1,6 @@
 //! What a cut shows that ended before a failover could, and what it leaves untried.
 
+use crate::text::capitalised;
 use netsplit_judge::{
     record::{Accepted, OutageEnd, Severity, TransitionKind},
     verdict::{Criterion, RunResult, RunVerdict, StepDoes, figures::rows},
@@ -33,11 +34,11 @@ pub(super) fn seen_and_untried(result: &RunResult) -> String {
     let [outage, ..] = rows(&result.figures);
     let demoted = result.transitions.iter().find(|change| change.what == TransitionKind::Demoted);
     let seen = match demoted {
-        Some(change) => format!("Patroni demoted {}, and clients could not write", change.subject),
-        None => "Clients could not write".to_owned(),
+        Some(change) => format!("Patroni demoted {}, and {}", change.subject, OutageEnd::Revert),
+        None => capitalised(&OutageEnd::Revert.to_string()),
     };
     format!(
-        "{seen} until the cut had ended. The run did not try whether the cluster ends that outage by itself within {}.",
+        "{seen}. The run did not try whether the cluster ends that outage by itself within {}.",
         outage.limit().unwrap_or_default()
     )
 }

@@ -263,7 +263,7 @@ fn a_short_cut_says_what_it_saw_and_what_it_did_not_try() {
     assert_eq!(
         sentence(&unknown),
         format!(
-            "Patroni demoted pg1, and clients could not write until the cut had ended. The run did not try whether \
+            "Patroni demoted pg1, and writes came back only after the cut was reverted. The run did not try whether \
              the cluster ends that outage by itself within 29.0 s. Leave out `--for` to try that. {HINT}"
         )
     );

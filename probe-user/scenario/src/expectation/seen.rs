@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{ExpectedState, NodeCondition};
 use netsplit_model::{clock::BootInstant, events::Watched, policy::Role};
-use netsplit_record::{RESOLUTION, View, member_back, touched};
+use netsplit_record::{RESOLUTION, View, is_return_unseen, member_back, touched};
 
 pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &Timing) -> Evaluation {
     let nodes = evidence.nodes_of(&condition.node);
@@ -42,6 +42,10 @@ pub(super) fn members_back(evidence: &Evidence<'_>, window: &Window) -> Evaluati
     let what = "the nodes that were cut take part again";
     let back = member_back(&evidence.events).map(|(_, back)| back);
     let mut evaluation = window.judge_first(what, evidence, &member_sources(&evidence.events), |_| back);
+    if evaluation.verdict == ExpectationVerdict::Fail && is_return_unseen(&evidence.events) {
+        let why = "unknown: netsplit did not see when the standbys had caught up, and reads were answered";
+        return Evaluation::unknown(evaluation.expected, why);
+    }
     if evaluation.verdict == ExpectationVerdict::Fail && have_stayed(evidence) {
         STAYED.clone_into(&mut evaluation.observed);
     }

@@ -125,7 +125,9 @@ impl Case {
             }
             _ => {}
         }
-        if case.system == System::Patroni && case.observer == Place::Apart {
+        // These times count from the first fault, so a fault that ends late would hide them.
+        let is_in_time = case.disturbances.iter().all(|it| it.hindrance != Hindrance::Suspended);
+        if case.system == System::Patroni && case.observer == Place::Apart && is_in_time {
             case.behaviour.draw_useless_standbys(rng);
         }
         case

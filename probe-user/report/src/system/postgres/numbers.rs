@@ -15,6 +15,7 @@ pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
             seconds(metrics.streaming_lost_s),
             Behind::Moment(metrics.streaming_lost_s),
         ),
+        ("writes reached no standby", seconds(metrics.unreplicated_s), Behind::Events(EventKind::Lsn)),
         ("an open session hung", seconds(metrics.clients.session_hung_s), sessions),
         ("open sessions ended", summed(result, count(metrics.clients.sessions_ended)), sessions),
         (

@@ -51,7 +51,7 @@ impl Oracle<'_> {
             Expect::LeaderIs(_) => (&[Need::Lead], end, end),
             Expect::NeverTwoWritable | Expect::TwoWritableAtLeast(_) => (&[Need::Nodes], zero, end),
             Expect::NothingLost { .. } => return self.may_hide_losses() || self.has_ended_first(expect),
-            Expect::MemberBack(_) => (&[Need::Lead, Need::Nodes], zero, end),
+            Expect::MemberBack(_) => (&[Need::Clients, Need::Lead, Need::Nodes], zero, end),
         };
         self.is_hidden_between(needs, from, to) || self.has_ended_first(expect)
     }
@@ -138,6 +138,8 @@ impl Oracle<'_> {
         let away = truth.spans(|state| self.touched().any(|node| !state.nodes[node].is_member));
         let before = away.into_iter().filter(|span| back.is_none_or(|back| span.from <= back));
         let has_left = !self.at_most(before.map(Span::length).max().unwrap_or_default(), 0);
-        self.within(back, from, limit).min(has_left.max(Fact::Close))
+        let at_the_latest =
+            self.within(back.map(|back| back + self.to_catch_up()), from, limit).max(Fact::Close);
+        self.within(back, from, limit).min(at_the_latest).min(has_left.max(Fact::Close))
     }
 }

@@ -99,12 +99,12 @@ impl Oracle<'_> {
     }
 
     /// Returns how much later than the cluster's own lists a follower can be seen to have the leader's rows.
-    fn to_catch_up(&self) -> u64 {
-        let Behaviour { lag, rejoin, .. } = self.case.behaviour;
+    pub(super) fn to_catch_up(&self) -> u64 {
+        let Behaviour { lag, rejoin, reads_fail, .. } = self.case.behaviour;
         // Without Patroni, a node says that it follows before it does.
         let until_it_streams = if self.case.system == System::Patroni { 0 } else { rejoin };
-        // The leader's position and the follower's come once a second.
-        until_it_streams + if lag > 0 { lag + 2000 } else { 0 }
+        // The leader's position, the follower's, and the reads come once a second.
+        until_it_streams + if lag > 0 { lag + 2000 } else { reads_fail.min(1000) }
     }
 
     fn pause_at_revert(&self) -> u64 {
@@ -132,7 +132,11 @@ impl Oracle<'_> {
         }
         match self.case.script.limits.recovery {
             Recovery::Any | Recovery::Usual => self.healthy_since().is_some().into(),
-            Recovery::Within(limit) => self.within(self.healthy_since(), restored, limit),
+            Recovery::Within(limit) => {
+                let caught_up = self.healthy_since().map(|since| since + self.to_catch_up());
+                let at_the_latest = self.within(caught_up, restored, limit).max(Fact::Close);
+                self.within(self.healthy_since(), restored, limit).min(at_the_latest)
+            }
         }
     }
 }

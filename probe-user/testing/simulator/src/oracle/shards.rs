@@ -26,6 +26,7 @@ pub(crate) fn of_shards(
             it,
             Expect::WritesContinue { .. }
                 | Expect::WritesStopAtMost(_)
+                | Expect::WritesBack(_)
                 | Expect::NothingLost { .. }
                 | Expect::NeverTwoWritable
         )

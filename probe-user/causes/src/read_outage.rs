@@ -10,7 +10,7 @@ use netsplit_model::{
     document::in_a_row,
     events::{ClientRead, Event, PathUse, ServerState},
 };
-use netsplit_record::{HARMFUL_WAIT, Outage, View};
+use netsplit_record::{HARMFUL_WAIT, Outage, View, put_back};
 
 /// The longest time in which one client's reads had no answer, and what was in their way.
 struct ReadOutage<'r> {
@@ -25,6 +25,8 @@ struct ReadOutage<'r> {
     /// The standbys that were away, each in words.
     away: Vec<String>,
     closed: Option<ClosedPaths>,
+    /// When the last fault ended, if the outage went on for long after that.
+    outlasted: Option<BootInstant>,
 }
 
 pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
@@ -71,6 +73,8 @@ impl<'r> ReadOutage<'r> {
             has_no_server: has_no_server_for_reads(&view),
             away: standbys.iter().filter_map(|standby| run.why_away(standby, halfway)).collect(),
             closed,
+            outlasted: put_back(&run.evidence.events)
+                .filter(|end| wait.begin < *end && wait.seen_until.since(*end) >= HARMFUL_WAIT),
         })
     }
 
@@ -95,6 +99,10 @@ impl<'r> ReadOutage<'r> {
                 Some(error) => format!("Most reads ended with {}.", quoted(error)),
                 None => "netsplit knows no cause.".to_owned(),
             });
+        }
+        if let Some(end) = self.outlasted {
+            let more = lasted(end, self.wait.seen_until);
+            sentences.push(format!("The reads still had no answer {more} after the faults were removed."));
         }
         sentences
     }

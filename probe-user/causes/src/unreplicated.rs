@@ -7,7 +7,7 @@ use netsplit_model::{
     accept::Limit,
     clock::BootInstant,
     document::in_a_row,
-    events::{PathUse, WalReceiver},
+    events::{PathUse, Standbys, WalReceiver},
 };
 use netsplit_record::{UnreplicatedTime, WaitEnd, put_back};
 
@@ -25,6 +25,8 @@ enum Obstacle {
     /// Its machine or its server was away, in these words.
     Away(String),
     ClosedPath,
+    /// It streamed from this standby, which lacked the writes itself.
+    Upstream(String),
     /// It did not stream, and a cut kept it from the DCS.
     WithoutDcs,
     NotStreaming,
@@ -76,8 +78,15 @@ impl<'r> Unreplicated<'r> {
     pub fn lasts_to_the_end_of_the_fault(&self, run: &Run<'_>) -> bool {
         let wait = self.time.longest;
         let end = run.history.fault.map(|(_, end)| end).min(put_back(&run.evidence.events));
-        wait.end != WaitEnd::Promotion
-            && end.is_some_and(|end| (wait.acknowledged..=wait.until).contains(&end))
+        self.is_crash_untried(run) && end.is_some_and(|end| (wait.acknowledged..=wait.until).contains(&end))
+    }
+
+    /// Returns whether the primary kept its place, so that the run does not show what its crash would have lost.
+    pub fn is_crash_untried(&self, run: &Run<'_>) -> bool {
+        let wait = self.time.longest;
+        let halfway = wait.acknowledged + wait.length() / 2;
+        let is_away = |at| run.why_away(&self.time.primary, at).is_some();
+        wait.end != WaitEnd::Promotion && !is_away(halfway) && !is_away(wait.until)
     }
 
     fn with(&self, obstacle: &Obstacle) -> Vec<&'r str> {
@@ -102,8 +111,10 @@ impl<'r> Unreplicated<'r> {
             ));
         }
         for (standby, obstacle) in &self.standbys {
-            if let Obstacle::Away(how) = obstacle {
-                sentences.push(format!("{standby} was away: {how}."));
+            match obstacle {
+                Obstacle::Away(how) => sentences.push(format!("{standby} was away: {how}.")),
+                Obstacle::Upstream(node) => sentences.push(format!("{standby} gets its WAL through {node}.")),
+                _ => {}
             }
         }
         for (obstacle, words) in [
@@ -134,6 +145,9 @@ impl Obstacle {
         if let Some(how) = run.why_away(standby, at).or_else(|| run.why_away(standby, halfway)) {
             return Self::Away(how);
         }
+        if let Some(node) = upstream_standby(run, standby, at).filter(|node| *node != time.primary) {
+            return Self::Upstream(node);
+        }
         let receiver = run.last::<Option<WalReceiver>>(standby, halfway).map(|(_, receiver)| *receiver);
         if matches!(receiver, Some(Some(WalReceiver::Streaming | WalReceiver::Hidden)) | None) {
             return Self::Unknown;
@@ -145,6 +159,15 @@ impl Obstacle {
             Self::NotStreaming
         }
     }
+}
+
+/// Returns the node from which a standby last streamed, if that was a standby, too.
+fn upstream_standby(run: &Run<'_>, standby: &str, at: BootInstant) -> Option<String> {
+    let lists = run.all::<Option<Standbys>>().take_while(|(event, _)| event.boot_ns <= at);
+    let (event, _) =
+        lists.filter(|(_, list)| list.as_ref().is_some_and(|list| list.contains_key(standby))).last()?;
+    let (node, view) = (event.node.clone()?, run.view(event.boot_ns));
+    view.inside.get(&node)?.as_ref()?.in_recovery.then_some(node)
 }
 
 /// Returns the cause for a system of which netsplit knows no setting.

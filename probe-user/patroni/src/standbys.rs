@@ -58,9 +58,7 @@ fn is_kept_by_failsafe(run: &Run<'_>, found: &Unreplicated<'_>) -> bool {
 }
 
 fn how_to_try_a_crash(run: &Run<'_>, found: &Unreplicated<'_>) -> Option<String> {
-    if found.time.longest.end == WaitEnd::Promotion
-        || netsplit_record::recording(&run.evidence.events).is_some()
-    {
+    if !found.is_crash_untried(run) || netsplit_record::recording(&run.evidence.events).is_some() {
         return None;
     }
     match command::crash(run).filter(|_| found.lasts_to_the_end_of_the_fault(run)) {

@@ -53,12 +53,18 @@ impl Reader {
         let mut next_begin = None;
         for read in self.reads.iter().rev() {
             if next_begin.unwrap_or(end).since(read.end) > most {
+                let until = next_begin.unwrap_or(end);
+                let known = self.gaps.iter().find(|gap| gap.overlaps(read.end, until));
+                let why = match known {
+                    Some(gap) => gap.why.clone(),
+                    None => format!("the client {} ended no read", self.name),
+                };
                 self.gaps.push(Unseen {
                     of: Watched::Client(self.name.clone()),
                     since: read.end,
                     until: next_begin,
                     cause: GapCause::Client,
-                    why: format!("the client {} ended no read", self.name),
+                    why,
                     caught_up: false,
                 });
             }

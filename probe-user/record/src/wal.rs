@@ -135,6 +135,14 @@ impl NodeWal {
         self.gaps.iter().find(|gap| gap.until.is_none()).map(|gap| gap.since)
     }
 
+    /// Returns whether it stopped running as a standby between two moments.
+    pub(crate) fn stops_between(&self, from: BootInstant, to: BootInstant) -> bool {
+        self.is_standby.windows(2).any(|pair| {
+            let ((_, was_standby), (at, is_standby)) = (pair[0], pair[1]);
+            was_standby && !is_standby && (from..=to).contains(&at)
+        })
+    }
+
     /// Returns whether it was seen to run as a standby at a moment.
     pub(crate) fn is_standby_at(&self, at: BootInstant) -> bool {
         self.is_standby.iter().rfind(|(since, _)| *since <= at).is_some_and(|(_, is_standby)| *is_standby)

@@ -36,7 +36,7 @@ impl RunResult {
         let (
             Findings {
                 expectations,
-                figures,
+                mut figures,
                 clients,
                 grounds,
                 mut metrics,
@@ -77,15 +77,17 @@ impl RunResult {
         metrics.stranded_s = figures.stranded.as_ref().and_then(|figure| figure.value);
         metrics.unreplicated_s = figures.unreplicated.as_ref().and_then(|figure| figure.value);
         metrics.read_outage_s = figures.read_outage.as_ref().and_then(|figure| figure.value);
+        let made_from = ordered.iter().find_map(|event| event.after::<MadeFrom>());
+        let accepted = assessment.accepted();
+        if made_from.is_some() && !expectations.is_empty() {
+            figures.survived = survived(scenario, verdict);
+        }
         Self {
             schema: SCHEMA,
             outage_ended_after: figures.outage_end.as_ref().and_then(OutageEnd::step).map(str::to_owned),
             scenario: scenario.id.clone(),
             id: id.to_owned(),
-            made_from: ordered
-                .iter()
-                .find_map(|event| event.after::<MadeFrom>())
-                .map(|made| made.file.clone()),
+            made_from: made_from.map(|made| made.file.clone()),
             title: scenario.title.clone(),
             description: scenario.description.clone(),
             document: scenario.document.clone(),
@@ -94,7 +96,7 @@ impl RunResult {
             started: ordered.first().map(|event| event.wall),
             verdict,
             reason,
-            accepted: assessment.accepted(),
+            accepted,
             figures,
             grounds,
             clients,
@@ -157,6 +159,18 @@ fn without_end<'a>(
         Accepted::No => acceptance(assessment, false),
         Accepted::Yes | Accepted::Unknown => Judged::new(RunVerdict::Unknown, Reason::RecordCutOff),
     })
+}
+
+/// Returns the answer to `--survive`. No other scenario that netsplit makes of a file has expectations without an action.
+fn survived(scenario: &Scenario, verdict: RunVerdict) -> Option<bool> {
+    if scenario.steps.iter().any(|step| matches!(step.kind, StepKind::Act(_))) {
+        return None;
+    }
+    match verdict {
+        RunVerdict::Fail => Some(false),
+        RunVerdict::Pass | RunVerdict::Unknown | RunVerdict::NotAcceptable => Some(true),
+        RunVerdict::Invalid | RunVerdict::Error => None,
+    }
 }
 
 /// Returns the verdict of a run that shows nothing; else `None`.

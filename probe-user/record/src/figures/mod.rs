@@ -105,6 +105,10 @@ pub struct Figures {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_risk: Option<WritesAtRisk>,
+    /// Whether the leader survived the cut. Only a run with `--survive` that has a verdict has it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub survived: Option<bool>,
     /// The longest time in which a client got no answer to its reads, in seconds. Missing if no read had an answer before the fault, and no
     /// limit is set.
     #[doc(hidden)]
@@ -201,6 +205,7 @@ impl Figures {
                 .map(|figure| standbys::unless_unanswered(figure.judge(accept.stale_reads_s()), run)),
             unreplicated: standbys::unreplicated(run.map(|run| run.0), Limit::UNREPLICATED.in_force(accept)),
             at_risk: run.and_then(|(history, zero)| WritesAtRisk::of(history, zero)),
+            survived: None,
             read_outage: standbys::read_outage(run, Limit::READ_OUTAGE.in_force(accept)),
             latency: speed::latency(run.map(|(history, _)| history), accept.latency_s()),
             two_holders: run.and_then(two_holders).map(|figure| figure.judge(accept.split_brain_s())),

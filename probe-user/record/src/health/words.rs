@@ -102,8 +102,11 @@ impl fmt::Display for NodeLack<'_> {
 impl fmt::Display for Unchecked<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NoWalMoved => {
-                f.write_str("no WAL moved, so only the servers' lists show that the standbys stream")
+            Self::NoWalMoved => f.write_str(
+                "no WAL moved at the end, so only the servers' lists show that the standbys stream",
+            ),
+            Self::PausedBefore { node } => {
+                write!(f, "{node} only had to receive the WAL, because its replay was paused from the start")
             }
             Self::NotWatched { node } => write!(f, "netsplit does not see whether {node} has caught up"),
             Self::DidNotFollowBefore { node } => {

@@ -42,6 +42,7 @@ pub(super) enum Unchecked<'a> {
     NoWalMoved,
     NotWatched { node: &'a str },
     DidNotFollowBefore { node: &'a str },
+    PausedBefore { node: &'a str },
 }
 
 /// The moments that the work is judged by.
@@ -138,6 +139,9 @@ impl<'a> Work<'a> {
             match stage_before_the_fault(standby, first_leader, moments) {
                 Some(stage) if !view.nostream.contains(node) => {
                     is_compared = true;
+                    if matches!(stage, WalStage::Received) && standby.replay_mode(moments.now).is_paused {
+                        self.unchecked.push(Unchecked::PausedBefore { node });
+                    }
                     self.add_standby(node, standby, stage, &leader, moments);
                 }
                 _ => self.unchecked.push(Unchecked::DidNotFollowBefore { node }),

@@ -262,7 +262,12 @@ impl<'r> Cluster<'r> {
             unseen = (self.coverage.earliest(&self.sources_of_lead, promotion), None);
         }
         for standby in self.standbys_of(primary) {
-            let receipt = Receipt::of(self.wal.nodes.get(standby), &needed);
+            let of_standby = self.wal.nodes.get(standby);
+            // A standby that stops does not report its last position.
+            if of_standby.is_some_and(|node| node.stops_between(write.begin, write.end + SAMPLING)) {
+                return (until(write.end, WaitEnd::Received), None);
+            }
+            let receipt = Receipt::of(of_standby, &needed);
             if let Some(at) = receipt.seen.filter(|at| *at < wait.until) {
                 wait = until(at, WaitEnd::Received);
             }

@@ -1,7 +1,10 @@
 //! Answers the most common questions about a comparison in sentences, before any table.
 
 use super::table::{Section, bound, figures_behind, lacks_an_outage, median, readings};
-use crate::text::{capitalised, grouped};
+use crate::{
+    text::{capitalised, grouped},
+    verdict::survivals,
+};
 use netsplit_judge::{
     compare::{Combination, Reading, Spread, Strength, Unit},
     record::{Figure, WRITE_PAUSE},
@@ -12,7 +15,7 @@ struct Question {
     measure: &'static str,
     /// The text before the numbers.
     words: &'static str,
-    /// The answer if the number is zero, or the event did not happen, in all runs.
+    /// The answer if the number is zero, or the event did not happen, in all runs. Empty if that needs no word.
     none: &'static str,
 }
 
@@ -46,6 +49,8 @@ const QUESTIONS: &[Question] = &[
         words: "two nodes were writable for",
         none: "no two nodes were writable at the same time",
     },
+    Question { measure: "unreplicated", words: "writes reached no standby for", none: "" },
+    Question { measure: "read_outage", words: "clients could not read for", none: "" },
     Question {
         measure: "session_hung",
         words: "a session that was open before hung for",
@@ -66,7 +71,20 @@ const QUESTIONS: &[Question] = &[
 /// Summarises a table in a few sentences.
 pub(super) fn short(section: &Section<'_>) -> String {
     let answers: Vec<_> = QUESTIONS.iter().filter_map(|question| answer(question, section)).collect();
-    [differences(section), in_a_sentence(&answers)].into_iter().flatten().collect::<Vec<_>>().join(" ")
+    let sentences = [survival(section), differences(section), in_a_sentence(&answers)];
+    sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
+}
+
+/// Answers `--survive` for each level.
+pub(super) fn survival(section: &Section<'_>) -> Option<String> {
+    let of_levels = section.cells.iter().filter_map(|cell| {
+        let runs = cell.runs.iter().filter_map(|run| run.figures.as_ref());
+        Some((survivals(runs)?, cell.level()))
+    });
+    let same = grouped(of_levels);
+    let words: Vec<_> =
+        same.iter().map(|(how_often, levels)| format!("{how_often} with {}", and(levels))).collect();
+    (!words.is_empty()).then(|| format!("The leader survived the cut {}.", words.join(", ")))
 }
 
 /// Returns whether a measure answers one of the questions.
@@ -108,6 +126,7 @@ fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
         Some(_) if question.measure == "application_outage" => {
             Some("the application never worked again".to_owned())
         }
+        _ if question.none.is_empty() => None,
         // Clients on the nodes can lose writes, too. "None was lost" would hide them.
         _ if question.measure == "writes_lost" && has_row("lost_anywhere") => {
             let seen = if is_open_in_a_run(question, section) { ", as far as it was seen" } else { "" };
@@ -219,8 +238,30 @@ mod tests {
                 "Acknowledged writes lost: 0 with drop and reset, 3 with reject",
             ),
             ("session_hung", [Nothing; 3], ""),
+            ("unreplicated", [Number(0.0); 3], ""),
+            (
+                "unreplicated",
+                [Number(52.0), Number(30.0), Number(30.0)],
+                "Writes reached no standby for 52.0 s with drop, 30.0 s with reject and reset",
+            ),
         ] {
             assert_eq!(sentence(measure, &readings), said, "{measure}");
         }
+    }
+
+    #[test]
+    fn each_level_says_how_often_the_leader_survived() {
+        let mut comparison = sample();
+        assert_eq!(survival(&sections(&comparison)[0]), None);
+        for cell in &mut comparison.cells {
+            let survives = cell.level() != "reset";
+            for run in &mut cell.runs {
+                run.figures.as_mut().unwrap().survived = Some(survives);
+            }
+        }
+        assert_eq!(
+            survival(&sections(&comparison)[0]).unwrap(),
+            "The leader survived the cut in 5 of 5 runs with drop and reject, in 0 of 5 runs with reset."
+        );
     }
 }

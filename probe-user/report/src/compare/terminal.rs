@@ -4,7 +4,7 @@ use comfy_table::{Attribute, Cell, Table, TableComponent, presets};
 
 use super::{
     overview::{LEGEND, overview},
-    short::{beside_the_table, differences, is_main, short},
+    short::{beside_the_table, differences, is_main, short, survival},
     table::{Section, exceptions, introduction, legend, not_passed, sections, warnings, worst},
 };
 use crate::{
@@ -36,7 +36,8 @@ pub fn terminal(comparison: &Comparison, paint: Paint, width: u16) -> String {
 #[doc(hidden)]
 pub fn closing(comparison: &Comparison, paint: Paint, width: u16) -> String {
     let mut lines = findings(comparison, paint, width, |mut section| {
-        let mut lines = Vec::from_iter(differences(&section));
+        let mut lines = Vec::from_iter(survival(&section));
+        lines.extend(differences(&section));
         let others = section.rows.extract_if(.., |row| !is_main(&row.measure.name));
         let differing: Vec<_> =
             others.filter(|row| row.larger).map(|row| row.measure.title.as_str()).collect();

@@ -299,6 +299,10 @@ pub(super) fn counts(result: &SuiteResult, left_out: usize) -> Vec<String> {
             totals.runs_passed, totals.runs, result.repeat
         ));
     }
+    let runs = result.scenarios.iter().flat_map(|scenario| &scenario.runs);
+    if let Some(how_often) = crate::verdict::survivals(runs.filter_map(|run| run.figures.as_ref())) {
+        lines.push(format!("The leader survived the cut {how_often}"));
+    }
     lines
 }
 

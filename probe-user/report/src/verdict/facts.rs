@@ -36,6 +36,8 @@ pub(super) enum Finding<'r> {
     },
     /// A recording lacks its end, and nothing else.
     CutOff,
+    /// A recording ended while the cluster was not healthy, and nothing else is undecided.
+    EndedUnhealthy,
     Interrupted,
     Error {
         reason: Option<&'r str>,
@@ -79,6 +81,11 @@ impl<'r> Finding<'r> {
             }
             RunVerdict::Unknown if result.recording.is_some() && result.accepted == Accepted::Yes => {
                 Self::CutOff
+            }
+            RunVerdict::Unknown
+                if result.grounds.ended_unhealthy && result.figures.accepted() == Accepted::Yes =>
+            {
+                Self::EndedUnhealthy
             }
             RunVerdict::Unknown => {
                 Self::Unknown { has_expectations, undecided: criteria_judged(result, Accepted::Unknown) }

@@ -2,7 +2,7 @@
 
 use crate::text::capitalised;
 use netsplit_judge::{
-    record::{Accepted, OutageEnd, Severity, TransitionKind},
+    record::{Accepted, Figures, OutageEnd, Severity, TransitionKind},
     verdict::{Criterion, RunResult, RunVerdict, StepDoes, figures::rows},
 };
 use netsplit_model::clock::in_seconds;
@@ -43,17 +43,21 @@ pub(super) fn seen_and_untried(result: &RunResult) -> String {
     )
 }
 
-/// Returns the answer of a run with `--survive`. No other run of a policy has expectations without an action.
+/// Returns the answer of a run with `--survive`.
 pub(super) fn survival(result: &RunResult) -> Option<String> {
-    if result.made_from.is_none() || result.expectations.is_empty() {
-        return None;
-    }
-    let verb = match result.verdict {
-        RunVerdict::Fail => "did not survive",
-        RunVerdict::Pass | RunVerdict::Unknown | RunVerdict::NotAcceptable => "survived",
-        RunVerdict::Invalid | RunVerdict::Error => return None,
-    };
+    let verb = if result.figures.survived? { "survived" } else { "did not survive" };
     Some(format!("The leader {verb} the cut of {}.", in_seconds(length_s(result)?)))
+}
+
+/// Says in how many of these runs the leader survived, such as `in 4 of 5 runs`. `None` if none of them has answered that.
+pub(crate) fn survivals<'f>(runs: impl Iterator<Item = &'f Figures>) -> Option<String> {
+    let answers: Vec<bool> = runs.filter_map(|figures| figures.survived).collect();
+    let survived = answers.iter().filter(|answer| **answer).count();
+    match answers.len() {
+        0 => None,
+        1 => Some(format!("in {survived} of 1 run")),
+        runs => Some(format!("in {survived} of {runs} runs")),
+    }
 }
 
 /// Points to `--survive`, if `--for` made the cut of a policy too short for a failover.

@@ -22,6 +22,10 @@ pub(super) fn plan(args: &Args, text: &str) -> miette::Result<(Vec<Factor>, Vec<
     if let Some(slowest) = labs.max_by_key(Inventory::failover) {
         all = variants_on(&slowest)?;
     }
+    let file = std::path::absolute(&args.scenario).ok().and_then(|path| path.to_str().map(str::to_owned));
+    for variant in &mut all {
+        variant.prepared = variant.prepared.clone().made_of(file.clone());
+    }
     Ok((factors, all))
 }
 

@@ -48,6 +48,10 @@ pub struct Grounds {
     pub healthy_after_s: Option<f64>,
     /// How long the run would wait for that, in seconds. `null` if it did not wait.
     pub recovery_limit_s: Option<f64>,
+    /// Whether a recording saw that the cluster was not healthy at its end. Missing if not.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ended_unhealthy: bool,
 }
 
 /// One thing that a run rests on.
@@ -118,6 +122,7 @@ impl Grounds {
         }
         Self {
             late_by_s,
+            ended_unhealthy: false,
             baseline: baseline::of(evidence, history, zero, error),
             fault,
             coverage: coverage::of(&gaps),

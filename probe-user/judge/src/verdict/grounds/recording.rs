@@ -26,13 +26,14 @@ pub(super) fn of(outcome: &Outcome<'_>, zero: Zero) -> Grounds {
         let nodes: Vec<_> = on.nodes.iter().map(String::as_str).collect();
         grounds.baseline =
             state("began", &lacks_now(&before(&evidence.events, zero.at).collect::<Vec<_>>(), &nodes));
-        grounds.recovery = at_the_end(outcome, &nodes, zero.at);
+        (grounds.recovery, grounds.ended_unhealthy) = at_the_end(outcome, &nodes, zero.at);
         grounds.recovery_limit_s = on.recovery().map(|limit| limit.as_secs_f64());
     }
     grounds
 }
 
-fn at_the_end(outcome: &Outcome<'_>, nodes: &[&str], begin: BootInstant) -> Ground {
+/// Returns how the cluster was at the end, and whether it was seen to be unhealthy.
+fn at_the_end(outcome: &Outcome<'_>, nodes: &[&str], begin: BootInstant) -> (Ground, bool) {
     let evidence = outcome.evidence;
     let end = checkpoint(&evidence.events, Checkpoint::End).unwrap_or(evidence.end);
     match health(&evidence.events, nodes, begin, end) {
@@ -44,13 +45,14 @@ fn at_the_end(outcome: &Outcome<'_>, nodes: &[&str], begin: BootInstant) -> Grou
             }
             let ground = state("ended", &lacks);
             let unchecked = unchecked_standbys(&evidence.events, nodes, last_seconds, end);
-            Ground { said: [vec![ground.said], unchecked].concat().join("; "), ..ground }
+            let said = [vec![ground.said], unchecked].concat().join("; ");
+            (Ground { said, ..ground }, !lacks.is_empty())
         }
-        Health::Lacks(lacks) => state("ended", &lacks),
-        Health::Unseen(gap) => Ground::new(
-            Accepted::Unknown,
-            format!("{} was not seen when the recording ended: {}", gap.of, gap.why),
-        ),
+        Health::Lacks(lacks) => (state("ended", &lacks), true),
+        Health::Unseen(gap) => {
+            let said = format!("{} was not seen when the recording ended: {}", gap.of, gap.why);
+            (Ground::new(Accepted::Unknown, said), false)
+        }
     }
 }
 

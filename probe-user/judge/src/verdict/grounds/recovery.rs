@@ -111,7 +111,7 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
             Ground::new(
                 if has_waited { Accepted::No } else { Accepted::Unknown },
                 format!(
-                    "{node} had not caught up {}: it lacked the last {writes} writes",
+                    "the node {node} had not caught up {}: it lacked the last {writes} writes",
                     of_limit.until(at)
                 ),
             )

@@ -208,7 +208,9 @@ fn without_wal_the_lists_decide_and_the_result_says_so() {
     let recovery = judged(idle, "").grounds.recovery;
     assert_eq!(recovery.holds, Accepted::Yes);
     assert!(
-        recovery.said.ends_with("no WAL moved, so only the servers' lists show that the standbys stream")
+        recovery
+            .said
+            .ends_with("no WAL moved at the end, so only the servers' lists show that the standbys stream")
     );
 }
 
@@ -258,4 +260,15 @@ fn reads_that_failed_meet_no_limit_on_their_age() {
         let expectation = format!("expect = [{{ that = 'stale-reads', at_most = '{limit}' }}]");
         assert_eq!(judged(story(), &expectation).expectations[0].verdict, expected);
     }
+}
+
+#[test]
+fn a_standby_that_stops_was_not_seen_to_lack_the_writes_just_before() {
+    // Commits wait for a standby, so none is acknowledged while both are off.
+    let story = listed_as_healthy().writing(-8.0, 0.9).wal("pg1", -8.0, END).writing(22.0, END);
+    let story = ["pg2", "pg3"].into_iter().fold(story, |story, node| {
+        let stopped = story.following(node, -8.0, -0.4).stopped(1.0, node);
+        stopped.inside(21.0, node, false, 1).following(node, 21.5, END)
+    });
+    assert_eq!(seconds(judged(story, "").figures.unreplicated.as_ref()), ("0".to_owned(), false));
 }

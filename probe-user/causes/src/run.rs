@@ -325,9 +325,7 @@ impl<'r> Run<'r> {
 /// Returns the synchronous ones of these standbys.
 pub fn synchronous(standbys: Option<&Standbys>) -> Vec<&str> {
     let all = standbys.into_iter().flatten();
-    all.filter(|(_, it)| ["sync", "quorum"].contains(&it.sync_state.as_str()))
-        .map(|(name, _)| name.as_str())
-        .collect()
+    all.filter(|(_, it)| it.is_synchronous()).map(|(name, _)| name.as_str()).collect()
 }
 
 /// Returns the time between two moments in words.

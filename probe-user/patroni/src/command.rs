@@ -80,12 +80,17 @@ fn scenario_file(run: &Run<'_>) -> String {
 
 /// Returns whether a lab can run the scenario. It cannot be a standby cluster or pods, and has its own names for nodes.
 fn fits_a_lab(run: &Run<'_>) -> bool {
-    let is_named = |node: &String| {
-        ['"', '\''].iter().any(|quote| run.scenario.text.contains(&format!("{quote}{node}{quote}")))
-    };
     let mut foreign = run.environment.nodes.iter().filter(|node| !LAB_NODES.contains(&node.as_str()));
     let has_steps = netsplit_record::recording(&run.evidence.events).is_none();
-    has_steps && run.setup.standby_cluster.is_none() && !run.is_in_pods() && !foreign.any(is_named)
+    has_steps
+        && run.setup.standby_cluster.is_none()
+        && !run.is_in_pods()
+        && !foreign.any(|node| is_named(run, node))
+}
+
+/// Returns whether the scenario has a node by its name, and not by its role.
+pub(crate) fn is_named(run: &Run<'_>, node: &str) -> bool {
+    ['"', '\''].iter().any(|quote| run.scenario.text.contains(&format!("{quote}{node}{quote}")))
 }
 
 /// Returns the options for a lab like the run's cluster, except for the key that is varied.

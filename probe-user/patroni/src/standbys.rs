@@ -62,6 +62,12 @@ fn how_to_try_a_crash(run: &Run<'_>, found: &Unreplicated<'_>) -> Option<String>
         return None;
     }
     match command::crash(run).filter(|_| found.lasts_to_the_end_of_the_fault(run)) {
+        Some(command) if run.environment.nodes.iter().any(|node| command::is_named(run, node)) => {
+            let primary = &found.time.primary;
+            Some(format!(
+                "The file names nodes, and any node can lead a new lab. Write `@leader` for {primary}, and `@replica` for its standbys. Then try a crash: `{command}`"
+            ))
+        }
         Some(command) => Some(format!("To try a crash: `{command}`")),
         None => Some(
             "To try a crash, add a step with `power_off = true` and `node = \"@leader\"` in that time."

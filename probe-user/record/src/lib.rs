@@ -90,7 +90,7 @@ pub use {
     },
     history::{Defect, HARMFUL_WAIT, RecoveryDoubt, Replication, UnreplicatedTime, WaitEnd, WriteWait},
     marks::recording,
-    metrics::is_return_unseen,
+    metrics::{is_listed_as_back, is_return_unseen},
     reads::Reader,
     rules::rules_in_words,
     wal::{Stall, Wal},

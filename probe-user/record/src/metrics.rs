@@ -302,8 +302,7 @@ fn is_away(view: &View, node: &str) -> bool {
 ///
 /// `events` must be in order.
 pub fn member_back(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
-    let (last, serves) = member_serves(ordered)?;
-    let work = work_of_all_nodes(ordered);
+    let (last, serves, work) = member_serves_and_works(ordered)?;
     // An older run did not wait for the work, so only what it has seen counts against it.
     let is_older = checkpoint(ordered, Checkpoint::End).is_some()
         && ordered.iter().all(|event| event.kind() != EventKind::Replay);
@@ -315,29 +314,36 @@ pub fn member_back(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
 
 /// Returns whether these nodes serve again, but the record does not show since when the standbys and the readers work.
 pub fn is_return_unseen(ordered: &[&Event]) -> bool {
-    member_serves(ordered).is_some() && work_of_all_nodes(ordered).is_inexact()
+    member_serves_and_works(ordered).is_some_and(|(_, _, work)| work.is_inexact())
 }
 
-fn work_of_all_nodes<'e>(ordered: &[&'e Event]) -> Work<'e> {
-    let environment = ordered.iter().find_map(|event| event.after::<Environment>());
-    let nodes: Vec<_> = environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
-    Work::since_the_last_change(ordered, &nodes)
+/// Returns whether the servers list these nodes as serving after they were away, whatever their work shows.
+pub fn is_listed_as_back(ordered: &[&Event]) -> bool {
+    member_serves_and_works(ordered).is_some()
 }
 
-/// Does what [`member_back`] does, by what the servers list.
-fn member_serves(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
-    let cuts: Vec<_> = cuts(ordered).collect();
-    let actions: Vec<_> = actions(ordered).collect();
-    let nodes = touched(ordered);
-    let starts = actions.iter().map(|(_, began, _)| *began);
-    let first = cuts.first().map(|event| event.boot_ns).into_iter().chain(starts.clone()).min()?;
+/// Returns the end of the last cut or action on a node, since when the nodes have served again, and the work since that end.
+fn member_serves_and_works<'e>(ordered: &[&'e Event]) -> Option<(BootInstant, BootInstant, Work<'e>)> {
     let revert = ordered.iter().rfind(|event| event.kind() == EventKind::Reverted).map(|event| event.boot_ns);
     // The cut is still in force, so no node can be back.
-    if revert.is_none() && !cuts.is_empty() {
+    if revert.is_none() && cuts(ordered).next().is_some() {
         return None;
     }
-    let last = revert.into_iter().chain(actions.iter().map(|(_, _, end)| *end)).max()?;
-    let mut begins = starts.max();
+    let last = revert.into_iter().chain(actions(ordered).map(|(_, _, end)| end)).max()?;
+    let environment = ordered.iter().find_map(|event| event.after::<Environment>());
+    let nodes: Vec<_> = environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
+    let work = Work::since(ordered, &nodes, last);
+    // A standby whose stream has stalled was away, although the servers have listed it all the time.
+    let has_stalled = work.has_failed() || work.since.is_some();
+    Some((last, member_serves(ordered, last, has_stalled)?, work))
+}
+
+/// Returns since when the servers list the nodes as serving, from the moment `last` on.
+fn member_serves(ordered: &[&Event], last: BootInstant, has_stalled: bool) -> Option<BootInstant> {
+    let nodes = touched(ordered);
+    let starts: Vec<_> = actions(ordered).map(|(_, began, _)| began).collect();
+    let first = cuts(ordered).map(|event| event.boot_ns).chain(starts.iter().copied()).min()?;
+    let mut begins = starts.into_iter().max();
     // A PostgreSQL can be back before its manager or its proxy has missed it.
     let is_away = |view: &View, node: &str| is_away(view, node) || view.inside_now(node) == Some(&None);
     let mut view = View::default();
@@ -351,8 +357,9 @@ fn member_serves(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
         }
         view.take(event);
         was_away = was_away || event.boot_ns >= first && nodes.iter().any(|node| is_away(&view, node));
-        if event.boot_ns >= last && was_away && nodes.iter().all(|node| is_back(&view, node)) {
-            return Some((last, event.boot_ns));
+        if event.boot_ns >= last && (was_away || has_stalled) && nodes.iter().all(|node| is_back(&view, node))
+        {
+            return Some(event.boot_ns);
         }
     }
     None

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 use crate::{Coverage, Unseen, View, digest::is_after_left_out};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, InsideState, Observation, WalReceiver, Watched},
+    events::{Event, InsideState, Observation, Streaming, WalReceiver, Watched},
 };
 
 /// The longest time between two reports of a position that moves. A standby that gets a position within this time was not seen to lack it.
@@ -31,6 +31,8 @@ pub(crate) struct NodeWal {
     replay_modes: Vec<(BootInstant, ReplayMode)>,
     /// The moments from which it was a running standby, or no longer was.
     is_standby: Vec<(BootInstant, bool)>,
+    /// The moments from which its commits waited for a standby, or no longer did.
+    is_synchronous: Vec<(BootInstant, bool)>,
     /// The times in which netsplit did not see it.
     gaps: Vec<Unseen>,
 }
@@ -83,6 +85,11 @@ impl Wal {
                         matches!(&state.after, InsideState::Answers(inside) if inside.in_recovery);
                     wal.entry(name).is_standby.push((event.boot_ns, is_standby));
                 }
+                Observation::Replication(standbys) => {
+                    let waits =
+                        standbys.after.iter().flat_map(|all| all.values()).any(Streaming::is_synchronous);
+                    wal.entry(name).is_synchronous.push((event.boot_ns, waits));
+                }
                 Observation::Lsn(lsn) => {
                     let received = &mut wal.entry(name).received;
                     received.add(event, lsn.after.bytes(), &view, coverage);
@@ -133,6 +140,11 @@ impl NodeWal {
     /// Returns since when netsplit has not seen it, if that lasts to the end of the record.
     pub(crate) fn unseen_since(&self) -> Option<BootInstant> {
         self.gaps.iter().find(|gap| gap.until.is_none()).map(|gap| gap.since)
+    }
+
+    /// Returns whether it listed a synchronous standby at a moment.
+    pub(crate) fn is_synchronous_at(&self, at: BootInstant) -> bool {
+        self.is_synchronous.iter().rfind(|(since, _)| *since <= at).is_some_and(|(_, waits)| *waits)
     }
 
     /// Returns whether it stopped running as a standby between two moments.

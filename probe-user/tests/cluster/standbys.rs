@@ -19,7 +19,7 @@ fn cut(rule: &str) -> String {
 }
 
 #[test]
-fn stalled_streams_failed_reads_and_a_paused_replay_are_seen() {
+fn stalled_streams_failed_reads_and_a_frozen_replay_are_seen() {
     let lab = lab("useless", &[]);
     let leader = lab.leader();
     let standby = lab.inventory().names().into_iter().find(|node| *node != leader).unwrap().to_owned();
@@ -59,10 +59,13 @@ fn stalled_streams_failed_reads_and_a_paused_replay_are_seen() {
         &said,
     );
 
-    let pause = "accept.recovery = '10s'\n\
-        step = [{ node = '@any-replica', exec = \"psql -c 'SELECT pg_wal_replay_pause()'\" }]";
-    let (Reported { result, .. }, said, ()) = run(lab.inventory(), pause, |_| ());
+    // Patroni would resume a replay that is only paused.
+    let frozen = r#"accept.recovery = '10s'
+        [[step]]
+        node = '@any-replica'
+        exec = """kill -STOP $(psql -Atc "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'")""" "#;
+    let (Reported { result, .. }, said, ()) = run(lab.inventory(), frozen, |_| ());
     second_try::if_spoiled(&result, RunVerdict::NotAcceptable);
     assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");
-    assert!(result.grounds.recovery.said.ends_with("because its replay is paused"), "{said}");
+    assert!(result.grounds.recovery.said.contains("replayed"), "{said}");
 }

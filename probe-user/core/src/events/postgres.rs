@@ -240,6 +240,14 @@ pub struct Streaming {
 }
 
 impl Streaming {
+    /// Returns whether commits wait for this standby.
+    #[doc(hidden)]
+    pub fn is_synchronous(&self) -> bool {
+        ["sync", "quorum"].contains(&self.sync_state.as_str())
+    }
+}
+
+impl Streaming {
     /// The state that a login without the right to see it gets.
     pub const HIDDEN: &'static str = "unknown";
 }

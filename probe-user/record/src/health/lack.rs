@@ -121,6 +121,8 @@ pub(super) enum NodeLack<'a> {
         is_paused: bool,
     },
     NotCaughtUpYet,
+    /// Its pgbouncer answered before the fault.
+    SilentPooler,
 }
 
 /// How far a standby takes its leader's WAL.

@@ -94,6 +94,7 @@ impl fmt::Display for NodeLack<'_> {
                 };
                 write!(f, "it has not {verb} the WAL of the last {}{why}", seconds(*length))
             }
+            Self::SilentPooler => f.write_str("pgbouncer does not answer"),
             Self::NotCaughtUpYet => f.write_str("it has not been seen to catch up yet"),
         }
     }

@@ -15,7 +15,7 @@ use crate::{
 };
 use netsplit_model::{
     clock::BootInstant,
-    events::{Checkpoint, ClientWrite, Event, EventKind, GapCause, NamedWrite, WriteOutcome},
+    events::{Checkpoint, ClientWrite, Event, EventKind, GapCause, NamedWrite, PoolerState, WriteOutcome},
 };
 
 /// A standby that gets no further for this long, while its leader is ahead, does not work.
@@ -69,9 +69,12 @@ impl<'a> Work<'a> {
     pub(crate) fn since_the_last_change(ordered: &[&Event], nodes: &[&'a str]) -> Self {
         let applied =
             ordered.iter().rfind(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns);
-        let Some((from, last)) = put_back(ordered).max(applied).zip(ordered.last()) else {
-            return Self::default();
-        };
+        put_back(ordered).max(applied).map_or_else(Self::default, |from| Self::since(ordered, nodes, from))
+    }
+
+    /// Returns the work of these nodes from a moment until the clients end. `ordered` must be in order.
+    pub(crate) fn since(ordered: &[&Event], nodes: &[&'a str], from: BootInstant) -> Self {
+        let Some(last) = ordered.last() else { return Self::default() };
         // The clients end after that mark.
         let now = checkpoint(ordered, Checkpoint::End).unwrap_or(last.boot_ns);
         let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
@@ -90,6 +93,9 @@ impl<'a> Work<'a> {
         let moments = Moments { baseline: baseline.unwrap_or(from), from, now };
         let mut work = Self::default();
         work.add_standbys(ordered, &Wal::of(ordered, coverage), nodes, moments);
+        for node in nodes {
+            work.add_pooler(ordered, node, moments);
+        }
         for reader in Reader::all(ordered, coverage, now) {
             if reader.was_answered_by(moments.baseline) {
                 work.add_reader(&reader, moments);
@@ -194,6 +200,24 @@ impl<'a> Work<'a> {
         }
         if let Some(end) = end_of_last_standstill(positions, leader.positions).filter(|end| end.at > from) {
             self.works_since(end.at, end.earliest);
+        }
+    }
+
+    /// A proxy asks only Patroni, so it keeps sending clients to a dead pgbouncer. A reader's own session can be on another node.
+    fn add_pooler(&mut self, ordered: &[&Event], node: &'a str, Moments { baseline, from, .. }: Moments) {
+        let mut changes: Vec<(BootInstant, bool)> = Vec::new();
+        for event in ordered.iter().filter(|event| event.node.as_deref() == Some(node)) {
+            changes
+                .extend(event.after::<PoolerState>().map(|state| (event.boot_ns, state.waiting.is_some())));
+        }
+        changes.dedup_by_key(|(_, answers)| *answers);
+        if !changes.iter().rfind(|(at, _)| *at <= baseline).is_some_and(|(_, answers)| *answers) {
+            return;
+        }
+        match changes.last() {
+            Some(&(_, false)) => self.lacks.push(Lack::of_node(node, NodeLack::SilentPooler)),
+            Some(&(at, true)) if at > from => self.works_since(at, at),
+            _ => {}
         }
     }
 

@@ -251,6 +251,9 @@ impl<'r> Cluster<'r> {
     fn wait_of(&self, counted: &Counted<'_>, primary: &str) -> (WriteWait, Option<Doubt>) {
         let write = counted.write;
         let until = |until, end| WriteWait { acknowledged: write.end, until, end, line: write.line };
+        if self.was_confirmed_before_a_stop(write, primary) {
+            return (until(write.end, WaitEnd::Received), None);
+        }
         let Some(needed) = self.position_of(counted, primary) else {
             return (until(write.end, WaitEnd::Unseen), Some(Doubt::NodeUnseen { node: primary.to_owned() }));
         };
@@ -262,12 +265,7 @@ impl<'r> Cluster<'r> {
             unseen = (self.coverage.earliest(&self.sources_of_lead, promotion), None);
         }
         for standby in self.standbys_of(primary) {
-            let of_standby = self.wal.nodes.get(standby);
-            // A standby that stops does not report its last position.
-            if of_standby.is_some_and(|node| node.stops_between(write.begin, write.end + SAMPLING)) {
-                return (until(write.end, WaitEnd::Received), None);
-            }
-            let receipt = Receipt::of(of_standby, &needed);
+            let receipt = Receipt::of(self.wal.nodes.get(standby), &needed);
             if let Some(at) = receipt.seen.filter(|at| *at < wait.until) {
                 wait = until(at, WaitEnd::Received);
             }
@@ -284,6 +282,13 @@ impl<'r> Cluster<'r> {
             return (until(unseen_since, WaitEnd::Unseen), Some(doubt));
         }
         (wait, (wait.end == WaitEnd::EndOfRecord).then_some(Doubt::NotReceivedAtTheEnd))
+    }
+
+    /// A standby that stops does not report its last position. But a commit that waited for a standby has reached one.
+    fn was_confirmed_before_a_stop(&self, write: &Write, primary: &str) -> bool {
+        let mut standbys = self.standbys_of(primary).filter_map(|standby| self.wal.nodes.get(standby));
+        self.wal.nodes.get(primary).is_some_and(|node| node.is_synchronous_at(write.end))
+            && standbys.any(|standby| standby.stops_between(write.begin, write.end + SAMPLING))
     }
 
     fn promotion_after(&self, write: &Write) -> Option<BootInstant> {

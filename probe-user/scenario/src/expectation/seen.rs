@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{ExpectedState, NodeCondition};
 use netsplit_model::{clock::BootInstant, events::Watched, policy::Role};
-use netsplit_record::{RESOLUTION, View, is_return_unseen, member_back, touched};
+use netsplit_record::{RESOLUTION, View, is_listed_as_back, is_return_unseen, member_back, touched};
 
 pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &Timing) -> Evaluation {
     let nodes = evidence.nodes_of(&condition.node);
@@ -32,7 +32,7 @@ pub(super) const STAYED: &str = "the nodes take part, and were not seen to leave
 
 /// Returns whether the nodes that had a cut or an action serve, without having been away.
 pub(super) fn have_stayed(evidence: &Evidence<'_>) -> bool {
-    member_back(&evidence.events).is_none()
+    !is_listed_as_back(&evidence.events)
         && evidence.metrics.member_lost_s.is_none()
         && touched(&evidence.events).iter().all(|node| evidence.last.serves(node))
 }

@@ -3,7 +3,10 @@
 use crate::verdict::{RunResult, RunVerdict, figures::harms};
 use netsplit_model::{
     cluster::Timings,
-    events::{Checkpoint, EventKind, GapCause, LastWrite, Observation, Source, WalPosition, Watched},
+    events::{
+        Checkpoint, EventKind, GapCause, LastWrite, Observation, PoolerState, Source, Standbys, Streaming,
+        WalPosition, Watched,
+    },
 };
 use netsplit_record::{
     Accepted, Figure, in_order, member_back,
@@ -180,7 +183,12 @@ fn only_what_worked_before_the_fault_is_asked_for() {
     for (story, said) in [
         (receiving().replaying("pg3", -8.0, END, 0.0), stayed.to_owned()),
         (delayed, stayed.to_owned()),
-        (receiving().replayed(-8.0, "pg3", -9.0, |replay| replay.is_paused = true), stayed.to_owned()),
+        (
+            receiving().replayed(-8.0, "pg3", -9.0, |replay| replay.is_paused = true),
+            format!(
+                "{stayed}; pg3 only had to receive the WAL, because its replay was paused from the start"
+            ),
+        ),
         // An old record has only the received position.
         (receiving().without(|event| event.kind() == EventKind::Replay), stayed.to_owned()),
         (
@@ -221,6 +229,28 @@ fn a_member_is_back_when_it_has_caught_up() {
     assert_eq!(back(both_from(1.0)), Some(boot(21.0)));
     assert_eq!(back(both_from(33.0)), Some(boot(33.0)));
     assert_eq!(back(cut()), None);
+    // A later step that touches no node does not hide the wait.
+    assert_eq!(back(both_from(33.0).acted(40.0, 40.1, "")), Some(boot(33.0)));
+}
+
+#[test]
+fn a_member_whose_stream_stalled_was_away_although_it_was_listed() {
+    let back = |story: Story| member_back(&in_order(&story.events)).map(|(_, back)| back);
+    let listed = |story: Story| story.member(20.0, "pg1", Some("primary"));
+    assert_eq!(back(listed(both_from(33.0))), Some(boot(33.0)));
+    assert_eq!(back(listed(both_from(1.0))), None);
+}
+
+#[test]
+fn a_pgbouncer_that_answered_before_the_fault_must_answer_again() {
+    let pooler =
+        |story: Story, at, waiting| story.tell(at, "pg2", Source::Pgbouncer, PoolerState { waiting });
+    let killed = || pooler(pooler(both_from(1.0), -8.0, Some(0)), 5.0, None);
+    let dead = judged(killed(), "");
+    assert_eq!(dead.verdict, RunVerdict::NotAcceptable);
+    assert!(dead.grounds.recovery.said.ends_with("pg2: pgbouncer does not answer"));
+    assert_eq!(judged(pooler(killed(), 26.0, Some(0)), "").grounds.healthy_after_s, Some(6.0));
+    assert_eq!(judged(pooler(both_from(1.0), -8.0, None), "").verdict, RunVerdict::Pass);
 }
 
 fn without_reads_until(at: f64) -> Story {
@@ -263,12 +293,17 @@ fn reads_that_failed_meet_no_limit_on_their_age() {
 }
 
 #[test]
-fn a_standby_that_stops_was_not_seen_to_lack_the_writes_just_before() {
-    // Commits wait for a standby, so none is acknowledged while both are off.
-    let story = listed_as_healthy().writing(-8.0, 0.9).wal("pg1", -8.0, END).writing(22.0, END);
-    let story = ["pg2", "pg3"].into_iter().fold(story, |story, node| {
-        let stopped = story.following(node, -8.0, -0.4).stopped(1.0, node);
-        stopped.inside(21.0, node, false, 1).following(node, 21.5, END)
-    });
-    assert_eq!(seconds(judged(story, "").figures.unreplicated.as_ref()), ("0".to_owned(), false));
+fn a_synchronous_standby_that_stops_had_the_writes_just_before() {
+    for (sync_state, waited) in [("sync", "0"), ("async", "22")] {
+        let streaming = Streaming { state: "streaming".to_owned(), sync_state: sync_state.to_owned() };
+        let standbys: Standbys = [("pg2".to_owned(), streaming)].into();
+        let mut story = listed_as_healthy().tell(-8.5, "pg1", Source::Postgres, Some(standbys));
+        story = story.writing(-8.0, 0.9).write(1.0, 20.9, "unknown").writing(22.0, END).wal("pg1", -8.0, END);
+        for node in ["pg2", "pg3"] {
+            story = story.following(node, -8.0, -0.4).stopped(1.0, node);
+            story = story.inside(22.0, node, false, 1).following(node, 22.1, END);
+        }
+        let figure = judged(story, "").figures.unreplicated;
+        assert_eq!(seconds(figure.as_ref()), (waited.to_owned(), false), "{sync_state}");
+    }
 }

@@ -294,16 +294,18 @@ fn reads_that_failed_meet_no_limit_on_their_age() {
 
 #[test]
 fn a_synchronous_standby_that_stops_had_the_writes_just_before() {
-    for (sync_state, waited) in [("sync", "0"), ("async", "22")] {
+    for (sync_state, waited) in [("sync", "0"), ("async", "23")] {
         let streaming = Streaming { state: "streaming".to_owned(), sync_state: sync_state.to_owned() };
         let standbys: Standbys = [("pg2".to_owned(), streaming)].into();
         let mut story = listed_as_healthy().tell(-8.5, "pg1", Source::Postgres, Some(standbys));
-        story = story.writing(-8.0, 0.9).write(1.0, 20.9, "unknown").writing(22.0, END).wal("pg1", -8.0, END);
+        story =
+            (1..22).fold(story.writing(-8.0, 0.9), |story, at| story.write(f64::from(at), 0.9, "unknown"));
+        story = story.writing(22.0, END).wal("pg1", -8.0, END);
         for node in ["pg2", "pg3"] {
             story = story.following(node, -8.0, -0.4).stopped(1.0, node);
             story = story.inside(22.0, node, false, 1).following(node, 22.1, END);
         }
         let figure = judged(story, "").figures.unreplicated;
-        assert_eq!(seconds(figure.as_ref()), (waited.to_owned(), false), "{sync_state}");
+        assert_eq!(seconds(figure.as_ref()), (waited.to_owned(), false), "{sync_state}: {figure:?}");
     }
 }

@@ -37,8 +37,10 @@ fn runs_are_aligned_at_the_first_packet_hit() {
     let made = records::comparison();
     let reader = Reader::of(&made.page());
     let lanes = reader.lanes();
-    let of_run =
-        |run: String| ["Writes", "Leader key (DCS)", "Session with pg2"].map(|lane| format!("{run}, {lane}"));
+    let of_run = |run: String| {
+        ["Writes", "Writes on a standby", "Leader key (DCS)", "Session with pg2"]
+            .map(|lane| format!("{run}, {lane}"))
+    };
     let levels = ["drop", "reset"].into_iter();
     let runs = levels.flat_map(|level| (1..=5).map(move |run| format!("{level}, run {run}")));
     assert_eq!(lanes, runs.flat_map(of_run).collect::<Vec<_>>());

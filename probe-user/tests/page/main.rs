@@ -128,11 +128,11 @@ fn the_picture_has_a_lane_for_everything_that_was_watched() {
         ["Role in the DCS", "REST API", "PostgreSQL, outside", "PostgreSQL, inside", "HAProxy sends"]
             .map(|name| format!("{node}, {name}"))
     };
-    let of_all =
-        ["Clients, Accepts writes", "Clients, Writes", "What was done, Steps", "What was done, Cut of pg2"]
-            .into_iter()
-            .chain(["Cluster, Leader key (DCS)", "Cluster, HAProxy's primary"])
-            .chain(["Cluster, etcd (DCS)"]);
+    let of_all = ["Clients, Accepts writes", "Clients, Writes", "Clients, Writes on a standby"]
+        .into_iter()
+        .chain(["What was done, Steps", "What was done, Cut of pg2"])
+        .chain(["Cluster, Leader key (DCS)", "Cluster, HAProxy's primary"])
+        .chain(["Cluster, etcd (DCS)"]);
     let expected: Vec<String> = of_all
         .map(str::to_owned)
         .chain(["pg1", "pg2", "pg3"].iter().flat_map(|node| of_node(node)))
@@ -166,8 +166,9 @@ fn pointing_and_the_keyboard_show_the_detail() {
     let _: bool = reader.ask("(document.querySelector('.scroll').focus(), true)");
     reader.press("Tab", 0);
     assert!(reader.text(".detail").contains("Clients, Accepts writes"));
-    reader.press("ArrowDown", 0);
-    reader.press("ArrowDown", 0);
+    for _ in 0..3 {
+        reader.press("ArrowDown", 0);
+    }
     reader.press("Home", 0);
     let first = reader.text(".detail");
     let focus: String = reader.ask("document.activeElement.outerHTML.slice(0, 300)");

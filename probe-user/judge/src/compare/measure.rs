@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::{MEASURES, application};
 use crate::verdict::RunResult;
 use Unit::{Count, Seconds, SecondsUntil};
-use netsplit_record::{Accepted, Metrics};
+use netsplit_record::{Accepted, Metrics, WRITE_PAUSE};
 
 /// A number that a run can have.
 #[derive(Clone, Copy)]
@@ -153,7 +153,10 @@ pub(super) const OF_PLACES: &[Measure] =
 /// The measures of the standbys. They are newer still.
 pub(super) const OF_STANDBYS: &[Measure] = &[
     measure("unreplicated", "writes reached no standby", Seconds, |of| known(of.unreplicated_s)),
-    measure("read_outage", "clients could not read", Seconds, |of| known(of.read_outage_s)),
+    measure("read_outage", "clients could not read", Seconds, |of| {
+        // As with writes, a short pause is no outage.
+        known(of.read_outage_s.map(|seconds| if seconds < WRITE_PAUSE.as_secs_f64() { 0.0 } else { seconds }))
+    }),
 ];
 
 /// The measures that would say "never" if no role was watched.
@@ -218,6 +221,15 @@ mod tests {
         assert_eq!(read("writes_back", &quiet), Reading::Nothing, "they never stopped");
         assert_eq!(read("two_primaries", &quiet), Reading::Number(0.0));
         assert_eq!(read("two_primaries", &Metrics::default()), Reading::Nothing);
+    }
+
+    #[test]
+    fn a_short_pause_of_reads_is_no_outage() {
+        for (seconds, expected) in [(0.1, 0.0), (28.0, 28.0)] {
+            let mut metrics = Metrics::default();
+            metrics.read_outage_s = Some(seconds);
+            assert_eq!((OF_STANDBYS[1].read)(&metrics), Reading::Number(expected));
+        }
     }
 
     #[test]

@@ -83,14 +83,14 @@ pub use {
     figures::{
         ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, Severity, WritesAtRisk,
     },
-    health::{ClusterLack, lacks_of_work, unchecked_standbys},
+    health::{ClusterLack, WorkInWords},
     history::{
         ActionDone, ApplicationHistory, CutByHand, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd,
         Place, STEADY,
     },
     history::{Defect, HARMFUL_WAIT, RecoveryDoubt, Replication, UnreplicatedTime, WaitEnd, WriteWait},
     marks::recording,
-    metrics::{is_listed_as_back, is_return_unseen},
+    metrics::MemberReturn,
     reads::Reader,
     rules::rules_in_words,
     wal::{Stall, Wal},

@@ -302,40 +302,50 @@ fn is_away(view: &View, node: &str) -> bool {
 ///
 /// `events` must be in order.
 pub fn member_back(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
-    let (last, serves, work) = member_serves_and_works(ordered)?;
-    // An older run did not wait for the work, so only what it has seen counts against it.
-    let is_older = checkpoint(ordered, Checkpoint::End).is_some()
-        && ordered.iter().all(|event| event.kind() != EventKind::Replay);
-    if work.has_failed() || work.is_undecided() && !is_older {
-        return None;
+    let member = MemberReturn::of(ordered)?;
+    Some((member.fault_ended, member.back?))
+}
+
+/// The return of the nodes that had a cut or an action, and that the servers list as serving again.
+#[derive(Clone, Copy, Debug)]
+pub struct MemberReturn {
+    /// The end of the last cut or action on a node.
+    fault_ended: BootInstant,
+    /// Since when they serve, and the standbys and the readers work. `None` if the record does not show that work.
+    pub back: Option<BootInstant>,
+    /// Whether nothing was seen to fail, and yet the record does not show since when all works.
+    pub is_inexact: bool,
+}
+
+impl MemberReturn {
+    /// Returns `None` if the nodes were never away, or the servers do not list them as serving again. `ordered` must be in order.
+    pub fn of(ordered: &[&Event]) -> Option<Self> {
+        let fault_ended = end_of_last_fault(ordered)?;
+        let environment = ordered.iter().find_map(|event| event.after::<Environment>());
+        let nodes: Vec<_> = environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
+        let work = Work::since(ordered, &nodes, fault_ended);
+        // A standby whose stream has stalled was away, although the servers have listed it all the time.
+        let has_stalled = work.has_failed() || work.since.is_some();
+        let serves = member_serves(ordered, fault_ended, has_stalled)?;
+        // An older run did not wait for the work, so only what it has seen counts against it.
+        let is_older = checkpoint(ordered, Checkpoint::End).is_some()
+            && ordered.iter().all(|event| event.kind() != EventKind::Replay);
+        let back = if work.has_failed() || work.is_undecided() && !is_older {
+            None
+        } else {
+            work.since.max(Some(serves))
+        };
+        Some(Self { fault_ended, back, is_inexact: work.is_inexact() })
     }
-    Some((last, work.since.map_or(serves, |since| since.max(serves))))
 }
 
-/// Returns whether these nodes serve again, but the record does not show since when the standbys and the readers work.
-pub fn is_return_unseen(ordered: &[&Event]) -> bool {
-    member_serves_and_works(ordered).is_some_and(|(_, _, work)| work.is_inexact())
-}
-
-/// Returns whether the servers list these nodes as serving after they were away, whatever their work shows.
-pub fn is_listed_as_back(ordered: &[&Event]) -> bool {
-    member_serves_and_works(ordered).is_some()
-}
-
-/// Returns the end of the last cut or action on a node, since when the nodes have served again, and the work since that end.
-fn member_serves_and_works<'e>(ordered: &[&'e Event]) -> Option<(BootInstant, BootInstant, Work<'e>)> {
+/// Returns the end of the last cut or action on a node. `None` while the first cut is in force.
+fn end_of_last_fault(ordered: &[&Event]) -> Option<BootInstant> {
     let revert = ordered.iter().rfind(|event| event.kind() == EventKind::Reverted).map(|event| event.boot_ns);
-    // The cut is still in force, so no node can be back.
     if revert.is_none() && cuts(ordered).next().is_some() {
         return None;
     }
-    let last = revert.into_iter().chain(actions(ordered).map(|(_, _, end)| end)).max()?;
-    let environment = ordered.iter().find_map(|event| event.after::<Environment>());
-    let nodes: Vec<_> = environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
-    let work = Work::since(ordered, &nodes, last);
-    // A standby whose stream has stalled was away, although the servers have listed it all the time.
-    let has_stalled = work.has_failed() || work.since.is_some();
-    Some((last, member_serves(ordered, last, has_stalled)?, work))
+    revert.into_iter().chain(actions(ordered).map(|(_, _, end)| end)).max()
 }
 
 /// Returns since when the servers list the nodes as serving, from the moment `last` on.

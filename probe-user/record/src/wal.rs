@@ -144,7 +144,7 @@ impl NodeWal {
 
     /// Returns whether it listed a synchronous standby at a moment.
     pub(crate) fn is_synchronous_at(&self, at: BootInstant) -> bool {
-        self.is_synchronous.iter().rfind(|(since, _)| *since <= at).is_some_and(|(_, waits)| *waits)
+        holds_at(&self.is_synchronous, at)
     }
 
     /// Returns whether it stopped running as a standby between two moments.
@@ -157,8 +157,13 @@ impl NodeWal {
 
     /// Returns whether it was seen to run as a standby at a moment.
     pub(crate) fn is_standby_at(&self, at: BootInstant) -> bool {
-        self.is_standby.iter().rfind(|(since, _)| *since <= at).is_some_and(|(_, is_standby)| *is_standby)
+        holds_at(&self.is_standby, at)
     }
+}
+
+/// Returns whether a condition held at a moment, by the moments from which it held or no longer did.
+pub(crate) fn holds_at(changes: &[(BootInstant, bool)], at: BootInstant) -> bool {
+    changes.iter().rfind(|(since, _)| *since <= at).is_some_and(|(_, holds)| *holds)
 }
 
 impl Positions {

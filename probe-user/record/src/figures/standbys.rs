@@ -37,7 +37,7 @@ impl WritesAtRisk {
         Some(Self {
             primary: time.primary.clone(),
             from_s: zero.seconds(time.longest.acknowledged),
-            seconds: in_seconds(time.longest.length()),
+            seconds: rounded_seconds(time.longest.length()),
             writes: time.writes,
             is_harm: time.is_harm(),
             is_usual: time.is_usual,
@@ -46,7 +46,7 @@ impl WritesAtRisk {
     }
 }
 
-fn in_seconds(length: Duration) -> f64 {
+fn rounded_seconds(length: Duration) -> f64 {
     milliseconds(length.as_secs_f64())
 }
 
@@ -56,7 +56,7 @@ pub(super) fn unreplicated(history: Option<&History>, limit: Option<f64>) -> Opt
         return limit.map(|_| Figure::unmeasured(ReplicationBasis::NoPositions).judge(limit));
     };
     let longest = replication.waits.iter().map(|time| time.longest.length()).max();
-    let seconds = in_seconds(longest.unwrap_or_default());
+    let seconds = rounded_seconds(longest.unwrap_or_default());
     let figure = match &replication.doubt {
         Some(doubt) => Figure::at_least(seconds, ReplicationBasis::Doubt { doubt }),
         None if longest.is_some() => Figure::exactly(seconds, ReplicationBasis::Positions),

@@ -14,6 +14,6 @@ mod work;
 pub use baseline::lacks_for_a_fault;
 pub use hopeless::Hopeless;
 pub use lack::ClusterLack;
-pub use recovery::{Health, health, lacks_of_work, unchecked_standbys};
+pub use recovery::{Health, WorkInWords, health};
 pub use system::lacks_now;
 pub(crate) use work::Work;

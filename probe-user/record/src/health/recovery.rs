@@ -136,22 +136,20 @@ fn listed_as_healthy_since(ordered: &[&Event], nodes: &[&str], from: BootInstant
     since
 }
 
-/// Returns, in words, which standbys and readers were seen not to work between two moments. `ordered` must be in order.
-pub fn lacks_of_work(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootInstant) -> Vec<String> {
-    in_words(&work_between(ordered, nodes, from, now).lacks)
+/// What the standbys and the readers have shown between two moments.
+#[derive(Debug)]
+pub struct WorkInWords {
+    /// Those that were seen not to work.
+    pub lacks: Vec<String>,
+    /// The standbys that count as healthy although they have shown no work.
+    pub unchecked: Vec<String>,
 }
 
-/// Returns, in words, which standbys count as healthy although they have shown no work between two moments.
-pub fn unchecked_standbys(
-    ordered: &[&Event],
-    nodes: &[&str],
-    from: BootInstant,
-    now: BootInstant,
-) -> Vec<String> {
-    in_words(&work_between(ordered, nodes, from, now).unchecked)
-}
-
-fn work_between<'a>(ordered: &[&Event], nodes: &[&'a str], from: BootInstant, now: BootInstant) -> Work<'a> {
-    let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
-    Work::of(so_far, &Coverage::of(ordered), nodes, from, now)
+impl WorkInWords {
+    /// `ordered` must be in order.
+    pub fn between(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootInstant) -> Self {
+        let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
+        let work = Work::of(so_far, &Coverage::of(ordered), nodes, from, now);
+        Self { lacks: in_words(&work.lacks), unchecked: in_words(&work.unchecked) }
+    }
 }

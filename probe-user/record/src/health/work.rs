@@ -11,7 +11,7 @@ use crate::{
     operations::began,
     put_back,
     reads::Reader,
-    wal::{NodeWal, Position, Positions, SAMPLING, Wal},
+    wal::{NodeWal, Position, Positions, SAMPLING, Wal, holds_at},
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -211,7 +211,7 @@ impl<'a> Work<'a> {
                 .extend(event.after::<PoolerState>().map(|state| (event.boot_ns, state.waiting.is_some())));
         }
         changes.dedup_by_key(|(_, answers)| *answers);
-        if !changes.iter().rfind(|(at, _)| *at <= baseline).is_some_and(|(_, answers)| *answers) {
+        if !holds_at(&changes, baseline) {
             return;
         }
         match changes.last() {

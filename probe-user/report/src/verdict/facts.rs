@@ -36,8 +36,10 @@ pub(super) enum Finding<'r> {
     },
     /// A recording lacks its end, and nothing else.
     CutOff,
-    /// A recording ended while the cluster was not healthy, and nothing else is undecided.
-    EndedUnhealthy,
+    /// The run ended while the cluster was not healthy, and nothing else is undecided.
+    EndedUnhealthy {
+        is_recording: bool,
+    },
     Interrupted,
     Error {
         reason: Option<&'r str>,
@@ -83,9 +85,11 @@ impl<'r> Finding<'r> {
                 Self::CutOff
             }
             RunVerdict::Unknown
-                if result.grounds.ended_unhealthy && result.figures.accepted() == Accepted::Yes =>
+                if result.grounds.ended_unhealthy
+                    && result.figures.accepted() == Accepted::Yes
+                    && result.expectations.iter().all(|one| one.verdict == ExpectationVerdict::Pass) =>
             {
-                Self::EndedUnhealthy
+                Self::EndedUnhealthy { is_recording: result.recording.is_some() }
             }
             RunVerdict::Unknown => {
                 Self::Unknown { has_expectations, undecided: criteria_judged(result, Accepted::Unknown) }

@@ -105,8 +105,9 @@ impl fmt::Display for Finding<'_> {
                 write!(f, "The run shows nothing about the cluster: {}.", reason.unwrap_or(NO_REASON))
             }
             Self::CutOff => f.write_str("What was recorded breaks no limit."),
-            Self::EndedUnhealthy => {
-                f.write_str("The recording ended while the cluster was not healthy, so its recovery is open.")
+            Self::EndedUnhealthy { is_recording } => {
+                let what = if *is_recording { "recording" } else { "run" };
+                write!(f, "The {what} ended while the cluster was not healthy, so its recovery is open.")
             }
             Self::Interrupted => f.write_str("The run was interrupted, so it has no verdict."),
             Self::Error { reason } => write!(f, "The run has no verdict: {}.", reason.unwrap_or(NO_REASON)),

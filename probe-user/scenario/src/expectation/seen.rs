@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{ExpectedState, NodeCondition};
 use netsplit_model::{clock::BootInstant, events::Watched, policy::Role};
-use netsplit_record::{RESOLUTION, View, is_listed_as_back, is_return_unseen, member_back, touched};
+use netsplit_record::{MemberReturn, RESOLUTION, View, touched};
 
 pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &Timing) -> Evaluation {
     let nodes = evidence.nodes_of(&condition.node);
@@ -32,7 +32,7 @@ pub(super) const STAYED: &str = "the nodes take part, and were not seen to leave
 
 /// Returns whether the nodes that had a cut or an action serve, without having been away.
 pub(super) fn have_stayed(evidence: &Evidence<'_>) -> bool {
-    !is_listed_as_back(&evidence.events)
+    MemberReturn::of(&evidence.events).is_none()
         && evidence.metrics.member_lost_s.is_none()
         && touched(&evidence.events).iter().all(|node| evidence.last.serves(node))
 }
@@ -40,9 +40,10 @@ pub(super) fn have_stayed(evidence: &Evidence<'_>) -> bool {
 /// Checks that every node that was cut took part again after the last revert.
 pub(super) fn members_back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let what = "the nodes that were cut take part again";
-    let back = member_back(&evidence.events).map(|(_, back)| back);
+    let member = MemberReturn::of(&evidence.events);
+    let back = member.and_then(|member| member.back);
     let mut evaluation = window.judge_first(what, evidence, &member_sources(&evidence.events), |_| back);
-    if evaluation.verdict == ExpectationVerdict::Fail && is_return_unseen(&evidence.events) {
+    if evaluation.verdict == ExpectationVerdict::Fail && member.is_some_and(|member| member.is_inexact) {
         let why = "unknown: netsplit did not see when the standbys had caught up, and reads were answered";
         return Evaluation::unknown(evaluation.expected, why);
     }

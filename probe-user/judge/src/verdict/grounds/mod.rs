@@ -48,7 +48,7 @@ pub struct Grounds {
     pub healthy_after_s: Option<f64>,
     /// How long the run would wait for that, in seconds. `null` if it did not wait.
     pub recovery_limit_s: Option<f64>,
-    /// Whether a recording saw that the cluster was not healthy at its end. Missing if not.
+    /// Whether the cluster was seen to be unhealthy at the end of a recording, or of a run that ended before its limit. Missing if not.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ended_unhealthy: bool,
@@ -122,7 +122,7 @@ impl Grounds {
         }
         Self {
             late_by_s,
-            ended_unhealthy: false,
+            ended_unhealthy: recovered.ended_unhealthy,
             baseline: baseline::of(evidence, history, zero, error),
             fault,
             coverage: coverage::of(&gaps),

@@ -9,8 +9,7 @@ use netsplit_model::{
     events::{Checkpoint, Environment},
 };
 use netsplit_record::{
-    Accepted, Health, OutageEnd, WRITE_PAUSE, Zero, before, checkpoint, health, lacks_now, lacks_of_work,
-    stale_reads, unchecked_standbys,
+    Accepted, Health, OutageEnd, WRITE_PAUSE, Zero, before, checkpoint, health, lacks_now, stale_reads, WorkInWords,
 };
 
 /// The reads and the WAL of this last time show the state at the end.
@@ -39,13 +38,13 @@ fn at_the_end(outcome: &Outcome<'_>, nodes: &[&str], begin: BootInstant) -> (Gro
     match health(&evidence.events, nodes, begin, end) {
         Health::Since { .. } | Health::Unsettled => {
             let last_seconds = begin.max(end - LAST_SECONDS);
+            let work = WorkInWords::between(&evidence.events, nodes, last_seconds, end);
             let mut lacks = lasting_faults(outcome, end);
             if lacks.is_empty() {
-                lacks = lacks_of_work(&evidence.events, nodes, last_seconds, end);
+                lacks = work.lacks;
             }
             let ground = state("ended", &lacks);
-            let unchecked = unchecked_standbys(&evidence.events, nodes, last_seconds, end);
-            let said = [vec![ground.said], unchecked].concat().join("; ");
+            let said = [vec![ground.said], work.unchecked].concat().join("; ");
             (Ground { said, ..ground }, !lacks.is_empty())
         }
         Health::Lacks(lacks) => (state("ended", &lacks), true),

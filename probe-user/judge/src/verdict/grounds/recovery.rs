@@ -7,7 +7,7 @@ use netsplit_model::{
     events::{Checkpoint, Environment, EventKind, NodeRole},
 };
 use netsplit_record::{
-    Accepted, Health, RESOLUTION, app, checkpoint, health, milliseconds, put_back, unchecked_standbys,
+    Accepted, Health, RESOLUTION, app, checkpoint, health, milliseconds, put_back, WorkInWords,
 };
 use netsplit_scenario::{Evidence, Scenario};
 
@@ -16,6 +16,8 @@ pub(super) struct Recovered {
     pub(super) ground: Ground,
     pub(super) after_s: Option<f64>,
     pub(super) limit_s: Option<f64>,
+    /// Whether the run ended before its limit, and saw what the cluster still lacked.
+    pub(super) ended_unhealthy: bool,
 }
 
 /// A moment from which a time of recovery counts.
@@ -98,7 +100,7 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
     {
         state = before;
     }
-    let mut after_s = None;
+    let (mut after_s, mut ended_unhealthy) = (None, false);
     let ground = match catch_up::delayed(state, events) {
         Health::Since { .. } if let Some(node) = went_down(evidence, end) => Ground::new(
             Accepted::No,
@@ -142,7 +144,7 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
                 }
                 _ if !has_client => unknown(said),
                 _ => {
-                    let unchecked = unchecked_standbys(events, &nodes, from, end);
+                    let unchecked = WorkInWords::between(events, &nodes, from, end).unchecked;
                     Ground::new(Accepted::Yes, [vec![said], unchecked].concat().join("; "))
                 }
             }
@@ -154,11 +156,14 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
             let said = format!("the cluster was not healthy {}: {}", of_limit.until(end), lacks.join("; "));
             Ground::new(Accepted::No, said)
         }
-        Health::Lacks(lacks) => unknown(format!(
-            "the cluster was not healthy yet when the run ended, {}: {}",
-            of_limit.until(end),
-            lacks.join("; ")
-        )),
+        Health::Lacks(lacks) => {
+            ended_unhealthy = true;
+            unknown(format!(
+                "the cluster was not healthy yet when the run ended, {}: {}",
+                of_limit.until(end),
+                lacks.join("; ")
+            ))
+        }
         Health::Unsettled => unknown(format!(
             "the cluster looked healthy for a moment when the run ended, {}",
             of_limit.until(end)
@@ -168,7 +173,7 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
             gap.of, gap.why
         )),
     };
-    Recovered { ground, after_s, limit_s: limit.map(|limit| limit.as_secs_f64()) }
+    Recovered { ground, after_s, ended_unhealthy, limit_s: limit.map(|limit| limit.as_secs_f64()) }
 }
 
 /// Returns a node whose server went down after this moment, while the rows were read back.

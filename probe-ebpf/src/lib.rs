@@ -19,4 +19,5 @@ pub mod narrow;
 pub mod neighbour;
 pub mod reply;
 pub mod ticket;
+pub mod traffic;
 pub mod verdict;

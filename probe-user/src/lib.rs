@@ -14,6 +14,7 @@ pub mod cli;
 mod client;
 mod discover;
 mod error;
+mod listening;
 mod paths;
 mod pool;
 mod tune;

@@ -16,6 +16,9 @@ pub(crate) struct Args {
     /// Only these measurements. A wrong name prints the list of all.
     #[arg(long, value_name = "NAME", num_args = 1..)]
     only: Vec<String>,
+    /// Compare packets and applies with those of another `netsplit` program, such as that of an earlier commit.
+    #[arg(long, value_name = "PROGRAM")]
+    against: Option<PathBuf>,
 }
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
@@ -46,6 +49,11 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     }
     if !args.only.is_empty() {
         bench.arg("--only").args(&args.only);
+    }
+    if let Some(other) = &args.against {
+        bench
+            .arg("--against")
+            .arg(other.canonicalize().map_err(Failure::io("cannot find the other program"))?);
     }
     eprintln!(
         "building netsplit and the bench with optimisations; the first time, this takes some minutes …"

@@ -22,7 +22,7 @@ pub use crate::narrow::{
 
 /// The version of these types, of the maps, and of their meaning. Raise it with every change: user space
 /// refuses a datapath of another version.
-pub const ABI_VERSION: u32 = 12;
+pub const ABI_VERSION: u32 = 13;
 
 /// The maximum number of rules in a namespace, over all its cuts.
 pub const MAX_RULES: usize = 256;
@@ -398,4 +398,6 @@ mod pod {
     unsafe impl aya::Pod for DelayRoute {}
     // SAFETY: as for `RuleMask`.
     unsafe impl aya::Pod for LinkKey {}
+    // SAFETY: as for `RuleMask`.
+    unsafe impl aya::Pod for crate::traffic::TrafficKey {}
 }

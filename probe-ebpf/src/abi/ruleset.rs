@@ -3,6 +3,7 @@
 use core::mem::size_of;
 
 use super::{Carries, MAX_CLASSES, MAX_COUNTERS, MAX_RULES, RuleMask, Sieve, Way};
+use crate::traffic::PortSides;
 
 /// The number of situations: each [`Way`] with each [`Carries`].
 pub const SITUATIONS: usize = 12;
@@ -74,6 +75,8 @@ pub struct Ruleset {
     /// The rules that a packet has behind it when a rule lets it through: those of the rule's cut, and of the earlier ones. The index
     /// is the rule's counter, which stays the same while a holder has the packet.
     pub passed: [RuleMask; MAX_COUNTERS as usize],
+    /// The sides on which each rule names ports. The index is the rule's rank.
+    pub named_ports: [PortSides; MAX_RULES],
 }
 
 impl Ruleset {
@@ -105,6 +108,7 @@ impl Ruleset {
         entries: [Entry { counter: 0, action: 0, hook: 0, icmp_codes: [0; 2] }; MAX_RULES],
         sieves: [Sieve::OPEN; MAX_RULES],
         passed: [RuleMask::EMPTY; MAX_COUNTERS as usize],
+        named_ports: [PortSides::NONE; MAX_RULES],
     };
 }
 
@@ -138,7 +142,7 @@ const _: () = {
                 + 32 * (13 + SITUATIONS + MAX_COUNTERS as usize)
                 + 24
                 + (8 + 32) * MAX_DEADLINES
-                + (8 + 128) * MAX_RULES
+                + (8 + 128 + 1) * MAX_RULES
     );
 };
 

@@ -24,6 +24,7 @@ use super::{
     maps::{CONTROL, COUNTERS, HELD_UNTIL, HITS, INTERFACES, OBSERVED, PEERS, RULESETS, SEEN, STARTS_AT},
     memory::narrowed_rule_hits,
     parked::{PARKED, Parked, park, park_entry, park_neighbours},
+    traffic::count_by_peer,
 };
 
 /// What the program does with the packet.
@@ -147,6 +148,8 @@ fn carry_out<F: Frame>(
             return None;
         }
     }
+    // This comes first, so that a reader never finds a packet in the rule's counter that the table has yet to get.
+    count_by_peer(parked, entry.counter, ruleset.named_ports[rank & (MAX_RULES - 1)]);
     record(frame, parked, entry, now_ns, CONTROL.get(0)?.recording != 0);
     if action != Action::Drop {
         park_entry(entry);

@@ -11,7 +11,10 @@ use probe_ebpf::abi::{
     MAX_DELAY_ROUTES, MAX_FLOWS, MAX_JOURNAL_PAGES, MAX_LINKS, MAX_PEERS, Origin, PeerKey, Return, RuleMask,
     RuleState, Ruleset, Sightings,
 };
-use probe_ebpf::narrow::Sender;
+use probe_ebpf::{
+    narrow::Sender,
+    traffic::{MAX_TRAFFIC, TrafficKey},
+};
 
 #[map]
 pub(super) static CONTROL: Array<Control> = Array::with_max_entries(1, 0);
@@ -44,6 +47,10 @@ pub(super) static LINKS: HashMap<LinkKey, u32> = HashMap::with_max_entries(MAX_L
 
 #[map]
 pub(super) static COUNTERS: PerCpuArray<Counter> = PerCpuArray::with_max_entries(MAX_COUNTERS, 0);
+
+/// The packets of each rule by peer and port. The map evicts nothing, because a port without an entry looks unused.
+#[map]
+pub(super) static TRAFFIC: HashMap<TrafficKey, u64> = HashMap::with_max_entries(MAX_TRAFFIC, 0);
 
 #[map]
 pub(super) static OBSERVED: PerCpuArray<u64> = PerCpuArray::with_max_entries(DATAPATH_EVENTS, 0);

@@ -12,3 +12,4 @@ mod maps;
 mod memory;
 pub(crate) mod parked;
 pub(crate) mod socket_buffer;
+mod traffic;

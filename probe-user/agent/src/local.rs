@@ -33,6 +33,7 @@ use netsplit_model::{
     cut::{CutId, CutRehearsal, CutStatus},
     events::{Event, EventSink, OrphanedActions, Reverted, Source},
     lock,
+    policy::Lookup,
     proof::PlannedEdge,
 };
 use netsplit_observe::{ObserveError, connections, read_ids};
@@ -273,6 +274,9 @@ impl Local {
     /// Answers the requests that change nothing.
     fn find_out(&self, request: Request) -> Result<Answer, Refused> {
         match request {
+            Request::LookUp(on, Lookup::UsedPorts(protocol)) => {
+                connections::used_ports(&on, protocol).map(|found| Answer::Found(vec![found]))
+            }
             Request::LookUp(on, lookup) => netsplit_host::look_up(&on, &lookup)
                 .map(Answer::Found)
                 .map_err(|why| Refused::of(RefusalReason::Request, why)),
@@ -361,6 +365,7 @@ impl Local {
             }
             Request::Reserve(run) => act::reserve(&run, self.cluster()?, &self.until_end, PATRONI)?,
             Request::Status => return Ok(Answer::Parts(cut::status()?)),
+            Request::Traffic => return Ok(Answer::Traffic(cut::traffic()?)),
             Request::OtherHosts => return Ok(Answer::OtherHosts(cut::other_hosts()?)),
             Request::Revert(id) => return self.revert_and_report(&id),
             Request::RevertOn { cut, targets } => {

@@ -6,6 +6,7 @@ mod sender;
 use std::time::{Duration, Instant};
 
 use netsplit_agent::{cut::Guard, host::within};
+use netsplit_model::cluster::Target;
 
 use self::{
     contender::{Contender, MISSED_PORT, PORT, source},
@@ -210,6 +211,24 @@ impl Rig {
         let all = names.split_whitespace().zip(values.split_whitespace());
         let ours = all.filter(|(name, _)| ["InDatagrams", "NoPorts", "InErrors"].contains(name));
         Ok(ours.filter_map(|(_, value)| value.parse::<u64>().ok()).sum())
+    }
+}
+
+/// A node that can be flooded from one source, for a cut that the caller makes.
+pub(crate) struct Flooded(Rig);
+
+impl Flooded {
+    pub(crate) fn new() -> Result<Self, Failure> {
+        Ok(Self(Rig { name: "netsplit".to_owned(), ..Rig::new(Contender::None, 1)? }))
+    }
+
+    pub(crate) fn target(&self) -> Target {
+        self.0.pair.node_target()
+    }
+
+    /// Returns the time that one packet takes, at the port that is cut or at another one.
+    pub(crate) fn nanoseconds(&self, is_hit: bool) -> Result<f64, Failure> {
+        Ok(1e9 / self.0.rate(if is_hit { Case::HitSockets } else { Case::UnconcernedSockets }, 1)?)
     }
 }
 

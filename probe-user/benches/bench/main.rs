@@ -1,5 +1,6 @@
 //! `cargo xtask bench` measures what netsplit costs and what other tools cost, in one run.
 
+mod against;
 mod agents;
 mod cuts;
 mod datapaths;
@@ -45,6 +46,9 @@ struct Args {
     /// Only these.
     #[arg(long, value_enum, num_args = 1..)]
     only: Vec<Name>,
+    /// Instead of the usual measurements, compare packets and applies with those of this other `netsplit` program.
+    #[arg(long, value_name = "PROGRAM")]
+    against: Option<PathBuf>,
     /// Run as the controller of this many hosts and print the samples. The measurement of agents starts such processes.
     #[arg(long, hide = true, value_name = "HOSTS")]
     controller: Option<usize>,
@@ -132,7 +136,11 @@ fn stand_in_for_ssh() -> std::io::Result<tempfile::TempDir> {
 fn run(args: &Args) -> Result<String, Failure> {
     let mut environment = environment();
     let (mut measurements, mut goals, mut failed) = (Vec::new(), Vec::new(), Vec::new());
-    let is_usual = |name: &Name| args.only.is_empty() && !(args.quick && *name == Name::Observers);
+    if let Some(other) = &args.against {
+        measurements.push(against::measure(other, args.quick)?);
+    }
+    let has_all = args.only.is_empty() && args.against.is_none();
+    let is_usual = |name: &Name| has_all && !(args.quick && *name == Name::Observers);
     for name in Name::value_variants().iter().filter(|name| is_usual(name) || args.only.contains(name)) {
         let began = Instant::now();
         eprintln!("bench: {name:?} …");

@@ -18,5 +18,7 @@ pub mod secrets;
 pub mod system;
 pub mod tables;
 mod threads;
+#[doc(hidden)]
+pub mod traffic;
 
 pub use threads::{at_once, lock};

@@ -2,7 +2,8 @@
 //!
 //! Counters are exact. eBPF's ring buffer only adds an example packet, and wakes no thread. A rule's first hit is
 //! reported within 50 ms. Its time comes from the kernel, or from the observer if the kernel does not record it (nft).
-//! After that, the rule's counters are reported at most once a second, and once more at the end.
+//! After that, the rule's counters are reported at most once a second, and once more at the end. So are its hits by peer and port, but less
+//! often the longer the cut lasts, because they can be many.
 
 use std::{
     cell::RefCell,
@@ -23,6 +24,7 @@ use netsplit_model::{
     events::{Event, EventSink, HitSummary, Reverted, Source, Unenforced},
     packet::Packet,
     policy::{PlannedRule, part_of},
+    traffic::RuleTraffic,
 };
 
 /// How often counters are read.
@@ -69,6 +71,7 @@ impl HitCount {
                 let last = waited != Err(RecvTimeoutError::Timeout);
                 for node in &mut nodes {
                     node.look(&sink, last);
+                    node.look_at_traffic(&sink, last);
                 }
                 if last {
                     break;
@@ -126,6 +129,10 @@ struct NodeView {
     rules: Vec<RuleView>,
     /// Whether this host's kernel leaves the observers' ports to them.
     has_own_ports: bool,
+    began: Instant,
+    /// The tables that were last reported, and when the next ones are due.
+    traffic: Vec<RuleTraffic>,
+    traffic_due: Instant,
 }
 
 /// What was last reported of a rule.
@@ -144,6 +151,27 @@ impl NodeView {
             rules: meter.record().rules.iter().map(|_| RuleView::default()).collect(),
             meter,
             has_own_ports,
+            began: Instant::now(),
+            traffic: Vec::new(),
+            traffic_due: Instant::now(),
+        }
+    }
+
+    /// Reports the tables that have changed.
+    fn look_at_traffic(&mut self, sink: &EventSink, last: bool) {
+        if !last && Instant::now() < self.traffic_due || self.rules.iter().all(|rule| rule.reported.is_none())
+        {
+            return;
+        }
+        self.traffic_due = Instant::now() + PACE.max(self.began.elapsed() / 4);
+        match self.meter.traffic() {
+            Ok(tables) => {
+                for table in tables.iter().filter(|table| !self.traffic.contains(table)) {
+                    sink.send(Event::now(Some(&table.node), Source::Kernel, None, table.clone()));
+                }
+                self.traffic = tables;
+            }
+            Err(error) => tracing::debug!(%error, "a table could not be read; its cut may have ended"),
         }
     }
 

@@ -30,6 +30,7 @@ use netsplit_model::{
     events::{EventSink, HostSeen, LeftBehind, NodeRole},
     lock,
     policy::Roles,
+    traffic::CutTraffic,
 };
 
 use super::{
@@ -168,6 +169,15 @@ impl Fleet {
         let watch = |_, member: &FleetMember| member.ask::<Vec<Connection>>(request.clone(), stop);
         let each = self.members.these(&self.members.with_machines(), watch);
         Ok(Answer::Connections(each.into_iter().collect::<Result<Vec<_>, _>>()?.concat()))
+    }
+
+    fn traffic(&self, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        let read = |_, member: &FleetMember| member.ask::<CutTraffic>(Request::Traffic, stop);
+        let mut all = CutTraffic::default();
+        for of_host in self.members.these(&self.members.with_machines(), read) {
+            all.append(of_host?);
+        }
+        Ok(Answer::Traffic(all))
     }
 
     /// Sends a request without an answer to all hosts.
@@ -480,6 +490,7 @@ impl Agent for Fleet {
                 let cuts = |_, member: &FleetMember| member.ask(request.clone(), stop);
                 together(self.members.these(&self.members.with_machines(), cuts)).map(Answer::Parts)
             }
+            Request::Traffic => self.traffic(stop),
             Request::Connections(_) => self.connections(&request, stop),
             Request::Examine => self.examine(stop),
             // A cluster is also seen from hosts without a node.

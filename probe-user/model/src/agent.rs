@@ -44,6 +44,7 @@ use netsplit_core::{
     events::{EdgeProbe, HostSeen, NodeRole, ProbeMet},
     policy::{NodePlan, Plan, Roles},
     proof::{self, PlannedEdge, RuleHits},
+    traffic::CutTraffic,
 };
 use netsplit_text::packet::Packet;
 
@@ -240,6 +241,9 @@ pub enum Request {
     /// Make these connections from a machine, at the same time. Answer: the outcomes of each.
     #[doc(hidden)]
     TryPaths { machine: Box<Node>, attempts: Vec<Attempt> },
+    /// Read from the kernel whom the rules of all cuts have hit. Answer: their tables.
+    #[doc(hidden)]
+    Traffic,
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.
@@ -277,6 +281,8 @@ pub enum Answer {
     Machine(Box<MachineFacts>),
     #[doc(hidden)]
     Tried(Vec<Vec<Tried>>),
+    #[doc(hidden)]
+    Traffic(CutTraffic),
 }
 
 /// A command of a scenario, and a node on which it runs.

@@ -10,10 +10,10 @@ pub mod explain;
 pub mod paths;
 pub mod wire;
 
-#[doc(hidden)]
-pub use netsplit_core::application;
 pub use netsplit_core::{
     accept, at_once, clients, clock, cluster, cut, events, libpq, lock, policy, proof, secrets, system,
     tables,
 };
+#[doc(hidden)]
+pub use netsplit_core::{application, traffic};
 pub use netsplit_text::{causes, document, packet, schema, visible};

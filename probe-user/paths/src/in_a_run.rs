@@ -8,8 +8,6 @@ use netsplit_model::{
     events::{NeededPath, PathUse},
 };
 
-const PGBOUNCER_PORT: u16 = 6432;
-
 /// Returns the paths that follow from the inventory alone, each as open.
 pub fn of_inventory(inventory: &Inventory) -> Vec<NeededPath> {
     let mut inventory = inventory.clone();
@@ -34,9 +32,9 @@ pub fn of_inventory(inventory: &Inventory) -> Vec<NeededPath> {
             _ => continue,
         };
         if used_for == PathUse::ProxyWrites
-            && inventory.node(&to).is_some_and(|node| node.pgbouncer.is_some())
+            && let Some(node) = inventory.node(&to).filter(|node| node.pgbouncer.is_some())
         {
-            port = PGBOUNCER_PORT;
+            port = node.pgbouncer_port();
         }
         all.insert((used_for, from, to, port));
     }

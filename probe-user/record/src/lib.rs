@@ -45,6 +45,7 @@ mod transition;
 mod transitions;
 mod view;
 mod wal;
+mod warning;
 mod writes;
 mod zero;
 
@@ -94,5 +95,6 @@ pub use {
     reads::Reader,
     rules::rules_in_words,
     wal::{Stall, Wal},
+    warning::{EntryName, RuleName, Warning},
     zero::{first_fault, fixed_zero},
 };

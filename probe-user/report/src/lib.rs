@@ -60,6 +60,7 @@ mod timeline;
 mod tone;
 mod trace;
 mod trace_events;
+mod traffic;
 mod verdict;
 
 pub use directory::{ReportError, write_files};
@@ -73,4 +74,7 @@ pub use timeline::{Line, is_main, line, line_on, signed};
 pub use tone::Tone;
 pub use trace_events::trace_events;
 #[doc(hidden)]
-pub use verdict::idle_rules;
+pub use {
+    traffic::TrafficTable,
+    verdict::{WarnedRuns, warnings_in_words},
+};

@@ -8,6 +8,7 @@ use crate::{
     table::{plain, row},
     text::{code, paragraphs, with_code},
     timeline::{Line, signed, timeline, together},
+    traffic::{self, TrafficTable},
     verdict::expectation_sign,
 };
 use netsplit_judge::verdict::{RunResult, deviations, proof};
@@ -39,6 +40,15 @@ pub(super) fn markdown(result: &RunResult) -> String {
     }
     for line in proof::lines(result) {
         lines.push(row(&[&line.proven.to_string(), &line.edge, &line.rules, &line.why]));
+    }
+    if let Some(table) = TrafficTable::of_run(result) {
+        lines.push(format!(
+            "\n## {}\n\n{}\n|---|---|---|---|---:|---:|",
+            traffic::HEADING,
+            row(&TrafficTable::COLUMNS)
+        ));
+        lines.extend(table.rows.iter().map(|cells| row(&cells.each_ref().map(String::as_str))));
+        lines.extend(table.notes.iter().map(|note| format!("\n{}", plain(note))));
     }
     if result.grounds.gaps.len() > 1 {
         lines.push(format!("\n## {}\n", crate::grounds::GAPS));

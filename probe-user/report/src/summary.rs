@@ -9,10 +9,11 @@ use crate::{
     grounds,
     text::grouped,
     timeline::signed,
-    verdict::{idle_rules, left_behind, sentence, unmet, verdict_word},
+    verdict::{left_behind, sentence, unmet, verdict_word, warnings_in_words},
 };
 use netsplit_judge::{
     causes::{Advice, Cause, Loss, Phase, PhaseState, Quote, Subject},
+    record::Warning,
     verdict::{RunResult, figures::accepted_because},
 };
 use netsplit_model::clock::in_seconds;
@@ -83,7 +84,10 @@ impl<'r> Summary<'r> {
             accepted_because(result).map(|because| (Tone::Step, format!("The scenario's reason: {because}"))),
         );
         also.extend(applications::remarks(&result.figures));
-        also.extend(idle_rules(result).map(|sentence| (Tone::Change, sentence)));
+        // The cuts of other commands have lines with their times.
+        let warnings =
+            result.assessment().warnings().iter().filter(|it| !matches!(it, Warning::OtherCut { .. }));
+        also.extend(warnings_in_words(warnings).into_iter().map(|sentence| (Tone::Change, sentence)));
         let has_begun = result.has_begun();
         Self {
             word,

@@ -5,6 +5,7 @@ use super::{
     summary::{Explanation, Summary, cited, length, proposed},
     text::trimmed,
     timeline::{Line, is_main, signed, timeline, timeline_of, together},
+    traffic::{self, TrafficTable},
     verdict::{edge_tone, expectation_sign},
 };
 use netsplit_judge::{
@@ -77,6 +78,10 @@ pub fn details(result: &RunResult, paint: Paint) -> String {
     for line in proof::lines(result) {
         let verdict = paint.tone(&format!("{:10}", line.proven), edge_tone(line.proven));
         lines.push(format!("  {verdict} {}: {}", line.edge, line.why));
+    }
+    if let Some(table) = TrafficTable::of_run(result) {
+        lines.push(heading(traffic::HEADING));
+        lines.extend(table.in_lines(u16::MAX).iter().map(|line| format!("  {line}")));
     }
     if let Some(first) = result.troubles.first() {
         let count = match result.troubles.len() {

@@ -6,6 +6,7 @@ mod kubernetes;
 mod plain;
 pub(crate) mod systems;
 pub(crate) mod text;
+pub(crate) mod warnings;
 
 use proptest::prelude::*;
 
@@ -242,7 +243,7 @@ fn a_rule_that_hits_only_observers_and_probes_gets_a_warning() {
         // The last counters do not tell the observers apart.
         let result = judged(&story.hit(4.9, "pg1", 0.5, 145).reverted(5.0, "pg1").over(6.0, 4, None));
         assert_ne!(result.verdict, RunVerdict::Invalid);
-        assert_eq!(crate::idle_rules(&result).is_some(), has_warning, "{without_observers:?}");
+        assert_eq!(result.assessment().warnings().len(), usize::from(has_warning), "{without_observers:?}");
     }
 }
 

@@ -18,20 +18,21 @@ use super::{
     revert::revert_command,
 };
 use crate::{
-    agents::{address_lookup, agent_on, check_whereabouts, refused, why_nft},
+    agents::{address_lookup, agent_on, check_whereabouts, look_up_in_passing, refused, why_nft},
+    listening::unused_ports,
     words::listed,
 };
 use netsplit_agent::backend::Capabilities;
 use netsplit_model::{
     agent::{Agent, Refused, Request, TO_THE_END},
     clock::BootInstant,
-    cluster::{Inventory, Node},
+    cluster::{Inventory, Node, Target},
     cut::{
         Backend, BackendChoice, Cut, CutId, CutRehearsal, CutRequest, CutStatus, DEFAULT_LEASE, HookStatus,
         PlannedHooks, TcFlavour,
     },
     events::{Payload, closed_in_words, within_in_words},
-    policy::{Plan, Policy, too_large},
+    policy::{Lookup, Plan, Policy, too_large},
     proof::{Edge, EdgeVerdict, PlannedEdge, planned_edges},
 };
 
@@ -155,6 +156,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         let (protect, cut_own_session) = (args.protect.all(cluster.as_ref())?, args.cut_own_session);
         let way_in = CutRehearsal { plan: plan.clone(), choice: None, cut_own_session, protect };
         agent.rehearse_cut(&way_in).map_err(|error| args.policy.refused(error))?;
+        warn_of_unused_ports(&*agent, &policy, &plan, cluster.as_ref());
         return dry_run(args, &*agent, &policy, &plan);
     }
     let lease = args.lease.unwrap_or(DEFAULT_LEASE);
@@ -166,6 +168,11 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         cluster.as_ref(),
         &in_force(&earlier),
     );
+    let written = if during.is_some() {
+        policy.as_written(&plan, &args.policy.targets(cluster.as_ref()), &roles)
+    } else {
+        Vec::new()
+    };
     let request = CutRequest {
         id: None,
         plan,
@@ -197,7 +204,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let leaked = edges_of(&cut).any(|edge| edge.verdict == EdgeVerdict::Leaked);
     if let Some(during) = during {
         let moved = || survey.lapses(&cut.id, address_lookup(cluster.as_ref()));
-        let code = during.run(&*agent, &cut, leaked, &moved)?;
+        let code = during.run(&*agent, &cut, &written, leaked, &moved)?;
         drop(agent);
         // The command can have any exit code, and `ExitCode` has only netsplit's own.
         process::exit(code.into());
@@ -280,6 +287,19 @@ fn tell(args: &Args, policy: &Policy, cut: &Cut, lease: Duration) -> miette::Res
 /// Returns the command that ends a cut on all its hosts.
 fn revert(cut: &Cut) -> String {
     revert_command(&cut.id.to_string(), cut.nodes.iter().map(|node| &node.target))
+}
+
+fn warn_of_unused_ports(agent: &dyn Agent, policy: &Policy, plan: &Plan, cluster: Option<&Inventory>) {
+    let targets: Vec<_> = plan.nodes.iter().map(|node| &node.target).collect();
+    let ask = |on: &Target, lookup: &Lookup| {
+        if !targets.contains(&on) {
+            return look_up_in_passing(on, lookup);
+        }
+        agent.call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END).map_err(|refused| refused.said)
+    };
+    for sentence in unused_ports(policy, cluster, &targets, &ask) {
+        say(&format!("Warning: {sentence}"));
+    }
 }
 
 fn dry_run(args: &Args, agent: &dyn Agent, policy: &Policy, plan: &Plan) -> miette::Result<ExitCode> {

@@ -38,9 +38,7 @@ use netsplit_model::{
     cut::BackendChoice,
     document::{self, FileKind},
 };
-use netsplit_report::compare::{
-    closing, each, markdown_with_warning, runs_csv, terminal, unused_rule, write,
-};
+use netsplit_report::compare::{closing, each, markdown, runs_csv, terminal, write};
 
 /// Compare DROP with REJECT, or one setting with another.
 ///
@@ -304,16 +302,10 @@ pub(super) fn show(
     format: Format,
     verbose: bool,
 ) -> miette::Result<ExitCode> {
-    let warning = unused_rule(directory, comparison);
-    match &warning {
-        Some(warning) if format == Format::Table => print_wide_summary(|_| warning.clone())?,
-        Some(warning) if format != Format::Markdown => say(warning),
-        _ => {}
-    }
     match format {
         Format::Table if verbose => print_wide_summary(|paint| terminal(comparison, paint, width()))?,
         Format::Table => print_wide_summary(|paint| closing(comparison, paint, width()))?,
-        Format::Markdown => print(&markdown_with_warning(comparison, warning.as_deref()))?,
+        Format::Markdown => print(&markdown(comparison))?,
         Format::Csv => print(&runs_csv(comparison)?)?,
         Format::Json => print_json(comparison)?,
     }
@@ -375,6 +367,7 @@ impl CrewListener for ComparisonProgress {
                 let (name, seconds, left) = (&job.directory, took.as_secs_f64(), about(left));
                 self.output
                     .say(&format!("[{number}/{of}] {name}  {word}, {seconds:.0} s; still {left}{reason}"));
+                self.output.say_warnings(run.ok());
                 if let Some(bar) = self.output.bar() {
                     bar.inc(1);
                 }

@@ -123,6 +123,9 @@ pub(super) fn show(
     format.print_wrapped(result, |paint| {
         if verbose { terminal(result, paint, width()) } else { closing(result, paint) }
     })?;
+    if let Some(line) = netsplit_report::hunt::warned(directory) {
+        super::output::say(&line);
+    }
     say_reports(directory, &["report.html", "report.md", "result.json", "finds"]);
     Ok(match (result.runs, result.finds.len()) {
         (0, _) => ExitCode::HostCannot,

@@ -141,7 +141,7 @@ impl Cli {
             Verb::Explain(args) => explain::run(&args),
             Verb::Apply(args) => apply::run(&args),
             Verb::Revert(args) => revert::run(&args),
-            Verb::Status(args) => status::run(&args),
+            Verb::Status(args) => status::run(&args, self.verbose > 0),
             Verb::Run(args) => run::run(&args, self.verbose),
             Verb::Compare(args) => compare::run(&args, self.verbose > 0),
             Verb::Tune(args) => tune::run(&args, self.verbose > 0),

@@ -101,13 +101,16 @@ impl PolicyArgs {
             _ => Roles::default(),
         };
         let mut roles = roles.with_sites(sites.clone());
-        let targets = Targets { cluster, local: self.on.clone() };
-        let plan = resolve_asking(policy, &targets, &mut roles, look_up);
+        let plan = resolve_asking(policy, &self.targets(cluster), &mut roles, look_up);
         roles.unknown_ways().iter().for_each(|doubt| say(doubt));
         plan.map(|plan| (plan, roles)).map_err(|error| {
             self.at_part(error.origin, "cannot be resolved", &error.why(), &error.fix())
                 .unwrap_or_else(|| error.into())
         })
+    }
+
+    pub(super) fn targets<'c>(&self, cluster: Option<&'c Inventory>) -> Targets<'c> {
+        Targets { cluster, local: self.on.clone() }
     }
 
     /// Asks the peers for their addresses, and names those that a plan leaves open.

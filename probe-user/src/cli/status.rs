@@ -27,8 +27,9 @@ use netsplit_model::{
     cut::{CutStatus, HookStatus, RuleStatus},
     events::{LeftBehind, Payload},
     proof::EdgeVerdict,
+    traffic::{CutTraffic, RuleTraffic},
 };
-use netsplit_report::{prometheus::Dialect, status::exposition, table::ruled};
+use netsplit_report::{TrafficTable, prometheus::Dialect, status::exposition, table::ruled};
 
 /// Show the cuts in force, with their counters and the time left.
 ///
@@ -36,11 +37,14 @@ use netsplit_report::{prometheus::Dialect, status::exposition, table::ruled};
 /// ends it. Prints nothing on stdout if no cut is in force. Also names the servers that a run has stopped, the cluster that it has put
 /// into maintenance mode, and the run if its netsplit command is gone. Also says if other hosts on the same kernel, such as containers, have cuts that
 /// it does not list.
+///
+/// With `-v`, also lists who was hit: the packets of each peer and port, the busiest first.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit status
   netsplit status --on ssh:db1,ssh:db2,ssh:db3
   netsplit status --cluster inventory.toml
+  netsplit status -v
   netsplit status --format json")]
 pub(super) struct Args {
     /// The hosts: `local`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`. With `netns:NAME` or `container:NAME`, only the cuts there are shown
@@ -85,10 +89,14 @@ pub(super) struct Status<'a> {
     /// What runs have left behind whose agent was killed, or whose controller is gone. Missing if there is nothing.
     #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
     left_behind: &'a [LeftBehind],
+    /// Whom each rule has hit on each node. Missing if no rule has hit a packet.
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    traffic: &'a [RuleTraffic],
 }
 
-pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let on = args.cluster.or(&args.on)?;
+    let lists_traffic = args.format == Format::Json || args.format == Format::Table && verbose;
     let (answers, failed) = ask_hosts(&on, |agent, places| {
         let cuts = cuts_on(agent, places)?;
         // Places are parts of this machine, and what killed runs have left behind is asked of the whole machine.
@@ -96,7 +104,12 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
             [] => agent.call::<PutBack>(Request::LeftBehind { undo: false }, TO_THE_END)?,
             _ => PutBack::default(),
         };
-        Ok((cuts, left, agent.call(Request::OtherHosts, TO_THE_END)))
+        let traffic = if lists_traffic && !cuts.is_empty() {
+            agent.call(Request::Traffic, TO_THE_END)?
+        } else {
+            CutTraffic::default()
+        };
+        Ok(((cuts, traffic), left, agent.call(Request::OtherHosts, TO_THE_END)))
     });
     if answers.is_empty() {
         return outcome(failed);
@@ -105,10 +118,10 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     for message in &others {
         say(message);
     }
-    let (mut cuts, mut left_behind) = (Vec::new(), Vec::new());
+    let (mut cuts, mut left_behind, mut traffic) = (Vec::new(), Vec::new(), CutTraffic::default());
     let cluster = args.cluster.file()?;
     let mut has_unlisted = !others.is_empty();
-    for (host, (mut listed, left, _)) in answers {
+    for (host, ((mut listed, of_host), left, _)) in answers {
         if let Some(cluster) = &cluster {
             let all = listed.len();
             listed.retain(is_of_cluster(cluster, &host));
@@ -119,13 +132,14 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
                 has_unlisted = true;
             }
         }
+        traffic.append(of_listed(of_host, &listed));
         cuts.extend(listed);
         for change in left.failed.iter().map(ToString::to_string).chain(left.done) {
             say(&change);
         }
         left_behind.extend(left.failed);
     }
-    let now = BootInstant::now();
+    let (now, traffic) = (BootInstant::now(), traffic.into_rules());
     let none = if has_unlisted { "netsplit lists no cut" } else { "no cut is in force" };
     let there = if failed.is_empty() { "" } else { " on the hosts that answered" };
     let numbers = |dialect| exposition(&cuts, now, Timestamp::now()).text(dialect).into_diagnostic();
@@ -138,14 +152,42 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
                 cuts: &cuts,
                 other_hosts_may_have_cuts,
                 left_behind: &left_behind,
+                traffic: &traffic,
             })?;
         }
         Format::OpenMetrics => print(&numbers(Dialect::OpenMetrics)?)?,
         Format::Prometheus => print(&numbers(Dialect::Prometheus)?)?,
         Format::Table if cuts.is_empty() => say(&format!("{none}{there}")),
-        Format::Table => print(&format!("{}\n{}", rules(&cuts, now, width()), leaks(&cuts)))?,
+        Format::Table => {
+            print(&format!(
+                "{}\n{}{}",
+                rules(&cuts, now, width()),
+                leaks(&cuts),
+                who_was_hit(&traffic, width())
+            ))?;
+        }
     }
     outcome(failed)
+}
+
+/// Keeps the tables of the listed cuts, and names their nodes as the list does. A cut calls the place of its `apply` `local`.
+fn of_listed(mut traffic: CutTraffic, cuts: &[CutStatus]) -> CutTraffic {
+    traffic.rules.retain_mut(|table| {
+        let is_local = table.node == Target::Local.to_string();
+        let part =
+            cuts.iter().find(|cut| cut.id.to_string() == table.cut && (is_local || cut.node == table.node));
+        let Some(part) = part else { return false };
+        table.node.clone_from(&part.node);
+        true
+    });
+    traffic
+}
+
+fn who_was_hit(traffic: &[RuleTraffic], width: u16) -> String {
+    if traffic.is_empty() {
+        return String::new();
+    }
+    format!("\n{}\n", TrafficTable::of(traffic, str::to_owned).in_lines(width).join("\n"))
 }
 
 /// Returns a function that says whether a cut of this host is on a machine of the cluster, or on one of its clients.
@@ -257,7 +299,14 @@ mod tests {
         let left_behind = &[LeftBehind::in_maintenance("maintenance mode is on".to_owned(), "main")];
         assert_fits(
             "status",
-            &Status { schema: SCHEMA, now, cuts, other_hosts_may_have_cuts: true, left_behind },
+            &Status {
+                schema: SCHEMA,
+                now,
+                cuts,
+                other_hosts_may_have_cuts: true,
+                left_behind,
+                traffic: &[RuleTraffic::default()],
+            },
         );
     }
 }

@@ -32,6 +32,11 @@ fn every_row_passes() {
         .status();
     second_try::if_suite_is_spoiled(&reports);
     assert!(status.unwrap().success(), "the reports are in {}", reports.display());
-    let left_out = result::<SuiteResult>(&reports).left_out;
-    assert!(left_out.is_empty(), "{left_out:?}");
+    let suite = result::<SuiteResult>(&reports);
+    assert!(suite.left_out.is_empty(), "{:?}", suite.left_out);
+    for row in &suite.scenarios {
+        let warnings: Vec<_> =
+            row.runs.iter().flat_map(|run| &run.figures).flat_map(|it| &it.warnings).collect();
+        assert!(warnings.is_empty(), "{}: {warnings:?}", row.id);
+    }
 }

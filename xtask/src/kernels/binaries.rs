@@ -11,7 +11,7 @@ use crate::{
 ///
 /// They include real traffic and all packets of the corpus. Tests that wait for minutes are left out, because
 /// an emulated processor is about twenty times slower.
-pub(crate) const TESTS: [&str; 26] = [
+pub(crate) const TESTS: [&str; 28] = [
     "cut::adding_up::a_delay_works",
     "cut::armed::a_cut_starts",
     "cut::close::a_connection",
@@ -29,6 +29,8 @@ pub(crate) const TESTS: [&str; 26] = [
     "cut::process::one_program",
     "cut::router::a_dropped_departure",
     "cut::scope::vlan_traffic",
+    "cut::who_was_hit::a_rule_without",
+    "cut::who_was_hit::each_backend",
     // The tests of atomic swaps under traffic are left out, because they need real processors. nft gets only
     // a few generated policies.
     "datapath::connections::each_condition",

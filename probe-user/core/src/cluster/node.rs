@@ -87,6 +87,13 @@ impl Node {
         [self.postgres_port, self.rest_port]
     }
 
+    /// Returns the port of its pgbouncer, which ends the name of the socket. Without one, returns the usual port.
+    #[doc(hidden)]
+    pub fn pgbouncer_port(&self) -> u16 {
+        const USUAL: u16 = 6432;
+        self.pgbouncer.as_ref().and_then(|socket| socket.extension()?.to_str()?.parse().ok()).unwrap_or(USUAL)
+    }
+
     /// Returns the systemd unit that probably runs a server: the one that Patroni's log belongs to, or else the usual one.
     pub fn unit(&self, server: Server) -> String {
         match &self.patroni_log {

@@ -84,7 +84,10 @@ pub use {
     postgres::WalReplay,
 };
 
-use crate::clients::ClientPlan;
+use crate::{
+    clients::ClientPlan,
+    traffic::{RuleTraffic, WrittenCut},
+};
 use kind::{NOTHING, as_recorded, kinds};
 
 // The order here is the order of the lanes in the picture of a run.
@@ -267,6 +270,12 @@ kinds! {
     /// The file from which netsplit made the scenario. Missing if the scenario was read from a file as it stands.
     #[doc(hidden)]
     MadeFrom(MadeFrom),
+    /// The ports and peers of a cut, as its policy names them. There is one such event for each cut.
+    #[doc(hidden)]
+    Written(WrittenCut),
+    /// The packets that a rule on `node` has hit so far, by peer and port. The events become rarer while the cut lasts. The last one is at its end.
+    #[doc(hidden)]
+    Traffic(RuleTraffic),
 }
 
 /// A payload with its place in [`Observation`].

@@ -46,11 +46,8 @@ impl Policy {
         let terms =
             self.rules.iter().map(|rule| &rule.terms).chain(self.topologies.iter().map(|it| &it.terms));
         let ports = terms.flat_map(|terms| terms.ports.iter().chain(&terms.peer_ports));
-        ports
-            .filter_map(
-                |port| if let Port::Named(name) = port { Some(format!("the port `{name}`")) } else { None },
-            )
-            .collect()
+        let of_system = ports.filter(|port| matches!(port, Port::Named(_)) && **port != Port::PGBOUNCER);
+        of_system.map(|name| format!("the port `{name}`")).collect()
     }
 
     /// Returns the name of a part of the policy in messages. Parts are counted from 0, the rules first, then the topologies.
@@ -94,7 +91,7 @@ pub enum Direction {
 }
 
 /// The transport protocol of the packets that a rule matches.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 #[serde(rename_all = "kebab-case")]
 pub enum Protocol {
@@ -209,6 +206,9 @@ impl Port {
     pub const WORDS: [(&'static str, Self); 3] =
         [("postgres", Self::Postgres), ("patroni", Self::Patroni), ("store", Self::Store)];
 
+    /// `pgbouncer`: the port of a node's pooler, unless `[system]` gives that name to another.
+    pub(crate) const PGBOUNCER: Self = Self::Named(crate::system::Word::PGBOUNCER);
+
     /// Returns whether these are at least the other ports, on every cluster.
     pub fn contains(self, other: Self) -> bool {
         match (self, other) {
@@ -225,10 +225,11 @@ impl Port {
         }
     }
 
-    /// Returns the ports on a node: at least one, except for a name, which only `[system]` knows.
+    /// Returns the ports on a node: at least one, except for a name that only `[system]` knows.
     pub fn on(self, node: &Node, store: Option<Store>) -> Vec<PortRange> {
         let ranges: &[(u16, u16)] = match (self, store) {
             (Self::Range(range), _) => return vec![range],
+            (Self::PGBOUNCER, _) => &[(node.pgbouncer_port(), node.pgbouncer_port())],
             (Self::Named(_), _) => &[],
             (Self::Postgres, _) => &[(node.postgres_port, node.postgres_port)],
             (Self::Patroni, _) => &[(node.rest_port, node.rest_port)],

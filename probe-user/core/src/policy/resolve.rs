@@ -16,6 +16,7 @@ mod survey;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod written;
 
 pub use error::ResolveError;
 pub(super) use error::Why;
@@ -321,10 +322,10 @@ fn of_system(port: Port, targets: &Targets<'_>) -> Result<Port, Why> {
     let has = |server| targets.cluster.is_some_and(|cluster| cluster.profile().knows(server));
     match port {
         Port::Range(_) => Ok(port),
-        Port::Postgres if has(Server::Postgres) => Ok(port),
+        Port::Postgres | Port::PGBOUNCER if has(Server::Postgres) => Ok(port),
         Port::Store if targets.api_server().is_some() => Ok(port),
         // Without a list of names, the usual ones hold.
-        Port::Postgres | Port::Patroni | Port::Store if named.is_none() => Ok(port),
+        Port::Postgres | Port::PGBOUNCER | Port::Patroni | Port::Store if named.is_none() => Ok(port),
         _ => {
             let known = named.into_iter().flatten().map(|(name, _)| name.to_string()).collect();
             Err(Why::UnknownPort { name: port.to_string(), known })

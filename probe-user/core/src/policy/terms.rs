@@ -100,7 +100,7 @@ terms! {
     /// The node's own ports. An empty list means every port.
     #[schemars(with = "Vec<PortRange>")]
     ports: Vec<Port>,
-    "The node's own ports: 1 to 65535, or a server: `postgres` and `patroni` for the ports that the inventory names, and `store` \
+    "The node's own ports: 1 to 65535, or a server: `postgres`, `pgbouncer` and `patroni` for the ports that the inventory names, and `store` \
      for the usual ports of the configuration store, or a name from `ports` in `[system]`. The default is every port.";
 
     /// The peer's ports. An empty list means every port.

@@ -1,6 +1,9 @@
 //! An edge of a plan: its two ends, the probe for it, and the verdict on it.
 
-use std::{fmt, net::SocketAddr};
+use std::{
+    fmt,
+    net::{IpAddr, SocketAddr},
+};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -34,6 +37,10 @@ pub struct PlannedEdge {
     /// The probe for this edge (`Ok`), or the reason why netsplit cannot probe it (`Err`).
     #[serde(rename = "aim")]
     pub probe: Result<PlannedProbe, String>,
+    /// The address from which the probe is expected to come. Missing without a probe, and in records of older versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub probe_source: Option<IpAddr>,
 }
 
 /// A probe: where it starts, where it goes, and which result netsplit expects.
@@ -148,6 +155,7 @@ impl PlannedEdge {
             peer,
             lacks_neighbours: false,
             probe,
+            probe_source: None,
         }
     }
 

@@ -22,7 +22,7 @@ pub fn edges_enforced(
             let alone = planned.iter().filter(|one| one.rule_id() == edge.rule_id()).count() == 1;
             let packets =
                 counters.iter().filter(|one| one.rule == edge.rule_id()).map(|one| one.packets).sum();
-            let own = probes.iter().filter(|probe| is_of(probe, edge));
+            let own = probes.iter().filter(|probe| probe.is_on(edge));
             let judged = own
                 .map(|probe| passed_datagram(probe, planned).unwrap_or_else(|| judge(edge, probe, by_nft)));
             let judged: Vec<_> = judged.collect();
@@ -42,15 +42,18 @@ pub fn edges_enforced(
         .collect()
 }
 
-fn is_of(probe: &EdgeProbe, edge: &PlannedEdge) -> bool {
-    let to = edge.probe.as_ref().ok().map(|planned| planned.to);
-    (&probe.node, probe.rule, &probe.peer, Some(probe.to)) == (&edge.node, edge.rule, &edge.peer, to)
+impl EdgeProbe {
+    /// Returns whether it was made on this edge.
+    pub(crate) fn is_on(&self, edge: &PlannedEdge) -> bool {
+        let to = edge.probe.as_ref().ok().map(|planned| planned.to);
+        (&self.node, self.rule, &self.peer, Some(self.to)) == (&edge.node, edge.rule, &edge.peer, to)
+    }
 }
 
 /// A datagram gets no answer even if it passes. So its silence shows nothing about a rule that hits only some packets.
 fn passed_datagram(probe: &EdgeProbe, planned: &[PlannedEdge]) -> Option<(EdgeVerdict, String)> {
     let mut sent =
-        planned.iter().filter(|edge| is_of(probe, edge)).filter_map(|edge| edge.probe.as_ref().ok());
+        planned.iter().filter(|edge| probe.is_on(edge)).filter_map(|edge| edge.probe.as_ref().ok());
     let may_pass = sent.any(|it| it.kind == ProbeKind::Datagram && it.tries > 1);
     let why = "the rule did not hit a datagram: it matches only some packets, at random or at certain times";
     (may_pass && probe.met == ProbeMet::Silence && probe.hits < probe.probes)
@@ -73,10 +76,7 @@ fn unprobed(edge: &PlannedEdge, packets: u64, alone: bool) -> (EdgeVerdict, Stri
             EdgeVerdict::NoTraffic,
             format!("{packets} packets were hit, but the effect on their senders is unknown: {why_not}"),
         ),
-        _ => (
-            EdgeVerdict::NoTraffic,
-            format!("the rule has one counter for several pairs of hosts, and {why_not}"),
-        ),
+        _ => (EdgeVerdict::NoTraffic, format!("the rule cuts several pairs of hosts, and {why_not}")),
     }
 }
 

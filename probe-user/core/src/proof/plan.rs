@@ -12,6 +12,7 @@ use crate::cluster::Server;
 use crate::{
     cluster::{Inventory, Node},
     policy::{NodePlan, Plan, PlannedRule, PortRange, Protocol, part_of},
+    traffic::CLIENT_PORTS,
 };
 
 /// The port to probe for a rule without ports, if no inventory gives a better one.
@@ -22,9 +23,6 @@ const MOST_PREFIXES: usize = 16;
 
 /// Why there is no probe to or from a machine of etcd or `HAProxy`: a firewall may keep the nodes from it, which would look like a cut.
 const ONLY_NODES: &str = "netsplit probes only between nodes";
-
-/// The kernel's default range for a client's own port (`ip(7)`, `ip_local_port_range`).
-const EPHEMERAL: PortRange = PortRange { first: 32_768, last: 60_999 };
 
 /// Returns the edges of a plan: for each rule, its node with each peer that it is cut from, port by port. For a range of ports,
 /// only the first port is probed.
@@ -89,6 +87,7 @@ impl RuleOnNode<'_> {
             peer: peer.to_owned(),
             lacks_neighbours: false,
             probe,
+            probe_source: None,
         }
     }
 
@@ -117,10 +116,7 @@ impl RuleOnNode<'_> {
             .min_by_key(|address| !is_own(address));
         let Some(address) = here else { return Vec::new() };
         let end = ProbeEnd { target: self.node.target.clone(), address };
-        self.probes(|_| [end.clone(), end.clone()], self.own)
-            .into_iter()
-            .map(|probe| self.edge("lo", probe))
-            .collect()
+        self.probed_edges("lo", |_| [end.clone(), end.clone()], self.own)
     }
 
     fn names(&self, address: IpAddr) -> bool {
@@ -183,16 +179,16 @@ impl RuleOnNode<'_> {
                 address: node.rest_address.filter(|_| is_rest).unwrap_or(node.address),
             })
         };
-        let probes = self.probes(ends, Some(server));
-        probes.into_iter().map(|probe| self.edge(&other.name, probe)).collect()
+        self.probed_edges(&other.name, ends, Some(server))
     }
 
-    /// Returns a probe for each range of the service's ports. `ends` returns the client and the server for a port.
-    fn probes(
+    /// Returns an edge with its probe for each range of the service's ports. `ends` returns the client and the server for a port.
+    fn probed_edges(
         &self,
+        peer: &str,
         ends: impl Fn(u16) -> [ProbeEnd; 2],
         service: Option<&Node>,
-    ) -> Vec<Result<PlannedProbe, String>> {
+    ) -> Vec<PlannedEdge> {
         let rule = self.rule;
         let (at_server, at_client) = if self.node_is_client() {
             (&rule.peer_ports, &rule.ports)
@@ -212,15 +208,16 @@ impl RuleOnNode<'_> {
         };
         let from_port = match at_client.as_slice() {
             [] => None,
-            ranges if ranges.iter().any(|range| range.contains(EPHEMERAL)) => None,
+            ranges if ranges.iter().any(|range| range.contains(CLIENT_PORTS)) => None,
             [range, ..] => Some(range.first),
         };
-        let probe = |port| {
+        let edge = |port| {
             let [client, server] = ends(port);
             let to = SocketAddr::new(server.address, port);
-            self.probe(&Path { client: &client, to, from_port, server: &server.target })
+            let probe = self.probe(&Path { client: &client, to, from_port, server: &server.target });
+            PlannedEdge { probe_source: probe.is_ok().then_some(client.address), ..self.edge(peer, probe) }
         };
-        ports.into_iter().map(probe).collect()
+        ports.into_iter().map(edge).collect()
     }
 
     fn probe(&self, path: &Path<'_>) -> Result<PlannedProbe, String> {

@@ -158,6 +158,7 @@ pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
             },
             icmp_codes: reject_with.unwrap_or_default().codes(),
         };
+        ruleset.named_ports[rank] = ranked.rule.named_ports();
         if narrowing.pulls_cable() {
             ruleset.neighbours.insert(rank);
             ruleset.is_thorough = 1;

@@ -26,6 +26,7 @@ use netsplit_model::{
     events::EdgeProbe,
     policy::{NodePlan, PlannedRule},
     proof::PlannedEdge,
+    traffic::{CutTraffic, RuleTraffic},
 };
 
 /// All enforcers. One of them enforces a cut on all its nodes.
@@ -92,6 +93,12 @@ pub trait Enforcer: fmt::Debug + Sync {
 
     /// Returns every cut that it enforces on this machine.
     fn status(&self) -> Result<Vec<CutStatus>, CutError>;
+
+    /// Returns whom the rules of these cuts have hit. There is nothing if it does not count by peer and port.
+    #[doc(hidden)]
+    fn traffic(&self) -> Result<CutTraffic, CutError> {
+        Ok(CutTraffic::default())
+    }
 
     /// Returns the other hosts whose cuts it sees on this kernel, and [`Self::status`] does not list. There are none if that lists every
     /// cut that it sees.
@@ -313,6 +320,12 @@ pub trait Meter: Send {
     fn record(&self) -> &CutRecord;
 
     fn read(&mut self) -> Result<CounterValues, CutError>;
+
+    /// Returns whom each rule has hit. There is nothing if the backend does not count by peer and port.
+    #[doc(hidden)]
+    fn traffic(&self) -> Result<Vec<RuleTraffic>, CutError> {
+        Ok(Vec::new())
+    }
 
     /// Ends the reports of example packets, if the backend has them.
     fn stop(&mut self) {}

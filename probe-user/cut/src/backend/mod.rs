@@ -21,6 +21,7 @@ mod nat;
 mod nft;
 mod real_time;
 mod routes;
+mod traffic;
 pub(crate) mod warnings;
 mod whose;
 

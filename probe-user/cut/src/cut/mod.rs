@@ -23,6 +23,8 @@ pub use rehearsal::{check_way_to_host, rehearse};
 pub use revert::{Guard, revert, revert_all, revert_on, revert_targets};
 pub use sockets::SocketError;
 pub use ssh::own_connections;
+#[doc(hidden)]
+pub use status::traffic;
 pub use status::{other_hosts, parts_of, remember, status};
 pub(crate) use unenforced::try_watch_enforcement;
 pub use unenforced::watch_enforcement;

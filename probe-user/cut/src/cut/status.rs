@@ -8,6 +8,7 @@ use netsplit_model::{
     agent::OtherHosts,
     cut::{CutId, CutStatus},
     events::EdgeProbe,
+    traffic::CutTraffic,
 };
 
 /// Returns every cut that netsplit has in the kernel, on every node of this machine.
@@ -20,6 +21,17 @@ pub fn status() -> Result<Vec<CutStatus>, CutError> {
         cuts.extend(enforcer.status()?);
     }
     Ok(with_names_checked(cuts))
+}
+
+/// Returns whom the rules of these cuts have hit.
+#[doc(hidden)]
+pub fn traffic() -> Result<CutTraffic, CutError> {
+    check_privilege()?;
+    let mut all = CutTraffic::default();
+    for enforcer in ENFORCERS {
+        all.append(enforcer.traffic()?);
+    }
+    Ok(all)
 }
 
 /// Returns whether the operator can have cuts by eBPF here that a process without their capabilities does not see. In a pod, the

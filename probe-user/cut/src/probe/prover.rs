@@ -45,9 +45,10 @@ impl Prover {
                 // After its lease, a cut has no rule that can be hit.
                 if !hosts.count(&cut, Vec::new()).hits.is_empty() {
                     let round = probe_edges(&*hosts, &cut, &edges);
-                    let news: Vec<_> =
-                        round.into_iter().filter(|probe| tell(&sink, &mut reported, probe)).collect();
-                    hosts.note(&cut, news);
+                    for probe in &round {
+                        tell(&sink, &mut reported, probe);
+                    }
+                    hosts.note(&cut, round);
                 }
                 if stopped.recv_timeout(PERIOD) != Err(RecvTimeoutError::Timeout) {
                     break;
@@ -90,14 +91,13 @@ fn wait_for_others(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[PlannedEdge], s
     }
 }
 
-/// Sends a probe's result as an event, with the previous result. Returns whether it is new.
-fn tell(sink: &EventSink, reported: &mut Vec<EdgeProbe>, probe: &EdgeProbe) -> bool {
+/// Sends a probe's result as an event, with the previous result.
+fn tell(sink: &EventSink, reported: &mut Vec<EdgeProbe>, probe: &EdgeProbe) {
     let place = |one: &EdgeProbe| (one.node.clone(), one.rule, one.peer.clone(), one.to);
     let known = reported.iter_mut().find(|one| place(one) == place(probe));
     sink.send(Event::now(Some(&probe.node), Source::Prober, known.as_deref().cloned(), probe.clone()));
-    if let Some(known) = known {
-        return std::mem::replace(known, probe.clone()).met != probe.met;
+    match known {
+        Some(known) => known.clone_from(probe),
+        None => reported.push(probe.clone()),
     }
-    reported.push(probe.clone());
-    true
 }

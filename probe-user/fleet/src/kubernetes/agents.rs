@@ -22,6 +22,7 @@ use netsplit_model::{
     cluster::Pod,
     events::ClockOffset,
     lock,
+    traffic::CutTraffic,
 };
 
 /// How long the API server may take to say that a container has ended.
@@ -160,6 +161,7 @@ impl PodAgents {
     fn without_cuts(&self, request: &Request) -> Option<Result<Answer, Refused>> {
         let answer = match request {
             Request::Status => Ok(Answer::Parts(Vec::new())),
+            Request::Traffic => Ok(Answer::Traffic(CutTraffic::default())),
             Request::OtherHosts => Ok(Answer::OtherHosts(OtherHosts::default())),
             Request::RevertAll { every_host: false } => Ok(Answer::Removed(Removed::default())),
             Request::Revert(cut) | Request::RevertOn { cut, .. } => {
@@ -221,6 +223,7 @@ impl Agent for PodAgents {
             | Request::Examine
             | Request::Reserve(_)
             | Request::Status
+            | Request::Traffic
             | Request::OtherHosts
             | Request::Revert(_)
             | Request::RevertOn { .. }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{Takeover, Times, limits};
 use crate::{
@@ -14,16 +14,16 @@ use netsplit_causes::{Advice, Cause, Phase, Subject};
 use netsplit_model::{accept::Limit, cluster::Inventory, events::Watched};
 use netsplit_record::{Accepted, FigureKind, Figures, OutageEnd, Severity, WRITE_PAUSE};
 
-/// The kinds of harm, the worst first.
+/// The kinds of harm, the worst first. All verbs have this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MapHarm {
     /// Acknowledged writes of any client were lost. Or writes are on only some nodes, or broke `stored_twice` or `failed_but_stored`.
     LostWrites,
-    /// Two nodes were writable, or held a virtual address, at the same time.
-    SplitBrain,
     /// The cluster did not become healthy after the cut.
     NoRecovery,
+    /// Two nodes were writable, or held a virtual address, at the same time.
+    SplitBrain,
     /// Clients could not write for longer than is acceptable, and that lasted until the cut ended.
     OutageUntilHealed,
     /// Clients could not write for longer than is acceptable, and that ended before the cut did, or began after it. Or they lost
@@ -35,11 +35,32 @@ pub enum MapHarm {
     StaleReads,
 }
 
+impl MapHarm {
+    /// Returns the harm of a broken limit. An outage lasted `until_healed`, or ended under the cut.
+    fn of(severity: Severity, until_healed: bool) -> Self {
+        match severity {
+            Severity::WrongData => Self::LostWrites,
+            Severity::NoRecovery => Self::NoRecovery,
+            Severity::SplitBrain => Self::SplitBrain,
+            Severity::Outage if until_healed => Self::OutageUntilHealed,
+            Severity::Outage => Self::LongOutage,
+            Severity::PartialOutage => Self::Stranded,
+            Severity::Unreplicated | Severity::StaleReads => Self::StaleReads,
+        }
+    }
+}
+
+/// Reads harms, and sorts them. An older map has them in another order.
+fn worst_first<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<MapHarm>, D::Error> {
+    Ok(BTreeSet::deserialize(deserializer)?.into_iter().collect())
+}
+
 /// What a run showed.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts, and fields of JSON")]
 pub struct Outcome {
     /// The harms that netsplit saw, the worst first.
+    #[serde(deserialize_with = "worst_first")]
     pub harm: Vec<MapHarm>,
     /// Why the run does not show what its cut does. Missing if it shows that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -62,7 +83,7 @@ pub struct Outcome {
     /// The settings that would change the harms.
     pub advice: Vec<Advice>,
     /// The harms that began only after the cut had ended.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "worst_first")]
     pub after_healing: Vec<MapHarm>,
     /// Who had opened the connections that the cut hit. Missing unless either node can open them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -106,15 +127,7 @@ impl Outcome {
             _ => figures.outage.at_least && figures.outage.accepted == Accepted::No,
         };
         let until_healed = figures.outage.accepted == Accepted::No && outage_reaches_the_end;
-        let nearest = |criterion: &Criterion<'_>| match criterion.severity() {
-            Severity::WrongData => MapHarm::LostWrites,
-            Severity::SplitBrain => MapHarm::SplitBrain,
-            Severity::NoRecovery => MapHarm::NoRecovery,
-            Severity::Outage if until_healed => MapHarm::OutageUntilHealed,
-            Severity::Outage => MapHarm::LongOutage,
-            Severity::PartialOutage => MapHarm::Stranded,
-            Severity::Unreplicated | Severity::StaleReads => MapHarm::StaleReads,
-        };
+        let nearest = |criterion: &Criterion<'_>| MapHarm::of(criterion.severity(), until_healed);
         let (usual, broken): (Vec<_>, Vec<_>) =
             result.harm().into_iter().partition(|criterion| is_usual(criterion, nearest(criterion)));
         // A map also shows the lost writes and the split brain that the inventory accepts.
@@ -321,6 +334,15 @@ mod tests {
     use netsplit_model::events::{Checkpoint, GapCause};
     use netsplit_record::{app, story::Story};
     use netsplit_scenario::Scenario;
+
+    #[test]
+    fn harm_has_the_order_of_severity_also_in_a_stored_map() {
+        use Severity::{NoRecovery, Outage, PartialOutage, SplitBrain, StaleReads, Unreplicated, WrongData};
+        let all = [WrongData, NoRecovery, SplitBrain, Outage, PartialOutage, Unreplicated, StaleReads];
+        assert!(all.is_sorted() && all.map(|severity| MapHarm::of(severity, true)).is_sorted());
+        let stored = worst_first(serde_json::json!(["split-brain", "no-recovery"])).unwrap();
+        assert_eq!(stored, [MapHarm::NoRecovery, MapHarm::SplitBrain]);
+    }
 
     #[test]
     fn no_limit_lets_a_map_accept_an_application_that_stays_down() {

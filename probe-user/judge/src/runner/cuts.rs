@@ -15,6 +15,7 @@ use netsplit_model::{
     explain::{close_paths, links, parties_of},
     policy::{AddressSurvey, Lookup, NodePlan, Plan},
     proof::{PlannedEdge, planned_edges},
+    traffic::WrittenCut,
 };
 
 /// How long all peers of a cut may take to name their addresses. The next step waits for that.
@@ -83,6 +84,11 @@ impl<'run> Cuts<'run> {
             survey: located.survey.clone(),
         });
         self.record_applied(&cut, plan, &edges);
+        let mut written = WrittenCut { cut: cut.id.to_string(), rules: located.written.clone() };
+        for rule in &mut written.rules {
+            rule.mark_other_roles(&paths, located.roles.leader.as_deref());
+        }
+        self.recorder.sink().send(Event::now(None, Source::Cut, None, written));
         if let Ok(links) = links {
             self.recorder.sink().send(Event::now(
                 None,

@@ -9,6 +9,7 @@ use netsplit_model::{
     policy::{
         AddressSurvey, Found, Lookup, Plan, Policy, ResolveError, Roles, Targets, resolve, resolve_asking,
     },
+    traffic::WrittenRule,
 };
 
 /// A plan, and the addresses with which it was made.
@@ -20,6 +21,7 @@ pub(super) struct Located {
     /// The roles, with all that the hosts have said.
     pub(super) roles: Roles,
     pub(super) survey: AddressSurvey,
+    pub(super) written: Vec<WrittenRule>,
 }
 
 fn look_up(agent: &dyn Agent, on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
@@ -58,7 +60,8 @@ impl Located {
         let survey = agent.map(|agent| {
             roles.survey_addresses(policy, &plan, &targets, |on, lookup| look_up(agent, on, lookup))
         });
-        Ok(Self { survey: survey.unwrap_or_default(), plan, inventory, addresses, roles })
+        let written = policy.as_written(&plan, &targets, &roles);
+        Ok(Self { survey: survey.unwrap_or_default(), written, plan, inventory, addresses, roles })
     }
 
     /// Returns what a reader has to know of the ways to the nodes: those that are unknown or stay open, and those that `app` loses with its node.

@@ -6,7 +6,7 @@ use super::{
     reason::{self, Reason},
 };
 use netsplit_model::events::LeftBehind;
-use netsplit_record::{Accepted, FigureKind, Figures, Severity};
+use netsplit_record::{Accepted, FigureKind, Figures, Severity, Warning};
 
 /// Something that has to be acceptable for a run to pass.
 #[derive(Clone, Copy)]
@@ -31,6 +31,7 @@ pub struct Assessment<'r> {
     criteria: Vec<(Criterion<'r>, Accepted)>,
     grounds: &'r Grounds,
     left_behind: &'r [LeftBehind],
+    warnings: &'r [Warning],
 }
 
 impl<'r> Assessment<'r> {
@@ -48,7 +49,12 @@ impl<'r> Assessment<'r> {
             Criterion::NothingLeftBehind,
             if left_behind.is_empty() { Accepted::Yes } else { Accepted::No },
         ));
-        Self { criteria, grounds, left_behind }
+        Self { criteria, grounds, left_behind, warnings: &figures.warnings }
+    }
+
+    /// Returns why the run may have tested less than its scenario says. The figures carry that into the results of many runs.
+    pub fn warnings(&self) -> &'r [Warning] {
+        self.warnings
     }
 
     pub(crate) fn all(&self) -> &[(Criterion<'r>, Accepted)] {

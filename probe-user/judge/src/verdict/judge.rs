@@ -7,7 +7,7 @@ use super::{
     reason::{self, Reason},
     result::INTERRUPTED,
     steps::{EndMark, StepsAndCuts, answers, steps_and_cuts},
-    troubles,
+    troubles, warnings,
 };
 use netsplit_causes::Account;
 use netsplit_model::events::Checkpoint;
@@ -16,7 +16,10 @@ use netsplit_model::{
     cluster::{Setup, Timings},
     events::{Environment, Event, MadeFrom, StepMark},
 };
-use netsplit_record::{Accepted, AllClients, CutByHand, OutageEnd, in_order, recording, setup, zero};
+use netsplit_record::{
+    Accepted, AllClients, ClientResult, CutByHand, Figures, Metrics, OutageEnd, in_order, recording, setup,
+    zero,
+};
 use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario, StepKind};
 
 impl RunResult {
@@ -55,6 +58,9 @@ impl RunResult {
             is_aborted || grounds.coverage.holds != Accepted::Yes && figures.accepted() == Accepted::No;
         let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
         let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
+        let traffic = warnings::traffic(&ordered);
+        figures.warnings = warnings::of_run(&record, &traffic, &ordered);
+        let made_from = ordered.iter().find_map(|event| event.after::<MadeFrom>());
         let assessment = Assessment::of(&figures, &grounds, &left_behind);
         let recording = recording(&ordered).map(|settings| RecordingResult {
             began: super::recording::wall_at(&ordered, zero.map(|zero| zero.at).unwrap_or_default()),
@@ -66,18 +72,14 @@ impl RunResult {
         let judged = recording
             .as_ref()
             .and_then(|recording| without_end(recording, &record, &assessment))
-            .or_else(|| verdict(scenario, &record, &grounds, environment.map(|_| &setup), is_aborted))
+            .or_else(|| {
+                verdict(scenario, &record, &grounds, environment.map(|_| &setup), is_aborted, made_from)
+            })
             .or_else(|| unexpected(&expectations, is_decided))
             .unwrap_or_else(|| acceptance(&assessment, is_aborted));
         let (verdict, reason) = (judged.verdict, reason::in_words(&judged.reasons));
         let Account { phases, losses, causes, explained_first } = account;
-        let of_app = clients.iter().find(|client| client.name == APP);
-        (metrics.all_clients, metrics.under_the_fault) =
-            (AllClients::of(&clients, &figures), of_app.and_then(|app| app.speed.under));
-        metrics.stranded_s = figures.stranded.as_ref().and_then(|figure| figure.value);
-        metrics.unreplicated_s = figures.unreplicated.as_ref().and_then(|figure| figure.value);
-        metrics.read_outage_s = figures.read_outage.as_ref().and_then(|figure| figure.value);
-        let made_from = ordered.iter().find_map(|event| event.after::<MadeFrom>());
+        add_to_metrics(&mut metrics, &figures, &clients);
         let accepted = assessment.accepted();
         if made_from.is_some() && !expectations.is_empty() {
             figures.survived = survived(scenario, verdict);
@@ -114,6 +116,7 @@ impl RunResult {
             groups,
             cuts: record.cuts,
             hit_only_observers: record.hit_only_observers,
+            traffic,
             other_cuts: CutByHand::all(&ordered).into_iter().map(Into::into).collect(),
             recording,
             steps: record.steps,
@@ -121,6 +124,16 @@ impl RunResult {
             environment: environment.cloned(),
         }
     }
+}
+
+/// Adds the numbers that need the figures of all groups.
+fn add_to_metrics(metrics: &mut Metrics, figures: &Figures, clients: &[ClientResult]) {
+    let of_app = clients.iter().find(|client| client.name == APP);
+    metrics.all_clients = AllClients::of(clients, figures);
+    metrics.under_the_fault = of_app.and_then(|app| app.speed.under);
+    metrics.stranded_s = figures.stranded.as_ref().and_then(|figure| figure.value);
+    metrics.unreplicated_s = figures.unreplicated.as_ref().and_then(|figure| figure.value);
+    metrics.read_outage_s = figures.read_outage.as_ref().and_then(|figure| figure.value);
 }
 
 /// A verdict, and why it is not `pass`.
@@ -180,6 +193,7 @@ fn verdict<'a>(
     grounds: &'a Grounds,
     setup: Option<&Setup>,
     is_aborted: bool,
+    made_from: Option<&MadeFrom>,
 ) -> Option<Judged<'a>> {
     let error = |reason| Some(Judged::new(RunVerdict::Error, reason));
     let invalid = |reason| Some(Judged::new(RunVerdict::Invalid, reason));
@@ -212,7 +226,11 @@ fn verdict<'a>(
         // A cut may have had no time for a hit.
         if apply.must_hit && !is_aborted && rules().all(|rule| rule.packets == rule.of_probes) {
             let has_hit_probes = rules().any(|rule| rule.of_probes > 0);
-            return invalid(Reason::NoHit { cut: &apply.name, has_hit_probes });
+            return invalid(Reason::NoHit {
+                cut: &apply.name,
+                has_hit_probes,
+                has_own_step: made_from.is_none(),
+            });
         }
     }
     None

@@ -16,6 +16,8 @@ mod recording;
 mod result;
 mod steps;
 mod troubles;
+#[doc(hidden)]
+pub mod warnings;
 
 #[doc(hidden)]
 pub use assessment::{Assessment, Criterion};

@@ -9,7 +9,7 @@ use netsplit_model::{
     policy::Protocol,
     proof::{Edge, EdgeVerdict, PlannedEdge, ProbeKind, RuleHits, RuleId, edges, edges_enforced},
 };
-use netsplit_record::Zero;
+use netsplit_record::{Warning, Zero};
 
 /// How long a cut can be in force before the run records it.
 const UNRECORDED: Duration = Duration::from_secs(1);
@@ -208,19 +208,41 @@ pub fn lines(result: &RunResult) -> Vec<ProofLine> {
         }
     }
     let has_several_cuts = result.cuts.iter().any(|rule| rule.cut != result.cuts[0].cut);
-    pairs.iter().map(|parts| line(parts, has_several_cuts)).collect()
+    pairs.iter().map(|parts| line(parts, has_several_cuts, &result.figures.warnings)).collect()
+}
+
+/// Returns the port of an edge, if it met no real traffic. A probe then shows only that a port is closed which the cluster may not use.
+fn unused_port((line, edge): Part<'_>, warnings: &[Warning]) -> Option<u16> {
+    let port = edge.to?.port();
+    for warning in warnings {
+        if let Warning::UnusedEntries { rule, entries, .. } = warning
+            && rule.index == edge.rule
+            && rule.cut.as_ref().is_none_or(|cut| *cut == line.name)
+            && entries
+                .iter()
+                .flat_map(|entry| &entry.ports)
+                .any(|range| (range.first..=range.last).contains(&port))
+        {
+            return Some(port);
+        }
+    }
+    None
 }
 
 /// Sums up the parts of one edge; there is at least one.
-fn line(parts: &[Part<'_>], names_its_cut: bool) -> ProofLine {
+fn line(parts: &[Part<'_>], names_its_cut: bool, warnings: &[Warning]) -> ProofLine {
     let with = |verdict| parts.iter().filter(move |(_, edge)| edge.verdict == verdict);
     let at =
         |(_, edge): &Part<'_>| edge.to.map_or_else(|| edge.why.clone(), |to| format!("{to}: {}", edge.why));
     let confirmed = distinct(with(EdgeVerdict::Confirmed).map(|(_, edge)| edge.why.as_str()));
     // The reason of a rule that was hit says more.
     let open = with(EdgeVerdict::NoTraffic).rev().max_by_key(|(rule, _)| rule.packets);
+    let unused = parts.iter().find_map(|part| unused_port(*part, warnings));
     let (proven, why) = match (with(EdgeVerdict::Leaked).next(), open) {
         (Some(leaked), _) => (Proven::Leaked, at(leaked)),
+        (None, None) if let Some(port) = unused => {
+            (Proven::Partly, format!("{confirmed}; but no real traffic used port {port}"))
+        }
         (None, None) => (Proven::Confirmed, confirmed),
         (None, Some(open)) if !confirmed.is_empty() => {
             (Proven::Partly, format!("{confirmed}; not proven: {}", at(open)))

@@ -22,6 +22,8 @@ pub(super) enum Reason<'a> {
     NoHit {
         cut: &'a str,
         has_hit_probes: bool,
+        /// Whether the user wrote the step. A policy has none.
+        has_own_step: bool,
     },
     NotAsExpected {
         expectations: Vec<&'a str>,
@@ -57,15 +59,20 @@ impl fmt::Display for Reason<'_> {
             Self::Leaked { cut, first, more } => {
                 write!(f, "traffic got through `{cut}` on {first}, and {more} more: {}", first.why)
             }
-            Self::NoHit { cut, has_hit_probes } => {
+            Self::NoHit { cut, has_hit_probes, has_own_step } => {
                 let hit = if *has_hit_probes {
                     "no more packets than netsplit's own probes and monitoring can have sent"
                 } else {
                     "no packet"
                 };
+                let if_idle = if *has_own_step {
+                    "set `must_hit = false` in its step"
+                } else {
+                    "copy this run's `scenario.toml`, and give its cut `must_hit = false`"
+                };
                 write!(
                     f,
-                    "the cut `{cut}` hit {hit}; check its `peers`, `ports`, `peer_ports` and `direction`, or set `must_hit = false` in its step if the path is idle"
+                    "the cut `{cut}` hit {hit}; check its ports, peers and direction, or, if the path is idle, {if_idle}"
                 )
             }
             Self::NotAsExpected { expectations } => write!(f, "{NOT_AS_EXPECTED}{}", expectations.join(", ")),

@@ -100,6 +100,10 @@ pub struct RunResult {
     /// The places in `cuts`, from 0, of the rules for a network or for all peers that may have hit only netsplit's observers and probes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hit_only_observers: Vec<usize>,
+    /// Whom each rule has hit on each node. Missing if no rule hit a packet, and in the results of older runs.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub traffic: Vec<netsplit_model::traffic::RuleTraffic>,
     /// The cuts that other commands had in force on the cluster meanwhile. Missing if netsplit saw none.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

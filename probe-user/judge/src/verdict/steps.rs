@@ -18,6 +18,8 @@ use netsplit_scenario::{Condition, Judgement, Scenario, StepKind};
 pub(super) struct StepsAndCuts {
     pub(super) steps: Vec<StepRecord>,
     pub(super) cuts: Vec<RuleResult>,
+    /// For each of `cuts`, the place of its rule in the policy.
+    pub(super) origins: Vec<usize>,
     pub(super) hit_only_observers: Vec<usize>,
     pub(super) end: EndMark,
 }
@@ -33,6 +35,7 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
     let mut record = StepsAndCuts {
         steps: Vec::new(),
         cuts: Vec::new(),
+        origins: Vec::new(),
         hit_only_observers: Vec::new(),
         end: EndMark::Missing,
     };
@@ -92,6 +95,7 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
                         example: hit.and_then(|hit| hit.example.clone()),
                         edges: Vec::new(),
                     });
+                    record.origins.push(part.rule);
                     parts.push(part);
                     without_observers.push(hit.and_then(|hit| hit.without_observers));
                 }

@@ -18,7 +18,8 @@ use netsplit_host::{has_address, is_here, within};
 use netsplit_model::{
     agent::{Connection, RefusalReason, Refused, Side, StopCheck, Transport},
     at_once,
-    cluster::Inventory,
+    cluster::{Inventory, Target},
+    policy::{Found, Protocol},
 };
 #[doc(hidden)]
 pub use packets::Capture;
@@ -50,6 +51,24 @@ pub fn watch(cluster: &Inventory, span: Duration, stop: &StopCheck<'_>) -> Resul
         })
     });
     Ok(each.into_iter().collect::<Result<Vec<_>, _>>()?.concat())
+}
+
+/// Returns the ports on which a target listens, and those of the servers to which it is connected.
+#[doc(hidden)]
+pub fn used_ports(on: &Target, protocol: Protocol) -> Result<Found, Refused> {
+    let read = || -> io::Result<Found> {
+        let mut found = Found::default();
+        if protocol != Protocol::Udp {
+            found.ports.extend(listening()?.iter().map(SocketAddr::port));
+            found.ports.extend(sockets::established()?.iter().map(|opening| opening.to.port()));
+        }
+        if protocol != Protocol::Tcp {
+            found.ports.extend(udp_ports()?);
+        }
+        Ok(found)
+    };
+    let found = within(on, read).map_err(|error| Refused::because(RefusalReason::Namespace, &error))?;
+    found.map_err(|error| Refused::because(RefusalReason::Host, &error))
 }
 
 /// Watches the network namespace of the calling thread.

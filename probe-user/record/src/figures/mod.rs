@@ -44,7 +44,7 @@ use self::{
     split_brain::{split_brain, two_holders, two_pods},
     stale::stalest,
 };
-use crate::{History, OutageEnd, PrimaryMark, Zero};
+use crate::{History, OutageEnd, PrimaryMark, Warning, Zero};
 use netsplit_model::{
     accept::{Accept, Limit},
     clients::Counts,
@@ -139,6 +139,10 @@ pub struct Figures {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_outage: Option<Figure>,
+    /// The reasons for which the run may have tested less than its scenario says. Missing if there are none.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Warning>,
 }
 
 /// What a client met that the results do not contain.
@@ -188,6 +192,7 @@ impl Figures {
         Self {
             applications: Vec::new(),
             cluster_outage: None,
+            warnings: Vec::new(),
             stranded,
             places,
             outage_of: longest.filter(|(.., wait)| wait.is_stop()).map(|(client, ..)| client.name.clone()),

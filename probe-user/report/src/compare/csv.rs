@@ -1,16 +1,17 @@
 //! The numbers of a comparison for other programs: one line for each run, and one for each combination and measure.
 
-use crate::ReportError;
+use crate::{ReportError, warnings_in_words};
 use netsplit_judge::compare::{Comparison, Reading};
 use netsplit_model::causes::Failure;
 
-/// Returns `runs.csv`: each run's levels, verdict and numbers. `never` stands for an event that did not happen; a number that was
+/// Returns `runs.csv`: each run's levels, verdict, numbers and warnings. `never` stands for an event that did not happen; a number that was
 /// not seen is empty.
 pub fn runs_csv(comparison: &Comparison) -> Result<String, ReportError> {
     let factors = comparison.factors.iter().map(|factor| factor.key.as_str());
     let measures = || comparison.measures.iter().map(|measure| measure.name.as_str());
     let facts = ["repetition", "turn", "lab", "directory", "seconds", "verdict", "counts"];
-    let mut rows = vec![factors.chain(facts).chain(measures()).map(str::to_owned).collect()];
+    let mut rows =
+        vec![factors.chain(facts).chain(measures()).chain(["warnings"]).map(str::to_owned).collect()];
     for cell in &comparison.cells {
         for run in &cell.runs {
             let verdict = run.verdict.and_then(|verdict| serde_json::to_value(verdict).ok());
@@ -29,7 +30,9 @@ pub fn runs_csv(comparison: &Comparison) -> Result<String, ReportError> {
                 Some(Reading::Nothing) | None => String::new(),
             };
             let readings = measures().map(reading);
-            rows.push(cell.levels.iter().cloned().chain(facts).chain(readings).collect());
+            let warnings =
+                warnings_in_words(run.figures.iter().flat_map(|figures| &figures.warnings)).join(" ");
+            rows.push(cell.levels.iter().cloned().chain(facts).chain(readings).chain([warnings]).collect());
         }
     }
     text(&rows).map_err(|source| ReportError::format("CSV", source))

@@ -3,7 +3,7 @@
 use super::{
     overview::{LEGEND, overview},
     short::short,
-    table::{exceptions, introduction, legend, not_passed, sections, worst},
+    table::{exceptions, introduction, legend, not_passed, sections, warned, worst},
 };
 use crate::{
     Paint,
@@ -14,15 +14,10 @@ use crate::{
 use netsplit_judge::compare::Comparison;
 
 pub fn markdown(comparison: &Comparison) -> String {
-    markdown_with_warning(comparison, None)
-}
-
-#[doc(hidden)]
-pub fn markdown_with_warning(comparison: &Comparison, warning: Option<&str>) -> String {
     let mut lines = vec![format!("# {}\n", plain(&comparison.title))];
     lines.extend(comparison.description.iter().map(|description| paragraphs(description)));
     lines.extend(not_passed(comparison, Paint::Plain).iter().map(|line| plain(line) + "\n"));
-    lines.extend(warning.map(|warning| plain(warning) + "\n"));
+    lines.extend(warned(comparison).map(|line| with_code(&line) + "\n"));
     lines.push(in_markdown(&worst(comparison)) + "\n");
     lines.extend(introduction(comparison).into_iter().map(|line| with_code(&line) + "\n"));
     if let Some(all) = overview(comparison) {

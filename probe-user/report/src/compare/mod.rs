@@ -10,7 +10,7 @@ mod terminal;
 #[cfg(test)]
 mod tests;
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use csv::summary_csv;
 use html::{Pictures, essence, html};
@@ -20,7 +20,6 @@ use crate::{
     directory::{json, write_files},
     lanes::lanes,
     run::rebuild_runs,
-    verdict::idle_rules,
 };
 use netsplit_judge::{
     compare::{Comparison, ComparisonJournalEntry, Run, read_journal},
@@ -30,8 +29,6 @@ use netsplit_judge::{
 
 pub use csv::runs_csv;
 pub use markdown::markdown;
-#[doc(hidden)]
-pub use markdown::markdown_with_warning;
 pub use table::each;
 #[doc(hidden)]
 pub use terminal::closing;
@@ -43,27 +40,14 @@ pub fn write(directory: &Path, comparison: &Comparison) -> Result<(), ReportErro
 }
 
 fn write_all(directory: &Path, comparison: &Comparison, pictures: &Pictures) -> Result<(), ReportError> {
-    let warning = unused_rule(directory, comparison);
     let files = [
         ("result.json", json(comparison)?),
-        ("report.md", markdown_with_warning(comparison, warning.as_deref())),
-        ("report.html", html(comparison, pictures, warning.as_deref())),
+        ("report.md", markdown(comparison)),
+        ("report.html", html(comparison, pictures)),
         ("runs.csv", runs_csv(comparison)?),
         ("summary.csv", summary_csv(comparison)?),
     ];
     write_files(directory, files)
-}
-
-/// Warns of the valid runs with a rule that hit no real traffic. Only their own results have the counters.
-#[doc(hidden)]
-pub fn unused_rule(directory: &Path, comparison: &Comparison) -> Option<String> {
-    let runs: Vec<_> = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts).collect();
-    let mut warnings = runs.iter().filter_map(|run| {
-        let stored = fs::read(directory.join(&run.directory).join("result.json")).ok()?;
-        Some((&run.directory, idle_rules(&serde_json::from_slice(&stored).ok()?)?))
-    });
-    let (first, warning) = warnings.next()?;
-    Some(format!("WARNING  in {} of {} runs, such as {first}: {warning}", 1 + warnings.count(), runs.len()))
 }
 
 /// Returns the lanes of the runs that count, if their records can be read.

@@ -255,6 +255,13 @@ pub(super) fn not_passed(comparison: &Comparison, paint: Paint) -> Vec<String> {
     grouped(unusual).into_iter().map(line).collect()
 }
 
+/// Returns a line about the runs that count, and have a warning.
+pub(super) fn warned(comparison: &Comparison) -> Option<String> {
+    let runs = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
+    let figures = runs.filter_map(|run| Some((run.directory.clone(), run.figures.as_ref()?)));
+    Some(crate::WarnedRuns::among(figures)?.with_next_step())
+}
+
 /// Lists the runs that did not go as their scenario expects, or that do not count: one line each.
 pub(super) fn exceptions(comparison: &Comparison) -> Vec<String> {
     let runs = comparison.cells.iter().flat_map(|cell| &cell.runs);

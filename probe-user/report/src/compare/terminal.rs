@@ -68,6 +68,7 @@ fn findings(
     } else {
         format!("{scenario}  {title}")
     }];
+    lines.extend(super::table::warned(comparison));
     if let Some(all) = overview(comparison) {
         lines.push(format!(
             "\n{}\n{LEGEND} The page has all measures.",

@@ -5,6 +5,7 @@ use super::{
     html::{Pictures, html},
     markdown, terminal, write,
 };
+use crate::tests::warnings::{TYPO, typo};
 use crate::{Paint, directory::json, lanes::lanes};
 use netsplit_judge::{
     compare::{Comparison, sample, sample_of_a_system},
@@ -33,7 +34,7 @@ fn the_summary_shows_a_lower_bound_and_an_unknown_run() {
     run.figures.as_mut().unwrap().outage.at_least = true;
     (run.verdict, run.reason) =
         (Some(netsplit_judge::verdict::RunVerdict::Unknown), Some("too short".to_owned()));
-    for report in [markdown(&comparison), html(&comparison, &Pictures::new(), None)] {
+    for report in [markdown(&comparison), html(&comparison, &Pictures::new())] {
         assert!(report.contains("UNKNOWN  in 1 of 30 runs"), "{report}");
     }
     let text = super::closing(&comparison, Paint::Plain, 120);
@@ -44,30 +45,21 @@ fn the_summary_shows_a_lower_bound_and_an_unknown_run() {
 }
 
 #[test]
-fn an_unused_rule_of_a_run_is_named() {
-    let (folder, comparison) = (tempfile::tempdir().unwrap(), comparison());
-    let scenario = netsplit_judge::scenario::Scenario::parse(
-        "s",
-        "s",
-        "title = 't'\nexpect = []\n[[step]]\napply = 'a.toml'",
-    );
-    let mut run = netsplit_judge::verdict::RunResult::of("s", &scenario.unwrap(), &Story::failover().events);
-    let mut idle = run.cuts[0].clone();
-    (idle.of_probes, idle.edges[0].rule) = (idle.packets, 1);
-    run.cuts.push(idle);
-    for cell in &comparison.cells[..2] {
-        let place = folder.path().join(&cell.runs[0].directory);
-        std::fs::create_dir(&place).unwrap();
-        crate::write(&place, &run, &[]).unwrap();
+fn a_warning_of_a_run_is_in_every_format() {
+    let (folder, mut comparison) = (tempfile::tempdir().unwrap(), comparison());
+    for cell in &mut comparison.cells[..2] {
+        cell.runs[0].figures.as_mut().unwrap().warnings.push(typo());
     }
     write(folder.path(), &comparison).unwrap();
-    for name in ["report.html", "report.md"] {
-        let report = std::fs::read_to_string(folder.path().join(name)).unwrap();
+    let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap();
+    for report in [read("report.html"), read("report.md"), super::closing(&comparison, Paint::Plain, 100)] {
         assert!(
             report.contains("in 2 of 30 runs, such as") && report.contains("may have tested nothing"),
-            "{name}"
+            "{report}"
         );
     }
+    assert_eq!(read("runs.csv").matches(TYPO).count(), 2);
+    assert_eq!(read("result.json").matches("unused-entries").count(), 2);
 }
 
 #[test]
@@ -104,7 +96,7 @@ fn the_json_reads_back() {
 fn the_page_escapes_text() {
     let mut comparison = comparison();
     comparison.title = "<script>alert(1)</script>".to_owned();
-    let page = html(&comparison, &Pictures::new(), None);
+    let page = html(&comparison, &Pictures::new());
     assert!(page.contains("&lt;script&gt;") && !page.contains("<script>alert"));
 }
 
@@ -114,7 +106,7 @@ fn the_name_of_a_run_cannot_turn_a_link_into_a_script() {
     let name = "javascript:alert(1)//";
     let mut comparison = comparison();
     comparison.cells[0].runs[0].directory = name.to_owned();
-    let page = html(&comparison, &[(name.to_owned(), lanes(&Story::failover().events))].into(), None);
+    let page = html(&comparison, &[(name.to_owned(), lanes(&Story::failover().events))].into());
     assert!(!page.contains("href=\"javascript:"));
     for end in ["\"", "#number-", "#event-"] {
         assert!(page.contains(&format!("href=\"javascript%3Aalert%281%29%2F%2F/report.html{end}")), "{end}");
@@ -130,7 +122,7 @@ fn a_comparison_without_runs_has_reports() {
     });
     nothing.differences.clear();
     assert!(terminal(&nothing, Paint::Plain, 80).contains("0 of 30 runs were made"));
-    assert!(!html(&nothing, &Pictures::new(), None).is_empty() && !markdown(&nothing).is_empty());
+    assert!(!html(&nothing, &Pictures::new()).is_empty() && !markdown(&nothing).is_empty());
 }
 
 #[test]

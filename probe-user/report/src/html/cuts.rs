@@ -8,6 +8,7 @@ use super::RunData;
 use crate::{
     page::{figure, table},
     timeline::signed,
+    traffic::{self, TrafficTable},
     verdict::edge_tone,
 };
 use netsplit_judge::{
@@ -45,11 +46,12 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
     };
     html! {
         (table("Cuts", &["Node", "Rule", "Hook", ">Packets", ">Bytes", ">First hit", ">Last hit"], &rows))
+        @if let Some(traffic) = TrafficTable::of_run(run.result) { (who_was_hit(&traffic)) }
         @if proof::rows(run.result).next().is_some() {
             h3 { "Proof for each pair of hosts" }
             p.quiet {
                 "CONFIRMED: a probe met exactly this fault, and the rule "
-                "counted it; PARTLY: so it was for some of its rules or ports; UNPROVEN: its rule was hit, but nothing shows the effect on "
+                "counted it; PARTLY: so it was for some of its rules or ports, or a port had no real traffic; UNPROVEN: its rule was hit, but nothing shows the effect on "
                 "this pair; NO-TRAFFIC: its rule was not hit; LEAKED: something got through."
                 @let probes = probes(run);
                 @if let (Some(first), Some(last)) = (probes.first(), probes.last()) {
@@ -60,6 +62,20 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
             }
             (table("Proof for each pair of hosts", &["Hosts", "Verdict", "Rule", "Why"], &edges))
         }
+    }
+}
+
+fn who_was_hit(traffic: &TrafficTable) -> Markup {
+    let [node, rule, peer, port, real, own] = TrafficTable::COLUMNS;
+    let rows = html! {
+        @for [node, rule, peer, port, real, own] in &traffic.rows {
+            tr { th scope="row" { (node) } td { (rule) } td { (peer) } td { (port) } td.n { (real) } td.n { (own) } }
+        }
+    };
+    html! {
+        h3 { (traffic::HEADING) }
+        (table(traffic::HEADING, &[node, rule, peer, port, &format!(">{real}"), &format!(">{own}")], &rows))
+        @for note in &traffic.notes { p.quiet { (note) } }
     }
 }
 

@@ -10,7 +10,7 @@ use crate::{
     figures::{in_html, of_find},
     html::facts,
     lanes::lanes,
-    page::{Chart, Panel, Section, chart, page, table},
+    page::{Chart, Panel, Section, chart, code, page, table},
 };
 use netsplit_judge::{
     hunt::{Find, HuntResult},
@@ -32,6 +32,7 @@ pub(super) fn html(result: &HuntResult, directory: &Path) -> String {
         h1 { "A hunt for the cuts that hurt" }
         (in_html(&worst(result)))
         @for line in summary(result) { p { (line) } }
+        @if let Some(line) = super::warned(directory) { p.change { (code(&line)) } }
         @if let Some(begun) = result.begun { p.quiet { "Hunt " code { (result.id) } ", begun " (format!("{begun:.0}")) "." } }
     };
     page("A hunt", &header, &parts)

@@ -9,14 +9,15 @@ mod tests;
 use std::{fs, path::Path};
 
 use crate::{
-    ReportError,
+    ReportError, WarnedRuns,
     directory::{json, link, write_files},
     figures::{ReportFigure, in_markdown, worst as worst_of},
     system::tested,
     table::plain,
+    text::with_code,
 };
 use netsplit_judge::{
-    hunt::{Find, HuntResult, read_journal},
+    hunt::{Find, HuntJournalEntry, HuntResult, read_journal},
     verdict::{
         figures::{rows, stranded_places},
         name,
@@ -39,7 +40,7 @@ pub fn write(directory: &Path, result: &HuntResult) -> Result<(), ReportError> {
     write_files(&directory.join(FINDS), result.finds.iter().map(|find| (file(find), find.scenario.clone())))?;
     let files = [
         ("result.json", json(result)?),
-        ("report.md", markdown(result)),
+        ("report.md", markdown(result, warned(directory).as_deref())),
         ("report.html", html::html(result, directory)),
     ];
     write_files(directory, files)
@@ -52,11 +53,23 @@ pub fn rebuild(directory: &Path) -> Result<HuntResult, ReportError> {
     Ok(result)
 }
 
+/// Returns a line about the runs that have a warning. Only the journal has the runs that did no harm.
+#[doc(hidden)]
+pub fn warned(directory: &Path) -> Option<String> {
+    let entries = read_journal(directory).ok()?;
+    let runs = entries.iter().filter_map(|entry| match entry {
+        HuntJournalEntry::Tried(trial) => Some((trial.directory(), &trial.outcome.as_ref()?.figures)),
+        _ => None,
+    });
+    Some(WarnedRuns::among(runs)?.in_words())
+}
+
 /// Returns `report.md`, with links to files in the same directory.
-fn markdown(result: &HuntResult) -> String {
+fn markdown(result: &HuntResult, warned: Option<&str>) -> String {
     let finds = counted(result.finds.len(), "finding");
     let mut lines = vec![format!("# A hunt: {finds}\n\n{}\n", in_markdown(&worst(result)))];
     lines.extend(summary(result).iter().map(|line| format!("{}  ", plain(line))));
+    lines.extend(warned.map(with_code));
     for find in &result.finds {
         lines.push(format!(
             "\n## {}: {}\n\n{}.",

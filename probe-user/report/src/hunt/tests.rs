@@ -18,7 +18,7 @@ fn the_terminal() {
 
 #[test]
 fn the_markdown() {
-    insta::assert_snapshot!(markdown(&hunt()));
+    insta::assert_snapshot!(markdown(&hunt(), None));
 }
 
 #[test]
@@ -35,8 +35,25 @@ fn every_find_has_a_scenario() {
 }
 
 #[test]
+fn a_warning_of_any_run_is_named() {
+    let (folder, mut entries) = (tempfile::tempdir().unwrap(), sample());
+    let outcome = entries.iter_mut().find_map(|entry| match entry {
+        netsplit_judge::hunt::HuntJournalEntry::Tried(trial) => trial.outcome.as_mut(),
+        _ => None,
+    });
+    outcome.unwrap().figures.warnings.push(crate::tests::warnings::typo());
+    let journal: Vec<_> = entries.iter().map(|entry| serde_json::to_string(entry).unwrap() + "\n").collect();
+    std::fs::write(folder.path().join("hunt.jsonl"), journal.concat()).unwrap();
+    super::rebuild(folder.path()).unwrap();
+    for name in ["report.html", "report.md"] {
+        let report = std::fs::read_to_string(folder.path().join(name)).unwrap();
+        assert!(report.contains("WARNING  in 1 of") && report.contains("may have tested nothing"), "{name}");
+    }
+}
+
+#[test]
 fn text_stays_text() {
-    crate::tests::text::assert_stays_text(&hunt(), markdown);
+    crate::tests::text::assert_stays_text(&hunt(), |hunt| markdown(hunt, None));
 }
 
 #[test]
@@ -49,7 +66,7 @@ fn the_name_of_a_find_is_encoded_in_its_link() {
     let mut hunt = hunt();
     "a b#c".clone_into(&mut hunt.finds[0].id);
     let folder = tempfile::tempdir().expect("a folder");
-    for report in [markdown(&hunt), html(&hunt, folder.path())] {
+    for report in [markdown(&hunt, None), html(&hunt, folder.path())] {
         assert!(report.contains("finds/a%20b%23c.toml"), "{report}");
     }
 }

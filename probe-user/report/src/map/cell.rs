@@ -43,7 +43,7 @@ impl Grade {
     fn now(cut: &CutResult) -> Self {
         let Some((_, outcome)) = cut.worst_run() else { return Self::Unknown };
         match outcome.harm.first() {
-            Some(harm) if *harm <= MapHarm::NoRecovery => Self::Damage,
+            Some(harm) if *harm <= MapHarm::SplitBrain => Self::Damage,
             Some(_) => Self::Outage,
             None if decided(cut).all(Outcome::fails_over_under_the_cut) => Self::Failover,
             None => Self::Survived,
@@ -399,6 +399,9 @@ pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
     let hung = figures.uncounted.iter().filter_map(|met| met.outage).reduce(f64::max);
     if let Some(hung) = hung {
         remarks.push(format!("a client without a timeout hung for {hung:.0} s"));
+    }
+    if !figures.warnings.is_empty() {
+        remarks.push("its run has a warning".to_owned());
     }
     remarks
 }

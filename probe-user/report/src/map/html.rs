@@ -72,6 +72,7 @@ pub(super) fn html(result: &MapResult) -> String {
         ul.classes { @for (grade, name, size) in classes.sizes() { li { span class={ "grade " (grade.class()) } { (grade.sign()) } " " b { (name) ": " } (size) } } }
         ul.tiers { @for tier in &result.tiers { li { (summary::heading(tier.tier)) ": " (code(&summary::state(result, tier))) } } }
         @if let Some(caveat) = summary::caveat(result) { p.change { (caveat) } }
+        @if let Some(line) = summary::warned(result) { p.change { (code(&line)) } }
     };
     page(&title, &header, &parts)
 }

@@ -6,10 +6,10 @@ use super::{
     cell::{self, Grade},
     classes,
 };
-use crate::system::tested;
+use crate::{WarnedRuns, system::tested};
 use netsplit_judge::{
     crew::about,
-    map::{CutResult, Flow, MachineRole, MapResult, Shape, Tier, TierResult},
+    map::{CutResult, Flow, MachineRole, MapResult, MapTrial, Shape, Tier, TierResult},
 };
 
 /// A flow with its cuts: drop, reject, and reset if it is of TCP.
@@ -73,16 +73,14 @@ pub(super) fn machines(result: &MapResult) -> String {
     each.collect::<Vec<_>>().join(", ")
 }
 
+fn all_runs(result: &MapResult) -> impl Iterator<Item = &MapTrial> {
+    let of_failovers = result.cuts.iter().flat_map(|cut| &cut.next_failover).flat_map(|next| &next.runs);
+    result.cuts.iter().flat_map(|cut| &cut.runs).chain(of_failovers).chain(&result.failovers_without_cut)
+}
+
 /// Says how much work the map was, and how long a cut lasted.
 pub(super) fn effort(result: &MapResult) -> String {
-    let of_failovers = result.cuts.iter().flat_map(|cut| &cut.next_failover).flat_map(|next| &next.runs);
-    let runs = result
-        .cuts
-        .iter()
-        .flat_map(|cut| &cut.runs)
-        .chain(of_failovers)
-        .chain(&result.failovers_without_cut)
-        .count();
+    let runs = all_runs(result).count();
     let held = result.cuts.iter().flat_map(|cut| &cut.runs).map(|run| run.times.hold_s).min();
     let held = held.map(|seconds| format!(" Each cut lasted {seconds} s or more.")).unwrap_or_default();
     format!("{} in {:.0} min, {} at a time.{held}", counted(runs, "run"), result.took_s / 60.0, result.labs)
@@ -159,6 +157,12 @@ pub(super) fn caveat(result: &MapResult) -> Option<&'static str> {
     } else {
         Some("netsplit has seen no failover. Connections that only a failover needs are missing.")
     }
+}
+
+/// Returns a line about the runs that have a warning.
+pub(super) fn warned(result: &MapResult) -> Option<String> {
+    let runs = all_runs(result).filter_map(|run| Some((run.directory.clone(), &run.decided()?.figures)));
+    Some(WarnedRuns::among(runs)?.in_words())
 }
 
 /// Says what the map leaves out.

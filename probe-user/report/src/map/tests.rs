@@ -43,6 +43,23 @@ fn a_map_without_runs_shows_nothing_as_survived() {
 }
 
 #[test]
+fn a_warning_of_a_run_is_in_every_format() {
+    let mut entries = journal();
+    for entry in &mut entries {
+        if let MapJournalEntry::Tried(trial) = entry
+            && let Some(outcome) = &mut trial.outcome
+        {
+            outcome.figures.warnings.push(crate::tests::warnings::typo());
+        }
+    }
+    let result = MapResult::of("map", &entries);
+    for report in [terminal(&result, Paint::Plain, 100), markdown(&result), html(&result)] {
+        assert!(report.contains("WARNING  in ") && report.contains("may have tested nothing"), "{report}");
+    }
+    assert!(html(&result).contains("its run has a warning"));
+}
+
+#[test]
 fn a_cell_says_that_its_runs_differ() {
     let mut entries = journal();
     let mut outcomes = entries.iter_mut().filter_map(|entry| match entry {

@@ -12,7 +12,7 @@ use crate::{
     Paint, Tone,
     directory::link,
     table::{columns, plain},
-    text::trimmed,
+    text::{trimmed, with_code},
 };
 use netsplit_judge::{
     crew::about,
@@ -62,6 +62,7 @@ pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
         }
     }
     lines.extend(stale_reads(result));
+    lines.extend(summary::warned(result));
     let mut unknown = result.cuts.iter().filter(|cut| cut.harm.is_none() && !cut.runs.is_empty());
     if let Some(first) = unknown.next() {
         let others = match unknown.count() {
@@ -181,6 +182,7 @@ pub(super) fn markdown(result: &MapResult) -> String {
     let mut lines = vec![format!("# The map of {}\n", plain(&summary::subject(result)))];
     lines.push(format!("Machines: {}. {}\n", plain(&summary::machines(result)), summary::effort(result)));
     lines.extend(summary::caveat(result).map(|caveat| format!("{caveat}\n")));
+    lines.extend(summary::warned(result).map(|line| with_code(&line) + "\n"));
     lines.extend(
         result
             .tiers

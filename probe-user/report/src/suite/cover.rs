@@ -1,7 +1,6 @@
 //! The top of a suite's report: all that a person has to know before signing it.
 
 use super::{
-    Runs,
     limits::Limits,
     sentence::{figures_of, harms_of, sentence},
     table::{DIFFERS, counts, early_end, left_out_by_reason},
@@ -9,18 +8,18 @@ use super::{
 use crate::{
     Tone, applications,
     text::{capitalised, grouped, version_number},
-    verdict::{end_with_help, idle_rules, tone_of_pass},
+    verdict::{end_with_help, tone_of_pass, warnings_in_words},
 };
 use netsplit_judge::{
     record::OutageEnd,
-    suite::{RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
+    suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
     verdict::figures::waited_longer,
 };
 
 pub(super) const NOT_PASSED: &str = "Scenarios that did not pass";
 pub(super) const LOOSENED: &str = "Scenarios that loosen a limit";
-pub(super) const IDLE: &str = "Scenarios with an unused rule";
-pub(super) const HAS_IDLE_RULE: &str = "It has an unused rule.";
+pub(super) const INCOMPLETE: &str = "Scenarios whose test may be incomplete";
+pub(super) const IS_INCOMPLETE: &str = "The test may be incomplete.";
 pub(super) const HARMED: &str = "Scenarios that passed with harm";
 
 /// A sentence, and the rows of which it is true.
@@ -108,16 +107,14 @@ pub(super) fn loosened<'r>(result: &'r SuiteResult, limits: &Limits) -> Vec<Rema
     }))
 }
 
-pub(super) fn idle<'r>(result: &'r SuiteResult, runs: &Runs) -> Vec<Remark<'r>> {
-    remarks(result.scenarios.iter().filter_map(|row| Some((idle_rules_of(row, runs)?, row))))
+pub(super) fn incomplete(result: &SuiteResult) -> Vec<Remark<'_>> {
+    remarks(result.scenarios.iter().filter_map(|row| Some((warnings_of(row)?, row))))
 }
 
-pub(super) fn idle_rules_of(row: &ScenarioRecord, runs: &Runs) -> Option<String> {
-    row.runs.iter().find_map(|run| idle_rules_of_run(run, runs))
-}
-
-pub(super) fn idle_rules_of_run(run: &RunRecord, runs: &Runs) -> Option<String> {
-    idle_rules(runs.get(run.directory.as_ref()?)?)
+/// Returns the warnings of the first run that has some.
+pub(super) fn warnings_of(row: &ScenarioRecord) -> Option<String> {
+    let warned = figures_of(row).find(|figures| !figures.warnings.is_empty())?;
+    Some(warnings_in_words(&warned.warnings).join(" "))
 }
 
 /// Returns the harm that `PASS` would hide.
@@ -142,7 +139,7 @@ fn harm(row: &ScenarioRecord) -> Option<String> {
 }
 
 /// Returns the rows that passed with harm, by their own limits, with another warning, or against the procedure's observation. Harm comes first.
-pub(super) fn doubtful<'r>(result: &'r SuiteResult, runs: &Runs, limits: &Limits) -> Vec<Remark<'r>> {
+pub(super) fn doubtful<'r>(result: &'r SuiteResult, limits: &Limits) -> Vec<Remark<'r>> {
     let mut passed: Vec<_> =
         result.scenarios.iter().filter(|row| row.verdict == SuiteVerdict::Pass).collect();
     passed.sort_by_key(|row| (harms_of(row).is_empty(), harm(row).is_none()));
@@ -150,10 +147,10 @@ pub(super) fn doubtful<'r>(result: &'r SuiteResult, runs: &Runs, limits: &Limits
         let mut said = Vec::from_iter(harm(row));
         said.extend(figures_of(row).find_map(waited_longer).map(|words| capitalised(&words) + "."));
         said.extend(distinct(figures_of(row).flat_map(applications::remarks).map(|(_, remark)| remark)));
+        said.extend(warnings_of(row));
         if said.is_empty() && tone_of_pass(figures_of(row)) != Tone::Good {
             said.push(format!("{} Its report has the warning.", sentence(row)));
         }
-        said.extend(idle_rules_of(row, runs));
         if let Some(loosening) = limits.loosened_by(row) {
             said.push(format!("Its own [accept] loosens a limit: {}.", loosening.limits.join(", ")));
         }

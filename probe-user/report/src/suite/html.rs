@@ -3,7 +3,6 @@
 use maud::{Markup, html};
 
 use super::{
-    Runs,
     cover::{self, Fact, Remark},
     environment,
     limits::Limits,
@@ -28,9 +27,9 @@ use netsplit_judge::{
 const HEADER: [&str; 7] = ["ID", "Test", "Result", "RTO", "RPO", "Split brain", "Verdict"];
 
 /// Returns the report as a self-contained page, with links to files in the same directory.
-pub(super) fn html(result: &SuiteResult, results: &Runs, limits: &Limits) -> String {
+pub(super) fn html(result: &SuiteResult, limits: &Limits) -> String {
     let healings = healings(result);
-    let mut parts = vec![Section::new("table", "The table", tables(result, results, limits))];
+    let mut parts = vec![Section::new("table", "The table", tables(result, limits))];
     let reasons = reasons(result);
     if !reasons.is_empty() {
         let lines = html! { ul { @for reason in &reasons { li { (prose(reason)) } } } };
@@ -46,7 +45,7 @@ pub(super) fn html(result: &SuiteResult, results: &Runs, limits: &Limits) -> Str
     if !environment.is_empty() {
         parts.push(Section::new("environment", "What it ran on", table_of_facts(&environment)));
     }
-    parts.push(Section::new("runs", "Runs", all_runs(result, results)));
+    parts.push(Section::new("runs", "Runs", all_runs(result)));
     if !healings.is_empty() {
         let lines = html! { ul { @for line in &healings { li { (line) } } } };
         parts.push(Section::new("healing", "The cluster between scenarios", lines));
@@ -54,11 +53,11 @@ pub(super) fn html(result: &SuiteResult, results: &Runs, limits: &Limits) -> Str
     if !result.labs.is_empty() {
         parts.push(Section::new("labs", "Labs", labs(result)));
     }
-    page(&format!("{}: {}", result.title, result.verdict), &header(result, results, limits), &parts)
+    page(&format!("{}: {}", result.title, result.verdict), &header(result, limits), &parts)
 }
 
-fn header(result: &SuiteResult, results: &Runs, limits: &Limits) -> Markup {
-    let doubtful = cover::doubtful(result, results, limits);
+fn header(result: &SuiteResult, limits: &Limits) -> Markup {
+    let doubtful = cover::doubtful(result, limits);
     let class = tone(result.verdict).with_warning(!doubtful.is_empty()).class();
     html! {
         div.cover {
@@ -72,7 +71,7 @@ fn header(result: &SuiteResult, results: &Runs, limits: &Limits) -> Markup {
             (remarks(cover::NOT_PASSED, &cover::not_passed(result), with_verdict))
             (remarks(cover::LOOSENED, &cover::loosened(result, limits), names))
             (remarks(cover::HARMED, &cover::harmed(result), names))
-            (remarks(cover::IDLE, &cover::idle(result, results), names))
+            (remarks(cover::INCOMPLETE, &cover::incomplete(result), names))
             (in_html(&worst(result)))
             // The facts above already say what was tested.
             (signature(&[]))
@@ -100,35 +99,34 @@ fn with_verdict(rows: &[&ScenarioRecord]) -> Markup {
     }
 }
 
-fn tables(result: &SuiteResult, results: &Runs, limits: &Limits) -> Markup {
+fn tables(result: &SuiteResult, limits: &Limits) -> Markup {
     html! {
         @if let Some(description) = &result.description { (paragraphs(description)) }
         @if let Some(source) = &result.source { p { "Source: " (prose(source)) } }
         @if let Some(note) = about_quotations(result) { p.quiet { (note) } }
         @for (title, scenarios) in sections(result) {
             @if let Some(title) = title { h3 { (title) } }
-            div.rows { (table(title.unwrap_or("Scenarios"), &HEADER, &html! { @for one in scenarios { (row(one, results, limits)) } })) }
+            div.rows { (table(title.unwrap_or("Scenarios"), &HEADER, &html! { @for one in scenarios { (row(one, limits)) } })) }
         }
     }
 }
 
-fn row(one: &ScenarioRecord, results: &Runs, limits: &Limits) -> Markup {
+fn row(one: &ScenarioRecord, limits: &Limits) -> Markup {
     let [id, _, _, _, measured, figures @ .., mut verdict] = cells(one);
     verdict.retain(|word| word != DIFFERS);
-    let has_idle_rule = cover::idle_rules_of(one, results).is_some();
     html! {
         tr {
             th scope="row" { (broken(&id)) }
             td { (prose(&test_name(one))) @if one.row.is_some() { br; small.quiet { (one.id) } } }
             td {
                 details { summary { (prose(&sentence(one))) } (details(one, &measured)) }
-                @if has_idle_rule { small.change { (cover::HAS_IDLE_RULE) " " } }
+                @if cover::warnings_of(one).is_some() { small.change { (cover::IS_INCOMPLETE) " " } }
                 @if let Some(loosening) = limits.loosened_by(one) {
                     small.change { "Loosened: " (loosening.limits.join(", ")) "." }
                 }
             }
             @for lines in &figures { td { (broken(lines)) } }
-            td class=(tone_of(one).with_warning(has_idle_rule).class()) {
+            td class=(tone_of(one).class()) {
                 (link(decided_by(one), &verdict.join(", ")))
                 @if one.differs { br; strong.change { (DIFFERS) } }
             }
@@ -157,16 +155,15 @@ fn not_passed(result: &SuiteResult) -> Markup {
     }
 }
 
-fn all_runs(result: &SuiteResult, results: &Runs) -> Markup {
+fn all_runs(result: &SuiteResult) -> Markup {
     // All pictures have the length of the longest phase.
     let phases = runs(result).filter_map(|(_, run)| run.metrics.as_ref()).flat_map(phases);
     let scale_s = phases.map(|phase| phase.to_s).fold(1.0, f64::max);
     let rows = html! {
         @for (one, run) in runs(result) {
-            @let has_idle_rule = cover::idle_rules_of_run(run, results).is_some();
             tr {
                 th scope="row" { (link(run.directory.as_deref(), run.directory.as_deref().unwrap_or(&one.id))) }
-                td class={ "nowrap " (run_tone(run.verdict, run.figures.as_ref()).with_warning(has_idle_rule).class()) } { (run.verdict) }
+                td class={ "nowrap " (run_tone(run.verdict, run.figures.as_ref()).class()) } { (run.verdict) }
                 td { @if let Some(metrics) = &run.metrics { (small(metrics, scale_s)) } @else { "–" } }
                 td.n { (format!("{:.1}", run.seconds)) }
                 td.n { (format!("{:.1}", run.waiting_s)) }

@@ -1,7 +1,6 @@
 //! A suite's `report.md`.
 
 use super::{
-    Runs,
     cover::{self, Fact, Remark},
     environment,
     limits::Limits,
@@ -32,9 +31,9 @@ const HEADER: [&str; 9] = [
 ];
 
 /// Returns the report in Markdown, with links to files in the same directory.
-pub(super) fn markdown(result: &SuiteResult, results: &Runs, limits: &Limits) -> String {
+pub(super) fn markdown(result: &SuiteResult, limits: &Limits) -> String {
     let item = |text: &String| format!("- {}", plain(text));
-    let mut lines = top(result, results, limits);
+    let mut lines = top(result, limits);
     lines.push("## The table\n".to_owned());
     lines.extend(result.description.iter().map(|description| paragraphs(description)));
     lines.extend(result.source.iter().map(|source| format!("Source: *{}*\n", plain(source))));
@@ -42,7 +41,7 @@ pub(super) fn markdown(result: &SuiteResult, results: &Runs, limits: &Limits) ->
     for (title, scenarios) in sections(result) {
         lines.extend(title.map(|title| format!("### {}\n", plain(title))));
         lines.push(format!("{}\n|{}", row(&HEADER), "---|".repeat(HEADER.len())));
-        lines.extend(scenarios.iter().map(|one| scenario(one, results)));
+        lines.extend(scenarios.iter().map(scenario));
         lines.push(String::new());
         lines.extend(notes(scenarios).iter().map(item));
         lines.push(String::new());
@@ -95,18 +94,18 @@ pub(super) fn markdown(result: &SuiteResult, results: &Runs, limits: &Limits) ->
     lines.join("\n") + "\n"
 }
 
-fn top(result: &SuiteResult, results: &Runs, limits: &Limits) -> Vec<String> {
+fn top(result: &SuiteResult, limits: &Limits) -> Vec<String> {
     let mut lines = vec![format!("# {}: {}\n", plain(&result.title), result.verdict)];
     for Fact { name, value } in cover::facts(result, limits) {
         lines.push(format!("- **{name}:** {}", plain(&value)));
     }
     lines.push(String::new());
-    let verdict = cover::verdict(result, &cover::doubtful(result, results, limits));
+    let verdict = cover::verdict(result, &cover::doubtful(result, limits));
     lines.extend(verdict.iter().map(|line| format!("{}.  ", plain(&capitalised(line)))));
     lines.extend(remarks(cover::NOT_PASSED, &cover::not_passed(result), with_verdict));
     lines.extend(remarks(cover::LOOSENED, &cover::loosened(result, limits), names));
     lines.extend(remarks(cover::HARMED, &cover::harmed(result), names));
-    lines.extend(remarks(cover::IDLE, &cover::idle(result, results), names));
+    lines.extend(remarks(cover::INCOMPLETE, &cover::incomplete(result), names));
     lines.push(format!("\n{}\n", figures::in_markdown(&worst(result))));
     lines
 }
@@ -131,7 +130,7 @@ fn with_verdict(rows: &[&ScenarioRecord]) -> String {
     if let [one] = rows { format!("{subject}, {}", plain(&test_name(one))) } else { subject }
 }
 
-fn scenario(one: &ScenarioRecord, results: &Runs) -> String {
+fn scenario(one: &ScenarioRecord) -> String {
     let cell = |lines: Vec<String>| lines.iter().map(|line| plain(line)).collect::<Vec<_>>().join("<br>");
     let quotation = |text: Option<&String>| vec![text.map_or("–".to_owned(), |text| format!("“{text}”"))];
     let mut columns = cells(one);
@@ -140,8 +139,8 @@ fn scenario(one: &ScenarioRecord, results: &Runs) -> String {
     *commands = quotation(one.row.as_ref().map(|row| &row.commands));
     *claim = quotation(one.document.as_ref());
     *outcome = vec![sentence(one)];
-    if cover::idle_rules_of(one, results).is_some() {
-        outcome.push(cover::HAS_IDLE_RULE.to_owned());
+    if cover::warnings_of(one).is_some() {
+        outcome.push(cover::IS_INCOMPLETE.to_owned());
     }
     let [first @ .., verdict] = columns.map(cell);
     format!("| {} | {} |", first.join(" | "), linked(&verdict, decided_by(one)))

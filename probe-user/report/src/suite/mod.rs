@@ -45,8 +45,8 @@ pub fn write(
     let limits = limits::Limits::read(directory, result, runs);
     let files = [
         ("result.json", json(result)?),
-        ("report.md", markdown::markdown(result, runs, &limits)),
-        ("report.html", html::html(result, runs, &limits)),
+        ("report.md", markdown::markdown(result, &limits)),
+        ("report.html", html::html(result, &limits)),
         ("junit.xml", junit::junit(result, runs)?),
     ];
     write_files(directory, files)

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use comfy_table::{Attribute, Cell, Color, ColumnConstraint, ContentArrangement, Table, Width, presets};
 
-use super::cover::{NOT_PASSED, Remark, doubtful, idle_rules_of, not_passed, warning_count};
+use super::cover::{NOT_PASSED, Remark, doubtful, not_passed, warning_count};
 use super::table::{
     HEADER, cells, counts, early_end, failures, healings, left_out, notes, reasons, repetition, sections,
     times, tone, tone_of, unmet, worst,
@@ -15,19 +15,19 @@ use netsplit_judge::suite::{ScenarioRecord, SuiteResult, SuiteVerdict};
 
 /// Returns the whole report, wrapped to `width` columns: the table, the failures with their reasons, and a summary.
 pub fn terminal(result: &SuiteResult, paint: Paint, width: u16) -> String {
-    details(result, &Runs::new(), paint, width) + &summary(result, &Runs::new(), &Limits::default(), paint)
+    details(result, paint, width) + &summary(result, &Limits::default(), paint)
 }
 
 /// Returns all that stands before the summary.
 #[doc(hidden)]
-pub fn details(result: &SuiteResult, runs: &Runs, paint: Paint, width: u16) -> String {
+pub fn details(result: &SuiteResult, paint: Paint, width: u16) -> String {
     let painted = |verdict: SuiteVerdict| paint.tone(&verdict.to_string(), tone(verdict));
     let mut lines = vec![paint.bold(&result.title)];
     lines.extend(result.source.iter().map(|source| format!("Source: {source}")));
     for (title, scenarios) in sections(result) {
         lines.push(String::new());
         lines.extend(title.map(|title| paint.bold(title)));
-        lines.push(table(scenarios, runs, paint, width).to_string());
+        lines.push(table(scenarios, paint, width).to_string());
         lines.extend(notes(scenarios).iter().map(|note| paint.tone(note, Tone::Change)));
     }
     for of_scenario in failures(result).chunk_by(|(one, _), (other, _)| one.id == other.id) {
@@ -53,11 +53,11 @@ pub fn details(result: &SuiteResult, runs: &Runs, paint: Paint, width: u16) -> S
 /// Returns the verdict, the scenarios that need a look, and the worst figures.
 #[doc(hidden)]
 pub fn closing(directory: &Path, result: &SuiteResult, runs: &Runs, paint: Paint) -> String {
-    summary(result, runs, &Limits::read(directory, result, runs), paint)
+    summary(result, &Limits::read(directory, result, runs), paint)
 }
 
-pub(super) fn summary(result: &SuiteResult, runs: &Runs, limits: &Limits, paint: Paint) -> String {
-    let (mut counts, doubtful) = (counts(result, result.left_out.len()), doubtful(result, runs, limits));
+pub(super) fn summary(result: &SuiteResult, limits: &Limits, paint: Paint) -> String {
+    let (mut counts, doubtful) = (counts(result, result.left_out.len()), doubtful(result, limits));
     counts[0] += &warning_count(&doubtful);
     let verdict =
         paint.tone(&result.verdict.to_string(), tone(result.verdict).with_warning(!doubtful.is_empty()));
@@ -84,7 +84,7 @@ pub(super) fn summary(result: &SuiteResult, runs: &Runs, limits: &Limits, paint:
     trimmed(lines)
 }
 
-fn table(scenarios: &[ScenarioRecord], runs: &Runs, paint: Paint, width: u16) -> Table {
+fn table(scenarios: &[ScenarioRecord], paint: Paint, width: u16) -> Table {
     let mut table = Table::new();
     table.load_preset(presets::UTF8_FULL_CONDENSED);
     table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
@@ -95,7 +95,7 @@ fn table(scenarios: &[ScenarioRecord], runs: &Runs, paint: Paint, width: u16) ->
     table.set_header(HEADER.map(|name| Cell::new(name).add_attribute(Attribute::Bold)));
     for one in scenarios {
         let [first @ .., verdict] = cells(one).map(|lines| lines.join("\n"));
-        let color = match tone_of(one).with_warning(idle_rules_of(one, runs).is_some()) {
+        let color = match tone_of(one) {
             Tone::Good => Color::Green,
             Tone::Bad => Color::Red,
             Tone::Change => Color::Yellow,

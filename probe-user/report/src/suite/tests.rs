@@ -48,11 +48,11 @@ fn limits(result: &SuiteResult) -> Limits {
 }
 
 fn html(result: &SuiteResult) -> String {
-    super::html::html(result, &BTreeMap::new(), &limits(result))
+    super::html::html(result, &limits(result))
 }
 
 fn markdown(result: &SuiteResult) -> String {
-    super::markdown::markdown(result, &BTreeMap::new(), &limits(result))
+    super::markdown::markdown(result, &limits(result))
 }
 
 fn run(id: &str, expectations: &str, story: &Story) -> RunResult {
@@ -168,7 +168,7 @@ fn result() -> (SuiteResult, BTreeMap<String, RunResult>) {
 #[test]
 fn the_summary() {
     let (result, _) = result();
-    insta::assert_snapshot!(terminal::summary(&result, &BTreeMap::new(), &limits(&result), Paint::Plain));
+    insta::assert_snapshot!(terminal::summary(&result, &limits(&result), Paint::Plain));
 }
 
 #[test]
@@ -381,7 +381,5 @@ fn the_parts_of_the_time_add_up() {
 fn text_stays_text() {
     let (result, _) = result();
     let limits = limits(&result);
-    crate::tests::text::assert_stays_text(&result, |changed| {
-        super::markdown::markdown(changed, &BTreeMap::new(), &limits)
-    });
+    crate::tests::text::assert_stays_text(&result, |changed| super::markdown::markdown(changed, &limits));
 }

@@ -1,6 +1,5 @@
 //! Finds why a run has its verdict.
 
-use super::idle::idle_rules;
 use netsplit_judge::{
     record::{Accepted, FigureKind, Figures, OutageEnd, WRITE_PAUSE},
     scenario::{ExpectationVerdict, Judgement},
@@ -68,8 +67,8 @@ pub(super) enum Caveat {
     OpenOutage,
     /// None of the three figures is known.
     NoFigures,
-    /// A rule hit no real traffic.
-    UnusedRule,
+    /// The run has a warning.
+    Warned,
 }
 
 impl<'r> Finding<'r> {
@@ -77,10 +76,7 @@ impl<'r> Finding<'r> {
         let has_expectations = !result.expectations.is_empty();
         let reason = result.reason.as_deref();
         match result.verdict {
-            RunVerdict::Pass => {
-                let unused_rule = idle_rules(result).map(|_| Caveat::UnusedRule);
-                Self::Pass { has_expectations, caveat: gravest_caveat(&result.figures).or(unused_rule) }
-            }
+            RunVerdict::Pass => Self::Pass { has_expectations, caveat: gravest_caveat(&result.figures) },
             RunVerdict::Unknown if result.recording.is_some() && result.accepted == Accepted::Yes => {
                 Self::CutOff
             }
@@ -131,6 +127,9 @@ pub(super) fn gravest_caveat(figures: &Figures) -> Option<Caveat> {
     }
     if figures.each().iter().all(|figure| figure.value.is_none()) {
         return Some(Caveat::NoFigures);
+    }
+    if !figures.warnings.is_empty() {
+        return Some(Caveat::Warned);
     }
     None
 }

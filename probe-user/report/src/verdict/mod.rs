@@ -1,18 +1,18 @@
 //! The verdicts of a run, of its expectations and of its edges. `facts` decides what to say, and `words` says it.
 
 mod facts;
-mod idle;
 mod short_cut;
 mod signs;
 #[cfg(test)]
 mod tests;
+mod warning;
 mod words;
 
 pub(crate) use facts::{
     end_in_the_verdict, end_with_help, has_applications_in_the_verdict, has_open_outage,
     has_risk_in_the_verdict, needed_help,
 };
-pub use idle::idle_rules;
 pub(crate) use short_cut::{is_ended_too_early, survivals};
 pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_word};
+pub use warning::{WarnedRuns, warnings_in_words};
 pub(crate) use words::{NO_LIMIT, left_behind, sentence, unmet};

@@ -1,7 +1,6 @@
 //! The labels and colours of verdicts.
 
 use super::facts::gravest_caveat;
-use super::idle::idle_rules;
 use crate::{Tone, applications};
 use netsplit_judge::{
     record::{Figures, OutageEnd},
@@ -11,12 +10,7 @@ use netsplit_judge::{
 
 pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
     match result.verdict {
-        RunVerdict::Pass if !result.other_cuts.is_empty() && result.recording.is_none() => {
-            ("PASS", Tone::Change)
-        }
-        RunVerdict::Pass => {
-            ("PASS", tone_of_pass([&result.figures]).with_warning(idle_rules(result).is_some()))
-        }
+        RunVerdict::Pass => ("PASS", tone_of_pass([&result.figures])),
         RunVerdict::Unknown => ("UNKNOWN", Tone::Change),
         RunVerdict::NotAcceptable => ("NOT ACCEPTABLE", Tone::Bad),
         RunVerdict::Fail => ("FAIL", Tone::Bad),

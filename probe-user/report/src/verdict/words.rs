@@ -144,7 +144,7 @@ impl fmt::Display for Caveat {
                 f.write_str("but the outage can be longer than what was seen, and no limit is set for it")
             }
             Self::NoFigures => f.write_str("but outage, lost writes and split brain are unknown"),
-            Self::UnusedRule => f.write_str("but the test may be incomplete"),
+            Self::Warned => f.write_str("but the test may be incomplete"),
         }
     }
 }

@@ -25,13 +25,17 @@ use crate::{
     },
 };
 use netsplit_agent::cut::watch_enforcement;
+use netsplit_judge::verdict::warnings::{UnusedRule, of_cut};
 use netsplit_model::{
     agent::{Agent, RefusalReason, Request, TO_THE_END},
     clock::wait_until,
     cluster::Target,
     cut::{Cut, CutId, CutStatus},
     events::{Payload, Unenforced},
+    policy::rule_in_words,
+    traffic::{CutTraffic, CutUsage, RuleTraffic, WrittenRule},
 };
+use netsplit_report::warnings_in_words;
 
 /// How long the revert waits for the last look at the cut. A silent host must not keep the others cut.
 const LAST_LOOK: Duration = Duration::from_secs(10);
@@ -73,6 +77,7 @@ impl During {
         mut self,
         agent: &dyn Agent,
         cut: &Cut,
+        written: &[WrittenRule],
         leaked: bool,
         moved: &dyn Fn() -> BTreeMap<String, Unenforced>,
     ) -> miette::Result<u8> {
@@ -80,9 +85,9 @@ impl During {
         let mut child =
             starts.then(|| self.command.env("NETSPLIT_CUT", cut.id.to_string()).spawn()).transpose();
         let running = child.as_mut().ok().and_then(Option::as_mut);
-        let (status, ended, mut unenforced) = thread::scope(|scope| {
+        let (status, ended, (mut unenforced, traffic)) = thread::scope(|scope| {
             let (runs, stop) = mpsc::channel();
-            let watch = scope.spawn(move || unenforced(agent, cut, &stop));
+            let watch = scope.spawn(move || (unenforced(agent, cut, &stop), traffic(agent, cut)));
             let status = running.and_then(|child| wait(child, || self.interrupt.came()));
             drop(runs);
             wait_until(LAST_LOOK, GLANCE, || watch.is_finished() || self.interrupt.came());
@@ -113,6 +118,11 @@ impl During {
             _ => (ExitCode::Interrupted as u8, "reverted, because netsplit was interrupted".to_owned()),
         };
         say(&format!("{}: {said}", cut.id));
+        if status.is_some() {
+            for sentence in warnings(&ended, CutUsage { rules: written, traffic: &traffic }) {
+                say(&format!("Warning: {sentence}"));
+            }
+        }
         Ok(code)
     }
 }
@@ -138,6 +148,34 @@ fn unenforced(agent: &dyn Agent, cut: &Cut, stop: &mpsc::Receiver<()>) -> Vec<St
         found.push(lapse_in_words(node, place));
     });
     found
+}
+
+/// Returns whom the cut has hit. Without an answer, the use of its ports and peers is unknown.
+fn traffic(agent: &dyn Agent, cut: &Cut) -> Vec<RuleTraffic> {
+    let mut all: CutTraffic = agent.call(Request::Traffic, TO_THE_END).unwrap_or_default();
+    all.rules.retain(|table| table.cut == cut.id.to_string());
+    all.into_rules()
+}
+
+/// Returns the warnings of the rules, ports and peers that met no traffic, although the cut did.
+fn warnings(ended: &[CutStatus], usage: CutUsage<'_>) -> Vec<String> {
+    if ended.iter().all(|part| packets(part) == 0) {
+        return Vec::new();
+    }
+    let mut unused = Vec::new();
+    for written in usage.rules {
+        let on_nodes =
+            ended.iter().flat_map(|part| part.rules.iter().map(move |status| (&part.node, status)));
+        let parts: Vec<_> = on_nodes.filter(|(_, status)| status.rule.origin == written.rule).collect();
+        let hits: u64 = parts.iter().map(|(_, status)| status.packets).sum();
+        let tables = usage.traffic.iter().filter(|table| table.rule == written.rule);
+        let of_probes: u64 = tables.flat_map(|table| &table.peers).map(|hits| hits.of_probes).sum();
+        if let Some((node, status)) = parts.first().filter(|_| hits <= of_probes) {
+            let (node, in_words) = ((*node).clone(), rule_in_words(&status.rule));
+            unused.push(UnusedRule { index: written.rule, node, in_words, hit_monitoring: false });
+        }
+    }
+    warnings_in_words(&of_cut(usage, unused, None))
 }
 
 fn lapse_in_words(node: &str, place: &Unenforced) -> String {

@@ -16,6 +16,7 @@ use crate::{
         consent::ask,
         output::{Format, say, width},
     },
+    listening::unused_ports,
     words::listed,
 };
 use netsplit_judge::{
@@ -26,10 +27,10 @@ use netsplit_model::clients::BESIDE;
 use netsplit_model::{
     agent::{Agent, Refused, Request, StopCheck, TO_THE_END},
     application::Application,
-    cluster::Inventory,
+    cluster::{Inventory, Target},
     document::list_of,
     events::EventSink,
-    policy::Roles,
+    policy::{Lookup, Roles},
     secrets::KNOWN,
     system::{System, SystemFacts},
 };
@@ -214,6 +215,16 @@ fn rehearse_all(
         if let Some(warning) = observer_warning(prepared, cluster, roles) {
             say(&format!("Warning: in `{}`, {warning}.", prepared.scenario().id));
         }
+        let ask = |on: &Target, lookup: &Lookup| {
+            agent
+                .call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END)
+                .map_err(|refused| refused.said)
+        };
+        for policy in prepared.policies_on(cluster) {
+            for sentence in unused_ports(policy, Some(cluster), &[], &ask) {
+                say(&format!("Warning: in `{}`, {sentence}", prepared.scenario().id));
+            }
+        }
         let cannot = |why: &str| format!("`{}` cannot run: {why}", prepared.scenario().id);
         rehearse(prepared.scenario(), cluster, roles, agent).map_err(|why| miette!("{}", cannot(&why)))?;
         rehearse_steps(prepared, cluster, cutting, roles, agent)
@@ -370,7 +381,7 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
 pub(super) mod tests {
     use super::*;
     use crate::cli::schema::tests::assert_fits;
-    use netsplit_model::cluster::{Node, Target, Timings};
+    use netsplit_model::cluster::{Node, Timings};
 
     fn sample() -> DryRun {
         let action = |node: &str, what: &str| BriefAction {

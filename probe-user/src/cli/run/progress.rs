@@ -44,6 +44,15 @@ impl ProgressOutput {
         }
     }
 
+    /// Prints the warnings of a run that has ended, below its line.
+    pub(in crate::cli) fn say_warnings(&self, run: Option<&netsplit_judge::verdict::RunResult>) {
+        for sentence in
+            netsplit_report::warnings_in_words(run.iter().flat_map(|run| run.assessment().warnings()))
+        {
+            self.say(&format!("    {sentence}"));
+        }
+    }
+
     /// Prints a permanent line, with colors on a terminal.
     pub(in crate::cli) fn say_painted(&self, draw: impl Fn(Paint) -> String) {
         match &self.bar {

@@ -54,7 +54,7 @@ pub(in crate::cli) fn show_suite(
     verbose: bool,
 ) -> miette::Result<()> {
     format.print_wrapped(result, |paint| {
-        let details = if verbose { suite::details(result, runs, paint, width()) } else { String::new() };
+        let details = if verbose { suite::details(result, paint, width()) } else { String::new() };
         details + &suite::closing(directory, result, runs, paint)
     })?;
     name_reports(directory);

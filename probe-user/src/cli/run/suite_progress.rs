@@ -11,7 +11,7 @@ use netsplit_judge::{
     verdict::figures::in_a_line,
 };
 use netsplit_model::{clock::BootInstant, cluster::Healed, system::SystemKind};
-use netsplit_report::{Paint, Tone, idle_rules, suite::run_tone};
+use netsplit_report::{Paint, Tone, suite::run_tone, warnings_in_words};
 
 /// A line for each finished scenario. On a terminal, a bar below them shows the current step.
 pub(super) struct SuiteProgress {
@@ -129,11 +129,10 @@ impl CrewListener for SuiteProgress {
             CrewNotice::Over { job, run, took, healed, left, .. } => {
                 let (verdict, reason) = judge(run.ok(), run.err(), healed.and_then(Result::err));
                 let figures = run.ok().map(|run| in_a_line(&run.figures));
-                let warning = run.ok().and_then(idle_rules);
-                let tone =
-                    run_tone(verdict, run.ok().map(|run| &run.figures)).with_warning(warning.is_some());
+                let warnings = warnings_in_words(run.iter().flat_map(|run| &run.figures.warnings));
+                let tone = run_tone(verdict, run.ok().map(|run| &run.figures));
                 let reason =
-                    reason.into_iter().chain(warning).chain(figures).collect::<Vec<_>>().join("\n     ");
+                    reason.into_iter().chain(warnings).chain(figures).collect::<Vec<_>>().join("\n     ");
                 let reason = Some(reason.as_str()).filter(|reason| !reason.is_empty());
                 let healed = healed.and_then(Result::ok);
                 let word = |paint: Paint| paint.tone(&verdict.to_string(), tone);

@@ -167,6 +167,7 @@ impl CrewListener for Progress<'_> {
                     format!("{}; {}", in_words(Some(run.verdict)), in_short(&run.figures))
                 });
                 self.output.say(&format!("  {}, {}: {words}", self.name, job.id));
+                self.output.say_warnings(run.ok());
                 if let Some(bar) = self.output.bar() {
                     bar.inc(1);
                 }

@@ -40,3 +40,4 @@ mod topology;
 pub(crate) mod traffic;
 mod way_in;
 mod whereabouts;
+mod who_was_hit;

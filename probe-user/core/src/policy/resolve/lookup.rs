@@ -10,7 +10,7 @@ use super::{ResolveError, Targets, Why, resolve};
 use crate::{
     cluster::{Inventory, Node, Pod, Target},
     policy::{
-        Peer, Plan, Policy, Port, Role, Roles, Terms,
+        Peer, Plan, Policy, Port, Protocol, Role, Roles, Terms,
         narrow::{NamedPeer, Process, ProcessBy},
     },
 };
@@ -37,6 +37,9 @@ pub enum Lookup {
     /// All addresses of the target, also those that only one link reaches.
     #[doc(hidden)]
     Addresses,
+    /// The ports of this protocol on which the target listens, or to which it is connected.
+    #[doc(hidden)]
+    UsedPorts(Protocol),
 }
 
 /// One entry of an answer.

@@ -144,19 +144,29 @@ impl Shape {
 
     /// Returns the roles and the nodes' names among its members.
     pub(in crate::policy) fn roles(&self) -> impl Iterator<Item = &Role> {
-        let (node, lists): (_, Vec<&[Member]>) = match self {
-            Self::Split { groups } => (None, groups.iter().map(Vec::as_slice).collect()),
-            Self::Bridge { node, groups } => (Some(node), groups.iter().map(Vec::as_slice).collect()),
-            Self::Isolate { node, from } => (Some(node), vec![from]),
-            Self::Majority { minority, keep } => (None, vec![minority, keep]),
-            Self::Ring { nodes } => (None, vec![nodes]),
-            Self::OneWay { from, to } => (None, vec![from, to]),
-            Self::Edge { between } => (None, vec![between]),
+        let node = match self {
+            Self::Bridge { node, .. } | Self::Isolate { node, .. } => Some(node),
+            _ => None,
         };
-        let members = lists.into_iter().flatten().filter_map(|member| match member {
+        let members = self.members().filter_map(|member| match member {
             Member::Node(role) => Some(role),
             Member::Dcs | Member::Haproxy | Member::Source | Member::Prefix(_) => None,
         });
         node.into_iter().chain(members)
+    }
+
+    /// Returns the members in its lists.
+    pub(in crate::policy) fn members(&self) -> impl Iterator<Item = &Member> {
+        let lists: Vec<&[Member]> = match self {
+            Self::Split { groups } | Self::Bridge { groups, .. } => {
+                groups.iter().map(Vec::as_slice).collect()
+            }
+            Self::Isolate { from, .. } => vec![from],
+            Self::Majority { minority, keep } => vec![minority, keep],
+            Self::Ring { nodes } => vec![nodes],
+            Self::OneWay { from, to } => vec![from, to],
+            Self::Edge { between } => vec![between],
+        };
+        lists.into_iter().flatten()
     }
 }

@@ -28,6 +28,7 @@ fn edge(expect: ProbeMet) -> PlannedEdge {
     };
     PlannedEdge {
         lacks_neighbours: false,
+        probe_source: None,
         node: "pg1".to_owned(),
         rule: 0,
         part: None,
@@ -142,9 +143,7 @@ fn an_edge_without_probes_is_known_by_its_counter_or_not_at_all() {
     let other = PlannedEdge { peer: "pg3".to_owned(), ..alone.clone() };
     let both = edges(&[alone, other], &[], &[RuleHits { rule: by(), packets: 7 }]);
     assert!(
-        both.iter()
-            .all(|edge| edge.verdict == NoTraffic
-                && edge.why.contains("one counter for several pairs of hosts")),
+        both.iter().all(|edge| edge.verdict == NoTraffic && edge.why.contains("cuts several pairs of hosts")),
         "{both:?}"
     );
 }

@@ -13,12 +13,13 @@ use super::{
     rehearsal::rehearse,
     start::Armed,
     status::{last_status, seen_from_here, status_now},
-    sweep,
+    sweep, traffic,
 };
 use crate::backend::{
     BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface, Meter,
     NamespaceLock, POD_PRIVILEGE_FIX, PreparedNode, RevertScope, Stamp, check_ebpf_privilege,
-    choice::choose_among, interfaces, links::Links, missing_for_ebpf, warnings::warn_once,
+    choice::choose_among, interfaces, links::Links, missing_for_ebpf, traffic::with_probes,
+    warnings::warn_once,
 };
 use netsplit_host::pod::is_in_pod;
 use netsplit_model::{
@@ -28,6 +29,7 @@ use netsplit_model::{
     cut::{Backend, BackendChoice, CutId, CutStatus, InForce, UnsupportedRule},
     events::EdgeProbe,
     policy::{NodePlan, PlannedRule},
+    traffic::CutTraffic,
 };
 
 /// The XDP and TC backend.
@@ -117,6 +119,28 @@ impl Enforcer for Ebpf {
             }
         }
         Ok(cuts)
+    }
+
+    fn traffic(&self) -> Result<CutTraffic, CutError> {
+        let mut all = CutTraffic::default();
+        if is_out_of_reach() {
+            return Ok(all);
+        }
+        for datapath in Datapath::all()? {
+            // `status` names a datapath that cannot be read.
+            let Ok(journal) = banks::check_version(&datapath.pins).and_then(|()| datapath.journal()) else {
+                continue;
+            };
+            for cut in &journal.cuts {
+                match traffic::of_cut(&datapath.pins, cut) {
+                    Ok(rules) => all.append(with_probes(cut, rules)),
+                    // Another controller is removing it.
+                    Err(_) if !datapath.is_whole() => {}
+                    Err(error) => return Err(error.into()),
+                }
+            }
+        }
+        Ok(all)
     }
 
     fn unlisted_hosts(&self) -> Result<BTreeSet<HostId>, CutError> {
@@ -251,6 +275,7 @@ impl PreparedNode for PreparedDatapath<'_> {
     fn stage(&mut self, stamp: &Stamp) -> Result<(), CutError> {
         let at = CutError::at(&self.node.target);
         banks::clear_counters(&self.datapath.pins, &self.counters).map_err(&at)?;
+        traffic::keep_only(&self.datapath.pins, &self.journal).map_err(&at)?;
         self.journal.cuts.push(stamp.record(&self.node.node, std::mem::take(&mut self.rules)));
         let tables = compile_journal(&self.datapath, &self.node.target, &self.journal)?;
         banks::stage(self.lock, &self.datapath.pins, &tables, &self.journal).map_err(&at)?;

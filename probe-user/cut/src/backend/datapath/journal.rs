@@ -86,11 +86,24 @@ pub struct CutRecord {
 }
 
 impl CutRecord {
-    /// Stores the results of probes on its own edges, and returns whether there were any.
+    /// Stores the results of probes on its own edges, and returns whether there were any. A probe with the same result as the last one on
+    /// its edge only adds its packets to that one.
     pub fn note(&mut self, probes: &[EdgeProbe]) -> bool {
-        let before = self.probes.len();
-        self.probes.extend(probes.iter().filter(|probe| probe.node == self.node).cloned());
-        self.probes.len() > before
+        let is_hit = |probe: &EdgeProbe| probe.hits >= probe.probes;
+        let mut has_any = false;
+        for probe in probes.iter().filter(|probe| probe.node == self.node) {
+            has_any = true;
+            let is_of_edge = |known: &&mut EdgeProbe| {
+                (known.rule, &known.peer, known.to) == (probe.rule, &probe.peer, probe.to)
+            };
+            match self.probes.iter_mut().rfind(is_of_edge) {
+                Some(last) if last.met == probe.met && is_hit(last) == is_hit(probe) => {
+                    last.own_hits += probe.own_hits;
+                }
+                _ => self.probes.push(probe.clone()),
+            }
+        }
+        has_any
     }
 
     /// Returns the cut as `netsplit status` shows it. `backend` says what enforces a rule, and `sums` has the counters of the rules in

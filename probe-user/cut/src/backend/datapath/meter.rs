@@ -5,9 +5,9 @@ use std::{collections::HashMap, ptr};
 use aya::maps::{Map, MapData, RingBuf};
 use probe_ebpf::abi::Hit;
 
-use super::{CutList, CutRecord, Datapath, DatapathError, DatapathLog, Lock, banks};
+use super::{CutList, CutRecord, Datapath, DatapathError, DatapathLog, Lock, banks, traffic};
 use crate::backend::{CounterValues, CutError, Meter};
-use netsplit_model::{causes::in_a_line, cut::CutId};
+use netsplit_model::{causes::in_a_line, cut::CutId, traffic::RuleTraffic};
 
 /// The counters of one node of a cut. The node's programs report hits until it is stopped.
 pub(super) struct HitMeter {
@@ -61,6 +61,10 @@ impl Meter for HitMeter {
             }
         }
         Ok(CounterValues { sums, examples })
+    }
+
+    fn traffic(&self) -> Result<Vec<RuleTraffic>, CutError> {
+        Ok(traffic::of_cut(&self.datapath.pins, &self.record)?)
     }
 
     /// Stops the reports of hits, because no process reads them any more.

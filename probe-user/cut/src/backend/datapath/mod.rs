@@ -29,6 +29,7 @@ mod start;
 mod status;
 mod sweep;
 mod test_run;
+mod traffic;
 
 use probe_ebpf::abi::NO_START;
 

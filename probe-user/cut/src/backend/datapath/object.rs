@@ -36,7 +36,7 @@ pub(super) const TC_EGRESS: &str = "netsplit_out";
 /// The program that notes which bank packets use.
 pub(super) const BANK_SEEN: &str = "bank_seen";
 
-pub(super) const MAPS: [&str; 21] = [
+pub(super) const MAPS: [&str; 22] = [
     banks::CONTROL,
     banks::STARTS_AT,
     banks::SEEN,
@@ -45,6 +45,7 @@ pub(super) const MAPS: [&str; 21] = [
     "INTERFACES",
     banks::LINKS,
     "COUNTERS",
+    super::traffic::TRAFFIC,
     "OBSERVED",
     "HITS",
     "JOURNAL",

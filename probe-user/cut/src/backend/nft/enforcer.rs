@@ -6,7 +6,7 @@ use super::{
     NftError,
     hook::Hook,
     layout::Layout,
-    listing::{Known, check_json},
+    listing::{Known, check_json, journals},
     lock::Lock,
     process::{self, OpenSocket},
     record::{NftCutRecord, NftHookPoint},
@@ -15,6 +15,7 @@ use super::{
     status::{CounterMeter, cuts_of, interrupted},
     surroundings::{Surroundings, warn_of_unanswered},
     table::{self, families, inside},
+    traffic,
 };
 use crate::backend::{
     BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface, Meter,
@@ -22,6 +23,7 @@ use crate::backend::{
     datapath::RuleRecord,
     holds_on, interfaces,
     links::{Links, needs_once},
+    traffic::with_probes,
 };
 use netsplit_host::{
     namespace_file, namespace_files, namespace_id, namespace_of, target_of, within, within_each,
@@ -33,6 +35,7 @@ use netsplit_model::{
     cut::{Backend, BackendChoice, CutId, CutStatus, UnsupportedRule},
     events::EdgeProbe,
     policy::{NodePlan, PlannedRule},
+    traffic::CutTraffic,
 };
 
 #[derive(Clone, Copy, Debug)]
@@ -199,6 +202,19 @@ impl Enforcer for Nft {
             cuts.extend(found.into_iter().flatten().map(|cut| super::status::found_in(cut, &file)));
         }
         Ok(cuts)
+    }
+
+    fn traffic(&self) -> Result<CutTraffic, CutError> {
+        let mut all = CutTraffic::default();
+        for file in tables() {
+            inside(&file, || {
+                for cut in journals()? {
+                    all.append(with_probes(&cut, traffic::of_cut(&cut)?));
+                }
+                Ok(())
+            })?;
+        }
+        Ok(all)
     }
 
     fn clear(&self, scope: RevertScope) -> Result<Cleared, CutError> {

@@ -36,6 +36,7 @@ mod shared;
 mod status;
 mod surroundings;
 mod table;
+mod traffic;
 pub(super) mod untracked;
 
 pub use enforcer::Nft;

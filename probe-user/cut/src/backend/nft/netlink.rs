@@ -246,6 +246,8 @@ pub(super) fn chains() -> Result<Vec<KernelChain>, NftError> {
 
 pub(super) struct KernelElement {
     pub(super) key: Vec<u8>,
+    /// The packets of its counter. 0 if it has none.
+    pub(super) packets: u64,
     pub(super) comment: Option<String>,
 }
 
@@ -253,6 +255,10 @@ pub(super) struct KernelElement {
 pub(super) fn elements(family: &str, set: &str) -> Result<Vec<KernelElement>, NftError> {
     let element = |attributes: &[u8]| KernelElement {
         key: at(attributes, &[1, 1]).unwrap_or_default().to_vec(),
+        // `NFTA_SET_ELEM_EXPR` has `NFTA_EXPR_DATA`, and that has `NFTA_COUNTER_PACKETS`.
+        packets: at(attributes, &[7, 2, 2])
+            .and_then(<[u8]>::first_chunk)
+            .map_or(0, |it| u64::from_be_bytes(*it)),
         comment: at(attributes, &[6]).and_then(comment),
     };
     let answers = of_table(ELEMENTS, family, &name(2, set))?;

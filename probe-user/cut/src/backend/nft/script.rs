@@ -26,6 +26,7 @@ use super::{
     record::NftCutRecord,
     reload,
     shared::{LATER, TO_DROP, answer_chains, answer_sets, answers, chain, numbered, parse, to_own_answers},
+    traffic,
 };
 use crate::backend::datapath::RuleRecord;
 use netsplit_model::{clock::BootInstant, cut::CutId};
@@ -179,6 +180,14 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
             text += &set(family, &journal(id), "typeof meta mark;", &elements(record)?);
             text.extend(users_of(record).map(|(user, sets)| process::make_sets(user, &sets, &record.open)));
         }
+        for rule in &record.cut.rules {
+            if HOOKS
+                .into_iter()
+                .any(|hook| record.layout.family(hook) == family && decides_at(record, rule, hook))
+            {
+                text += &traffic::make_sets(family, id, rule);
+            }
+        }
         let _ = writeln!(text, "table {family} {TABLE} {{");
         for rule in &record.cut.rules {
             let _ = writeln!(text, "\tcounter {} {{ }}", counter(id, rule.counter));
@@ -196,7 +205,7 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
     Ok(text)
 }
 
-/// Returns the chains with a cut's rules at a hook.
+/// Returns the chains with a cut's rules at a hook. Each rule sends its packets to a chain that counts them, and has its verdict.
 fn own_chains(record: &NftCutRecord, hook: Hook) -> String {
     let (id, own) = (&record.cut.id, own_chain(&record.cut.id, hook));
     let (mut text, mut all, mut later) = (String::new(), Vec::new(), Vec::new());
@@ -208,17 +217,32 @@ fn own_chains(record: &NftCutRecord, hook: Hook) -> String {
         let clauses = |of: &RuleRecord, verdict: &str| -> Vec<_> {
             places.iter().flat_map(|place| clauses(&of.rule, hook, place, &counter, verdict)).collect()
         };
-        let mut verdict = verdict(&rule.rule, hook, record.layout, &counter);
-        later.extend(of_later_fragments(rule).iter().flat_map(|rule| clauses(rule, &verdict)));
-        if rule.rule.counts_observers() && places.iter().any(|place| !place.reserves) {
-            let name = format!("{own}_{}", rule.counter);
-            let [from, to] = counting_observers(&observers_counter(id, rule.counter));
-            text += &chain(&name, &[from, to, verdict]);
-            verdict = format!("goto {name}");
+        let (with_ports, portless) =
+            (format!("{own}_{}", rule.counter), format!("{own}_portless_{}", rule.counter));
+        later.extend(
+            of_later_fragments(rule).iter().flat_map(|rule| clauses(rule, &format!("goto {portless}"))),
+        );
+        all.extend(clauses(rule, &format!("goto {with_ports}")));
+        if !decides_at(record, rule, hook) {
+            continue;
         }
-        all.extend(clauses(rule, &verdict));
+        let verdict = verdict(&rule.rule, hook, record.layout, &counter);
+        let mut counting = traffic::counting_by_ports(id, rule, hook, &portless);
+        if rule.rule.counts_observers() {
+            counting.extend(counting_observers(&observers_counter(id, rule.counter)));
+        }
+        text += &chain(&with_ports, &[counting, vec![verdict.clone()]].concat());
+        if traffic::hits_without_ports(&rule.rule) {
+            text +=
+                &chain(&portless, &[traffic::counting_without_ports(id, rule, hook), vec![verdict]].concat());
+        }
     }
     text + &chain(&own, &all) + &chain(&format!("{own}_{LATER}"), &later)
+}
+
+/// Returns whether a rule hits packets at a hook, and does not only keep them from later rules.
+fn decides_at(record: &NftCutRecord, rule: &RuleRecord, hook: Hook) -> bool {
+    Place::all(record, rule, hook).iter().any(|place| !place.reserves)
 }
 
 /// Returns the users whose arrivals a cut matches, each with the beginning of the names of its rule's sets.

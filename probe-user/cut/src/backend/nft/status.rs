@@ -14,6 +14,7 @@ use super::{
     record::{NftCutRecord, NftHookPoint},
     script::{base_chain, counter, observers_counter},
     table::{self, inside},
+    traffic,
 };
 use crate::backend::{
     CounterSum, CounterValues, CutError, Meter,
@@ -25,6 +26,7 @@ use netsplit_host::{namespace_id, namespace_of, target_of};
 use netsplit_model::{
     clock::BootInstant,
     cut::{Backend, CutStatus, HookStatus, Lapse},
+    traffic::RuleTraffic,
 };
 
 /// Returns the cuts of the calling thread's namespace, with their counters.
@@ -195,5 +197,9 @@ impl Meter for CounterMeter {
             }
         }
         Ok(CounterValues { sums: self.seen.clone(), examples: HashMap::new() })
+    }
+
+    fn traffic(&self) -> Result<Vec<RuleTraffic>, CutError> {
+        Ok(inside(&self.file, || traffic::of_cut(&self.record))?.unwrap_or_default())
     }
 }

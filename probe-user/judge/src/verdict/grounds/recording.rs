@@ -9,7 +9,8 @@ use netsplit_model::{
     events::{Checkpoint, Environment},
 };
 use netsplit_record::{
-    Accepted, Health, OutageEnd, WRITE_PAUSE, Zero, before, checkpoint, health, lacks_now, stale_reads, WorkInWords,
+    Accepted, Health, OutageEnd, WRITE_PAUSE, WorkInWords, Zero, before, checkpoint, health, lacks_now,
+    stale_reads,
 };
 
 /// The reads and the WAL of this last time show the state at the end.

@@ -7,7 +7,7 @@ use netsplit_model::{
     events::{Checkpoint, Environment, EventKind, NodeRole},
 };
 use netsplit_record::{
-    Accepted, Health, RESOLUTION, app, checkpoint, health, milliseconds, put_back, WorkInWords,
+    Accepted, Health, RESOLUTION, WorkInWords, app, checkpoint, health, milliseconds, put_back,
 };
 use netsplit_scenario::{Evidence, Scenario};
 

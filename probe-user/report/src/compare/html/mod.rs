@@ -22,7 +22,7 @@ use netsplit_judge::{compare::Comparison, verdict::RunVerdict};
 pub(super) use overlay::{Pictures, essence};
 
 /// Returns the report as a self-contained page.
-pub(super) fn html(comparison: &Comparison, pictures: &Pictures, warning: Option<&str>) -> String {
+pub(super) fn html(comparison: &Comparison, pictures: &Pictures) -> String {
     let tables = sections(comparison);
     let mut parts = vec![
         Section::new(
@@ -38,15 +38,15 @@ pub(super) fn html(comparison: &Comparison, pictures: &Pictures, warning: Option
     parts.push(Section::new("runs", "The runs", runs(comparison)));
     let environments = html! { @for environment in &comparison.environments { (facts(environment)) } };
     parts.push(Section::new("environment", "What they ran on", environments));
-    page(&format!("{}: a comparison", comparison.scenario), &header(comparison, &tables, warning), &parts)
+    page(&format!("{}: a comparison", comparison.scenario), &header(comparison, &tables), &parts)
 }
 
-fn header(comparison: &Comparison, tables: &[Table<'_>], warning: Option<&str>) -> Markup {
+fn header(comparison: &Comparison, tables: &[Table<'_>]) -> Markup {
     html! {
         h1 { "A comparison: " (comparison.scenario) }
         p.asked { (prose(&comparison.title)) }
         @for line in not_passed(comparison, Paint::Plain) { p { strong { (prose(&line)) } } }
-        @if let Some(warning) = warning { p { strong.change { (warning) } } }
+        @if let Some(line) = super::table::warned(comparison) { p { strong.change { (prose(&line)) } } }
         (in_html(&worst(comparison)))
         @if let Some(all) = overview(comparison) {
             (table("Settings against scenarios", &all.columns.iter().map(String::as_str).collect::<Vec<_>>(), &html! {

@@ -1,5 +1,7 @@
 //! Tests that the reports of a suite do not mislead the person who signs them.
 
+use netsplit_judge::record::{RuleName, Warning};
+
 use std::collections::BTreeMap;
 
 use super::{Limits, exposition, html, interrupted, junit, markdown, outline, ran, run, terminal};
@@ -57,9 +59,12 @@ fn the_top_has_the_facts_and_each_row_that_did_not_pass() {
 fn a_rule_without_real_traffic_is_named_although_another_one_hit() {
     let mut passed = run("half", "", &Story::failover());
     assert!(!closing(&passed, Paint::Plain).contains("tested nothing"));
-    let mut idle = passed.cuts[0].clone();
-    (idle.rule, idle.of_probes, idle.edges[0].rule) = ("drop tcp to 2379".to_owned(), idle.packets, 1);
-    passed.cuts.push(idle);
+    passed.figures.warnings.push(Warning::UnusedRule {
+        rule: RuleName { cut: None, index: 1, name: "rule 2".to_owned() },
+        node: "pg1".to_owned(),
+        in_words: "drop tcp to 2379".to_owned(),
+        hit_monitoring: false,
+    });
     let of_run = closing(&passed, Paint::Plain);
     let (result, runs) = suite(vec![passed], Vec::new());
     let folder = tempfile::tempdir().unwrap();
@@ -67,7 +72,7 @@ fn a_rule_without_real_traffic_is_named_although_another_one_hit() {
     let [page, text] =
         ["report.html", "report.md"].map(|name| std::fs::read_to_string(folder.path().join(name)).unwrap());
     for report in [of_run, page, text, crate::suite::closing(folder.path(), &result, &runs, Paint::Plain)] {
-        assert!(report.contains("«drop tcp to 2379» on pg1 may have tested nothing"), "{report}");
+        assert!(report.contains("Rule 2, «drop tcp to 2379» on pg1, may have tested nothing"), "{report}");
     }
 }
 
@@ -79,16 +84,14 @@ fn no_pass_on_a_page_is_green_with_an_unused_rule() {
     let mut passed = RunResult::of("half", &scenario, &story.events);
     for (green, has_warning) in [(4, false), (0, true)] {
         if has_warning {
-            let mut idle = passed.cuts[0].clone();
-            (idle.of_probes, idle.edges[0].rule) = (idle.packets, 1);
-            passed.cuts.push(idle);
+            passed.figures.warnings.push(crate::tests::warnings::typo());
         }
-        let (result, runs) = suite(vec![passed.clone()], Vec::new());
-        let page = crate::suite::html::html(&result, &runs, &Limits::default());
+        let (result, _) = suite(vec![passed.clone()], Vec::new());
+        let page = crate::suite::html::html(&result, &Limits::default());
         let classes = ["<span class=\"good", "verdict brief good", "<td class=\"good", "nowrap good"];
         assert_eq!(classes.iter().filter(|class| page.contains(*class)).count(), green, "{result:?}");
-        let text = crate::suite::markdown::markdown(&result, &runs, &Limits::default());
-        for words in ["It has an unused rule.", "1 passed with a warning"] {
+        let text = crate::suite::markdown::markdown(&result, &Limits::default());
+        for words in ["The test may be incomplete.", "1 passed with a warning"] {
             assert_eq!([&page, &text].map(|report| report.contains(words)), [has_warning; 2], "{words}");
         }
         let headline = if has_warning {

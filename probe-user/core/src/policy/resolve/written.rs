@@ -1,0 +1,173 @@
+//! Resolves each port and peer of a policy by itself, so that a run can say which of them met no traffic.
+
+use std::collections::HashMap;
+
+use ipnet::IpNet;
+
+use super::{RuleTarget, Targets, port_numbers, prefixes_of};
+use crate::{
+    cluster::{Inventory, Node},
+    policy::{Member, Peer, Plan, Policy, Port, PortRange, Role, Roles, Rule, Terms, Topology},
+    traffic::{CLIENT_PORTS, EntryKey, WrittenEntry, WrittenRule, names_ports},
+};
+
+impl Policy {
+    /// Returns its rules and topologies with their ports and peers. `plan` is what it was resolved to, with the same targets and roles.
+    #[doc(hidden)]
+    pub fn as_written(&self, plan: &Plan, targets: &Targets<'_>, roles: &Roles) -> Vec<WrittenRule> {
+        let with_lab = targets.cluster.map(Inventory::with_lab_machines);
+        let targets = &Targets { cluster: with_lab.as_deref(), local: targets.local.clone() };
+        let nodes: Vec<_> = targets.cluster.iter().flat_map(|cluster| &cluster.nodes).collect();
+        let resolver = Resolver { targets, roles, nodes: &nodes };
+        let mut written = Vec::new();
+        // A table with lines of iptables has a rule for each line.
+        for lines in self.rules.chunk_by(|one, other| one.terms.origin == other.terms.origin) {
+            let mut entries = Entries::default();
+            for line in lines {
+                resolver.add_rule(line, &mut entries);
+            }
+            if let [only] = lines {
+                entries.mark_single(&only.terms);
+            }
+            written.push(self.written_rule(lines[0].terms.origin, plan, entries));
+        }
+        for topology in &self.topologies {
+            let mut entries = Entries::default();
+            resolver.add_topology(topology, &mut entries);
+            entries.mark_single(&topology.terms);
+            written.push(WrittenRule {
+                is_topology: true,
+                ..self.written_rule(topology.terms.origin, plan, entries)
+            });
+        }
+        written
+    }
+
+    fn written_rule(&self, origin: usize, plan: &Plan, entries: Entries) -> WrittenRule {
+        let enforcing = plan.nodes.iter().filter(|node| node.rules.iter().any(|rule| rule.origin == origin));
+        WrittenRule {
+            rule: origin,
+            name: self.part(origin),
+            is_topology: false,
+            nodes: enforcing.map(|node| node.node.clone()).collect(),
+            entries: entries.all,
+        }
+    }
+}
+
+struct Resolver<'r> {
+    targets: &'r Targets<'r>,
+    roles: &'r Roles,
+    /// The nodes of the inventory.
+    nodes: &'r [&'r Node],
+}
+
+impl Resolver<'_> {
+    fn add_rule(&self, rule: &Rule, entries: &mut Entries) {
+        self.add_ports(EntryKey::PeerPorts, &rule.terms.peer_ports, self.nodes, entries);
+        let without_peers = Terms { peers: Vec::new(), ..rule.terms.clone() };
+        for target in self.targets.of_rule(&rule.node, self.roles).unwrap_or_default() {
+            self.add_ports(EntryKey::Ports, &rule.terms.ports, target.node.as_slice(), entries);
+            for peer in &rule.terms.peers {
+                let prefixes = match peer {
+                    Peer::Prefix(prefix) => vec![*prefix],
+                    Peer::Node(Role::FurtherAddresses | Role::ClientOf(_)) => continue,
+                    Peer::Node(_) => {
+                        let mut alone = Terms { peers: vec![peer.clone()], ..without_peers.clone() };
+                        if rule.terms.has_all_addresses() {
+                            alone.add_all_addresses();
+                        }
+                        self.prefixes(alone, &target)
+                    }
+                };
+                entries.add_peer(peer.to_string(), &prefixes);
+            }
+        }
+    }
+
+    fn prefixes(&self, mut alone: Terms<Peer, Port>, target: &RuleTarget<'_>) -> Vec<IpNet> {
+        let mut prefixes = prefixes_of(&alone, target, self.targets, self.roles);
+        // Only another peer of the rule may be on `lo`.
+        if prefixes.is_err() {
+            alone.loopback = false;
+            prefixes = prefixes_of(&alone, target, self.targets, self.roles);
+        }
+        prefixes.unwrap_or_default().unwrap_or_default()
+    }
+
+    /// Many members of a topology never talk to each other. An address outside the inventory can be mistyped, so it must talk to one.
+    fn add_topology(&self, topology: &Topology, entries: &mut Entries) {
+        self.add_ports(EntryKey::Ports, &topology.terms.ports, self.nodes, entries);
+        self.add_ports(EntryKey::PeerPorts, &topology.terms.peer_ports, self.nodes, entries);
+        let machines = self.targets.cluster.into_iter().flat_map(Inventory::machines);
+        let known: Vec<_> = machines.flat_map(Node::addresses).map(IpNet::from).collect();
+        for member in topology.shape.members() {
+            if let Member::Prefix(prefix) = member
+                && !known.contains(prefix)
+            {
+                entries.add_peer(member.to_string(), &[*prefix]);
+            }
+        }
+    }
+
+    fn add_ports(&self, key: EntryKey, ports: &[Port], on: &[&Node], entries: &mut Entries) {
+        let numbers = |ports: &[Port]| port_numbers(ports, on, self.targets).unwrap_or_default();
+        if !names_ports(&numbers(ports)) {
+            return;
+        }
+        // A policy for any cluster names the pooler, which many clusters lack.
+        let has_pooler = on.iter().any(|node| node.pgbouncer.is_some());
+        let is_of_system = self.targets.cluster.is_some_and(|cluster| cluster.system.is_some());
+        for port in ports.iter().filter(|port| **port != Port::PGBOUNCER || has_pooler || is_of_system) {
+            entries.add_port(key, &port.to_string(), &numbers(&[*port]));
+        }
+    }
+}
+
+/// The entries of one rule, in the order of the file. An entry has what it means on all nodes.
+#[derive(Default)]
+struct Entries {
+    all: Vec<WrittenEntry>,
+    indexes: HashMap<(EntryKey, String), usize>,
+}
+
+impl Entries {
+    fn entry(&mut self, key: EntryKey, written: String) -> &mut WrittenEntry {
+        let index = *self.indexes.entry((key, written.clone())).or_insert(self.all.len());
+        if index == self.all.len() {
+            self.all.push(WrittenEntry::new(key, written));
+        }
+        &mut self.all[index]
+    }
+
+    fn add_port(&mut self, key: EntryKey, written: &str, ranges: &[PortRange]) {
+        for range in ranges.iter().filter(|range| !range.contains(CLIENT_PORTS)) {
+            let entry = self.entry(key, written.to_owned());
+            if !entry.ports.contains(range) {
+                entry.ports.push(*range);
+            }
+        }
+    }
+
+    fn add_peer(&mut self, written: String, prefixes: &[IpNet]) {
+        if prefixes.iter().all(|prefix| prefix.prefix_len() == 0) {
+            return;
+        }
+        let entry = self.entry(EntryKey::Peers, written);
+        entry.peers.extend(prefixes);
+        entry.peers = IpNet::aggregate(&entry.peers);
+    }
+
+    /// Marks the entries that are alone in their list.
+    fn mark_single(&mut self, terms: &Terms<Peer, Port>) {
+        let peers = terms.peers.iter().filter(|peer| **peer != Peer::Node(Role::FurtherAddresses)).count();
+        for entry in &mut self.all {
+            let length = match entry.key {
+                EntryKey::Ports => terms.ports.len(),
+                EntryKey::PeerPorts => terms.peer_ports.len(),
+                EntryKey::Peers => peers,
+            };
+            entry.is_single = length == 1;
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! The ports and peers of a policy as its author wrote them, each with what it meant when the cut began.
+
+use ipnet::IpNet;
+use probe_ebpf::traffic::PortSides;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    events::{NeededPath, PathUse, Payload},
+    policy::{PlannedRule, PortRange},
+};
+
+/// The kernel's default range for a client's own port (`ip(7)`, `ip_local_port_range`).
+pub(crate) const CLIENT_PORTS: PortRange = PortRange { first: 32_768, last: 60_999 };
+
+/// Returns whether a list of ports chooses some. One such as `["1-21", "23-65535"]` only spares some, and `["1024-65535"]` means any client.
+pub(crate) fn names_ports(ports: &[PortRange]) -> bool {
+    if ports.iter().any(|range| range.contains(CLIENT_PORTS)) {
+        return ports.len() > 1 && ports.iter().all(|range| range.first != 1);
+    }
+    !ports.is_empty()
+}
+
+impl PortRange {
+    /// Returns whether it is a range that can stand for the clients' own ports, on which nothing listens.
+    #[doc(hidden)]
+    pub fn may_be_of_clients(self) -> bool {
+        self.first != self.last && self.overlaps(CLIENT_PORTS)
+    }
+}
+
+impl PlannedRule {
+    /// Returns the sides whose ports the kernel counts the rule's hits under, whatever their numbers.
+    #[doc(hidden)]
+    pub fn named_ports(&self) -> PortSides {
+        PortSides::new(names_ports(&self.ports), names_ports(&self.peer_ports))
+    }
+}
+
+/// The rules and topologies of a cut, as their author wrote them.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct WrittenCut {
+    /// The cut's id.
+    pub cut: String,
+    /// Its rules, and then its topologies.
+    pub rules: Vec<WrittenRule>,
+}
+
+impl Payload for WrittenCut {
+    fn in_words(&self) -> String {
+        let entries: usize = self.rules.iter().map(|rule| rule.entries.len()).sum();
+        format!("cut {} names {entries} ports and peers", self.cut)
+    }
+}
+
+/// A rule or a topology, with the ports and peers that it names.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct WrittenRule {
+    /// Its place in the policy, from 0.
+    pub rule: usize,
+    /// Its name in messages, such as `rule 2` or `topology 1`.
+    pub name: String,
+    /// Whether it is a topology. Its ports can then be those of either end, because some nodes enforce it on the packets that they send.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_topology: bool,
+    /// The nodes that enforce it.
+    pub nodes: Vec<String>,
+    /// Its ports and peers. Of the members of a topology, it has only the addresses outside the inventory.
+    pub entries: Vec<WrittenEntry>,
+}
+
+/// One entry of a list of ports or peers.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct WrittenEntry {
+    /// The list that has it.
+    pub key: EntryKey,
+    /// Its text, such as `6432`, `store` or `@replica`.
+    pub written: String,
+    /// The ports that it means. Missing for a peer.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ports: Vec<PortRange>,
+    /// The addresses that it means. Missing for a port.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<String>")]
+    pub peers: Vec<IpNet>,
+    /// Whether it is alone in its list, so that the rule's own counter shows its use.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_single: bool,
+    /// Whether a node of the rule uses this port in another role than it had when the cut began.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_another_role: bool,
+}
+
+/// A list of a rule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum EntryKey {
+    /// The node's own ports. In a topology, the receiver's.
+    Ports,
+    /// The peer's ports. In a topology, the sender's.
+    PeerPorts,
+    /// The peers. In a topology, the members.
+    Peers,
+}
+
+impl WrittenEntry {
+    pub(crate) fn new(key: EntryKey, written: String) -> Self {
+        Self {
+            key,
+            written,
+            ports: Vec::new(),
+            peers: Vec::new(),
+            is_single: false,
+            is_of_another_role: false,
+        }
+    }
+
+    pub fn has_port(&self, port: u16) -> bool {
+        self.ports.iter().any(|range| (range.first..=range.last).contains(&port))
+    }
+}
+
+impl WrittenRule {
+    /// Marks the ports that its nodes use in another role. `paths` has the connections that the cluster needs under any leader.
+    pub fn mark_other_roles(&mut self, paths: &[NeededPath], leader: Option<&str>) {
+        let Some(leader) = leader else { return };
+        let has_leader = self.nodes.iter().any(|node| node == leader);
+        for entry in &mut self.entries {
+            entry.is_of_another_role = paths.iter().filter(|path| entry.has_port(path.port)).any(|path| {
+                match (entry.key, path.used_for) {
+                    (
+                        EntryKey::Ports,
+                        PathUse::Replication | PathUse::ProxyWrites | PathUse::Clients | PathUse::Peer,
+                    ) => !has_leader && self.nodes.contains(&path.to),
+                    (EntryKey::PeerPorts, PathUse::Replication | PathUse::Peer) => self.nodes == [leader],
+                    // Only a candidate in the leader race asks the others, and a leader in failsafe mode.
+                    (EntryKey::PeerPorts, PathUse::RestApi) => self.nodes.contains(&path.from),
+                    _ => false,
+                }
+            });
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! The reasons for which a run may have tested less than its scenario says. They change no verdict.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use netsplit_model::{policy::PortRange, traffic::EntryKey};
+
+/// A reason for which a run may have tested less, or something else, than its scenario says.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+pub enum Warning {
+    /// A rule hit no real traffic on any node. The run is valid, because another rule of its cut did, or because it hit netsplit's observers.
+    UnusedRule {
+        /// The rule.
+        rule: RuleName,
+        /// The first node that enforced it.
+        node: String,
+        /// The rule on that node, in words.
+        in_words: String,
+        /// Whether it hit netsplit's observers.
+        hit_monitoring: bool,
+    },
+    /// A rule hit real traffic, but none at these of its ports, or from these of its peers.
+    UnusedEntries {
+        /// The rule.
+        rule: RuleName,
+        /// The ports and peers.
+        entries: Vec<EntryName>,
+        /// Whether each of them met netsplit's observers.
+        hit_monitoring: bool,
+    },
+    /// It is unknown whether these ports and peers met real traffic, because not all of the rule's packets were counted by peer and port.
+    UncountedEntries {
+        /// The rule.
+        rule: RuleName,
+        /// The ports and peers.
+        entries: Vec<EntryName>,
+    },
+    /// Another command had a cut in force on the cluster during the run.
+    OtherCut {
+        /// The id of that cut.
+        cut: String,
+    },
+}
+
+/// A rule or a topology of a cut.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct RuleName {
+    /// The name that the step gave the cut. Missing if the run has only one cut.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cut: Option<String>,
+    /// Its place in the policy, from 0.
+    pub index: usize,
+    /// Its name in messages, such as `rule 2` or `topology 1`.
+    pub name: String,
+}
+
+/// A port or a peer of a rule.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct EntryName {
+    /// The list that has it.
+    pub key: EntryKey,
+    /// Its text in the policy, such as `6432` or `@replica`.
+    pub written: String,
+    /// The ports that it means. Missing for a peer.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ports: Vec<PortRange>,
+}

@@ -1,0 +1,198 @@
+//! Finds the ports of a policy on which nothing listens, before the cut. Such a port is most often a typo.
+
+use std::collections::BTreeSet;
+
+use netsplit_model::{
+    at_once,
+    cluster::{Inventory, Node, Target},
+    document::nearest,
+    events::PathUse,
+    policy::{Found, Lookup, Peer, Policy, Port, PortRange, Protocol, Role, Terms},
+};
+
+/// A port or a range that a policy has as a number.
+#[derive(Debug)]
+struct Number {
+    /// The name of its rule or topology.
+    part: String,
+    protocol: Protocol,
+    range: PortRange,
+}
+
+/// The ports that servers use.
+#[derive(Debug, Default)]
+struct UsedPorts {
+    ports: BTreeSet<u16>,
+    /// The machines that did not answer.
+    unasked: Vec<String>,
+}
+
+/// Asks a machine a question.
+pub(crate) type Ask<'a> = &'a (dyn Fn(&Target, &Lookup) -> Result<Vec<Found>, String> + Sync);
+
+/// Returns a sentence for each port of a policy on which no machine of the cluster listens. Without a cluster, `targets` are asked.
+pub(crate) fn unused_ports(
+    policy: &Policy,
+    cluster: Option<&Inventory>,
+    targets: &[&Target],
+    ask: Ask<'_>,
+) -> Vec<String> {
+    let cluster = cluster.map(Inventory::with_lab_machines);
+    let cluster = cluster.as_deref();
+    let mut numbers = numbers(policy, cluster);
+    let known = cluster.map(ports_of_inventory).unwrap_or_default();
+    numbers.retain(|number| number.protocol == Protocol::Udp || !has_any(&known, number.range));
+    let machines = cluster.into_iter().flat_map(Inventory::machines).map(|machine| &machine.transport);
+    let hosts: BTreeSet<&Target> = machines.chain(targets.iter().copied()).collect();
+    let mut sentences = Vec::new();
+    for protocol in [Protocol::Tcp, Protocol::Udp, Protocol::Any] {
+        let mut numbers = numbers.iter().filter(|number| number.protocol == protocol).peekable();
+        if numbers.peek().is_none() {
+            continue;
+        }
+        let Some(mut used) = UsedPorts::on(&hosts, protocol, ask) else { continue };
+        if protocol != Protocol::Udp {
+            used.ports.extend(&known);
+        }
+        let unused = numbers.filter(|number| !has_any(&used.ports, number.range));
+        sentences.extend(unused.map(|number| in_words(number, &used, cluster.is_some())));
+    }
+    sentences
+}
+
+/// Returns the numbers among the ports that should be those of a server on these machines.
+fn numbers(policy: &Policy, cluster: Option<&Inventory>) -> Vec<Number> {
+    let mut numbers = Vec::new();
+    let rules = policy.rules.iter().map(|rule| &rule.terms);
+    for terms in rules.chain(policy.topologies.iter().map(|topology| &topology.terms)) {
+        let peer_ports = if may_be_inside(terms, cluster) { &terms.peer_ports[..] } else { &[] };
+        for port in terms.ports.iter().chain(peer_ports) {
+            if let Port::Range(range) = *port
+                && !range.may_be_of_clients()
+            {
+                numbers.push(Number { part: policy.part(terms.origin), protocol: terms.protocol, range });
+            }
+        }
+    }
+    numbers
+}
+
+/// Returns whether a rule's peers can be machines that netsplit knows.
+fn may_be_inside(terms: &Terms<Peer, Port>, cluster: Option<&Inventory>) -> bool {
+    let Some(cluster) = cluster else { return false };
+    let machines = cluster.machines();
+    let is_inside = |peer: &Peer| match peer {
+        Peer::Prefix(prefix) => {
+            machines.iter().flat_map(|it| Node::addresses(it)).any(|own| prefix.contains(&own))
+        }
+        Peer::Node(Role::Name(name)) => cluster.machine(name).is_some(),
+        Peer::Node(Role::Source | Role::Kubelet | Role::Service(_) | Role::Container(_)) => false,
+        Peer::Node(_) => true,
+    };
+    terms.peers.is_empty() || terms.peers.iter().any(is_inside)
+}
+
+/// Returns the TCP ports that the inventory names. Some are on hosts that netsplit cannot enter.
+fn ports_of_inventory(cluster: &Inventory) -> BTreeSet<u16> {
+    let paths = netsplit_paths::of_inventory(cluster);
+    paths.iter().filter(|path| path.used_for != PathUse::Peer).map(|path| path.port).collect()
+}
+
+fn has_any(ports: &BTreeSet<u16>, range: PortRange) -> bool {
+    ports.range(range.first..=range.last).next().is_some()
+}
+
+impl UsedPorts {
+    /// Returns `None` if no machine answers.
+    fn on(hosts: &BTreeSet<&Target>, protocol: Protocol, ask: Ask<'_>) -> Option<Self> {
+        let mut used = Self::default();
+        for (host, answer) in at_once(hosts, |host| (host, ask(host, &Lookup::UsedPorts(protocol)))) {
+            match answer {
+                Ok(found) => used.ports.extend(found.iter().flat_map(|found| &found.ports)),
+                Err(_) => used.unasked.push(host.to_string()),
+            }
+        }
+        (used.unasked.len() < hosts.len()).then_some(used)
+    }
+}
+
+fn in_words(Number { part, range, .. }: &Number, used: &UsedPorts, has_cluster: bool) -> String {
+    let nobody = if has_cluster { "no machine of the cluster" } else { "no server there" };
+    let mut sentence = format!("{part} names port {range}, on which {nobody} listens");
+    if !used.unasked.is_empty() {
+        sentence = format!("{sentence} (netsplit could not ask {})", used.unasked.join(", "));
+    }
+    let in_use: Vec<_> = used.ports.iter().map(ToString::to_string).collect();
+    match nearest(&range.to_string(), in_use.iter().map(String::as_str)) {
+        Some(similar) => format!("{sentence}; did you mean {similar}, which is in use?"),
+        None => format!("{sentence}; check it for a typo."),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::{cluster::Timings, policy::parse};
+
+    fn cluster() -> Inventory {
+        let node = |last: u8| {
+            Node::new(&format!("pg{last}"), format!("ssh:db{last}").parse().unwrap(), [10, 0, 0, last].into())
+        };
+        Inventory::new("main", Timings::DEFAULT, vec![node(1), node(2)])
+    }
+
+    /// Only `db2` has a pooler, and a name server.
+    fn answer(on: &Target, lookup: &Lookup) -> Vec<Found> {
+        let mut found = Found::default();
+        found.ports = match (on.to_string().as_str(), lookup) {
+            ("ssh:db2", Lookup::UsedPorts(Protocol::Tcp)) => vec![22, 6432],
+            ("ssh:db2", Lookup::UsedPorts(Protocol::Udp)) => vec![53],
+            _ => Vec::new(),
+        };
+        vec![found]
+    }
+
+    fn policy(keys: &str) -> Policy {
+        parse("p.toml", &format!("[[rule]]\nnode = 'pg1'\naction = 'drop'\n{keys}")).unwrap()
+    }
+
+    #[test]
+    fn a_port_without_a_server_is_named_with_a_similar_one() {
+        let nobody = "on which no machine of the cluster listens";
+        for (keys, expected) in [
+            ("ports = [5432, 6432, 'patroni', '6000-7000', '32768-60999']", None),
+            ("ports = [5432, 6423]", Some(format!("6423, {nobody}; did you mean 6432, which is in use?"))),
+            ("peer_ports = [8009]", Some(format!("8009, {nobody}; did you mean 8008, which is in use?"))),
+            (
+                "iptables = ['-A INPUT -p tcp --dport 7777 -j DROP']",
+                Some(format!("7777, {nobody}; check it for a typo.")),
+            ),
+            ("peers = ['192.0.2.7']\npeer_ports = [8009]", None),
+            ("protocol = 'udp'\nports = [53]", None),
+            ("protocol = 'udp'\nports = [5432]", Some(format!("5432, {nobody}; check it for a typo."))),
+        ] {
+            let policy = if keys.starts_with("iptables") {
+                parse("p.toml", &format!("[[rule]]\nnode = 'pg1'\n{keys}")).unwrap()
+            } else {
+                policy(keys)
+            };
+            let said = unused_ports(&policy, Some(&cluster()), &[], &|on, lookup| Ok(answer(on, lookup)));
+            assert_eq!(
+                said,
+                Vec::from_iter(expected.map(|end| format!("rule 1 names port {end}"))),
+                "{keys}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_machine_that_does_not_answer_is_named() {
+        let ask = |on: &Target, lookup: &Lookup| {
+            if on.to_string() == "ssh:db2" { Err("down".to_owned()) } else { Ok(answer(on, lookup)) }
+        };
+        let said = unused_ports(&policy("ports = [6432]"), Some(&cluster()), &[], &ask);
+        assert!(said[0].contains("(netsplit could not ask ssh:db2)"), "{said:?}");
+        let nobody_answers = |_: &Target, _: &Lookup| Err("down".to_owned());
+        assert!(unused_ports(&policy("ports = [6432]"), Some(&cluster()), &[], &nobody_answers).is_empty());
+    }
+}

@@ -68,6 +68,16 @@ impl TrafficKey {
         Self { peer, own_port: 0, peer_port: 0, counter, protocol, is_observer: 0 }
     }
 
+    /// Returns its last eight bytes as one word of a little-endian machine, as the programs are built for.
+    #[inline(always)]
+    pub const fn after_the_peer(&self) -> u64 {
+        self.own_port as u64
+            | (self.peer_port as u64) << 16
+            | (self.counter as u64) << 32
+            | (self.protocol as u64) << 48
+            | (self.is_observer as u64) << 56
+    }
+
     /// Adds the ports of a packet. `named` has the sides on which its rule names ports.
     #[inline(always)]
     pub const fn add_ports(&mut self, own_port: u16, peer_port: u16, named: PortSides) {

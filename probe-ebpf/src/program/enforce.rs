@@ -24,7 +24,7 @@ use super::{
     maps::{CONTROL, COUNTERS, HELD_UNTIL, HITS, INTERFACES, OBSERVED, PEERS, RULESETS, SEEN, STARTS_AT},
     memory::narrowed_rule_hits,
     parked::{PARKED, Parked, park, park_entry, park_neighbours},
-    traffic::count_by_peer,
+    traffic::netsplit_count,
 };
 
 /// What the program does with the packet.
@@ -149,7 +149,7 @@ fn carry_out<F: Frame>(
         }
     }
     // This comes first, so that a reader never finds a packet in the rule's counter that the table has yet to get.
-    count_by_peer(parked, entry.counter, ruleset.named_ports[rank & (MAX_RULES - 1)]);
+    black_box(netsplit_count(rank as u64));
     record(frame, parked, entry, now_ns, CONTROL.get(0)?.recording != 0);
     if action != Action::Drop {
         park_entry(entry);

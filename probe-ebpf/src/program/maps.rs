@@ -11,10 +11,7 @@ use probe_ebpf::abi::{
     MAX_DELAY_ROUTES, MAX_FLOWS, MAX_JOURNAL_PAGES, MAX_LINKS, MAX_PEERS, Origin, PeerKey, Return, RuleMask,
     RuleState, Ruleset, Sightings,
 };
-use probe_ebpf::{
-    narrow::Sender,
-    traffic::{MAX_TRAFFIC, TrafficKey},
-};
+use probe_ebpf::{narrow::Sender, traffic::MAX_TRAFFIC};
 
 #[map]
 pub(super) static CONTROL: Array<Control> = Array::with_max_entries(1, 0);
@@ -48,9 +45,11 @@ pub(super) static LINKS: HashMap<LinkKey, u32> = HashMap::with_max_entries(MAX_L
 #[map]
 pub(super) static COUNTERS: PerCpuArray<Counter> = PerCpuArray::with_max_entries(MAX_COUNTERS, 0);
 
-/// The packets of each rule by peer and port. The map evicts nothing, because a port without an entry looks unused.
+/// The packets of each rule by peer and port. A key is a [`TrafficKey`](probe_ebpf::traffic::TrafficKey).
+///
+/// The map evicts nothing, because a port without an entry looks unused.
 #[map]
-pub(super) static TRAFFIC: HashMap<TrafficKey, u64> = HashMap::with_max_entries(MAX_TRAFFIC, 0);
+pub(super) static TRAFFIC: HashMap<[u64; 3], u64> = HashMap::with_max_entries(MAX_TRAFFIC, 0);
 
 #[map]
 pub(super) static OBSERVED: PerCpuArray<u64> = PerCpuArray::with_max_entries(DATAPATH_EVENTS, 0);

@@ -1,10 +1,12 @@
 //! Stores what is known of a packet ("parks" it), if a rule may concern it. The program that carries out the
 //! action reads it, too.
 
+use core::mem::offset_of;
+
 use aya_ebpf::{macros::map, maps::PerCpuArray};
 use probe_ebpf::{
     abi::{Entry, RuleMask, Ruleset, Way},
-    decode::Packet,
+    decode::{Family, Packet},
     narrow::{Sample, hash_of_end},
     neighbour::Ends,
 };
@@ -52,28 +54,25 @@ pub(super) fn park<F: Frame>(
     way: Way,
     bank: u32,
 ) -> Option<()> {
-    let place = PARKED.get_ptr_mut(0)?;
-    let (source, destination) = (packet.source(frame)?, packet.destination(frame)?);
-    let bytes = (packet.end - packet.network) as u32;
-    let segment_bytes = match frame.segment_data() {
-        0 => bytes,
+    // SAFETY: each processor has its own element, and no other program uses it while this one runs.
+    let place = unsafe { &mut *PARKED.get_ptr_mut(0)? };
+    // With the family as a constant, the compiler makes no code that moves the 12 constant bytes of an IPv4 address.
+    match packet.family {
+        Family::V4 => place.take_addresses(frame, &Packet { family: Family::V4, ..packet })?,
+        Family::V6 => place.take_addresses(frame, &Packet { family: Family::V6, ..packet })?,
+    }
+    place.bytes = (packet.end - packet.network) as u32;
+    place.segment_bytes = match frame.segment_data() {
+        0 => place.bytes,
         data => (packet.data - packet.network) as u32 + data,
     };
-    let parked = Parked {
-        packet,
-        candidates,
-        source,
-        destination,
-        way,
-        bank,
-        bytes,
-        segment_bytes,
-        is_sent_here: false,
-        icmp_codes: [0; 2],
-        place_of_byte: 0,
-    };
-    // SAFETY: each processor has its own element, and no other program uses it while this one runs.
-    unsafe { place.write(parked) };
+    place.packet = packet;
+    place.candidates = candidates;
+    place.way = way;
+    place.bank = bank;
+    place.is_sent_here = false;
+    place.icmp_codes = [0; 2];
+    place.place_of_byte = 0;
     Some(())
 }
 
@@ -117,7 +116,32 @@ pub(crate) fn parked_way() -> Way {
     PARKED.get(0).map_or(Way::Egress, |parked| parked.way)
 }
 
+// The addresses are written and read as words.
+const _: () = assert!(
+    align_of::<Parked>() == 8 && (offset_of!(Parked, source) | offset_of!(Parked, destination)) % 8 == 0
+);
+
+/// Writes an address of [`Parked`] by two stores. After one store for each byte, a later load of a word would wait.
+#[inline(always)]
+#[expect(clippy::cast_ptr_alignment, reason = "the assertion above shows that it is aligned")]
+#[expect(clippy::cast_possible_truncation, reason = "each word is one half")]
+fn write_in_words(place: &mut [u8; 16], address: [u8; 16]) {
+    let (words, number) = (place.as_mut_ptr().cast::<u64>(), u128::from_le_bytes(address));
+    // SAFETY: the address has 16 bytes, and is aligned to 8.
+    unsafe {
+        words.write_volatile(number as u64);
+        words.add(1).write_volatile((number >> 64) as u64);
+    }
+}
+
 impl Parked {
+    #[inline(always)]
+    fn take_addresses<F: Frame>(&mut self, frame: &F, packet: &Packet) -> Option<()> {
+        write_in_words(&mut self.source, packet.source(frame)?);
+        write_in_words(&mut self.destination, packet.destination(frame)?);
+        Some(())
+    }
+
     /// Returns the ruleset that applies to the packet.
     #[inline(always)]
     pub(super) fn ruleset(&self) -> Option<&'static Ruleset> {
@@ -136,6 +160,14 @@ impl Parked {
     #[inline(always)]
     pub(super) const fn peer(&self) -> &[u8; 16] {
         self.ends().1
+    }
+
+    /// Returns the peer's address by two loads.
+    #[inline(always)]
+    #[expect(clippy::cast_ptr_alignment, reason = "the assertion above shows that it is aligned")]
+    pub(super) const fn peer_in_words(&self) -> [u64; 2] {
+        // SAFETY: the address has 16 bytes, and is aligned to 8.
+        unsafe { self.peer().as_ptr().cast::<[u64; 2]>().read() }
     }
 
     /// Returns the node's port, and the peer's.

@@ -3,27 +3,36 @@
 use core::intrinsics::{AtomicOrdering, atomic_xadd};
 
 use aya_ebpf::bindings::BPF_NOEXIST;
-use probe_ebpf::traffic::{PortSides, TrafficKey};
+use probe_ebpf::{abi::MAX_RULES, traffic::TrafficKey};
 
-use super::{maps::TRAFFIC, parked::Parked};
+use super::{maps::TRAFFIC, parked::PARKED};
 
-/// Counts a parked packet, unless the table has no room for its entry. It is a separate function, to save stack.
+/// Counts the parked packet for the rule of this rank. Returns 1 if the table has no room for its entry.
+///
+/// The function is global, so that the verifier checks it only once.
+#[unsafe(no_mangle)]
 #[inline(never)]
-pub(super) fn count_by_peer(parked: &Parked, counter: u32, named: PortSides) {
-    #[expect(clippy::cast_possible_truncation, reason = "there are only `MAX_COUNTERS` counters")]
-    let mut key = TrafficKey::new(counter as u16, *parked.peer(), parked.packet.protocol);
+#[expect(clippy::cast_possible_truncation, reason = "`usize` has 64 bits in eBPF, and counters are few")]
+pub(super) extern "C" fn netsplit_count(rank: u64) -> u64 {
+    let Some(parked) = PARKED.get(0) else { return 1 };
+    let Some(ruleset) = parked.ruleset() else { return 1 };
+    let rank = rank as usize & (MAX_RULES - 1);
+    let mut rest = TrafficKey::new(ruleset.entries[rank].counter as u16, [0; 16], parked.packet.protocol);
     if parked.packet.has_ports() {
         let (own_port, peer_port) = parked.ports();
-        key.add_ports(own_port, peer_port, named);
+        rest.add_ports(own_port, peer_port, ruleset.named_ports[rank]);
     }
+    // The compiler would write the key byte by byte, and the kernel's reads of its words would wait for that.
+    let [first, second] = parked.peer_in_words();
+    let key = [first, second, rest.after_the_peer()];
     let packets = TRAFFIC.get_ptr_mut(&key).or_else(|| {
         // Another processor may have added the entry meanwhile.
         let _ = TRAFFIC.insert(&key, &0, BPF_NOEXIST.into());
         TRAFFIC.get_ptr_mut(&key)
     });
-    if let Some(packets) = packets {
-        // A relaxed addition returns nothing, so it also loads before Linux 5.12.
-        // SAFETY: the pointer leads into an element of a map, and those are aligned to 8 bytes.
-        unsafe { atomic_xadd::<u64, u64, { AtomicOrdering::Relaxed }>(packets, 1) };
-    }
+    let Some(packets) = packets else { return 1 };
+    // A relaxed addition returns nothing, so it also loads before Linux 5.12.
+    // SAFETY: the pointer leads into an element of a map, and those are aligned to 8 bytes.
+    unsafe { atomic_xadd::<u64, u64, { AtomicOrdering::Relaxed }>(packets, 1) };
+    0
 }

@@ -106,6 +106,7 @@ fn address(last: u8) -> IpAddr {
 fn a_port_that_only_probes_and_observers_hit_is_unused() {
     let cut = Cut::rule("node = 'pg1'\nports = [5432, 6423, 'patroni', '7000-7010', '7020-7030']")
         .hit("pg1", 0, 2, (5432, CLIENT), 90)
+        .hit("pg1", 0, 3, (5432, CLIENT), 1)
         .hit("pg1", 0, 2, (6423, CLIENT), 1)
         .hit("pg1", 0, 3, (6423, CLIENT), 1)
         .hit("pg1", 0, 9, (8008, OBSERVER), 40)
@@ -113,7 +114,7 @@ fn a_port_that_only_probes_and_observers_hit_is_unused() {
         .probed();
     assert_eq!(cut.unused(), ["6423", "patroni monitored", "7020-7030"]);
     let real: Vec<_> = cut.traffic[0].peers.iter().map(|hits| (hits.port.unwrap(), hits.real())).collect();
-    assert_eq!(real, [(5432, 89), (7005, 1), (8008, 0), (6423, 0), (6423, 0)]);
+    assert_eq!(real, [(5432, 89), (7005, 1), (8008, 0), (6423, 0), (5432, 0), (6423, 0)]);
 }
 
 #[test]

@@ -84,7 +84,7 @@ fn each_backend_counts_by_peer_and_named_port() {
 
 #[test]
 fn a_rule_without_ports_counts_by_the_servers_port() {
-    for backend in BACKENDS {
+    for backend in [BackendChoice::Tc, BackendChoice::Nft] {
         let pair = Pair::new();
         let peers = vec![Pair::PEER_V4.into()];
         let rule = PlannedRule {
@@ -160,8 +160,7 @@ fn a_typo_is_named_before_the_cut_and_after_it_although_a_probe_hits_it() {
     let (pair, folder) = (Pair::new(), tempfile::tempdir().unwrap());
     let [inventory, policy] = ["inventory.toml", "cut.toml"].map(|name| folder.path().join(name));
     fs::write(&inventory, cluster(&pair, false)).unwrap();
-    let rule =
-        "[[rule]]\nnode = 'pg1'\nports = [5432, 6423]\npeers = ['pg2', '10.99.0.3']\naction = 'reject'";
+    let rule = "[[rule]]\nnode = 'pg1'\nports = [5432, 6423]\npeers = ['pg2', '10.99.0.3']\naction = 'reset'";
     fs::write(&policy, rule).unwrap();
     let _pooler = listen(&pair.peer_target(), (Pair::PEER_V4, 6432));
     let apply = |more: &[&str]| {

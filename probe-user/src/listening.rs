@@ -10,6 +10,8 @@ use netsplit_model::{
     policy::{Found, Lookup, Peer, Policy, Port, PortRange, Protocol, Role, Terms},
 };
 
+const SSH: u16 = 22;
+
 /// A port or a range that a policy has as a number.
 #[derive(Debug)]
 struct Number {
@@ -17,6 +19,8 @@ struct Number {
     part: String,
     protocol: Protocol,
     range: PortRange,
+    /// An exception often spares a server that need not run, such as that of SSH.
+    is_exception: bool,
 }
 
 /// The ports that servers use.
@@ -55,7 +59,7 @@ pub(crate) fn unused_ports(
             used.ports.extend(&known);
         }
         let unused = numbers.filter(|number| !has_any(&used.ports, number.range));
-        sentences.extend(unused.map(|number| in_words(number, &used, cluster.is_some())));
+        sentences.extend(unused.filter_map(|number| in_words(number, &used, cluster.is_some())));
     }
     sentences
 }
@@ -66,11 +70,14 @@ fn numbers(policy: &Policy, cluster: Option<&Inventory>) -> Vec<Number> {
     let rules = policy.rules.iter().map(|rule| &rule.terms);
     for terms in rules.chain(policy.topologies.iter().map(|topology| &topology.terms)) {
         let peer_ports = if may_be_inside(terms, cluster) { &terms.peer_ports[..] } else { &[] };
-        for port in terms.ports.iter().chain(peer_ports) {
+        let named = terms.ports.iter().chain(peer_ports).map(|port| (port, false));
+        let spared = terms.except.0.iter().flat_map(|exception| &exception.ports).map(|port| (port, true));
+        for (port, is_exception) in named.chain(spared) {
             if let Port::Range(range) = *port
                 && !range.may_be_of_clients()
             {
-                numbers.push(Number { part: policy.part(terms.origin), protocol: terms.protocol, range });
+                let part = policy.part(terms.origin);
+                numbers.push(Number { part, protocol: terms.protocol, range, is_exception });
             }
         }
     }
@@ -116,16 +123,22 @@ impl UsedPorts {
     }
 }
 
-fn in_words(Number { part, range, .. }: &Number, used: &UsedPorts, has_cluster: bool) -> String {
+/// Returns `None` for an exception that does not look like a typo.
+fn in_words(number: &Number, used: &UsedPorts, has_cluster: bool) -> Option<String> {
+    let Number { part, protocol, range, is_exception } = number;
+    let verb = if *is_exception { "spares" } else { "names" };
+    let kind = if *protocol == Protocol::Udp { "UDP port" } else { "port" };
     let nobody = if has_cluster { "no machine of the cluster" } else { "no server there" };
-    let mut sentence = format!("{part} names port {range}, on which {nobody} listens");
+    let mut sentence = format!("{part} {verb} {kind} {range}, on which {nobody} listens");
     if !used.unasked.is_empty() {
         sentence = format!("{sentence} (netsplit could not ask {})", used.unasked.join(", "));
     }
     let in_use: Vec<_> = used.ports.iter().map(ToString::to_string).collect();
     match nearest(&range.to_string(), in_use.iter().map(String::as_str)) {
-        Some(similar) => format!("{sentence}; did you mean {similar}, which is in use?"),
-        None => format!("{sentence}; check it for a typo."),
+        _ if *is_exception && range.first == SSH => None,
+        Some(similar) => Some(format!("{sentence}; did you mean {similar}, which is in use?")),
+        None if *is_exception => None,
+        None => Some(format!("{sentence}; check it for a typo.")),
     }
 }
 
@@ -160,16 +173,30 @@ mod tests {
     fn a_port_without_a_server_is_named_with_a_similar_one() {
         let nobody = "on which no machine of the cluster listens";
         for (keys, expected) in [
-            ("ports = [5432, 6432, 'patroni', '6000-7000', '32768-60999']", None),
-            ("ports = [5432, 6423]", Some(format!("6423, {nobody}; did you mean 6432, which is in use?"))),
-            ("peer_ports = [8009]", Some(format!("8009, {nobody}; did you mean 8008, which is in use?"))),
+            ("ports = [5432, 'patroni', '6000-7000', '32768-60999']", None),
+            (
+                "ports = [5432, 6423]",
+                Some(format!("names port 6423, {nobody}; did you mean 6432, which is in use?")),
+            ),
+            (
+                "peer_ports = [8009]",
+                Some(format!("names port 8009, {nobody}; did you mean 8008, which is in use?")),
+            ),
             (
                 "iptables = ['-A INPUT -p tcp --dport 7777 -j DROP']",
-                Some(format!("7777, {nobody}; check it for a typo.")),
+                Some(format!("names port 7777, {nobody}; check it for a typo.")),
             ),
             ("peers = ['192.0.2.7']\npeer_ports = [8009]", None),
             ("protocol = 'udp'\nports = [53]", None),
-            ("protocol = 'udp'\nports = [5432]", Some(format!("5432, {nobody}; check it for a typo."))),
+            (
+                "protocol = 'udp'\nports = [5432]",
+                Some(format!("names UDP port 5432, {nobody}; check it for a typo.")),
+            ),
+            ("except = { ports = [22, 7777] }", None),
+            (
+                "except = { ports = [8009] }",
+                Some(format!("spares port 8009, {nobody}; did you mean 8008, which is in use?")),
+            ),
         ] {
             let policy = if keys.starts_with("iptables") {
                 parse("p.toml", &format!("[[rule]]\nnode = 'pg1'\n{keys}")).unwrap()
@@ -177,11 +204,7 @@ mod tests {
                 policy(keys)
             };
             let said = unused_ports(&policy, Some(&cluster()), &[], &|on, lookup| Ok(answer(on, lookup)));
-            assert_eq!(
-                said,
-                Vec::from_iter(expected.map(|end| format!("rule 1 names port {end}"))),
-                "{keys}"
-            );
+            assert_eq!(said, Vec::from_iter(expected.map(|end| format!("rule 1 {end}"))), "{keys}");
         }
     }
 

@@ -162,7 +162,7 @@ impl NodeWal {
 }
 
 /// Returns whether a condition held at a moment, by the moments from which it held or no longer did.
-pub(crate) fn holds_at(changes: &[(BootInstant, bool)], at: BootInstant) -> bool {
+fn holds_at(changes: &[(BootInstant, bool)], at: BootInstant) -> bool {
     changes.iter().rfind(|(since, _)| *since <= at).is_some_and(|(_, holds)| *holds)
 }
 

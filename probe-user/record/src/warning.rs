@@ -29,7 +29,7 @@ pub enum Warning {
         /// Whether each of them met netsplit's observers.
         hit_monitoring: bool,
     },
-    /// It is unknown whether these ports and peers met real traffic, because not all of the rule's packets were counted by peer and port.
+    /// It is unknown whether these ports and peers met real traffic, because the kernel has no separate count for them.
     UncountedEntries {
         /// The rule.
         rule: RuleName,

@@ -2,7 +2,10 @@
 
 use std::cmp::Reverse;
 
-use netsplit_model::traffic::{PeerHits, RuleTraffic};
+use netsplit_model::{
+    system::SystemKind,
+    traffic::{PeerHits, RuleTraffic},
+};
 
 pub(crate) const HEADING: &str = "Who was hit";
 
@@ -67,7 +70,14 @@ impl TrafficTable {
         if result.traffic.is_empty() {
             return None;
         }
-        Some(Self::of(&result.traffic, |id| name(id).unwrap_or_default()))
+        let mut table = Self::of(&result.traffic, |id| name(id).unwrap_or_default());
+        if result.environment.as_ref().is_some_and(|on| on.kind() == SystemKind::Commands) {
+            table.notes.push(
+                "The packets of the commands in [system] count as real, also of those that only watch."
+                    .to_owned(),
+            );
+        }
+        Some(table)
     }
 
     /// Returns the rows and the notes for a terminal.

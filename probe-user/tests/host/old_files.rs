@@ -99,7 +99,16 @@ fn a_stored_map_has_the_same_cells() {
     let (code, now) = report(&folder.path().join("map"));
     let tried = now["cuts"].as_array().unwrap().iter().filter(|cut| cut["runs"] != json!([]));
     let cell = |cut: &Value| json!(["id", "tier", "action", "links", "port", "harm"].map(|key| &cut[key]));
-    assert_eq!((code, tried.map(cell).collect::<Value>()), (Some(1), then));
+    // The order of harm is that of today's severities.
+    let with_sorted_harm = |mut cells: Value| {
+        for cell in cells.as_array_mut().unwrap() {
+            if let Some(harm) = cell[5].as_array_mut() {
+                harm.sort_by_key(ToString::to_string);
+            }
+        }
+        cells
+    };
+    assert_eq!((code, with_sorted_harm(tried.map(cell).collect())), (Some(1), with_sorted_harm(then)));
 }
 
 #[test]

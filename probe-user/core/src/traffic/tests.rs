@@ -175,11 +175,40 @@ fn a_port_that_is_cut_at_both_ends_needs_traffic_at_one() {
         .hit(second_node, 1, ETCD, (CLIENT, 2379), 9)
     };
     let cut = both("['store']", "pg1");
-    assert!(cut.usage().is_other_end(&cut.written[0]));
+    assert_eq!(cut.usage().of_idle_rule(&cut.written[0]), Some(Vec::new()));
     let cut = both("['store']", "pg2");
-    assert!(!cut.usage().is_other_end(&cut.written[0]));
+    assert_eq!(cut.usage().of_idle_rule(&cut.written[0]), None);
     let cut = both("['postgres', 'pgbouncer', 'store', 6423]", "pg1").hit("pg1", 0, 2, (5432, CLIENT), 9);
     assert_eq!(cut.unused(), ["6423", "6423"]);
+}
+
+#[test]
+fn only_a_rule_with_the_same_peers_and_protocol_is_the_other_end() {
+    let idle = |first: &str, second: &str| {
+        let rule = "[[rule]]\nnode = 'pg1'\naction = 'drop'";
+        let cut = Cut::of(&format!("{rule}\n{first}\n{rule}\n{second}")).hit("pg1", 0, 2, (5432, CLIENT), 9);
+        let uses = cut.usage().of_idle_rule(&cut.written[1])?;
+        Some(uses.iter().map(|(entry, _)| entry.written.clone()).collect::<Vec<_>>().join(" "))
+    };
+    for (first, second, unused) in [
+        ("ports = [5432]", "peer_ports = [5432]", Some("")),
+        ("ports = [5432]", "ports = [5432]\ndirection = 'out'", Some("")),
+        ("ports = [5432]", "peer_ports = [5432, 6423]", Some("6423")),
+        ("ports = [5432]", "peer_ports = [5423]", None),
+        ("ports = [5432]", "peer_ports = [5432]\npeers = ['10.0.0.99']", None),
+        ("ports = [5432]", "peer_ports = [5432]\nprotocol = 'udp'", None),
+        ("peers = ['pg2']", "peers = ['pg2']\ndirection = 'out'", Some("")),
+        ("peers = ['pg2']", "peers = ['10.0.0.99']\ndirection = 'out'", None),
+    ] {
+        assert_eq!(idle(first, second).as_deref(), unused, "{second}");
+    }
+}
+
+#[test]
+fn one_of_several_own_addresses_is_unknown_unless_the_inventory_has_it() {
+    let cut =
+        Cut::rule("node = 'pg1'\naddresses = ['10.0.0.1', '10.0.0.101']").hit("pg1", 0, 2, (5432, CLIENT), 9);
+    assert_eq!(cut.unused(), ["10.0.0.101 unknown"]);
 }
 
 #[test]

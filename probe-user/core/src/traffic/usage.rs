@@ -11,7 +11,7 @@ pub enum EntryUse {
     Fine,
     /// It met no real traffic.
     Unused { hit_monitoring: bool },
-    /// The kernel did not count all packets of the rule by peer and port.
+    /// The kernel has no count for it: its table was full, or the entry is an address of the node.
     Uncounted,
 }
 
@@ -32,7 +32,7 @@ impl<'c> CutUsage<'c> {
             let is_idle_here = entry.is_of_another_role || self.is_used_at_other_end(rule, entry);
             let entry_use = if entry.is_single || met.real > 0 || is_idle_here {
                 EntryUse::Fine
-            } else if tables.is_whole {
+            } else if tables.is_whole && entry.key != EntryKey::Addresses {
                 EntryUse::Unused { hit_monitoring: met.of_observers > 0 }
             } else {
                 EntryUse::Uncounted
@@ -42,28 +42,56 @@ impl<'c> CutUsage<'c> {
         uses
     }
 
-    /// Returns whether a rule names ports, and each of them met real traffic at its other end.
-    pub fn is_other_end(self, rule: &WrittenRule) -> bool {
-        let mut ports = rule.entries.iter().filter(|entry| entry.key != EntryKey::Peers).peekable();
-        ports.peek().is_some() && ports.all(|entry| self.is_used_at_other_end(rule, entry))
+    /// Returns the use of each port of a rule that has hit no real traffic, if another rule has hit the same connections at their other end.
+    /// `None` means that the whole rule may have tested nothing.
+    pub fn of_idle_rule(self, rule: &'c WrittenRule) -> Option<Vec<(&'c WrittenEntry, EntryUse)>> {
+        let ports: Vec<_> = rule.entries.iter().filter(|entry| entry.is_port()).collect();
+        let is_other_end = if ports.is_empty() {
+            self.alike(rule)
+                .any(|other| !other.entries.iter().any(WrittenEntry::is_port) && self.is_used(other.rule))
+        } else {
+            ports.iter().any(|entry| self.is_used_at_other_end(rule, entry))
+        };
+        if !is_other_end {
+            return None;
+        }
+        let tables = Tables::of(rule, self.traffic);
+        let mut uses = Vec::new();
+        for entry in ports {
+            if !entry.is_of_another_role && !self.is_used_at_other_end(rule, entry) {
+                uses.push((
+                    entry,
+                    EntryUse::Unused { hit_monitoring: tables.met_by(entry).of_observers > 0 },
+                ));
+            }
+        }
+        Some(uses)
     }
 
-    /// To cut a port for both its server and its clients, a policy names it in `ports` of one rule and in `peer_ports` of another. A node that
-    /// is only one of the two leaves one entry without traffic.
+    /// Returns whether a table shows real traffic of the rule at this place.
+    pub fn is_used(self, rule: usize) -> bool {
+        let tables = self.traffic.iter().filter(|table| table.rule == rule);
+        tables.flat_map(|table| &table.peers).any(|hits| hits.real() > 0)
+    }
+
+    /// To cut a port in both directions, or for both its server and its clients, a policy names it twice. Often only one of the two meets traffic.
     fn is_used_at_other_end(self, rule: &WrittenRule, entry: &WrittenEntry) -> bool {
-        let other_key = match entry.key {
-            EntryKey::Ports => EntryKey::PeerPorts,
-            EntryKey::PeerPorts => EntryKey::Ports,
-            EntryKey::Peers => return false,
-        };
-        for other in self.rules.iter().filter(|other| other.nodes == rule.nodes) {
-            let twin =
-                other.entries.iter().find(|twin| twin.key == other_key && twin.written == entry.written);
-            if twin.is_some_and(|twin| Tables::of(other, self.traffic).met_by(twin).real > 0) {
+        if !entry.is_port() {
+            return false;
+        }
+        for other in self.alike(rule) {
+            let tables = Tables::of(other, self.traffic);
+            let mut twins =
+                other.entries.iter().filter(|twin| twin.is_port() && twin.written == entry.written);
+            if twins.any(|twin| tables.met_by(twin).real > 0) {
                 return true;
             }
         }
         false
+    }
+
+    fn alike(self, rule: &WrittenRule) -> impl Iterator<Item = &'c WrittenRule> {
+        self.rules.iter().filter(|other| rule.alike.contains(&other.rule))
     }
 }
 
@@ -119,7 +147,8 @@ impl<'c> Tables<'c> {
             let is_met = match entry.key {
                 _ if self.is_topology => is_own || is_peers,
                 EntryKey::Ports => is_own,
-                EntryKey::PeerPorts | EntryKey::Peers => is_peers,
+                EntryKey::PeerPorts => is_peers,
+                EntryKey::Peers | EntryKey::Addresses => false,
             };
             if is_met {
                 sums.add(hits);

@@ -65,6 +65,9 @@ pub struct WrittenRule {
     pub is_topology: bool,
     /// The nodes that enforce it.
     pub nodes: Vec<String>,
+    /// The places of the rules that differ from it at most in their ports and their direction. It is one of them.
+    #[serde(default)]
+    pub alike: Vec<usize>,
     /// Its ports and peers. Of the members of a topology, it has only the addresses outside the inventory.
     pub entries: Vec<WrittenEntry>,
 }
@@ -101,6 +104,8 @@ pub enum EntryKey {
     PeerPorts,
     /// The peers. In a topology, the members.
     Peers,
+    /// The node's own addresses. The kernel does not count by them.
+    Addresses,
 }
 
 impl WrittenEntry {
@@ -113,6 +118,10 @@ impl WrittenEntry {
             is_single: false,
             is_of_another_role: false,
         }
+    }
+
+    pub(crate) fn is_port(&self) -> bool {
+        matches!(self.key, EntryKey::Ports | EntryKey::PeerPorts)
     }
 
     pub fn has_port(&self, port: u16) -> bool {

@@ -92,52 +92,58 @@ fn unused_rules(record: &StepsAndCuts, cut: &str) -> Vec<UnusedRule> {
 }
 
 /// Returns the warnings of a cut that has hit something. `name` tells it from other cuts.
-pub fn of_cut(usage: CutUsage<'_>, unused: Vec<UnusedRule>, name: Option<&str>) -> Vec<Warning> {
+pub fn of_cut(usage: CutUsage<'_>, mut unused: Vec<UnusedRule>, name: Option<&str>) -> Vec<Warning> {
     let rule_name = |index, rule: Option<&WrittenRule>| RuleName {
         cut: name.map(str::to_owned),
         index,
         name: rule.map_or_else(|| format!("rule {}", index + 1), |rule| rule.name.clone()),
     };
+    // The estimate of the probes' packets is closer in a table than in a rule's own counter.
+    unused.retain(|rule| !usage.is_used(rule.index));
+    let mut indexes: BTreeSet<usize> = usage.rules.iter().map(|written| written.rule).collect();
+    indexes.extend(unused.iter().map(|rule| rule.index));
     let mut warnings = Vec::new();
-    for written in usage.rules {
-        if unused.iter().all(|rule| rule.index != written.rule) {
-            warnings.extend(of_entries(&usage.of_entries(written), rule_name(written.rule, Some(written))));
-        }
-    }
-    for UnusedRule { index, node, in_words, hit_monitoring } in unused {
+    for index in indexes {
         let written = usage.rules.iter().find(|written| written.rule == index);
-        if !written.is_some_and(|written| usage.is_other_end(written)) {
-            warnings.push(Warning::UnusedRule {
-                rule: rule_name(index, written),
-                node,
-                in_words,
-                hit_monitoring,
-            });
+        let rule = rule_name(index, written);
+        let Some(idle) = unused.iter().find(|rule| rule.index == index) else {
+            let uses = written.map(|written| usage.of_entries(written));
+            warnings.extend(of_entries(&uses.unwrap_or_default(), &rule));
+            continue;
+        };
+        match written.and_then(|written| usage.of_idle_rule(written)) {
+            Some(uses) => warnings.extend(of_entries(&uses, &rule)),
+            None => warnings.push(Warning::UnusedRule {
+                rule,
+                node: idle.node.clone(),
+                in_words: idle.in_words.clone(),
+                hit_monitoring: idle.hit_monitoring,
+            }),
         }
     }
     warnings
 }
 
-/// A rule's table is whole or it is not, so its entries have at most one warning.
-fn of_entries(uses: &[(&WrittenEntry, EntryUse)], rule: RuleName) -> Option<Warning> {
-    let (mut entries, mut is_counted, mut all_hit_monitoring) = (Vec::new(), true, true);
+fn of_entries(uses: &[(&WrittenEntry, EntryUse)], rule: &RuleName) -> Vec<Warning> {
+    let (mut unused, mut uncounted, mut all_hit_monitoring) = (Vec::new(), Vec::new(), true);
     for (entry, entry_use) in uses {
+        let name = EntryName { key: entry.key, written: entry.written.clone(), ports: entry.ports.clone() };
         match entry_use {
-            EntryUse::Fine => continue,
-            EntryUse::Unused { hit_monitoring } => all_hit_monitoring &= hit_monitoring,
-            EntryUse::Uncounted => is_counted = false,
+            EntryUse::Fine => {}
+            EntryUse::Unused { hit_monitoring } => {
+                all_hit_monitoring &= hit_monitoring;
+                unused.push(name);
+            }
+            EntryUse::Uncounted => uncounted.push(name),
         }
-        entries.push(EntryName {
-            key: entry.key,
-            written: entry.written.clone(),
-            ports: entry.ports.clone(),
-        });
     }
-    if entries.is_empty() {
-        None
-    } else if is_counted {
-        Some(Warning::UnusedEntries { rule, entries, hit_monitoring: all_hit_monitoring })
-    } else {
-        Some(Warning::UncountedEntries { rule, entries })
+    let mut warnings = Vec::new();
+    if !unused.is_empty() {
+        let (rule, hit_monitoring) = (rule.clone(), all_hit_monitoring);
+        warnings.push(Warning::UnusedEntries { rule, entries: unused, hit_monitoring });
     }
+    if !uncounted.is_empty() {
+        warnings.push(Warning::UncountedEntries { rule: rule.clone(), entries: uncounted });
+    }
+    warnings
 }

@@ -3,6 +3,7 @@
 
 mod connect;
 mod haproxy;
+mod observer_http;
 mod passfile;
 
 use std::{
@@ -20,6 +21,7 @@ pub(crate) use connect::{
 pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 use netsplit_host::{ConfigError, PatroniConfig};
 use netsplit_tls::{Tls, TlsError};
+pub(crate) use observer_http::ObserverHttp;
 
 use crate::system::has_patroni;
 use netsplit_host::{is_here, is_own, lookup_host, socket_address_now};
@@ -133,9 +135,9 @@ impl Access {
         http(self.rest.as_ref())
     }
 
-    /// Returns the settings of an HTTP client that reaches etcd.
-    pub(crate) fn etcd_client(&self) -> reqwest::ClientBuilder {
-        http(self.etcd.as_ref())
+    /// Returns an HTTP client that reaches etcd.
+    pub(crate) fn etcd_client(&self) -> reqwest::Result<ObserverHttp> {
+        ObserverHttp::new(self.etcd.as_ref())
     }
 
     /// Returns the login for PostgreSQL, without a host.

@@ -123,6 +123,13 @@ pub(super) enum NodeLack<'a> {
     NotCaughtUpYet,
     /// Its pgbouncer answered before the fault.
     SilentPooler,
+    /// No client of its pgbouncer waited before the fault.
+    QueueInPooler {
+        length: Duration,
+    },
+    PoolerNotSeenYet,
+    /// It leads a standby cluster, and received WAL steadily before the fault.
+    NothingFromSource,
 }
 
 /// How far a standby takes its leader's WAL.

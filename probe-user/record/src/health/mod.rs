@@ -6,6 +6,7 @@ mod baseline;
 mod hopeless;
 mod lack;
 mod patroni;
+mod pooler;
 mod recovery;
 mod system;
 mod words;

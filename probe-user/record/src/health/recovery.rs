@@ -141,6 +141,8 @@ fn listed_as_healthy_since(ordered: &[&Event], nodes: &[&str], from: BootInstant
 pub struct WorkInWords {
     /// Those that were seen not to work.
     pub lacks: Vec<String>,
+    /// Those that have yet to show that they work.
+    pub pending: Vec<String>,
     /// The standbys that count as healthy although they have shown no work.
     pub unchecked: Vec<String>,
 }
@@ -150,6 +152,10 @@ impl WorkInWords {
     pub fn between(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootInstant) -> Self {
         let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
         let work = Work::of(so_far, &Coverage::of(ordered), nodes, from, now);
-        Self { lacks: in_words(&work.lacks), unchecked: in_words(&work.unchecked) }
+        Self {
+            lacks: in_words(&work.lacks),
+            pending: in_words(&work.pending),
+            unchecked: in_words(&work.unchecked),
+        }
     }
 }

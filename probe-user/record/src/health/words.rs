@@ -95,6 +95,13 @@ impl fmt::Display for NodeLack<'_> {
                 write!(f, "it has not {verb} the WAL of the last {}{why}", seconds(*length))
             }
             Self::SilentPooler => f.write_str("pgbouncer does not answer"),
+            Self::QueueInPooler { length } => {
+                write!(f, "clients of pgbouncer have waited for PostgreSQL for {}", seconds(*length))
+            }
+            Self::PoolerNotSeenYet => f.write_str("pgbouncer has not been seen to serve its clients yet"),
+            Self::NothingFromSource => f.write_str(
+                "it has received no more WAL from its source, which sent some each second before the fault",
+            ),
             Self::NotCaughtUpYet => f.write_str("it has not been seen to catch up yet"),
         }
     }

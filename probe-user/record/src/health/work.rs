@@ -5,21 +5,24 @@
 
 use std::time::Duration;
 
-use super::lack::{Lack, NodeLack, WalStage};
+use super::{
+    lack::{Lack, NodeLack, WalStage},
+    pooler::PoolerWork,
+};
 use crate::{
     Coverage, Outage, RESOLUTION, Unseen, View, checkpoint, first_fault,
     operations::began,
     put_back,
     reads::Reader,
-    wal::{NodeWal, Position, Positions, SAMPLING, Wal, holds_at},
+    wal::{NodeWal, Position, Positions, SAMPLING, Wal},
 };
 use netsplit_model::{
     clock::BootInstant,
-    events::{Checkpoint, ClientWrite, Event, EventKind, GapCause, NamedWrite, PoolerState, WriteOutcome},
+    events::{Checkpoint, ClientWrite, Event, EventKind, GapCause, NamedWrite, WriteOutcome},
 };
 
 /// A standby that gets no further for this long, while its leader is ahead, does not work.
-const STANDSTILL: Duration = Duration::from_secs(3);
+pub(super) const STANDSTILL: Duration = Duration::from_secs(3);
 
 /// What the standbys and the readers have shown since a moment.
 #[derive(Default)]
@@ -153,6 +156,12 @@ impl<'a> Work<'a> {
                 _ => self.unchecked.push(Unchecked::DidNotFollowBefore { node }),
             }
         }
+        if view.standby_cluster
+            && let Some(first_leader) = first_leader
+            && let Some(node) = nodes.iter().find(|node| view.holder() == Some(node))
+        {
+            self.add_source(node, first_leader, of_leader, moments);
+        }
         if is_compared && leader.target.is_some_and(|target| target.at <= moments.from) {
             self.unchecked.push(Unchecked::NoWalMoved);
         }
@@ -203,21 +212,28 @@ impl<'a> Work<'a> {
         }
     }
 
-    /// A proxy asks only Patroni, so it keeps sending clients to a dead pgbouncer. A reader's own session can be on another node.
-    fn add_pooler(&mut self, ordered: &[&Event], node: &'a str, Moments { baseline, from, .. }: Moments) {
-        let mut changes: Vec<(BootInstant, bool)> = Vec::new();
-        for event in ordered.iter().filter(|event| event.node.as_deref() == Some(node)) {
-            changes
-                .extend(event.after::<PoolerState>().map(|state| (event.boot_ns, state.waiting.is_some())));
-        }
-        changes.dedup_by_key(|(_, answers)| *answers);
-        if !holds_at(&changes, baseline) {
+    /// The standbys of a standby cluster are held to their leader. Its own source is outside the cluster, so only its WAL shows that it streams.
+    fn add_source(&mut self, node: &'a str, first_leader: &NodeWal, leader: &NodeWal, moments: Moments) {
+        if !moved_steadily(first_leader.received.until(moments.baseline), moments.baseline) {
             return;
         }
-        match changes.last() {
-            Some(&(_, false)) => self.lacks.push(Lack::of_node(node, NodeLack::SilentPooler)),
-            Some(&(at, true)) if at > from => self.works_since(at, at),
-            _ => {}
+        let Some(last) = leader.received.until(moments.from).last() else { return };
+        match leader.received.after(moments.from).iter().find(|position| position.bytes > last.bytes) {
+            None => self.pending.push(Lack::of_node(node, NodeLack::NothingFromSource)),
+            Some(next) if next.at.since(last.at) >= STANDSTILL => self.works_since(next.at, next.earliest),
+            Some(_) => {}
+        }
+    }
+
+    fn add_pooler(&mut self, ordered: &[&Event], node: &'a str, Moments { baseline, from, now }: Moments) {
+        match PoolerWork::of(ordered, node, baseline, now) {
+            Some(PoolerWork::Serves { since: Some(at) }) if at > from => self.works_since(at, at),
+            Some(PoolerWork::Serves { .. }) | None => {}
+            Some(PoolerWork::Silent) => self.lacks.push(Lack::of_node(node, NodeLack::SilentPooler)),
+            Some(PoolerWork::Queues { length }) => {
+                self.lacks.push(Lack::of_node(node, NodeLack::QueueInPooler { length }));
+            }
+            Some(PoolerWork::Undecided) => self.pending.push(Lack::of_node(node, NodeLack::PoolerNotSeenYet)),
         }
     }
 
@@ -281,6 +297,13 @@ fn stage_before_the_fault(standby: &NodeWal, leader: Option<&NodeWal>, moments: 
     } else {
         Some(WalStage::Replayed)
     }
+}
+
+/// Returns whether a node had at least three positions until a moment, and no standstill.
+fn moved_steadily(positions: &[Position], until: BootInstant) -> bool {
+    let [_, _, .., last] = positions else { return false };
+    let has_pause = positions.windows(2).any(|pair| pair[1].at.since(pair[0].at) >= STANDSTILL);
+    !has_pause && until.since(last.at) < STANDSTILL
 }
 
 /// Returns the position with which a standby last moved on after a standstill.

@@ -69,7 +69,7 @@ fn a_cell_says_that_its_runs_differ() {
     let first = outcomes.next().unwrap();
     (first.harm, first.has_failover) = (Vec::new(), true);
     let text = terminal(&MapResult::of("map", &entries), Paint::Plain, 200);
-    assert!(text.contains("NO RECOVERY (1 of 2 runs; another: failover, "), "{text}");
+    assert!(text.contains("TWO PRIMARIES (1 of 2 runs; another: failover, "), "{text}");
 }
 
 #[test]

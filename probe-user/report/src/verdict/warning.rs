@@ -5,7 +5,7 @@ use netsplit_judge::record::{EntryName, Figures, RuleName, Warning};
 use netsplit_model::{document::in_a_row, traffic::EntryKey};
 
 /// The number of ports and peers that one sentence names, and of the warnings of one run that get a sentence. JSON has all.
-const MOST_ENTRIES: usize = 4;
+const MOST_ENTRIES: usize = 8;
 const MOST_WARNINGS: usize = 3;
 
 /// Returns each warning with its next step.
@@ -62,7 +62,7 @@ fn fact(warning: &Warning) -> String {
             format!("In {rule}, {entries} may have tested nothing: {}.", seen(*hit_monitoring))
         }
         Warning::UncountedEntries { rule, entries } => format!(
-            "In {}, it is unknown whether {} met real traffic: netsplit could not count all packets by peer and port.",
+            "In {}, it is unknown whether {} met real traffic: netsplit has no separate count.",
             rule_in_words(rule),
             entries_in_words(entries)
         ),
@@ -75,7 +75,7 @@ fn next_step(warning: &Warning) -> &'static str {
         Warning::UnusedRule { .. } => "Check its ports, peers and direction, or remove it.",
         Warning::UnusedEntries { entries, .. } if entries.len() == 1 => "Check it for a typo, or remove it.",
         Warning::UnusedEntries { .. } => "Check them for a typo, or remove them.",
-        Warning::UncountedEntries { .. } => "Give each such port or peer a rule of its own.",
+        Warning::UncountedEntries { .. } => "Give each such entry a rule of its own.",
         Warning::OtherCut { .. } => "Repeat the run without it.",
     }
 }
@@ -98,6 +98,7 @@ fn entries_in_words(entries: &[EntryName]) -> String {
             EntryKey::Ports => format!("the port `{written}`"),
             EntryKey::PeerPorts => format!("the peer's port `{written}`"),
             EntryKey::Peers => format!("the peer `{written}`"),
+            EntryKey::Addresses => format!("the address `{written}`"),
         });
     }
     if entries.len() > MOST_ENTRIES {

@@ -21,7 +21,9 @@ impl Policy {
         let resolver = Resolver { targets, roles, nodes: &nodes };
         let mut written = Vec::new();
         // A table with lines of iptables has a rule for each line.
-        for lines in self.rules.chunk_by(|one, other| one.terms.origin == other.terms.origin) {
+        let tables: Vec<_> =
+            self.rules.chunk_by(|one, other| one.terms.origin == other.terms.origin).collect();
+        for &lines in &tables {
             let mut entries = Entries::default();
             for line in lines {
                 resolver.add_rule(line, &mut entries);
@@ -29,14 +31,22 @@ impl Policy {
             if let [only] = lines {
                 entries.mark_single(&only.terms);
             }
-            written.push(self.written_rule(lines[0].terms.origin, plan, entries));
+            let alike = tables.iter().filter(|others| are_alike(lines, others));
+            written.push(WrittenRule {
+                alike: alike.map(|others| others[0].terms.origin).collect(),
+                ..self.written_rule(lines[0].terms.origin, plan, entries)
+            });
         }
         for topology in &self.topologies {
             let mut entries = Entries::default();
             resolver.add_topology(topology, &mut entries);
             entries.mark_single(&topology.terms);
+            let alike = self.topologies.iter().filter(|other| {
+                other.shape == topology.shape && differ_only_in_ends(&other.terms, &topology.terms)
+            });
             written.push(WrittenRule {
                 is_topology: true,
+                alike: alike.map(|other| other.terms.origin).collect(),
                 ..self.written_rule(topology.terms.origin, plan, entries)
             });
         }
@@ -50,9 +60,26 @@ impl Policy {
             name: self.part(origin),
             is_topology: false,
             nodes: enforcing.map(|node| node.node.clone()).collect(),
+            alike: Vec::new(),
             entries: entries.all,
         }
     }
+}
+
+fn are_alike(lines: &[Rule], others: &[Rule]) -> bool {
+    lines.iter().all(|line| {
+        others.iter().any(|other| other.node == line.node && differ_only_in_ends(&other.terms, &line.terms))
+    })
+}
+
+/// Returns whether two rules differ at most in their ports and their direction.
+fn differ_only_in_ends(one: &Terms<Peer, Port>, other: &Terms<Peer, Port>) -> bool {
+    let is_same_traffic = one.protocol == other.protocol
+        && one.peers == other.peers
+        && one.addresses == other.addresses
+        && one.flows == other.flows
+        && one.narrowing == other.narrowing;
+    is_same_traffic && one.interfaces == other.interfaces && one.loopback == other.loopback
 }
 
 struct Resolver<'r> {
@@ -65,6 +92,7 @@ struct Resolver<'r> {
 impl Resolver<'_> {
     fn add_rule(&self, rule: &Rule, entries: &mut Entries) {
         self.add_ports(EntryKey::PeerPorts, &rule.terms.peer_ports, self.nodes, entries);
+        self.add_addresses(&rule.terms.addresses, entries);
         let without_peers = Terms { peers: Vec::new(), ..rule.terms.clone() };
         for target in self.targets.of_rule(&rule.node, self.roles).unwrap_or_default() {
             self.add_ports(EntryKey::Ports, &rule.terms.ports, target.node.as_slice(), entries);
@@ -99,14 +127,30 @@ impl Resolver<'_> {
     fn add_topology(&self, topology: &Topology, entries: &mut Entries) {
         self.add_ports(EntryKey::Ports, &topology.terms.ports, self.nodes, entries);
         self.add_ports(EntryKey::PeerPorts, &topology.terms.peer_ports, self.nodes, entries);
-        let machines = self.targets.cluster.into_iter().flat_map(Inventory::machines);
-        let known: Vec<_> = machines.flat_map(Node::addresses).map(IpNet::from).collect();
+        let known = self.known_addresses();
         for member in topology.shape.members() {
             if let Member::Prefix(prefix) = member
                 && !known.contains(prefix)
             {
                 entries.add_peer(member.to_string(), &[*prefix]);
             }
+        }
+    }
+
+    fn known_addresses(&self) -> Vec<IpNet> {
+        let Some(cluster) = self.targets.cluster else { return Vec::new() };
+        let of_machines = cluster.machines().into_iter().flat_map(Node::addresses);
+        of_machines.chain(cluster.virtual_address).map(IpNet::from).collect()
+    }
+
+    /// An address of the inventory is no typo.
+    fn add_addresses(&self, addresses: &[IpNet], entries: &mut Entries) {
+        if addresses.len() < 2 {
+            return;
+        }
+        let known = self.known_addresses();
+        for prefix in addresses.iter().filter(|prefix| !known.iter().any(|own| prefix.contains(own))) {
+            entries.entry(EntryKey::Addresses, Peer::Prefix(*prefix).to_string());
         }
     }
 
@@ -166,6 +210,7 @@ impl Entries {
                 EntryKey::Ports => terms.ports.len(),
                 EntryKey::PeerPorts => terms.peer_ports.len(),
                 EntryKey::Peers => peers,
+                EntryKey::Addresses => terms.addresses.len(),
             };
             entry.is_single = length == 1;
         }

@@ -164,16 +164,23 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
                 lacks.join("; ")
             ))
         }
-        Health::Unsettled => unknown(format!(
-            "the cluster looked healthy for a moment when the run ended, {}",
-            of_limit.until(end)
-        )),
+        Health::Unsettled => {
+            let pending = WorkInWords::between(events, &nodes, from, end).pending;
+            unknown(unsettled_in_words(&of_limit.until(end), &pending))
+        }
         Health::Unseen(gap) => unknown(format!(
             "whether the cluster recovered is unknown, because {} was not seen at the end: {}",
             gap.of, gap.why
         )),
     };
     Recovered { ground, after_s, ended_unhealthy, limit_s: limit.map(|limit| limit.as_secs_f64()) }
+}
+
+fn unsettled_in_words(when: &str, pending: &[String]) -> String {
+    if pending.is_empty() {
+        return format!("the cluster looked healthy for a moment when the run ended, {when}");
+    }
+    format!("the cluster had not shown that it works when the run ended, {when}: {}", pending.join("; "))
 }
 
 /// Returns a node whose server went down after this moment, while the rows were read back.

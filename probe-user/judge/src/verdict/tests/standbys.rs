@@ -5,7 +5,7 @@ use netsplit_model::{
     cluster::Timings,
     events::{
         Checkpoint, EventKind, GapCause, LastWrite, Observation, PoolerState, Source, Standbys, Streaming,
-        WalPosition, Watched,
+        Trouble, WalPosition, Watched,
     },
 };
 use netsplit_record::{
@@ -19,8 +19,11 @@ const END: f64 = 70.0;
 
 /// Returns a run whose cut lasts from 0 s to 20 s. All servers list the cluster as healthy all the time.
 fn listed_as_healthy() -> Story {
-    Story::healthy()
-        .streaming(-9.0, "pg1", &["pg2", "pg3"])
+    with_cut(Story::healthy().streaming(-9.0, "pg1", &["pg2", "pg3"]))
+}
+
+fn with_cut(story: Story) -> Story {
+    story
         .checked(-0.2, Checkpoint::Baseline)
         .step(-0.1, 0, "apply", "begin")
         .applied(0.0, "pg1")
@@ -251,6 +254,50 @@ fn a_pgbouncer_that_answered_before_the_fault_must_answer_again() {
     assert!(dead.grounds.recovery.said.ends_with("pg2: pgbouncer does not answer"));
     assert_eq!(judged(pooler(killed(), 26.0, Some(0)), "").grounds.healthy_after_s, Some(6.0));
     assert_eq!(judged(pooler(both_from(1.0), -8.0, None), "").verdict, RunVerdict::Pass);
+}
+
+#[test]
+fn the_clients_of_a_pgbouncer_must_not_wait_if_they_did_not_before() {
+    let with = |states: &[(f64, u32)]| {
+        states.iter().fold(both_from(1.0), |story, &(at, waiting)| {
+            story.tell(at, "pg2", Source::Pgbouncer, PoolerState { waiting: Some(waiting) })
+        })
+    };
+    let stuck = judged(with(&[(-8.0, 0), (5.0, 1), (9.0, 4)]), "");
+    assert_eq!(stuck.verdict, RunVerdict::NotAcceptable);
+    assert!(stuck.grounds.recovery.said.contains("pg2: clients of pgbouncer have waited for PostgreSQL"));
+    for (states, healthy_after_s) in [
+        (&[(-8.0, 0), (5.0, 1), (27.0, 0)][..], 7.0),
+        (&[(-8.0, 0), (30.0, 1), (31.0, 0)], 0.0),
+        (&[(-8.0, 2), (-4.0, 0), (5.0, 1)], 0.0),
+    ] {
+        assert_eq!(judged(with(states), "").grounds.healthy_after_s, Some(healthy_after_s), "{states:?}");
+    }
+    let unseen =
+        judged(with(&[(-8.0, 0)]).tell(5.0, "pg2", Source::Pgbouncer, Trouble("late".to_owned())), "");
+    assert_eq!(unseen.verdict, RunVerdict::Unknown);
+    assert!(
+        unseen.grounds.recovery.said.ends_with("pg2: pgbouncer has not been seen to serve its clients yet")
+    );
+}
+
+#[test]
+fn the_leader_of_a_standby_cluster_must_receive_again_from_a_source_that_was_busy() {
+    let receiving = |times: &[(f64, f64)]| {
+        let mut story = with_cut(Story::standby_cluster());
+        for node in NODES {
+            for &(from, to) in times {
+                story = story.following(node, from, to);
+            }
+        }
+        judged(story, "").grounds
+    };
+    let never = receiving(&[(-8.0, 0.1)]).recovery;
+    assert_eq!(never.holds, Accepted::Unknown);
+    assert!(never.said.contains("pg1: it has received no more WAL from its source"), "{}", never.said);
+    assert_eq!(receiving(&[(-8.0, 0.1), (33.0, END)]).healthy_after_s, Some(13.0));
+    assert_eq!(receiving(&[(-8.0, END)]).healthy_after_s, Some(0.0));
+    assert_eq!(receiving(&[(-8.0, -7.5)]).healthy_after_s, Some(0.0));
 }
 
 fn without_reads_until(at: f64) -> Story {

@@ -26,10 +26,14 @@ use netsplit_observe::{Reporter, Subject, poll, timeout};
 const PERIOD: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// After this many late answers in a row, pgbouncer hangs.
+const MOST_LATE_ANSWERS: u32 = 3;
+
 pub(crate) struct Pooler {
     /// Its socket, as the node's own processes see it.
     socket: (Target, PathBuf),
     session: Option<PostgresSession>,
+    late_answers: u32,
     state: Subject<PoolerState>,
     trouble: Subject<Trouble>,
 }
@@ -39,6 +43,7 @@ impl Pooler {
         Self {
             socket: (node.transport.clone(), socket.to_owned()),
             session: None,
+            late_answers: 0,
             state: reporter.subject(Some(&node.name), Source::Pgbouncer),
             trouble: reporter.trouble(Some(&node.name), Source::Pgbouncer),
         }
@@ -48,16 +53,14 @@ impl Pooler {
         poll(PERIOD, async || self.look().await).await;
     }
 
-    /// Without an answer in time, the last state stays, and a trouble says that it is unknown.
     async fn look(&mut self) {
-        let late = |_| Err(OpenError::Own("no answer in time".to_owned()));
-        let waiting = match timeout(ANSWER_TIMEOUT, self.waiting()).await.unwrap_or_else(late) {
-            Err(OpenError::Own(why)) => {
-                self.session = None;
-                self.state.stop_awaiting();
-                return self.trouble.saw(format!("it is unknown whether clients of pgbouncer wait: {why}"));
-            }
-            answer => answer.ok().flatten(),
+        let answer = timeout(ANSWER_TIMEOUT, self.waiting()).await;
+        self.late_answers = if answer.is_ok() { 0 } else { self.late_answers + 1 };
+        let waiting = match answer {
+            Err(_) if self.late_answers >= MOST_LATE_ANSWERS => None,
+            Err(_) => return self.saw_nothing("no answer in time"),
+            Ok(Err(OpenError::Own(why))) => return self.saw_nothing(&why),
+            Ok(answer) => answer.ok().flatten(),
         };
         if waiting.is_none() {
             self.session = None;
@@ -66,6 +69,13 @@ impl Pooler {
             self.state.forget();
         }
         self.state.saw(PoolerState { waiting });
+    }
+
+    /// The last state stays, and a trouble says that it is unknown.
+    fn saw_nothing(&mut self, why: &str) {
+        self.session = None;
+        self.state.stop_awaiting();
+        self.trouble.saw(format!("it is unknown whether clients of pgbouncer wait: {why}"));
     }
 
     async fn waiting(&mut self) -> Result<Option<u32>, OpenError> {
@@ -152,5 +162,20 @@ mod tests {
         };
         assert_eq!(look().await, None);
         assert_eq!(look().await, Some(PoolerState { waiting: None }));
+    }
+
+    #[tokio::test]
+    async fn a_pgbouncer_that_hangs_does_not_answer() {
+        let (reporter, events) = fakes::reporter();
+        let node = Node::new("pg1", Target::Local, [127, 0, 0, 1].into());
+        let mut pooler = Pooler::new(&reporter, &node, Path::new("/nowhere"));
+        let mut states = Vec::new();
+        for _ in 0..MOST_LATE_ANSWERS {
+            let server = fakes::says_and_hangs(&[LOGGED_IN]);
+            pooler.session = fakes::session(&[&server], "").await.ok();
+            pooler.look().await;
+            states.push(events.try_iter().find_map(|event| event.after().cloned()));
+        }
+        assert_eq!(states, [None, None, Some(PoolerState { waiting: None })]);
     }
 }

@@ -1,6 +1,8 @@
 //! Sends requests to etcd's v3 JSON gateway, with a login where etcd wants one.
 
 use std::{
+    error::Error,
+    io,
     net::IpAddr,
     sync::{
         Arc, Mutex,
@@ -10,12 +12,12 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
+use reqwest::{Method, Response, StatusCode, Url};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use super::answers::{EtcdMember, Frame, Frames, KeyValue, LeaseAnswer, MemberList, Range};
-use crate::access::Access;
+use crate::access::{Access, ObserverHttp};
 use crate::observe::denial::Denial;
 use netsplit_model::{
     causes::in_a_line,
@@ -32,7 +34,7 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// One endpoint of etcd.
 #[derive(Clone, Debug)]
 pub(crate) struct Gateway {
-    http: Client,
+    http: ObserverHttp,
     endpoint: String,
     /// Whether its paths begin with `/v3beta`, as in etcd 3.3, and not with `/v3`.
     is_beta: Arc<AtomicBool>,
@@ -47,8 +49,7 @@ pub(crate) struct Gateway {
 
 /// Returns every endpoint that the inventory names.
 pub(crate) fn gateways(inventory: &Inventory, access: &Access) -> Result<Vec<Gateway>, reqwest::Error> {
-    // A kept connection would hang where a new one is refused.
-    let http = access.etcd_client().pool_max_idle_per_host(0).build()?;
+    let http = access.etcd_client()?;
     let gateway = |endpoint| Gateway {
         login: access.etcd_login.clone(),
         token: access.etcd_token.clone(),
@@ -85,9 +86,9 @@ impl Gateway {
             return status["leader"].is_string() && status["leader"] == status["header"]["member_id"];
         }
         // Some releases of 3.5 and 3.6 give the status only to the role `root`. The metrics need no login.
-        let metrics =
-            async { self.http.get(format!("{}/metrics", self.endpoint)).send().await?.text().await };
-        let Ok(Ok(metrics)) = self.in_time(metrics).await else { return false };
+        let request = self.http.request(Method::GET, &format!("{}/metrics", self.endpoint));
+        let metrics = async { self.http.send(request).await.ok()?.text().await.ok() };
+        let Ok(Some(metrics)) = self.in_time(metrics).await else { return false };
         metrics.lines().any(|line| line == "etcd_server_is_leader 1")
     }
 
@@ -135,7 +136,7 @@ impl Gateway {
         self.ask("/kv/lease/timetolive", &json!({ "ID": id.to_string() })).await
     }
 
-    pub(crate) fn new(http: &Client, endpoint: &str) -> Self {
+    pub(crate) fn new(http: &ObserverHttp, endpoint: &str) -> Self {
         Self {
             http: http.clone(),
             endpoint: endpoint.trim_end_matches('/').to_owned(),
@@ -162,7 +163,7 @@ impl Gateway {
     /// Sends a request. If this etcd does not have the path, tries that of the other versions. If etcd refuses the request because of a
     /// missing or old token, logs in and sends it again.
     async fn ask<T: DeserializeOwned>(&self, path: &str, request: &Value) -> Result<T, Unanswered> {
-        let send = |token| self.in_time(self.post(path, request, token).send());
+        let send = |token| self.in_time(self.post(path, request, token));
         let (token, is_beta) = (self.token(), self.is_beta.load(Relaxed));
         let mut answer = send(token.clone()).await?;
         if answer.as_ref().is_ok_and(|answer| answer.status() == StatusCode::NOT_FOUND) {
@@ -191,25 +192,25 @@ impl Gateway {
             "range_end": STANDARD.encode(end),
             "start_revision": revision.to_string(),
         } });
-        let request = self.post("/watch", &request, self.token());
-        let response = timeout(self.limit, async { self.accepted(request.send().await).await })
+        let answer = self.post("/watch", &request, self.token());
+        let response = timeout(self.limit, async { self.accepted(answer.await).await })
             .await
             .map_err(|_| self.unanswered("no watch in time"))??;
         Ok(Changes { gateway: self.clone(), response, frames: Frames::default() })
     }
 
-    fn post(&self, path: &str, body: &Value, token: Option<String>) -> RequestBuilder {
+    async fn post(&self, path: &str, body: &Value, token: Option<String>) -> io::Result<Response> {
         let version = if self.is_beta.load(Relaxed) { "v3beta" } else { "v3" };
-        let request = self.http.post(format!("{}/{version}{path}", self.endpoint)).json(body);
-        match token {
-            Some(token) => request.header("authorization", token),
-            None => request,
+        let mut request = self.http.request(Method::POST, &format!("{}/{version}{path}", self.endpoint));
+        if let Some(token) = token {
+            request = request.header("authorization", token);
         }
+        self.http.send(request.json(body)).await
     }
 
     /// Returns an answer, or etcd's own error message if it refuses the request.
-    async fn accepted(&self, answer: reqwest::Result<Response>) -> Result<Response, Unanswered> {
-        let answer = answer.map_err(|error| self.failed(error))?;
+    async fn accepted(&self, answer: io::Result<Response>) -> Result<Response, Unanswered> {
+        let answer = answer.map_err(|error| self.failed(&error))?;
         let status = answer.status();
         if status.is_success() {
             return Ok(answer);
@@ -225,8 +226,8 @@ impl Gateway {
         Err(Unanswered(self.unanswered(why.unwrap_or(&status.to_string())).0, denial))
     }
 
-    async fn read<T: DeserializeOwned>(&self, answer: reqwest::Result<Response>) -> Result<T, Unanswered> {
-        self.accepted(answer).await?.json().await.map_err(|error| self.failed(error))
+    async fn read<T: DeserializeOwned>(&self, answer: io::Result<Response>) -> Result<T, Unanswered> {
+        self.accepted(answer).await?.json().await.map_err(|error| self.failed(&error))
     }
 
     fn token(&self) -> Option<String> {
@@ -246,19 +247,15 @@ impl Gateway {
         let _one_at_a_time = self.logging_in.lock().await;
         if self.token() == refused {
             let request = json!({ "name": user, "password": password });
-            let answer = self.post("/auth/authenticate", &request, None).send().await;
+            let answer = self.post("/auth/authenticate", &request, None).await;
             let Authenticated { token } = self.read(answer).await?;
             *lock(&self.token) = Some(token);
         }
         Ok(())
     }
 
-    fn failed(&self, error: reqwest::Error) -> Unanswered {
-        if error.is_timeout() {
-            return self.unanswered("no answer in time");
-        }
-        let error = error.without_url();
-        Unanswered(self.unanswered(&in_a_line(&error)).0, Denial::of(&error))
+    fn failed(&self, error: &(dyn Error + 'static)) -> Unanswered {
+        Unanswered(self.unanswered(&in_a_line(error)).0, Denial::of(error))
     }
 
     fn unanswered(&self, why: &str) -> Unanswered {
@@ -296,7 +293,7 @@ impl Changes {
         loop {
             let chunk = self.response.chunk().await;
             let chunk = chunk
-                .map_err(|error| self.gateway.failed(error))?
+                .map_err(|error| self.gateway.failed(&error))?
                 .ok_or_else(|| self.gateway.unanswered("the watch ended"))?;
             let frames =
                 self.frames.split(&chunk).map_err(|error| self.gateway.unanswered(&error.to_string()))?;
@@ -390,7 +387,7 @@ mod tests {
                 }
                 _ => (403, r#"{"message":"etcdserver: permission denied"}"#.to_owned()),
             });
-            let http = Access::default().etcd_client().build().unwrap();
+            let http = Access::default().etcd_client().unwrap();
             assert_eq!(Gateway::new(&http, &endpoint).patient().as_leader().await.is_some(), leads);
         }
     }

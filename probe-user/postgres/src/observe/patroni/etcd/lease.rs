@@ -60,7 +60,7 @@ async fn ask(gateway: &Gateway, key: &str) -> Result<Option<LeaderLease>, Unansw
 
 #[cfg(test)]
 mod tests {
-    use reqwest::Client;
+    use crate::access::ObserverHttp;
 
     use super::*;
     use crate::observe::fakes;
@@ -77,7 +77,7 @@ mod tests {
     #[tokio::test]
     async fn the_lease_of_the_leader() {
         let lease = |left_s, granted_s| Some(LeaderLease { holder: "pg1".to_owned(), left_s, granted_s });
-        let http = Client::builder().no_proxy().pool_max_idle_per_host(0).build().unwrap();
+        let http = ObserverHttp::new(None).unwrap();
         for (answers, expected) in [
             (&[PG1_LEADS, LEFT_17_OF_20], lease(17, 20)),
             (&[PG1_LEADS, OVER], lease(0, 0)),
@@ -93,7 +93,7 @@ mod tests {
     async fn an_endpoint_that_answers_is_enough() {
         let etcd = fakes::etcd(&[PG1_LEADS, LEFT_17_OF_20], &[""]);
         let (reporter, events) = fakes::reporter();
-        let http = Client::builder().no_proxy().pool_max_idle_per_host(0).build().unwrap();
+        let http = ObserverHttp::new(None).unwrap();
         let refuses = format!("http://{}", fakes::refuses().address);
         let lease = Lease {
             gateways: [refuses, etcd.endpoint]

@@ -102,8 +102,8 @@ impl Terms {
 
 #[cfg(test)]
 mod tests {
+    use crate::access::ObserverHttp;
     use netsplit_model::cluster::{Node, Target, Timings};
-    use reqwest::Client;
 
     use super::*;
     use crate::observe::fakes;
@@ -120,7 +120,7 @@ mod tests {
                 "/metrics" => (200, format!("etcd_server_is_leader {leads}")),
                 _ => (403, String::new()),
             });
-            let http = Client::builder().no_proxy().build().unwrap();
+            let http = ObserverHttp::new(None).unwrap();
             let gateways = [cut_off, without_status].map(|url| Gateway::new(&http, &url).patient());
             let nodes = vec![Node::new("db1", Target::Local, [127, 0, 0, 1].into())];
             let (reporter, events) = fakes::reporter();

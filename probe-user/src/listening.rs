@@ -93,7 +93,7 @@ fn may_be_inside(terms: &Terms<Peer, Port>, cluster: Option<&Inventory>) -> bool
             machines.iter().flat_map(|it| Node::addresses(it)).any(|own| prefix.contains(&own))
         }
         Peer::Node(Role::Name(name)) => cluster.machine(name).is_some(),
-        Peer::Node(Role::Source | Role::Kubelet | Role::Service(_) | Role::Container(_)) => false,
+        Peer::Node(Role::Source | Role::Dns | Role::Kubelet | Role::Service(_) | Role::Container(_)) => false,
         Peer::Node(_) => true,
     };
     terms.peers.is_empty() || terms.peers.iter().any(is_inside)

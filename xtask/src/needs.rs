@@ -54,6 +54,8 @@ pub(crate) enum Group {
     Demo,
     /// The servers of `policies/patroni-ha`: those of the demo, and an older Patroni.
     Procedure,
+    /// PostgreSQL 16 and 18: from apt, or else by micromamba.
+    Versions,
     /// Consul, `ZooKeeper`, and a Patroni for them. Consul comes from `PATH`, or else by micromamba.
     Stores,
     /// The Debian that `netsplit lab hosts` boots.
@@ -147,6 +149,7 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
             }
             Group::Demo => needs.servers(patroni.or(Some(netsplit_setup::patroni::DEFAULT))),
             Group::Procedure => needs.servers(patroni),
+            Group::Versions => [16, 18].into_iter().for_each(|major| needs.postgres(major)),
             Group::Stores => stores(&mut all),
             Group::Hosts => needs.hosts(),
             Group::Containers => containers(needs),

@@ -78,9 +78,9 @@ pub(crate) fn obstacle(group: Group) -> Option<String> {
 
 /// Returns whether set-up has to write outside the checkout and the user's home.
 fn needs_root(groups: &[Group], missing: &Missing) -> bool {
-    let has_servers = groups
-        .iter()
-        .any(|group| matches!(group, Group::Servers | Group::Demo | Group::Procedure | Group::Hosts));
+    let has_servers = groups.iter().any(|group| {
+        matches!(group, Group::Servers | Group::Demo | Group::Procedure | Group::Versions | Group::Hosts)
+    });
     missing.needs.has_packages() || unpacks(missing) || has_servers && !missing.needs.is_empty()
 }
 

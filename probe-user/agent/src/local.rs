@@ -19,8 +19,7 @@ use netsplit_cut::{
     probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
 };
 use netsplit_host::{
-    Following, Process, ServiceManager, check_whereabouts, identify, installed_servers, is_own, own_name,
-    secrets,
+    Following, Process, ServiceManager, check_whereabouts, identify, is_own, own_name, secrets, servers_of,
 };
 use netsplit_model::{
     agent::{
@@ -127,7 +126,7 @@ impl Local {
             observed(cluster).has_known_servers() && (cluster.lab.is_some() || is_own)
         };
         let servers =
-            if self.cluster.as_ref().is_some_and(runs_here) { installed_servers() } else { BTreeMap::new() };
+            self.cluster.as_ref().filter(|cluster| runs_here(cluster)).map(servers_of).unwrap_or_default();
         HostFacts { kernel: release.trim().to_owned(), servers, why_nft: why_nft(), hosts: BTreeMap::new() }
     }
 

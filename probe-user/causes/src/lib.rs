@@ -11,6 +11,7 @@ mod closed;
 pub mod fatal;
 mod groups;
 mod kubernetes;
+mod look_ups;
 mod losses;
 mod missing;
 mod news;

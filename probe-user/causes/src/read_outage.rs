@@ -1,8 +1,11 @@
 //! Why a client's reads had no answer.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
-use crate::{Cause, ClosedPaths, Run, Subject, Witness, fatal::quoted, lasted};
+use crate::{
+    Cause, ClosedPaths, Run, Subject, Witness, fatal::quoted, lasted, look_ups::FailedLookUp,
+    route::holders_in_words,
+};
 use netsplit_model::{
     accept::Limit,
     clients::client_in_words,
@@ -25,6 +28,9 @@ struct ReadOutage<'r> {
     /// The standbys that were away, each in words.
     away: Vec<String>,
     closed: Option<ClosedPaths>,
+    look_up: Option<FailedLookUp>,
+    /// The client's virtual address and its holders, unless exactly one machine held it.
+    astray: Option<(IpAddr, Vec<String>)>,
     /// When the last fault ended, if the outage went on for long after that.
     outlasted: Option<BootInstant>,
 }
@@ -61,10 +67,13 @@ impl<'r> ReadOutage<'r> {
         let halfway = wait.begin + length / 2;
         let view = run.view(halfway);
         let standbys: Vec<_> = run.evidence.nodes.iter().filter(|node| view.holder() != Some(node)).collect();
+        let client = run.history.clients.iter().find(|client| client.name == reader.name);
+        let address = client.and_then(|client| run.address_of(client, halfway));
         // A cut can have ended long before the reads are answered again.
         let closed = [halfway, run.zero.at.max(wait.begin)]
             .into_iter()
             .find_map(|at| closed_paths(run, &standbys, at));
+        let astray = address.filter(|(_, holders)| holders.len() != 1);
         Some(Self {
             client: &reader.name,
             wait,
@@ -72,7 +81,9 @@ impl<'r> ReadOutage<'r> {
             error: most_frequent(failed.iter().filter_map(|(_, read)| read.error.as_deref())),
             has_no_server: has_no_server_for_reads(&view),
             away: standbys.iter().filter_map(|standby| run.why_away(standby, halfway)).collect(),
-            closed,
+            closed: closed.filter(|_| astray.is_none()),
+            astray,
+            look_up: run.stopped_look_ups(halfway),
             outlasted: put_back(&run.evidence.events)
                 .filter(|end| wait.begin < *end && wait.seen_until.since(*end) >= HARMFUL_WAIT),
         })
@@ -82,6 +93,9 @@ impl<'r> ReadOutage<'r> {
         let mut sentences = Vec::new();
         if self.has_no_server {
             sentences.push("HAProxy had no server for reads.".to_owned());
+        }
+        if let Some((address, holders)) = &self.astray {
+            sentences.push(format!("{}.", holders_in_words(*address, holders)));
         }
         if let Some(paths) = &self.closed {
             sentences.push(format!(
@@ -94,10 +108,11 @@ impl<'r> ReadOutage<'r> {
         if !self.away.is_empty() {
             sentences.push(format!("In that time, {}.", in_a_row(self.away.clone(), "and")));
         }
-        if self.closed.is_none() && self.away.is_empty() {
-            sentences.push(match self.error {
-                Some(error) => format!("Most reads ended with {}.", quoted(error)),
-                None => "netsplit knows no cause.".to_owned(),
+        if self.closed.is_none() && self.astray.is_none() && self.away.is_empty() {
+            sentences.push(match (&self.look_up, self.error) {
+                (Some(failed), _) => format!("{failed}."),
+                (None, Some(error)) => format!("Most reads ended with {}.", quoted(error)),
+                (None, None) => "netsplit knows no cause.".to_owned(),
             });
         }
         if let Some(end) = self.outlasted {

@@ -1,13 +1,17 @@
 //! The faults between the clients and the cluster, which no other leader would mend.
 
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, SocketAddr},
+};
 
 use crate::{ClosedPaths, Run};
 use netsplit_model::{
     clock::BootInstant,
-    events::{HeldAddresses, PathUse},
+    document::in_a_row,
+    events::{EventKind, HeldAddresses, PathUse},
 };
-use netsplit_record::{AddressHolders, before};
+use netsplit_record::{AddressHolders, ClientHistory, before};
 
 impl Run<'_> {
     pub(crate) fn host_of_the_client(&self) -> Option<&str> {
@@ -15,24 +19,75 @@ impl Run<'_> {
         self.history.layout.hosts.iter().find(|host| host.target == *place).map(|host| host.name.as_str())
     }
 
-    pub(crate) fn closed_before_the_proxy(&self, at: BootInstant) -> Option<ClosedPaths> {
-        let proxies: Vec<_> = self.needed(PathUse::ProxyWrites).map(|path| &path.from).collect();
-        self.closed(PathUse::Clients, at).from(&[self.host_of_the_client()?]).to(&proxies).some()
+    /// Returns the virtual address that the waiting client uses, with the machines that hold it at a moment.
+    fn address_of_the_client(&self, at: BootInstant) -> Option<(IpAddr, Vec<String>)> {
+        self.address_of(self.wait?.client, at)
     }
 
-    /// Returns a virtual address that should follow the leader and does not, with the machines that hold it.
-    pub(crate) fn address_astray(
+    /// Returns the same for any client.
+    pub(crate) fn address_of(
         &self,
-        holders: &AddressHolders,
-        leader: &str,
+        client: &ClientHistory,
         at: BootInstant,
     ) -> Option<(IpAddr, Vec<String>)> {
-        let route = &self.wait?.client.plan.as_ref()?.route;
-        let astray = holders.now().find(|(address, machines)| {
-            names(route, *address) && machines.iter().all(|machine| machine != leader)
-        })?;
-        let is_seen = self.last::<Option<HeldAddresses>>(leader, at)?.1.is_some();
-        if is_seen && self.setup.haproxy != Some(true) { Some(astray) } else { None }
+        let route = &client.plan.as_ref()?.route;
+        let mut holders = AddressHolders::default();
+        for event in before(&self.evidence.events, at).filter(|it| it.kind() == EventKind::Addresses) {
+            holders.take(event);
+        }
+        let mut all: Vec<_> = holders.now().collect();
+        // A route with a name, or with a password, does not show its address, but that is among those that netsplit watches.
+        let is_hidden = addresses_in(route).is_empty() && !self.chooses_its_node(client);
+        if !is_hidden || all.len() > 1 {
+            all.retain(|(address, _)| addresses_in(route).contains(address));
+        }
+        all.pop()
+    }
+
+    /// Returns the machines whose `HAProxy` can get the client's connections.
+    pub(crate) fn proxies_in_use(&self, at: BootInstant) -> Vec<String> {
+        let all: BTreeSet<_> = self.needed(PathUse::ProxyWrites).map(|path| path.from.clone()).collect();
+        match self.address_of_the_client(at) {
+            Some((_, holders)) if holders.iter().any(|holder| all.contains(holder)) => holders,
+            _ => all.into_iter().collect(),
+        }
+    }
+
+    /// Returns the closed paths from the client, if it reaches none of the proxies that it can use.
+    pub(crate) fn closed_before_the_proxy(&self, at: BootInstant) -> Option<ClosedPaths> {
+        let (client, proxies) = (self.host_of_the_client()?, self.proxies_in_use(at));
+        let closed = self.closed(PathUse::Clients, at).from(&[client]).to(&proxies).some()?;
+        let mut needed =
+            self.needed(PathUse::Clients).filter(|path| path.from == client && proxies.contains(&path.to));
+        needed.all(|path| closed.has(client, &path.to)).then_some(closed)
+    }
+
+    /// Returns the client's virtual address with the machines that hold it, if there are none, or if one of them does not lead to the leader.
+    pub(crate) fn address_astray(&self, leader: &str, at: BootInstant) -> Option<(IpAddr, Vec<String>)> {
+        let (address, holders) = self.address_of_the_client(at)?;
+        let is_seen =
+            |machine: &str| self.last::<Option<HeldAddresses>>(machine, at).is_some_and(|it| it.1.is_some());
+        let is_astray = if self.setup.haproxy != Some(true) {
+            is_seen(leader) && holders != [leader]
+        } else if holders.is_empty() {
+            self.proxies_in_use(at).iter().all(|proxy| is_seen(proxy) || self.is_proxy_away(proxy, at))
+        } else {
+            // If no other machine would have served either, the closed path is the nearer reason.
+            let mut others =
+                self.needed(PathUse::ProxyWrites).map(|path| &path.from).filter(|proxy| *proxy != leader);
+            let has_better =
+                holders.len() > 1 || others.any(|proxy| !self.is_proxy_cut_off(proxy, leader, at));
+            let is_cut_off = |holder: &str| has_better && self.is_proxy_cut_off(holder, leader, at);
+            holders.iter().any(|holder| self.is_proxy_away(holder, at) || is_cut_off(holder))
+        };
+        is_astray.then_some((address, holders))
+    }
+
+    fn is_proxy_cut_off(&self, proxy: &str, leader: &str, at: BootInstant) -> bool {
+        let is_closed = |used_for, from, to| self.closed(used_for, at).has(from, to);
+        self.host_of_the_client().is_some_and(|client| is_closed(PathUse::Clients, client, proxy))
+            || is_closed(PathUse::ProxyWrites, proxy, leader)
+            || is_closed(PathUse::ProxyChecks, proxy, leader)
     }
 
     /// Returns whether clients would not have reached another leader either.
@@ -42,21 +97,26 @@ impl Run<'_> {
             let closed = self.closed(used_for, at).fully().some();
             closed.is_some_and(|closed| self.needed(used_for).all(|path| closed.has(&path.from, &path.to)))
         };
-        let mut holders = AddressHolders::default();
-        for event in before(&self.evidence.events, at) {
-            holders.take(event);
-        }
-        self.address_astray(&holders, leader, at).is_some()
+        self.address_astray(leader, at).is_some()
             || self.are_proxies_away(at)
             || self.closed_before_the_proxy(at).is_some_and(|paths| !paths.are_partial())
             || [PathUse::Clients, PathUse::ProxyWrites, PathUse::ProxyChecks].into_iter().any(are_all_closed)
     }
 }
 
-/// Returns whether a route has this address, with or without a port.
-fn names(route: &str, address: IpAddr) -> bool {
-    let mut words = route.split(|sign: char| !sign.is_alphanumeric() && !".:".contains(sign));
-    words.any(|word| {
-        word.parse() == Ok(address) || word.parse().is_ok_and(|socket: SocketAddr| socket.ip() == address)
-    })
+pub(crate) fn holders_in_words(address: IpAddr, holders: &[String]) -> String {
+    match holders {
+        [] => format!("No machine held the virtual address {address}"),
+        [only] => format!("The virtual address {address} led to {only}"),
+        _ => format!(
+            "{} held the virtual address {address} at once, so it could lead clients to the wrong one",
+            in_a_row(holders, "and")
+        ),
+    }
+}
+
+/// Returns the addresses in a route, each of which can have a port.
+fn addresses_in(route: &str) -> Vec<IpAddr> {
+    let words = route.split(|sign: char| !sign.is_alphanumeric() && !".:".contains(sign));
+    words.filter_map(|word| word.parse().ok().or(word.parse().map(|it: SocketAddr| it.ip()).ok())).collect()
 }

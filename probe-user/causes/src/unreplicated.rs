@@ -29,6 +29,8 @@ enum Obstacle {
     Upstream(String),
     /// It did not stream, and a cut kept it from the DCS.
     WithoutDcs,
+    /// It did not stream, and a cut stopped DNS queries.
+    WithoutDns,
     NotStreaming,
     Unknown,
 }
@@ -119,6 +121,7 @@ impl<'r> Unreplicated<'r> {
         }
         for (obstacle, words) in [
             (Obstacle::WithoutDcs, "did not stream after a cut had closed the path to the DCS"),
+            (Obstacle::WithoutDns, "did not stream while a cut stopped the queries to DNS"),
             (Obstacle::NotStreaming, "did not stream"),
             (Obstacle::Unknown, "fell behind, and netsplit knows no cause"),
         ] {
@@ -155,6 +158,8 @@ impl Obstacle {
         let mut cuts = run.history.layout.cuts.iter().filter(|cut| cut.from <= at);
         if cuts.any(|cut| run.closed_to_the_store(standby, cut.from).is_some()) {
             Self::WithoutDcs
+        } else if run.stopped_look_ups(halfway).is_some() {
+            Self::WithoutDns
         } else {
             Self::NotStreaming
         }

@@ -13,7 +13,13 @@ use rtnetlink::{
     },
 };
 
-use crate::{identify::identify, namespace_of, netlink::ask, resolver::addresses_at, within};
+use crate::{
+    identify::identify,
+    namespace_of,
+    netlink::ask,
+    resolver::{addresses_at, dns_servers},
+    within,
+};
 use netsplit_model::{
     causes::in_a_line,
     cluster::Target,
@@ -28,6 +34,7 @@ pub fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
     let held = || addresses_held(&Target::Local).into_iter().map(|(_, address)| address).collect();
     let mut addresses = match lookup {
         Lookup::Host(name) => addresses_at(on, name)?,
+        Lookup::DnsServers => dns_servers(on)?,
         Lookup::Process(by, name) => return identify(on, *by, name).map(|found| vec![found]),
         Lookup::Held => inside(on, &held)?,
         Lookup::Addresses => inside(on, &|| {

@@ -5,7 +5,7 @@ use std::{
     fs::{self, File},
     io::{self, Read as _},
     net::{IpAddr, SocketAddr, ToSocketAddrs},
-    path::Path,
+    path::{Path, PathBuf},
     process::Command,
 };
 
@@ -13,6 +13,7 @@ use rustix::{
     mount::{MountFlags, MountPropagationFlags, mount, mount_bind, mount_change},
     thread::{UnshareFlags, unshare_unsafe},
 };
+use tokio::task::spawn_blocking;
 
 use crate::{Container, Program, address::ANSWER_TIMEOUT, command_of, on_own_thread, path_on, within};
 use netsplit_model::{causes::in_a_line, cluster::Target};
@@ -26,16 +27,59 @@ thread_local! {
 }
 
 /// Resolves a name for a connection from the calling thread. [`within`] a container, the container's resolver is asked before this machine's.
+/// A namespace with files in `/etc/netns` has only its own.
 pub async fn lookup_host(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    let container = PLACE.with_borrow(Clone::clone).filter(|it| matches!(it, Target::Container(_)));
-    if let Some(container) = container.filter(|_| name.parse::<IpAddr>().is_err()) {
-        let name = name.to_owned();
-        let found = tokio::task::spawn_blocking(move || with_files_of_container(&container, &name)).await?;
-        if let Some(found) = found.ok().filter(|it| !it.is_empty()) {
-            return Ok(found.into_iter().map(|address| (address, port).into()).collect());
+    let place = PLACE.with_borrow(Clone::clone).filter(|_| name.parse::<IpAddr>().is_err());
+    let owned = name.to_owned();
+    match place {
+        Some(container @ Target::Container(_)) => {
+            let found = spawn_blocking(move || with_files_of_container(&container, &owned)).await?;
+            if let Some(found) = found.ok().filter(|it| !it.is_empty()) {
+                return Ok(found.into_iter().map(|address| (address, port).into()).collect());
+            }
         }
+        Some(Target::Netns(namespace)) if files_of_namespace(&namespace).is_dir() => {
+            let ask = move || Ok((owned.as_str(), port).to_socket_addrs()?.collect());
+            return spawn_blocking(move || with_files_of_namespace(&namespace, ask)).await?;
+        }
+        _ => {}
     }
     Ok(tokio::net::lookup_host((name, port)).await?.collect())
+}
+
+/// Returns the DNS servers on other hosts that a target's programs ask.
+pub(crate) fn dns_servers(place: &Target) -> Result<Vec<IpAddr>, String> {
+    // The second file has the servers behind the local one of systemd-resolved.
+    let mut files = Vec::new();
+    for usual in ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"] {
+        files.push(path_on(place, Path::new(usual)).map_err(|error| in_a_line(&error))?);
+    }
+    if let Target::Netns(namespace) = place {
+        let own = files_of_namespace(namespace).join("resolv.conf");
+        if own.exists() {
+            files = vec![own];
+        }
+    }
+    let mut all =
+        files.iter().map(|file| servers_on_other_hosts(&fs::read_to_string(file).unwrap_or_default()));
+    all.find(|servers| !servers.is_empty())
+        .ok_or_else(|| "its resolv.conf names no server on another host".to_owned())
+}
+
+/// Reads resolv.conf(5).
+fn servers_on_other_hosts(config: &str) -> Vec<IpAddr> {
+    let mut servers = Vec::new();
+    for line in config.lines() {
+        // An address of IPv6 can end with `%` and an interface.
+        let mut words = line.split([' ', '\t', '%']).filter(|word| !word.is_empty());
+        if words.next() == Some("nameserver")
+            && let Some(Ok(address)) = words.next().map(str::parse::<IpAddr>)
+            && !address.is_loopback()
+        {
+            servers.push(address);
+        }
+    }
+    servers
 }
 
 /// Returns the addresses of a name, or why netsplit cannot look for them.
@@ -45,7 +89,9 @@ pub(crate) fn addresses_at(place: &Target, name: &str) -> Result<Vec<IpAddr>, St
             Some(addresses) => Ok(Ok(addresses)),
             None => within(place, || with_files_of_container(place, name)),
         },
-        Target::Netns(namespace) => within(place, || with_files_of_namespace(namespace, name)),
+        Target::Netns(namespace) => {
+            within(place, || with_files_of_namespace(namespace, || Ok(ask_here(name))))
+        }
         _ => within(place, || Ok(ask_here(name))),
     };
     let found = found.map_err(|error| in_a_line(&error))?;
@@ -80,9 +126,16 @@ fn getent(mut command: Command, name: &str) -> Option<Vec<IpAddr>> {
     Some(answer.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect())
 }
 
-/// Resolves with the files of `/etc/netns/NAME` in place of those in `/etc`, as ip-netns(8) describes it.
-fn with_files_of_namespace(namespace: &str, name: &str) -> io::Result<Vec<IpAddr>> {
-    let Ok(files) = fs::read_dir(Path::new("/etc/netns").join(namespace)) else { return Ok(ask_here(name)) };
+fn files_of_namespace(namespace: &str) -> PathBuf {
+    Path::new("/etc/netns").join(namespace)
+}
+
+/// Asks with the files of `/etc/netns/NAME` in place of those in `/etc`, as ip-netns(8) describes it.
+fn with_files_of_namespace<T: Send>(
+    namespace: &str,
+    ask: impl FnOnce() -> io::Result<T> + Send,
+) -> io::Result<T> {
+    let Ok(files) = fs::read_dir(files_of_namespace(namespace)) else { return ask() };
     with_own_mounts(|| {
         for file in files.flatten() {
             let usual = Path::new("/etc").join(file.file_name());
@@ -90,7 +143,7 @@ fn with_files_of_namespace(namespace: &str, name: &str) -> io::Result<Vec<IpAddr
                 mount_bind(file.path(), usual)?;
             }
         }
-        Ok(ask_here(name))
+        ask()
     })
 }
 
@@ -123,4 +176,13 @@ fn with_own_mounts<T: Send>(work: impl FnOnce() -> io::Result<T> + Send) -> io::
         mount_change("/", MountPropagationFlags::PRIVATE | MountPropagationFlags::REC)?;
         work()
     })
+}
+
+#[test]
+fn only_servers_on_other_hosts_count() {
+    let config = "# nameserver 192.0.2.1\nnameserver 127.0.0.53\nnameserver\t192.0.2.2 \r\nnameserver fe80::1%eth0\nsearch lab.test";
+    assert_eq!(
+        servers_on_other_hosts(config),
+        ["192.0.2.2", "fe80::1"].map(|it| it.parse::<IpAddr>().unwrap())
+    );
 }

@@ -2,12 +2,31 @@
 
 use std::{collections::BTreeMap, fs, path::Path, process::Command, sync::OnceLock};
 
+use crate::{is_here, path_on};
+use netsplit_model::cluster::{Inventory, Node};
+
 /// Read once: the versions do not change during a suite, and starting three programs for each run takes time.
 static SERVERS: OnceLock<BTreeMap<String, String>> = OnceLock::new();
 
 /// Returns the versions of the installed servers, by program. A program that does not answer is left out.
 pub fn installed_servers() -> BTreeMap<String, String> {
     SERVERS.get_or_init(ask).clone()
+}
+
+/// Returns the same for the cluster that runs here. Its data can be of another PostgreSQL than the newest one.
+pub fn servers_of(cluster: &Inventory) -> BTreeMap<String, String> {
+    let mut servers = installed_servers();
+    let major_of = |node: &Node| {
+        let file = path_on(&node.transport, &node.data_dir.as_ref()?.join("PG_VERSION")).ok()?;
+        fs::read_to_string(file).ok()?.trim().parse::<u32>().ok()
+    };
+    if let Some(major) = cluster.nodes.iter().filter(|node| is_here(&node.transport)).find_map(major_of) {
+        let running = format!("postgres (PostgreSQL) {major}");
+        if !servers.get("postgresql").is_some_and(|newest| newest.starts_with(&running)) {
+            servers.insert("postgresql".to_owned(), running);
+        }
+    }
+    servers
 }
 
 fn ask() -> BTreeMap<String, String> {

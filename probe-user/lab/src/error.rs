@@ -13,6 +13,9 @@ pub enum LabError {
     NotRoot,
     #[error("the lab needs programs that are not installed: {}", .what.join(", "))]
     Missing { what: Vec<String>, patroni: String },
+    #[doc(hidden)]
+    #[error("PostgreSQL {major} is not installed")]
+    NoPostgres { major: u32 },
     #[error("Patroni {is} is installed where Patroni {asked} should be: {}", folder.display())]
     OtherPatroni { asked: String, is: String, folder: PathBuf },
     #[error("a lab named `{0}` is up already")]
@@ -96,6 +99,7 @@ impl LabError {
                 let version = if patroni == Options::PATRONI { "" } else { &format!(" --patroni {patroni}") };
                 format!("`netsplit lab setup{version}` installs all of it, or names the packages to install")
             }
+            Self::NoPostgres { major } => format!("`netsplit lab setup --postgres {major}` installs it"),
             Self::OtherPatroni { asked, folder, .. } => format!(
                 "remove {} and make it again with `netsplit lab setup --patroni {asked}`",
                 folder.display()

@@ -1,6 +1,7 @@
 //! The paths of a lab's folders and files, and the names of its namespaces.
 
 use std::{
+    ffi::OsString,
     fmt,
     hash::{DefaultHasher, Hash, Hasher},
     net::Ipv4Addr,
@@ -8,10 +9,12 @@ use std::{
     str::FromStr,
 };
 
+use crate::network;
 use netsplit_model::cluster::{
     Inventory, Target,
-    lab_setting::{NODE_NAMES, STORE_NAMES},
+    lab_setting::{DNS_MACHINE, NODE_NAMES, STORE_NAMES},
 };
+use netsplit_setup::find::program;
 
 /// A lab's name: lower-case letters, digits and hyphens, 32 at most.
 ///
@@ -207,6 +210,20 @@ impl Place {
         self.home.join("haproxy.sock")
     }
 
+    /// Returns the folder whose files `ip netns exec` puts in place of those in `/etc`.
+    pub(crate) fn etc(&self) -> PathBuf {
+        Path::new("/etc/netns").join(network::name(&self.target))
+    }
+
+    /// Returns the words before a command that give it those files, if the machine has some.
+    pub(crate) fn with_own_etc(&self) -> Vec<OsString> {
+        if !self.etc().is_dir() {
+            return Vec::new();
+        }
+        let ip = program("ip").unwrap_or_else(|| "ip".into());
+        vec![ip.into(), "netns".into(), "exec".into(), network::name(&self.target).into()]
+    }
+
     /// Returns the pipe that replaces `/dev/watchdog`.
     pub(crate) fn watchdog(&self) -> PathBuf {
         self.home.join("watchdog")
@@ -221,6 +238,8 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
+    pub(crate) const DNS: Self = Self { name: DNS_MACHINE.0, address: DNS_MACHINE.1 };
+
     /// Returns the nodes of a system's lab.
     pub(crate) fn nodes(count: u8) -> impl Iterator<Item = Self> {
         Self::numbered(&["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"], 11).take(count.into())
@@ -254,7 +273,7 @@ impl Machine {
     pub(crate) fn possible() -> Vec<Self> {
         let servers = Self::postgres().chain(Self::nodes(u8::MAX)).chain(Self::stores());
         servers
-            .chain([LabMachine::Ha.into(), LabMachine::Mon.into()])
+            .chain([LabMachine::Ha.into(), LabMachine::Mon.into(), Self::DNS])
             .chain(Self::proxies())
             .chain(Self::client_hosts())
             .collect()

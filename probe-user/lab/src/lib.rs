@@ -38,7 +38,7 @@ pub use system::SystemOptions;
 
 /// Returns the programs that a lab needs and this machine lacks.
 pub fn missing_servers() -> Vec<String> {
-    match patroni::servers::Servers::locate(Options::PATRONI) {
+    match patroni::servers::Servers::locate(Options::PATRONI, None) {
         Err(LabError::Missing { what, .. }) => what,
         _ => Vec::new(),
     }

@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, Write},
+    net::Ipv4Addr,
     process::{Command, Stdio},
 };
 
@@ -9,7 +10,7 @@ use super::{LabError, LabMachine, Layout, layout::Machine};
 use netsplit_model::cluster::Target;
 
 /// The interface of each machine.
-const INTERFACE: &str = "eth0";
+pub(crate) const INTERFACE: &str = "eth0";
 
 /// Creates every namespace of the lab, and connects them.
 ///
@@ -67,6 +68,15 @@ pub(super) fn switch_link(target: &Target, interface: &str, up: bool) -> Result<
     ip(&["-n", name(target)], &[format!("link set {interface} {state}")]).map(drop)
 }
 
+/// Takes an address from a machine. One that it does not hold is no error.
+pub(crate) fn remove_address(target: &Target, address: Ipv4Addr) -> Result<(), LabError> {
+    ip(&["-n", name(target)], &[format!("address flush dev {INTERFACE} to {address}/32")]).map(drop)
+}
+
+pub(crate) fn forget_neighbour(target: &Target, address: Ipv4Addr) -> Result<(), LabError> {
+    ip(&["-n", name(target)], &[format!("neighbour flush to {address}")]).map(drop)
+}
+
 /// Returns an event loop for one thread, which may be in another namespace than its process.
 pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, LabError> {
     tokio::runtime::Builder::new_current_thread()
@@ -75,7 +85,7 @@ pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, LabError> {
         .map_err(|source| LabError::Network { what: "no event loop".to_owned(), source })
 }
 
-fn name(target: &Target) -> &str {
+pub(crate) fn name(target: &Target) -> &str {
     match target {
         Target::Netns(name) => name,
         // A lab's machines are namespaces.

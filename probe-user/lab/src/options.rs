@@ -64,6 +64,19 @@ impl Options {
         self.timings = timings;
     }
 
+    /// Adds settings and tags. Another layout also brings its own `local` and `etcd`.
+    #[doc(hidden)]
+    pub fn add_settings(&mut self, more: Settings) {
+        let was_pooled = self.settings.is_pooled();
+        self.settings.dynamic.extend(more.dynamic);
+        self.settings.tags.extend(more.tags);
+        match (was_pooled, self.settings.is_pooled()) {
+            (false, true) => (self.local, self.etcd) = (LocalConnection::Socket, EtcdMembers::Three),
+            (true, false) => (self.local, self.etcd) = (LocalConnection::Tcp, EtcdMembers::One),
+            _ => {}
+        }
+    }
+
     /// Refuses settings and tags of machines that the lab would not have.
     pub fn check(&self) -> Result<(), LabError> {
         match &self.system {
@@ -113,7 +126,7 @@ pub enum StartupStage {
     Haproxy,
     /// Another system's servers are initialised and started.
     Servers,
-    /// One of its nodes leads, the others follow, and all are ready.
+    /// One of its nodes leads, the others follow, and all are ready. In a lab with keepalived, one node holds the virtual address.
     Health,
 }
 

@@ -24,14 +24,19 @@ pub(super) fn remove(layout: &Layout) -> Result<bool, LabError> {
         postgres::release_shared_memory(&postgres::pid_file(layout, machine));
     }
     network::remove(&targets)?;
-    match fs::remove_dir_all(layout.root()) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            return Err(LabError::File { what: "remove", path: layout.root(), source: error });
-        }
-        _ => {}
+    for machine in &machines {
+        remove_folder(&layout.on(*machine).etc())?;
     }
+    remove_folder(&layout.root())?;
     cuts?;
     Ok(there)
+}
+
+fn remove_folder(path: &Path) -> Result<(), LabError> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(LabError::file("remove", path)(error)),
+        _ => Ok(()),
+    }
 }
 
 /// Copies the logs and configurations of a failed lab to a folder that is not removed.

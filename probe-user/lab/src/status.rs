@@ -30,7 +30,7 @@ pub struct LabStatus {
     /// Whether the cluster is healthy: it has a leader, and all other nodes stream from the leader on its timeline. Another system is healthy
     /// if it has no `problems`.
     pub healthy: bool,
-    /// Why another system than Patroni is not healthy, in words.
+    /// Why another system than Patroni is not healthy, or what is wrong with the virtual address, in words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<String>,
     /// The machines of the lab.

@@ -100,15 +100,19 @@ fn lab_options(run: &Run<'_>, varied: &str, with: &[String]) -> Vec<String> {
     let is_fast = lab.is_some() && timings.loop_wait < Timings::DEFAULT.loop_wait;
     let (name, preset) = if is_fast { ("fast", Timings::FAST) } else { ("default", Timings::DEFAULT) };
     let mut words = vec!["--lab".to_owned(), name.to_owned()];
+    let is_pooled =
+        lab.is_some_and(|lab| lab_setting::value(&lab.set, lab_setting::LAYOUT) == Some("pooled"));
     if run.setup.local == Some(LocalConnection::Socket) {
         words.extend(["--local".to_owned(), "socket".to_owned()]);
+    } else if is_pooled {
+        words.extend(["--local".to_owned(), "tcp".to_owned()]);
     }
     if run.setup.watchdog == Some(true) && varied != "watchdog" {
         words.push("--watchdog".to_owned());
     }
     if let Some(lab) = lab {
         words.extend(["--patroni".to_owned(), lab.patroni.clone()]);
-        if lab.etcd_members == 3 {
+        if lab.etcd_members == 3 || is_pooled && lab.etcd_members == 1 {
             words.extend(["--etcd".to_owned(), lab.etcd_members.to_string()]);
         }
         words.extend(lab.tags.iter().flat_map(|tag| ["--tag".to_owned(), tag.clone()]));

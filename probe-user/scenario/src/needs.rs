@@ -116,6 +116,7 @@ fn of_roles<'r>(roles: impl IntoIterator<Item = &'r Role>) -> Needs {
         | Role::Name(_)
         | Role::Several(_)
         | Role::Haproxy
+        | Role::Dns
         | Role::Site(_) => None,
         Role::Sync | Role::Source => Some(Needs::Patroni),
         Role::Dcs => Some(Needs::Store),

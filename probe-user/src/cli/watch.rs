@@ -5,6 +5,7 @@ mod hosts;
 pub(super) mod lines;
 mod live;
 mod recording;
+mod silence;
 mod terminal;
 
 use std::{

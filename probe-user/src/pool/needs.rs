@@ -10,6 +10,11 @@ use netsplit_model::cluster::lab_setting;
 pub(crate) fn like(options: &Options, needs: &LabNeeds) -> Options {
     let mut like = options.clone();
     let mut short = Vec::new();
+    // The other needs change what a layout brings.
+    if let Some(layout) = lab_setting::value(&needs.set, lab_setting::LAYOUT) {
+        let dynamic = format!("{}={layout}", lab_setting::LAYOUT).parse().into_iter().collect();
+        like.add_settings(Settings { dynamic, tags: Vec::new() });
+    }
     if let Some(local) = needs.local {
         like.local = local;
         short.push(local.to_string());
@@ -28,7 +33,8 @@ pub(crate) fn like(options: &Options, needs: &LabNeeds) -> Options {
     }
     if !needs.set.is_empty() {
         // The scenario's reader has checked them.
-        let dynamic = needs.set.iter().filter_map(|setting| setting.parse().ok()).collect();
+        let others = needs.set.iter().filter(|setting| lab_setting::key(setting) != lab_setting::LAYOUT);
+        let dynamic = others.filter_map(|setting| setting.parse().ok()).collect();
         let more = Settings { dynamic, tags: Vec::new() };
         like.timings = more.timings(like.timings);
         // A scenario that says how many nodes each site has replaces the lab's machines.
@@ -72,6 +78,10 @@ pub(crate) fn set_etcd(options: &mut Options, members: u8) {
             key != lab_setting::ETCD && !(key.starts_with(lab_setting::ROUND_TRIP) && key.contains(".dcs"))
         });
         options.etcd = if members == 3 { EtcdMembers::Three } else { EtcdMembers::One };
+    }
+    // The pooled layout has a member on each node.
+    if members == 3 && options.inventory().etcd.endpoints.len() > 3 && options.sites().is_empty() {
+        options.settings.dynamic.extend(format!("{}=pg1+pg2+pg3", lab_setting::ETCD).parse());
     }
 }
 

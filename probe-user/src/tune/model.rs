@@ -93,7 +93,7 @@ impl Candidate {
         let election = Election::of(lab);
         Self {
             timings: lab.timings.as_used_by(setup.version.as_deref()),
-            checks: (value(lab_setting::ROUTE) != Some("hosts"))
+            checks: matches!(value(lab_setting::ROUTE), None | Some("haproxy"))
                 .then(|| HaproxyChecks::of_lab(lab.timings, set)),
             synchronous_mode: setup.synchronous == Some(true),
             commits_wait: value(COMMIT).is_none_or(commit_waits),

@@ -13,7 +13,8 @@ use netsplit_model::{
     cluster::{
         HaproxyChecks, Timings,
         lab_setting::{
-            CONNECT_TIMEOUT, ETCD, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP, ROUTE, SITE, STORE_NAMES,
+            self, CONNECT_TIMEOUT, ETCD, LAYOUT, NAMES, NODE_NAMES, NODES, PGBOUNCER, POSTGRES, ROUND_TRIP,
+            ROUTE, SITE, STORE_NAMES,
         },
     },
     events::Configured,
@@ -21,7 +22,7 @@ use netsplit_model::{
 };
 
 const NEVER_COPIED: &str = "the data, the load, the hardware, TLS, the distance of clients and HAProxy, and the versions of \
-    PostgreSQL, etcd and HAProxy";
+    etcd and HAProxy";
 
 pub(super) fn twin(seen: Seen) -> Twin {
     let (setup, plain) = (seen.cluster.setup(), Options::default());
@@ -32,6 +33,8 @@ pub(super) fn twin(seen: Seen) -> Twin {
     set.extend(sites(&seen, &mut lacks));
     set.extend(round_trips(&seen, &mut lacks));
     set.extend(route(&seen, &mut lacks));
+    set.extend(names(&seen, &mut lacks));
+    set.extend(postgres(&seen, &mut lacks));
     let mut dynamic = Vec::new();
     for setting in set {
         match setting.parse() {
@@ -160,6 +163,23 @@ fn round_trips(seen: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
     (usual > 0).then(|| format!("{ROUND_TRIP}={usual}ms")).into_iter().chain(others).collect()
 }
 
+fn names(seen: &Seen, lacks: &mut Vec<String>) -> Option<String> {
+    seen.surveys.iter().flatten().find(|survey| survey.needs_dns)?;
+    lacks.push("the settings of DNS: the lab copy has one server and no cache, and its HAProxy and pg_hba.conf use names, too".to_owned());
+    Some(format!("{NAMES}=true"))
+}
+
+fn postgres(seen: &Seen, lacks: &mut Vec<String>) -> Option<String> {
+    match seen.surveys.iter().flatten().find_map(|survey| survey.postgres_major) {
+        Some(major) if (seen.is_installed)(major) => return Some(format!("{POSTGRES}={major}")),
+        Some(major) => {
+            lacks.push(format!("PostgreSQL {major}, which `netsplit lab setup --postgres {major}` installs"));
+        }
+        None => lacks.push("the version of PostgreSQL, which no node has told".to_owned()),
+    }
+    None
+}
+
 /// Returns the settings for the way from clients to the primary.
 fn route(Seen { cluster, sites, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
     let connect = cluster.client.as_ref().and_then(|client| libpq::Settings::parse(&client.connect).ok());
@@ -174,7 +194,20 @@ fn route(Seen { cluster, sites, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut 
     let by_haproxy = !tries_nodes
         && cluster.haproxy.as_ref().is_some_and(|it| hosts.is_none() || has_port(it.primary.port()));
     let mut set = proxy.as_ref().map(|it| it.checks.settings()).unwrap_or_default();
-    if !by_haproxy {
+    let proxies = cluster.haproxy.as_ref().map_or(&[][..], |haproxy| &haproxy.on);
+    // A lab's virtual address does not move between sites.
+    let can_move = cluster.virtual_address.is_some() && sites.is_empty();
+    let moves_among_proxies =
+        can_move && by_haproxy && proxies.iter().filter(|on| cluster.node(&on.name).is_some()).count() > 1;
+    let follows_primary = can_move && !by_haproxy && hosts.is_some_and(|hosts| !hosts.contains(','));
+    if moves_among_proxies || follows_primary {
+        lacks.push("the settings of keepalived or vip-manager: the lab copy's keepalived moves the address after about 7 s".to_owned());
+    } else if cluster.virtual_address.is_some() {
+        lacks.push("the virtual address, with its keepalived or vip-manager".to_owned());
+    }
+    if follows_primary {
+        set.push(format!("{ROUTE}=address"));
+    } else if !by_haproxy {
         set.push(format!("{ROUTE}=hosts"));
         if hosts.is_some_and(|hosts| !hosts.contains(',')) || cluster.kubernetes.is_some() {
             lacks.push("the time in which the clients' address follows the primary: the lab copy's clients try all nodes".to_owned());
@@ -184,11 +217,9 @@ fn route(Seen { cluster, sites, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut 
     } else {
         lacks.push("HAProxy's checks, which netsplit cannot read: the lab copy has those of `--lab default`, unless you name them, as in `--set haproxy.inter=2s`".to_owned());
     }
-    if by_haproxy
-        && cluster
-            .haproxy
-            .iter()
-            .any(|it| it.on.is_empty() || it.on.iter().any(|on| cluster.node(&on.name).is_some()))
+    if moves_among_proxies {
+        set.push(format!("{LAYOUT}=pooled"));
+    } else if by_haproxy && (proxies.is_empty() || proxies.iter().any(|on| cluster.node(&on.name).is_some()))
     {
         lacks
             .push("the loss of an HAProxy with its node: the lab copy's has a machine of its own".to_owned());
@@ -201,6 +232,8 @@ fn route(Seen { cluster, sites, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut 
     if is_pooled {
         set.push(format!("{PGBOUNCER}=true"));
         lacks.push("pgbouncer's settings".to_owned());
+    } else if moves_among_proxies {
+        set.push(format!("{PGBOUNCER}=false"));
     }
     set.extend(parameter("connect_timeout").map(|seconds| format!("{CONNECT_TIMEOUT}={seconds}")));
     if cluster.clients.len() > sites.values().filter(|site| site.has_client()).count()
@@ -218,7 +251,7 @@ pub(crate) fn in_words(Twin { options, of, lacks, .. }: &Twin) -> String {
     });
     let all: Vec<_> =
         options.settings.dynamic.iter().chain(&options.settings.tags).map(ToString::to_string).collect();
-    let has_proxy = !all.contains(&format!("{ROUTE}=hosts"));
+    let has_proxy = matches!(lab_setting::value(&all, ROUTE), None | Some("haproxy"));
     let checks = HaproxyChecks::of_lab(options.timings, &all);
     format!(
         "the lab copy has:\n  {}\n  Patroni {} {} a watchdog, which reaches PostgreSQL by {}\n  ttl={ttl} loop_wait={loop_wait} retry_timeout={retry_timeout}\n  {}\n{}it lacks:\n  {}",
@@ -239,7 +272,9 @@ mod tests {
     use super::*;
     use netsplit_model::{
         agent::Survey,
-        cluster::{Client, EtcdEndpoints, Inventory, Node, Target, lab_setting::EtcdTimeouts},
+        cluster::{
+            Client, EtcdEndpoints, HaproxyEndpoints, Inventory, Node, Target, lab_setting::EtcdTimeouts,
+        },
     };
 
     #[test]
@@ -273,11 +308,61 @@ mod tests {
             surveys: vec![Some(survey), None],
             proxy: None,
             pgbouncer_port: Some(6432),
+            is_installed: |_| false,
             unread: Vec::new(),
         });
         twin.options.check().unwrap();
         let lab = format!("{:?}", twin.options.inventory());
         assert!(!lab.contains("192.0.2") && !lab.contains("secret"), "{lab}");
         insta::assert_snapshot!(in_words(&twin));
+    }
+
+    /// Returns the settings and the lacks of the twin of three nodes with a virtual address and PostgreSQL of this version.
+    fn with_address(has_proxies: bool, major: u32) -> (Vec<String>, String) {
+        let nodes: Vec<_> = (1..=3)
+            .map(|last| Node::new(&format!("db{last}"), Target::Local, [192, 0, 2, last].into()))
+            .collect();
+        let entry = HaproxyEndpoints::at("192.0.2.100:5000".parse().unwrap());
+        let cluster = Inventory {
+            virtual_address: Some(entry.primary.ip()),
+            client: (!has_proxies).then(|| Client { connect: "host=192.0.2.100".to_owned(), from: None }),
+            haproxy: has_proxies.then(|| HaproxyEndpoints { on: nodes.clone(), ..entry }),
+            ..Inventory::new("shop", Timings::DEFAULT, nodes)
+        };
+        let mut survey = Survey::default();
+        (survey.postgres_major, survey.needs_dns) = (Some(major), has_proxies);
+        let twin = twin(Seen {
+            members: Vec::new(),
+            cluster,
+            sites: BTreeMap::new(),
+            surveys: vec![Some(survey), None, None],
+            proxy: None,
+            pgbouncer_port: None,
+            is_installed: |major| major == 16,
+            unread: Vec::new(),
+        });
+        twin.options.check().unwrap();
+        (twin.options.settings.dynamic.iter().map(ToString::to_string).collect(), twin.lacks.join("\n"))
+    }
+
+    #[test]
+    fn a_twin_has_the_virtual_address_the_names_and_an_installed_version() {
+        let (set, lacks) = with_address(true, 16);
+        for setting in
+            ["cluster.layout=pooled", "cluster.pgbouncer=false", "cluster.names=true", "cluster.postgres=16"]
+        {
+            assert!(set.iter().any(|it| it == setting), "{setting}: {set:?}");
+        }
+        assert!(
+            lacks.contains("the settings of keepalived") && !lacks.contains("the loss of an HAProxy"),
+            "{lacks}"
+        );
+
+        let (set, lacks) = with_address(false, 18);
+        assert_eq!(
+            [ROUTE, POSTGRES, NAMES].map(|key| lab_setting::value(&set, key)),
+            [Some("address"), None, None]
+        );
+        assert!(lacks.contains("`netsplit lab setup --postgres 18`"), "{lacks}");
     }
 }

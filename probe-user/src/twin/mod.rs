@@ -6,7 +6,7 @@ mod store;
 mod tests;
 
 use std::{
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
 };
 
@@ -17,7 +17,7 @@ use crate::{
     words::listed,
 };
 pub(crate) use copy::in_words;
-use netsplit_lab::Options;
+use netsplit_lab::{Options, setup::find::postgres_bin_of};
 use netsplit_model::{
     agent::{Agent, Discovered, PatroniChoice, Refused, Request, Survey, TO_THE_END},
     at_once,
@@ -56,6 +56,8 @@ struct Seen {
     members: Vec<store::Member>,
     proxy: Option<Proxy>,
     pgbouncer_port: Option<u16>,
+    /// Whether this machine has a major version of PostgreSQL.
+    is_installed: fn(u32) -> bool,
     /// What netsplit could not read, in words.
     unread: Vec<String>,
 }
@@ -123,6 +125,10 @@ pub(crate) fn read(
                 .to_owned(),
         );
     }
+    // A package's example names an address that no machine holds.
+    let is_held = |address: &IpAddr| found.iter().any(|node| node.addresses.contains(address));
+    let configured = found.iter().filter_map(|node| node.virtual_address).find(is_held);
+    cluster.virtual_address = cluster.virtual_address.or(configured);
     let servers = servers(&cluster);
     // One node after the other, so that they do not slow each other's round trips.
     let survey = |node: &Node| match unreached.iter().find(|(host, _)| *host == node.transport) {
@@ -152,6 +158,7 @@ pub(crate) fn read(
         surveys,
         members,
         pgbouncer_port,
+        is_installed: |major| postgres_bin_of(major).is_some(),
         unread,
     }))
 }

@@ -18,6 +18,7 @@ mod clients;
 mod compare;
 mod compose;
 mod containers;
+mod deployed;
 mod fixture;
 mod hosts;
 mod hunt;

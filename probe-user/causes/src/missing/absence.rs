@@ -77,8 +77,11 @@ impl Run<'_> {
     pub(crate) fn are_proxies_away(&self, at: BootInstant) -> bool {
         let mut proxies =
             self.history.layout.hosts.iter().filter(|host| host.runs == HostRuns::Haproxy).peekable();
-        proxies.peek().is_some()
-            && proxies.all(|host| self.away(&host.name, &[Server::Haproxy], at).is_some())
+        proxies.peek().is_some() && proxies.all(|host| self.is_proxy_away(&host.name, at))
+    }
+
+    pub(crate) fn is_proxy_away(&self, machine: &str, at: BootInstant) -> bool {
+        self.away(machine, &[Server::Haproxy], at).is_some()
     }
 }
 

@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, mem::discriminant, net::IpAddr, ops::Range, tim
 
 use crate::{
     Advice, ClosedPaths, PhaseState, Run,
+    look_ups::FailedLookUp,
     phases::{LONG, Stretch, TO_NOTICE},
 };
 pub(crate) use absence::{Absence, absences};
@@ -18,7 +19,7 @@ use netsplit_model::{
     cluster::Server,
     events::{EventKind, PathUse},
 };
-use netsplit_record::{AddressHolders, View};
+use netsplit_record::View;
 use scene::Scene;
 
 /// What a write or a takeover needs, and did not have.
@@ -32,8 +33,10 @@ enum Missing {
     GoodCheck { leader: String, check: String },
     /// A cut has closed these paths.
     Path(Wanted, ClosedPaths),
-    /// The clients' virtual address is not on the leader.
+    /// The clients' virtual address is on no machine, or on one that does not lead to the leader.
     Address { address: IpAddr, holders: Vec<String> },
+    /// A program did not get the address of a name.
+    LookUp(FailedLookUp),
     /// The leader's pgbouncer does not answer.
     Pooler { leader: String, away: Option<Away>, is_served: bool },
     /// Clients wait in the leader's pgbouncer.
@@ -123,10 +126,13 @@ impl Missing {
             }
             Self::Proxy(_)
             | Self::Address { .. }
+            | Self::LookUp(FailedLookUp::OfTheClient | FailedLookUp::OfTheProxy { .. })
             | Self::Path(Wanted::ByClients | Wanted::ByTheProxy, _)
             | Self::EnabledServer { .. }
             | Self::Pooler { .. }
             | Self::OtherLeaders(_) => !has_no_primary,
+            // The wait for a dead leader's key, and for a standby, needs no name.
+            Self::LookUp(_) => !matches!(state, State::LeaderDown) && !commits_wait,
             Self::AnswerOfTheProxy { .. } => state == State::LeaderUnreachable,
             Self::GoodCheck { .. } | Self::Path(Wanted::ForChecks | Wanted::ByOwnPatroni, _) => {
                 state == State::NoRoute
@@ -322,6 +328,8 @@ fn timeline(run: &Run<'_>) -> Vec<Lacking> {
     let mut moments: Vec<_> = changes.iter().map(|event| event.boot_ns).collect();
     moments.extend(run.absences.iter().flat_map(|absence| [absence.time.start, absence.time.end]));
     moments.extend(run.history.layout.cuts.iter().flat_map(|cut| [cut.from, cut.to]));
+    let without_name = run.times_without_name(wait.client);
+    moments.extend(without_name.iter().flat_map(|time| [time.start, time.end]));
     moments.extend(run.evidence.coverage.all().iter().flat_map(|gap| [gap.since, gap.end()]));
     moments.retain(|at| (begin..end).contains(at));
     moments.extend([begin, end]);
@@ -331,7 +339,7 @@ fn timeline(run: &Run<'_>) -> Vec<Lacking> {
     let mut scene = Scene {
         run,
         client: wait.client,
-        addresses: AddressHolders::default(),
+        without_name,
         at: begin,
         view: View::default(),
         poolers: BTreeMap::new(),

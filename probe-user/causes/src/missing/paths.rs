@@ -15,6 +15,9 @@ impl Scene<'_> {
 
     pub(super) fn path_of_clients(&self) -> Option<Missing> {
         let leader = self.working_leader()?;
+        if self.run.setup.haproxy == Some(true) && self.run.address_astray(leader, self.at).is_some() {
+            return None;
+        }
         if let Some(paths) = self.run.closed_before_the_proxy(self.at) {
             return Some(Missing::Path(Wanted::ByClients, paths));
         }
@@ -25,9 +28,11 @@ impl Scene<'_> {
                 self.closed(PathUse::Clients).from(&[self.run.host_of_the_client()?]).to(&[leader]).some()?;
             return is_writable.then_some(Missing::Path(Wanted::ByClients, paths));
         }
+        let proxies = self.run.proxies_in_use(self.at);
         let of_each_proxy = |used_for| {
             let paths = self.closed(used_for).to(&[leader]).some()?;
-            self.run.needed(used_for).all(|path| paths.has(&path.from, leader)).then_some(paths)
+            let mut needed = self.run.needed(used_for).filter(|path| proxies.contains(&path.from));
+            needed.all(|path| paths.has(&path.from, leader)).then_some(paths)
         };
         match (of_each_proxy(PathUse::ProxyWrites), of_each_proxy(PathUse::ProxyChecks)) {
             (Some(writes), checks) => {

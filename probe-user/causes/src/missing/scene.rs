@@ -1,28 +1,31 @@
 //! What is missing at one moment. The questions follow the way of a write, and then the steps of a takeover.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use super::{
     Missing, Voters,
     absence::{Away, How},
 };
-use crate::{Run, closed::with_majority};
+use crate::{Run, closed::with_majority, look_ups::FailedLookUp};
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Server, lab_setting},
     events::{EtcdState, Event, HostRuns, Inside, NodeRole, PathUse, PoolerState, PortState, Watched},
     system::SystemKind,
 };
-use netsplit_record::{AddressHolders, ClientHistory, View};
+use netsplit_record::{ClientHistory, View};
 
 pub(super) struct Scene<'s> {
     pub(super) run: &'s Run<'s>,
     /// The client that waits.
     pub(super) client: &'s ClientHistory,
-
+    /// The times in which it got no address for its host.
+    pub(super) without_name: Vec<Range<BootInstant>>,
     pub(super) at: BootInstant,
     pub(super) view: View,
-    pub(super) addresses: AddressHolders,
     /// The state of each pgbouncer that has ever answered, by node.
     pub(super) poolers: BTreeMap<String, PoolerState>,
     /// The number of endpoints of etcd that failed last.
@@ -36,7 +39,6 @@ pub(super) struct Scene<'s> {
 impl Scene<'_> {
     pub(super) fn take(&mut self, event: &Event) {
         self.view.take(event);
-        self.addresses.take(event);
         if let Some(endpoints) = event.after().and_then(EtcdState::failed_endpoints) {
             self.endpoints = endpoints;
         }
@@ -56,6 +58,7 @@ impl Scene<'_> {
 
     pub(super) fn missing(&self) -> Vec<Missing> {
         let questions = [
+            Self::name_of_the_host,
             Self::path_of_clients,
             Self::path_to_own_postgres,
             Self::address,
@@ -75,6 +78,7 @@ impl Scene<'_> {
             Self::other_leaders,
             Self::path_of_a_commit,
             Self::confirmation,
+            Self::dns,
             Self::answer_of_the_proxy,
         ];
         let mut all: Vec<_> = questions.iter().filter_map(|ask| ask(self)).collect();
@@ -101,6 +105,9 @@ impl Scene<'_> {
         }
         let leader = self.primary()?.to_owned();
         let server = self.view.servers.get(&(leader.clone(), "primary".to_owned()))?;
+        if server.status == "MAINT (resolution)" {
+            return Some(Missing::LookUp(FailedLookUp::OfTheProxy { server: leader }));
+        }
         if server.status.starts_with("MAINT") || server.status.starts_with("DRAIN") {
             return Some(Missing::EnabledServer { leader, status: server.status.clone() });
         }
@@ -110,8 +117,23 @@ impl Scene<'_> {
         fails.then(|| Missing::GoodCheck { leader, check: server.check.clone() })
     }
 
+    fn name_of_the_host(&self) -> Option<Missing> {
+        let is_without = self.without_name.iter().any(|time| time.contains(&self.at));
+        is_without.then_some(Missing::LookUp(FailedLookUp::OfTheClient))
+    }
+
+    /// The queries of a standby can delay a takeover, but not a write.
+    fn dns(&self) -> Option<Missing> {
+        let mut failed = self.run.stopped_look_ups(self.at)?;
+        if let (FailedLookUp::OfMachines(machines), Some(primary)) = (&mut failed, self.primary()) {
+            machines.retain(|machine| machine == primary || self.nodes().all(|node| node != machine));
+            machines.first()?;
+        }
+        Some(Missing::LookUp(failed))
+    }
+
     fn address(&self) -> Option<Missing> {
-        let (address, holders) = self.run.address_astray(&self.addresses, self.primary()?, self.at)?;
+        let (address, holders) = self.run.address_astray(self.primary()?, self.at)?;
         Some(Missing::Address { address, holders })
     }
 

@@ -10,6 +10,7 @@ use crate::{
     ClosedPaths, Run,
     news::of_check,
     phases::{Stretch, TO_NOTICE},
+    route::holders_in_words,
 };
 use netsplit_model::document::in_a_row;
 
@@ -72,12 +73,8 @@ fn clause(missing: &Missing) -> String {
             format!("The {count} {voters} had no majority: {reason}{}", ports.unwrap_or_default())
         }
         Missing::Path(wanted, paths) => format!("{} {}", need(*wanted, paths), paths.on_ports()),
-        Missing::Address { address, holders } if holders.is_empty() => {
-            format!("No machine held the virtual address {address}")
-        }
-        Missing::Address { address, holders } => {
-            format!("The virtual address {address} led to {}", in_a_row(holders, "and"))
-        }
+        Missing::Address { address, holders } => holders_in_words(*address, holders),
+        Missing::LookUp(failed) => failed.to_string(),
         Missing::Witness(away) => format!("No monitor or witness was up: {}", list(away)),
         Missing::Standby(away) => format!("No standby was up: {}", list(away)),
         Missing::Manager(away) | Missing::Confirmation(away) => list(away),

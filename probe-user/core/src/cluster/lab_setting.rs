@@ -1,7 +1,7 @@
 //! A lab's settings, each written as `KEY=VALUE`. Most of them are Patroni's dynamic configuration. Keys below `cluster`, `etcd`,
 //! `haproxy` and `client` are the lab's own.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, net::Ipv4Addr};
 
 use super::HaproxyChecks;
 use crate::system::Word;
@@ -21,6 +21,22 @@ pub const ETCD: &str = "cluster.etcd";
 /// Whether clients reach each PostgreSQL through a pgbouncer on its node. The default is `false`.
 pub const PGBOUNCER: &str = "cluster.pgbouncer";
 
+/// Which servers run where: `plain`, which is the default, or `pooled`, as the common installers do it.
+#[doc(hidden)]
+pub const LAYOUT: &str = "cluster.layout";
+
+/// Whether all programs use names, which a DNS server of the lab resolves. The default is `false`.
+#[doc(hidden)]
+pub const NAMES: &str = "cluster.names";
+
+/// The name and the address of the machine with that server.
+#[doc(hidden)]
+pub const DNS_MACHINE: (&str, Ipv4Addr) = ("dns", Ipv4Addr::new(10, 88, 0, 53));
+
+/// PostgreSQL's major version, or the folder of its programs.
+#[doc(hidden)]
+pub const POSTGRES: &str = "cluster.postgres";
+
 /// The round trip among the machines of PostgreSQL and etcd, such as `20ms`. `cluster.round_trip.pg1.pg3` is that of one pair.
 pub const ROUND_TRIP: &str = "cluster.round_trip";
 
@@ -36,7 +52,7 @@ pub const SITES_ROUND_TRIP: &str = "cluster.round_trip.sites";
 /// Whether `HAProxy` ends its sessions to a server that it marks as down. The default is `true`.
 pub const SHUTDOWN_SESSIONS: &str = "haproxy.shutdown_sessions";
 
-/// How clients reach the primary: by `haproxy`, which is the default, or by a list of all `hosts`.
+/// How clients reach the primary: by `haproxy`, which is the default, by a list of all `hosts`, or by a virtual `address` on the primary.
 pub const ROUTE: &str = "client.route";
 
 /// `connect_timeout` in the clients' connection string, in seconds. The default is 0, which means no limit.
@@ -167,7 +183,14 @@ fn check_own(key: &str, value: &str) -> Result<(), String> {
             "write whole seconds or milliseconds with their unit, from `1ms` to `50s`",
         ),
         ["etcd", ..] => return Err(format!("use `{ELECTION_TIMEOUT}` or `{HEARTBEAT_INTERVAL}`")),
-        ["client", "route"] => (["haproxy", "hosts"].contains(&value), "write `haproxy` or `hosts`"),
+        ["client", "route"] => {
+            (["haproxy", "hosts", "address"].contains(&value), "write `haproxy`, `hosts` or `address`")
+        }
+        ["cluster", "layout"] => (["plain", "pooled"].contains(&value), "write `plain` or `pooled`"),
+        ["cluster", "postgres"] => (
+            postgres_major(value).is_some() || value.starts_with('/'),
+            "write a major version from 12 on, such as `16`, or the absolute path of the folder with `initdb`",
+        ),
         ["client", "connect_timeout"] => {
             (value.parse::<u16>().is_ok(), "write whole seconds, or 0 for no limit")
         }
@@ -183,7 +206,7 @@ fn check_own(key: &str, value: &str) -> Result<(), String> {
         ["cluster", "round_trip", "sites"] => {
             (round_trip_ms(value).is_some(), "write whole milliseconds, from `0ms` to `500ms`")
         }
-        ["cluster", "pgbouncer"] => (value.parse::<bool>().is_ok(), "write `true` or `false`"),
+        ["cluster", "pgbouncer" | "names"] => (value.parse::<bool>().is_ok(), "write `true` or `false`"),
         ["cluster", "etcd"] => (
             are_machines(&value.split('+').collect::<Vec<_>>()),
             "name the machine of each member, as in `pg1+pg2+dcs` or `dcs+dcs2+dcs3`",
@@ -193,11 +216,17 @@ fn check_own(key: &str, value: &str) -> Result<(), String> {
         }
         _ => {
             return Err(format!(
-                "use `{NODES}`, `{ETCD}`, `{SITES}`, `{PGBOUNCER}`, `{ROUND_TRIP}`, `{ROUND_TRIP}.pg1.pg2`, `{ROUTE}` or `{CONNECT_TIMEOUT}`"
+                "use `{LAYOUT}`, `{NODES}`, `{ETCD}`, `{SITES}`, `{PGBOUNCER}`, `{NAMES}`, `{POSTGRES}`, `{ROUND_TRIP}`, `{ROUND_TRIP}.pg1.pg2`, `{ROUTE}` or `{CONNECT_TIMEOUT}`"
             ));
         }
     };
     if is_valid { Ok(()) } else { Err(fix.to_owned()) }
+}
+
+/// Reads a value of [`POSTGRES`] that is a version.
+#[doc(hidden)]
+pub fn postgres_major(value: &str) -> Option<u32> {
+    value.parse().ok().filter(|major| (12..100).contains(major) && value.len() == 2)
 }
 
 /// Reads the value of [`ROUND_TRIP`]. With a longer one, a lab's etcd would not keep a leader.
@@ -237,6 +266,11 @@ mod tests {
             "client.route=hosts",
             "client.connect_timeout=0",
             "x.y=z",
+            "client.route=address",
+            "cluster.layout=pooled",
+            "cluster.names=true",
+            "cluster.postgres=16",
+            "cluster.postgres=/opt/pg/bin",
             "cluster.etcd=pg1+dcs2",
             "cluster.round_trip.pg1.dcs=2ms",
         ] {
@@ -251,6 +285,10 @@ mod tests {
             "haproxy.inter=0s",
             "haproxy.rise=0",
             "cluster.nodes=8",
+            "cluster.layout=autobase",
+            "cluster.names=yes",
+            "cluster.postgres=16.4",
+            "cluster.postgres=bin",
             "cluster.etcd=pg1+pg1",
             "cluster.etcd=ha",
             "cluster.round_trip=20",

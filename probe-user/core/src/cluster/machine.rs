@@ -1,8 +1,8 @@
 //! Finds the machines of an inventory.
 
-use std::{borrow::Cow, collections::BTreeSet};
+use std::{borrow::Cow, collections::BTreeSet, net::IpAddr};
 
-use super::{Inventory, Node, Server, Target, endpoint_address, node::Machine};
+use super::{Inventory, Node, Server, Target, endpoint_address, lab_setting, node::Machine};
 
 impl Inventory {
     /// Returns the nodes, then the other machines that the inventory names. A machine with several servers comes once.
@@ -86,6 +86,15 @@ impl Inventory {
             haproxy.on.extend(machine(Server::Haproxy, haproxy.primary.ip()));
         }
         Cow::Owned(all)
+    }
+
+    /// Returns the place and the address of a lab's DNS server, if it has one.
+    #[doc(hidden)]
+    pub fn dns_of_lab(&self) -> Option<(Target, IpAddr)> {
+        let (name, address) = lab_setting::DNS_MACHINE;
+        let has_names = lab_setting::value(&self.lab.as_ref()?.set, lab_setting::NAMES) == Some("true");
+        let target = Target::Netns(format!("{}{name}", self.lab_prefix()?));
+        has_names.then_some((target, address.into()))
     }
 
     /// Returns the beginning of the names of a lab's namespaces.

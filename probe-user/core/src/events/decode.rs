@@ -3,8 +3,8 @@
 //! The released types of these events cannot gain a field, so the words that this file matches are a part of the record's format.
 
 use super::{
-    Change, CutLink, EtcdState, Event, LeaderUnseen, LeftBehind, LogUnread, NOT_READ_BACK, Observation,
-    OfKind, RowsUnread, StepMark, Trouble, UNREAD_LOG, UNSEEN_LEADER,
+    Change, ClientWrite, CutLink, EtcdState, Event, LeaderUnseen, LeftBehind, LogUnread, NOT_READ_BACK,
+    Observation, OfKind, RowsUnread, StepMark, Trouble, UNREAD_LOG, UNSEEN_LEADER,
 };
 
 /// What a step did. Its [`Acted`](super::Acted) names the machines.
@@ -78,6 +78,17 @@ impl Trouble {
     #[doc(hidden)]
     pub fn is_of_client(&self, name: &str) -> bool {
         self.0.contains(&format!("`{name}`"))
+    }
+}
+
+impl ClientWrite {
+    /// The beginning of a client's error if it gets no address for its host.
+    #[doc(hidden)]
+    pub const NOT_RESOLVED: &'static str = "the host's name is not resolved";
+
+    #[doc(hidden)]
+    pub fn is_failed_look_up(error: &str) -> bool {
+        error.starts_with(Self::NOT_RESOLVED)
     }
 }
 

@@ -68,7 +68,7 @@ pub fn resolve(policy: &Policy, targets: &Targets<'_>, roles: &Roles) -> Result<
         let node = here.name();
         match nodes.last_mut() {
             Some(last) if last.node == node => last.rules.push(rule),
-            _ => nodes.push(NodePlan { node, target: here.target.clone(), rules: vec![rule] }),
+            _ => nodes.push(NodePlan { node, target: here.target.clone().into_owned(), rules: vec![rule] }),
         }
     }
     if targets.cluster.is_some_and(Inventory::has_shared_host) {
@@ -104,12 +104,12 @@ fn placed<'a>(
             let names = except::OnTarget { rule, target: &target, nodes: &nodes, targets, roles };
             let mut planned = rule.terms.planned(peers, ports, peer_ports);
             if let Some(process) = &mut planned.narrowing.process {
-                roles.identify(process, target.target)?;
+                roles.identify(process, &target.target)?;
             }
             if is_shared {
                 shared::fit(&mut planned, rule, &target, &with_rule, targets, roles)?;
             }
-            planned.narrowing.named_peers = roles.named_peers(&rule.terms, target.target, targets);
+            planned.narrowing.named_peers = roles.named_peers(&rule.terms, &target.target, targets);
             planned.except = names.with_probed_ports()?;
             planned.except.0.extend(names.ways_back()?);
             let mut plain = planned.parts(&names)?;
@@ -122,7 +122,7 @@ fn placed<'a>(
                     plain.iter().filter_map(|part| part.part_for_virtual(address)).collect();
                 plain.extend(further);
             }
-            placed.extend(plain.into_iter().map(|planned| (target, planned)));
+            placed.extend(plain.into_iter().map(|planned| (target.clone(), planned)));
         }
     }
     // Only a look-up shows the addresses of a client's host.
@@ -139,7 +139,7 @@ fn placed<'a>(
         let pod = own.iter().find(|it| it.target.pod().is_some());
         return Err(pod.map_or(Why::NoHost { role: Role::Kubelet }, |pod| Why::NotFound {
             peer: Role::Kubelet,
-            on: Box::new(pod.target.clone()),
+            on: Box::new(pod.target.clone().into_owned()),
             why: "its node is not known".to_owned(),
         }));
     }
@@ -198,9 +198,11 @@ fn prefixes_of(
                 prefixes.extend(client_of(named, rule, own, targets, roles)?);
             }
             Peer::Node(named) if targets.looks_up(named) => {
-                let addresses = roles.addresses_of(named, own.target).map_err(|why| targets.mistyped(why))?;
+                let addresses =
+                    roles.addresses_of(named, &own.target).map_err(|why| targets.mistyped(why))?;
                 prefixes.extend(addresses.into_iter().map(IpNet::from));
             }
+            Peer::Node(Role::Dns) => prefixes.push(targets.dns_of_lab()?.1.into()),
             Peer::Node(named) if named.is_outside() => {
                 let is_own =
                     |host: &IpAddr| own.node.is_some_and(|own| own.addresses().any(|it| it == *host));
@@ -239,7 +241,7 @@ fn prefixes_of(
         let is_written = |address: IpAddr| rule.peers.contains(&Peer::Prefix(address.into()));
         for machine in cluster.machines().into_iter().filter(|it| !own.is(it) && !is_written(it.address)) {
             if prefixes.contains(&machine.address.into()) {
-                let further = roles.further_addresses(&machine.transport, own.target, cluster)?;
+                let further = roles.further_addresses(&machine.transport, &own.target, cluster)?;
                 prefixes.extend(further.into_iter().map(IpNet::from));
             }
         }
@@ -270,13 +272,14 @@ fn client_of(
 ) -> Result<Vec<IpNet>, Why> {
     let cluster = targets.cluster_for(site)?;
     let (name, site) = roles.site_of(site, cluster)?;
-    let Some(host) = site.client_host(cluster).filter(|host| *host != own.target && roles.answers.is_some())
+    let Some(host) =
+        site.client_host(cluster).filter(|host| **host != *own.target && roles.answers.is_some())
     else {
         return Ok(Vec::new());
     };
     // Without an answer, the cut would leave this host out silently.
     roles.found(host, Lookup::Addresses, &Role::ClientOf(name))?;
-    let addresses = roles.further_addresses(host, own.target, cluster)?.into_iter();
+    let addresses = roles.further_addresses(host, &own.target, cluster)?.into_iter();
     Ok(addresses
         .filter(|it| rule.has_all_addresses() || !further::is_link_local(*it))
         .map(IpNet::from)

@@ -67,6 +67,9 @@ pub enum Role {
     Container(String),
     /// A list in `node`: all that its entries mean. It has two or more, and none of them is a list or `local`.
     Several(Vec<Self>),
+    /// `@dns`: as a peer, the DNS servers that the node asks. As a rule's node, the DNS server of a lab.
+    #[doc(hidden)]
+    Dns,
     /// `@site:NAME`: all machines of a site, and the host of its client.
     #[doc(hidden)]
     Site(Word),
@@ -103,7 +106,7 @@ pub enum Namer {
 use Namer::{Action, Expectation, Policy, Step};
 
 /// The roles with their words, and the places that can name them.
-const WORDS: [(&str, Role, &[Namer]); 17] = [
+const WORDS: [(&str, Role, &[Namer]); 18] = [
     ("@leader", Role::Leader, &[Policy, Action, Step, Expectation]),
     ("@old-leader", Role::OldLeader, &[Action, Step, Expectation]),
     ("@new-leader", Role::NewLeader, &[Action, Step, Expectation]),
@@ -116,6 +119,7 @@ const WORDS: [(&str, Role, &[Namer]); 17] = [
     ("@etcd-leader", Role::StoreLeader, &[Policy, Step]),
     ("@haproxy", Role::Haproxy, &[Policy, Step]),
     ("@source", Role::Source, &[Policy]),
+    ("@dns", Role::Dns, &[Policy]),
     ("@leader-site", Role::LeaderSite, &[Policy, Step]),
     ("@other-site", Role::OtherSite, &[Policy, Step]),
     // Where a policy can name these two depends on the key.
@@ -421,6 +425,7 @@ impl Roles {
             | Role::Dcs
             | Role::Haproxy
             | Role::Source
+            | Role::Dns
             | Role::Kubelet
             | Role::Service(_)
             | Role::Container(_) => Vec::new(),

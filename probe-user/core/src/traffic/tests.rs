@@ -194,6 +194,7 @@ fn only_a_rule_with_the_same_peers_and_protocol_is_the_other_end() {
         ("ports = [5432]", "peer_ports = [5432]", Some("")),
         ("ports = [5432]", "ports = [5432]\ndirection = 'out'", Some("")),
         ("ports = [5432]", "peer_ports = [5432, 6423]", Some("6423")),
+        ("ports = ['postgres']", "peer_ports = [5432]", Some("")),
         ("ports = [5432]", "peer_ports = [5423]", None),
         ("ports = [5432]", "peer_ports = [5432]\npeers = ['10.0.0.99']", None),
         ("ports = [5432]", "peer_ports = [5432]\nprotocol = 'udp'", None),
@@ -205,10 +206,15 @@ fn only_a_rule_with_the_same_peers_and_protocol_is_the_other_end() {
 }
 
 #[test]
-fn one_of_several_own_addresses_is_unknown_unless_the_inventory_has_it() {
-    let cut =
-        Cut::rule("node = 'pg1'\naddresses = ['10.0.0.1', '10.0.0.101']").hit("pg1", 0, 2, (5432, CLIENT), 9);
-    assert_eq!(cut.unused(), ["10.0.0.101 unknown"]);
+fn one_of_several_own_addresses_is_unknown_unless_the_node_has_it() {
+    let cut = Cut::rule("node = 'pg1'\naddresses = ['10.0.0.1', '10.0.0.2', '127.0.0.0/8', '::1']").hit(
+        "pg1",
+        0,
+        2,
+        (5432, CLIENT),
+        9,
+    );
+    assert_eq!(cut.unused(), ["10.0.0.2 unknown"]);
 }
 
 #[test]

@@ -81,8 +81,7 @@ impl<'c> CutUsage<'c> {
         }
         for other in self.alike(rule) {
             let tables = Tables::of(other, self.traffic);
-            let mut twins =
-                other.entries.iter().filter(|twin| twin.is_port() && twin.written == entry.written);
+            let mut twins = other.entries.iter().filter(|twin| twin.is_port() && twin.is_same_port(entry));
             if twins.any(|twin| tables.met_by(twin).real > 0) {
                 return true;
             }

@@ -124,6 +124,11 @@ impl WrittenEntry {
         matches!(self.key, EntryKey::Ports | EntryKey::PeerPorts)
     }
 
+    /// Returns whether two entries have the same word, or one has a word for the other's numbers.
+    pub(crate) fn is_same_port(&self, other: &Self) -> bool {
+        self.written == other.written || self.ports == other.ports
+    }
+
     pub fn has_port(&self, port: u16) -> bool {
         self.ports.iter().any(|range| (range.first..=range.last).contains(&port))
     }

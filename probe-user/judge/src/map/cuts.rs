@@ -141,8 +141,11 @@ impl Survey {
         }
         let mut shapes = Vec::new();
         for action in [CutAction::Drop, CutAction::Reject, CutAction::Reset] {
-            let possible =
-                flows.iter().filter(|it| action != CutAction::Reset || it.protocol == Transport::Tcp);
+            let possible = flows.iter().filter(|flow| match flow.protocol {
+                Transport::Tcp => true,
+                Transport::Udp => action != CutAction::Reset,
+                Transport::Vrrp => action == CutAction::Drop,
+            });
             shapes.extend(possible.map(|flow| Shape::Flow(*flow, action)));
         }
         shapes
@@ -241,11 +244,16 @@ impl Flow {
     /// Returns its name, such as `proxy → leader:8008`.
     pub fn in_words(self, layout: &Layout) -> String {
         let (from, to) = (layout.end_in_words(self.from), layout.end_in_words(self.to));
-        format!("{from} → {to}:{}{}", self.port_in_words(), if self.is_on_lo() { " (lo)" } else { "" })
+        let arrow = if self.protocol == Transport::Vrrp { "↔" } else { "→" };
+        format!("{from} {arrow} {to}:{}{}", self.port_in_words(), if self.is_on_lo() { " (lo)" } else { "" })
     }
 
     pub fn port_in_words(self) -> String {
-        format!("{}{}", self.port, if self.protocol == Transport::Udp { "/udp" } else { "" })
+        match self.protocol {
+            Transport::Tcp => self.port.to_string(),
+            Transport::Udp => format!("{}/udp", self.port),
+            Transport::Vrrp => "vrrp".to_owned(),
+        }
     }
 }
 

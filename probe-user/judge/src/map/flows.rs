@@ -22,7 +22,7 @@ pub(super) const FIRST_EPHEMERAL: u16 = 32768;
 pub struct Flow {
     /// Who has the port.
     pub to: End,
-    /// The port.
+    /// The port. It is 0 for VRRP.
     pub port: u16,
     /// The protocol.
     pub protocol: Transport,
@@ -229,6 +229,9 @@ impl<'f> Flows<'f> {
 
     fn flow(&self, connection: &Connection, all: &[Connection]) -> Option<Flow> {
         let own = End::Machine(self.layout.place(&connection.machine)?);
+        if connection.transport == Transport::Vrrp {
+            return self.vrrp_flow(connection, all);
+        }
         let (from, to) = match connection.side {
             Side::Both => (own, own),
             Side::Client => {
@@ -244,6 +247,21 @@ impl<'f> Flows<'f> {
         Some(Flow { to, port: connection.to.port(), protocol: connection.transport, from })
     }
 
+    /// No role decides which machine advertises, so each has one flow for both directions. Every machine of a network hears the routers'
+    /// advertisements, too. So the sender must be a machine of the cluster, and the receiver of its kind.
+    fn vrrp_flow(&self, connection: &Connection, all: &[Connection]) -> Option<Flow> {
+        let own = self.layout.place(&connection.machine)?;
+        let End::Machine(sender) = self.machine_at(connection.from, all)? else { return None };
+        let (own_role, of_sender) = (self.layout.0[own].role, self.layout.0[sender].role);
+        let is_of_its_kind = own_role == of_sender || own_role.is_node() && of_sender.is_node();
+        is_of_its_kind.then_some(Flow {
+            to: End::Machine(own),
+            port: 0,
+            protocol: Transport::Vrrp,
+            from: End::Everyone,
+        })
+    }
+
     /// Returns the machine that has an address: by the inventory, or because it has reported the address as its own.
     fn machine_at(&self, address: IpAddr, all: &[Connection]) -> Option<End> {
         let is_own = |other: &&Connection| match other.side {
@@ -257,6 +275,9 @@ impl<'f> Flows<'f> {
     /// Returns whether netsplit's observers can have made a flow while its clients worked. Those of a system with commands do not run then.
     fn may_be_of_netsplit(&self, flow: Flow) -> bool {
         let cluster = self.cluster;
+        if flow.protocol == Transport::Vrrp {
+            return false;
+        }
         let has_observers = cluster.profile().knows(Server::Postgres);
         if let End::Machine(place) = flow.from {
             let machine = cluster.machine(&self.layout.0[place].name).map(|machine| &machine.transport);

@@ -223,7 +223,7 @@ impl CutResult {
             other => layout.end_in_words(other),
         };
         let (links, port) = if let Shape::Flow(flow, _) = shape {
-            (vec![[flow.from, flow.to].map(role)], Some(flow.port))
+            (vec![[flow.from, flow.to].map(role)], Some(flow.port).filter(|port| *port != 0))
         } else {
             let links = shape.links(layout).into_iter();
             (links.map(|(one, other)| [one, other].map(End::Machine).map(role)).collect(), None)

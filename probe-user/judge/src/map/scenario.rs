@@ -13,6 +13,7 @@ use super::{
 use crate::hunt::{CutAction, longest_outage};
 use netsplit_model::{
     accept::{Accept, Limit, TimeLimit},
+    agent::Transport,
     clients::DeclaredClient,
     cluster::Inventory,
     events::Environment,
@@ -173,6 +174,13 @@ impl CutScenario<'_> {
     pub(super) fn rules(&self, cluster: &Inventory, within: &str) -> String {
         let all_but_ssh = format!("all_addresses = true\n{}", all_but_ssh(cluster));
         match self.shape {
+            Shape::Flow(Flow { protocol: Transport::Vrrp, to: End::Machine(place), .. }, action) => {
+                let node = Value::from(&self.layout.words()[*place]);
+                format!(
+                    "[[{within}rule]]\nnode = {node}\ndirection = \"both\"\nprotocol = \"other\"\n{}",
+                    action.keys()
+                )
+            }
             Shape::Flow(flow, action) => {
                 let (ends, protocol) = (self.ends(*flow), flow.protocol.name());
                 format!("[[{within}rule]]\n{ends}\nprotocol = \"{protocol}\"\n{}", action.keys())

@@ -29,7 +29,7 @@ pub(crate) fn install(
 ) -> Result<(), SetupError> {
     let _policy = Temporary::put(POLICY, 0o755, say)?;
     let _no_cluster = Temporary::put(NO_CLUSTER, 0o644, say)?;
-    program::run_quietly(apt().arg("update"), stop)?;
+    update(stop)?;
     // A machine that has just booted often installs its own updates.
     let install =
         ["install", "-y", "--no-install-recommends", "--no-remove", "-o", "DPkg::Lock::Timeout=120"];
@@ -39,6 +39,10 @@ pub(crate) fn install(
     let installed = program::run_quietly(apt().args(install).args(&packages), stop);
     // apt may have installed some packages before it failed.
     installed.and(services::switch_off(&new_packages(&plan)))
+}
+
+pub(crate) fn update(stop: program::Stop<'_>) -> Result<(), SetupError> {
+    program::run_quietly(apt().arg("update"), stop)
 }
 
 /// Returns the packages that `apt-get --simulate` would add. An upgrade has the old version in square brackets after the name.

@@ -6,6 +6,8 @@ use std::{
     process::Command,
 };
 
+use crate::extra_postgres;
+
 /// The folders that are searched after `PATH`. `sudo` leaves some of them out.
 const USUAL: [&str; 4] = ["/usr/bin", "/usr/sbin", "/usr/local/bin", "/usr/local/sbin"];
 
@@ -33,16 +35,34 @@ pub fn postgres_bin() -> Option<PathBuf> {
     newest_postgres(Path::new("/")).map(|(_, bin)| bin).or_else(in_path)
 }
 
-/// Returns the major version of the newest server from a package, and the folder with its programs.
+/// Returns the folder with the programs of this major version of PostgreSQL.
+#[doc(hidden)]
+pub fn postgres_bin_of(major: u32) -> Option<PathBuf> {
+    let places = POSTGRES.into_iter().chain([(extra_postgres::FOLDER, "")]);
+    let mut installed = places.flat_map(|(folder, prefix)| postgres_in(&Path::new("/").join(folder), prefix));
+    installed.find(|(own, _)| *own == major).map(|(_, bin)| bin)
+}
+
+/// Returns the major version of the newest server from a package, and the folder with its programs. A version that set-up has installed for
+/// some labs does not count.
 pub(crate) fn newest_postgres(root: &Path) -> Option<(u32, PathBuf)> {
-    let installed = POSTGRES.iter().flat_map(|(folder, prefix)| {
-        fs::read_dir(root.join(folder)).into_iter().flatten().flatten().filter_map(move |entry| {
-            let major: u32 = entry.file_name().to_str()?.strip_prefix(prefix)?.parse().ok()?;
-            Some((major, entry.path().join("bin")))
-        })
-    });
-    // The package of the client has the same folder.
-    installed.filter(|(_, bin)| bin.join("initdb").is_file()).max()
+    let installed = POSTGRES.iter().flat_map(|(folder, prefix)| postgres_in(&root.join(folder), prefix));
+    let extra = root.join(extra_postgres::FOLDER);
+    installed.filter(|(major, _)| !extra.join(major.to_string()).is_symlink()).max()
+}
+
+/// Returns the major version and the programs of each server in a folder. `prefix` stands before the version in the names of its entries.
+fn postgres_in(folder: &Path, prefix: &str) -> Vec<(u32, PathBuf)> {
+    let mut servers = Vec::new();
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let major = entry.file_name().to_string_lossy().strip_prefix(prefix).and_then(|it| it.parse().ok());
+        let bin = entry.path().join("bin");
+        // The package of the client has the same folder.
+        if let Some(major) = major.filter(|_| bin.join("initdb").is_file()) {
+            servers.push((major, bin));
+        }
+    }
+    servers
 }
 
 /// Returns those of Debian's packages that are not installed, or `None` on a system without dpkg.
@@ -123,5 +143,10 @@ mod tests {
             install(bin, "initdb");
             assert_eq!(newest_postgres(root.path()).unwrap().1, root.path().join(bin));
         }
+        let extra = root.path().join(extra_postgres::FOLDER);
+        fs::create_dir_all(&extra).unwrap();
+        std::os::unix::fs::symlink("/usr/lib/postgresql/19", extra.join("19")).unwrap();
+        install("usr/lib/postgresql/19/bin", "initdb");
+        assert_eq!(newest_postgres(root.path()).unwrap().0, 17, "an extra version is no default");
     }
 }

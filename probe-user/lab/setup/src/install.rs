@@ -6,7 +6,7 @@ use std::{
     thread,
 };
 
-use crate::{IMAGE, Needs, SetupError, System, apt, image, program::Stop};
+use crate::{IMAGE, Needs, SetupError, System, apt, extra_postgres, find, image, program::Stop};
 
 /// Installs [`Needs`]. It prints nothing itself, and catches no signals.
 #[derive(Clone, Copy)]
@@ -20,11 +20,18 @@ impl Installer<'_> {
     /// Installs the system's packages. Before that, checks that [`Self::folders`] can follow.
     pub fn packages(self, needs: &Needs) -> Result<(), SetupError> {
         check(needs, System::own(), rustix::process::geteuid().is_root())?;
-        if needs.debs.is_empty() {
-            return Ok(());
+        if !needs.debs.is_empty() {
+            (self.say)(&format!(
+                "installing the packages {} …",
+                Vec::from_iter(needs.debs.clone()).join(", ")
+            ));
+            apt::install(&needs.debs, self)?;
         }
-        (self.say)(&format!("installing the packages {} …", Vec::from_iter(needs.debs.clone()).join(", ")));
-        apt::install(&needs.debs, self)
+        // The system's own version may be the one that is asked for.
+        for &major in needs.postgres.iter().filter(|major| find::postgres_bin_of(**major).is_none()) {
+            extra_postgres::install(major, self)?;
+        }
+        Ok(())
     }
 
     /// Installs everything that is no package, side by side, because it mostly waits for the network or the disk. If one part
@@ -73,7 +80,10 @@ mod tests {
     #[test]
     fn without_apt_the_operator_installs_the_packages_and_set_up_the_rest() {
         let refused = check(&without_servers(), System::Rhel(9), true).unwrap_err().to_string();
-        assert!(refused.contains("\n  dnf install --enablerepo=pgdg-rhel9-extras etcd "), "{refused}");
+        assert!(
+            refused.contains("\n  dnf install --enablerepo=pgdg-rhel9-extras dnsmasq etcd "),
+            "{refused}"
+        );
         assert!(check(&without_patroni(), System::Rhel(9), true).is_ok());
         assert!(check(&without_servers(), System::Debian, true).is_ok());
     }

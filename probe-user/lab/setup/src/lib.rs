@@ -7,6 +7,7 @@
 
 mod apt;
 mod error;
+mod extra_postgres;
 pub mod find;
 mod image;
 mod install;

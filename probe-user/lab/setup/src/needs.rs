@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use crate::{
-    IMAGE, SetupError, System, find, image, patroni, postgres,
+    IMAGE, SetupError, System, extra_postgres, find, image, patroni, postgres,
     servers::{Rpm, SERVERS, Server, TOOLS},
     venv::{self, PYTHON, Venv},
 };
@@ -19,6 +19,8 @@ pub struct Needs {
     pub(crate) venvs: Vec<Venv>,
     /// Whether the Debian for hosts is missing.
     pub(crate) image: bool,
+    /// The major versions of PostgreSQL that only some labs run.
+    pub(crate) postgres: BTreeSet<u32>,
 }
 
 impl Needs {
@@ -29,6 +31,15 @@ impl Needs {
         }
         for version in patroni::wanted(patroni).into_iter().filter(|version| !patroni::works(version)) {
             self.venv(&format!("Patroni {version}"), patroni::packages(version), patroni::folder(version));
+        }
+    }
+
+    /// Adds a major version of PostgreSQL, unless it is installed.
+    #[doc(hidden)]
+    pub fn postgres(&mut self, major: u32) {
+        if find::postgres_bin_of(major).is_none() {
+            self.name(&format!("PostgreSQL {major}"));
+            self.postgres.insert(major);
         }
     }
 
@@ -129,6 +140,7 @@ impl Needs {
             commands.push(format!("{PYTHON} -m venv {folder}"));
             commands.push(format!("{folder}/bin/pip install '{}'", packages.join("' '")));
         }
+        commands.extend(self.postgres.iter().copied().flat_map(extra_postgres::commands));
         if self.image {
             let packages = image::PACKAGES.join(",");
             commands.push(format!("mmdebstrap --variant=minbase --include={packages} bookworm {IMAGE}"));
@@ -222,10 +234,18 @@ install it with:
         let rhel = needs.commands(System::Rhel(9));
         assert!(rhel[0].ends_with("/EL-9-$(uname -m)/pgdg-redhat-repo-latest.noarch.rpm"), "{rhel:?}");
         assert!(rhel[2].contains(" postgresql17 postgresql17-contrib postgresql17-server"), "{rhel:?}");
-        assert!(rhel[2].starts_with("dnf install --enablerepo=pgdg-rhel9-extras etcd haproxy "), "{rhel:?}");
+        assert!(
+            rhel[2].starts_with("dnf install --enablerepo=pgdg-rhel9-extras dnsmasq etcd haproxy "),
+            "{rhel:?}"
+        );
         let fedora = needs.commands(System::Fedora).join("\n");
-        assert!(fedora.starts_with("dnf install etcd ") && fedora.contains(" postgresql-server"), "{fedora}");
-        assert!(needs.commands(System::Other)[0].contains("Debian calls etcd-client etcd-server"));
+        assert!(
+            fedora.starts_with("dnf install dnsmasq etcd ") && fedora.contains(" postgresql-server"),
+            "{fedora}"
+        );
+        assert!(
+            needs.commands(System::Other)[0].contains("Debian calls dnsmasq-base etcd-client etcd-server")
+        );
 
         let mut needs = Needs::default();
         SERVERS.iter().filter(|server| server.deb == "haproxy").for_each(|server| needs.server(server));

@@ -11,9 +11,13 @@ pub(crate) const VERSION: &str = "PGVERSION";
 /// stays if apt has no list of packages yet.
 pub fn with_postgres_version(text: &str) -> String {
     let installed = || find::newest_postgres(Path::new("/")).map(|(major, _)| major);
-    let offered = || server_in(&program::output(Command::new("apt-cache").args(["depends", "postgresql"]))?);
     let major = text.contains(VERSION).then(|| installed().or_else(offered)).flatten();
     major.map_or_else(|| text.to_owned(), |major| text.replace(VERSION, &major.to_string()))
+}
+
+/// Returns the version that apt installs by default.
+fn offered() -> Option<u32> {
+    server_in(&program::output(Command::new("apt-cache").args(["depends", "postgresql"]))?)
 }
 
 /// Returns the version of the server among the dependencies of a package.

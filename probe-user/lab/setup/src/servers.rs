@@ -37,6 +37,8 @@ pub(crate) const SERVERS: &[Server] = &[
     Server { sign: Sign::Program("etcdctl"), deb: "etcd-client", rpm: Rpm::Extra("etcd") },
     Server { sign: Sign::Program("haproxy"), deb: "haproxy",     rpm: Rpm::Own("haproxy") },
     Server { sign: Sign::Program("pgbouncer"), deb: "pgbouncer", rpm: Rpm::Extra("pgbouncer") },
+    Server { sign: Sign::Program("keepalived"), deb: "keepalived", rpm: Rpm::Own("keepalived") },
+    Server { sign: Sign::Program("dnsmasq"), deb: "dnsmasq-base", rpm: Rpm::Own("dnsmasq") },
 ];
 
 /// What every lab needs, whichever system it runs.

@@ -59,7 +59,7 @@ pub struct Playbook {
 impl Playbook {
     /// Checks that this version of Patroni is installed.
     pub fn new(patroni: &str) -> Result<Self, LabError> {
-        Servers::locate(patroni)?;
+        Servers::locate(patroni, None)?;
         Ok(Self {
             patroni: patroni.to_owned(),
             settings: Settings::default(),

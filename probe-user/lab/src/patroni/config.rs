@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{Shape, daemon::Daemon, etcd, servers::Servers};
+use super::{Shape, daemon::Daemon, dnsmasq, etcd, servers::Servers};
 use crate::{LabMachine, Layout, Options, layout::Machine};
 use netsplit_model::cluster::{LocalConnection, Timings, merge};
 
@@ -111,7 +111,8 @@ impl Config {
                 },
             },
         });
-        let nodes = Shape::of(options).nodes.len();
+        let shape = Shape::of(options);
+        let nodes = shape.nodes.len();
         if nodes > 4 {
             // All replicas are copied at once, and each copy needs two senders and a slot of its own.
             merge(
@@ -127,9 +128,9 @@ impl Config {
             name: host.name,
             restapi: RestApi {
                 listen: "0.0.0.0:8008".to_owned(),
-                connect_address: format!("{}:8008", host.address),
+                connect_address: format!("{}:8008", shape.host(host)),
             },
-            etcd3: Etcd { hosts: etcd::addresses(&Shape::of(options)) },
+            etcd3: Etcd { hosts: etcd::addresses(&shape) },
             bootstrap: Bootstrap {
                 dcs,
                 // The data need not survive a crash of the machine, so the first sync to disk would only take time.
@@ -144,7 +145,7 @@ impl Config {
             },
             postgresql: Postgresql {
                 listen: "0.0.0.0:5432".to_owned(),
-                connect_address: format!("{}:5432", host.address),
+                connect_address: format!("{}:5432", shape.host(host)),
                 data_dir: layout.on(host).data_dir(),
                 bin_dir: servers.postgres_bin.clone(),
                 pgpass: layout.on(host).home.join("pgpass"),
@@ -175,7 +176,7 @@ impl Config {
                     "log_rotation_size": 0,
                     "log_line_prefix": "%m [%p] %q%u@%d %h ",
                 }),
-                pg_hba: pg_hba(),
+                pg_hba: pg_hba(&shape),
             },
             watchdog: options.watchdog.then(|| watchdog(&layout.on(host).watchdog())),
             tags: options.settings.by_node().remove(host.name),
@@ -214,10 +215,16 @@ pub(crate) fn watchdog(device: &Path) -> Value {
 }
 
 /// Returns who may connect: every user over the socket, and over TCP with a password, from the node itself and the
-/// lab's network.
-fn pg_hba() -> Vec<String> {
+/// lab's network. For a name, PostgreSQL looks up each client's address. The observer must see the servers without DNS, so its address comes first.
+fn pg_hba(shape: &Shape) -> Vec<String> {
+    let mut sources = vec!["127.0.0.1/32".to_owned()];
+    if shape.has_names {
+        sources.extend([format!("{}/32", LabMachine::Mon.address()), format!(".{}", dnsmasq::DOMAIN)]);
+    } else {
+        sources.push(LabMachine::NETWORK.to_owned());
+    }
     let mut rules = vec!["local all all trust".to_owned(), "local replication all trust".to_owned()];
-    for source in ["127.0.0.1/32", LabMachine::NETWORK] {
+    for source in sources {
         rules.push(format!("host all all {source} md5"));
         rules.push(format!("host replication {} {source} md5", REPLICATION.username));
     }
@@ -234,6 +241,7 @@ pub(crate) fn daemon(layout: &Layout, servers: &Servers, host: Machine) -> Daemo
         host,
         program: servers.patroni_bin.join("patroni"),
         args: vec![config_file(layout, host).into()],
+        needs_root: false,
     }
 }
 

@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, fs, io, os::unix::fs::chown, path::Path};
 use serde::Serialize;
 
 use super::{
-    Shape, config, daemon::Running, etcd, haproxy, health::Probe, inventory, machines::beside_patroni,
-    pgbouncer, servers::Servers,
+    Shape, config, daemon::Running, dnsmasq, etcd, haproxy, health::Probe, inventory, keepalived,
+    machines::beside_patroni, pgbouncer, servers::Servers, shape::Follows,
 };
 use crate::{
     LabError, LabMachine, LabView, Layout, Options, StartupStage,
@@ -72,9 +72,17 @@ impl Startup<'_, '_> {
             if self.shape.pgbouncer {
                 self.write(&pgbouncer::config_file(layout, host), &pgbouncer::config(layout, host))?;
             }
+            if let Some(follows) = self.shape.virtual_address {
+                for (path, text) in keepalived::files(layout, self.options, host, follows) {
+                    self.write(&path, &text)?;
+                }
+            }
             self.folder(&layout.on(host).socket_dir())?;
             let config = config::Config::new(layout, &self.servers, self.options, host);
             self.write_json(&config::config_file(layout, host), &config)?;
+        }
+        if self.shape.has_names {
+            self.write_files_for_names()?;
         }
         self.write_json(&layout.patronictl_config(), &config::CtlConfig::new(self.shape))?;
         self.shape.proxies().into_iter().try_for_each(|host| {
@@ -85,11 +93,27 @@ impl Startup<'_, '_> {
         })
     }
 
+    fn write_files_for_names(&self) -> Result<(), LabError> {
+        self.write(&dnsmasq::config_file(self.layout), &dnsmasq::config(self.shape))?;
+        for host in self.shape.machines() {
+            let etc = self.layout.on(host).etc();
+            make_folders(&etc)?;
+            for (name, text) in dnsmasq::resolver_files() {
+                self.write(&etc.join(name), &text)?;
+            }
+        }
+        Ok(())
+    }
+
     async fn start(&mut self) -> Result<(), LabError> {
         let (layout, shape) = (self.layout, self.shape);
         let probe = Probe::new(shape);
 
         self.progress.report(StartupStage::Etcd)?;
+        if shape.has_names {
+            self.running.push(dnsmasq::daemon(layout).start(layout, &self.servers)?);
+            self.wait(StartupStage::Etcd, async || dns_is_ready().await).await?;
+        }
         for host in &shape.etcd {
             let member = etcd::member(layout, &self.servers, shape, *host);
             self.running.push(member.start(layout, &self.servers)?);
@@ -133,13 +157,35 @@ impl Startup<'_, '_> {
         for host in shape.proxies() {
             self.running.push(haproxy::daemon(layout, &self.servers, host).start(layout, &self.servers)?);
         }
-        self.wait(StartupStage::Haproxy, async || {
+        if let Some(follows) = shape.virtual_address {
+            self.start_keepalived(&probe, follows).await?;
+        }
+        let stage =
+            if shape.virtual_address.is_some() { StartupStage::Health } else { StartupStage::Haproxy };
+        self.wait(stage, async || {
             let view = probe.cluster().await.unwrap_or_default();
             let leader = view.leader().map_or("no node", |leader| &leader.name);
             shape
                 .proxies()
                 .into_iter()
                 .try_for_each(|host| haproxy_is_ready(layout, host, leader, &setup.noloadbalance))
+        })
+        .await
+    }
+
+    /// The servers that its checks ask for must run already. Otherwise the address would move again.
+    async fn start_keepalived(&mut self, probe: &Probe, follows: Follows) -> Result<(), LabError> {
+        let (layout, shape) = (self.layout, self.shape);
+        for &host in &shape.nodes {
+            self.running.push(keepalived::daemon(layout, host).start(layout, &self.servers)?);
+        }
+        self.wait(StartupStage::Health, async || {
+            let view = probe.cluster().await.unwrap_or_default();
+            let leader = view.leader().map_or("no node", |leader| &leader.name);
+            match keepalived::problem(&keepalived::holders(layout, shape), follows, leader) {
+                Some(seen) => Err(Pending { seen, blame: (keepalived::NAME, shape.nodes[0]) }),
+                None => Ok(()),
+            }
         })
         .await
     }
@@ -226,6 +272,13 @@ impl Startup<'_, '_> {
         chown(path, Some(self.servers.user.uid), Some(self.servers.user.gid))
             .map_err(LabError::file("change the owner of", path))
     }
+}
+
+async fn dns_is_ready() -> Result<(), Pending> {
+    let connected = tokio::net::TcpStream::connect((Machine::DNS.address, 53)).await;
+    connected
+        .map(drop)
+        .map_err(|error| Pending { seen: format!("DNS: {error}"), blame: (dnsmasq::NAME, Machine::DNS) })
 }
 
 async fn etcd_is_ready(probe: &Probe, hosts: &[Machine]) -> Result<(), Pending> {

@@ -34,6 +34,8 @@ pub(crate) struct Daemon {
     pub host: Machine,
     pub program: PathBuf,
     pub args: Vec<OsString>,
+    /// Whether it starts as root, and not as the servers' user.
+    pub needs_root: bool,
 }
 
 /// A daemon that this process has started.
@@ -47,6 +49,20 @@ pub(crate) struct Running {
 }
 
 impl Daemon {
+    /// Returns its program and its arguments.
+    pub(crate) fn words(&self) -> Vec<OsString> {
+        [self.program.clone().into()].into_iter().chain(self.args.iter().cloned()).collect()
+    }
+
+    /// Returns the same for a caller that is root, and cannot change the user itself.
+    pub(crate) fn words_for_root(&self, servers: &Servers) -> Vec<OsString> {
+        if self.needs_root {
+            return self.words();
+        }
+        let (uid, gid) = (format!("--reuid={}", servers.user.uid), format!("--regid={}", servers.user.gid));
+        [vec!["setpriv".into(), uid.into(), gid.into(), "--clear-groups".into()], self.words()].concat()
+    }
+
     /// Starts the daemon: in the machine's namespace, as the servers' user, in a session of its own, with a clean
     /// environment, no input, and its output in its log. It keeps running when this process ends.
     pub(crate) fn start(&self, layout: &Layout, servers: &Servers) -> Result<Running, LabError> {
@@ -56,10 +72,14 @@ impl Daemon {
         let err = out.try_clone().map_err(LabError::file("open", &log))?;
 
         let mut command = Command::new(&servers.setsid);
-        // setsid(1) replaces itself with the program, so the pid stays the same.
+        // setsid(1) and the other programs on the way replace themselves with the next one, so the pid stays the same.
+        let with_own_etc = layout.on(self.host).with_own_etc();
+        if with_own_etc.is_empty() && !self.needs_root {
+            command.args(self.words()).gid(servers.user.gid).uid(servers.user.uid);
+        } else {
+            command.args(with_own_etc).args(self.words_for_root(servers));
+        }
         command
-            .arg(&self.program)
-            .args(&self.args)
             .env_clear()
             .env("HOME", &servers.user.home)
             .env("USER", &servers.user.name)
@@ -69,9 +89,7 @@ impl Daemon {
             .current_dir("/")
             .stdin(Stdio::null())
             .stdout(out)
-            .stderr(err)
-            .gid(servers.user.gid)
-            .uid(servers.user.uid);
+            .stderr(err);
         let child = within(&layout.on(self.host).target, || command.spawn())?
             .map_err(|source| LabError::Start { daemon: self.to_string(), source })?;
 

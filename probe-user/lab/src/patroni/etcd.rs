@@ -12,7 +12,7 @@ const PEER_PORT: u16 = 2380;
 
 /// Returns `ADDRESS:PORT` of each member.
 pub(crate) fn addresses(shape: &Shape) -> Vec<String> {
-    shape.etcd.iter().map(|host| format!("{}:{CLIENT_PORT}", host.address)).collect()
+    shape.etcd.iter().map(|host| format!("{}:{CLIENT_PORT}", shape.host(*host))).collect()
 }
 
 pub(crate) fn endpoint(host: Machine) -> String {
@@ -21,15 +21,14 @@ pub(crate) fn endpoint(host: Machine) -> String {
 
 /// Returns the daemon for the member on this machine.
 pub(crate) fn member(layout: &Layout, servers: &Servers, shape: &Shape, host: Machine) -> Daemon {
-    let client = endpoint(host);
-    let peer = format!("http://{}:{PEER_PORT}", host.address);
+    let known_as = shape.host(host);
     let options = [
         ("--name", host.name.to_owned()),
         ("--data-dir", layout.on(host).home.join("etcd").display().to_string()),
-        ("--listen-client-urls", format!("{client},http://127.0.0.1:{CLIENT_PORT}")),
-        ("--advertise-client-urls", client),
-        ("--listen-peer-urls", peer.clone()),
-        ("--initial-advertise-peer-urls", peer),
+        ("--listen-client-urls", format!("{},http://127.0.0.1:{CLIENT_PORT}", endpoint(host))),
+        ("--advertise-client-urls", format!("http://{known_as}:{CLIENT_PORT}")),
+        ("--listen-peer-urls", format!("http://{}:{PEER_PORT}", host.address)),
+        ("--initial-advertise-peer-urls", format!("http://{known_as}:{PEER_PORT}")),
         ("--initial-cluster", initial_cluster(shape)),
         ("--initial-cluster-token", layout.name().to_string()),
         ("--initial-cluster-state", "new".to_owned()),
@@ -37,7 +36,7 @@ pub(crate) fn member(layout: &Layout, servers: &Servers, shape: &Shape, host: Ma
         ("--election-timeout", shape.etcd_timeouts.election_ms.to_string()),
     ];
     let args = options.into_iter().flat_map(|(option, value)| [option.into(), value.into()]).collect();
-    Daemon { name: "etcd", host, program: servers.etcd.clone(), args }
+    Daemon { name: "etcd", host, program: servers.etcd.clone(), args, needs_root: false }
 }
 
 /// Returns how much longer than usual a lab waits: for two elections, each after up to twice the timeout.
@@ -49,7 +48,7 @@ fn initial_cluster(shape: &Shape) -> String {
     shape
         .etcd
         .iter()
-        .map(|host| format!("{host}=http://{}:{PEER_PORT}", host.address))
+        .map(|host| format!("{host}=http://{}:{PEER_PORT}", shape.host(*host)))
         .collect::<Vec<_>>()
         .join(",")
 }

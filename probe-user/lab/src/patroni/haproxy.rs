@@ -69,6 +69,11 @@ defaults
 ",
         socket.display()
     );
+    let mut resolvers = "";
+    if shape.has_names {
+        let _ = write!(text, "\nresolvers lab\n    nameserver dns {}:53\n", Machine::DNS.address);
+        resolvers = " resolvers lab resolve-prefer ipv4";
+    }
     for (proxy, port, check) in
         [("primary", PRIMARY_PORT, "GET /read-write"), ("replica", REPLICA_PORT, "OPTIONS /replica")]
     {
@@ -85,8 +90,8 @@ listen {proxy}
         for host in &shape.nodes {
             let _ = writeln!(
                 text,
-                "    server {host} {}:{} maxconn 100 check port 8008",
-                host.address,
+                "    server {host} {}:{} maxconn 100 check port 8008{resolvers}",
+                shape.host(*host),
                 shape.port()
             );
         }
@@ -97,7 +102,7 @@ listen {proxy}
 pub(crate) fn daemon(layout: &Layout, servers: &Servers, host: Machine) -> Daemon {
     let config = layout.on(host).home.join("haproxy.cfg");
     let args = vec!["-db".into(), "-f".into(), config.into()];
-    Daemon { name: "haproxy", host, program: servers.haproxy.clone(), args }
+    Daemon { name: "haproxy", host, program: servers.haproxy.clone(), args, needs_root: false }
 }
 
 /// Asks the admin socket (`show stat`) for the state of every server.

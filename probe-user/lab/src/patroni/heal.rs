@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::{config::SUPERUSER, etcd, haproxy, health::Probe};
+use super::{config::SUPERUSER, etcd, haproxy, health::Probe, keepalived, machines::around_the_cluster};
 use crate::{
     Lab, LabError, LabMachine, LabView, create::BEAT, layout::Machine, lifecycle, network, processes,
 };
@@ -64,6 +64,9 @@ impl Lab {
                         };
                     }
                     if problems.is_empty() {
+                        if self.inventory().virtual_address.is_some() {
+                            keepalived::forget_holder(self.layout())?;
+                        }
                         return Ok(Healed { took: began.elapsed(), repaired: std::mem::take(&mut repaired) });
                     }
                     if began.elapsed() > patience {
@@ -88,6 +91,7 @@ impl Lab {
     }
 
     async fn start_missing(&self, probe: &Probe, repaired: &mut Vec<String>) -> Result<(), LabError> {
+        repaired.extend(self.start_those_missing(&around_the_cluster(self.layout(), &self.shape()))?);
         let mut etcds = Vec::new();
         for host in &self.shape().etcd {
             if self.pids_on(*host).etcd.is_none() {
@@ -137,6 +141,10 @@ impl Lab {
                 let synchronous = self.inventory().patroni.synchronous == Some(true);
                 problems.extend(view.problems(&probe.nodes, synchronous));
                 let leader = view.leader().map_or("no node", |leader| &leader.name);
+                if let Some(follows) = self.shape().virtual_address {
+                    let holders = keepalived::holders(self.layout(), &self.shape());
+                    problems.extend(keepalived::problem(&holders, follows, leader));
+                }
                 for host in self.shape().proxies() {
                     let servers =
                         haproxy::servers(&self.layout().on(host).haproxy_socket()).unwrap_or_default();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Shape, haproxy};
+use super::{Shape, haproxy, keepalived};
 use crate::{HostStatus, Lab, LabError, LabMachine, LabStatus, layout::Machine, network::runtime};
 use netsplit_agent::host::within;
 use netsplit_model::events::{MemberKey, Streaming};
@@ -249,6 +249,14 @@ impl Lab {
                 }
             })
             .collect();
+        let leader = view.leader().map_or("no node", |leader| &leader.name);
+        let holders = keepalived::holders(self.layout(), &shape);
+        let problems = Vec::from_iter(
+            shape.virtual_address.and_then(|follows| keepalived::problem(&holders, follows, leader)),
+        );
+        // Clients use the HAProxy beside the virtual address.
+        let proxy = holders.into_iter().chain(shape.proxies()).next();
+        let servers = proxy.and_then(|host| haproxy::servers(&self.layout().on(host).haproxy_socket()).ok());
         Ok(LabStatus {
             schema: 1,
             name: self.layout().name().to_string(),
@@ -256,9 +264,10 @@ impl Lab {
             leader: view.leader().map(|leader| leader.name.clone()),
             patroni: self.options().patroni,
             paused: view.paused,
-            healthy: view.problems(&shape.nodes, false).is_empty(),
+            healthy: view.problems(&shape.nodes, false).is_empty() && problems.is_empty(),
+            problems,
             hosts,
-            haproxy: haproxy::servers(&self.layout().haproxy_socket()).unwrap_or_default(),
+            haproxy: servers.unwrap_or_default(),
             ..LabStatus::default()
         })
     }

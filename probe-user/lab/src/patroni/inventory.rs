@@ -10,13 +10,15 @@ use netsplit_model::cluster::{
 
 /// Returns a lab's inventory.
 pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
-    let at = |port| SocketAddr::new(LabMachine::Ha.address().into(), port);
     let proxies = ["primary", "replica"].map(|proxy| (proxy.to_owned(), proxy.to_owned()));
     let shape = Shape::of(options);
+    let entry = shape.entry(LabMachine::Ha.into()).address;
+    let at = |port| SocketAddr::new(entry.into(), port);
     let machine = |host: Machine| Node::new(host.name, layout.on(host).target, host.address.into());
     // `Inventory::with_lab_machines` knows the usual single member.
     let stores = shape.stores().filter(|_| shape.etcd != [LabMachine::Dcs.into()] || !shape.sites.is_empty());
-    let proxies_on = shape.proxies().into_iter().filter(|_| !shape.sites.is_empty());
+    let proxies_on =
+        shape.proxies().into_iter().filter(|_| !shape.sites.is_empty() || shape.virtual_address.is_some());
     let without_postgres = |host| Node { postgres_port: 0, rest_port: 0, ..machine(host) };
     let nodes = shape.nodes.iter().map(|&host| Node {
         pgbouncer: shape
@@ -41,9 +43,10 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
             on: stores.map(without_postgres).collect(),
             ..EtcdEndpoints::at(shape.etcd.iter().copied().map(etcd::endpoint).collect())
         },
-        haproxy: Some(HaproxyEndpoints {
+        virtual_address: shape.virtual_address.map(|_| entry.into()),
+        haproxy: shape.proxies().first().map(|first| HaproxyEndpoints {
             replica: Some(at(haproxy::REPLICA_PORT)),
-            stats_socket: Some(layout.haproxy_socket()),
+            stats_socket: Some(layout.on(*first).haproxy_socket()),
             on: proxies_on.map(without_postgres).collect(),
             proxies: BTreeMap::from(proxies),
             ..HaproxyEndpoints::at(at(haproxy::PRIMARY_PORT))

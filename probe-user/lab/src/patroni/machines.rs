@@ -7,11 +7,14 @@ use std::{
 
 use rustix::process::Signal;
 
-use super::{Shape, config, daemon::Daemon, etcd, haproxy, pgbouncer, servers::Servers, watchdog};
+use super::{
+    Shape, config, daemon::Daemon, dnsmasq, etcd, haproxy, keepalived, pgbouncer, servers::Servers,
+    shape::VIRTUAL_ADDRESS, watchdog,
+};
 use crate::{
     EtcdMembers, Lab, LabError, LabMachine, Layout, Options, layout::Machine, lifecycle, network, processes,
 };
-use netsplit_model::cluster::Node;
+use netsplit_model::cluster::{Node, lab_setting};
 
 /// The processes of one machine. `None` if the machine does not have the server, or it is not running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,7 +54,17 @@ impl Lab {
 
     /// Kills every process of a machine, as a power cut does.
     pub fn kill_host(&self, host: LabMachine) -> Result<(), LabError> {
-        processes::kill_all(&[self.layout().target(host)])
+        self.end_processes(host.into())
+    }
+
+    /// A machine that boots again does not hold the virtual address.
+    fn end_processes(&self, host: Machine) -> Result<(), LabError> {
+        let target = self.layout().on(host).target;
+        processes::kill_all(std::slice::from_ref(&target))?;
+        if self.inventory().virtual_address.is_some() {
+            network::remove_address(&target, VIRTUAL_ADDRESS)?;
+        }
+        Ok(())
     }
 
     /// Switches a machine off. Its link goes down first, so that no peer notices the end of its processes.
@@ -68,7 +81,7 @@ impl Lab {
         let (target, shape) = (self.layout().on(host).target, self.shape());
         network::switch_power(&target, on)?;
         if !on {
-            return processes::kill_all(&[target]);
+            return self.end_processes(host);
         }
         if shape.etcd.contains(&host) {
             self.start_etcd_on(host)?;
@@ -76,7 +89,13 @@ impl Lab {
         if shape.nodes.contains(&host) {
             self.start_patroni_on(host)?;
         }
-        if shape.proxies().contains(&host) { self.start_haproxy_on(host) } else { Ok(()) }
+        if shape.proxies().contains(&host) {
+            self.start_haproxy_on(host)?;
+        }
+        for daemon in around_the_cluster(self.layout(), &shape).iter().filter(|it| it.host == host) {
+            self.start_if_missing(daemon)?;
+        }
+        Ok(())
     }
 
     /// Starts Patroni on a node. Patroni starts PostgreSQL, or manages the one that already runs.
@@ -114,9 +133,13 @@ impl Lab {
 
     /// Starts a node's watchdog and pgbouncer, if the lab has them and they do not run. Returns what it has started, in words.
     pub(crate) fn start_beside_patroni(&self, host: Machine) -> Result<Vec<String>, LabError> {
+        self.start_those_missing(&beside_patroni(self.layout(), &self.servers()?, &self.options(), host))
+    }
+
+    /// Returns what it has started, in words.
+    pub(crate) fn start_those_missing(&self, all: &[Daemon]) -> Result<Vec<String>, LabError> {
         let servers = self.servers()?;
-        let all = beside_patroni(self.layout(), &servers, &self.options(), host);
-        let missing = all.iter().filter(|it| self.pid(host, it.name).is_none());
+        let missing = all.iter().filter(|it| self.pid(it.host, it.name).is_none());
         missing.map(|it| Ok(format!("started {}", it.start(self.layout(), &servers)?.daemon))).collect()
     }
 
@@ -135,7 +158,7 @@ impl Lab {
     }
 
     pub fn start_haproxy(&self) -> Result<(), LabError> {
-        self.start_haproxy_on(LabMachine::Ha.into())
+        self.shape().proxies().first().map_or(Ok(()), |host| self.start_haproxy_on(*host))
     }
 
     pub(crate) fn start_haproxy_on(&self, host: Machine) -> Result<(), LabError> {
@@ -144,7 +167,8 @@ impl Lab {
     }
 
     pub(crate) fn servers(&self) -> Result<Servers, LabError> {
-        Servers::locate(self.inventory().lab.as_ref().map_or(Options::PATRONI, |lab| &lab.patroni))
+        let options = self.options();
+        Servers::locate(&options.patroni, options.settings.value(lab_setting::POSTGRES))
     }
 
     pub(crate) fn has_watchdog(&self) -> bool {
@@ -153,7 +177,7 @@ impl Lab {
 
     pub(crate) fn etcd_members(&self) -> EtcdMembers {
         match self.inventory().lab.as_ref().map(|lab| lab.etcd_members) {
-            Some(3) => EtcdMembers::Three,
+            Some(3..) => EtcdMembers::Three,
             _ => EtcdMembers::One,
         }
     }
@@ -179,10 +203,13 @@ impl Lab {
         }
         let login = config::SUPERUSER;
         let place = self.layout().on(host);
+        let mut words = place.with_own_etc();
+        words.push(program.to_owned());
         let mut machine = Node::new(host.name, place.target, host.address.into());
         machine.dir = Some(place.home).filter(|home| home.is_dir());
-        let mut command = Command::new(program);
+        let mut command = Command::new(&words[0]);
         command
+            .args(&words[1..])
             .args(args)
             .envs(self.inventory().variables(&machine))
             .env("PATH", path)
@@ -195,10 +222,12 @@ impl Lab {
         if self.shape().nodes.contains(&host) {
             command.env("PGHOST", self.layout().on(host).socket_dir()).env("PGPORT", "5432");
         } else {
-            let port = haproxy::PRIMARY_PORT.to_string();
-            let site = self.shape().sites.into_iter().find(|site| site.machines().any(|own| own == host));
+            let shape = self.shape();
+            let site = shape.sites.iter().find(|site| site.machines().any(|own| own == host));
             let proxy = site.and_then(|site| site.proxy).unwrap_or(LabMachine::Ha.into());
-            command.env("PGHOST", proxy.address.to_string()).env("PGPORT", port);
+            command
+                .env("PGHOST", shape.host(shape.entry(proxy)))
+                .env("PGPORT", shape.entry_port().to_string());
         }
         Ok(command)
     }
@@ -214,6 +243,15 @@ pub(super) fn beside_patroni(
     let shape = Shape::of(options);
     let watchdog = options.watchdog.then(|| watchdog::daemon(layout, servers, &shape, host));
     watchdog.into_iter().chain(shape.pgbouncer.then(|| pgbouncer::daemon(layout, host))).collect()
+}
+
+/// Returns the DNS server and each keepalived, as far as the lab has them.
+pub(super) fn around_the_cluster(layout: &Layout, shape: &Shape) -> Vec<Daemon> {
+    let mut all = Vec::from_iter(shape.has_names.then(|| dnsmasq::daemon(layout)));
+    if shape.virtual_address.is_some() {
+        all.extend(shape.nodes.iter().map(|host| keepalived::daemon(layout, *host)));
+    }
+    all
 }
 
 /// Kills Patroni on each node of a lab, so that it does not start PostgreSQL again.

@@ -3,12 +3,13 @@
 pub(crate) mod config;
 mod create;
 mod daemon;
-
+mod dnsmasq;
 mod etcd;
 mod haproxy;
 mod heal;
 mod health;
 mod inventory;
+mod keepalived;
 mod leaders;
 mod machines;
 mod pgbouncer;

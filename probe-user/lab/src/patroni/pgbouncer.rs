@@ -34,5 +34,5 @@ log_disconnections = 0
 
 pub(crate) fn daemon(layout: &Layout, host: Machine) -> Daemon {
     let program = program(NAME).unwrap_or_else(|| NAME.into());
-    Daemon { name: NAME, host, program, args: vec![config_file(layout, host).into()] }
+    Daemon { name: NAME, host, program, args: vec![config_file(layout, host).into()], needs_root: false }
 }

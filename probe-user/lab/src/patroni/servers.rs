@@ -2,11 +2,12 @@
 
 use std::{fs, path::PathBuf};
 
-use super::{Shape, pgbouncer};
+use super::{Shape, dnsmasq, keepalived, pgbouncer};
 use crate::{LabError, Options};
+use netsplit_model::cluster::lab_setting::{POSTGRES, postgres_major};
 pub(crate) use netsplit_setup::find::User;
 use netsplit_setup::{
-    find::{postgres_bin, program, user},
+    find::{postgres_bin, postgres_bin_of, program, user},
     patroni::{FOLDER, bin as patroni_bin},
 };
 
@@ -27,16 +28,25 @@ pub(crate) struct Servers {
 impl Servers {
     /// Finds the programs of every lab, and checks those that only this lab runs.
     pub(crate) fn of_lab(options: &Options) -> Result<Self, LabError> {
-        let servers = Self::locate(&options.patroni)?;
-        if Shape::of(options).pgbouncer && program(pgbouncer::NAME).is_none() {
-            let what = vec![pgbouncer::NAME.to_owned()];
-            return Err(LabError::Missing { what, patroni: options.patroni.clone() });
+        let servers = Self::locate(&options.patroni, options.settings.value(POSTGRES))?;
+        let shape = Shape::of(options);
+        let programs = [
+            (pgbouncer::NAME, shape.pgbouncer),
+            (keepalived::NAME, shape.virtual_address.is_some()),
+            (dnsmasq::NAME, shape.has_names),
+        ];
+        let missing = programs.into_iter().filter(|(name, is_run)| *is_run && program(name).is_none());
+        let what: Vec<_> = missing.map(|(name, _)| name.to_owned()).collect();
+        if what.is_empty() {
+            Ok(servers)
+        } else {
+            Err(LabError::Missing { what, patroni: options.patroni.clone() })
         }
-        Ok(servers)
     }
 
-    /// Finds every program. The error names all that are missing.
-    pub(crate) fn locate(patroni: &str) -> Result<Self, LabError> {
+    /// Finds the programs of every lab. `postgres` is a value of `cluster.postgres`. The error names all that are missing.
+    pub(crate) fn locate(patroni: &str, postgres: Option<&str>) -> Result<Self, LabError> {
+        let chosen = postgres.map(chosen_postgres).transpose()?;
         let mut missing = Vec::new();
         let mut need = |what: String, found: Option<PathBuf>| {
             found.unwrap_or_else(|| {
@@ -44,7 +54,7 @@ impl Servers {
                 PathBuf::new()
             })
         };
-        let postgres_bin = need("PostgreSQL's server".to_owned(), postgres_bin());
+        let postgres_bin = need("PostgreSQL's server".to_owned(), chosen.or_else(postgres_bin));
         let etcd = need("etcd".to_owned(), program("etcd"));
         let haproxy = need("haproxy".to_owned(), program("haproxy"));
         let setsid = need("setsid (util-linux)".to_owned(), program("setsid"));
@@ -85,6 +95,20 @@ impl Servers {
             },
         }
     }
+}
+
+/// Returns the folder with the programs that a value of `cluster.postgres` means.
+fn chosen_postgres(value: &str) -> Result<PathBuf, LabError> {
+    if let Some(major) = postgres_major(value) {
+        return postgres_bin_of(major).ok_or(LabError::NoPostgres { major });
+    }
+    let folder = PathBuf::from(value);
+    if !folder.join("initdb").is_file() {
+        return Err(LabError::Setting(format!(
+            "{value} has no `initdb`; set `{POSTGRES}` to the folder that has it, or to a major version"
+        )));
+    }
+    Ok(folder)
 }
 
 /// Returns the other versions of Patroni that are installed, in words.

@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use serde_json::{Map, Value, json};
 
-use super::{Shape, haproxy::PRIMARY_PORT};
+use super::{Shape, shape::Follows};
 use crate::{LabMachine, layout::Machine};
 use netsplit_model::cluster::{Client, LabFacts, PatroniSetup, Timings, lab_setting, merge};
 
@@ -16,6 +16,9 @@ pub struct Settings {
     /// `timeout_connect`, `timeout_check` and `shutdown_sessions`. `cluster.nodes=5`, `cluster.etcd=pg1+pg2+dcs`, `cluster.pgbouncer=true` and
     /// `cluster.round_trip=20ms` change the machines. `client.route=hosts` gives clients a list of all hosts instead of HAProxy, and
     /// `client.connect_timeout=SECONDS` is libpq's.
+    ///
+    /// `cluster.layout=pooled` puts etcd, pgbouncer and HAProxy on each node, behind a virtual address. `client.route=address` keeps such an address
+    /// on the primary. `cluster.names=true` adds a DNS server, and `cluster.postgres=16` chooses PostgreSQL's version.
     ///
     /// `etcd.election_timeout=5s` and `etcd.heartbeat_interval=500ms` change etcd's members.
     ///
@@ -97,8 +100,17 @@ impl Settings {
 
     /// Returns how clients connect, if that is not the default.
     pub(crate) fn client(&self, shape: &Shape) -> Option<Client> {
-        let is_usual = self.value(lab_setting::ROUTE) != Some("hosts") && self.connect_timeout().is_none();
+        let is_by_haproxy = !self.lists_hosts() && shape.virtual_address != Some(Follows::Primary);
+        let is_usual = is_by_haproxy && !shape.has_names && self.connect_timeout().is_none();
         (!is_usual).then(|| Client { connect: self.route(shape, LabMachine::Ha.into()), from: None })
+    }
+
+    pub(crate) fn is_pooled(&self) -> bool {
+        self.value(lab_setting::LAYOUT) == Some("pooled")
+    }
+
+    fn lists_hosts(&self) -> bool {
+        self.value(lab_setting::ROUTE) == Some("hosts")
     }
 
     fn connect_timeout(&self) -> Option<&str> {
@@ -107,12 +119,12 @@ impl Settings {
 
     /// Returns the connection string of clients whose `HAProxy` runs on this machine.
     pub(crate) fn route(&self, shape: &Shape, proxy: Machine) -> String {
-        let route = if self.value(lab_setting::ROUTE) == Some("hosts") {
-            let hosts: Vec<_> = shape.nodes.iter().map(|host| host.address.to_string()).collect();
+        let route = if self.lists_hosts() {
+            let hosts: Vec<_> = shape.nodes.iter().map(|host| shape.host(*host)).collect();
             let ports = vec![shape.port().to_string(); hosts.len()];
             format!("host={} port={} target_session_attrs=read-write", hosts.join(","), ports.join(","))
         } else {
-            format!("host={} port={PRIMARY_PORT}", proxy.address)
+            format!("host={} port={}", shape.host(shape.entry(proxy)), shape.entry_port())
         };
         route
             + &self.connect_timeout().map(|seconds| format!(" connect_timeout={seconds}")).unwrap_or_default()

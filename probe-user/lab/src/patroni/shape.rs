@@ -1,16 +1,29 @@
 //! Which machines Patroni's lab has, and what runs on each.
 
-use super::pgbouncer;
+use super::{dnsmasq, haproxy, pgbouncer};
 use crate::{
     EtcdMembers, LabMachine, Options, Settings,
     layout::Machine,
     sites::{self, LabSite},
 };
 use netsplit_model::cluster::lab_setting::{
-    ETCD, EtcdTimeouts, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP, SITE, SITES_ROUND_TRIP,
+    ETCD, EtcdTimeouts, LAYOUT, NAMES, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP, ROUTE, SITE,
+    SITES_ROUND_TRIP,
 };
 use netsplit_model::system::Word;
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::Ipv4Addr};
+
+/// The address that keepalived moves among the nodes.
+pub(crate) const VIRTUAL_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 88, 0, 100);
+
+/// What a node must have to hold the virtual address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Follows {
+    /// A running `HAProxy`. Each node has one.
+    Haproxy,
+    /// The primary. The lab has no `HAProxy`.
+    Primary,
+}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Shape {
@@ -19,6 +32,9 @@ pub(crate) struct Shape {
     pub etcd: Vec<Machine>,
     pub etcd_timeouts: EtcdTimeouts,
     pub pgbouncer: bool,
+    pub virtual_address: Option<Follows>,
+    /// Whether the programs know each other by names.
+    pub has_names: bool,
     pub sites: Vec<LabSite>,
 }
 
@@ -29,10 +45,12 @@ impl Shape {
         let sizes = sites::sizes(&texts, count);
         let count = if sizes.is_empty() { count.unwrap_or(3) } else { sizes.iter().sum() };
         let nodes: Vec<_> = Machine::postgres().take(count.into()).collect();
+        let is_pooled = options.settings.is_pooled();
         let etcd = match (value(ETCD), options.etcd) {
             (Some(names), _) => named(names).collect(),
             (None, _) if !sizes.is_empty() => Machine::stores().take(sizes.len()).collect(),
             (None, EtcdMembers::One) => vec![LabMachine::Dcs.into()],
+            (None, EtcdMembers::Three) if is_pooled && nodes.len() > 2 => nodes.clone(),
             (None, EtcdMembers::Three) => {
                 nodes.iter().copied().chain([LabMachine::Dcs.into()]).take(3).collect()
             }
@@ -41,7 +59,12 @@ impl Shape {
             nodes,
             etcd,
             etcd_timeouts: EtcdTimeouts::of_lab(&texts),
-            pgbouncer: value(PGBOUNCER) == Some("true"),
+            pgbouncer: value(PGBOUNCER).map_or(is_pooled, |it| it == "true"),
+            virtual_address: match value(ROUTE) {
+                Some("address") => Some(Follows::Primary),
+                _ => is_pooled.then_some(Follows::Haproxy),
+            },
+            has_names: value(NAMES) == Some("true"),
             sites: Vec::new(),
         };
         shape.sites = if sizes.is_empty() { named_sites(&texts) } else { shape.shared_by(&sizes) };
@@ -64,9 +87,30 @@ impl Shape {
         sites
     }
 
-    /// Returns the machines of `HAProxy`: the one for applications outside the sites, and that of each site.
+    /// Returns the machines of `HAProxy`. Without a virtual address, those are the one for applications outside the sites, and that of each site.
     pub(crate) fn proxies(&self) -> Vec<Machine> {
-        [LabMachine::Ha.into()].into_iter().chain(self.sites.iter().filter_map(|site| site.proxy)).collect()
+        let of_sites = self.sites.iter().filter_map(|site| site.proxy);
+        match self.virtual_address {
+            None => [LabMachine::Ha.into()].into_iter().chain(of_sites).collect(),
+            Some(Follows::Haproxy) => self.nodes.clone(),
+            Some(Follows::Primary) => Vec::new(),
+        }
+    }
+
+    /// Returns how programs call a machine: by its name or by its address.
+    pub(crate) fn host(&self, machine: Machine) -> String {
+        if self.has_names { format!("{machine}.{}", dnsmasq::DOMAIN) } else { machine.address.to_string() }
+    }
+
+    /// Returns where clients connect whose site has its `HAProxy` on this machine. In a lab with a virtual address, they all use that.
+    pub(crate) fn entry(&self, proxy: Machine) -> Machine {
+        let moving = Machine { name: dnsmasq::VIRTUAL_NAME, address: VIRTUAL_ADDRESS };
+        if self.virtual_address.is_some() { moving } else { proxy }
+    }
+
+    /// Returns the port of that entry which leads to the primary.
+    pub(crate) fn entry_port(&self) -> u16 {
+        if self.virtual_address == Some(Follows::Primary) { self.port() } else { haproxy::PRIMARY_PORT }
     }
 
     /// Returns the machines that run only etcd.
@@ -83,6 +127,7 @@ impl Shape {
         let always = [LabMachine::Dcs, LabMachine::Ha, LabMachine::Mon].map(Machine::from);
         let mut servers = self.servers();
         servers.extend(self.sites.iter().flat_map(|site| site.proxy.into_iter().chain(site.client)));
+        servers.extend(self.has_names.then_some(Machine::DNS));
         Machine::possible().into_iter().filter(|it| always.contains(it) || servers.contains(it)).collect()
     }
 
@@ -95,6 +140,11 @@ impl Shape {
         if self.sites.is_empty() {
             let fix = "a round trip between sites is set, but the lab has no sites; add `--sites 3`";
             return settings.value(SITES_ROUND_TRIP).map_or(Ok(()), |_| Err(fix.to_owned()));
+        }
+        if self.virtual_address.is_some() {
+            return Err(format!(
+                "a virtual address cannot move between sites; leave out the sites, or `{LAYOUT}=pooled` and `{ROUTE}=address`"
+            ));
         }
         let count: u8 = sites::sizes(&settings.texts(), settings.value(NODES).and_then(|it| it.parse().ok()))
             .iter()
@@ -157,7 +207,7 @@ fn named_sites(settings: &[String]) -> Vec<LabSite> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::cluster::{HaproxyChecks, Timings};
+    use netsplit_model::cluster::{HaproxyChecks, LocalConnection, Timings};
 
     fn options(set: &[&str]) -> Options {
         let dynamic = set.iter().map(|it| it.parse().unwrap()).collect();
@@ -177,6 +227,38 @@ mod tests {
             assert!(options(&[setting]).check().is_err(), "{setting}");
             options(&[setting, "cluster.nodes=7"]).check().unwrap();
         }
+    }
+
+    #[test]
+    fn other_settings_change_the_pooled_layout() {
+        let pooled = |more: &[&str]| {
+            let mut options = Options::default();
+            let set = ["cluster.layout=pooled"].iter().chain(more);
+            options.add_settings(Settings {
+                dynamic: set.map(|it| it.parse().unwrap()).collect(),
+                tags: Vec::new(),
+            });
+            options
+        };
+        let usual = pooled(&["cluster.nodes=5"]).inventory();
+        assert_eq!(usual.lab.as_ref().unwrap().local, LocalConnection::Socket);
+        assert_eq!((usual.etcd.endpoints.len(), usual.haproxy.as_ref().unwrap().on.len()), (5, 5));
+        assert!(usual.nodes.iter().all(|node| node.pgbouncer.is_some()));
+        assert_eq!(usual.written_to(), "host=10.88.0.100 port=5000");
+        assert_eq!(pooled(&["cluster.names=true"]).inventory().written_to(), "host=db.lab.test port=5000");
+        let direct = pooled(&["client.route=address", "cluster.pgbouncer=false"]).inventory();
+        assert_eq!((direct.written_to().as_str(), &direct.haproxy), ("host=10.88.0.100 port=5432", &None));
+        assert!(pooled(&["cluster.sites=3"]).check().is_err());
+
+        let mut plain = pooled(&[]);
+        plain.add_settings(Settings {
+            dynamic: vec!["cluster.layout=plain".parse().unwrap()],
+            tags: Vec::new(),
+        });
+        assert_eq!(
+            (plain.local, plain.etcd, plain.inventory().virtual_address),
+            (LocalConnection::Tcp, EtcdMembers::One, None)
+        );
     }
 
     #[test]

@@ -1,8 +1,8 @@
-"""A watchdog for machines without /dev/watchdog: watchdog.py DEVICE [SERVERS]
+"""A watchdog for machines without /dev/watchdog: watchdog.py DEVICE [SERVERS [ADDRESS]]
 
 Patroni's driver `testing` writes to the pipe DEVICE what it would tell the kernel's watchdog. If Patroni is silent for longer than it
 announced, the machine is reset. A host with systemd reboots. In a network namespace, all processes are killed, and SERVERS start again:
-a JSON object with the command of each.
+a JSON object with the command of each. The machine also loses the virtual ADDRESS.
 """
 
 import json
@@ -19,6 +19,7 @@ BOOT_S = 10
 
 device = sys.argv[1]
 servers = json.loads(sys.argv[2]) if len(sys.argv) > 2 else None
+virtual_address = sys.argv[3] if len(sys.argv) > 3 else None
 
 
 def others():
@@ -44,6 +45,8 @@ def reset():
             except ProcessLookupError:
                 pass
         time.sleep(0.01)
+    if virtual_address:
+        subprocess.run(["ip", "address", "flush", "to", f"{virtual_address}/32"], check=True)
     time.sleep(BOOT_S)
     home = os.path.dirname(device)
     for name, command in servers.items():
@@ -53,6 +56,10 @@ def reset():
 
 if not os.path.exists(device):
     os.mkfifo(device)
+    if virtual_address:
+        # The watchdog is root then, and Patroni is not.
+        folder = os.stat(os.path.dirname(device))
+        os.chown(device, folder.st_uid, folder.st_gid)
 pipe = os.open(device, os.O_RDWR)
 timeout, armed = 60, False
 while True:

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{Shape, config, daemon::Daemon, etcd, pgbouncer, servers::Servers};
+use super::{
+    Shape, config, daemon::Daemon, etcd, haproxy, keepalived, pgbouncer, servers::Servers,
+    shape::VIRTUAL_ADDRESS,
+};
 use crate::{Layout, layout::Machine};
 
 pub(crate) const NAME: &str = "watchdog";
@@ -16,22 +19,26 @@ pub(crate) const PROGRAM: &str = include_str!("watchdog.py");
 pub(crate) fn daemon(layout: &Layout, servers: &Servers, shape: &Shape, host: Machine) -> Daemon {
     let etcd = shape.etcd.contains(&host).then(|| etcd::member(layout, servers, shape, host));
     let pooler = shape.pgbouncer.then(|| pgbouncer::daemon(layout, host));
-    let enabled = etcd.into_iter().chain(pooler).chain([config::daemon(layout, servers, host)]);
-    let commands: BTreeMap<_, Vec<_>> = enabled
-        .map(|server| {
-            let words = [server.program.into_os_string()].into_iter().chain(server.args);
-            (server.name, words.map(|word| word.to_string_lossy().into_owned()).collect())
-        })
-        .collect();
-    Daemon {
-        name: NAME,
-        host,
-        program: servers.patroni_bin.join("python3"),
-        args: vec![
-            "-c".into(),
-            PROGRAM.into(),
-            layout.on(host).watchdog().into(),
-            json!(commands).to_string().into(),
-        ],
+    let proxy = shape.proxies().contains(&host).then(|| haproxy::daemon(layout, servers, host));
+    let keepalived = shape.virtual_address.map(|_| keepalived::daemon(layout, host));
+    // Only root can end keepalived, and start it again.
+    let needs_root = keepalived.is_some();
+    let mut commands = BTreeMap::new();
+    for server in
+        [etcd, pooler, proxy, keepalived, Some(config::daemon(layout, servers, host))].into_iter().flatten()
+    {
+        let words = if needs_root { server.words_for_root(servers) } else { server.words() };
+        commands.insert(
+            server.name,
+            words.iter().map(|word| word.to_string_lossy().into_owned()).collect::<Vec<_>>(),
+        );
     }
+    let mut args = vec![
+        "-c".into(),
+        PROGRAM.into(),
+        layout.on(host).watchdog().into(),
+        json!(commands).to_string().into(),
+    ];
+    args.extend(shape.virtual_address.map(|_| VIRTUAL_ADDRESS.to_string().into()));
+    Daemon { name: NAME, host, program: servers.patroni_bin.join("python3"), args, needs_root }
 }

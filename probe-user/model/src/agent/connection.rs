@@ -16,12 +16,14 @@ pub struct Connection {
     pub side: Side,
 }
 
-/// A protocol that has ports.
+/// The protocol of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Transport {
     Tcp,
     Udp,
+    /// The advertisements of keepalived. They have no ports, so the port is 0.
+    Vrrp,
 }
 
 /// The end of a connection that a machine has.
@@ -39,6 +41,7 @@ impl Transport {
         match self {
             Self::Tcp => "tcp",
             Self::Udp => "udp",
+            Self::Vrrp => "vrrp",
         }
     }
 }

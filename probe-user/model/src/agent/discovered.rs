@@ -86,6 +86,12 @@ pub struct Survey {
     pub withheld: BTreeSet<String>,
     /// The round trip to each server of the request. `None` if it did not answer.
     pub round_trips: Vec<Option<Duration>>,
+    /// PostgreSQL's major version, if it runs.
+    #[doc(hidden)]
+    pub postgres_major: Option<u32>,
+    /// Whether the other members reach it by a name that its `/etc/hosts` lacks.
+    #[doc(hidden)]
+    pub needs_dns: bool,
 }
 
 /// What the database's container says of its PostgreSQL, and of Kubernetes.

@@ -81,6 +81,7 @@ fn watch_here(machine: &str, span: Duration, stop: &StopCheck<'_>) -> io::Result
     let mut connections = BTreeSet::new();
     let mut note = |Opening { transport, from, to }| {
         let side = match (is_own(from.ip()), is_own(to.ip())) {
+            (true, false) if transport == Transport::Vrrp => Side::Client,
             (true, true) => Side::Both,
             (false, true) => Side::Server,
             (false, false) if is_for_many(to.ip()) && !from.ip().is_unspecified() => Side::Server,
@@ -93,7 +94,7 @@ fn watch_here(machine: &str, span: Duration, stop: &StopCheck<'_>) -> io::Result
     sockets::established()?.into_iter().for_each(&mut note);
     while Instant::now() < end && !stop() {
         let Some(opening) = capture.next_opening()? else { continue };
-        if opening.transport == Transport::Tcp || datagrams.is_request(opening) {
+        if opening.transport != Transport::Udp || datagrams.is_request(opening) {
             note(opening);
         }
     }

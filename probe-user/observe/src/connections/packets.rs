@@ -17,25 +17,24 @@ const EVERY_PROTOCOL: u16 = 3_u16.to_be();
 /// The bytes of a packet that are kept: the longest header of IPv4, and the flags of TCP.
 const HEAD: u8 = 80;
 
-/// A program in classic BPF that keeps UDP, and TCP with SYN. All other traffic of a busy server stays in the kernel.
-const FILTER: [SockFilter; 17] = [
+/// A program in classic BPF that keeps UDP, VRRP, and TCP with SYN. All other traffic of a busy server stays in the kernel.
+const FILTER: [SockFilter; 16] = [
     SockFilter::new(0x30, 0, 0, 0),           //  0: load the first byte
     SockFilter::new(0x74, 0, 0, 4),           //  1: take its IP version
-    SockFilter::new(0x15, 0, 5, 4),           //  2: if it is not 4, go to 8
+    SockFilter::new(0x15, 0, 3, 4),           //  2: if it is not 4, go to 6
     SockFilter::new(0x30, 0, 0, 9),           //  3: load the protocol
     SockFilter::new(0xb1, 0, 0, 0),           //  4: X is the length of the header
-    SockFilter::new(0x15, 9, 0, 17),          //  5: keep UDP
-    SockFilter::new(0x15, 6, 0, 6),           //  6: if it is TCP, go to 13
-    SockFilter::new(0x06, 0, 0, 0),           //  7: drop
-    SockFilter::new(0x15, 0, 7, 6),           //  8: drop, unless the version is 6
-    SockFilter::new(0x30, 0, 0, 6),           //  9: load the next header
-    SockFilter::new(0x01, 0, 0, 40),          // 10: X is the length of the header
-    SockFilter::new(0x15, 3, 0, 17),          // 11: keep UDP
-    SockFilter::new(0x15, 0, 3, 6),           // 12: drop, unless it is TCP
-    SockFilter::new(0x50, 0, 0, 13),          // 13: load the flags, at X + 13
-    SockFilter::new(0x45, 0, 1, 0x02),        // 14: drop, unless SYN is set
-    SockFilter::new(0x06, 0, 0, HEAD as u32), // 15: keep
-    SockFilter::new(0x06, 0, 0, 0),           // 16: drop
+    SockFilter::new(0x05, 0, 0, 3),           //  5: go to 9
+    SockFilter::new(0x15, 0, 8, 6),           //  6: drop, unless the version is 6
+    SockFilter::new(0x30, 0, 0, 6),           //  7: load the next header
+    SockFilter::new(0x01, 0, 0, 40),          //  8: X is the length of the header
+    SockFilter::new(0x15, 4, 0, 17),          //  9: keep UDP
+    SockFilter::new(0x15, 3, 0, 112),         // 10: keep VRRP
+    SockFilter::new(0x15, 0, 3, 6),           // 11: drop, unless it is TCP
+    SockFilter::new(0x50, 0, 0, 13),          // 12: load the flags, at X + 13
+    SockFilter::new(0x45, 0, 1, 0x02),        // 13: drop, unless SYN is set
+    SockFilter::new(0x06, 0, 0, HEAD as u32), // 14: keep
+    SockFilter::new(0x06, 0, 0, 0),           // 15: drop
 ];
 
 pub struct Capture(Socket);
@@ -84,6 +83,9 @@ fn decode(packet: &[u8]) -> Option<Opening> {
         // SYN without ACK.
         6 if rest.get(13)? & 0x12 == 0x02 => Transport::Tcp,
         17 => Transport::Udp,
+        112 => {
+            return Some(Opening { transport: Transport::Vrrp, from: (from, 0).into(), to: (to, 0).into() });
+        }
         _ => return None,
     };
     let end = |address, at| Some(SocketAddr::new(address, u16::from_be_bytes(bytes(rest, at)?)));
@@ -99,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_syn_or_a_first_fragment_of_udp_opens_something() {
+    fn only_a_syn_vrrp_or_a_first_fragment_of_udp_opens_something() {
         let packet = |protocol, fragment, flags| {
             // The header has one word of options.
             let ip =
@@ -109,6 +111,10 @@ mod tests {
         let (from, to) = ("10.0.0.1:40000".parse().unwrap(), "10.0.0.2:5432".parse().unwrap());
         assert_eq!(decode(&packet(6, 0, 0x02)), Some(Opening { transport: Transport::Tcp, from, to }));
         assert_eq!(decode(&packet(17, 0, 0)), Some(Opening { transport: Transport::Udp, from, to }));
+        assert_eq!(
+            decode(&packet(112, 0, 0)).map(|it| (it.transport, it.to.port())),
+            Some((Transport::Vrrp, 0))
+        );
         assert_eq!(decode(&packet(6, 0, 0x12)), None);
         assert_eq!(decode(&packet(17, 185, 0)), None);
         assert_eq!(decode(&packet(6, 0, 0x02)[..30]), None);

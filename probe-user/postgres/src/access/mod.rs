@@ -55,6 +55,8 @@ pub(crate) struct Access {
     /// The connection string of the applications, if only their login works over the network.
     of_applications: Option<String>,
     is_lab: bool,
+    /// Whether `pg_hba.conf` is known to admit the clients by their hosts' names. A refusal is then a failed look-up, and no wrong login.
+    pub(crate) is_admitted_by_name: bool,
     /// What is missing, in words.
     pub(crate) troubles: Vec<String>,
 }
@@ -120,6 +122,7 @@ impl Access {
             postgres,
             postgres_tls,
             is_lab: cluster.lab.is_some(),
+            is_admitted_by_name: cluster.dns_of_lab().is_some(),
             troubles: if is_watched_from || is_written_from { troubles } else { Vec::new() },
         }
     }

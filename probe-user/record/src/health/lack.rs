@@ -28,6 +28,11 @@ pub(super) enum Lack<'a> {
     NoAcknowledgement {
         error: Option<&'a str>,
     },
+    /// A client that connects for each write fails with this error.
+    NoNewConnections {
+        client: String,
+        error: String,
+    },
     /// A reader's attempts have failed for this long.
     NoReads {
         client: String,

@@ -25,6 +25,9 @@ impl fmt::Display for Lack<'_> {
             Self::NoAcknowledgement { error: Some(error) } => {
                 write!(f, "the client's writes are not acknowledged ({error})")
             }
+            Self::NoNewConnections { client, error } => {
+                write!(f, "the client `{client}` cannot write over a new connection ({error})")
+            }
             Self::NoReads { client, length } => {
                 write!(f, "no read of the client `{client}` has had an answer for {}", seconds(*length))
             }
@@ -94,7 +97,7 @@ impl fmt::Display for NodeLack<'_> {
                 };
                 write!(f, "it has not {verb} the WAL of the last {}{why}", seconds(*length))
             }
-            Self::SilentPooler => f.write_str("pgbouncer does not answer"),
+            Self::SilentPooler => f.write_str("pgbouncer does not answer, or takes no clients"),
             Self::QueueInPooler { length } => {
                 write!(f, "clients of pgbouncer have waited for PostgreSQL for {}", seconds(*length))
             }

@@ -17,8 +17,9 @@ use crate::{
     wal::{NodeWal, Position, Positions, SAMPLING, Wal},
 };
 use netsplit_model::{
+    clients::{ClientPlan, Counts, Does, Session},
     clock::BootInstant,
-    events::{Checkpoint, ClientWrite, Event, EventKind, GapCause, NamedWrite, WriteOutcome},
+    events::{Checkpoint, ClientWrite, Event, EventKind, GapCause, NamedWrite, Watched, WriteOutcome},
 };
 
 /// A standby that gets no further for this long, while its leader is ahead, does not work.
@@ -98,6 +99,11 @@ impl<'a> Work<'a> {
         work.add_standbys(ordered, &Wal::of(ordered, coverage), nodes, moments);
         for node in nodes {
             work.add_pooler(ordered, node, moments);
+        }
+        for plan in ordered.iter().filter_map(|event| event.after::<ClientPlan>()) {
+            if plan.does == Does::Write && plan.counts == Counts::Always && plan.sessions == [Session::New] {
+                work.add_new_connections(ordered, coverage, &plan.name, moments);
+            }
         }
         for reader in Reader::all(ordered, coverage, now) {
             if reader.was_answered_by(moments.baseline) {
@@ -234,6 +240,41 @@ impl<'a> Work<'a> {
                 self.lacks.push(Lack::of_node(node, NodeLack::QueueInPooler { length }));
             }
             Some(PoolerWork::Undecided) => self.pending.push(Lack::of_node(node, NodeLack::PoolerNotSeenYet)),
+        }
+    }
+
+    /// An open session goes on while a pooler, or PostgreSQL itself, refuses each new one.
+    fn add_new_connections(
+        &mut self,
+        ordered: &[&Event],
+        coverage: &Coverage,
+        client: &str,
+        moments: Moments,
+    ) {
+        let mut last_acknowledged = None;
+        let mut last_failure = None;
+        for event in ordered {
+            let Some(named) = event.after::<NamedWrite>().filter(|named| named.client == client) else {
+                continue;
+            };
+            if named.write.outcome != WriteOutcome::Acknowledged {
+                last_failure = Some(named.write.error.clone().unwrap_or_default());
+            } else if last_acknowledged.is_some() || event.boot_ns <= moments.baseline {
+                (last_acknowledged, last_failure) = (Some(event.boot_ns), None);
+            }
+        }
+        let (Some(acknowledged), Some(error)) = (last_acknowledged, last_failure) else { return };
+        if let Some(gap) = coverage.hiding(&[Watched::Client(client.to_owned())], acknowledged, moments.now) {
+            // A client that went with its agent is no part of the cluster's health.
+            self.unseen =
+                self.unseen.take().or(Some(gap.clone()).filter(|gap| gap.cause != GapCause::Connection));
+            return;
+        }
+        let lack = Lack::NoNewConnections { client: client.to_owned(), error };
+        if moments.now.since(acknowledged) >= STANDSTILL {
+            self.lacks.push(lack);
+        } else {
+            self.pending.push(lack);
         }
     }
 

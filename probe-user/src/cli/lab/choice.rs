@@ -44,11 +44,19 @@ impl LabChoice<'_> {
         let mut options = Options {
             name,
             system: self.system,
-            local: self.local.unwrap_or(base.local),
             patroni: self.patroni.unwrap_or(base.patroni),
             watchdog: self.watchdog || base.watchdog,
             ..base
         };
+        let timings = self.settings.timings(options.timings);
+        // The options change what a layout brings, and the other settings change the options.
+        let (layout, dynamic) = self
+            .settings
+            .dynamic
+            .into_iter()
+            .partition(|setting| lab_setting::key(&setting.to_string()) == lab_setting::LAYOUT);
+        options.add_settings(Settings { dynamic: layout, tags: Vec::new() });
+        options.local = self.local.unwrap_or(options.local);
         if let Some(members) = self.etcd {
             set_etcd(&mut options, members.count());
         }
@@ -56,9 +64,7 @@ impl LabChoice<'_> {
             let setting = format!("{}={count}", lab_setting::NODES).parse();
             options.settings.dynamic.push(setting.map_err(|why: String| miette::miette!(why))?);
         }
-        let timings = self.settings.timings(options.timings);
-        options.settings.dynamic.extend(self.settings.dynamic);
-        options.settings.tags.extend(self.settings.tags);
+        options.add_settings(Settings { dynamic, tags: self.settings.tags });
         options.set_timings(timings);
         options.check().map_err(report)?;
         Ok(options)

@@ -10,8 +10,9 @@ use crate::{
     error::HostCannot,
 };
 use netsplit_lab::setup::{Installer, Needs, SetupError, System, patroni};
+use netsplit_model::cluster::lab_setting;
 
-/// Install the servers that a lab runs: PostgreSQL, etcd, HAProxy and Patroni.
+/// Install the servers that a lab runs: PostgreSQL, etcd, HAProxy, Patroni, pgbouncer, keepalived and dnsmasq.
 ///
 /// It installs only what is missing, and starts no service. On Debian and Ubuntu, the packages come from apt. On other systems, it
 /// names the packages that you have to install. Patroni comes from PyPI, into /var/lib/netsplit/patroni.
@@ -20,14 +21,20 @@ use netsplit_lab::setup::{Installer, Needs, SetupError, System, patroni};
   netsplit lab setup
   netsplit lab setup --dry-run
   netsplit lab setup --patroni 4.0.6
+  netsplit lab setup --postgres 16
   netsplit lab setup --system redis-sentinel
   netsplit lab setup --hosts")]
 pub(super) struct Args {
     /// Install this version of Patroni, instead of those that the examples need. Versions are installed side by side.
     #[arg(long, value_name = "VERSION", value_parser = patroni::version)]
     patroni: Option<String>,
+    /// Also install this major version of PostgreSQL, for labs with `--set cluster.postgres=VERSION`. Other labs keep theirs.
+    ///
+    /// It comes from apt, or else from conda-forge, if micromamba is installed.
+    #[arg(long, value_name = "VERSION", value_parser = postgres_major)]
+    postgres: Vec<u32>,
     /// Install the `packages` of this file with a table `[system]`, or of the shipped system with this name, instead of Patroni's lab.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["patroni", "hosts"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["patroni", "postgres", "hosts"])]
     system: Option<PathBuf>,
     /// Also install the Debian that `netsplit lab hosts` boots (800 MB). Needs Debian 12.
     #[arg(long)]
@@ -81,11 +88,18 @@ impl Args {
             return Ok(needs);
         }
         needs.servers(self.patroni.as_deref());
+        for &major in &self.postgres {
+            needs.postgres(major);
+        }
         if self.hosts {
             needs.hosts();
         }
         Ok(needs)
     }
+}
+
+fn postgres_major(text: &str) -> Result<u32, String> {
+    lab_setting::postgres_major(text).ok_or_else(|| "write a major version from 12 on, such as 16".to_owned())
 }
 
 fn report(error: SetupError, args: &Args) -> miette::Report {
@@ -101,6 +115,10 @@ fn report(error: SetupError, args: &Args) -> miette::Report {
         SetupError::Ended { program, .. } if program == "pip" => {
             Some(format!("pip has to reach PyPI, or a mirror that /etc/pip.conf names; {}", other_patroni()))
         }
+        SetupError::Ended { program, .. } if program == "micromamba" => Some(
+            "`micromamba search -c conda-forge postgresql` lists the versions that conda-forge has"
+                .to_owned(),
+        ),
         _ => None,
     };
     HostCannot::new(error, help).into()

@@ -10,7 +10,10 @@ use std::{
 use jiff::Zoned;
 use miette::IntoDiagnostic;
 
-use super::hosts::{self, HostReport, PERIOD};
+use super::{
+    hosts::{self, HostReport, PERIOD},
+    silence::SilentNodes,
+};
 use crate::{
     agents::{agent_here, check_whereabouts, namespace_of, reachable, this_machine},
     cli::{cluster::partly_located, output::say, run::spare},
@@ -33,6 +36,9 @@ pub(super) struct Feed {
     events: Receiver<Event>,
     /// The state of each host, this machine included.
     hosts: Receiver<HostReport>,
+    silent: SilentNodes,
+    /// Whether the hosts' answers are shown. Otherwise they only say that a host runs.
+    shows_counters: bool,
     /// `None` in a recording, whose runner has the observers.
     observers: Option<Observers>,
 }
@@ -90,11 +96,13 @@ impl Feed {
             seen: ClusterState::new(&inventory, writes, BootInstant::now()),
             events,
             hosts,
+            silent: SilentNodes::of(&inventory),
+            shows_counters: true,
             observers: Some(observers),
         })
     }
 
-    /// Takes the events of a recording. Only a screen `shows_counters` of the cuts, and asks the hosts for them.
+    /// Takes the events of a recording. Only a screen `shows_counters` of the cuts.
     pub(super) fn of_a_recording(
         cluster: &Inventory,
         writes: bool,
@@ -102,16 +110,16 @@ impl Feed {
         shows_counters: bool,
     ) -> miette::Result<Self> {
         let (reports, hosts) = mpsc::sync_channel(cluster.machines().len());
-        if shows_counters {
-            hosts::read_cuts(cluster, &reports);
-            if cluster.machines().iter().any(|machine| machine.transport.is_here()) {
-                read_cuts_here(reports).into_diagnostic()?;
-            }
+        hosts::read_cuts(cluster, &reports);
+        if shows_counters && cluster.machines().iter().any(|machine| machine.transport.is_here()) {
+            read_cuts_here(reports).into_diagnostic()?;
         }
         Ok(Self {
             seen: ClusterState::new(cluster, writes, BootInstant::now()),
             events,
             hosts,
+            silent: SilentNodes::of(cluster),
+            shows_counters,
             observers: None,
         })
     }
@@ -122,14 +130,25 @@ impl Feed {
             observers.follow(&mut self.seen, now);
         }
         let secrets = netsplit_model::secrets::KNOWN.now();
-        self.events.try_iter().for_each(|event| self.seen.take(&secrets.in_event(event)));
+        for event in self.events.try_iter() {
+            self.silent.take(&event, now.boot);
+            self.seen.take(&secrets.in_event(event));
+        }
         for HostReport { host, cuts, observes } in self.hosts.try_iter() {
+            if cuts.is_ok() {
+                self.silent.hear(&host, now.boot);
+            }
             let cuts = cuts.map_err(|refused| in_a_line(&refused));
             if let Some(answers) = observes {
                 let why = cuts.as_ref().err().filter(|_| !answers);
                 self.seen.unseen_from_outside(now.boot, why.cloned());
             }
-            self.seen.take_cuts(now, &host, cuts);
+            if self.shows_counters {
+                self.seen.take_cuts(now, &host, cuts);
+            }
+        }
+        for event in self.silent.events(now.boot) {
+            self.seen.take(&event);
         }
         self.seen.changed(now.boot)
     }

@@ -162,7 +162,9 @@ pub(super) const PARTS: &[Part] = &[
             "policies/scenarios",
         ]),
         needs: &[Privileges, TOOLS, Installed(Group::Demo)],
-        work: Work::Tests("binary(cluster) & test(/^(scenario|clients|lab::life|second_try)::/)"),
+        work: Work::Tests(
+            "binary(cluster) & test(/^(scenario|clients|lab::life|second_try)::|^deployed::the_cut_of_the_readme/)",
+        ),
     },
     Part {
         name: "procedure",
@@ -297,6 +299,20 @@ pub(super) const PARTS: &[Part] = &[
         ]),
         needs: &[Privileges, TOOLS, Installed(Group::Demo), Installed(Group::Stores)],
         work: Work::Tests("binary(cluster) & test(/^stores::/)"),
+    },
+    Part {
+        name: "deployed",
+        what: "a virtual address, DNS, and the procedure on PostgreSQL 16 and 18",
+        kind: Kind::Cluster,
+        weight: Weight::Heavy,
+        guards: Guards::Paths(&[
+            "probe-user/lab",
+            "policies/deployed",
+            "policies/patroni-ha",
+            "probe-user/tests/cluster/deployed.rs",
+        ]),
+        needs: &[Privileges, TOOLS, Installed(Group::Procedure), Installed(Group::Versions)],
+        work: Work::Tests("binary(cluster) & test(/^deployed::/)"),
     },
     Part {
         name: "systems",

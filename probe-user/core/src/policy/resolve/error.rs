@@ -157,6 +157,9 @@ impl Why {
             Self::NoHost { role: Role::Haproxy } => {
                 "add [haproxy] to the inventory; if HAProxy runs on nodes, name them, because `@haproxy` never means nodes"
             }
+            Self::NoHost { role: Role::Dns } => {
+                "make the lab with `--set cluster.names=true`; on your own cluster, cut on the nodes with peers = [\"@dns\"]"
+            }
             Self::NoHost { role: Role::Kubelet } => "only pods have a kubelet: name other peers",
             Self::NoHost { .. } => "only a standby cluster has a source: write the addresses of the hosts",
             Self::NoWayIn { .. } => {

@@ -29,7 +29,7 @@ impl OnTarget<'_> {
                 all.push(own.clone());
                 continue;
             }
-            let ports = self.roles.kubelet(self.target.target)?.ports.into_iter();
+            let ports = self.roles.kubelet(&self.target.target)?.ports.into_iter();
             let ports: Vec<_> =
                 ports.map(|port| Port::Range(PortRange { first: port, last: port })).collect();
             let protocol = own.protocol.or(Some(Protocol::Tcp));

@@ -40,6 +40,9 @@ pub enum Lookup {
     /// The ports of this protocol on which the target listens, or to which it is connected.
     #[doc(hidden)]
     UsedPorts(Protocol),
+    /// The DNS servers on other hosts that the target's programs ask.
+    #[doc(hidden)]
+    DnsServers,
 }
 
 /// One entry of an answer.
@@ -141,6 +144,7 @@ impl Roles {
         };
         let addresses: Vec<_> = match peer {
             Role::Kubelet => return Ok(self.kubelet(on)?.addresses),
+            Role::Dns => all(Lookup::DnsServers)?,
             Role::Container(name) => all(Lookup::Container(name.clone()))?,
             Role::Service(_) if on.pod().is_none() => {
                 return Err(none("only pods reach a Service by its address"));

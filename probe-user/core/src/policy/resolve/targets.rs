@@ -1,5 +1,7 @@
 //! Which nodes a role means.
 
+use std::{borrow::Cow, net::IpAddr};
+
 use std::fmt::Display;
 
 use super::{
@@ -17,11 +19,11 @@ pub struct Targets<'a> {
 }
 
 /// A target on which rules are enforced.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct RuleTarget<'a> {
     /// The node of the inventory, if it is one.
     pub(super) node: Option<&'a Node>,
-    pub(super) target: &'a Target,
+    pub(super) target: Cow<'a, Target>,
     /// Its place in the inventory; a target outside of it comes last.
     pub(super) rank: usize,
 }
@@ -44,7 +46,7 @@ impl<'a> Targets<'a> {
             return Ok(vec![self.local_target()]);
         }
         let mut nodes = Vec::new();
-        for entry in role.entries() {
+        for entry in role.entries().iter().filter(|entry| **entry != Role::Dns) {
             nodes.extend(self.meant(entry, roles)?);
         }
         let cluster = self.cluster_for(role)?;
@@ -54,7 +56,7 @@ impl<'a> Targets<'a> {
             .enumerate()
             .filter(|(_, node)| nodes.iter().any(|chosen| chosen.name == node.name));
         let mut targets: Vec<_> = chosen
-            .map(|(rank, node)| RuleTarget { node: Some(node), target: &node.transport, rank })
+            .map(|(rank, node)| RuleTarget { node: Some(node), target: Cow::Borrowed(&node.transport), rank })
             .collect();
         let sites = role
             .entries()
@@ -64,7 +66,11 @@ impl<'a> Targets<'a> {
         let sites = sites.collect::<Result<Vec<_>, Why>>()?;
         for (rank, (name, site)) in (machines.len()..).zip(&roles.sites) {
             let host = site.client_host(cluster).filter(|_| sites.contains(name));
-            targets.extend(host.map(|target| RuleTarget { node: None, target, rank }));
+            targets.extend(host.map(|target| RuleTarget { node: None, target: Cow::Borrowed(target), rank }));
+        }
+        if role.entries().contains(&Role::Dns) {
+            let (target, _) = self.dns_of_lab()?;
+            targets.push(RuleTarget { node: None, target: Cow::Owned(target), rank: usize::MAX });
         }
         Ok(targets)
     }
@@ -83,10 +89,15 @@ impl<'a> Targets<'a> {
         Ok(roles.chosen(role, nodes, |node| &node.name))
     }
 
+    pub(in crate::policy) fn dns_of_lab(&self) -> Result<(Target, IpAddr), Why> {
+        self.cluster.and_then(Inventory::dns_of_lab).ok_or(Why::NoHost { role: Role::Dns })
+    }
+
     /// Returns whether only the world knows the addresses of a peer. A node's name wins over a host name.
     pub(super) fn looks_up(&self, peer: &Role) -> bool {
         match peer {
             Role::Name(name) => self.cluster.is_none_or(|cluster| cluster.machine(name).is_none()),
+            Role::Dns => self.cluster.is_none_or(|cluster| cluster.lab.is_none()),
             other => other.is_only_a_peer(),
         }
     }
@@ -163,7 +174,7 @@ impl<'a> Targets<'a> {
         let node = nodes.into_iter().enumerate().find(|(_, node)| node.transport == self.local);
         RuleTarget {
             node: node.map(|(_, node)| node),
-            target: &self.local,
+            target: Cow::Borrowed(&self.local),
             rank: node.map_or(usize::MAX, |(rank, _)| rank),
         }
     }

@@ -1,6 +1,9 @@
 //! Resolves each port and peer of a policy by itself, so that a run can say which of them met no traffic.
 
-use std::collections::HashMap;
+use std::{
+    collections::HashMap,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+};
 
 use ipnet::IpNet;
 
@@ -92,9 +95,10 @@ struct Resolver<'r> {
 impl Resolver<'_> {
     fn add_rule(&self, rule: &Rule, entries: &mut Entries) {
         self.add_ports(EntryKey::PeerPorts, &rule.terms.peer_ports, self.nodes, entries);
-        self.add_addresses(&rule.terms.addresses, entries);
         let without_peers = Terms { peers: Vec::new(), ..rule.terms.clone() };
-        for target in self.targets.of_rule(&rule.node, self.roles).unwrap_or_default() {
+        let targets = self.targets.of_rule(&rule.node, self.roles).unwrap_or_default();
+        self.add_addresses(&rule.terms.addresses, &targets, entries);
+        for target in targets {
             self.add_ports(EntryKey::Ports, &rule.terms.ports, target.node.as_slice(), entries);
             for peer in &rule.terms.peers {
                 let prefixes = match peer {
@@ -143,12 +147,14 @@ impl Resolver<'_> {
         of_machines.chain(cluster.virtual_address).map(IpNet::from).collect()
     }
 
-    /// An address of the inventory is no typo.
-    fn add_addresses(&self, addresses: &[IpNet], entries: &mut Entries) {
+    /// An address that one of the rule's nodes is known to have is no typo.
+    fn add_addresses(&self, addresses: &[IpNet], on: &[RuleTarget<'_>], entries: &mut Entries) {
         if addresses.len() < 2 {
             return;
         }
-        let known = self.known_addresses();
+        let mut known: Vec<IpAddr> = vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+        known.extend(on.iter().filter_map(|target| target.node).flat_map(Node::addresses));
+        known.extend(self.targets.cluster.and_then(|cluster| cluster.virtual_address));
         for prefix in addresses.iter().filter(|prefix| !known.iter().any(|own| prefix.contains(own))) {
             entries.entry(EntryKey::Addresses, Peer::Prefix(*prefix).to_string());
         }

@@ -126,6 +126,7 @@ impl MemberResolver<'_> {
                 let client = site.client_host(cluster).map(|_| ResolvedMember::ClientOf(name));
                 Ok(self.nodes(role)?.into_iter().chain(client).collect())
             }
+            Member::Node(Role::Dns) => Ok(vec![host(self.targets.dns_of_lab()?.1.into())]),
             Member::Node(role) => self.nodes(role),
             Member::Prefix(prefix) => Ok(vec![host(*prefix)]),
             Member::Haproxy => outside(Role::Haproxy),

@@ -2,10 +2,11 @@
 
 use crate::verdict::{RunResult, RunVerdict, figures::harms};
 use netsplit_model::{
+    clients::Session,
     cluster::Timings,
     events::{
-        Checkpoint, EventKind, GapCause, LastWrite, Observation, PoolerState, Source, Standbys, Streaming,
-        Trouble, WalPosition, Watched,
+        Checkpoint, ClientWrite, EventKind, GapCause, LastWrite, NamedWrite, Observation, PoolerState,
+        Source, Standbys, Streaming, Trouble, WalPosition, Watched, WriteOutcome,
     },
 };
 use netsplit_record::{
@@ -13,6 +14,7 @@ use netsplit_record::{
     story::{NODES, Story, boot},
 };
 use netsplit_scenario::{Condition, ExpectationVerdict, Scenario};
+use serde_json::json;
 
 /// When each run ends.
 const END: f64 = 70.0;
@@ -251,7 +253,7 @@ fn a_pgbouncer_that_answered_before_the_fault_must_answer_again() {
     let killed = || pooler(pooler(both_from(1.0), -8.0, Some(0)), 5.0, None);
     let dead = judged(killed(), "");
     assert_eq!(dead.verdict, RunVerdict::NotAcceptable);
-    assert!(dead.grounds.recovery.said.ends_with("pg2: pgbouncer does not answer"));
+    assert!(dead.grounds.recovery.said.ends_with("pg2: pgbouncer does not answer, or takes no clients"));
     assert_eq!(judged(pooler(killed(), 26.0, Some(0)), "").grounds.healthy_after_s, Some(6.0));
     assert_eq!(judged(pooler(both_from(1.0), -8.0, None), "").verdict, RunVerdict::Pass);
 }
@@ -298,6 +300,40 @@ fn the_leader_of_a_standby_cluster_must_receive_again_from_a_source_that_was_bus
     assert_eq!(receiving(&[(-8.0, 0.1), (33.0, END)]).healthy_after_s, Some(13.0));
     assert_eq!(receiving(&[(-8.0, END)]).healthy_after_s, Some(0.0));
     assert_eq!(receiving(&[(-8.0, -7.5)]).healthy_after_s, Some(0.0));
+}
+
+#[test]
+fn a_client_must_be_able_to_connect_again() {
+    let refused_until = |until: i32| {
+        let plan = json!({"name": "new", "from": "local", "machine": null, "route": "port=5000", "does": "write",
+            "sessions": ["new"], "timeout": "2s", "on_timeout": "close", "counts": "always"});
+        let mut story = both_from(1.0).tell_json(-8.0, "", Source::Scenario, EventKind::Client, plan);
+        for second in -8..70 {
+            let is_refused = (5..until).contains(&second);
+            let write = ClientWrite {
+                id: u64::try_from(second + 9).unwrap(),
+                outcome: if is_refused { WriteOutcome::Failed } else { WriteOutcome::Acknowledged },
+                error: is_refused.then(|| "database is disabled".to_owned()),
+                took_ms: 1,
+                pooled: false,
+            };
+            story = story.tell(
+                second.into(),
+                "",
+                Source::Client,
+                NamedWrite { client: "new".to_owned(), session: Session::New, write },
+            );
+        }
+        judged(story, "").grounds.recovery
+    };
+    let never = refused_until(70);
+    assert_eq!(never.holds, Accepted::No);
+    assert!(
+        never.said.ends_with("cannot write over a new connection (database is disabled)"),
+        "{}",
+        never.said
+    );
+    assert_eq!(refused_until(25).holds, Accepted::Yes);
 }
 
 fn without_reads_until(at: f64) -> Story {

@@ -31,6 +31,8 @@ pub(crate) struct Channel {
     /// The first bytes from the server, which say how it wants the client to log in.
     request: Vec<u8>,
     forbidden_methods: Arc<[AuthMethod]>,
+    /// Whether a shutdown only waits for the server to close the connection.
+    pub(super) lets_server_close: bool,
 }
 
 enum Transport {
@@ -72,6 +74,7 @@ impl Channel {
             transport,
             request: Vec::new(),
             forbidden_methods: Arc::clone(&connector.forbidden_methods),
+            lets_server_close: false,
         })
     }
 
@@ -138,6 +141,10 @@ impl AsyncWrite for Channel {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.lets_server_close {
+            // With TLS, a close without a last message is an error.
+            return self.stream().poll_read(context, &mut ReadBuf::new(&mut [0])).map(|_| Ok(()));
+        }
         self.stream().poll_shutdown(context)
     }
 }

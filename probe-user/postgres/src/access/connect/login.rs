@@ -130,7 +130,10 @@ impl Reconnect {
 
     /// Asks the server to cancel the statement of the session that has this token.
     pub(crate) async fn cancel(&self, token: &CancelToken) -> Result<(), ConnectError> {
-        Ok(token.cancel_query_raw(self.open().await?, AsItIs).await?)
+        let mut channel = self.open().await?;
+        // libpq waits, too. pgbouncer 1.18 crashes if the client closes first.
+        channel.lets_server_close = true;
+        Ok(token.cancel_query_raw(channel, AsItIs).await?)
     }
 
     /// Logs in once. Afterwards, `mode` says whether a connection that came about had TLS.

@@ -237,6 +237,26 @@ async fn a_cancel_request_takes_the_way_of_its_session() {
 }
 
 #[tokio::test]
+async fn a_cancel_request_stays_open_until_the_server_closes_it() {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let settings = at(listener.local_addr().unwrap(), "sslmode=disable");
+    let server = async {
+        let (mut session, _) = listener.accept().await.unwrap();
+        session.write_all(LOGGED_IN).await.unwrap();
+        let (mut request, _) = listener.accept().await.unwrap();
+        request.read_exact(&mut [0; 16]).await.unwrap();
+        tokio::time::timeout(Duration::from_millis(300), request.read_u8()).await
+    };
+    let client = async {
+        let Connected { client, reconnect, .. } = log_in(&settings).await.unwrap();
+        reconnect.cancel(&client.cancel_token()).await.unwrap();
+    };
+    let (next_byte, ()) = tokio::join!(server, client);
+    assert!(next_byte.is_err(), "{next_byte:?}");
+}
+
+#[tokio::test]
 async fn a_server_behind_a_unix_socket_must_run_as_the_required_user() {
     let name = format!("netsplit-test-{}", std::process::id());
     let address = unix::net::SocketAddr::from_abstract_name(format!("{name}/.s.PGSQL.5432")).unwrap();

@@ -1,7 +1,9 @@
 //! Reads on a node what a twin copies.
 
 use std::{
-    net::{SocketAddr, TcpStream},
+    fs,
+    net::{IpAddr, SocketAddr, TcpStream},
+    path::Path,
     time::{Duration, Instant},
 };
 
@@ -12,7 +14,7 @@ use super::{
     rest::answer,
 };
 use crate::{access::Access, observe::postgres::inside::first_column};
-use netsplit_host::PatroniConfig;
+use netsplit_host::{PatroniConfig, path_on};
 use netsplit_model::{agent::Survey, cluster::Node};
 
 const TAGS: [&str; 6] =
@@ -62,7 +64,14 @@ pub(crate) async fn survey(node: &Node, access: &Access, servers: &[SocketAddr])
     let mut survey = sorted(&dynamic.into(), &cluster.into());
     if let Ok(file) = PatroniConfig::of(node) {
         add_file(&mut survey, &file);
+        let hosts = path_on(&node.transport, Path::new("/etc/hosts"))
+            .ok()
+            .and_then(|path| fs::read_to_string(path).ok());
+        let address = file.text("postgresql.connect_address").unwrap_or_default();
+        survey.needs_dns = needs_dns(&address, &hosts.unwrap_or_default());
     }
+    let version = answer(&api, "/patroni").await.and_then(|own| own.get("server_version")?.as_u64());
+    survey.postgres_major = version.and_then(|number| (number / 10_000).try_into().ok());
     survey.settings.extend(of_postgres(node, access).await);
     survey.withheld.extend(first_column(node, access, OF_ALTER_SYSTEM).await.unwrap_or_default());
     survey.withheld.extend(first_column(node, access, OF_OTHER_FILES).await.unwrap_or_default());
@@ -82,6 +91,14 @@ pub(crate) async fn survey(node: &Node, access: &Access, servers: &[SocketAddr])
     survey.withheld.retain(|key| !survey.settings.contains_key(key));
     survey.round_trips = servers.iter().map(round_trip).collect();
     Some(survey)
+}
+
+/// Returns whether only DNS knows the host of `HOST:PORT`. `hosts` is the text of `/etc/hosts`.
+fn needs_dns(address: &str, hosts: &str) -> bool {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    let mut known = hosts.lines().filter_map(|line| line.split('#').next()).flat_map(str::split_whitespace);
+    let is_name = !host.is_empty() && !host.starts_with('[') && host.parse::<IpAddr>().is_err();
+    is_name && !known.any(|name| name.eq_ignore_ascii_case(host))
 }
 
 /// Copies the switches for which a node's own file takes precedence, and names the keys that are not understood.
@@ -170,6 +187,21 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_a_name_outside_the_hosts_file_needs_dns() {
+        let hosts = "10.0.0.1 DB1 db1.example.org\n# 10.0.0.2 db2";
+        for (address, needs) in [
+            ("db2:5432", true),
+            ("db2", true),
+            ("db1:5432", false),
+            ("10.0.0.2:5432", false),
+            ("[fd00::2]:5432", false),
+            ("", false),
+        ] {
+            assert_eq!(needs_dns(address, hosts), needs, "{address}");
+        }
+    }
 
     #[test]
     fn a_twin_gets_the_weakest_commit_of_all_databases_and_roles() {

@@ -87,6 +87,12 @@ impl Roster {
         Ok(roles)
     }
 
+    /// Returns the same servers without etcd, if the roles come from there.
+    pub(crate) fn without_etcd(&self) -> Option<Self> {
+        (self.members.is_none() && !self.gateways.is_empty())
+            .then(|| Self { gateways: Vec::new(), ..self.clone() })
+    }
+
     /// Asks all endpoints at once: at the end of a run, there is no time to wait for one that hangs.
     async fn by_etcd(&self) -> Result<Roles, String> {
         let mut answers: FuturesUnordered<_> = self.gateways.iter().map(|etcd| self.ask(etcd)).collect();

@@ -14,7 +14,7 @@ use tokio_postgres::Config;
 
 use super::{
     own_errors::socket_on,
-    session::{OpenError, PostgresSession},
+    session::{OpenError, PostgresSession, StatementError},
 };
 use netsplit_model::{
     agent::FoundPgbouncer,
@@ -34,6 +34,8 @@ pub(crate) struct Pooler {
     socket: (Target, PathBuf),
     session: Option<PostgresSession>,
     late_answers: u32,
+    /// The number of databases that were disabled at the first look.
+    disabled_at_first: Option<usize>,
     state: Subject<PoolerState>,
     trouble: Subject<Trouble>,
 }
@@ -44,6 +46,7 @@ impl Pooler {
             socket: (node.transport.clone(), socket.to_owned()),
             session: None,
             late_answers: 0,
+            disabled_at_first: None,
             state: reporter.subject(Some(&node.name), Source::Pgbouncer),
             trouble: reporter.trouble(Some(&node.name), Source::Pgbouncer),
         }
@@ -83,12 +86,16 @@ impl Pooler {
             Some(session) => session,
             None => open(&self.socket.0, &self.socket.1, 2 * ANSWER_TIMEOUT).await?,
         };
-        let pools = self
-            .session
-            .insert(session)
-            .run("SHOW POOLS")
-            .await
-            .map_err(|why| OpenError::Down(why.into()))?;
+        let session = self.session.insert(session);
+        let down = |why: StatementError| OpenError::Down(why.into());
+        let pools = session.run("SHOW POOLS").await.map_err(down)?;
+        // After `DISABLE`, pgbouncer refuses each new client of a database, so none waits.
+        let databases = session.run("SHOW DATABASES").await.map_err(down)?;
+        let disabled =
+            databases.iter().filter(|row| matches!(row.try_get("disabled"), Ok(Some("1")))).count();
+        if disabled > *self.disabled_at_first.get_or_insert(disabled) {
+            return Ok(None);
+        }
         Ok(pools.iter().map(|pool| pool.try_get("cl_waiting").ok()??.parse::<u32>().ok()).sum())
     }
 }
@@ -140,14 +147,23 @@ mod tests {
         D\0\0\0\x18\0\x02\0\0\0\x09pgbouncer\0\0\0\x010\
         C\0\0\0\x09SHOW\0Z\0\0\0\x05I";
 
+    /// Returns the answer to `SHOW DATABASES`, with one row that has this value in `disabled`.
+    fn databases(disabled: u8) -> &'static [u8] {
+        let head =
+            b"T\0\0\0\x21\0\x01disabled\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0D\0\0\0\x0b\0\x01\0\0\0\x01";
+        [&head[..], &[disabled], b"C\0\0\0\x09SHOW\0Z\0\0\0\x05I"].concat().leak()
+    }
+
     #[tokio::test]
     async fn the_waiting_clients_of_all_pools_count() {
-        let server = fakes::says_and_hangs(&[LOGGED_IN, POOLS]);
+        let [enabled, disabled] = [b'0', b'1'].map(databases);
+        let server = fakes::says_and_hangs(vec![LOGGED_IN, POOLS, enabled, POOLS, disabled].leak());
         let session = fakes::session(&[&server], "").await.unwrap();
         let node = Node::new("pg1", Target::Local, server.address.ip());
         let pooler = Pooler::new(&fakes::reporter().0, &node, Path::new("/nowhere"));
         let mut pooler = Pooler { session: Some(session), ..pooler };
         assert_eq!(pooler.waiting().await, Ok(Some(3)));
+        assert_eq!(pooler.waiting().await, Ok(None), "a database was disabled");
     }
 
     #[tokio::test]

@@ -7,6 +7,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
+    sync::OnceLock,
     time::Duration,
 };
 
@@ -28,6 +29,7 @@ use netsplit_model::{
     clients::APP,
     cluster::Inventory,
     events::{NodeRows, Rows, RowsFound, RowsKept, RowsTwice, RowsUnread, Source, TableRemoved, Trouble},
+    policy::Roles,
 };
 use netsplit_observe::{Reporter, timeout};
 
@@ -212,6 +214,8 @@ pub(crate) struct Leader {
     logins: [(Config, Connector); 2],
     nodes: BTreeMap<String, (IpAddr, u16)>,
     roster: Roster,
+    /// The servers that have answered first. The applications' host often has neither a key for etcd nor a path to it.
+    answering: OnceLock<Roster>,
     own: OwnCluster,
 }
 
@@ -228,6 +232,7 @@ impl Leader {
             logins: [client, access.over_network()],
             nodes: nodes.map(|node| (node.name.clone(), (node.address, node.postgres_port))).collect(),
             roster: Roster::new(inventory, access)?,
+            answering: OnceLock::new(),
             own: own.clone(),
         })
     }
@@ -263,7 +268,24 @@ impl Leader {
     }
 
     async fn name(&self) -> Result<String, String> {
-        self.roster.roles().await?.leader.ok_or_else(|| "there is no leader".to_owned())
+        self.roles().await?.leader.ok_or_else(|| "there is no leader".to_owned())
+    }
+
+    async fn roles(&self) -> Result<Roles, String> {
+        if let Some(roster) = self.answering.get() {
+            return roster.roles().await;
+        }
+        let mut refusals = Vec::new();
+        for roster in [self.roster.clone()].into_iter().chain(self.roster.without_etcd()) {
+            match roster.roles().await {
+                Ok(roles) => {
+                    self.answering.get_or_init(|| roster);
+                    return Ok(roles);
+                }
+                Err(why) => refusals.push(why),
+            }
+        }
+        Err(refusals.join("; "))
     }
 }
 

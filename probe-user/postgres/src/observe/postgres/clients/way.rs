@@ -22,6 +22,7 @@ pub(super) struct Way {
     destination: Destination,
     /// The node whose Unix socket the client uses. Without it, `destination` names the hosts.
     socket: Option<Node>,
+    is_admitted_by_name: bool,
 }
 
 /// The answer to a statement.
@@ -38,22 +39,24 @@ impl Way {
         if let Some(why) = no_password {
             reporter.send(None, Source::Client, Trouble(why));
         }
-        Ok(Self { destination, socket: None })
+        Ok(Self { destination, socket: None, is_admitted_by_name: access.is_admitted_by_name })
     }
 
     pub(super) fn to_node(database: &str, node: &Node, access: &Access) -> Self {
         let (mut login, connector) = access.over_network();
-        Self { destination: Destination::of(login.dbname(database), &connector), socket: None }.to((
-            node.address,
-            node.postgres_port,
-        )
-            .into())
+        let destination = Destination::of(login.dbname(database), &connector);
+        let way = Self { destination, socket: None, is_admitted_by_name: access.is_admitted_by_name };
+        way.to((node.address, node.postgres_port).into())
     }
 
     /// Returns `None` if the node's socket is unknown.
     pub(super) fn by_socket(login: &Config, node: &Node) -> Option<Self> {
         node.socket_dir.as_ref()?;
-        Some(Self { destination: Destination::of(login, &connector()), socket: Some(node.clone()) })
+        Some(Self {
+            destination: Destination::of(login, &connector()),
+            socket: Some(node.clone()),
+            is_admitted_by_name: false,
+        })
     }
 
     /// Returns the way with the same login to any server at this address.
@@ -80,7 +83,12 @@ impl Way {
     pub(super) async fn open(&self) -> Result<PostgresSession, OpenError> {
         match self.socket_now() {
             Some(socket) => PostgresSession::open_inside(&self.destination.login, &socket?, CONNECT).await,
-            None => PostgresSession::open_to(&self.destination).await,
+            None => match PostgresSession::open_to(&self.destination).await {
+                Err(OpenError::Own(why)) if self.is_admitted_by_name && why.contains("pg_hba.conf") => {
+                    Err(OpenError::Down(why))
+                }
+                other => other,
+            },
         }
     }
 

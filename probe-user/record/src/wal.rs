@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 use crate::{Coverage, Unseen, View, digest::is_after_left_out};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, InsideState, Observation, Streaming, WalReceiver, Watched},
+    events::{Event, GapCause, InsideState, Observation, SmartShutdown, Streaming, WalReceiver, Watched},
 };
 
 /// The longest time between two reports of a position that moves. A standby that gets a position within this time was not seen to lack it.
@@ -108,6 +108,12 @@ impl Wal {
         wal.nodes.retain(|_, node| !node.received.0.is_empty());
         for (name, node) in &mut wal.nodes {
             node.gaps = coverage.gaps(&[Watched::State(name.clone())]).cloned().collect();
+            for gap in in_smart_shutdown(ordered, name) {
+                if let Some(next) = node.received.0.iter_mut().find(|position| position.at > gap.since) {
+                    next.earliest = next.earliest.min(gap.since);
+                }
+                node.gaps.push(gap);
+            }
         }
         wal
     }
@@ -159,6 +165,31 @@ impl NodeWal {
     pub(crate) fn is_standby_at(&self, at: BootInstant) -> bool {
         holds_at(&self.is_standby, at)
     }
+}
+
+/// Returns the times in which a standby waited for its clients to leave. It still streams then, but the observer has left.
+fn in_smart_shutdown(ordered: &[&Event], node: &str) -> Vec<Unseen> {
+    let mut gaps: Vec<Unseen> = Vec::new();
+    let mut is_standby = false;
+    for event in ordered.iter().filter(|event| event.node.as_deref() == Some(node)) {
+        let open = gaps.last_mut().filter(|gap| gap.until.is_none());
+        if let Some(state) = event.after::<InsideState>() {
+            is_standby = matches!(state, InsideState::Answers(inside) if inside.in_recovery);
+            if let Some(gap) = open {
+                gap.until = Some(event.boot_ns);
+            }
+        } else if is_standby && open.is_none() && event.after::<SmartShutdown>().is_some() {
+            gaps.push(Unseen {
+                of: Watched::State(node.to_owned()),
+                since: event.boot_ns,
+                until: None,
+                cause: GapCause::NoAnswer,
+                why: "it takes no session during its smart shutdown".to_owned(),
+                caught_up: false,
+            });
+        }
+    }
+    gaps
 }
 
 /// Returns whether a condition held at a moment, by the moments from which it held or no longer did.

@@ -2,23 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Seen, Twin, etcd_members, node_of, servers, store};
+use super::{Seen, Twin, etcd_members, node_of, route, servers, store};
 use crate::{
     tune::model::{COMMIT, commit_waits},
     words::listed,
 };
 use netsplit_lab::{Options, Setting, Settings};
 use netsplit_model::{
-    accept::Accept,
     cluster::{
         HaproxyChecks, Timings,
-        lab_setting::{
-            self, CONNECT_TIMEOUT, ETCD, LAYOUT, NAMES, NODE_NAMES, NODES, PGBOUNCER, POSTGRES, ROUND_TRIP,
-            ROUTE, SITE, STORE_NAMES,
-        },
+        lab_setting::{self, ETCD, NAMES, NODE_NAMES, NODES, POSTGRES, ROUND_TRIP, ROUTE, SITE, STORE_NAMES},
     },
     events::Configured,
-    libpq,
 };
 
 const NEVER_COPIED: &str = "the data, the load, the hardware, TLS, the distance of clients and HAProxy, and the versions of \
@@ -32,7 +27,7 @@ pub(super) fn twin(seen: Seen) -> Twin {
     set.extend(store::settings(&seen.members, &mut lacks));
     set.extend(sites(&seen, &mut lacks));
     set.extend(round_trips(&seen, &mut lacks));
-    set.extend(route(&seen, &mut lacks));
+    set.extend(route::settings(&seen, &mut lacks));
     set.extend(names(&seen, &mut lacks));
     set.extend(postgres(&seen, &mut lacks));
     let mut dynamic = Vec::new();
@@ -180,70 +175,6 @@ fn postgres(seen: &Seen, lacks: &mut Vec<String>) -> Option<String> {
     None
 }
 
-/// Returns the settings for the way from clients to the primary.
-fn route(Seen { cluster, sites, proxy, pgbouncer_port, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
-    let connect = cluster.client.as_ref().and_then(|client| libpq::Settings::parse(&client.connect).ok());
-    let parameter = |name: &str| connect.as_ref()?.get(name);
-    let has_port =
-        |port: u16| parameter("port").unwrap_or("5432").split(',').any(|it| it.parse() == Ok(port));
-    let hosts = parameter("host").or(parameter("hostaddr"));
-    // HAProxy can have the same port as PostgreSQL.
-    let tries_nodes = parameter("target_session_attrs").is_some()
-        && hosts.is_some_and(|it| it.contains(','))
-        && has_port(cluster.nodes[0].postgres_port);
-    let by_haproxy = !tries_nodes
-        && cluster.haproxy.as_ref().is_some_and(|it| hosts.is_none() || has_port(it.primary.port()));
-    let mut set = proxy.as_ref().map(|it| it.checks.settings()).unwrap_or_default();
-    let proxies = cluster.haproxy.as_ref().map_or(&[][..], |haproxy| &haproxy.on);
-    // A lab's virtual address does not move between sites.
-    let can_move = cluster.virtual_address.is_some() && sites.is_empty();
-    let moves_among_proxies =
-        can_move && by_haproxy && proxies.iter().filter(|on| cluster.node(&on.name).is_some()).count() > 1;
-    let follows_primary = can_move && !by_haproxy && hosts.is_some_and(|hosts| !hosts.contains(','));
-    if moves_among_proxies || follows_primary {
-        lacks.push("the settings of keepalived or vip-manager: the lab copy's keepalived moves the address after about 7 s".to_owned());
-    } else if cluster.virtual_address.is_some() {
-        lacks.push("the virtual address, with its keepalived or vip-manager".to_owned());
-    }
-    if follows_primary {
-        set.push(format!("{ROUTE}=address"));
-    } else if !by_haproxy {
-        set.push(format!("{ROUTE}=hosts"));
-        if hosts.is_some_and(|hosts| !hosts.contains(',')) || cluster.kubernetes.is_some() {
-            lacks.push("the time in which the clients' address follows the primary: the lab copy's clients try all nodes".to_owned());
-        }
-    } else if let Some(proxy) = proxy {
-        lacks.extend(proxy.uncopied.iter().map(|entry| format!("of HAProxy's section {entry}")));
-    } else {
-        lacks.push("HAProxy's checks, which netsplit cannot read: the lab copy has those of `--lab default`, unless you name them, as in `--set haproxy.inter=2s`".to_owned());
-    }
-    if moves_among_proxies {
-        set.push(format!("{LAYOUT}=pooled"));
-    } else if by_haproxy && (proxies.is_empty() || proxies.iter().any(|on| cluster.node(&on.name).is_some()))
-    {
-        lacks
-            .push("the loss of an HAProxy with its node: the lab copy's has a machine of its own".to_owned());
-    }
-    let is_pooled = if by_haproxy {
-        proxy.as_ref().is_some_and(|it| it.is_pooled)
-    } else {
-        pgbouncer_port.is_some_and(has_port)
-    };
-    if is_pooled {
-        set.push(format!("{PGBOUNCER}=true"));
-        lacks.push("pgbouncer's settings".to_owned());
-    } else if moves_among_proxies {
-        set.push(format!("{PGBOUNCER}=false"));
-    }
-    set.extend(parameter("connect_timeout").map(|seconds| format!("{CONNECT_TIMEOUT}={seconds}")));
-    if cluster.clients.len() > sites.values().filter(|site| site.has_client()).count()
-        || cluster.accept != Accept::default()
-    {
-        lacks.push("[[clients]] and [accept] of the inventory".to_owned());
-    }
-    set
-}
-
 pub(crate) fn in_words(Twin { options, of, lacks, .. }: &Twin) -> String {
     let Timings { ttl, loop_wait, retry_timeout } = options.timings;
     let names = of.nodes.iter().zip(NODE_NAMES).map(|(node, name)| {
@@ -326,7 +257,7 @@ mod tests {
         let cluster = Inventory {
             virtual_address: Some(entry.primary.ip()),
             client: (!has_proxies).then(|| Client { connect: "host=192.0.2.100".to_owned(), from: None }),
-            haproxy: has_proxies.then(|| HaproxyEndpoints { on: nodes.clone(), ..entry }),
+            haproxy: has_proxies.then_some(entry),
             ..Inventory::new("shop", Timings::DEFAULT, nodes)
         };
         let mut survey = Survey::default();

@@ -1,6 +1,7 @@
 //! Reads a real cluster, and describes a lab with the settings that decide its failover.
 
 mod copy;
+mod route;
 mod store;
 #[cfg(test)]
 mod tests;

@@ -85,6 +85,11 @@ fn the_address_follows_the_primary() {
     lab.patronictl(&["switchover", "--force", "--candidate", new]);
     heal(&lab);
     assert_eq!(holders(&lab), [new]);
+    assert!(
+        lab.on(&old, &["ip", "address", "add", "10.88.0.100/32", "dev", "eth0"]).status().unwrap().success()
+    );
+    heal(&lab);
+    assert_eq!(holders(&lab), [new]);
     assert_eq!(lab.name.sql("mon", "SELECT pg_is_in_recovery()"), "f");
 }
 

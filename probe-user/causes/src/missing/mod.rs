@@ -34,7 +34,7 @@ enum Missing {
     /// A cut has closed these paths.
     Path(Wanted, ClosedPaths),
     /// The clients' virtual address is on no machine, or on one that does not lead to the leader.
-    Address { address: IpAddr, holders: Vec<String> },
+    Address { address: IpAddr, holders: Vec<String>, away: Vec<Away> },
     /// A program did not get the address of a name.
     LookUp(FailedLookUp),
     /// The leader's pgbouncer does not answer.

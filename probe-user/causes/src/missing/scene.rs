@@ -122,11 +122,14 @@ impl Scene<'_> {
         is_without.then_some(Missing::LookUp(FailedLookUp::OfTheClient))
     }
 
-    /// The queries of a standby can delay a takeover, but not a write.
+    /// The queries of a standby can delay a takeover, but not a write, unless the client uses the HAProxy there.
     fn dns(&self) -> Option<Missing> {
         let mut failed = self.run.stopped_look_ups(self.at)?;
         if let (FailedLookUp::OfMachines(machines), Some(primary)) = (&mut failed, self.primary()) {
-            machines.retain(|machine| machine == primary || self.nodes().all(|node| node != machine));
+            let proxies = self.run.proxies_in_use(self.at);
+            machines.retain(|machine| {
+                machine == primary || proxies.contains(machine) || self.nodes().all(|node| node != machine)
+            });
             machines.first()?;
         }
         Some(Missing::LookUp(failed))
@@ -134,7 +137,12 @@ impl Scene<'_> {
 
     fn address(&self) -> Option<Missing> {
         let (address, holders) = self.run.address_astray(self.primary()?, self.at)?;
-        Some(Missing::Address { address, holders })
+        let on_nodes = all_away(self.nodes(), |node| self.server_away(node, Server::Haproxy));
+        if let Some(away) = on_nodes.filter(|_| self.run.setup.haproxy == Some(true)) {
+            return Some(Missing::Proxy(away));
+        }
+        let away = holders.iter().filter_map(|holder| self.server_away(holder, Server::Haproxy)).collect();
+        Some(Missing::Address { address, holders, away })
     }
 
     fn answer_of_the_proxy(&self) -> Option<Missing> {

@@ -73,7 +73,10 @@ fn clause(missing: &Missing) -> String {
             format!("The {count} {voters} had no majority: {reason}{}", ports.unwrap_or_default())
         }
         Missing::Path(wanted, paths) => format!("{} {}", need(*wanted, paths), paths.on_ports()),
-        Missing::Address { address, holders } => holders_in_words(*address, holders),
+        Missing::Address { address, holders, away } if away.is_empty() => holders_in_words(*address, holders),
+        Missing::Address { address, holders, away } => {
+            format!("{}, and {}", holders_in_words(*address, holders), list(away))
+        }
         Missing::LookUp(failed) => failed.to_string(),
         Missing::Witness(away) => format!("No monitor or witness was up: {}", list(away)),
         Missing::Standby(away) => format!("No standby was up: {}", list(away)),

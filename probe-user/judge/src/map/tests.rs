@@ -166,6 +166,25 @@ fn in_words(flows: Flows<'_>, layout: &Layout) -> Vec<String> {
 }
 
 #[test]
+fn vrrp_among_the_nodes_is_a_flow_and_that_of_a_router_is_none() {
+    let cluster = patroni();
+    let layout = layout(&cluster, &Roles::led_by(Some("db2")));
+    let advertised = |machine, side, from| Connection {
+        transport: Transport::Vrrp,
+        ..seen(machine, side, from, "224.0.0.18:0")
+    };
+    let flows_of = |connections: &[Connection]| {
+        let mut flows = Flows::new(&cluster, &layout, None);
+        flows.add(Phase::Quiet, connections);
+        in_words(flows, &layout)
+    };
+    let of_a_node =
+        [advertised("db2", Side::Client, "10.0.0.2"), advertised("etcd1", Side::Server, "10.0.0.2")];
+    assert_eq!(flows_of(&of_a_node), ["* ↔ leader:vrrp"]);
+    assert!(flows_of(&[advertised("db2", Side::Server, "10.0.0.254")]).is_empty());
+}
+
+#[test]
 fn connections_become_flows_by_the_roles_of_their_time_and_without_the_observers() {
     let cluster = patroni();
     let layout = layout(&cluster, &Roles::led_by(Some("db2")));

@@ -16,6 +16,9 @@ use netsplit_model::cluster::Healed;
 /// How long replication may take to continue by itself.
 const STUCK: Duration = Duration::from_secs(1);
 
+/// How long the nodes may take to agree on one holder of the virtual address.
+const TO_AGREE: Duration = Duration::from_secs(8);
+
 impl Lab {
     /// Starts etcd, Patroni and `HAProxy` where they do not run, and ends maintenance mode. Then waits until a leader runs, the replicas
     /// stream on its timeline and have received all that it had written, `HAProxy` has found all nodes, and all accept logins over
@@ -34,6 +37,7 @@ impl Lab {
                 self.start_missing(&probe, &mut repaired).await?;
                 let mut paused = false;
                 let mut written = None;
+                let mut has_taken_address = false;
                 let (mut stuck, mut reconnected) = (None, false);
                 loop {
                     if stop() {
@@ -44,6 +48,10 @@ impl Lab {
                         paused = end_maintenance(&probe).await;
                         repaired.extend(paused.then(|| "ended maintenance mode".to_owned()));
                         continue;
+                    }
+                    if !has_taken_address && began.elapsed() > TO_AGREE {
+                        has_taken_address = true;
+                        repaired.extend(keepalived::take_from_several(self.layout(), &self.shape())?);
                     }
                     let mut problems = self.problems(&probe, view.as_ref()).await;
                     if let Some(view) = view.filter(|_| problems.is_empty()) {

@@ -37,7 +37,11 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
             password: config::SUPERUSER.password.to_owned(),
             database: "postgres".to_owned(),
         }),
-        patroni: PatroniSetup { watchdog: options.watchdog.then_some(true), ..options.settings.setup() },
+        patroni: PatroniSetup {
+            watchdog: options.watchdog.then_some(true),
+            haproxy: shape.proxies().is_empty().then_some(false),
+            ..options.settings.setup()
+        },
         client: options.settings.client(&shape),
         etcd: EtcdEndpoints {
             on: stores.map(without_postgres).collect(),

@@ -102,6 +102,18 @@ pub(crate) fn problem(holders: &[Machine], follows: Follows, leader: &str) -> Op
     }
 }
 
+/// Takes the address from all holders if there are several, and says so. keepalived ignores one that it has not added itself, and elects a holder again.
+pub(crate) fn take_from_several(layout: &Layout, shape: &Shape) -> Result<Option<String>, LabError> {
+    let holders = holders(layout, shape);
+    if holders.len() < 2 {
+        return Ok(None);
+    }
+    for host in &holders {
+        network::remove_address(&layout.on(*host).target, VIRTUAL_ADDRESS)?;
+    }
+    Ok(Some(format!("took the virtual address from {} nodes", holders.len())))
+}
+
 /// Makes the clients' machine ask again who has the address. It may have learned an earlier holder.
 pub(crate) fn forget_holder(layout: &Layout) -> Result<(), LabError> {
     network::forget_neighbour(&layout.target(LabMachine::Mon), VIRTUAL_ADDRESS)

@@ -248,6 +248,7 @@ mod tests {
         assert_eq!(pooled(&["cluster.names=true"]).inventory().written_to(), "host=db.lab.test port=5000");
         let direct = pooled(&["client.route=address", "cluster.pgbouncer=false"]).inventory();
         assert_eq!((direct.written_to().as_str(), &direct.haproxy), ("host=10.88.0.100 port=5432", &None));
+        assert_eq!(direct.patroni.haproxy, Some(false), "a record has only this");
         assert!(pooled(&["cluster.sites=3"]).check().is_err());
 
         let mut plain = pooled(&[]);

@@ -6,7 +6,7 @@ use netsplit_model::{
     cluster::Timings,
     events::{
         Checkpoint, ClientWrite, EventKind, GapCause, LastWrite, NamedWrite, Observation, PoolerState,
-        Source, Standbys, Streaming, Trouble, WalPosition, Watched, WriteOutcome,
+        SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition, Watched, WriteOutcome,
     },
 };
 use netsplit_record::{
@@ -334,6 +334,13 @@ fn a_client_must_be_able_to_connect_again() {
         never.said
     );
     assert_eq!(refused_until(25).holds, Accepted::Yes);
+}
+
+#[test]
+fn a_standby_in_a_smart_shutdown_is_not_seen_to_lack_writes() {
+    let result = judged(cut().tell(1.0, "pg2", Source::Postgres, SmartShutdown::new(1, 0)), "");
+    let seen = result.figures.unreplicated.and_then(|figure| figure.value).unwrap_or_default();
+    assert!(seen < 2.0, "{seen}");
 }
 
 fn without_reads_until(at: f64) -> Story {

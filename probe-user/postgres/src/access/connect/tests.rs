@@ -232,7 +232,8 @@ async fn a_cancel_request_takes_the_way_of_its_session() {
     let settings = "sslmode=require sslrootcert=/none sslnegotiation=direct";
     let Connected { client, connection, reconnect } = log_in(&at(address, settings)).await.unwrap();
     drop(connection);
-    reconnect.cancel(&client.cancel_token()).await.unwrap();
+    // This server waits for the client to close.
+    let _ = tokio::time::timeout(Duration::from_secs(3), reconnect.cancel(&client.cancel_token())).await;
     assert_eq!(reports.iter().last().unwrap(), "direct TLSv1_3 node1 postgresql cancel");
 }
 

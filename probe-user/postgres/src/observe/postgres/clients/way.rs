@@ -84,7 +84,9 @@ impl Way {
         match self.socket_now() {
             Some(socket) => PostgresSession::open_inside(&self.destination.login, &socket?, CONNECT).await,
             None => match PostgresSession::open_to(&self.destination).await {
-                Err(OpenError::Own(why)) if self.is_admitted_by_name && why.contains("pg_hba.conf") => {
+                Err(OpenError::NoLogin(why) | OpenError::NoLoginYet(why))
+                    if self.is_admitted_by_name && why.contains("pg_hba.conf") =>
+                {
                     Err(OpenError::Down(why))
                 }
                 other => other,

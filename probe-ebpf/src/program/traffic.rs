@@ -13,6 +13,7 @@ use super::{maps::TRAFFIC, parked::PARKED};
 #[unsafe(no_mangle)]
 #[inline(never)]
 #[expect(clippy::cast_possible_truncation, reason = "`usize` has 64 bits in eBPF, and counters are few")]
+#[expect(clippy::needless_borrows_for_generic_args, reason = "by value, the key would be copied")]
 pub(super) extern "C" fn netsplit_count(rank: u64) -> u64 {
     let Some(parked) = PARKED.get(0) else { return 1 };
     let Some(ruleset) = parked.ruleset() else { return 1 };

@@ -24,8 +24,11 @@ pub(super) fn remove(layout: &Layout) -> Result<bool, LabError> {
         postgres::release_shared_memory(&postgres::pid_file(layout, machine));
     }
     network::remove(&targets)?;
-    for machine in &machines {
-        remove_folder(&layout.on(*machine).etc())?;
+    // Only a lab with a DNS server has made these folders.
+    if layout.on(Machine::DNS).home.exists() {
+        for machine in &machines {
+            remove_folder(&layout.on(*machine).etc())?;
+        }
     }
     remove_folder(&layout.root())?;
     cuts?;

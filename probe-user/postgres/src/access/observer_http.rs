@@ -3,7 +3,10 @@
 use std::{io, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use hyper::{client::conn::http1, header::HOST};
+use hyper::{
+    client::conn::http1,
+    header::{ACCEPT, HOST, HeaderValue},
+};
 use hyper_util::rt::TokioIo;
 use reqwest::{Body, Client, Method, RequestBuilder, Response, Url};
 use tokio::net::TcpStream;
@@ -38,6 +41,8 @@ impl ObserverHttp {
         let url = request.url().clone();
         let mut request = hyper::Request::<Body>::try_from(request).map_err(io::Error::other)?;
         request.headers_mut().insert(HOST, url.authority().parse().map_err(io::Error::other)?);
+        // Only by this header does etcd know a request of its gateway. Otherwise it takes its own certificate's name for the user.
+        request.headers_mut().insert(ACCEPT, HeaderValue::from_static("*/*"));
         *request.uri_mut() = url.path().parse().map_err(io::Error::other)?;
         let stream = TokioIo::new(self.open(&url).await?);
         let (mut sender, connection) = http1::handshake(stream).await.map_err(io::Error::other)?;
@@ -110,6 +115,7 @@ mod tests {
         assert!(from >= PlannedRule::FIRST_OBSERVER_PORT, "{from}");
         assert!(head.starts_with("GET /metrics HTTP/1.1\r\n"), "{head}");
         assert!(head.contains(&format!("host: localhost:{port}\r\n")), "{head}");
+        assert!(head.contains("accept: */*\r\n"), "{head}");
         assert!(head.contains("authorization: Basic bWU6c2VjcmV0\r\n"), "{head}");
     }
 }

@@ -184,6 +184,9 @@ fn home<'a>(server: Server, context: &ActionContext<'a>) -> Result<&'a Node, Act
     if node.described(server).is_some() || server == Server::PGBOUNCER && node.pgbouncer.is_some() {
         return Ok(node);
     }
+    if server == Server::KEEPALIVED && context.cluster.virtual_address.is_some() {
+        return Ok(node);
+    }
     if let Server::Named(name) = server {
         return Err(ActError::Impossible(format!(
             "{} has no server `{name}`: add [system.server.{name}]",

@@ -352,6 +352,7 @@ pub(crate) fn is_server(server: Server, arguments: &[String]) -> bool {
         Server::Etcd => is_program(arguments, &["etcd"]),
         Server::Haproxy => is_program(arguments, &["haproxy"]),
         Server::PGBOUNCER => is_program(arguments, &["pgbouncer"]),
+        Server::KEEPALIVED => is_program(arguments, &["keepalived"]),
         Server::Named(_) => false,
     }
 }
@@ -412,6 +413,8 @@ mod tests {
             (Server::Etcd, "etcdctl watch etcd", false),
             (Server::Haproxy, "/usr/sbin/haproxy -db -f haproxy.cfg", true),
             (Server::PGBOUNCER, "/usr/sbin/pgbouncer /etc/pgbouncer/pgbouncer.ini", true),
+            (Server::KEEPALIVED, "/usr/sbin/keepalived --dont-fork", true),
+            (Server::KEEPALIVED, "/bin/bash /etc/keepalived/check.sh", false),
             (Server::Haproxy, "vim haproxy", false),
         ] {
             let words: Vec<String> = line.split(' ').map(str::to_owned).collect();

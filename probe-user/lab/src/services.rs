@@ -82,6 +82,7 @@ impl ServiceManager for LabServices {
         Ok(match server {
             Server::Postgres | Server::Patroni => lab.start_only_patroni_on(host),
             Server::PGBOUNCER => lab.start_pgbouncer_on(host),
+            Server::KEEPALIVED => lab.start_keepalived_on(host),
             Server::Etcd => lab.start_etcd_on(host),
             Server::Haproxy => lab.start_haproxy_on(host),
             Server::Named(name) => return Err(format!("the lab `{}` has no server `{name}`", self.0).into()),

@@ -278,6 +278,15 @@ mod tests {
     }
 
     #[test]
+    fn a_step_takes_keepalived_if_the_cluster_has_a_virtual_address() {
+        let (step, mut cluster) = ("[[step]]\nstop = 'keepalived'\nnode = '@leader'", cluster(3));
+        let said = mistakes(step, Some(&cluster));
+        assert!(said.contains("name the `virtual_address` in the inventory"), "{said}");
+        cluster.virtual_address = Some([10, 0, 0, 100].into());
+        assert_eq!(mistakes(step, Some(&cluster)), "");
+    }
+
+    #[test]
     fn a_connection_string_that_netsplit_refuses_is_a_mistake() {
         let client = "[[clients]]\nname = 'batch'\nconnect = 'host=a tcp_user_timeout=5s'";
         let said = mistakes(client, Some(&cluster(3)));

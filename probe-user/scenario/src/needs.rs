@@ -67,6 +67,7 @@ impl Needs {
             Self::Server(Server::Haproxy) if profile.knows(Server::Haproxy) && cluster.haproxy.is_some() => {
                 None
             }
+            Self::Server(Server::KEEPALIVED) if cluster.virtual_address.is_some() => None,
             Self::Server(server) => {
                 let cluster = cluster.with_lab_machines();
                 let machines = cluster.machines().into_iter();
@@ -82,6 +83,10 @@ impl Needs {
                     (Server::PGBOUNCER, None) if profile.knows(Server::Postgres) => {
                         "; or name its socket as `pgbouncer` in each [[node]]"
                     }
+                    (Server::KEEPALIVED, Some(_)) if has_patroni => {
+                        "; or make the lab with `--set cluster.layout=pooled`"
+                    }
+                    (Server::KEEPALIVED, None) => "; or name the `virtual_address` in the inventory",
                     _ => "",
                 };
                 let (what, fix) = unknown_server(server, &known);

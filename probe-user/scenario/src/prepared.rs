@@ -87,12 +87,9 @@ impl PreparedScenario {
     pub fn names_of_a_system(&self) -> BTreeSet<String> {
         let of_step =
             |step: &Step| if let StepKind::Act(act) = &step.kind { act.action.server() } else { None };
-        let servers = self
-            .scenario
-            .steps
-            .iter()
-            .filter_map(of_step)
-            .filter(|it| matches!(it, Server::Named(_)) && *it != Server::PGBOUNCER);
+        let servers = self.scenario.steps.iter().filter_map(of_step).filter(|it| {
+            matches!(it, Server::Named(_)) && ![Server::PGBOUNCER, Server::KEEPALIVED].contains(it)
+        });
         let ports = self.policies.iter().flatten().flat_map(Policy::names_of_a_system);
         servers.map(|server| format!("the server `{server}`")).chain(ports).collect()
     }

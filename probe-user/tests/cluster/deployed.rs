@@ -77,6 +77,20 @@ fn without_vrrp_each_node_takes_the_address_and_the_lab_heals() {
 }
 
 #[test]
+fn without_keepalived_the_reason_is_that_no_machine_held_the_address() {
+    let (lab, folder) = (lab_with("keepalived", &["cluster.layout=pooled"]), tempfile::tempdir().unwrap());
+    let stops = ["pg1", "pg2", "pg3"].map(|node| format!("[[step]]\nstop = 'keepalived'\nnode = '{node}'\n"));
+    let scenario = format!(
+        "title = 'No keepalived'\n[accept]\noutage = '5s'\n{}[[step]]\nwait = '10s'\n\
+         [[step]]\nstart = 'keepalived'\nnode = 'pg1'\n[[step]]\nuntil = 'writes-back'\nwithin = '60s'\n",
+        stops.concat()
+    );
+    let (_, report) = run(&lab, &write(folder.path(), "stop.toml", &scenario), RunVerdict::NotAcceptable);
+    assert!(report.contains("No machine held the virtual address"), "{report}");
+    assert_eq!(heal(&lab), Vec::<String>::new(), "the run has started each keepalived again");
+}
+
+#[test]
 fn the_address_follows_the_primary() {
     let lab = lab_with("address", &["client.route=address"]);
     let old = lab.leader();

@@ -263,9 +263,8 @@ impl Scene<'_> {
         let on_standbys = standbys.iter().flat_map(|node| self.away_on(node));
         let servers: BTreeSet<_> = on_standbys.filter_map(|away| away.how.server()).collect();
         let is_cut_off = |node: &str| standbys.iter().all(|standby| self.is_cut(node, standby));
-        let has_another_job =
-            |server: &Server| [Server::Etcd, Server::Haproxy, Server::PGBOUNCER].contains(server);
-        servers.into_iter().filter(|server| !has_another_job(server)).find_map(|server| {
+        let with_another_job = [Server::Etcd, Server::Haproxy, Server::PGBOUNCER, Server::KEEPALIVED];
+        servers.into_iter().filter(|server| !with_another_job.contains(server)).find_map(|server| {
             let away: Vec<_> = self.nodes().filter_map(|node| self.server_away(node, server)).collect();
             let is_on_each_standby = standbys.iter().all(|node| away.iter().any(|it| it.machine == *node));
             let lost =

@@ -216,6 +216,10 @@ impl Server {
     #[doc(hidden)]
     pub const PGBOUNCER: Self = Self::Named(Word::PGBOUNCER);
 
+    /// The server that moves a virtual address. It needs no description if the cluster has such an address.
+    #[doc(hidden)]
+    pub const KEEPALIVED: Self = Self::Named(Word::KEEPALIVED);
+
     /// Returns the server with this name.
     pub fn named(name: Word) -> Self {
         Self::WORDS

@@ -18,6 +18,8 @@ impl Word {
 
     pub(crate) const PGBOUNCER: Self = Self(*b"pgbouncer\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0");
 
+    pub(crate) const KEEPALIVED: Self = Self(*b"keepalived\0\0\0\0\0\0\0\0\0\0\0\0\0\0");
+
     pub fn as_str(&self) -> &str {
         str::from_utf8(&self.0).unwrap_or_default().trim_end_matches('\0')
     }

@@ -71,7 +71,7 @@ impl ServiceManager for Containers {
     fn start(&self, server: Server, node: &Node) -> Result<(), Failure> {
         // Only the container's own command knows how to start one of its several servers.
         let runs = matches!(&node.transport, Target::Container(name) if Container::named(name).is_ok());
-        if runs && (node.described(server).is_some() || server == Server::PGBOUNCER) {
+        if runs && (node.described(server).is_some() || matches!(server, Server::Named(_))) {
             return succeed(command(node, ["restart"])?);
         }
         succeed(command(node, ["start"])?)

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::grounds::{Done, Timetable};
 use netsplit_model::{
     clock::BootInstant,
+    cluster::Server,
     events::{EndedBy, FaultEnded},
 };
 use netsplit_record::{
@@ -111,8 +112,8 @@ impl<'r> Ended<'r> {
     /// Judges a step whose fault was over from this moment on.
     fn by_repair(&self, step: &Done<'_>, at: BootInstant, end: OutageEnd) -> Option<Intervention> {
         let action = step.cluster_action()?;
-        let serves_all_nodes = action.maintenance().is_some()
-            || action.server().is_some_and(|server| server.own_machine().is_some());
+        let is_for_all = |server: Server| server.own_machine().is_some() || server == Server::KEEPALIVED;
+        let serves_all_nodes = action.maintenance().is_some() || action.server().is_some_and(is_for_all);
         if self.is_usual_failover && self.has_kept_majority && !serves_all_nodes {
             return None;
         }

@@ -124,6 +124,16 @@ impl Lab {
         Ok(())
     }
 
+    pub(crate) fn start_keepalived_on(&self, host: Machine) -> Result<(), LabError> {
+        self.start_if_missing(&keepalived::daemon(self.layout(), host))
+    }
+
+    /// Returns the nodes that hold the virtual address.
+    #[doc(hidden)]
+    pub fn address_holders(&self) -> Vec<&'static str> {
+        keepalived::holders(self.layout(), &self.shape()).iter().map(|holder| holder.name).collect()
+    }
+
     fn start_if_missing(&self, daemon: &Daemon) -> Result<(), LabError> {
         if self.pid(daemon.host, daemon.name).is_none() {
             daemon.start(self.layout(), &self.servers()?)?;

@@ -84,7 +84,7 @@ struct ToServer {
 
 fn server(table: &Table<'_>, key: &'static str) -> Result<Server, Reported> {
     let help = format!(
-        "name the server: {key} = \"postgres\", \"patroni\", \"etcd\", \"haproxy\", \"pgbouncer\", or a name of [system.server]"
+        "name the server: {key} = \"postgres\", \"patroni\", \"etcd\", \"haproxy\", \"pgbouncer\", \"keepalived\", or a name of [system.server]"
     );
     read_server(&table.required(key, &help)?)
 }
@@ -98,7 +98,7 @@ pub(crate) fn read_server(value: &Value<'_>) -> Result<Server, Reported> {
 
 /// Returns the schema of what [`read_server`] reads.
 pub(crate) fn server_schema(description: &str) -> Json {
-    let own = json!({"type": "string", "pattern": Word::PATTERN, "description": "`pgbouncer`, or a name of `[system.server]`."});
+    let own = json!({"type": "string", "pattern": Word::PATTERN, "description": "`pgbouncer`, `keepalived`, or a name of `[system.server]`."});
     json!({"anyOf": [one_of("A server that needs no description.", &Server::WORDS), own], "description": description})
 }
 

@@ -22,17 +22,26 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let lab = args.lab.chosen().and_then(|name| Lab::open(&name));
-    let status = lab.and_then(|lab| lab.status()).map_err(report)?;
-    args.format.print(&status, |_| in_words(&status, width()) + "\n")?;
+    let lab = args.lab.chosen().and_then(|name| Lab::open(&name)).map_err(report)?;
+    let status = lab.status().map_err(report)?;
+    let holders = if status.system.is_none() { lab.address_holders() } else { Vec::new() };
+    args.format.print(&status, |_| in_words(&status, &holders, width()) + "\n")?;
     Ok(ExitCode::Success)
 }
 
-fn in_words(status: &LabStatus, width: u16) -> String {
-    match &status.system {
+/// `holders` are the nodes that hold the virtual address.
+fn in_words(status: &LabStatus, holders: &[&str], width: u16) -> String {
+    let mut lines = vec![match &status.system {
         Some(system) => of_system(system, status, width),
         None => of_patroni(status, width),
+    }];
+    if let [holder] = holders
+        && status.problems.is_empty()
+    {
+        lines.push(format!("{holder} holds the virtual address"));
     }
+    lines.extend_from_slice(&status.problems);
+    lines.join("\n")
 }
 
 fn of_system(system: &str, status: &LabStatus, width: u16) -> String {
@@ -51,8 +60,7 @@ fn of_system(system: &str, status: &LabStatus, width: u16) -> String {
     let leader = status.leader.as_deref().unwrap_or(if has_roles { "none" } else { "unknown" });
     let is_peer = status.hosts.iter().any(|host| host.name == leader && host.role.as_deref() == Some("peer"));
     let leader = if is_peer { "peers".to_owned() } else { format!("leader {leader}") };
-    let head = format!("lab {}: {health}, {leader}, {system}\n{table}", status.name);
-    [std::slice::from_ref(&head), &status.problems].concat().join("\n")
+    format!("lab {}: {health}, {leader}, {system}\n{table}", status.name)
 }
 
 fn of_patroni(status: &LabStatus, width: u16) -> String {
@@ -123,12 +131,20 @@ mod tests {
             hosts: vec![node],
             ..LabStatus::default()
         };
-        let shown = in_words(&status, 120);
+        let shown = in_words(&status, &[], 120);
         assert!(shown.starts_with("lab x: not healthy, leader none, store\n"), "{shown}");
         assert!(
             ["a 7", "b does not run", "\nno node leads"].iter().all(|part| shown.contains(part)),
             "{shown}"
         );
+    }
+
+    #[test]
+    fn the_virtual_address_has_its_holder_or_its_problem() {
+        let mut status = LabStatus::default();
+        assert!(in_words(&status, &["pg2"], 120).ends_with("\npg2 holds the virtual address"));
+        status.problems.push("no node holds the virtual address".to_owned());
+        assert!(in_words(&status, &[], 120).ends_with("\nno node holds the virtual address"));
     }
 
     #[test]
@@ -168,6 +184,6 @@ mod tests {
             ..LabStatus::default()
         };
         assert_fits("lab-status", &status);
-        insta::assert_snapshot!(in_words(&status, 120));
+        insta::assert_snapshot!(in_words(&status, &[], 120));
     }
 }

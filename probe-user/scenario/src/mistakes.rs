@@ -85,8 +85,10 @@ impl PreparedScenario {
                 names(step.roles()).for_each(|name| check(&part, name, &nodes));
                 continue;
             };
-            let needs_a_node =
-                matches!(act.action.server(), Some(Server::Postgres | Server::Patroni | Server::Named(_)));
+            let needs_a_node = match act.action.server() {
+                None | Some(Server::Etcd | Server::Haproxy | Server::KEEPALIVED) => false,
+                Some(Server::Postgres | Server::Patroni | Server::Named(_)) => true,
+            };
             for name in names(act.node.iter().flat_map(Role::entries)) {
                 if needs_a_node {
                     check(&part, name, &nodes);

@@ -67,7 +67,6 @@ impl Needs {
             Self::Server(Server::Haproxy) if profile.knows(Server::Haproxy) && cluster.haproxy.is_some() => {
                 None
             }
-            Self::Server(Server::KEEPALIVED) if cluster.virtual_address.is_some() => None,
             Self::Server(server) => {
                 let cluster = cluster.with_lab_machines();
                 let machines = cluster.machines().into_iter();

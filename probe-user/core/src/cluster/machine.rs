@@ -136,10 +136,15 @@ impl Inventory {
             .collect()
     }
 
-    /// Returns the same, and those that only run beside a node's own servers: its pgbouncer, and a member of etcd at its address.
+    /// Returns the same, and those that only run beside a node's own servers: its pgbouncer, and a member of etcd at its address. If the
+    /// cluster has a virtual address, each node and each machine of `HAProxy` can have keepalived.
     #[doc(hidden)]
     pub fn all_servers_on(&self, machine: &str) -> Vec<Server> {
         let mut all = self.servers_on(machine);
+        let can_hold_the_address = self.node(machine).is_some() || all.contains(&Server::Haproxy);
+        if self.virtual_address.is_some() && can_hold_the_address && !all.contains(&Server::KEEPALIVED) {
+            all.push(Server::KEEPALIVED);
+        }
         let Some(node) = self.node(machine) else { return all };
         let mut beside = self.described_servers(node);
         if node.pgbouncer.is_some() {

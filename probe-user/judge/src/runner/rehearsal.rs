@@ -220,7 +220,8 @@ impl<'r> Rehearsal<'r> {
         };
         let why = in_a_line(&self.agent.ask(Request::Act(request), TO_THE_END).err()?);
         let mut others = self.cluster.all_servers_on(&machine.name);
-        others.retain(|other| *other != server);
+        // Another program than keepalived can move the virtual address.
+        others.retain(|other| ![server, Server::KEEPALIVED].contains(other));
         if others.is_empty() {
             return Some(why);
         }

@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeSet,
     net::{IpAddr, SocketAddr},
+    time::Duration,
 };
 
 use crate::{ClosedPaths, Run};
@@ -12,6 +13,9 @@ use netsplit_model::{
     events::{EventKind, HeldAddresses, PathUse},
 };
 use netsplit_record::{AddressHolders, ClientHistory, before};
+
+/// With its default settings, Linux keeps a wrong entry of its neighbour table for at most this long.
+const NEIGHBOUR_ENTRY: Duration = Duration::from_secs(55);
 
 impl Run<'_> {
     pub(crate) fn host_of_the_client(&self) -> Option<&str> {
@@ -81,6 +85,21 @@ impl Run<'_> {
             holders.iter().any(|holder| self.is_proxy_away(holder, at) || is_cut_off(holder))
         };
         is_astray.then_some((address, holders))
+    }
+
+    /// Returns the client's virtual address, with the machine that gave it up last while another one kept it. The other one has no reason to
+    /// announce the address again, so the client's machine can keep the old holder in its neighbour table.
+    pub(crate) fn address_given_up(&self, at: BootInstant) -> Option<(IpAddr, String)> {
+        let (address, _) = self.address_of_the_client(at).filter(|(_, holders)| holders.len() == 1)?;
+        let mut holders = AddressHolders::default();
+        let mut last = None;
+        for event in before(&self.evidence.events, at).filter(|it| it.kind() == EventKind::Addresses) {
+            if holders.take(event).iter().any(|(shared, _)| *shared == address) {
+                last = Some(event);
+            }
+        }
+        let last = last.filter(|event| at.since(event.boot_ns) < NEIGHBOUR_ENTRY)?;
+        Some((address, last.node.clone()?))
     }
 
     fn is_proxy_cut_off(&self, proxy: &str, leader: &str, at: BootInstant) -> bool {

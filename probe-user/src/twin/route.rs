@@ -109,7 +109,8 @@ pub(super) fn settings(seen: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
 fn lacks_of(route: Route, Seen { cluster, proxy, .. }: &Seen, connect: &Connect) -> Vec<String> {
     let mut lacks = Vec::new();
     if matches!(route, Route::AddressAmongProxies | Route::AddressOnPrimary) {
-        lacks.push("the settings of keepalived or vip-manager: the lab copy's keepalived moves the address after about 7 s".to_owned());
+        lacks
+            .push("the settings of keepalived or vip-manager, such as their checks and intervals".to_owned());
     } else if cluster.virtual_address.is_some() {
         lacks.push("the virtual address, with its keepalived or vip-manager".to_owned());
     }

@@ -35,6 +35,8 @@ enum Missing {
     Path(Wanted, ClosedPaths),
     /// The clients' virtual address is on no machine, or on one that does not lead to the leader.
     Address { address: IpAddr, holders: Vec<String>, away: Vec<Away> },
+    /// Of two holders of the clients' virtual address, this one has just given it up.
+    Announcement { address: IpAddr, old_holder: String },
     /// A program did not get the address of a name.
     LookUp(FailedLookUp),
     /// The leader's pgbouncer does not answer.
@@ -134,6 +136,7 @@ impl Missing {
             // The wait for a dead leader's key, and for a standby, needs no name.
             Self::LookUp(_) => !matches!(state, State::LeaderDown) && !commits_wait,
             Self::AnswerOfTheProxy { .. } => state == State::LeaderUnreachable,
+            Self::Announcement { .. } => state == State::LeaderUnreachable || state.is_of_the_client(),
             Self::GoodCheck { .. } | Self::Path(Wanted::ForChecks | Wanted::ByOwnPatroni, _) => {
                 state == State::NoRoute
             }
@@ -172,6 +175,7 @@ impl Missing {
                 | Self::Confirmation(_)
                 | Self::Path(Wanted::ForReplication, _)
                 | Self::Leader(_)
+                | Self::Announcement { .. }
                 | Self::AnswerOfTheProxy { .. }
         )
     }

@@ -79,6 +79,7 @@ impl Scene<'_> {
             Self::path_of_a_commit,
             Self::confirmation,
             Self::dns,
+            Self::announcement,
             Self::answer_of_the_proxy,
         ];
         let mut all: Vec<_> = questions.iter().filter_map(|ask| ask(self)).collect();
@@ -143,6 +144,11 @@ impl Scene<'_> {
         }
         let away = holders.iter().filter_map(|holder| self.server_away(holder, Server::Haproxy)).collect();
         Some(Missing::Address { address, holders, away })
+    }
+
+    fn announcement(&self) -> Option<Missing> {
+        let (address, old_holder) = self.run.address_given_up(self.at)?;
+        Some(Missing::Announcement { address, old_holder })
     }
 
     fn answer_of_the_proxy(&self) -> Option<Missing> {

@@ -77,6 +77,10 @@ fn clause(missing: &Missing) -> String {
         Missing::Address { address, holders, away } => {
             format!("{}, and {}", holders_in_words(*address, holders), list(away))
         }
+        Missing::Announcement { address, old_holder } => format!(
+            "{old_holder} had just given up the virtual address {address}, which another machine held too. The client's machine can have \
+             kept {old_holder} in its ARP table"
+        ),
         Missing::LookUp(failed) => failed.to_string(),
         Missing::Witness(away) => format!("No monitor or witness was up: {}", list(away)),
         Missing::Standby(away) => format!("No standby was up: {}", list(away)),

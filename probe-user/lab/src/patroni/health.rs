@@ -251,9 +251,9 @@ impl Lab {
             .collect();
         let leader = view.leader().map_or("no node", |leader| &leader.name);
         let holders = keepalived::holders(self.layout(), &shape);
-        let problems = Vec::from_iter(
-            shape.virtual_address.and_then(|follows| keepalived::problem(&holders, follows, leader)),
-        );
+        let mut problems = self.missing_daemons();
+        problems
+            .extend(shape.virtual_address.and_then(|follows| keepalived::problem(&holders, follows, leader)));
         // Clients use the HAProxy beside the virtual address.
         let proxy = holders.into_iter().chain(shape.proxies()).next();
         let servers = proxy.and_then(|host| haproxy::servers(&self.layout().on(host).haproxy_socket()).ok());

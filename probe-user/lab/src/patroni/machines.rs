@@ -146,6 +146,19 @@ impl Lab {
         self.start_those_missing(&beside_patroni(self.layout(), &self.servers()?, &self.options(), host))
     }
 
+    /// Returns each pgbouncer, keepalived, DNS server and `HAProxy` that does not run, in words. Patroni's list shows none of them.
+    pub(crate) fn missing_daemons(&self) -> Vec<String> {
+        let shape = self.shape();
+        let mut daemons = around_the_cluster(self.layout(), &shape);
+        if shape.pgbouncer {
+            daemons.extend(shape.nodes.iter().map(|host| pgbouncer::daemon(self.layout(), *host)));
+        }
+        let mut all: Vec<_> = daemons.iter().map(|daemon| (daemon.host, daemon.name)).collect();
+        all.extend(shape.proxies().into_iter().map(|host| (host, "haproxy")));
+        all.retain(|(host, name)| self.pid(*host, name).is_none());
+        all.iter().map(|(host, name)| format!("{name} on {host} does not run")).collect()
+    }
+
     /// Returns what it has started, in words.
     pub(crate) fn start_those_missing(&self, all: &[Daemon]) -> Result<Vec<String>, LabError> {
         let servers = self.servers()?;

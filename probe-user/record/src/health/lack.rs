@@ -1,6 +1,6 @@
 //! The things that a cluster can lack.
 
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
 use crate::Unseen;
 use netsplit_model::{
@@ -37,6 +37,10 @@ pub(super) enum Lack<'a> {
     NoReads {
         client: String,
         length: Duration,
+    },
+    SeveralHolders {
+        address: IpAddr,
+        machines: Vec<String>,
     },
     /// A gap hides whether something works.
     Unseen {

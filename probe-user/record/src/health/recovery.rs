@@ -143,7 +143,7 @@ pub struct WorkInWords {
     pub lacks: Vec<String>,
     /// Those that have yet to show that they work.
     pub pending: Vec<String>,
-    /// The standbys that count as healthy although they have shown no work.
+    /// What counts as healthy although it has shown no work.
     pub unchecked: Vec<String>,
 }
 

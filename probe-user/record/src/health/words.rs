@@ -6,7 +6,7 @@ use super::{
     lack::{ClusterLack, Lack, NodeLack, Unsteady, WalStage},
     work::Unchecked,
 };
-use netsplit_model::clock::in_seconds;
+use netsplit_model::{clock::in_seconds, document::in_a_row};
 
 pub(super) fn in_words(lacks: &[impl ToString]) -> Vec<String> {
     lacks.iter().map(ToString::to_string).collect()
@@ -30,6 +30,9 @@ impl fmt::Display for Lack<'_> {
             }
             Self::NoReads { client, length } => {
                 write!(f, "no read of the client `{client}` has had an answer for {}", seconds(*length))
+            }
+            Self::SeveralHolders { address, machines } => {
+                write!(f, "{} hold the virtual address {address}", in_a_row(machines, "and"))
             }
             Self::Unseen { gap } => write!(f, "{} is not seen: {}", gap.of, gap.why),
             Self::NoReadYet { client } => write!(f, "no read of the client `{client}` has had an answer yet"),
@@ -119,6 +122,10 @@ impl fmt::Display for Unchecked<'_> {
             Self::PausedBefore { node } => {
                 write!(f, "{node} only had to receive the WAL, because its replay was paused from the start")
             }
+            Self::OtherHolders { address } => write!(
+                f,
+                "netsplit does not see whether another machine could take the virtual address {address} over and serve clients"
+            ),
             Self::NotWatched { node } => write!(f, "netsplit does not see whether {node} has caught up"),
             Self::DidNotFollowBefore { node } => {
                 write!(

@@ -3,14 +3,14 @@
 //! Each standby must have replayed what the leader had after a moment, and each reader must have had an answer since. That is a fixed
 //! position, so a steady load does not keep a standby from reaching it. Only what worked before the fault is asked for.
 
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
 use super::{
     lack::{Lack, NodeLack, WalStage},
     pooler::PoolerWork,
 };
 use crate::{
-    Coverage, Outage, RESOLUTION, Unseen, View, checkpoint, first_fault,
+    AddressHolders, Coverage, Outage, RESOLUTION, Unseen, View, checkpoint, first_fault,
     operations::began,
     put_back,
     reads::Reader,
@@ -41,12 +41,13 @@ pub(crate) struct Work<'a> {
     pub(super) unchecked: Vec<Unchecked<'a>>,
 }
 
-/// Why only the servers' own lists say that a standby works.
+/// What counts as healthy although it has shown no work.
 pub(super) enum Unchecked<'a> {
     NoWalMoved,
     NotWatched { node: &'a str },
     DidNotFollowBefore { node: &'a str },
     PausedBefore { node: &'a str },
+    OtherHolders { address: IpAddr },
 }
 
 /// The moments that the work is judged by.
@@ -100,6 +101,7 @@ impl<'a> Work<'a> {
         for node in nodes {
             work.add_pooler(ordered, node, moments);
         }
+        work.add_addresses(ordered, moments);
         for plan in ordered.iter().filter_map(|event| event.after::<ClientPlan>()) {
             if plan.does == Does::Write && plan.counts == Counts::Always && plan.sessions == [Session::New] {
                 work.add_new_connections(ordered, coverage, &plan.name, moments);
@@ -240,6 +242,38 @@ impl<'a> Work<'a> {
                 self.lacks.push(Lack::of_node(node, NodeLack::QueueInPooler { length }));
             }
             Some(PoolerWork::Undecided) => self.pending.push(Lack::of_node(node, NodeLack::PoolerNotSeenYet)),
+        }
+    }
+
+    /// A virtual address that had one holder before the fault must have one again.
+    fn add_addresses(&mut self, ordered: &[&Event], Moments { baseline, from, .. }: Moments) {
+        let (before, after) = ordered.split_at(ordered.partition_point(|event| event.boot_ns <= baseline));
+        let mut holders = AddressHolders::default();
+        for event in before {
+            holders.take(event);
+        }
+        let mut held_once = Vec::new();
+        for (address, machines) in holders.now() {
+            if machines.len() == 1 {
+                held_once.push(address);
+            }
+        }
+        for event in after {
+            for (address, _) in holders.take(event) {
+                if held_once.contains(&address) && event.boot_ns > from {
+                    self.works_since(event.boot_ns, event.boot_ns);
+                }
+            }
+        }
+        let Some(last) = ordered.last() else { return };
+        for (address, machines) in holders.now().filter(|(address, _)| held_once.contains(address)) {
+            if machines.len() < 2 {
+                self.unchecked.push(Unchecked::OtherHolders { address });
+            } else if holders.open(last).any(|(shared, _)| shared == address) {
+                self.lacks.push(Lack::SeveralHolders { address, machines });
+            } else {
+                self.pending.push(Lack::SeveralHolders { address, machines });
+            }
         }
     }
 

@@ -14,14 +14,14 @@ use super::{
     read::{leaders, members},
 };
 use crate::{
-    Coverage, RESOLUTION, Write, Zero, sources_of_lead,
+    Coverage, RESOLUTION, Write, Zero, checkpoint, sources_of_lead,
     spans::Spans,
     wal::{NodeWal, Position, SAMPLING, Wal},
 };
 use netsplit_model::{
     clock::BootInstant,
     cluster::Timings,
-    events::{Environment, Event, LastWrite, Watched},
+    events::{Checkpoint, Environment, Event, LastWrite, WalPosition, Watched},
 };
 
 /// From this time on, writes without a standby or reads without an answer are harm.
@@ -214,6 +214,15 @@ fn counted_writes<'h>(history: &'h History, ordered: &[&Event]) -> Vec<Counted<'
     writes
 }
 
+/// Returns until when netsplit sampled the WAL. A run's record goes on while the rows are read back.
+fn end_of_the_samples(ordered: &[&Event]) -> Option<BootInstant> {
+    let Some(end_of_the_run) = checkpoint(ordered, Checkpoint::End) else {
+        return Some(ordered.last()?.boot_ns);
+    };
+    let last_sample = ordered.iter().rfind(|event| event.after::<WalPosition>().is_some());
+    Some(last_sample.map_or(end_of_the_run, |sample| sample.boot_ns.max(end_of_the_run)))
+}
+
 impl<'r> Cluster<'r> {
     fn of(wal: &'r Wal, ordered: &[&Event], coverage: &'r Coverage) -> Option<Self> {
         let environment = ordered.iter().find_map(|event| event.after::<Environment>())?;
@@ -233,7 +242,7 @@ impl<'r> Cluster<'r> {
             leaders: leaders(ordered),
             sources_of_lead: sources_of_lead(environment.kind(), &environment.nodes),
             to_follow: Duration::from_secs(2 * timings.loop_wait + TO_FOLLOW),
-            end: ordered.last()?.boot_ns,
+            end: end_of_the_samples(ordered)?,
         })
     }
 

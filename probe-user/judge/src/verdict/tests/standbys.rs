@@ -5,8 +5,8 @@ use netsplit_model::{
     clients::Session,
     cluster::Timings,
     events::{
-        Checkpoint, ClientWrite, EventKind, GapCause, LastWrite, NamedWrite, Observation, PoolerState,
-        SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition, Watched, WriteOutcome,
+        Checkpoint, ClientWrite, EventKind, GapCause, HeldAddresses, LastWrite, NamedWrite, Observation,
+        PoolerState, SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition, Watched, WriteOutcome,
     },
 };
 use netsplit_record::{
@@ -125,6 +125,32 @@ fn the_last_write_before_an_outage_waits_by_its_own_position() {
     let last = LastWrite { client: "app".to_owned(), id: 17, position: WalPosition("0/F4241".to_owned()) };
     let result = judged(story.tell(20.0, "", Source::Client, last), "");
     assert_eq!(seconds(result.figures.unreplicated.as_ref()).0, "21");
+}
+
+#[test]
+fn a_write_does_not_wait_while_the_rows_are_read_back() {
+    let story = both_from(1.0).write(END - 0.01, 0.01, "acknowledged");
+    let id = story.events.iter().rev().find_map(|event| event.after::<ClientWrite>()).unwrap().id;
+    let last = LastWrite { client: "app".to_owned(), id, position: WalPosition("F/0".to_owned()) };
+    let story = story.tell(END + 6.0, "", Source::Client, last);
+    assert_eq!(seconds(judged(story, "").figures.unreplicated.as_ref()), ("0".to_owned(), false));
+}
+
+#[test]
+fn a_virtual_address_must_have_one_holder_again() {
+    let holds = |story: Story, at: f64, node: &str, holds: bool| {
+        let held = HeldAddresses(holds.then(|| [10, 0, 0, 9].into()).into_iter().collect());
+        story.tell(at, node, Source::Kernel, Some(held))
+    };
+    let one = holds(both_from(1.0), -9.0, "pg1", true);
+    let two = holds(one.clone(), 5.0, "pg2", true);
+    let said = |story| json!(judged(story, "")).to_string();
+    assert!(
+        said(one).contains("does not see whether another machine could take the virtual address 10.0.0.9")
+    );
+    assert!(said(two.clone()).contains("pg1 and pg2 hold the virtual address 10.0.0.9"));
+    assert_eq!(judged(two.clone(), "").grounds.healthy_after_s, None);
+    assert_eq!(judged(holds(two, 50.0, "pg1", false), "").grounds.healthy_after_s, Some(30.0));
 }
 
 /// pg2 takes over at 5 s. pg1 is further on its own timeline, and pg3 follows at this moment.

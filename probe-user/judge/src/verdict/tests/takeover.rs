@@ -331,6 +331,22 @@ fn with_a_leader_and_no_writes() -> Story {
 }
 
 #[test]
+fn an_outage_after_two_holders_names_the_one_that_gave_the_address_up() {
+    let said = |second_holder_since| {
+        let held = || Some(HeldAddresses([[10, 0, 0, 5].into()].into()));
+        let story = with_a_leader_and_no_writes()
+            .set_up(|it| it.haproxy = Some(false))
+            .tell(-9.0, "pg2", Source::Agent, held())
+            .tell(second_holder_since, "pg1", Source::Agent, held())
+            .tell(0.0, "pg2", Source::Agent, Some(HeldAddresses::default()));
+        said(&routed(story, APP, "host=10.0.0.5", Patience::NEVER))
+    };
+    let after_two = said(-5.0);
+    assert!(after_two.contains("pg2 had just given up the virtual address 10.0.0.5"), "{after_two}");
+    assert!(!said(-0.5).contains("virtual address"), "a new holder announces itself");
+}
+
+#[test]
 fn an_address_among_proxies_is_the_reason_if_another_holder_would_have_served() {
     let said = |route, holders: &[&str], cut_off: &[&str]| {
         let mut story = with_a_leader_and_no_writes().set_up(|it| it.haproxy = Some(true));

@@ -81,6 +81,7 @@ impl Reader {
     pub(super) async fn read(mut self, period: Duration, stop: StopSignal) {
         work(&mut self, period, stop).await;
         self.session.into_iter().for_each(PostgresSession::close);
+        self.way.finish_cancels().await;
     }
 
     /// Returns the node that answered, and the rows. Returns `None` if the client does not read from this server now.

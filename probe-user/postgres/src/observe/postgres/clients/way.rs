@@ -1,7 +1,8 @@
 //! How a client reaches PostgreSQL, and how it waits for an answer.
 
-use std::{net::SocketAddr, path::PathBuf};
+use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
+use tokio::sync::RwLock;
 use tokio_postgres::{CancelToken, Config, NoTls, SimpleQueryRow};
 
 use crate::{
@@ -16,6 +17,9 @@ use netsplit_model::{
 };
 use netsplit_observe::{Reporter, limit, timeout};
 
+/// How long a request to cancel keeps its connection open. pgbouncer 1.18 crashes if the client closes it before PostgreSQL has answered.
+const LONGEST_CANCEL: Duration = Duration::from_mins(10);
+
 /// A way to PostgreSQL, with the login.
 #[derive(Clone)]
 pub(super) struct Way {
@@ -23,6 +27,8 @@ pub(super) struct Way {
     /// The node whose Unix socket the client uses. Without it, `destination` names the hosts.
     socket: Option<Node>,
     is_admitted_by_name: bool,
+    /// Each request to cancel holds this for reading until it ends.
+    cancels: Arc<RwLock<()>>,
 }
 
 /// The answer to a statement.
@@ -33,30 +39,30 @@ pub(super) struct Answer {
 }
 
 impl Way {
+    fn new(destination: Destination, is_admitted_by_name: bool) -> Self {
+        Self { destination, socket: None, is_admitted_by_name, cancels: Arc::default() }
+    }
+
     /// Reads an application's connection string.
     pub(super) fn by_string(connect: &str, access: &Access, reporter: &Reporter) -> Result<Self, String> {
         let (destination, no_password) = access.client(connect)?;
         if let Some(why) = no_password {
             reporter.send(None, Source::Client, Trouble(why));
         }
-        Ok(Self { destination, socket: None, is_admitted_by_name: access.is_admitted_by_name })
+        Ok(Self::new(destination, access.is_admitted_by_name))
     }
 
     pub(super) fn to_node(database: &str, node: &Node, access: &Access) -> Self {
         let (mut login, connector) = access.over_network();
         let destination = Destination::of(login.dbname(database), &connector);
-        let way = Self { destination, socket: None, is_admitted_by_name: access.is_admitted_by_name };
-        way.to((node.address, node.postgres_port).into())
+        Self::new(destination, access.is_admitted_by_name).to((node.address, node.postgres_port).into())
     }
 
     /// Returns `None` if the node's socket is unknown.
     pub(super) fn by_socket(login: &Config, node: &Node) -> Option<Self> {
         node.socket_dir.as_ref()?;
-        Some(Self {
-            destination: Destination::of(login, &connector()),
-            socket: Some(node.clone()),
-            is_admitted_by_name: false,
-        })
+        let way = Self::new(Destination::of(login, &connector()), false);
+        Some(Self { socket: Some(node.clone()), ..way })
     }
 
     /// Returns the way with the same login to any server at this address.
@@ -123,7 +129,16 @@ impl Way {
     /// Asks the server by another connection to cancel the session's statement. The server does not say whether it did.
     pub(super) fn cancel(&self, session: &PostgresSession) {
         let (way, token, reconnect) = (self.clone(), session.cancel_token(), session.reconnect());
-        tokio::spawn(timeout(Patience::USUAL, async move { way.send_cancel(&token, reconnect).await }));
+        let under_way = Arc::clone(&self.cancels).try_read_owned();
+        tokio::spawn(async move {
+            let _ = timeout(LONGEST_CANCEL, way.send_cancel(&token, reconnect)).await;
+            drop(under_way);
+        });
+    }
+
+    /// Waits a moment for the requests to cancel that are under way. The end of the client's thread would close their connections.
+    pub(super) async fn finish_cancels(&self) {
+        let _ = timeout(Patience::USUAL, self.cancels.write()).await;
     }
 
     async fn send_cancel(&self, token: &CancelToken, reconnect: Option<Reconnect>) -> Option<()> {

@@ -132,6 +132,7 @@ impl Writer {
         let period = self.period;
         work(self, period, stop).await;
         self.close();
+        self.way.finish_cancels().await;
     }
 
     /// Returns the pause before the next attempt, if this one has failed.

@@ -157,6 +157,27 @@ async fn a_late_cancel_cannot_make_the_next_commit_look_acknowledged() {
 }
 
 #[tokio::test]
+async fn a_client_that_is_stopped_ends_only_after_its_request_to_cancel() {
+    let (insert, inserted) = tokio::sync::watch::channel(false);
+    let (cancel, cancelled) = mpsc::channel();
+    let mut bench = Bench::new(move |request, cancels| {
+        if is(request, "INSERT") {
+            insert.send_replace(true);
+            cancel.send(cancels.recv()).unwrap();
+        }
+        None
+    });
+    bench.writer.late = Late::CloseAndCancel;
+    let stop = async {
+        inserted.clone().wait_for(|is_sent| *is_sent).await.unwrap();
+        bench.stopper.send_replace(Some(Duration::ZERO));
+    };
+    tokio::join!(bench.writer.write(StopSignal::of(&bench.stopper)), stop);
+    // This blocks the runtime's only thread, so a request that has not left yet never does.
+    assert_eq!(cancelled.recv_timeout(Duration::from_secs(20)), Ok(Ok(())));
+}
+
+#[tokio::test]
 async fn a_commit_with_the_warning_of_a_cancelled_wait_is_not_acknowledged() {
     let mut bench = Bench::new(|request, _| {
         let warned = |routine: &str| {

@@ -11,7 +11,7 @@ use netsplit_model::{
 };
 use netsplit_record::{
     View,
-    patroni::{Decision, Refusal},
+    patroni::{Decision, Refusal, yields_to},
 };
 
 /// The number of moments in a phase at which each standby is examined. The most frequent result counts.
@@ -38,6 +38,8 @@ enum Unmet {
     Lag(Option<ClosedPaths>),
     /// Another node has more WAL.
     Behind(String, Option<ClosedPaths>),
+    /// Another node has as much WAL, and a higher `failover_priority`.
+    Outranked(String),
     VotesCut(ClosedPaths),
     VotersAway(Vec<String>),
     Logged(Refusal),
@@ -117,6 +119,7 @@ impl<'r> Race<'r> {
             Self::reaches_the_store,
             Self::may_lead,
             Self::has_enough_wal,
+            Self::has_priority,
             Self::gets_its_votes,
         ];
         let failed = conditions.iter().find_map(|condition| condition(self, node).err());
@@ -262,6 +265,15 @@ impl<'r> Race<'r> {
         })
     }
 
+    fn has_priority(&self, node: &str) -> Result<(), Unmet> {
+        let last_round = earlier(self.at, self.run.environment.timings.loop_wait + ELECTION);
+        let mut recent = self.entries(node).rev().filter(|said| said.event.boot_ns >= last_round);
+        match recent.find_map(|said| yields_to(said.text)) {
+            Some(other) => Err(Unmet::Outranked(other.to_owned())),
+            None => Ok(()),
+        }
+    }
+
     /// The voters are the last leader and its synchronous standbys. A candidate that is none of them needs one vote more.
     /// A member with `nofailover` gives no vote.
     fn gets_its_votes(&self, node: &str) -> Result<(), Unmet> {
@@ -352,6 +364,9 @@ impl Unmet {
                 format!("{node} lacked more WAL than `maximum_lag_on_failover` allows{}.", of_stream(closed))
             }
             Self::Behind(ahead, closed) => format!("{node} had less WAL than {ahead}{}.", of_stream(closed)),
+            Self::Outranked(other) => {
+                format!("{node} yielded to {other}, which had as much WAL and a higher `failover_priority`.")
+            }
             Self::VotesCut(paths) => format!(
                 "With quorum commit, {node} needs the vote of {} {}.",
                 paths.servers(),

@@ -117,6 +117,12 @@ pub(crate) fn is_settled(entry: &LogEntry) -> bool {
         .any(|words| entry.text.starts_with(words))
 }
 
+/// Returns the standby to which the node leaves the leader key, because that one has as much WAL and a higher `failover_priority`.
+#[doc(hidden)]
+pub fn yields_to(text: &str) -> Option<&str> {
+    Some(text.lines().next()?.split_once(" has equally tolerable WAL position and priority ")?.0)
+}
+
 /// Returns whether an entry shows that the node has just renewed its leader key.
 pub fn renews_the_key(text: &str) -> bool {
     let line = text.lines().next().unwrap_or_default();

@@ -44,7 +44,7 @@ pub struct HaproxySection {
     /// Whether it has `mode http`, which PostgreSQL's clients do not speak.
     pub(super) is_http: bool,
     pub(super) is_disabled: bool,
-    /// The port of `http-check connect`. It takes precedence over those of the servers.
+    /// The port of `http-check connect` or `tcp-check connect`. It takes precedence over those of the servers.
     pub(super) check_port: Option<u16>,
     /// The lines with `use_backend`, in their order.
     pub(super) switches: Vec<Switch>,

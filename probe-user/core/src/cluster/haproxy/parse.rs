@@ -104,6 +104,8 @@ struct Draft {
     /// The conditions that have a name.
     acls: BTreeMap<String, Condition>,
     uncopied: Uncopied,
+    /// The addresses that only another proxy can use, because they need the PROXY protocol.
+    behind_a_proxy: Vec<String>,
 }
 
 struct Reader<'r> {
@@ -145,6 +147,14 @@ impl Reader<'_> {
 
     /// Ends the current part, and begins the next one.
     fn begin(&mut self, next: Part) {
+        if self.draft.section.binds.is_empty() {
+            for addresses in std::mem::take(&mut self.draft.behind_a_proxy) {
+                self.bind(&addresses);
+                self.config.unread.push(format!(
+                    "the proxy in front of `bind {addresses} accept-proxy`: write its address into `connect` of [client]"
+                ));
+            }
+        }
         let draft = std::mem::take(&mut self.draft);
         match std::mem::replace(&mut self.part, next) {
             Part::Defaults => self.defaults.push(draft),
@@ -188,12 +198,14 @@ impl Reader<'_> {
     }
 
     fn read_proxy(&mut self, words: &[&str]) {
-        let Draft { section, server, acls, uncopied } = &mut self.draft;
+        let Draft { section, server, acls, uncopied, behind_a_proxy } = &mut self.draft;
         uncopied.read(words);
         match *words {
-            // libpq can begin neither with TLS nor with the PROXY protocol.
-            ["bind", _, ref options @ ..]
-                if options.contains(&"ssl") || options.contains(&"accept-proxy") => {}
+            // libpq does not begin with TLS.
+            ["bind", _, ref options @ ..] if options.contains(&"ssl") => {}
+            ["bind", addresses, ref options @ ..] if options.contains(&"accept-proxy") => {
+                behind_a_proxy.push(addresses.to_owned());
+            }
             ["bind", addresses, ..] => self.bind(addresses),
             ["default-server", ref options @ ..] => server.read(options),
             ["server", name, address, ref options @ ..] => {
@@ -319,6 +331,15 @@ impl HaproxySection {
             }
             ["http-check", "connect", ref terms @ ..] => {
                 self.check_port = after("port", terms).and_then(|port| port.parse().ok());
+            }
+            // A later connection of the check tries another server of the node.
+            ["tcp-check", "connect", ref terms @ ..] if self.check.is_none() || self.check_port.is_none() => {
+                self.check_port = after("port", terms).and_then(|port| port.parse().ok());
+            }
+            ["tcp-check", "send", request, ..] => {
+                if let ["GET" | "HEAD" | "OPTIONS", path, ..] = request.split(' ').collect::<Vec<_>>()[..] {
+                    self.check = Some(path.to_owned());
+                }
             }
             ["stats", "enable"] => {
                 self.page.get_or_insert_with(|| "/haproxy?stats".to_owned());

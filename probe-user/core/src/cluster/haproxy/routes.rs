@@ -67,8 +67,8 @@ impl HaproxyConfig {
                 route.other_port != usual_port,
                 Reverse(servers().count()),
                 servers().filter(|(server, _)| server.is_backup).count(),
-                // The primary passes this check, too.
-                route.check.contains("read-only"),
+                // The primary passes the first check, too. Only the leader of a standby cluster passes the second.
+                route.check.contains("read-only") || route.check.contains("standby"),
                 route.entry.port(),
             )
         };
@@ -268,10 +268,14 @@ impl HaproxySection {
 pub(super) fn role_of(check: &str) -> Option<&'static str> {
     let (path, query) = check.split_once('?').unwrap_or((check, ""));
     let names_tags = query.split('&').any(|one| !one.is_empty() && !one.starts_with("lag="));
-    match path.trim_matches('/') {
-        "" | "primary" | "master" | "leader" | "read-write" => Some("primary"),
-        "replica" | "standby" | "read-only" if !names_tags => Some("replica"),
-        _ => None,
+    // Patroni looks for these words anywhere in the path, and in this order.
+    let has = |words: &[&str]| words.iter().any(|word| path.contains(word));
+    if path.trim_matches('/').is_empty() || has(&["leader", "master", "primary", "read-write"]) {
+        Some("primary")
+    } else if has(&["replica"]) || has(&["read-only"]) && !has(&["sync", "quorum"]) {
+        (!names_tags).then_some("replica")
+    } else {
+        None
     }
 }
 

@@ -75,7 +75,12 @@ fn checks_tell_who_is_behind_a_port() {
         ("option httpchk GET /replica?lag=10MB HTTP/1.1", Some("replica")),
         ("option httpchk\nhttp-check send meth GET uri /primary ver HTTP/1.1", Some("primary")),
         ("http-check send meth GET uri /read-only\noption httpchk", Some("replica")),
-        ("option httpchk GET /standby\nhttp-check expect status 200", Some("replica")),
+        ("option httpchk OPTIONS/master", Some("primary")),
+        ("option httpchk OPTIONS/replica\nhttp-check expect status 200", Some("replica")),
+        ("option httpchk GET /standby-leader", Some("primary")),
+        ("option tcp-check\ntcp-check send GET\\ /primary\\ HTTP/1.0\\r\\n", Some("primary")),
+        ("option httpchk GET /standby", None),
+        ("option httpchk GET /read-only-sync", None),
         ("option httpchk OPTIONS /sync", None),
         ("option httpchk OPTIONS /replica?lag=1MB&tag_zone=a", None),
         ("option httpchk GET /health", None),
@@ -275,6 +280,8 @@ fn the_shapes_of_a_configuration() {
             ),
             "5002 rw",
         ),
+        (rw("bind *:5000\ntcp-check connect port 8008\nserver db1 10.0.0.1:6432 check"), "5000 rw"),
+        (rw("bind *:4000 accept-proxy\nbind *:5000\nserver db1 10.0.0.1:5432"), "5000 rw"),
         (rw("bind *:5432\nserver db1 10.0.0.1 check port 8008"), "5432 rw"),
         (rw("bind *:5000\nhttp-check connect port 8008\nserver db1 10.0.0.1:6432 check"), "5000 rw"),
         (
@@ -310,6 +317,14 @@ fn the_shapes_of_a_configuration() {
         config.resolve_servers(&resolve);
         assert_eq!((taken(&config, &[]).as_str(), &config.unread[..]), (expected, &[][..]), "{text}");
     }
+}
+
+#[test]
+fn a_port_behind_another_proxy_is_a_route_if_there_is_no_other() {
+    let config =
+        HaproxyConfig::parse("listen rw\nbind *:5000 accept-proxy\noption httpchk\nserver db1 10.0.0.1:5432");
+    assert_eq!(taken(&config, &[]), "5000 rw");
+    assert!(config.unread[0].starts_with("the proxy in front of `bind *:5000 accept-proxy`"), "{config:?}");
 }
 
 #[test]

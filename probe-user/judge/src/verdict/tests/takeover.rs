@@ -526,6 +526,18 @@ fn a_standby_that_is_behind_has_the_other_node_and_the_cut() {
 }
 
 #[test]
+fn a_standby_that_yields_has_the_node_with_the_higher_priority() {
+    let entry = "pg3 has equally tolerable WAL position and priority 2, while this node has priority 1";
+    let story = (20..60)
+        .step_by(2)
+        .fold(without_leader(), |story, at| story.log(f64::from(at) + 0.5, "pg2", "INFO", entry));
+    assert_eq!(
+        lines(&story)[0],
+        "pg2 yielded to pg3, which had as much WAL and a higher `failover_priority`."
+    );
+}
+
+#[test]
 fn a_shutdown_is_not_blamed_while_the_primary_lacks_the_store() {
     let stopping = Stopping { waits_for: [ShutdownWait::Archiver].into() };
     let story = stopped()

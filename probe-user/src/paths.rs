@@ -7,21 +7,29 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     cluster::{Node, Target},
-    paths::{Attempt, MachineFacts, Outcome, Tried},
+    paths::{Attempt, Handshake, MachineFacts, Outcome, Password, Tried},
     secrets::KNOWN,
 };
-use netsplit_paths::{KnownCluster, Need, PathsResult, judge, needs};
+use netsplit_paths::{KnownCluster, Need, PathsResult, judge, needs, whole_logins};
+
+/// What the attempts of each machine have met.
+struct Trials<'t> {
+    machines: &'t [Node],
+    agent: &'t dyn Agent,
+    outcomes: BTreeMap<String, BTreeMap<Attempt, Vec<Tried>>>,
+}
 
 /// `away` has the hosts that the agent could not reach.
 pub(crate) fn check(mut cluster: KnownCluster, agent: &dyn Agent, away: &[(Target, Refused)]) -> PathsResult {
     let machines = cluster.machines().to_vec();
+    let with_passwords = cluster.completes_logins;
     let read = at_once(&machines, |machine| {
         if let Some((_, why)) = away.iter().find(|(host, _)| *host == machine.transport) {
             return Err(why.clone());
         }
         let connects = cluster.connects_on(&machine.name);
         agent.call::<Box<MachineFacts>>(
-            Request::ReadMachine { machine: Box::new(machine.clone()), connects },
+            Request::ReadMachine { machine: Box::new(machine.clone()), connects, with_passwords },
             TO_THE_END,
         )
     });
@@ -29,22 +37,69 @@ pub(crate) fn check(mut cluster: KnownCluster, agent: &dyn Agent, away: &[(Targe
         cluster.learn(&machine.name, facts.map(|facts| *facts).map_err(|why| in_a_line(&why)));
     }
 
-    let needs = needs(&cluster);
-    let tried = at_once(&machines, |machine| (machine.name.as_str(), try_from(machine, &needs, agent)));
-    let tried = BTreeMap::from_iter(tried);
-    let outcomes = |need: &Need| tried.get(need.from.as_str())?.get(need.attempt.as_ref()?).cloned();
-    let mut result = judge(&cluster, needs, &|need| outcomes(need).unwrap_or_default());
+    let mut needs = needs(&cluster);
+    let mut trials = Trials { machines: &machines, agent, outcomes: BTreeMap::new() };
+    trials.try_all(&needs.iter().collect::<Vec<_>>());
+    if cluster.completes_logins {
+        let logins = whole_logins(&cluster, &needs, &|need| trials.of(need));
+        for same in by_password(&logins).values() {
+            trials.log_in(same);
+        }
+        needs.extend(logins);
+    }
+    let mut result = judge(&cluster, needs, &|need| trials.of(need));
     let secrets = KNOWN.now();
     for path in &mut result.paths {
         path.seen = secrets.in_data(path.seen.take());
     }
+    result.not_checked = secrets.in_data(result.not_checked);
     result
 }
 
-/// Makes each different attempt of a machine once.
-fn try_from(machine: &Node, needs: &[Need], agent: &dyn Agent) -> BTreeMap<Attempt, Vec<Tried>> {
-    let own = needs.iter().filter(|need| need.from == machine.name);
-    let attempts: BTreeSet<Attempt> = own.filter_map(|need| need.attempt.clone()).collect();
+fn by_password(logins: &[Need]) -> BTreeMap<(&str, Option<&Password>), Vec<&Need>> {
+    let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for need in logins {
+        if let Some(Attempt { handshake: Handshake::WholeLogin { login, password }, .. }) = &need.attempt {
+            all.entry((login.user.as_str(), password.as_ref())).or_default().push(need);
+        }
+    }
+    all
+}
+
+impl Trials<'_> {
+    /// Returns no outcome if the need was not tried.
+    fn of(&self, need: &Need) -> Vec<Tried> {
+        let of_machine = self.outcomes.get(&need.from);
+        let found = of_machine.zip(need.attempt.as_ref()).and_then(|(all, attempt)| all.get(attempt));
+        found.cloned().unwrap_or_default()
+    }
+
+    /// Makes each different attempt once, all at the same time.
+    fn try_all(&mut self, needs: &[&Need]) {
+        let tried = at_once(self.machines, |machine| {
+            let new = needs.iter().filter(|need| need.from == machine.name && self.of(need).is_empty());
+            try_from(machine, new.filter_map(|need| need.attempt.clone()).collect(), self.agent)
+        });
+        for (machine, outcomes) in self.machines.iter().zip(tried) {
+            self.outcomes.entry(machine.name.clone()).or_default().extend(outcomes);
+        }
+    }
+
+    /// Tries the logins of one password one after the other, until a server has accepted or refused it.
+    fn log_in(&mut self, logins: &[&Need]) {
+        let mut asked = BTreeSet::new();
+        for need in logins.iter().filter(|need| asked.insert((&need.to, need.port))) {
+            self.try_all(&[need]);
+            match self.of(need).pop().map(|tried| tried.outcome) {
+                Some(Outcome::Arrived { .. }) => return self.try_all(logins),
+                Some(Outcome::LoginFailed(_)) => return,
+                _ => {}
+            }
+        }
+    }
+}
+
+fn try_from(machine: &Node, attempts: BTreeSet<Attempt>, agent: &dyn Agent) -> BTreeMap<Attempt, Vec<Tried>> {
     if attempts.is_empty() {
         return BTreeMap::new();
     }

@@ -304,8 +304,9 @@ impl Local {
             Request::Decide { node, packets, choice } => {
                 Ok(Answer::Decisions(explain::decide(&node, &packets, choice)?))
             }
-            Request::ReadMachine { machine, connects } => {
-                Ok(Answer::Machine(Box::new(read_machine(self.cluster()?, &machine, &connects)?)))
+            Request::ReadMachine { machine, connects, with_passwords } => {
+                let facts = read_machine(self.cluster()?, &machine, &connects, with_passwords)?;
+                Ok(Answer::Machine(Box::new(facts)))
             }
             Request::TryPaths { machine, attempts } => try_paths(&machine, &attempts).map(Answer::Tried),
             Request::Locate(nodes) => Ok(Answer::Misplaced(check_whereabouts(&nodes).err())),

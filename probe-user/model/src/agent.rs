@@ -237,7 +237,7 @@ pub enum Request {
     WatchCuts,
     /// Read whom a machine connects to, and change nothing. `connects` has the connection strings of its clients. Answer: its facts.
     #[doc(hidden)]
-    ReadMachine { machine: Box<Node>, connects: Vec<String> },
+    ReadMachine { machine: Box<Node>, connects: Vec<String>, with_passwords: bool },
     /// Make these connections from a machine, at the same time. Answer: the outcomes of each.
     #[doc(hidden)]
     TryPaths { machine: Box<Node>, attempts: Vec<Attempt> },

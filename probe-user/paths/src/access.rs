@@ -1,16 +1,16 @@
 //! Holds a connection that opened against the server's lists, where a harmless request cannot ask the server itself.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 
 use crate::{
     cluster::KnownCluster,
     finding::Finding,
-    need::{Need, Purpose},
+    need::{Carries, Need, Purpose},
     settings::Settings,
 };
-use netsplit_model::paths::{Handshake, HbaLine, HbaLogin, PostgresFacts, Tried};
+use netsplit_model::paths::{Handshake, HbaLine, HbaLogin, Tried};
 
 /// The methods of `pg_hba.conf` that check the role's own password.
 const BY_PASSWORD: [&str; 3] = ["md5", "scram-sha-256", "password"];
@@ -21,21 +21,35 @@ pub(crate) fn denial(
     need: &Need,
     tried: &Tried,
 ) -> Option<Finding> {
-    let source = tried.source?;
+    let handshake = &need.attempt.as_ref()?.handshake;
     if need.purpose == Purpose::Failsafe {
-        return by_allowlist(cluster, &need.to, source).or_else(|| by_rest_login(cluster, need));
+        return by_allowlist(cluster, need, tried.source?).or_else(|| by_rest_login(cluster, need));
     }
-    cluster.inventory.node(&need.to).filter(|node| node.postgres_port == need.port)?;
-    let found = match (need.purpose, &need.attempt.as_ref()?.handshake) {
-        (_, Handshake::Login(login)) => of_patroni(cluster, settings, need, login, source),
-        (Purpose::Replication, _) if !cluster.has_patroni() => of_any_replication(cluster, need, source),
-        (Purpose::ProxyOthers | Purpose::Reads, _) if settings.can_lead(&need.to) => {
-            of_applications(cluster, settings, need, source)
+    if !cluster.is_postgres(&need.to, need.port) {
+        return None;
+    }
+    let found = match (need.purpose, handshake) {
+        (_, Handshake::Login(login)) => of_patroni(cluster, settings, need, login, tried.source?),
+        (_, Handshake::ClientLogin(login)) => after_reload(cluster, need, &login.in_hba(), tried.source),
+        (Purpose::Replication, _) if !cluster.has_patroni() => {
+            of_any_replication(cluster, need, tried.source?)
         }
-        (purpose, _) if purpose.is_of_writers() => of_applications(cluster, settings, need, source),
-        _ => None,
+        _ if matches!(need.carries, Carries::Nothing | Carries::InsteadOf(_)) => None,
+        _ => of_any_client(cluster, need, tried.source?),
     };
     found.or_else(|| after_restart(cluster, need, tried.address?))
+}
+
+/// Finds a login that the running server admits, and its file does not. `source` is `None` for the Unix socket.
+fn after_reload(
+    cluster: &KnownCluster,
+    need: &Need,
+    login: &HbaLogin,
+    source: Option<IpAddr>,
+) -> Option<Finding> {
+    let postgres = cluster.postgres(&need.to)?;
+    let is_refused = postgres.is_hba_changed && login.is_refused(&postgres.lines, source);
+    is_refused.then(|| Finding::DeniedAfterReload(login.clone(), source))
 }
 
 /// Finds what PostgreSQL would check after the password, and what its next reload changes.
@@ -47,10 +61,10 @@ fn of_patroni(
     source: IpAddr,
 ) -> Option<Finding> {
     let Some(postgres) = cluster.postgres(&need.to) else { return Some(Finding::HbaUnread) };
-    let method = login.method(&postgres.lines, Some(source));
-    if postgres.is_hba_changed && method.is_none() {
-        return Some(Finding::DeniedAfterReload(login.clone(), source));
+    if let Some(finding) = after_reload(cluster, need, login, Some(source)) {
+        return Some(finding);
     }
+    let method = login.method(&postgres.lines, Some(source));
     let has_right = match login.database.as_deref() {
         None => postgres.replicators.contains(&login.user),
         Some("postgres") if postgres.without_rewind.contains(&login.user) => false,
@@ -98,7 +112,14 @@ fn by_rest_login(cluster: &KnownCluster, need: &Need) -> Option<Finding> {
 }
 
 /// Patroni ignores `allowlist_include_members` for `POST /failsafe`. Older versions lose a member from that list when its key expires.
-fn by_allowlist(cluster: &KnownCluster, server: &str, source: IpAddr) -> Option<Finding> {
+fn by_allowlist(cluster: &KnownCluster, need: &Need, source: IpAddr) -> Option<Finding> {
+    let server = need.to.as_str();
+    // A listener on `*` is one of IPv6. It sees a client of IPv4 at a mapped address, which Patroni finds in no network of IPv4.
+    let mut listeners = cluster.facts(server)?.listening.iter().filter(|socket| socket.port() == need.port);
+    let source = match source {
+        IpAddr::V4(address) if listeners.all(SocketAddr::is_ipv6) => address.to_ipv6_mapped().into(),
+        other => other,
+    };
     let list = &cluster.patroni(server)?.rest.allowlist;
     let admits = |entry: &String| match entry.parse::<IpNet>() {
         Ok(network) => network.contains(&source),
@@ -118,78 +139,14 @@ fn of_any_replication(cluster: &KnownCluster, need: &Need, source: IpAddr) -> Op
     })
 }
 
-/// Finds a login from the same address that the primary admits, and this node does not.
-fn of_applications(
-    cluster: &KnownCluster,
-    settings: &Settings,
-    need: &Need,
-    source: IpAddr,
-) -> Option<Finding> {
-    let Some(own) = cluster.postgres(&need.to) else { return Some(Finding::HbaUnread) };
-    if admits_no_client(&own.lines, source) {
-        // A host of clients can be behind NAT.
-        let is_machine = cluster.inventory.machine(&need.from).is_some();
-        return Some(if is_machine {
-            Finding::NoLineForClients(source)
-        } else {
-            Finding::SourceUnknown(source)
-        });
+/// Without a login to try, only a file that admits no client at all from the address is a finding.
+fn of_any_client(cluster: &KnownCluster, need: &Need, source: IpAddr) -> Option<Finding> {
+    if !admits_no_client(&cluster.postgres(&need.to)?.lines, source) {
+        return None;
     }
-    let of_primary = settings.primary.as_ref().and_then(|primary| cluster.postgres(primary)).unwrap_or(own);
-    logins_of_applications(cluster, settings, need, source, own, of_primary).into_iter().find_map(|login| {
-        let Some(method) = login.method(&own.lines, Some(source)) else {
-            return Some(Finding::DeniedHere(login, source));
-        };
-        let usual = login.method(&of_primary.lines, Some(source))?;
-        // A node often trusts its own address.
-        let is_alike = method == usual
-            || method == "trust"
-            || usual == "trust" && settings.is_primary(&need.from)
-            || BY_PASSWORD.contains(&method) && BY_PASSWORD.contains(&usual);
-        if is_alike { None } else { Some(Finding::OtherMethod { login, method: method.to_owned() }) }
-    })
-}
-
-/// Returns the logins from an address that a node has to admit once it is the primary.
-fn logins_of_applications(
-    cluster: &KnownCluster,
-    settings: &Settings,
-    need: &Need,
-    source: IpAddr,
-    own: &PostgresFacts,
-    of_primary: &PostgresFacts,
-) -> Vec<HbaLogin> {
-    // A node's file need not admit the node itself for a rewind.
-    let is_of_application = |login: &HbaLogin| {
-        let mut rewinds = cluster.patronis().filter_map(|patroni| patroni.rewind.as_ref());
-        let exists =
-            login.user == "all" || login.user.starts_with(['+', '/']) || own.users.contains(&login.user);
-        exists
-            && login.database.is_some()
-            && (need.from != need.to || rewinds.all(|rewind| rewind.user != login.user))
-    };
-    let admitted = |lines| HbaLogin::admitted(lines, source).into_iter().filter(is_of_application);
-    let mut wanted: Vec<HbaLogin> = admitted(&of_primary.lines).collect();
-    if wanted.is_empty() {
-        // The primary can be the node that lacks the line.
-        wanted = cluster
-            .all_facts()
-            .filter_map(|facts| facts.postgres.as_ref()?.as_ref().ok())
-            .flat_map(|hba| admitted(&hba.lines))
-            .collect();
-    }
-    // Each node can have lines for its own address only.
-    if need.from != need.to
-        && settings.is_primary(&need.from)
-        && let Some(server) = cluster.machine(&need.to)
-    {
-        let is_local = |login: &HbaLogin| {
-            login.is_refused(&of_primary.lines, Some(server.address))
-                && !login.is_refused(&own.lines, Some(server.address))
-        };
-        wanted.retain(|login| !is_local(login));
-    }
-    wanted
+    // A host of clients can be behind NAT.
+    let is_machine = cluster.inventory.machine(&need.from).is_some();
+    Some(if is_machine { Finding::NoLineForClients(source) } else { Finding::SourceUnknown(source) })
 }
 
 fn admits_no_client(lines: &[HbaLine], source: IpAddr) -> bool {

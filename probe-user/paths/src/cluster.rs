@@ -5,10 +5,11 @@ use std::{
     net::{IpAddr, Ipv4Addr},
 };
 
+use crate::{list::proxies::backends_on, need::Need};
 use netsplit_model::{
     clients::Does,
     cluster::{Inventory, Node, Server, Target},
-    paths::{Endpoint, MachineFacts, Member, PatroniFacts, PostgresFacts},
+    paths::{ClientRoute, Endpoint, MachineFacts, Member, PatroniFacts, Pooler, PostgresFacts},
 };
 
 pub struct KnownCluster {
@@ -19,6 +20,8 @@ pub struct KnownCluster {
     pub(crate) clients: BTreeMap<String, Vec<Client>>,
     /// What was read on each machine, or why netsplit could not enter it.
     facts: BTreeMap<String, Result<MachineFacts, String>>,
+    /// Whether the clients' logins are tried with their passwords.
+    pub completes_logins: bool,
 }
 
 #[derive(Clone, PartialEq)]
@@ -45,7 +48,7 @@ impl KnownCluster {
                 there.push(client);
             }
         }
-        Self { inventory, machines, clients, facts: BTreeMap::new() }
+        Self { inventory, machines, clients, facts: BTreeMap::new(), completes_logins: false }
     }
 
     pub fn machines(&self) -> &[Node] {
@@ -90,6 +93,75 @@ impl KnownCluster {
 
     pub(crate) fn postgres(&self, node: &str) -> Option<&PostgresFacts> {
         self.facts(node)?.postgres.as_ref()?.as_ref().ok()
+    }
+
+    pub(crate) fn node_started_at(&self, start_time: &str) -> Option<&str> {
+        let mut nodes = self.inventory.nodes.iter().map(|node| node.name.as_str());
+        nodes.find(|node| self.postgres(node).is_some_and(|postgres| postgres.start_time == start_time))
+    }
+
+    /// Returns what a host has read of the connection string at this place among its clients.
+    pub(crate) fn route(&self, host: &str, client: usize) -> Option<&ClientRoute> {
+        self.facts(host)?.routes.get(client)?.as_ref().ok()
+    }
+
+    /// Without `from`, a node plays the applications. Returns that node, and the one that tries the path to it.
+    pub(crate) fn stand_in(&self) -> Option<(&str, &str)> {
+        if self.inventory.client.as_ref().is_some_and(|client| client.from.is_some()) {
+            return None;
+        }
+        let place = self.inventory.written_from();
+        let observer = self.inventory.nodes.iter().find(|node| node.transport == *place)?;
+        self.clients.get(&observer.name)?;
+        let mut others = self.inventory.nodes.iter().filter(|node| node.name != observer.name);
+        Some((&observer.name, &others.find(|node| self.facts(&node.name).is_some())?.name))
+    }
+
+    pub(crate) fn is_stopped(&self, machine: &str, server: Server) -> bool {
+        self.facts(machine).is_some_and(|facts| facts.stopped.contains(&server))
+    }
+
+    pub(crate) fn is_patroni_down(&self, node: &str) -> bool {
+        self.is_stopped(node, Server::Patroni)
+            && self.inventory.node(node).is_some_and(|own| !self.listens(node, own.rest_port))
+    }
+
+    pub(crate) fn listens(&self, machine: &str, port: u16) -> bool {
+        self.facts(machine).is_some_and(|facts| facts.listening.iter().any(|socket| socket.port() == port))
+    }
+
+    pub(crate) fn pooler_at(&self, machine: &str, port: u16) -> Option<&Pooler> {
+        self.facts(machine)?.poolers.iter().find(|pooler| pooler.port == port)
+    }
+
+    /// Returns whether a port leads to a node's own PostgreSQL or pooler.
+    pub(crate) fn is_direct(&self, machine: &str, port: u16) -> bool {
+        self.inventory.node(machine).is_some()
+            && !self.is_haproxy(machine, port)
+            && !self.is_named_proxy(machine, port)
+    }
+
+    pub(crate) fn is_postgres(&self, machine: &str, port: u16) -> bool {
+        self.inventory.node(machine).is_some_and(|node| node.postgres_port == port)
+    }
+
+    pub(crate) fn is_haproxy(&self, machine: &str, port: u16) -> bool {
+        let configs = self.facts(machine).into_iter().flat_map(|facts| &facts.haproxies);
+        let mut binds = configs.flat_map(|config| &config.sections).flat_map(|section| &section.binds);
+        binds.any(|bind| bind.port() == port) && !backends_on(self, machine).is_empty()
+    }
+
+    /// Returns whether the inventory says that an `HAProxy` has this port. The file of a stopped one can be unknown.
+    pub(crate) fn is_named_proxy(&self, machine: &str, port: u16) -> bool {
+        let Some(haproxy) = &self.inventory.haproxy else { return false };
+        let mut entries = [haproxy.primary].into_iter().chain(haproxy.replica);
+        haproxy.on.iter().any(|named| named.name == machine) && entries.any(|entry| entry.port() == port)
+    }
+
+    /// Returns whether the attempt of a need goes to this address.
+    pub(crate) fn leads_to(&self, need: &Need, address: IpAddr) -> bool {
+        let host = need.attempt.as_ref().map(|attempt| &attempt.to.host);
+        host.is_some_and(|host| self.resolved(&need.from, host).contains(&address))
     }
 
     /// Returns what the store says of a node, and then what the node says itself.

@@ -99,6 +99,9 @@ impl Costs<'_> {
             Purpose::Rewind => format!(
                 "If {to} takes over while {from} has more WAL, {from} cannot be rewound, and does not rejoin."
             ),
+            Purpose::LogicalSlots => {
+                format!("{under}, {from} cannot copy its logical slots, so a takeover by {from} loses them.")
+            }
             Purpose::SystemPort(name) => format!(
                 "When {from} next needs the port `{name}` of {to}, as after a failover, it cannot connect."
             ),

@@ -38,9 +38,23 @@ pub(crate) enum Finding {
     NotListed,
     Denied(String),
     /// The file refuses a login that the running server still admits.
-    DeniedAfterReload(HbaLogin, IpAddr),
-    /// Another node admits the login.
-    DeniedHere(HbaLogin, IpAddr),
+    DeniedAfterReload(HbaLogin, Option<IpAddr>),
+    LoginFailed(String),
+    LoginStalled,
+    ArrivesAtStandby(String),
+    ArrivesOutside,
+    ArrivalUnknown,
+    /// netsplit cannot try the client's login, for this reason.
+    NoLogin(String),
+    /// A whole login was left out, because none with its password has worked.
+    PasswordUnproven,
+    OwnLoginRefused(String),
+    /// The folder has no socket of the running PostgreSQL.
+    NoSocket(String),
+    NotInPooler(String),
+    PoolerTakesTurns(String),
+    PoolerDown,
+    StandbyGetsWriters(String),
     NotInAllowlist(IpAddr),
     NoClientCertificate,
     Server {
@@ -60,10 +74,6 @@ pub(crate) enum Finding {
     OtherPassword {
         user: String,
         than: String,
-    },
-    OtherMethod {
-        login: HbaLogin,
-        method: String,
     },
     OtherRestLogin,
     NoLineForClients(IpAddr),
@@ -107,11 +117,13 @@ impl Finding {
     fn class(&self) -> Option<(PathState, Cause)> {
         Some(match self {
             Self::Dropped | Self::LargePacketsLost => (PathState::TimedOut, Cause::Network),
-            Self::Silent | Self::Stalled => (PathState::TimedOut, Cause::Unknown),
+            Self::Silent | Self::Stalled | Self::LoginStalled => (PathState::TimedOut, Cause::Unknown),
             Self::Rejected | Self::ResetOnTheWay => (PathState::Refused, Cause::Network),
             Self::Reset | Self::Closed => (PathState::Refused, Cause::Unknown),
-            Self::NotListening { .. } | Self::ProxyDown => (PathState::Refused, Cause::ServerDown),
-            Self::ListensElsewhere(_) | Self::ListensElsewhereSoon(_) => {
+            Self::NotListening { .. } | Self::ProxyDown | Self::PoolerDown => {
+                (PathState::Refused, Cause::ServerDown)
+            }
+            Self::ListensElsewhere(_) | Self::ListensElsewhereSoon(_) | Self::NoSocket(_) => {
                 (PathState::Refused, Cause::Configuration)
             }
             Self::NoRoute => (PathState::Unreachable, Cause::Network),
@@ -120,10 +132,16 @@ impl Finding {
             | Self::NoServer { .. }
             | Self::NotListed
             | Self::PoolerLeadsAway(_)
+            | Self::PoolerTakesTurns(_)
+            | Self::StandbyGetsWriters(_)
+            | Self::ArrivesAtStandby(_)
+            | Self::ArrivesOutside
             | Self::NotAmongPeers => (PathState::Unreachable, Cause::Configuration),
             Self::Denied(_)
             | Self::DeniedAfterReload(..)
-            | Self::DeniedHere(..)
+            | Self::LoginFailed(_)
+            | Self::OwnLoginRefused(_)
+            | Self::NotInPooler(_)
             | Self::NotInAllowlist(_)
             | Self::NoClientCertificate
             | Self::Server { .. }
@@ -136,7 +154,6 @@ impl Finding {
             | Self::NoPassword { .. }
             | Self::NoLineForClients(_)
             | Self::OtherPassword { .. }
-            | Self::OtherMethod { .. }
             | Self::OtherRestLogin => (PathState::Denied, Cause::Configuration),
             Self::NotEntered(_)
             | Self::NotTried(_)
@@ -154,6 +171,9 @@ impl Finding {
             | Self::SourceUnknown(_)
             | Self::ProxySilent
             | Self::NoOwnSession(_)
+            | Self::NoLogin(_)
+            | Self::PasswordUnproven
+            | Self::ArrivalUnknown
             | Self::OnlyAtEntry => return None,
         })
     }
@@ -190,14 +210,51 @@ impl Finding {
                 format!("{from} resolves the name {host} to {address}, an address of {machine}")
             }
             Self::NoServer { entry } => format!("port {entry} of HAProxy on {from} has no server for {to}"),
-            Self::NotListed => format!("the connection string lists other nodes, but not {to}"),
+            Self::NotListed => format!("the connection string names only other nodes than {to}"),
             Self::DeniedAfterReload(login, source) => {
                 format!(
-                    "pg_hba.conf on {to} has changed, and refuses {login} from {source} after the next reload"
+                    "pg_hba.conf on {to} has changed, and refuses {login} {} after the next reload",
+                    place(*source)
                 )
             }
-            Self::DeniedHere(login, source) | Self::DeniedLocally(login, Some(source)) => {
-                format!("pg_hba.conf on {to} does not admit {login} from {source}")
+            Self::DeniedLocally(login, source) => {
+                format!("pg_hba.conf on {to} does not admit {login} {}", place(*source))
+            }
+            Self::LoginFailed(words) => format!("the login fails: {words}"),
+            Self::LoginStalled => {
+                "the connection opens, but the login and a query do not end within 3 s".to_owned()
+            }
+            Self::ArrivesAtStandby(standby) => {
+                format!("the login of a writer arrives at the standby {standby}")
+            }
+            Self::ArrivesOutside => {
+                "the login arrives at a PostgreSQL that is no node of the inventory".to_owned()
+            }
+            Self::ArrivalUnknown => {
+                "the login works, but netsplit cannot tell which node has answered".to_owned()
+            }
+            Self::NoLogin(why) => format!("netsplit cannot try the login of the client: {why}"),
+            Self::PasswordUnproven => {
+                "netsplit has left this login out, because the first one did not work".to_owned()
+            }
+            Self::OwnLoginRefused(words) => format!("PostgreSQL refuses Patroni's own login: {words}"),
+            Self::NoSocket(folder) => {
+                format!("PostgreSQL has no socket in {folder}, where pgbouncer looks for it")
+            }
+            Self::NotInPooler(database) => {
+                format!("the configuration of pgbouncer lacks the database `{database}`")
+            }
+            Self::PoolerTakesTurns(database) => {
+                format!("pgbouncer takes the hosts of `{database}` in turn, and so sends writers to standbys")
+            }
+            Self::PoolerDown => format!("pgbouncer does not run on {from}"),
+            Self::StandbyGetsWriters(backend) => {
+                format!("a standby passes the health check of HAProxy's `{backend}`, and so gets writers")
+            }
+            Self::NotInAllowlist(source) if source.to_canonical() != *source => {
+                format!(
+                    "Patroni on {to} listens by IPv6, and so sees {source}, which `restapi.allowlist` lacks"
+                )
             }
             Self::NotInAllowlist(source) => format!("`restapi.allowlist` of {to} lacks {source}"),
             Self::NoClientCertificate => {
@@ -218,16 +275,10 @@ impl Finding {
             Self::ListensElsewhereSoon(next) => {
                 format!("after its next restart, PostgreSQL on {to} listens only on `{next}`")
             }
-            Self::DeniedLocally(login, None) => {
-                format!("pg_hba.conf on {to} does not admit {login} at the Unix socket")
-            }
             Self::InvalidHba(mistake) => format!("pg_hba.conf on {to} is invalid in {mistake}"),
             Self::NoRight(login) => format!("PostgreSQL's roles do not admit {login}"),
             Self::OtherPassword { user, than } => {
                 format!("Patroni on {from} has another password for `{user}` than on {than}")
-            }
-            Self::OtherMethod { login, method } => {
-                format!("pg_hba.conf on {to} admits {login} by `{method}`, unlike on the primary")
             }
             Self::OtherRestLogin => {
                 format!("{from} does not have the login of `restapi.authentication` on {to}")
@@ -278,15 +329,43 @@ impl Finding {
         }
     }
 
-    pub(crate) fn fix(&self) -> &'static str {
-        match self {
+    pub(crate) fn fix(&self, from: &str, to: &str) -> String {
+        let fix = match self {
+            Self::NotListening { stopped } if !stopped.is_empty() => {
+                return format!("start {} on {to}", listed(stopped));
+            }
+            Self::ProxyDown => return format!("start HAProxy on {from}"),
+            Self::PoolerDown => return format!("start pgbouncer on {from}"),
+            Self::NotInAllowlist(source) if source.to_canonical() != *source => {
+                "write `0.0.0.0` in `restapi.listen`, or add the addresses in this form"
+            }
+            Self::LoginFailed(_) => {
+                "check the client's password, and read the logs of the pooler and of PostgreSQL"
+            }
+            Self::LoginStalled => {
+                "read the pooler's log: it may fail to log in to PostgreSQL, or have no free connection"
+            }
+            Self::ArrivesAtStandby(_) | Self::ArrivesOutside => {
+                "correct the servers of the pooler or the proxy"
+            }
+            Self::NoLogin(_) => "correct `connect`, or leave `--login` out",
+            Self::PasswordUnproven => "mend the first login",
+            Self::OwnLoginRefused(_) => {
+                "correct the superuser's password in Patroni's configuration, or pg_hba.conf"
+            }
+            Self::NoSocket(_) => "correct `host` in pgbouncer's [databases], or `unix_socket_directories`",
+            Self::NotInPooler(_) => "add it to [databases], and reload pgbouncer",
+            Self::PoolerTakesTurns(_) => {
+                "name only the node's own PostgreSQL, or a proxy that finds the primary"
+            }
+            Self::StandbyGetsWriters(_) => "let the check ask for `/primary`, and expect the status 200",
             Self::Dropped | Self::Rejected | Self::ResetOnTheWay => {
                 "open the port in each firewall on the way"
             }
             Self::Silent | Self::Reset => "start the server if it is down; otherwise open the port",
             Self::Stalled => "look whether the server hangs, a firewall drops data, or the MTUs differ",
             Self::Closed => "read the server's log, and look for a firewall or a proxy on the way",
-            Self::NotListening { .. } | Self::ProxyDown => "start the server, or correct the port",
+            Self::NotListening { .. } => "start the server, or correct the port",
             Self::ListensElsewhere(_) | Self::ListensElsewhereSoon(_) => {
                 "let the server listen on the address that its clients use"
             }
@@ -297,10 +376,9 @@ impl Finding {
             Self::NoServer { .. } => "add the node to haproxy.cfg, and reload HAProxy",
             Self::NotListed => "add the node to the connection string",
             Self::Denied(_) => "correct pg_hba.conf or the settings of TLS, and reload the server",
-            Self::DeniedAfterReload(..)
-            | Self::DeniedHere(..)
-            | Self::DeniedLocally(..)
-            | Self::NoLineForClients(_) => "add a line for it, before any line that rejects it",
+            Self::DeniedAfterReload(..) | Self::DeniedLocally(..) | Self::NoLineForClients(_) => {
+                "add a line for it, before any line that rejects it"
+            }
             Self::NotInAllowlist(_) => {
                 "add each node to the list; `allowlist_include_members` is not enough for failsafe_mode"
             }
@@ -312,7 +390,7 @@ impl Finding {
             }
             Self::LargePacketsLost => "give the machines and the network between them one MTU",
             Self::DeniedByTls(_) => "correct the certificates, keys and settings of TLS on both machines",
-            Self::InvalidHba(_) | Self::OtherMethod { .. } => "correct that line",
+            Self::InvalidHba(_) => "correct that line",
             Self::NoRight(_) => {
                 "create the role, or check its LOGIN, REPLICATION, VALID UNTIL, CONNECTION LIMIT and grants"
             }
@@ -322,7 +400,7 @@ impl Finding {
                 "add a line for it; if NAT changes this address, check the file by hand"
             }
             Self::NoPassword { .. } => "set the password again, with `password_encryption = scram-sha-256`",
-            Self::PoolerLeadsAway(_) | Self::PoolerUnread => "start pgbouncer, or correct its [databases]",
+            Self::PoolerLeadsAway(_) | Self::PoolerUnread => "correct [databases] of pgbouncer",
             Self::ProxySilent => "look whether HAProxy hangs",
             Self::NoOwnSession(_) => "start PostgreSQL, or correct pg_hba.conf or `socket_dir`",
             Self::NotEntered(_) => "start the machine, or correct its `transport`; netsplit needs root there",
@@ -334,7 +412,9 @@ impl Finding {
             Self::ProxyUnread => {
                 "name each machine of HAProxy in [[haproxy.on]]; check another kind of proxy by hand"
             }
-            Self::HbaUnread => "name the node's `socket_dir`, and a superuser in [postgres]",
+            Self::HbaUnread | Self::ArrivalUnknown => {
+                "name the node's `socket_dir`, and a superuser in [postgres]"
+            }
             Self::StoreWithoutTransport => "name their machines in [[etcd.on]] or [[store.on]]",
             Self::StoreUnnamed => "name its hosts there, or the `endpoints` in [etcd]",
             Self::MembersUnknown => {
@@ -346,8 +426,13 @@ impl Finding {
             Self::RoleUnknown => "let netsplit enter that machine",
             Self::OnlyUdp => "check it by hand: netsplit tries only TCP",
             Self::OnlyAtEntry => "compare the machines' firewalls by hand, or try a switchover",
-        }
+        };
+        fix.to_owned()
     }
+}
+
+fn place(source: Option<IpAddr>) -> String {
+    source.map_or("at the Unix socket".to_owned(), |source| format!("from {source}"))
 }
 
 fn listed(values: &[impl ToString]) -> String {

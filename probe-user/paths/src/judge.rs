@@ -7,12 +7,17 @@ use crate::{
     cluster::KnownCluster,
     cost::Costs,
     finding::Finding,
-    need::{Need, Purpose},
-    remarks::{not_checked, warnings},
+    logins::wrong_arrival,
+    need::{Carries, Need, Purpose},
+    remarks::{logins_not_checked, not_checked, poolers_not_checked, warnings},
     result::{Cause, PathResult, PathState, PathsResult},
     settings::Settings,
+    takeover::takeover,
 };
-use netsplit_model::paths::{Handshake, MachineFacts, Outcome, Tried};
+use netsplit_model::{
+    cluster::Server,
+    paths::{Handshake, MachineFacts, Outcome, Tried},
+};
 
 /// `outcomes` returns what the attempt of a need has met.
 pub fn judge(
@@ -43,13 +48,20 @@ pub fn judge(
             .push(need);
     }
     let costs = Costs { settings: &settings, needs: &needs };
+    let takeover = takeover(cluster, &settings, &needs);
+    let mut warnings = warnings(cluster, &settings, &needs);
+    warnings.extend(takeover.iter().flat_map(|takeover| takeover.warnings.clone()));
+    let mut left_out = logins_not_checked(cluster, &needs);
+    left_out.extend(poolers_not_checked(cluster, &settings, &needs, outcomes));
+    left_out.extend(not_checked(cluster, &settings, &unused));
     PathsResult {
         schema: PathsResult::SCHEMA,
         cluster: cluster.inventory.name().to_owned(),
         primary: settings.primary.clone(),
         paths: by_path.into_values().map(|needs| path(needs, &costs)).collect(),
-        warnings: warnings(cluster, &settings, &needs),
-        not_checked: not_checked(cluster, &settings, &unused),
+        could_take_over: takeover.map(|takeover| takeover.able),
+        warnings,
+        not_checked: left_out,
     }
 }
 
@@ -74,12 +86,15 @@ fn path(mut needs: Vec<&Need>, costs: &Costs<'_>) -> PathResult {
         seen: finding.map(|finding| finding.seen(from, to, *port)),
         cost: costs.sentence(&closed),
         purpose: closed.first().unwrap_or(&needs[0]).purpose,
-        fix: finding.map(|finding| finding.fix().to_owned()),
+        fix: finding.map(|finding| finding.fix(from, to)),
     }
 }
 
 /// A name can have several addresses. A client goes on to the next one at once if it cannot connect, but not after a timeout or a denial.
 fn of_host(cluster: &KnownCluster, settings: &Settings, need: &Need, outcomes: &[Tried]) -> Option<Finding> {
+    if outcomes.is_empty() && matches!(need.carries, Carries::Login(_)) {
+        return Some(Finding::PasswordUnproven);
+    }
     if outcomes.is_empty() {
         return Some(Finding::NotTried("the agent has reported no outcome".to_owned()));
     }
@@ -94,8 +109,12 @@ fn of_host(cluster: &KnownCluster, settings: &Settings, need: &Need, outcomes: &
 fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &Tried) -> Option<Finding> {
     let host = need.attempt.as_ref().map(|attempt| attempt.to.host.clone()).unwrap_or_default();
     let server = cluster.facts(&need.to);
-    let is_login =
-        need.attempt.as_ref().is_some_and(|attempt| matches!(attempt.handshake, Handshake::Login(_)));
+    let handshake = need.attempt.as_ref().map(|attempt| &attempt.handshake);
+    let is_login = matches!(
+        handshake,
+        Some(Handshake::Login(_) | Handshake::ClientLogin(_) | Handshake::WholeLogin { .. })
+    );
+    let is_whole_login = matches!(need.carries, Carries::Login(_));
     let is_udp =
         |facts: &MachineFacts| facts.udp_ports.contains(&need.port) && listeners(facts, need.port).is_empty();
     if matches!(need.purpose, Purpose::SystemPort(_)) && server.is_some_and(is_udp) {
@@ -109,6 +128,15 @@ fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &
                 return Some(Finding::ListensElsewhere(listeners(server, need.port)));
             }
             return denial(cluster, settings, need, tried);
+        }
+        Outcome::Arrived { start_time } => return wrong_arrival(cluster, settings, need, start_time),
+        Outcome::LoginFailed(words) => Finding::LoginFailed(words.clone()),
+        Outcome::Stalled if is_whole_login => Finding::LoginStalled,
+        Outcome::Reset if tried.address.is_none() && cluster.listens(&need.to, need.port) => {
+            Finding::NoSocket(host)
+        }
+        Outcome::Reset if tried.address.is_none() => {
+            Finding::NotListening { stopped: stopped(cluster, need) }
         }
         Outcome::Reset => return of_reset(cluster, need, tried.address),
         Outcome::Silence if server.is_some_and(|facts| !facts.listening.is_empty()) => Finding::Dropped,
@@ -159,8 +187,34 @@ fn of_reset(cluster: &KnownCluster, need: &Need, address: Option<IpAddr>) -> Opt
     if depends_on_role && runs {
         None
     } else {
-        Some(Finding::NotListening { stopped: server.stopped.clone() })
+        Some(Finding::NotListening { stopped: stopped(cluster, need) })
     }
+}
+
+/// Returns the servers that do not run, and would have the port of a need. `[system]` does not say which server has which port.
+fn stopped(cluster: &KnownCluster, need: &Need) -> Vec<Server> {
+    if !cluster.has_patroni() {
+        return cluster.facts(&need.to).map(|facts| facts.stopped.clone()).unwrap_or_default();
+    }
+    let (to, port) = (need.to.as_str(), need.port);
+    let node = cluster.inventory.node(to);
+    let server = if cluster.is_haproxy(to, port) || cluster.is_named_proxy(to, port) {
+        Server::Haproxy
+    } else if cluster.is_postgres(to, port) {
+        // Patroni starts PostgreSQL.
+        if cluster.is_patroni_down(to) { Server::Patroni } else { Server::Postgres }
+    } else if node.is_some_and(|node| node.rest_port == port) {
+        Server::Patroni
+    } else if node.is_some_and(|node| node.pgbouncer.is_some() && node.pgbouncer_port() == port) {
+        Server::PGBOUNCER
+    } else if matches!(need.purpose, Purpose::StoreClient | Purpose::StorePeer)
+        && cluster.inventory.other_store().is_none()
+    {
+        Server::Etcd
+    } else {
+        return Vec::new();
+    };
+    if cluster.is_stopped(to, server) { vec![server] } else { Vec::new() }
 }
 
 fn listeners(server: &MachineFacts, port: u16) -> Vec<IpAddr> {
@@ -180,16 +234,19 @@ fn behind_entry(need: &Need, needs: &[Need]) -> Option<Need> {
     if !matches!(need.purpose, Purpose::VirtualAddress(_) | Purpose::FollowedPrimary) {
         return Some(need);
     }
-    let of_client = || needs.iter().filter(|other| other.from == need.from);
+    let of_client = || needs.iter().filter(|other| other.client() == need.client());
     let open_entries: Vec<_> = of_client()
         .filter(|other| matches!(other.purpose, Purpose::Entry | Purpose::Reads) && other.finding.is_none())
         .collect();
-    if open_entries.iter().any(|entry| entry.to == need.to && entry.port == need.port) {
+    if open_entries
+        .iter()
+        .any(|entry| (&entry.from, &entry.to, entry.port) == (&need.from, &need.to, need.port))
+    {
         return None;
     }
     let is_filtered = |other: &Need| other.finding.as_ref().and_then(Finding::cause) == Some(Cause::Network);
-    if !open_entries.is_empty() && of_client().filter(|other| other.purpose == need.purpose).all(is_filtered)
-    {
+    let mut alike = of_client().filter(|other| other.purpose == need.purpose && other.from != other.to);
+    if !open_entries.is_empty() && is_filtered(&need) && alike.all(is_filtered) {
         need.finding = Some(Finding::OnlyAtEntry);
     }
     Some(need)

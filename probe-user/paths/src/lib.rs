@@ -3,7 +3,7 @@
 //! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 //!
 //! A `KnownCluster` has the inventory, and what agents have read on the machines. `needs` lists the connections from that, agents try them, and
-//! `judge` makes the result.
+//! `judge` makes the result. For `--login`, `whole_logins` adds the logins that follow from the first outcomes.
 
 mod access;
 mod cluster;
@@ -12,10 +12,12 @@ mod finding;
 mod in_a_run;
 mod judge;
 mod list;
+mod logins;
 mod need;
 mod remarks;
 mod result;
 mod settings;
+mod takeover;
 #[cfg(test)]
 mod tests;
 
@@ -25,6 +27,8 @@ pub use {
     in_a_run::of_inventory,
     judge::judge,
     list::needs,
+    logins::whole_logins,
     need::{Need, Purpose},
-    result::{Cause, PathResult, PathState, PathsResult},
+    result::{Cause, PathResult, PathState, PathsResult, Warning, WarningKind},
+    takeover::takeover_in_words,
 };

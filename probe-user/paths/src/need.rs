@@ -4,6 +4,7 @@ use std::{fmt, net::IpAddr, time::Duration};
 
 use crate::finding::Finding;
 use netsplit_model::{
+    clients::Does,
     cluster::Server,
     paths::{Attempt, Endpoint, Handshake},
     system::Word,
@@ -19,6 +20,28 @@ pub struct Need {
     pub attempt: Option<Attempt>,
     /// What is known without a connection.
     pub(crate) finding: Option<Finding>,
+    pub(crate) carries: Carries,
+}
+
+/// Whose logins a connection carries.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Carries {
+    Nothing,
+    /// The application with this place among the clients of its machine.
+    Application(usize),
+    /// Those that come to this port of the machine's `HAProxy`.
+    ClientsOfProxy {
+        entry: u16,
+    },
+    /// Those that come to this port of its pgbouncer, and get this entry of `[databases]`.
+    ClientsOfPooler {
+        entry: u16,
+        database: String,
+    },
+    /// A whole login of one application.
+    Login(Does),
+    /// None, but the connection stands in for that of the applications on this machine.
+    InsteadOf(String),
 }
 
 /// The purposes of connections, the most important first.
@@ -55,6 +78,8 @@ pub enum Purpose {
     LeaderRace,
     Failsafe,
     Rewind,
+    /// A standby copies the permanent logical slots of the primary.
+    LogicalSlots,
     /// Before a rewind, Patroni asks its own PostgreSQL for the timeline.
     OwnTimeline,
     /// A proxy passes clients on to a node that need not be the primary.
@@ -90,6 +115,7 @@ impl Need {
             purpose,
             attempt: Some(attempt),
             finding: None,
+            carries: Carries::Nothing,
         }
     }
 
@@ -101,6 +127,7 @@ impl Need {
             purpose,
             attempt: None,
             finding: Some(finding),
+            carries: Carries::Nothing,
         }
     }
 
@@ -110,6 +137,18 @@ impl Need {
 
     pub(crate) fn is_server_down(&self) -> bool {
         matches!(self.finding, Some(Finding::NotListening { .. }))
+    }
+
+    /// Returns the machine whose connection it is, or stands in for.
+    pub(crate) fn client(&self) -> &str {
+        match &self.carries {
+            Carries::InsteadOf(machine) => machine,
+            _ => &self.from,
+        }
+    }
+
+    pub(crate) fn sending(self, handshake: Handshake) -> Self {
+        Self { attempt: self.attempt.map(|attempt| Attempt { handshake, ..attempt }), ..self }
     }
 
     pub(crate) fn opened_by(self, program: Server, source: Option<IpAddr>) -> Self {
@@ -158,6 +197,7 @@ impl fmt::Display for Purpose {
             Self::Cascade => "cascading replication",
             Self::LeaderRace => "leader race, switchover",
             Self::Failsafe => "failsafe_mode",
+            Self::LogicalSlots => "logical slots",
             Self::Restart => "a restart",
             Self::Rewind | Self::OwnTimeline => "pg_rewind",
             Self::SystemPort(name) | Self::SystemClient(name) => name.as_str(),

@@ -1,14 +1,25 @@
 //! What a result says beside its paths.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, net::IpAddr};
 
-use crate::{cluster::KnownCluster, list::proxies::backends_on, need::Need, settings::Settings};
-use netsplit_model::{cluster::Store, document::in_a_row, paths::ProxyChecks};
+use crate::{
+    cluster::KnownCluster,
+    list::proxies::{backends_on, is_down},
+    need::{Carries, Need, Purpose},
+    result::{Warning, WarningKind},
+    settings::Settings,
+};
+use netsplit_model::{
+    clients::Does,
+    cluster::{Server, Store},
+    document::in_a_row,
+    paths::{Outcome, ProxyChecks, Tried},
+};
 
-pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Vec<String> {
+pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Vec<Warning> {
     let mut all = Vec::new();
     if cluster.has_patroni() && settings.primary.is_none() {
-        all.push("netsplit sees no single primary now.".to_owned());
+        all.push(Warning::new(WarningKind::Primary, "netsplit sees no single primary now.".to_owned()));
     }
     let is_isolated = |machine: &&String| {
         let incoming = needs
@@ -20,15 +31,137 @@ pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
     let isolated: Vec<_> =
         cluster.machines().iter().map(|machine| &machine.name).filter(is_isolated).collect();
     if !isolated.is_empty() {
-        all.push(format!("Every connection to {} has failed.", in_a_row(isolated, "and")));
+        let text = format!("Every connection to {} has failed.", in_a_row(isolated, "and"));
+        all.push(Warning::new(WarningKind::Isolated, text));
+    }
+    let mut addresses = BTreeSet::from_iter(cluster.inventory.virtual_address);
+    for need in needs {
+        if let Purpose::VirtualAddress(address) = need.purpose {
+            addresses.insert(address);
+        }
+    }
+    for address in addresses {
+        let text = trouble_of_address(cluster, settings, needs, address);
+        all.extend(text.map(|text| Warning::new(WarningKind::VirtualAddress, text)));
     }
     all
+}
+
+fn trouble_of_address(
+    cluster: &KnownCluster,
+    settings: &Settings,
+    needs: &[Need],
+    address: IpAddr,
+) -> Option<String> {
+    let machines = cluster.inventory.machines();
+    let holds =
+        |machine: &&String| cluster.facts(machine).is_some_and(|facts| facts.addresses.contains(&address));
+    let holders: Vec<_> = machines.iter().map(|machine| &machine.name).filter(holds).collect();
+    let holder = match holders[..] {
+        [] => {
+            // It can be on a machine that the inventory lacks, or that netsplit could not enter.
+            let is_seen_elsewhere =
+                needs.iter().any(|need| need.finding.is_none() && cluster.leads_to(need, address));
+            let are_all_seen = machines.iter().all(|machine| cluster.facts(&machine.name).is_some());
+            return (are_all_seen && !is_seen_elsewhere)
+                .then(|| format!("No machine of the inventory holds the virtual address {address}."));
+        }
+        [only] => only,
+        _ => {
+            return Some(format!(
+                "{} hold the virtual address {address} at once. Look whether a firewall stops VRRP.",
+                in_a_row(holders, "and")
+            ));
+        }
+    };
+    let is_written_to = |need: &Need| {
+        need.purpose == Purpose::Entry
+            && cluster.leads_to(need, address)
+            && cluster.is_postgres(holder, need.port)
+    };
+    if settings.primary.as_ref().is_some_and(|primary| primary != holder) && needs.iter().any(is_written_to) {
+        return Some(format!(
+            "The standby {holder} holds the virtual address {address}, at which clients write."
+        ));
+    }
+    let lacks_keepalived = |machine: &str| cluster.is_stopped(machine, Server::KEEPALIVED);
+    let next_holders = needs.iter().filter(|need| need.purpose == Purpose::VirtualAddress(address));
+    let without: BTreeSet<_> = next_holders.map(|need| &need.to).filter(|to| lacks_keepalived(to)).collect();
+    (!lacks_keepalived(holder) && !without.is_empty()).then(|| {
+        format!("keepalived does not run on {}, so {address} cannot move there.", in_a_row(without, "and"))
+    })
+}
+
+/// Names the logins of applications that no server has judged.
+pub(crate) fn logins_not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<String> {
+    let mut all = Vec::new();
+    // With `--login`, each of those is an unknown path.
+    if cluster.completes_logins {
+        return all;
+    }
+    for (host, clients) in &cluster.clients {
+        for (place, _) in clients.iter().enumerate().filter(|(_, client)| client.does == Does::Write) {
+            if let Some(Err(why)) = cluster.route(host, place).map(|route| &route.login) {
+                all.push(format!("the login of the client on {host}: {why}"));
+            }
+        }
+    }
+    all.dedup();
+    let is_pooler = |need: &Need| {
+        need.carries != Carries::Nothing
+            && (cluster.pooler_at(&need.to, need.port).is_some()
+                || cluster.is_direct(&need.to, need.port) && !cluster.is_postgres(&need.to, need.port))
+    };
+    if needs.iter().any(is_pooler) {
+        all.push(
+            "the logins at the poolers, which need the client's password; `--login` tries them".to_owned(),
+        );
+    }
+    all
+}
+
+/// Names each pooler that leads to today's primary on another machine. A callback or a name may tell it of the next one.
+pub(crate) fn poolers_not_checked(
+    cluster: &KnownCluster,
+    settings: &Settings,
+    needs: &[Need],
+    outcomes: &dyn Fn(&Need) -> Vec<Tried>,
+) -> Option<String> {
+    let primary = settings.primary.as_deref()?;
+    let is_at_primary = |tried: &Tried| match &tried.outcome {
+        Outcome::Arrived { start_time } => cluster.node_started_at(start_time) == Some(primary),
+        _ => false,
+    };
+    let mut poolers = BTreeSet::new();
+    for need in needs {
+        match need.carries {
+            Carries::ClientsOfPooler { .. } if need.purpose == Purpose::FollowedPrimary => {
+                poolers.insert(&need.from);
+            }
+            // A pooler whose configuration is known can also lead through an `HAProxy`.
+            Carries::Login(Does::Write)
+                if cluster.is_direct(&need.to, need.port)
+                    && cluster.pooler_at(&need.to, need.port).is_none()
+                    && outcomes(need).iter().any(is_at_primary) =>
+            {
+                poolers.insert(&need.to);
+            }
+            _ => {}
+        }
+    }
+    poolers.retain(|machine| *machine != primary);
+    (!poolers.is_empty()).then(|| {
+        format!(
+            "whether the pooler on {} follows a failover; it leads to {primary} now",
+            in_a_row(poolers, "and")
+        )
+    })
 }
 
 /// `unused` has the ports that a host of clients reaches on no node.
 pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &[Need]) -> Vec<String> {
     let mut all = Vec::new();
-    if cluster.clients.is_empty() {
+    if cluster.clients.is_empty() || cluster.stand_in().is_some() {
         all.push(
             "the hosts of your applications; name them with `from` in [client] or [[clients]]".to_owned(),
         );
@@ -40,7 +173,7 @@ pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &
     }
     let lacks_socket = |machine: &&String| {
         cluster.facts(machine).is_some_and(|facts| facts.proxy_checks == ProxyChecks::Unread)
-            && !backends_on(cluster, machine).is_empty()
+            && backends_on(cluster, machine).iter().any(|backend| !is_down(cluster, machine, backend))
     };
     let proxies: Vec<_> =
         cluster.machines().iter().map(|machine| &machine.name).filter(lacks_socket).collect();

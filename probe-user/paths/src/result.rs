@@ -16,10 +16,54 @@ pub struct PathsResult {
     pub primary: Option<String>,
     /// Each connection that the cluster needs now, or would need under another leader.
     pub paths: Vec<PathResult>,
-    /// What is wrong with the cluster as a whole, such as a machine that no other reaches.
-    pub warnings: Vec<String>,
+    /// The standbys that could take over now. `null` without Patroni, or without a single primary.
+    pub could_take_over: Option<Vec<String>>,
+    /// What would hinder a failover, and is no closed path. Examples are maintenance mode, and two holders of a virtual address.
+    #[schemars(with = "Vec<String>")]
+    pub warnings: Vec<Warning>,
     /// What this cluster may need beyond these paths, and netsplit has not checked.
     pub not_checked: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(transparent)]
+pub struct Warning {
+    #[serde(skip)]
+    pub kind: WarningKind,
+    pub text: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WarningKind {
+    Primary,
+    Isolated,
+    VirtualAddress,
+    Maintenance,
+    Watchdog,
+    Lag,
+    Timeline,
+    /// A standby could not take over for another reason.
+    Takeover,
+}
+
+impl Warning {
+    pub fn new(kind: WarningKind, text: String) -> Self {
+        Self { kind, text }
+    }
+}
+
+impl WarningKind {
+    /// Each kind, with its label in the metrics.
+    pub const WORDS: [(Self, &str); 8] = [
+        (Self::Primary, "primary"),
+        (Self::Isolated, "isolated"),
+        (Self::VirtualAddress, "virtual-address"),
+        (Self::Maintenance, "maintenance"),
+        (Self::Watchdog, "watchdog"),
+        (Self::Lag, "lag"),
+        (Self::Timeline, "timeline"),
+        (Self::Takeover, "takeover"),
+    ];
 }
 
 /// A connection from a machine to a machine's port.

@@ -10,6 +10,8 @@ use netsplit_model::{
     paths::Endpoint,
 };
 
+const USUAL_MAXIMUM_LAG: u64 = 1 << 20;
+
 pub(crate) struct Settings {
     pub(crate) setup: PatroniSetup,
     /// The nodes with data.
@@ -17,6 +19,8 @@ pub(crate) struct Settings {
     pub(crate) primary: Option<String>,
     pub(crate) has_quorum_commit: bool,
     pub(crate) synchronous_node_count: usize,
+    /// `maximum_lag_on_failover`, in bytes.
+    pub(crate) maximum_lag: u64,
     pub(crate) nosync: BTreeSet<String>,
     /// The node that each standby with the tag `replicatefrom` streams from.
     pub(crate) upstream: BTreeMap<String, String>,
@@ -68,6 +72,7 @@ impl Settings {
         Self {
             has_quorum_commit: word(value("synchronous_mode")).eq_ignore_ascii_case("quorum"),
             synchronous_node_count: word(value("synchronous_node_count")).parse().unwrap_or(1).max(1),
+            maximum_lag: word(value("maximum_lag_on_failover")).parse().unwrap_or(USUAL_MAXIMUM_LAG),
             sources: sources.collect(),
             setup,
             nodes,
@@ -85,6 +90,13 @@ impl Settings {
     pub(crate) fn can_lead(&self, node: &str) -> bool {
         self.is_primary(node)
             || self.nodes.iter().any(|own| own == node) && !self.setup.nofailover.contains(node)
+    }
+
+    /// Patroni ignores `synchronous_mode` in a standby cluster.
+    pub(crate) fn is_synchronous(&self) -> bool {
+        self.setup.synchronous == Some(true)
+            && self.sources.is_empty()
+            && self.setup.standby_cluster.is_none()
     }
 
     pub(crate) fn has_failsafe(&self) -> bool {

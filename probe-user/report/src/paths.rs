@@ -8,7 +8,7 @@ use crate::{
     prometheus::{Exposition, Labels},
     table::columns,
 };
-use netsplit_paths::{Cause, PathResult, PathState, PathsResult};
+use netsplit_paths::{Cause, PathResult, PathState, PathsResult, WarningKind, takeover_in_words};
 
 /// The most rows of the matrix. A larger cluster gets only the list.
 const MOST_MACHINES: usize = 14;
@@ -20,7 +20,8 @@ const MOST_FINDINGS: usize = 6;
 pub fn terminal(result: &PathsResult, is_whole: bool, width: u16, paint: Paint) -> String {
     let mut parts = Vec::new();
     if !result.warnings.is_empty() {
-        parts.push(paint.tone(&result.warnings.join(" "), Tone::Bad));
+        let rows = result.warnings.iter().map(|warning| ["Warning:", &warning.text]);
+        parts.push(paint.tone(&columns(rows, width), Tone::Bad));
     }
     let (closed, unknown, all) = (result.closed(), result.unknown(), result.paths.len());
     for (paths, word, tone) in [(&closed, "closed", Tone::Bad), (&unknown, "unknown", Tone::Change)] {
@@ -31,6 +32,9 @@ pub fn terminal(result: &PathsResult, is_whole: bool, width: u16, paint: Paint) 
     }
     if closed.is_empty() && unknown.is_empty() {
         parts.push(paint.tone(&format!("All {all} paths are open."), Tone::Good));
+    }
+    if let Some(able) = &result.could_take_over {
+        parts.push(columns([[takeover_in_words(able)]], width));
     }
     parts.extend(matrix(result, width));
     if is_whole {
@@ -208,6 +212,22 @@ pub fn exposition(result: &PathsResult) -> Exposition {
         "1 if a new connection works, and 0 if the path is closed. An unknown path has no sample.",
         known.map(|path| (of_path(path), f64::from(path.state == PathState::Open))),
     );
+    let warnings = WarningKind::WORDS.map(|(kind, word)| {
+        let of_kind = result.warnings.iter().filter(|warning| warning.kind == kind);
+        (vec![cluster(), ("kind", word.to_owned())], count(of_kind.count()))
+    });
+    out.gauge(
+        "paths_warnings",
+        None,
+        "What would hinder a failover, and is no closed path, by its kind.",
+        warnings,
+    );
+    out.gauge(
+        "paths_could_take_over",
+        None,
+        "The standbys that could take over now. There is no sample without Patroni, or without a single primary.",
+        result.could_take_over.iter().map(|able| (vec![cluster()], count(able.len()))),
+    );
     out
 }
 
@@ -238,6 +258,7 @@ mod tests {
             cluster: "a \"b\"".to_owned(),
             primary: Some("db1".to_owned()),
             paths: pairs.filter(|(from, to)| from != to).map(path).collect(),
+            could_take_over: None,
             warnings: Vec::new(),
             not_checked: vec!["the hosts of your applications".to_owned()],
         }
@@ -245,11 +266,14 @@ mod tests {
 
     #[test]
     fn each_format_has_the_closed_and_the_unknown_paths() {
-        let result = result(3, |from, to| match (from, to) {
+        let mut result = result(3, |from, to| match (from, to) {
             (2, 3) => PathState::TimedOut,
             (3, _) => PathState::Unknown,
             _ => PathState::Open,
         });
+        result.could_take_over = Some(vec!["db3".to_owned()]);
+        result.warnings =
+            vec![netsplit_paths::Warning::new(WarningKind::Lag, "db2 does not stream.".to_owned())];
         let formats = [
             terminal(&result, false, 80, Paint::Plain),
             in_a_line(&result),

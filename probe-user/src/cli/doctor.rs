@@ -279,6 +279,7 @@ mod tests {
                 cluster: String::new(),
                 primary: Some(primary.to_owned()),
                 paths: vec![path.clone()],
+                could_take_over: None,
                 warnings: Vec::new(),
                 not_checked: Vec::new(),
             };

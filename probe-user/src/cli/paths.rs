@@ -34,16 +34,23 @@ const SSH_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Find closed ports that would break a failover; safe on production.
 ///
-/// Tries each connection that the cluster needs under any leader, from the machine that would open it, and says what each closed one will cost. It also finds missing lines of `pg_hba.conf`. It is made for production: it cuts nothing, writes nothing to the database, and sends no password on these connections. With `-v`, it lists every
+/// Tries each connection that the cluster needs under any leader, from the machine that would open it, and says what each closed one will cost. It asks PostgreSQL whether it admits each login, and says which standbys could take over now. It is made for production: it cuts nothing, writes nothing to the database, and sends no password on these connections without `--login`. With `-v`, it lists every
 /// path. Exits with 1 if a path is closed, else with 3 if one is unknown.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit paths --cluster inventory.toml
+  netsplit paths --cluster inventory.toml --login --strict
   netsplit paths --name two -v
   netsplit paths --cluster inventory.toml --format prometheus")]
 pub(super) struct Args {
     #[command(flatten)]
     cluster: ClusterArgs,
+    /// Log in with the client's password at each node's pooler or PostgreSQL; it writes nothing
+    #[arg(long)]
+    login: bool,
+    /// Also exit with 1 if there is a warning, such as of maintenance mode
+    #[arg(long)]
+    strict: bool,
     /// Do not ask before adding an ephemeral container to a pod
     #[arg(long)]
     yes: bool,
@@ -66,7 +73,14 @@ enum Format {
 pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     let inventory = Inventory::load(&args.cluster.inventory().map_err(report)?)?;
     let inventory = inventory.with_addresses(&addresses_today(&inventory, Duration::ZERO).map_err(refused)?);
-    let cluster = KnownCluster::new(&inventory);
+    let mut cluster = KnownCluster::new(&inventory);
+    cluster.completes_logins = args.login;
+    if args.login && cluster.machines().iter().all(|machine| cluster.connects_on(&machine.name).is_empty()) {
+        return Err(miette!(
+            help = "add [client] with `connect` and `from` to the inventory, or leave `--login` out",
+            "`--login` needs the connection string of a client of PostgreSQL"
+        ));
+    }
     if netsplit_paths::needs(&cluster).is_empty() {
         return Err(miette!(
             help =
@@ -86,7 +100,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
         Format::Json => print_json(&result)?,
         Format::Prometheus => print(&exposition(&result).text(Dialect::Prometheus).into_diagnostic()?)?,
     }
-    Ok(if !result.closed().is_empty() {
+    Ok(if !result.closed().is_empty() || args.strict && !result.warnings.is_empty() {
         ExitCode::ExpectationFailed
     } else if result.unknown().is_empty() {
         ExitCode::Success

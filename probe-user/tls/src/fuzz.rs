@@ -15,6 +15,7 @@ pub fn accepts(sent: &[&[u8]], trusted: Option<&[&[u8]]>, host: Option<&'static 
         |all: &[&[u8]]| -> Vec<_> { all.iter().map(|der| CertificateDer::from(der.to_vec())).collect() };
     let name = ServerName::try_from(host.unwrap_or("any")).expect("the caller gives a valid name");
     let verifier = Verifier {
+        reads_common_name: true,
         trusted: trusted.map(owned),
         revoked: Revoked::default(),
         hosts: host.map(|_| name.clone()).into_iter().collect(),

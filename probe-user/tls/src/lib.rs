@@ -97,7 +97,13 @@ impl Tls {
         let own = own.transpose()?;
         let trusted = files.cacert.as_deref().map(certificates).transpose()?;
         let algorithms = provider().signature_verification_algorithms;
-        let verifier = Arc::new(Verifier { trusted, revoked: Revoked::default(), hosts, algorithms });
+        let verifier = Arc::new(Verifier {
+            trusted,
+            revoked: Revoked::default(),
+            hosts,
+            reads_common_name: true,
+            algorithms,
+        });
         Ok(Self { verifier, own: own.map(|own| Arc::new(own) as _), shared: Arc::default() })
     }
 
@@ -105,6 +111,22 @@ impl Tls {
     #[must_use]
     pub fn refusing(mut self, revoked: Revoked) -> Self {
         Arc::make_mut(&mut self.verifier).revoked = revoked;
+        Self { shared: Arc::default(), ..self }
+    }
+
+    /// Accepts only servers whose certificate one of these authorities has signed.
+    #[doc(hidden)]
+    pub fn trusting(mut self, pem: &str) -> Result<Self, TlsError> {
+        let trusted = certificates_in(pem.as_bytes(), Path::new("the file of `sslrootcert`"))?;
+        Arc::make_mut(&mut self.verifier).trusted = Some(trusted);
+        Ok(Self { shared: Arc::default(), ..self })
+    }
+
+    /// Looks for a host only among the alternative names of a certificate.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ignoring_common_name(mut self) -> Self {
+        Arc::make_mut(&mut self.verifier).reads_common_name = false;
         Self { shared: Arc::default(), ..self }
     }
 
@@ -175,7 +197,10 @@ fn identity(cert: &Path, key: &Path, password: Option<&str>) -> Result<SingleCer
 }
 
 fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let content = fs::read(file).map_err(|why| TlsError::of(file, &why))?;
+    certificates_in(&fs::read(file).map_err(|why| TlsError::of(file, &why))?, file)
+}
+
+fn certificates_in(content: &[u8], file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     // The library's error can repeat a line of the file, which may have a key.
     let all = pem::parse_many(content).map_err(|_| TlsError::of(file, &"its PEM is damaged"))?;
     let all = all.into_iter().filter(|section| section.tag() == "CERTIFICATE");

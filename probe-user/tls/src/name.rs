@@ -11,7 +11,11 @@ use x509_cert::{
 
 /// Checks that the certificate is for this host. The Common Name counts only if no alternative name is of the host's kind: a name, or an
 /// address.
-pub(crate) fn check(certificate: &TbsCertificate, host: &ServerName<'_>) -> Result<(), CertificateError> {
+pub(crate) fn check(
+    certificate: &TbsCertificate,
+    host: &ServerName<'_>,
+    reads_common_name: bool,
+) -> Result<(), CertificateError> {
     let alternatives = certificate.get::<SubjectAltName>().map_err(|_| CertificateError::BadEncoding)?;
     let (mut names, mut addresses) = (Vec::new(), Vec::new());
     for alternative in alternatives.into_iter().flat_map(|(_, all)| all.0) {
@@ -22,7 +26,7 @@ pub(crate) fn check(certificate: &TbsCertificate, host: &ServerName<'_>) -> Resu
         }
     }
     let of_its_kind = if matches!(host, ServerName::IpAddress(_)) { &addresses } else { &names };
-    if of_its_kind.is_empty() {
+    if reads_common_name && of_its_kind.is_empty() {
         let mut attributes = certificate.subject.0.iter().flat_map(|part| part.0.iter());
         let common = attributes.find(|attribute| attribute.oid == COMMON_NAME);
         names.extend(common.map(|common| String::from_utf8_lossy(common.value.value()).into_owned()));

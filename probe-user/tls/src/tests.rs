@@ -33,7 +33,13 @@ fn refusal(sent: &str, trusted: &str, year: u64, host: Option<&'static str>) -> 
     let name = ServerName::try_from(host.unwrap_or("other")).unwrap();
     let hosts = host.map(|_| name.clone()).into_iter().collect();
     let algorithms = provider().signature_verification_algorithms;
-    let verifier = Verifier { trusted: Some(chain(trusted)), revoked: Revoked::default(), hosts, algorithms };
+    let verifier = Verifier {
+        reads_common_name: true,
+        trusted: Some(chain(trusted)),
+        revoked: Revoked::default(),
+        hosts,
+        algorithms,
+    };
     let now = UnixTime::since_unix_epoch(Duration::from_hours((year - 1970) * 8766));
     let sent = chain(sent);
     let outcome = verifier.verify_server_cert(&sent[0], &sent[1..], &name, &[], now);
@@ -97,6 +103,16 @@ fn names_are_compared_as_libpq_does() {
             "{sent} {host}: {seen}"
         );
     }
+}
+
+#[test]
+fn a_client_can_ignore_the_common_name() {
+    let authority = fs::read_to_string(sample("root.crt")).unwrap();
+    let tls = Tls::with(&Certificates::default(), None, vec!["node1".try_into().unwrap()]).unwrap();
+    let tls = tls.trusting(&authority).unwrap();
+    assert!(handshake(&tls, "v1", "ec", &TLS13).is_ok());
+    let refusal = handshake(&tls.ignoring_common_name(), "v1", "ec", &TLS13).unwrap_err();
+    assert!(format!("{refusal:?}").contains("NotValidForName"), "{refusal:?}");
 }
 
 /// Connects in memory to a server that shows a certificate, and signs with a key.

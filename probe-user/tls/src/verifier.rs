@@ -28,6 +28,7 @@ pub(crate) struct Verifier {
     pub(crate) revoked: Revoked,
     /// The hosts that must have their name in their certificate.
     pub(crate) hosts: Vec<ServerName<'static>>,
+    pub(crate) reads_common_name: bool,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -84,7 +85,7 @@ impl ServerCertVerifier for Verifier {
             }
         }
         if self.hosts.iter().any(|named| named == host) {
-            name::check(&fields(own)?, host)?;
+            name::check(&fields(own)?, host, self.reads_common_name)?;
         }
         Ok(ServerCertVerified::assertion())
     }

@@ -4,7 +4,7 @@ use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Endpoint, HbaLogin};
+use super::{ClientLogin, Endpoint, HbaLogin, Password};
 use netsplit_core::cluster::Server;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub struct Attempt {
     pub delay: Duration,
 }
 
-/// What the agent sends. It is never a password.
+/// What the agent sends. Only a whole login has a password.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Handshake {
     Nothing,
@@ -34,6 +34,13 @@ pub enum Handshake {
     Postgres,
     /// The same, and then a login of Patroni, until the server asks for the password.
     Login(HbaLogin),
+    /// The same with the login of an application, or of its pooler.
+    ClientLogin(ClientLogin),
+    /// An application's login to its end, and one query that only reads.
+    WholeLogin {
+        login: ClientLogin,
+        password: Option<Password>,
+    },
     /// `ZooKeeper`'s command `srvr`.
     Zookeeper,
 }
@@ -61,9 +68,13 @@ pub struct Tried {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Open,
+    /// A whole login has reached the PostgreSQL that has started at this time.
+    Arrived {
+        start_time: String,
+    },
     /// No SYN got an answer.
     Silence,
-    /// The answer to the SYN was a RST.
+    /// The answer to the SYN was a RST, or no server has the Unix socket.
     Reset,
     /// The answer was an ICMP error of a firewall.
     Rejected,
@@ -80,6 +91,8 @@ pub enum Outcome {
     Closed,
     /// The server or TLS refused the client, with these words.
     Denied(String),
+    /// The server has refused a whole login with these words, perhaps because of the password.
+    LoginFailed(String),
     /// The attempt shows nothing, for this reason.
     Unknown(String),
 }

@@ -1,4 +1,4 @@
-//! What an agent reads on one machine. **Invariant: it has no password and no key.**
+//! What an agent reads on one machine. **Invariant: it has no key, and no password but that of a client for `--login`.**
 
 use std::{
     collections::BTreeMap,
@@ -8,7 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{Endpoint, HbaLine, HbaLogin};
+use super::{ClientRoute, Endpoint, HbaLine, HbaLogin, Pooler};
 use netsplit_core::cluster::{HaproxyConfig, Server, Store};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -17,7 +17,7 @@ pub struct MachineFacts {
     /// The TCP sockets that listen.
     pub listening: Vec<SocketAddr>,
     pub udp_ports: Vec<u16>,
-    /// The servers of `[system]` that do not run.
+    /// The servers that are seen not to run: those of `[system]`, or else all that a cluster under Patroni can have.
     pub stopped: Vec<Server>,
     /// The addresses that this machine finds for the names in the other fields.
     pub names: BTreeMap<String, Vec<IpAddr>>,
@@ -25,19 +25,22 @@ pub struct MachineFacts {
     pub patroni: Option<Result<PatroniFacts, String>>,
     /// On a node with PostgreSQL: what it says, or why netsplit cannot ask it.
     pub postgres: Option<Result<PostgresFacts, String>>,
+    /// The words with which that PostgreSQL has refused Patroni's own login.
+    pub refusal_of_patroni: Option<String>,
     /// The members of the configuration store, if this machine could find them out.
     pub store_members: Vec<StoreMember>,
     pub haproxies: Vec<HaproxyConfig>,
     pub proxy_checks: ProxyChecks,
-    /// The hosts of each database of a pgbouncer. A host can be the folder of a Unix socket.
-    pub pooled: Vec<Vec<Endpoint>>,
-    /// The hosts of each connection string of the request, or why it cannot be read.
-    pub routes: Vec<Result<Vec<Endpoint>, String>>,
+    pub poolers: Vec<Pooler>,
+    /// Each connection string of the request, or why it cannot be read.
+    pub routes: Vec<Result<ClientRoute, String>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct PatroniFacts {
     pub own: Member,
+    /// `None` if it has not answered.
+    pub status: Option<NodeStatus>,
     /// All members as the store lists them. Only the leader is asked for them.
     pub members: BTreeMap<String, Member>,
     /// The keys of the dynamic configuration on which paths depend, if it could be read.
@@ -45,6 +48,8 @@ pub struct PatroniFacts {
     pub replication: Option<HbaLogin>,
     /// `None` if Patroni never rewinds this node.
     pub rewind: Option<HbaLogin>,
+    /// The login with which a standby copies permanent logical slots, if the cluster has some.
+    pub for_slots: Option<HbaLogin>,
     /// Its logins to its own PostgreSQL.
     pub local_logins: Vec<LocalLogin>,
     /// The passwords of its users of PostgreSQL, by their names.
@@ -61,6 +66,24 @@ pub struct Member {
     /// `None` if they are unknown.
     pub tags: Option<Map<String, Value>>,
     pub is_leader: bool,
+    /// Whether it is a synchronous standby, or a voter of quorum commit.
+    pub is_synchronous: bool,
+}
+
+/// What a Patroni answers to `GET /patroni`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an answer of its own")]
+pub struct NodeStatus {
+    /// Whether its PostgreSQL runs, and answers.
+    pub is_running: bool,
+    pub is_paused: bool,
+    /// Whether it requires a watchdog, and cannot use it.
+    pub has_failed_watchdog: bool,
+    /// Whether it has read the store within `ttl`.
+    pub has_store: bool,
+    pub timeline: Option<u64>,
+    /// The end of its WAL, in bytes.
+    pub position: Option<u64>,
 }
 
 /// Whom a Patroni's REST API admits, and what this Patroni shows to the others.
@@ -113,6 +136,11 @@ pub struct LocalLogin {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct PostgresFacts {
     pub is_primary: bool,
+    pub start_time: String,
+    /// Whether it streams from another server.
+    pub is_receiving: bool,
+    /// The bytes of WAL that each of its standbys lacks.
+    pub lags: BTreeMap<String, u64>,
     /// The valid lines of `pg_hba.conf`, as it is on the disk.
     pub lines: Vec<HbaLine>,
     /// The first line with which PostgreSQL would not start, in words.
@@ -139,13 +167,25 @@ pub enum ProxyChecks {
     #[default]
     Unread,
     Silent,
-    Broken(Vec<BrokenCheck>),
+    Read(Vec<ServerCheck>),
 }
 
-/// A health check whose answer is none of Patroni's.
+/// The last health check of a server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BrokenCheck {
+pub struct ServerCheck {
     pub backend: String,
     pub server: String,
+    pub answer: CheckAnswer,
+    /// `HAProxy`'s own words, such as `L7STS 503`.
     pub status: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CheckAnswer {
+    /// The server is up, and gets clients.
+    Passes,
+    /// The server is down, because its node lacks the role that the check asks for.
+    OtherRole,
+    /// The answer is none of Patroni's.
+    Broken,
 }

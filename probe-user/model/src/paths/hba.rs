@@ -1,4 +1,4 @@
-//! Decides from the lines of `pg_hba.conf` whether PostgreSQL admits a login.
+//! Finds the logins that the lines of `pg_hba.conf` are certain to refuse. Only the server can say that it admits one.
 
 use std::{fmt, net::IpAddr};
 
@@ -50,36 +50,13 @@ impl HbaLogin {
         }
         None
     }
-
-    /// Returns the logins that the lines name, and admit from an address. The word `all` stands for the names that no line has.
-    pub fn admitted(lines: &[HbaLine], from: IpAddr) -> Vec<Self> {
-        let mut all = Vec::new();
-        for line in lines.iter().filter(|line| line.auth_method != "reject") {
-            if line.fit_of_address(Some(from)) != Fit::Yes {
-                continue;
-            }
-            for user in &line.user_name {
-                for database in &line.database {
-                    let database = if database == "replication" { None } else { Some(database.clone()) };
-                    all.push(Self { user: user.clone(), database });
-                }
-            }
-        }
-        all.retain(|login| !login.is_refused(lines, Some(from)));
-        all
-    }
 }
 
 impl fmt::Display for HbaLogin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.user.as_str() {
-            "all" => f.write_str("all users")?,
-            user => write!(f, "`{user}`")?,
-        }
-        match self.database.as_deref() {
-            None => f.write_str(" for replication"),
-            Some("all") => f.write_str(" to all databases"),
-            Some(database) => write!(f, " to `{database}`"),
+        match &self.database {
+            None => write!(f, "`{}` for replication", self.user),
+            Some(database) => write!(f, "`{}` to `{database}`", self.user),
         }
     }
 }

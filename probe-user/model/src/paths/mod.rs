@@ -4,11 +4,13 @@ mod attempt;
 mod endpoint;
 mod facts;
 mod hba;
+mod login;
 
 pub use attempt::{Attempt, Credentials, Handshake, Outcome, Tried};
 pub use endpoint::Endpoint;
 pub use facts::{
-    BrokenCheck, ClientCertificate, Fingerprint, LocalLogin, MachineFacts, Member, PatroniFacts,
-    PostgresFacts, ProxyChecks, RestAccess, StoreClient, StoreMember,
+    CheckAnswer, ClientCertificate, Fingerprint, LocalLogin, MachineFacts, Member, NodeStatus, PatroniFacts,
+    PostgresFacts, ProxyChecks, RestAccess, ServerCheck, StoreClient, StoreMember,
 };
 pub use hba::{HbaLine, HbaLogin};
+pub use login::{ClientLogin, ClientRoute, ClientTls, Password, PooledDatabase, Pooler};

@@ -2,18 +2,18 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use super::proxies::{backends_on, candidates, of_unread_proxy};
+use super::proxies::{candidates, of_unread_proxy};
 use crate::{
     cluster::KnownCluster,
     finding::Finding,
-    need::{Need, Purpose},
+    need::{Carries, Need, Purpose},
     settings::Settings,
 };
 use netsplit_model::{
     clients::Does,
     cluster::{Node, Server},
     libpq,
-    paths::{Endpoint, Handshake},
+    paths::{Endpoint, Handshake, PooledDatabase},
 };
 
 /// The clients on one machine.
@@ -49,8 +49,16 @@ impl Clients<'_> {
         let mut all = Vec::new();
         for (place, client) in clients.iter().enumerate() {
             let read = cluster.facts(from).and_then(|facts| facts.routes.get(place).cloned());
-            match read.unwrap_or_else(|| hosts_in(&client.connect)) {
-                Ok(hosts) => all.extend(self.of_route(&hosts, client.does)),
+            match read.map_or_else(|| hosts_in(&client.connect), |route| Ok(route?.hosts)) {
+                Ok(hosts) => {
+                    let mut needs = self.of_route(&hosts, client.does);
+                    needs.extend(self.unlisted(&needs));
+                    for need in needs.iter_mut().filter(|need| need.from == from) {
+                        need.carries = Carries::Application(place);
+                    }
+                    all.extend(needs.iter().filter_map(|need| self.by_stand_in(need)));
+                    all.extend(needs);
+                }
                 Err(why) => {
                     let need = |node: &Node| {
                         Need::untried(
@@ -66,6 +74,40 @@ impl Clients<'_> {
             }
         }
         all
+    }
+
+    /// A connection within one machine does not meet its firewall. So another node tries it, if netsplit only plays the application there.
+    fn by_stand_in(&self, need: &Need) -> Option<Need> {
+        let (observer, other) = self.cluster.stand_in()?;
+        let mut attempt = need.attempt.clone().filter(|attempt| !attempt.to.is_local())?;
+        if need.from != observer || need.to != observer {
+            return None;
+        }
+        let address = self.cluster.resolved(observer, &attempt.to.host).into_iter().next()?;
+        // Debian's `/etc/hosts` gives a host's own name a loopback address.
+        let address = if address.is_loopback() { self.cluster.machine(observer)?.address } else { address };
+        attempt.to.host = address.to_string();
+        let carries = Carries::InsteadOf(observer.to_owned());
+        Some(Need { from: other.to_owned(), attempt: Some(attempt), carries, ..need.clone() })
+    }
+
+    /// Finds the nodes that can lead, and that a connection string with only nodes lacks.
+    fn unlisted(&self, needs: &[Need]) -> Vec<Need> {
+        let is_fixed = |need: &Need| {
+            need.purpose == Purpose::Entry
+                && need.to != need.from
+                && self.cluster.is_postgres(&need.to, need.port)
+        };
+        let port = match needs {
+            [only] if is_fixed(only) => only.port,
+            [first, _, ..] if needs.iter().all(|need| need.purpose == Purpose::ListedNode) => first.port,
+            _ => return Vec::new(),
+        };
+        let missing = candidates(self.cluster, self.settings)
+            .filter(|node| needs.iter().all(|need| need.to != node.name));
+        missing
+            .map(|node| Need::untried(self.from, &node.name, port, Purpose::ListedNode, Finding::NotListed))
+            .collect()
     }
 
     fn of_other_system(&self) -> Vec<Need> {
@@ -90,41 +132,58 @@ impl Clients<'_> {
 
     /// A pooler can serve other clusters, too. Only its databases that lead to this one count.
     fn of_pooler(&self) -> Vec<Need> {
-        let is_ours = |endpoint: &Endpoint| self.is_ours(endpoint, self.from);
         let mut all = Vec::new();
         let Some(facts) = self.cluster.facts(self.from) else { return all };
         all.extend(self.cluster.inventory.node(self.from).and_then(|node| self.pooler_to_own_node(node)));
-        for hosts in &facts.pooled {
-            let ours: Vec<_> =
-                hosts.iter().filter(|host| is_ours(host) && !host.is_socket()).cloned().collect();
-            all.extend(self.of_route(&ours, Does::Write));
-            // A callback or confd writes the primary's address into such a configuration.
-            if let [only] = hosts.as_slice()
-                && let to = self.cluster.name_of(only, self.from)
-                && to != self.from
-                && self.settings.is_primary(&to)
-                && self.is_postgres(&to, only.port)
-            {
-                all.extend(self.to_each_candidate(None, Purpose::FollowedPrimary));
+        for pooler in &facts.poolers {
+            for database in &pooler.databases {
+                let mut needs = self.of_database(database);
+                for need in needs.iter_mut().filter(|need| need.from == self.from) {
+                    need.carries =
+                        Carries::ClientsOfPooler { entry: pooler.port, database: database.name.clone() };
+                }
+                all.extend(needs);
             }
-        }
-        for need in all.iter_mut().filter(|need| need.purpose == Purpose::Entry) {
-            need.purpose = Purpose::Pooler;
         }
         all.into_iter().map(|need| need.opened_by(Server::PGBOUNCER, None)).collect()
     }
 
+    /// pgbouncer takes the hosts of a list in turn, and looks for no primary. So it needs exactly those hosts.
+    fn of_database(&self, database: &PooledDatabase) -> Vec<Need> {
+        let mut all = Vec::new();
+        for host in database.hosts.iter().filter(|host| self.is_ours(host, self.from)) {
+            let to = self.cluster.name_of(host, self.from);
+            all.push(self.need(&to, host.clone(), Purpose::Pooler));
+            if !host.is_socket() && database.hosts.len() == 1 {
+                all.extend(self.behind(&to, host));
+                // A callback or confd writes the primary's address into such a configuration.
+                if all.len() == 1
+                    && to != self.from
+                    && self.settings.is_primary(&to)
+                    && self.cluster.is_postgres(&to, host.port)
+                {
+                    all.extend(self.to_each_candidate(None, Purpose::FollowedPrimary));
+                }
+            }
+        }
+        all
+    }
+
+    fn hosts_of_poolers(&self, machine: &str) -> impl Iterator<Item = &Endpoint> {
+        let poolers = self.cluster.facts(machine).into_iter().flat_map(|facts| &facts.poolers);
+        poolers.flat_map(|pooler| &pooler.databases).flat_map(|database| &database.hosts)
+    }
+
     /// Finds a node's pooler that will not lead to that node when it is the primary.
     fn pooler_to_own_node(&self, node: &Node) -> Option<Need> {
-        let facts = self.cluster.facts(self.from)?;
         let found = |port, finding| Some(Need::untried(self.from, self.from, port, Purpose::Pooler, finding));
         let machine = |host: &Endpoint| self.cluster.name_of(host, self.from);
         let (ours, others): (Vec<_>, Vec<_>) =
-            facts.pooled.iter().flatten().partition(|host| self.is_ours(host, self.from));
+            self.hosts_of_poolers(self.from).partition(|host| self.is_ours(host, self.from));
         if let Some(first) = ours.first() {
             let is_other_standby = |host: &&Endpoint| {
                 let to = machine(host);
-                to != self.from && self.is_postgres(&to, host.port) && !self.settings.is_primary(&to)
+                to != self.from && self.cluster.is_postgres(&to, host.port) && !self.settings.is_primary(&to)
             };
             return if ours.iter().all(is_other_standby) {
                 found(node.postgres_port, Finding::PoolerLeadsAway(machine(first)))
@@ -132,54 +191,42 @@ impl Clients<'_> {
                 None
             };
         }
-        let is_dead_end = |host: &&Endpoint| {
-            machine(host) == self.from && facts.listening.iter().all(|socket| socket.port() != host.port)
-        };
+        let is_dead_end =
+            |host: &&Endpoint| machine(host) == self.from && !self.cluster.listens(self.from, host.port);
         match others.into_iter().find(is_dead_end) {
             Some(host) => found(host.port, Finding::NotListening { stopped: Vec::new() }),
-            None if node.pgbouncer.is_some() => found(node.postgres_port, Finding::PoolerUnread),
-            None => None,
+            None if node.pgbouncer.is_none() => None,
+            None if self.cluster.is_stopped(self.from, Server::PGBOUNCER) => {
+                found(node.postgres_port, Finding::PoolerDown)
+            }
+            None => found(node.postgres_port, Finding::PoolerUnread),
         }
     }
 
     fn is_ours(&self, endpoint: &Endpoint, pooler: &str) -> bool {
         let to = self.cluster.name_of(endpoint, pooler);
-        self.is_postgres(&to, endpoint.port) || self.is_haproxy(&to, endpoint.port)
+        self.cluster.is_postgres(&to, endpoint.port) || self.cluster.is_haproxy(&to, endpoint.port)
     }
 
     /// An `HAProxy` with another virtual address for this port serves other clients. So does one without the port, unless the
-    /// inventory names it.
+    /// inventory names it, or it is stopped.
     fn may_hold(&self, holder: &Node, address: IpAddr, port: u16) -> bool {
         let sockets = self.cluster.facts(&holder.name).into_iter().flat_map(|facts| &facts.listening);
         let at_port: Vec<_> = sockets.filter(|socket| socket.port() == port).map(SocketAddr::ip).collect();
         if at_port.is_empty() {
             let mut named = self.cluster.inventory.haproxy.iter().flat_map(|haproxy| &haproxy.on);
-            return named.any(|machine| machine.name == holder.name);
+            return named.any(|machine| machine.name == holder.name)
+                || self.cluster.is_haproxy(&holder.name, port);
         }
         let is_meant = |own: &IpAddr| {
             own.is_unspecified() || own.is_loopback() || [address, holder.address].contains(own)
         };
-        self.is_haproxy(&holder.name, port) && at_port.iter().any(is_meant)
-    }
-
-    /// Returns whether a port leads to a node's own PostgreSQL or pooler.
-    fn is_direct(&self, machine: &str, port: u16) -> bool {
-        self.cluster.inventory.node(machine).is_some() && !self.is_haproxy(machine, port)
-    }
-
-    fn is_postgres(&self, machine: &str, port: u16) -> bool {
-        self.cluster.inventory.node(machine).is_some_and(|node| node.postgres_port == port)
-    }
-
-    fn is_haproxy(&self, machine: &str, port: u16) -> bool {
-        let configs = self.cluster.facts(machine).into_iter().flat_map(|facts| &facts.haproxies);
-        let mut binds = configs.flat_map(|config| &config.sections).flat_map(|section| &section.binds);
-        binds.any(|bind| bind.port() == port) && !backends_on(self.cluster, machine).is_empty()
+        self.cluster.is_haproxy(&holder.name, port) && at_port.iter().any(is_meant)
     }
 
     fn need(&self, to: &str, endpoint: Endpoint, purpose: Purpose) -> Need {
         // Through a proxy, a request would try the paths behind it again.
-        let is_direct = self.is_direct(to, endpoint.port);
+        let is_direct = self.cluster.is_direct(to, endpoint.port);
         Need::new(
             self.from,
             to,
@@ -209,24 +256,11 @@ impl Clients<'_> {
                         .into_iter()
                         .filter(|need| matches!(need.purpose, Purpose::VirtualAddress(_))),
                 );
-            } else if self.is_direct(&to, endpoint.port) && hosts.len() > 1 {
+            } else if self.cluster.is_direct(&to, endpoint.port) && hosts.len() > 1 {
                 all.push(self.need(&to, endpoint.clone(), Purpose::ListedNode));
             } else {
                 all.push(self.need(&to, endpoint.clone(), Purpose::Entry));
                 all.extend(self.behind(&to, endpoint));
-            }
-        }
-        if all.len() > 1 && all.iter().all(|need| need.purpose == Purpose::ListedNode) {
-            for node in candidates(self.cluster, self.settings) {
-                if all.iter().all(|need| need.to != node.name) {
-                    all.push(Need::untried(
-                        self.from,
-                        &node.name,
-                        hosts[0].port,
-                        Purpose::ListedNode,
-                        Finding::NotListed,
-                    ));
-                }
             }
         }
         all
@@ -255,12 +289,10 @@ impl Clients<'_> {
             }
             return of_unread_proxy(cluster, settings, to);
         };
-        let is_haproxy = self.is_haproxy(to, entry.port);
-        let is_postgres = self.is_postgres(to, entry.port);
-        let is_pooler = match cluster.facts(to) {
-            Some(facts) => facts.pooled.iter().flatten().any(|host| self.is_ours(host, to)),
-            None => machine.pgbouncer.is_some(),
-        };
+        let is_haproxy = self.cluster.is_haproxy(to, entry.port) || cluster.is_named_proxy(to, entry.port);
+        let is_postgres = self.cluster.is_postgres(to, entry.port);
+        let is_pooler = self.hosts_of_poolers(to).any(|host| self.is_ours(host, to))
+            || machine.pgbouncer.is_some() && machine.pgbouncer_port() == entry.port;
         if !is_haproxy && !is_postgres && !is_pooler {
             return of_unread_proxy(cluster, settings, to);
         }

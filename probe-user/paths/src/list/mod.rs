@@ -8,7 +8,7 @@ mod store;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use crate::{cluster::KnownCluster, finding::Finding, need::Need, settings::Settings};
+use crate::{cluster::KnownCluster, finding::Finding, logins::with_logins, need::Need, settings::Settings};
 
 /// The time between the connections of two machines to one port.
 const SPACING: Duration = Duration::from_millis(30);
@@ -23,6 +23,7 @@ pub fn needs(cluster: &KnownCluster) -> Vec<Need> {
     all.extend(cluster.inventory.nodes.iter().flat_map(|node| own::needs(cluster, &settings, node)));
     all.extend(proxies::needs(cluster, &settings));
     all.extend(clients::needs(cluster, &settings));
+    let mut all = with_logins(cluster, &settings, &all);
 
     let mut delays: BTreeMap<(String, u16), BTreeMap<String, Duration>> = BTreeMap::new();
     for need in &mut all {

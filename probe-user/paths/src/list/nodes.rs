@@ -78,6 +78,14 @@ fn to_postgres(cluster: &KnownCluster, settings: &Settings, from: &str, to: &Nod
     let mut all = Vec::from_iter(
         purpose.map(|purpose| replication(cluster, from, &to.name, endpoint.clone(), purpose)),
     );
+    if streams
+        && settings.can_lead(from)
+        && settings.can_lead(&to.name)
+        && settings.sources.is_empty()
+        && let Some(login) = cluster.patroni(from).and_then(|patroni| patroni.for_slots.clone())
+    {
+        all.push(Need::new(from, &to.name, endpoint.clone(), Purpose::LogicalSlots, Handshake::Login(login)));
+    }
     // A standby that has more WAL than the new primary is rewound, too.
     if settings.can_lead(&to.name)
         && (streams || settings.can_lead(from))

@@ -29,6 +29,9 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings, node: &Node) ->
                 .opened_by(Server::Patroni, None),
         );
     }
+    if let Some(words) = cluster.facts(name).and_then(|facts| facts.refusal_of_patroni.clone()) {
+        all.push(found(Purpose::OwnPostgres, Finding::OwnLoginRefused(words)));
+    }
     match cluster.facts(name).and_then(|facts| facts.postgres.as_ref()) {
         Some(Ok(postgres)) => {
             if let Some(mistake) = &postgres.hba_mistake {
@@ -44,6 +47,8 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings, node: &Node) ->
                 }
             }
         }
+        // The paths to that port say which server is down.
+        Some(Err(_)) if !cluster.listens(name, node.postgres_port) => {}
         // netsplit has then logged in as Patroni does.
         Some(Err(why)) if !uses_tcp && !logins.is_empty() && cluster.inventory.postgres.is_none() => {
             all.push(found(Purpose::OwnPostgres, Finding::NoOwnSession(why.clone())));

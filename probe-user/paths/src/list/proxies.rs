@@ -5,12 +5,12 @@ use std::{collections::BTreeSet, net::SocketAddr};
 use crate::{
     cluster::KnownCluster,
     finding::Finding,
-    need::{Need, Purpose},
+    need::{Carries, Need, Purpose},
     settings::Settings,
 };
 use netsplit_model::{
     cluster::{BackendServer, HaproxyBackend, HaproxyConfig, Node, Server, ServerTrait},
-    paths::{ClientCertificate, Credentials, Endpoint, Handshake, MachineFacts, ProxyChecks},
+    paths::{CheckAnswer, ClientCertificate, Credentials, Endpoint, Handshake, MachineFacts, ProxyChecks},
 };
 
 pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
@@ -18,8 +18,17 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
     for machine in cluster.machines() {
         let backends = backends_on(cluster, &machine.name);
         for backend in &backends {
-            for server in &backend.servers {
-                all.extend(of_server(cluster, settings, &machine.name, backend, server));
+            let servers = backend.servers.iter();
+            let needs =
+                servers.flat_map(|server| of_server(cluster, settings, &machine.name, backend, server));
+            if is_down(cluster, &machine.name, backend) {
+                all.extend(needs.map(|need| Need {
+                    attempt: None,
+                    finding: Some(Finding::ProxyDown),
+                    ..need
+                }));
+            } else {
+                all.extend(needs);
             }
         }
         all.extend(missing_servers(cluster, settings, &machine.name, &backends));
@@ -31,26 +40,16 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
         named.push(cluster.name_of(&Endpoint::new(haproxy.primary.ip(), haproxy.primary.port()), &observer));
     }
     for proxy in named.iter().filter(|proxy| backends_on(cluster, proxy).is_empty()) {
-        if cluster
-            .facts(proxy)
-            .is_some_and(|facts| facts.haproxies.iter().any(|config| !is_running(config, facts)))
-        {
-            let needs = of_unread_proxy(cluster, settings, proxy).into_iter();
-            all.extend(needs.map(|need| Need { finding: Some(Finding::ProxyDown), ..need }));
-            continue;
-        }
-        all.extend(of_unread_proxy(cluster, settings, proxy));
-        if cluster.has_patroni() {
-            let check = |node: &Node| {
-                Need::untried(
-                    proxy,
-                    &node.name,
-                    node.rest_port,
-                    Purpose::ProxyChecksPrimary,
-                    Finding::ProxyUnread,
-                )
-            };
-            all.extend(candidates(cluster, settings).map(check));
+        let is_stopped = !haproxy.on.is_empty()
+            && cluster.is_stopped(proxy, Server::Haproxy)
+            && !cluster.listens(proxy, haproxy.primary.port());
+        let finding = if is_stopped { Finding::ProxyDown } else { Finding::ProxyUnread };
+        for node in candidates(cluster, settings) {
+            let need = |port, purpose| Need::untried(proxy, &node.name, port, purpose, finding.clone());
+            all.push(need(port_for_clients(node), Purpose::ProxyWrites));
+            if cluster.has_patroni() {
+                all.push(need(node.rest_port, Purpose::ProxyChecksPrimary));
+            }
         }
     }
     all
@@ -64,9 +63,14 @@ pub(super) fn candidates<'c>(
     cluster.inventory.nodes.iter().filter(|node| settings.can_lead(&node.name))
 }
 
+/// Returns the port to which a proxy probably sends clients.
+fn port_for_clients(node: &Node) -> u16 {
+    if node.pgbouncer.is_some() { node.pgbouncer_port() } else { node.postgres_port }
+}
+
 pub(super) fn of_unread_proxy(cluster: &KnownCluster, settings: &Settings, proxy: &str) -> Vec<Need> {
     let need = |node: &Node| {
-        Need::untried(proxy, &node.name, node.postgres_port, Purpose::ProxyWrites, Finding::ProxyUnread)
+        Need::untried(proxy, &node.name, port_for_clients(node), Purpose::ProxyWrites, Finding::ProxyUnread)
     };
     candidates(cluster, settings).map(need).collect()
 }
@@ -74,14 +78,23 @@ pub(super) fn of_unread_proxy(cluster: &KnownCluster, settings: &Settings, proxy
 pub(crate) fn backends_on(cluster: &KnownCluster, machine: &str) -> Vec<HaproxyBackend> {
     let mut all = Vec::new();
     let Some(facts) = cluster.facts(machine) else { return all };
-    for mut config in facts.haproxies.iter().filter(|config| is_running(config, facts)).cloned() {
+    for mut config in facts.haproxies.clone() {
+        let runs = is_running(&config, facts);
         config.readdress(|address| Some(cluster.machine_at(address)?.address));
-        all.extend(config.backends_of(&cluster.inventory.nodes));
+        let backends = config.backends_of(&cluster.inventory.nodes);
+        if runs || backends.iter().any(|backend| should_run(cluster, machine, backend)) {
+            all.extend(backends);
+        }
     }
-    // A health check need not say which role it asks for.
+    // Writers come to this port, whichever role its health check asks for.
     if let Some(haproxy) = &cluster.inventory.haproxy {
-        for backend in all.iter_mut().filter(|backend| backend.entry == Some(haproxy.primary.port())) {
-            backend.role.get_or_insert("primary");
+        let is_entry = |backend: &HaproxyBackend| backend.entry == Some(haproxy.primary.port());
+        // Conditions can share a port among several backends.
+        let has_primary = all.iter().any(|backend| is_entry(backend) && is_for_writers(backend));
+        for backend in all.iter_mut().filter(|backend| is_entry(backend)) {
+            if !has_primary || backend.role.is_none() {
+                backend.role = Some("primary");
+            }
         }
     }
     all
@@ -92,6 +105,21 @@ fn is_running(config: &HaproxyConfig, machine: &MachineFacts) -> bool {
     let ports: Vec<u16> =
         config.sections.iter().flat_map(|section| &section.binds).map(SocketAddr::port).collect();
     ports.is_empty() || machine.listening.iter().any(|socket| ports.contains(&socket.port()))
+}
+
+/// Tells a stopped `HAProxy` from a file that is left over. The inventory names its machine, or names none and has its port.
+fn should_run(cluster: &KnownCluster, machine: &str, backend: &HaproxyBackend) -> bool {
+    let haproxy = cluster.inventory.haproxy.as_ref();
+    if let Some(haproxy) = haproxy.filter(|haproxy| !haproxy.on.is_empty()) {
+        return haproxy.on.iter().any(|named| named.name == machine);
+    }
+    let routes = cluster.all_facts().flat_map(|facts| facts.routes.iter().flatten());
+    let of_clients = routes.flat_map(|route| &route.hosts).map(|host| host.port);
+    of_clients.chain(haproxy.map(|haproxy| haproxy.primary.port())).any(|port| backend.entry == Some(port))
+}
+
+pub(crate) fn is_down(cluster: &KnownCluster, proxy: &str, backend: &HaproxyBackend) -> bool {
+    backend.entry.is_some_and(|port| !cluster.listens(proxy, port))
 }
 
 fn is_for_writers(backend: &HaproxyBackend) -> bool {
@@ -125,13 +153,14 @@ fn of_server(
     let port = server.port.unwrap_or(node.postgres_port);
     let mut all = vec![Need {
         finding: obstacle(cluster, proxy, backend, server, node),
+        carries: backend.entry.map_or(Carries::Nothing, |entry| Carries::ClientsOfProxy { entry }),
         ..Need::new(proxy, &node.name, Endpoint::new(&server.host, port), traffic, Handshake::Postgres)
     }];
     let checked = Endpoint::new(&server.check_host, server.check_port.unwrap_or(port));
     // Only the file has the options of a check.
     if checked != Endpoint::new(&server.host, port) && !server.traits.contains(&ServerTrait::NotInFile) {
         let mut need = health_check(cluster, proxy, node, server, checked, check);
-        need.finding = need.finding.or_else(|| broken_check(cluster, proxy, backend, server));
+        need.finding = need.finding.or_else(|| wrong_check(cluster, settings, proxy, backend, server));
         all.push(need);
     }
     all.into_iter().map(|need| need.opened_by(Server::Haproxy, server.source)).collect()
@@ -158,18 +187,30 @@ fn obstacle(
     (cluster.facts(proxy)?.proxy_checks == ProxyChecks::Silent).then_some(Finding::ProxySilent)
 }
 
-fn broken_check(
+/// Holds the last result of `HAProxy`'s own check against the node's role.
+fn wrong_check(
     cluster: &KnownCluster,
+    settings: &Settings,
     proxy: &str,
     backend: &HaproxyBackend,
     server: &BackendServer,
 ) -> Option<Finding> {
-    let ProxyChecks::Broken(checks) = &cluster.facts(proxy)?.proxy_checks else { return None };
+    let ProxyChecks::Read(checks) = &cluster.facts(proxy)?.proxy_checks else { return None };
     if !cluster.has_patroni() || backend.role.is_none() {
         return None;
     }
     let check = checks.iter().find(|check| check.backend == backend.name && check.server == server.name)?;
-    Some(Finding::BrokenCheck(check.status.clone()))
+    let is_primary = settings.is_primary(server.node.as_ref()?);
+    let has_primary = is_for_writers(backend) && settings.primary.is_some();
+    // A standby cluster can have a section that waits for its promotion.
+    let is_in_use =
+        cluster.inventory.haproxy.as_ref().is_none_or(|it| backend.entry == Some(it.primary.port()));
+    match check.answer {
+        CheckAnswer::Broken => Some(Finding::BrokenCheck(check.status.clone())),
+        _ if !has_primary || !is_in_use => None,
+        CheckAnswer::OtherRole => is_primary.then(|| Finding::BrokenCheck(check.status.clone())),
+        CheckAnswer::Passes => (!is_primary).then(|| Finding::StandbyGetsWriters(backend.name.clone())),
+    }
 }
 
 fn health_check(
@@ -217,13 +258,9 @@ fn missing_servers(
             let port = servers.iter().find_map(|server| server.port).unwrap_or(node.postgres_port);
             // A program such as consul-template writes the primary into a backend with one server and no check of roles.
             if matches!(servers[..], [only] if only.check_path.is_none()) {
-                all.push(Need::new(
-                    proxy,
-                    &node.name,
-                    Endpoint::new(node.address, port),
-                    Purpose::ProxyWrites,
-                    Handshake::Postgres,
-                ));
+                let endpoint = Endpoint::new(node.address, port);
+                let need = Need::new(proxy, &node.name, endpoint, Purpose::ProxyWrites, Handshake::Postgres);
+                all.push(Need { carries: Carries::ClientsOfProxy { entry }, ..need });
             } else {
                 all.push(Need::untried(proxy, &node.name, port, Purpose::ProxyWrites, finding));
             }

@@ -4,7 +4,7 @@ use super::*;
 use crate::Cause;
 use netsplit_model::{
     cluster::Server,
-    paths::{BrokenCheck, ClientCertificate, Fingerprint, LocalLogin, ProxyChecks},
+    paths::{CheckAnswer, ClientCertificate, Fingerprint, LocalLogin, ProxyChecks, ServerCheck},
 };
 
 #[test]
@@ -47,6 +47,7 @@ fn a_list_of_servers_must_have_each_node() {
     assert_eq!(World::with_proxy("server three 10.0.0.3:5432 disabled").findings(), ["ha db3:5432 denied"]);
     assert_eq!(World::with_proxy("server three 10.0.0.33:5432").findings(), ["ha db3:5432 unknown"]);
     assert_eq!(World::with_client("host=10.0.0.1,10.0.0.2").findings(), ["ssh:app db3:5432 unreachable"]);
+    assert_eq!(World::with_client("host=10.0.0.1").findings().len(), 2);
 }
 
 #[test]
@@ -79,14 +80,46 @@ fn a_virtual_address_needs_each_machine() {
 }
 
 #[test]
-fn a_standby_must_admit_the_applications_of_the_primary() {
-    let mut world = World::with_proxy("server three 10.0.0.3:5432");
-    world.hba("db1", &["shop app 10.0.0.4/32"]);
-    assert_eq!(world.findings(), [""; 0], "a standby may admit more");
-    world.hba("db3", &["shop other 10.0.0.4/32"]);
-    assert_eq!(world.findings(), ["ha db3:5432 denied"]);
-    world.postgres_on("db3").is_hba_changed = true;
-    assert_eq!(world.findings(), ["db1 db3:5432 denied", "db2 db3:5432 denied", "ha db3:5432 denied"]);
+fn the_fix_names_the_server_that_is_down() {
+    let mut world = World::plain();
+    world.inventory.nodes[1].pgbouncer = Some("/run/.s.PGSQL.6432".into());
+    world.pool("db2", &[("*", &["/run"])]);
+    world.on("db2").listening.retain(|socket| ![5432, 8008].contains(&socket.port()));
+    world.on("db2").stopped = vec![Server::Patroni, Server::Postgres, Server::Haproxy];
+    let down = ["db1 db2:5432", "db2 db2:5432", "db3 db2:5432", "db1 db2:8008", "db3 db2:8008"];
+    let fixes = world.meets(&down, &Outcome::Reset).paths().into_iter().filter_map(|path| path.fix);
+    assert_eq!(fixes.collect::<Vec<_>>(), ["start Patroni on db2"; 5]);
+}
+
+#[test]
+fn a_listener_of_ipv6_finds_no_peer_in_an_allowlist_of_ipv4() {
+    for (entry, closed) in [("10.0.0.0/24", 2), ("::ffff:10.0.0.0/120", 0)] {
+        let mut world = World::patroni("", &json!({"failsafe_mode": true}));
+        world.patroni_on("db3").rest.allowlist = vec![entry.to_owned()];
+        world.on("db3").listening = vec!["[::]:8008".parse().unwrap()];
+        assert_eq!(world.findings().len(), closed, "{entry}");
+    }
+}
+
+#[test]
+fn only_the_primary_may_pass_the_check_for_writers() {
+    for (server, answer, findings) in [
+        ("one", CheckAnswer::Passes, ""),
+        ("two", CheckAnswer::OtherRole, ""),
+        ("one", CheckAnswer::OtherRole, "ha db1:8008 denied"),
+        ("two", CheckAnswer::Passes, "ha db2:8008 unreachable"),
+        ("two", CheckAnswer::Broken, "ha db2:8008 denied"),
+    ] {
+        let mut world = World::with_proxy("server three 10.0.0.3:5432");
+        let check = ServerCheck {
+            backend: "primary".to_owned(),
+            server: server.to_owned(),
+            answer,
+            status: String::new(),
+        };
+        world.on("ha").proxy_checks = ProxyChecks::Read(vec![check]);
+        assert_eq!(world.findings().join(", "), findings);
+    }
 }
 
 #[test]
@@ -149,32 +182,22 @@ fn an_open_port_is_not_enough() {
         "db1 db3:5432 denied, db2 db3:5432 denied"
     );
     assert_eq!(
-        after(|world| world.postgres_on("db3").lines[0].auth_method = "ident".to_owned()),
-        "ha db3:5432 denied"
+        after(|world| world.on("db3").refusal_of_patroni = Some("no".to_owned())),
+        "db3 db3:5432 denied"
     );
-    assert_eq!(after(|world| world.postgres_on("db3").lines[0].auth_method = "scram-sha-256".to_owned()), "");
     assert_eq!(after(|world| world.postgres_on("db3").next_listen = Some("localhost, *".to_owned())), "");
     assert!(
         after(|world| world.postgres_on("db3").next_listen = Some("127.0.0.1".to_owned()))
             .ends_with("ha db3:5432 refused")
     );
-    assert_eq!(
-        after(|world| world.on("db2").pooled = vec![vec![Endpoint::new("/run", 5433)]]),
-        "db2 db2:5433 refused"
-    );
-    assert_eq!(after(|world| world.on("db2").pooled = vec![vec![Endpoint::new("/run", 5432)]]), "");
+    let other_port = after(|world| {
+        world.pool("db2", &[("*", &["/run"])]);
+        world.on("db2").poolers[0].databases[0].hosts[0].port = 5433;
+    });
+    assert_eq!(other_port, "db2 db2:5433 refused");
     assert!(
         after(|world| world.on("ha").proxy_checks = ProxyChecks::Silent).starts_with("ha db1:5432 unknown")
     );
-    let broken = after(|world| {
-        let check = BrokenCheck {
-            backend: "primary".to_owned(),
-            server: "two".to_owned(),
-            status: "L6RSP".to_owned(),
-        };
-        world.on("ha").proxy_checks = ProxyChecks::Broken(vec![check]);
-    });
-    assert_eq!(broken, "ha db2:8008 denied");
     let locked_out = after(|world| {
         let login = HbaLogin { user: "postgres".to_owned(), database: Some("postgres".to_owned()) };
         world.patroni_on("db1").local_logins = vec![LocalLogin { login, sources: vec![None] }];
@@ -236,26 +259,13 @@ fn a_client_also_tries_a_node_that_cannot_lead() {
 fn a_proxy_must_run_and_be_admitted() {
     let healthy = || World::with_proxy("server three 10.0.0.3:5432");
     let to_each_node = |state: &str| ["db1", "db2", "db3"].map(|node| format!("ha {node}:5432 {state}"));
-    let (mut stopped, mut unlisted, mut unread) = (healthy(), healthy(), healthy());
+    let (mut stopped, mut unlisted) = (healthy(), healthy());
     stopped.on("ha").listening.clear();
     for node in ["db1", "db2", "db3"] {
         unlisted.hba(node, &["all all 10.0.0.0/30", "replication all 10.0.0.0/24"]);
-        unread.on(node).postgres = Some(Err("permission denied".to_owned()));
     }
-    assert_eq!(stopped.findings(), to_each_node("refused"));
+    assert_eq!(stopped.findings().iter().filter(|line| line.ends_with("refused")).count(), 6);
     assert_eq!(unlisted.findings(), to_each_node("denied"));
-    assert_eq!(unread.findings()[6..], to_each_node("unknown"));
-}
-
-#[test]
-fn a_line_for_the_own_address_of_each_node_is_no_finding() {
-    let mut world = World::plain();
-    for (last, node) in (1..).zip(["db1", "db2", "db3"]) {
-        world.on(node).haproxies =
-            vec![HaproxyConfig::parse(&format!("{HAPROXY_CFG}server three 10.0.0.3:5432"))];
-        world.hba(node, &["shop app 10.0.0.0/24", &format!("all monitor 10.0.0.{last}/32")]);
-    }
-    assert_eq!(world.findings(), [""; 0]);
 }
 
 #[test]
@@ -286,7 +296,9 @@ fn the_pooler_of_a_node_must_lead_to_it() {
     let mut world = World::plain();
     world.inventory.nodes[1].pgbouncer = Some("/run/.s.PGSQL.6432".into());
     assert_eq!(world.findings(), ["db2 db2:5432 unknown"]);
-    world.on("db2").pooled = vec![vec![Endpoint::new(ip(3), 5432)]];
+    world.on("db2").stopped.push(Server::PGBOUNCER);
+    assert_eq!(world.findings(), ["db2 db2:5432 refused"]);
+    world.pool("db2", &[("*", &["10.0.0.3"])]);
     assert_eq!(world.findings(), ["db2 db2:5432 unreachable"]);
 }
 

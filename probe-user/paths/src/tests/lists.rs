@@ -49,6 +49,41 @@ fn haproxy_connects_as_its_configuration_says() {
 #[test]
 fn a_pooler_that_names_the_primary_needs_each_node() {
     let mut world = World::with_client("host=127.0.0.1 port=6432");
-    world.on("ssh:app").pooled = vec![vec![Endpoint::new(ip(1), 5432)], vec![Endpoint::new(ip(77), 5432)]];
+    world.pool("ssh:app", &[("shop", &["10.0.0.1"]), ("other", &["10.0.0.77"])]);
     assert_eq!(world.listed(5432), format!("{ALL_PAIRS} ssh:app>db1 ssh:app>db2 ssh:app>db3"));
+}
+
+#[test]
+fn a_stopped_haproxy_keeps_its_paths() {
+    let on_each_node = "haproxy = { primary = '10.0.0.50:5000', proxies = {} }
+        client = { from = 'ssh:app', connect = 'host=10.0.0.50 port=5000' }";
+    let mut world = World::patroni(on_each_node, &json!({}));
+    for node in ["db1", "db2", "db3"] {
+        world.on(node).haproxies =
+            vec![HaproxyConfig::parse(&format!("{HAPROXY_CFG}server three 10.0.0.3:5432"))];
+    }
+    world.on("db1").addresses.push(ip(50));
+    let healthy = world.paths().len();
+    world.on("db3").listening.retain(|socket| socket.port() != 5000);
+    world.on("db3").stopped.push(netsplit_model::cluster::Server::Haproxy);
+    let world = world.meets(&["ssh:app db3:5000"], &Outcome::Reset);
+    let (open, closed): (Vec<_>, Vec<_>) =
+        world.paths().into_iter().partition(|path| path.state == PathState::Open);
+    assert_eq!((open.len(), closed.len()), (healthy - 7, 7));
+    assert!(closed.iter().all(|path| path.fix.as_deref() == Some("start HAProxy on db3")), "{closed:#?}");
+}
+
+#[test]
+fn another_node_tries_the_path_to_the_node_that_plays_the_client() {
+    let client = "observer = { transport = 'ssh:db1' }\nclient = { connect = 'host=10.0.0.1,10.0.0.2,10.0.0.3 port=6432' }";
+    assert_eq!(World::patroni(client, &json!({})).listed(6432), "db1>db1 db1>db2 db1>db3 db2>db1");
+}
+
+#[test]
+fn a_standby_needs_the_login_for_logical_slots() {
+    let mut world = World::plain();
+    let login = HbaLogin { user: "gone".to_owned(), database: Some("postgres".to_owned()) };
+    world.patroni_on("db2").for_slots = Some(login);
+    assert_eq!(world.findings(), ["db2 db1:5432 denied", "db2 db3:5432 denied"]);
+    assert!(world.first().cost.unwrap().contains("db2 cannot copy its logical slots"));
 }

@@ -3,17 +3,21 @@
 mod costs;
 mod findings;
 mod lists;
+mod logins;
+mod takeover;
 
 use std::{collections::BTreeMap, net::IpAddr};
 
 use serde_json::{Value, json};
 
-use crate::{KnownCluster, Need, PathResult, PathState, judge, needs};
+use crate::{KnownCluster, Need, PathResult, PathState, PathsResult, judge, needs, whole_logins};
 use netsplit_model::{
     cluster::{HaproxyConfig, Inventory, Store},
+    libpq,
     paths::{
-        Endpoint, HbaLine, HbaLogin, MachineFacts, Member, Outcome, PatroniFacts, PostgresFacts, StoreClient,
-        StoreMember, Tried,
+        ClientLogin, ClientRoute, ClientTls, Endpoint, Handshake, HbaLine, HbaLogin, MachineFacts, Member,
+        NodeStatus, Outcome, PatroniFacts, PooledDatabase, Pooler, PostgresFacts, StoreClient, StoreMember,
+        Tried,
     },
 };
 
@@ -40,12 +44,25 @@ fn ip(last: u8) -> IpAddr {
     [10, 0, 0, last].into()
 }
 
+fn route(connect: &str) -> ClientRoute {
+    let read = libpq::Parameters::of(&libpq::Settings::parse(connect).unwrap()).unwrap();
+    let login = read.user.clone().zip(read.dbname.clone()).ok_or("no user".to_owned());
+    ClientRoute {
+        hosts: Endpoint::of_hosts(read.hosts()),
+        login: login.map(|(user, database)| ClientLogin { user, database, tls: ClientTls::Never }),
+        password: None,
+    }
+}
+
 /// db1 is the primary. Each node has a member of etcd.
 struct World {
     inventory: Inventory,
     facts: BTreeMap<String, MachineFacts>,
     /// The outcomes that are not `Open`, by `FROM TO:PORT`.
     outcomes: BTreeMap<String, Outcome>,
+    /// The same for whole logins. The others arrive at their node, or else at the primary.
+    logins: BTreeMap<String, Outcome>,
+    completes_logins: bool,
 }
 
 impl World {
@@ -58,7 +75,7 @@ impl World {
             .iter()
             .map(|one| (one.name.clone(), machine.clone()))
             .collect();
-        Self { inventory, facts, outcomes: BTreeMap::new() }
+        Self { inventory, facts, outcomes: BTreeMap::new(), logins: BTreeMap::new(), completes_logins: false }
     }
 
     fn patroni(tables: &str, dynamic: &Value) -> Self {
@@ -72,6 +89,13 @@ impl World {
             world.on(node).store_members = (1..=3).map(member).collect();
             world.on(node).patroni = Some(Ok(PatroniFacts {
                 own: Member { is_leader: node == "db1", ..Member::default() },
+                status: Some(NodeStatus {
+                    is_running: true,
+                    has_store: true,
+                    timeline: Some(2),
+                    position: Some(1000),
+                    ..NodeStatus::default()
+                }),
                 dynamic: dynamic.as_object().cloned(),
                 replication: Some(HbaLogin { user: "replicator".to_owned(), database: None }),
                 store: StoreClient {
@@ -130,10 +154,27 @@ impl World {
         self.on(node).postgres = Some(Ok(PostgresFacts {
             lines: lines.iter().map(line).collect(),
             is_primary: node == "db1",
+            start_time: node.to_owned(),
+            is_receiving: node != "db1",
             users: vec!["app".to_owned(), "monitor".to_owned()],
             replicators: vec!["replicator".to_owned(), "repmgr".to_owned()],
             ..PostgresFacts::default()
         }));
+    }
+
+    /// Gives a machine a pgbouncer with these databases and their hosts.
+    fn pool(&mut self, machine: &str, databases: &[(&str, &[&str])]) {
+        let database = |(name, hosts): &(&str, &[&str])| PooledDatabase {
+            name: (*name).to_owned(),
+            hosts: hosts.iter().map(|host| Endpoint::new(host, 5432)).collect(),
+            ..PooledDatabase::default()
+        };
+        let databases = databases.iter().map(database).collect();
+        self.on(machine).poolers = vec![Pooler { port: 6432, databases, tls: Some(ClientTls::Never) }];
+    }
+
+    fn with_login(self) -> Self {
+        Self { completes_logins: true, ..self }
     }
 
     fn postgres_on(&mut self, node: &str) -> &mut PostgresFacts {
@@ -151,29 +192,50 @@ impl World {
 
     fn known(&self) -> KnownCluster {
         let mut cluster = KnownCluster::new(&self.inventory);
+        cluster.completes_logins = self.completes_logins;
         for machine in cluster.machines().to_vec() {
-            cluster.learn(&machine.name, self.facts.get(&machine.name).cloned().ok_or("no route".to_owned()));
+            let routes =
+                cluster.connects_on(&machine.name).iter().map(|connect| Ok(route(connect))).collect();
+            let facts = self.facts.get(&machine.name).map(|facts| MachineFacts { routes, ..facts.clone() });
+            cluster.learn(&machine.name, facts.ok_or("no route".to_owned()));
         }
         cluster
     }
 
-    fn paths(&self) -> Vec<PathResult> {
-        let cluster = self.known();
-        let agent = |need: &Need| {
-            let attempt = need.attempt.as_ref().unwrap();
-            let at = |address| {
-                let keys = [&need.to, &attempt.to.host].map(|to| format!("{} {to}:{}", need.from, need.port));
-                let mut outcome =
-                    keys.iter().find_map(|key| self.outcomes.get(key).cloned()).unwrap_or(Outcome::Open);
-                if attempt.allowed.as_ref().is_some_and(|allowed| !allowed.contains(&address)) {
-                    outcome = Outcome::NotAllowed;
-                }
-                let source = cluster.addresses_of(&need.from).first().copied().or(Some(ip(9)));
-                Tried { address: Some(address), source, outcome }
-            };
-            cluster.resolved(&need.from, &attempt.to.host).into_iter().map(at).collect()
+    fn outcomes_of(&self, cluster: &KnownCluster, need: &Need) -> Vec<Tried> {
+        let Some(attempt) = &need.attempt else { return Vec::new() };
+        let keys = [&need.to, &attempt.to.host].map(|to| format!("{} {to}:{}", need.from, need.port));
+        let (known, usual) = if matches!(attempt.handshake, Handshake::WholeLogin { .. }) {
+            let node = if need.to.starts_with("db") { &need.to } else { "db1" };
+            (&self.logins, Outcome::Arrived { start_time: node.to_owned() })
+        } else {
+            (&self.outcomes, Outcome::Open)
         };
-        judge(&cluster, needs(&cluster), &agent).paths
+        let outcome = keys.iter().find_map(|key| known.get(key).cloned()).unwrap_or(usual);
+        if attempt.to.is_socket() {
+            return vec![outcome.into()];
+        }
+        let at = |address| {
+            let is_allowed = attempt.allowed.as_ref().is_none_or(|allowed| allowed.contains(&address));
+            let outcome = if is_allowed { outcome.clone() } else { Outcome::NotAllowed };
+            let source = cluster.addresses_of(&need.from).first().copied().or(Some(ip(9)));
+            Tried { address: Some(address), source, outcome }
+        };
+        cluster.resolved(&need.from, &attempt.to.host).into_iter().map(at).collect()
+    }
+
+    fn result(&self) -> PathsResult {
+        let cluster = self.known();
+        let agent = |need: &Need| self.outcomes_of(&cluster, need);
+        let mut needs = needs(&cluster);
+        if self.completes_logins {
+            needs.extend(whole_logins(&cluster, &needs, &agent));
+        }
+        judge(&cluster, needs, &agent)
+    }
+
+    fn paths(&self) -> Vec<PathResult> {
+        self.result().paths
     }
 
     fn listed(&self, port: u16) -> String {

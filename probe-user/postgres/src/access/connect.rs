@@ -2,6 +2,7 @@
 //! this module adds what only the client's host knows: service files, passwords and certificates.
 
 mod channel;
+mod described;
 mod destination;
 mod login;
 mod operator;
@@ -21,6 +22,7 @@ use tokio_postgres::{
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::passfile;
+pub(super) use described::described;
 pub(crate) use destination::{CONNECT, Destination};
 pub(crate) use login::{ConnectError, Connected, Connector, Reconnect, connect, connector};
 use netsplit_model::libpq::{CertificateMode, ChannelBinding, Host, Parameters, Settings, SslMode};
@@ -126,11 +128,6 @@ fn login_of(read: &Parameters, own: &Own<'_>) -> Config {
 /// Returns whether an application's connection string names the user.
 pub(crate) fn names_user(text: &str) -> bool {
     read(text).is_ok_and(|read| read.user.is_some())
-}
-
-/// Returns the hosts of an application's connection string, and of its service.
-pub(crate) fn hosts_of(text: &str) -> Result<Vec<Host>, String> {
-    Ok(read(text)?.hosts())
 }
 
 /// Returns the address or name of the host in an application's connection string, if it has exactly one.

@@ -16,7 +16,7 @@ use tokio_postgres::{Config, config::SslMode};
 
 pub(crate) use connect::{
     CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, SYSTEM_AUTHORITIES, Server, Stream,
-    as_observer, connect, connector, hosts_of, names_user, only_host, plain_socket, route,
+    as_observer, connect, connector, names_user, only_host, plain_socket, route,
 };
 pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 use netsplit_host::{ConfigError, PatroniConfig};
@@ -28,6 +28,7 @@ use netsplit_host::{is_here, is_own, lookup_host, socket_address_now};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Certificates, Inventory, Login, Node},
+    paths::ClientRoute,
 };
 
 /// The section of Patroni's configuration with its own login for PostgreSQL.
@@ -168,6 +169,11 @@ impl Access {
     pub(crate) fn client(&self, text: &str) -> Result<(Destination, Option<String>), String> {
         let tls = self.postgres_tls.as_ref().filter(|tls| tls.has_certificate());
         connect::client(text, &connect::Own { login: &self.postgres, tls, is_lab: self.is_lab })
+    }
+
+    /// Reads the same for `netsplit paths`.
+    pub(crate) fn described_client(&self, text: &str) -> Result<ClientRoute, String> {
+        connect::described(text, &connect::Own { login: &self.postgres, tls: None, is_lab: self.is_lab })
     }
 }
 

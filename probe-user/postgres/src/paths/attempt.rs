@@ -2,20 +2,29 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fs::File,
+    io,
     net::{IpAddr, SocketAddr, TcpStream},
+    os::{fd::AsRawFd, unix::net::UnixStream},
+    path::Path,
     sync::LazyLock,
     thread,
     time::Duration,
 };
 
 use rustix::{
+    fs::{Mode, OFlags, open},
     process::{Gid, Resource, Rlimit, Uid, getrlimit, setrlimit},
     thread::{set_thread_res_gid, set_thread_res_uid},
 };
 
-use super::{credentials::Programs, handshake::Dialogue, names::resolve_all};
+use super::{
+    credentials::Programs,
+    handshake::{Dialogue, Socket},
+    names::resolve_all,
+};
 use netsplit_cut::probe::open_connection;
-use netsplit_host::{Process, descendants_of, ids_of, on_own_thread, within};
+use netsplit_host::{Process, descendants_of, ids_of, on_own_thread, path_on, within};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     at_once,
@@ -42,13 +51,18 @@ pub fn try_paths(machine: &Node, attempts: &[Attempt]) -> Result<Vec<Vec<Tried>>
     let files = getrlimit(Resource::Nofile);
     let _ = setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files });
 
-    let hosts = attempts.iter().map(|attempt| attempt.to.host.clone()).collect();
+    let endpoints = attempts.iter().map(|attempt| &attempt.to);
+    let hosts = endpoints.filter(|to| !to.is_socket()).map(|to| to.host.clone()).collect();
     let names = LazyLock::new(|| resolve_all(&machine.transport, hosts));
     let servers: BTreeSet<Server> = attempts.iter().filter_map(|attempt| attempt.program).collect();
     let owners: BTreeMap<_, _> =
         servers.into_iter().map(|server| (server, owner_of(server, machine))).collect();
     let programs = Programs::on(machine);
     let try_host = |attempt: &Attempt| {
+        let owner = attempt.program.and_then(|server| owners[&server]);
+        if attempt.to.is_socket() {
+            return vec![try_socket(machine, attempt, owner).into()];
+        }
         let host = &attempt.to.host;
         // An address does not wait for the name server.
         let addresses =
@@ -64,7 +78,6 @@ pub fn try_paths(machine: &Node, attempts: &[Attempt]) -> Result<Vec<Vec<Tried>>
             Err(outcome) => return vec![outcome.into()],
         };
         thread::sleep(attempt.delay);
-        let owner = attempt.program.and_then(|server| owners[&server]);
         at_once(addresses, |address| try_both_sizes(attempt, *address, owner, &dialogues))
     };
     within(&machine.transport, || at_once(attempts, try_host))
@@ -72,7 +85,9 @@ pub fn try_paths(machine: &Node, attempts: &[Attempt]) -> Result<Vec<Vec<Tried>>
 }
 
 fn owner_of(server: Server, machine: &Node) -> Option<Owner> {
-    let mut pid = Process::of(server, machine).ok()?.pid();
+    // Several pgbouncers can share a port.
+    let process = Process::of(server, machine).ok().or_else(|| Process::all(server, machine).ok()?.pop())?;
+    let mut pid = process.pid();
     // The first process of `HAProxy` stays root, and a worker connects.
     if server == Server::Haproxy {
         pid = descendants_of(pid).pop().unwrap_or(pid);
@@ -107,12 +122,13 @@ fn try_address(
         return tried;
     }
     for dialogue in dialogues {
-        let stream = match connect_as(owner, SocketAddr::new(address, attempt.to.port), attempt.source) {
-            Ok(stream) => stream,
-            Err(outcome) => return Tried { outcome, ..tried },
-        };
+        let stream =
+            match as_user(owner, || connect(SocketAddr::new(address, attempt.to.port), attempt.source)) {
+                Ok(stream) => stream,
+                Err(outcome) => return Tried { outcome, ..tried },
+            };
         tried.source = stream.local_addr().ok().map(|own| own.ip());
-        let answer = dialogue.hold(stream, &attempt.to, is_large);
+        let answer = dialogue.hold(Socket::Tcp(stream), &attempt.to, is_large);
         let is_denied = matches!(answer.outcome, Outcome::Denied(_));
         // The first denial has the more useful words.
         if !is_denied || !matches!(tried.outcome, Outcome::Denied(_)) {
@@ -125,14 +141,36 @@ fn try_address(
     tried
 }
 
-fn connect_as(owner: Option<Owner>, to: SocketAddr, source: Option<IpAddr>) -> Result<TcpStream, Outcome> {
+/// Connects to a Unix socket of PostgreSQL. Its method `peer` asks the kernel for the client's user.
+fn try_socket(machine: &Node, attempt: &Attempt, owner: Option<Owner>) -> Outcome {
+    let file = Path::new(&attempt.to.host).join(format!(".s.PGSQL.{}", attempt.to.port));
+    if !file.is_absolute() {
+        return Outcome::Unknown(format!("netsplit does not try the abstract socket {}", attempt.to.host));
+    }
+    let connected = path_on(&machine.transport, &file).map_err(io::Error::other).and_then(|path| {
+        // The other user may not be able to walk the path into a container, but can use the descriptor.
+        let socket = File::from(open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?);
+        let stream = as_user(owner, || UnixStream::connect(format!("/proc/self/fd/{}", socket.as_raw_fd())))?;
+        stream.set_nonblocking(true).map(|()| stream)
+    });
+    let dialogue = Dialogue { handshake: attempt.handshake.clone(), tls: None, needs_tls: false };
+    match connected {
+        Ok(stream) => dialogue.hold(Socket::Unix(stream), &attempt.to, false).outcome,
+        Err(error) => match error.kind() {
+            io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => Outcome::Reset,
+            _ => Outcome::Unknown(format!("{}: {error}", file.display())),
+        },
+    }
+}
+
+fn as_user<T: Send>(owner: Option<Owner>, work: impl FnOnce() -> T + Send) -> T {
     on_own_thread(|| {
         // Without the privilege, the socket has the agent's own user. The real user stays, so that the other one cannot signal the agent.
         if let Some(Owner { user, group }) = owner {
             let _ = set_thread_res_gid(None, group, None);
             let _ = set_thread_res_uid(None, user, None);
         }
-        connect(to, source)
+        work()
     })
 }
 

@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::OnceLock,
 };
@@ -9,6 +10,7 @@ use std::{
 use rustls::pki_types::ServerName;
 use serde_json::Value;
 
+use super::urllib3;
 use crate::{
     access::{SYSTEM_AUTHORITIES, rest_certificates, rest_password},
     discover::setup::{can_read, store_of},
@@ -20,7 +22,7 @@ use netsplit_model::{
     cluster::{Certificates, Node, Server, Store},
     paths::{Credentials, HbaLogin, Outcome},
 };
-use netsplit_tls::Tls;
+use netsplit_tls::{Revoked, Tls};
 
 #[derive(Default)]
 pub(super) struct TlsFiles {
@@ -28,6 +30,17 @@ pub(super) struct TlsFiles {
     key_password: Option<String>,
     /// The process that has to read the files.
     reader: Option<u32>,
+    name_check: NameCheck,
+    revoked: Revoked,
+}
+
+/// Where a program looks for the host's name in a server's certificate.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum NameCheck {
+    #[default]
+    AllNames,
+    AlternativeNames,
+    Nowhere,
 }
 
 impl TlsFiles {
@@ -35,7 +48,7 @@ impl TlsFiles {
         self.files.cacert.is_some()
     }
 
-    /// Reads the files. With an authority, the server's certificate must have the name `host`.
+    /// Reads the files. The server's certificate must have the name `host`, unless the program checks no name.
     pub(super) fn tls(&self, host: Option<&str>) -> Result<Tls, Outcome> {
         let Certificates { cacert, cert, key } = &self.files;
         for file in [cacert, cert, key].into_iter().flatten() {
@@ -43,9 +56,26 @@ impl TlsFiles {
                 return Err(Outcome::Denied(format!("the client cannot read its file {}", file.display())));
             }
         }
+        let host = host.filter(|_| self.name_check != NameCheck::Nowhere);
         let names = host.and_then(|host| ServerName::try_from(host.to_owned()).ok());
-        Tls::with(&self.files, self.key_password.as_deref(), Vec::from_iter(names))
-            .map_err(|error| Outcome::Unknown(in_a_line(&error)))
+        let tls = Tls::with(&self.files, self.key_password.as_deref(), Vec::from_iter(names))
+            .map_err(|error| Outcome::Unknown(in_a_line(&error)))?
+            .refusing(self.revoked.clone());
+        Ok(if self.name_check == NameCheck::AlternativeNames { tls.ignoring_common_name() } else { tls })
+    }
+
+    /// Does the same for libpq, which refuses a key that others can read. A key of root may be open to its group.
+    pub(super) fn for_libpq(&self, host: Option<&str>) -> Result<Tls, Outcome> {
+        if let (Some(_), Some(key)) = (&self.files.cert, &self.files.key)
+            && let Ok(about) = fs::metadata(key)
+            && about.mode() & if about.uid() == 0 { 0o037 } else { 0o077 } != 0
+        {
+            return Err(Outcome::Denied(format!(
+                "libpq refuses the key {}, to which others have rights",
+                key.display()
+            )));
+        }
+        self.tls(host)
     }
 }
 
@@ -81,20 +111,10 @@ impl<'m> Programs<'m> {
     pub(super) fn for_http(&self, credentials: &Credentials) -> Result<TlsFiles, String> {
         let files = match credentials {
             Credentials::Anonymous => Certificates::default(),
-            Credentials::PatroniToPatroni => {
-                let config = self.patroni()?;
-                let mut files = rest_certificates(config);
-                if files.cacert.is_none() && !config.flag("ctl.insecure") {
-                    files.cacert = self.system_authorities();
-                }
-                return Ok(TlsFiles {
-                    files,
-                    key_password: rest_password(config),
-                    reader: self.patroni_pid(),
-                });
-            }
+            Credentials::PatroniToPatroni => return Ok(self.for_other_patroni(self.patroni()?)),
             Credentials::PatroniToStore => {
-                return Ok(TlsFiles { reader: self.patroni_pid(), ..for_store(self.patroni()?) });
+                let (reader, name_check) = (self.patroni_pid(), self.name_check_of_patroni());
+                return Ok(TlsFiles { reader, name_check, ..for_store(self.patroni()?) });
             }
             Credentials::EtcdPeer => return self.for_etcd_peers(),
             Credentials::File(file) => {
@@ -105,6 +125,31 @@ impl<'m> Programs<'m> {
             }
         };
         Ok(TlsFiles { files, ..TlsFiles::default() })
+    }
+
+    /// With a certificate of its own, `ctl.insecure` lets Patroni skip only the check of the name.
+    fn for_other_patroni(&self, config: &PatroniConfig) -> TlsFiles {
+        let is_insecure = config.flag("ctl.insecure");
+        let mut files = rest_certificates(config);
+        if !is_insecure || config.has("ctl.certfile") {
+            let named = config.file("ctl.cacert").or_else(|| config.file("restapi.cafile"));
+            files.cacert = named.or_else(|| self.system_authorities());
+        }
+        TlsFiles {
+            files,
+            key_password: rest_password(config),
+            reader: self.patroni_pid(),
+            name_check: if is_insecure { NameCheck::Nowhere } else { self.name_check_of_patroni() },
+            ..TlsFiles::default()
+        }
+    }
+
+    fn name_check_of_patroni(&self) -> NameCheck {
+        if urllib3::reads_common_name(&self.machine.transport, self.patroni_pid()) {
+            NameCheck::AllNames
+        } else {
+            NameCheck::AlternativeNames
+        }
     }
 
     pub(super) fn for_login(&self, login: &HbaLogin) -> Result<LoginTls, String> {
@@ -130,12 +175,19 @@ impl<'m> Programs<'m> {
             cert: file("sslcert", "postgresql.crt"),
             key: file("sslkey", "postgresql.key"),
         };
+        let mut revoked = Revoked::default();
+        let in_folder = config.file(&key("sslcrldir")).into_iter().flat_map(fs::read_dir).flatten().flatten();
+        for list in file("sslcrl", "root.crl").into_iter().chain(in_folder.map(|entry| entry.path())) {
+            revoked.add(&list);
+        }
         Ok(LoginTls {
             sslmode: config.text(&key("sslmode")).unwrap_or_default(),
             files: TlsFiles {
                 files,
                 key_password: config.text(&key("sslpassword")),
                 reader: self.patroni_pid(),
+                revoked,
+                ..TlsFiles::default()
             },
         })
     }
@@ -180,7 +232,7 @@ impl<'m> Programs<'m> {
             cert: file("client-cert-file").or_else(|| file("cert-file")),
             key: file("client-key-file").or_else(|| file("key-file")),
         };
-        Ok(TlsFiles { files, key_password: None, reader: Some(pid) })
+        Ok(TlsFiles { files, reader: Some(pid), ..TlsFiles::default() })
     }
 }
 
@@ -191,5 +243,5 @@ pub(super) fn for_store(config: &PatroniConfig) -> TlsFiles {
         kind == Store::Kubernetes || config.has(&key("verify")) && !config.flag(&key("verify"));
     let cacert = if is_unverified { None } else { config.file(&key("cacert")) };
     let files = Certificates { cacert, cert: config.file(&key("cert")), key: config.file(&key("key")) };
-    TlsFiles { files, key_password: config.text(&key("key_password")), reader: None }
+    TlsFiles { files, key_password: config.text(&key("key_password")), ..TlsFiles::default() }
 }

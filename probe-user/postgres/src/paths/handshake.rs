@@ -4,28 +4,33 @@ use std::{io, time::Duration};
 
 use bytes::BytesMut;
 use postgres_protocol::message::frontend;
+use rustls::pki_types::ServerName;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
+    net::{TcpStream, UnixStream},
 };
 
-use super::credentials::{LoginTls, Programs};
+use super::{
+    credentials::{LoginTls, Programs},
+    login,
+};
 use crate::{
     access::Stream,
     observe::{denial::Denial, reach::response},
 };
 use netsplit_host::block_on;
-use netsplit_model::paths::{Attempt, Credentials, Endpoint, Handshake, HbaLogin, Outcome};
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::Certificates,
+    paths::{Attempt, ClientTls, Credentials, Endpoint, Handshake, Outcome},
+};
 use netsplit_observe::timeout;
 use netsplit_tls::Tls;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The most bytes that are read of an answer.
-const LONGEST_ANSWER: u32 = 1 << 20;
-
-/// The spaces that make a login larger than a jumbo frame. PostgreSQL accepts 10,000 bytes.
-const PADDING: usize = 9200;
+pub(super) const LONGEST_ANSWER: u32 = 1 << 20;
 
 /// What is sent on one connection.
 pub(super) struct Dialogue {
@@ -33,6 +38,12 @@ pub(super) struct Dialogue {
     pub(super) tls: Option<Tls>,
     /// Whether a PostgreSQL without TLS is of no use.
     pub(super) needs_tls: bool,
+}
+
+/// A new connection.
+pub(super) enum Socket {
+    Tcp(std::net::TcpStream),
+    Unix(std::os::unix::net::UnixStream),
 }
 
 pub(super) struct Answer {
@@ -44,6 +55,7 @@ impl Dialogue {
     /// Returns the ways in which the program would try, in their order.
     pub(super) fn all_of(attempt: &Attempt, programs: &Programs<'_>) -> Result<Vec<Self>, Outcome> {
         let with = |tls| Self { handshake: attempt.handshake.clone(), tls, needs_tls: false };
+        let only_with = |tls| Self { needs_tls: true, ..with(Some(tls)) };
         let host = Some(attempt.to.host.as_str());
         Ok(match &attempt.handshake {
             Handshake::Login(login) => {
@@ -55,11 +67,26 @@ impl Dialogue {
                         )));
                     }
                     "disable" => vec![with(None)],
-                    "require" | "verify-ca" => vec![Self { needs_tls: true, ..with(Some(files.tls(None)?)) }],
-                    "verify-full" => vec![Self { needs_tls: true, ..with(Some(files.tls(host)?)) }],
-                    _ => vec![with(Some(files.tls(None)?)), with(None)],
+                    "require" | "verify-ca" => vec![only_with(files.for_libpq(None)?)],
+                    "verify-full" => vec![only_with(files.for_libpq(host)?)],
+                    // If it cannot use its files, libpq goes on without TLS.
+                    _ => match files.for_libpq(None) {
+                        Err(Outcome::Denied(_)) => vec![with(None)],
+                        tls => vec![with(Some(tls?)), with(None)],
+                    },
                 }
             }
+            Handshake::ClientLogin(login) | Handshake::WholeLogin { login, .. } => match &login.tls {
+                ClientTls::Never => vec![with(None)],
+                ClientTls::IfOffered => vec![with(Some(Tls::default())), with(None)],
+                ClientTls::Required => vec![only_with(Tls::default())],
+                ClientTls::Verified { authorities, names } => {
+                    let names = names.iter().flat_map(|name| ServerName::try_from(name.clone())).collect();
+                    let tls = Tls::with(&Certificates::default(), None, names)
+                        .and_then(|tls| tls.trusting(authorities));
+                    vec![only_with(tls.map_err(|error| Outcome::Unknown(in_a_line(&error)))?)]
+                }
+            },
             Handshake::Postgres => vec![with(Some(Tls::default()))],
             Handshake::Http { credentials, .. } if attempt.to.has_tls => {
                 vec![with(Some(programs.for_http(credentials).map_err(Outcome::Unknown)?.tls(host)?))]
@@ -74,10 +101,10 @@ impl Dialogue {
     }
 
     /// With `is_large`, a login fills several packets.
-    pub(super) fn hold(&self, stream: std::net::TcpStream, to: &Endpoint, is_large: bool) -> Answer {
+    pub(super) fn hold(&self, socket: Socket, to: &Endpoint, is_large: bool) -> Answer {
         let mut had_tls = false;
         let ended = block_on(async {
-            timeout(ANSWER_TIMEOUT, self.exchange(stream, to, is_large, &mut had_tls)).await
+            timeout(ANSWER_TIMEOUT, self.exchange(socket, to, is_large, &mut had_tls)).await
         });
         let outcome = match ended {
             Ok(Ok(Ok(outcome))) => outcome,
@@ -92,14 +119,20 @@ impl Dialogue {
 
     async fn exchange(
         &self,
-        stream: std::net::TcpStream,
+        socket: Socket,
         to: &Endpoint,
         is_large: bool,
         had_tls: &mut bool,
     ) -> io::Result<Outcome> {
-        let mut plain = TcpStream::from_std(stream)?;
+        let mut plain = match socket {
+            Socket::Tcp(stream) => TcpStream::from_std(stream)?,
+            // PostgreSQL has no TLS there.
+            Socket::Unix(stream) => {
+                return self.request(Box::new(UnixStream::from_std(stream)?), to, is_large).await;
+            }
+        };
         let mut tls = self.tls.as_ref();
-        if tls.is_some() && matches!(self.handshake, Handshake::Postgres | Handshake::Login(_)) {
+        if tls.is_some() && !matches!(self.handshake, Handshake::Http { .. } | Handshake::Zookeeper) {
             let mut request = BytesMut::new();
             frontend::ssl_request(&mut request);
             plain.write_all(&request).await?;
@@ -113,14 +146,36 @@ impl Dialogue {
             }
         }
         *had_tls = tls.is_some();
-        let mut stream: Box<dyn Stream> = match tls {
-            Some(tls) => Box::new(tls.connect_to(&to.host, plain).await?),
+        let stream: Box<dyn Stream> = match tls {
+            Some(tls) => Box::new(tls.connect_to(self.name_of_client().unwrap_or(&to.host), plain).await?),
             None => Box::new(plain),
         };
+        self.request(stream, to, is_large).await
+    }
+
+    /// Returns the name that the client looks for in the certificate. A proxy connects to another one.
+    fn name_of_client(&self) -> Option<&String> {
+        let (Handshake::ClientLogin(login) | Handshake::WholeLogin { login, .. }) = &self.handshake else {
+            return None;
+        };
+        let ClientTls::Verified { names, .. } = &login.tls else { return None };
+        names.first()
+    }
+
+    async fn request(
+        &self,
+        mut stream: Box<dyn Stream>,
+        to: &Endpoint,
+        is_large: bool,
+    ) -> io::Result<Outcome> {
         let outcome = match &self.handshake {
             Handshake::Nothing => return Ok(Outcome::Open),
             Handshake::Postgres => Outcome::Open,
-            Handshake::Login(login) => begin_login(&mut stream, login, is_large).await?,
+            Handshake::Login(login) => login::begin(&mut stream, login, is_large).await?,
+            Handshake::ClientLogin(login) => login::begin(&mut stream, &login.in_hba(), is_large).await?,
+            Handshake::WholeLogin { login, password } => {
+                return Ok(login::complete(stream, login, password.as_ref()).await);
+            }
             Handshake::Zookeeper => {
                 stream.write_all(b"srvr").await?;
                 stream.read_u8().await.map(|_| Outcome::Open)?
@@ -135,7 +190,7 @@ impl Dialogue {
     }
 }
 
-fn denied(why: &str) -> Outcome {
+pub(super) fn denied(why: &str) -> Outcome {
     Outcome::Denied(why.to_owned())
 }
 
@@ -167,52 +222,4 @@ async fn get(stream: &mut Box<dyn Stream>, to: &Endpoint, path: &str) -> io::Res
     let mut rest = stream.take(LONGEST_ANSWER.into());
     while response(&answer).is_none() && rest.read_buf(&mut answer).await.is_ok_and(|bytes| bytes > 0) {}
     Ok(Outcome::Open)
-}
-
-/// PostgreSQL applies `pg_hba.conf` before it asks for a password. It logs nothing if the client leaves then, as psql does before its prompt.
-async fn begin_login(stream: &mut Box<dyn Stream>, login: &HbaLogin, is_large: bool) -> io::Result<Outcome> {
-    let padding = " ".repeat(PADDING);
-    let mut parameters = vec![("user", login.user.as_str()), ("application_name", "netsplit-paths")];
-    match &login.database {
-        Some(database) => parameters.push(("database", database)),
-        None => parameters.push(("replication", "true")),
-    }
-    if is_large {
-        parameters.push(("options", &padding));
-    }
-    let mut message = BytesMut::new();
-    frontend::startup_message(parameters, &mut message)?;
-    stream.write_all_buf(&mut message).await?;
-    stream.flush().await?;
-    loop {
-        let (kind, length) = (stream.read_u8().await?, stream.read_u32().await?);
-        if !(4..LONGEST_ANSWER).contains(&length) {
-            return Ok(denied("the server does not answer as PostgreSQL does"));
-        }
-        let mut body = vec![0; length as usize - 4];
-        stream.read_exact(&mut body).await?;
-        match kind {
-            b'E' => return Ok(refusal(&body)),
-            b'R' if body != [0; 4] => return Ok(Outcome::Open),
-            // The login has needed no password.
-            b'Z' => {
-                frontend::terminate(&mut message);
-                return stream.write_all(&message).await.map(|()| Outcome::Open);
-            }
-            _ => {}
-        }
-    }
-}
-
-/// Reads an `ErrorResponse`. A server that starts, stops or is full refuses everyone, and has not read `pg_hba.conf` then.
-fn refusal(body: &[u8]) -> Outcome {
-    let body = String::from_utf8_lossy(body);
-    let field = |kind: char| body.split('\0').find_map(|field| field.strip_prefix(kind)).unwrap_or_default();
-    let words = format!("PostgreSQL says: {}", field('M'));
-    // The classes of SQLSTATE for a login, a database and a privilege.
-    if ["28", "3D", "42"].iter().any(|class| field('C').starts_with(class)) {
-        Outcome::Denied(words)
-    } else {
-        Outcome::Unknown(words)
-    }
 }

@@ -1,105 +1,89 @@
 //! Reads the sockets and the configuration of one machine.
 
-use std::{collections::BTreeSet, io, time::Duration};
+use std::{collections::BTreeSet, io};
 
-use super::{checks, names::resolve_all, patroni, pooler, store};
-use crate::{
-    access::{Access, hosts_of},
-    discover::haproxy::haproxies,
-    examine::postgres::session_inside,
-    system::has_patroni,
-};
+use super::{checks, names::resolve_all, patroni, pooler, server, store};
+use crate::{access::Access, discover::haproxy::haproxies, system::has_patroni};
 use netsplit_host::{Process, ProcessError, addresses_held, block_on, within};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::{Inventory, Node, Server},
-    paths::{Endpoint, MachineFacts, PostgresFacts},
+    paths::{Endpoint, MachineFacts},
 };
 use netsplit_observe::connections::{listening, udp_ports};
 
-const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The query for [`PostgresFacts`]. Only a superuser may run it. A file's time has whole seconds.
-const QUERY: &str = "
-    WITH users AS (SELECT * FROM pg_authid
-            WHERE rolcanlogin AND (rolsuper OR rolconnlimit <> 0) AND coalesce(rolvaliduntil > now(), true)),
-        rules AS (SELECT line_number, type, database, user_name, address, netmask, auth_method, error FROM pg_hba_file_rules)
-    SELECT json_build_object(
-        'is_primary', NOT pg_is_in_recovery(),
-        'lines', array(SELECT row_to_json(rules) FROM rules WHERE error IS NULL AND type IS NOT NULL),
-        'hba_mistake', (SELECT concat_ws(': ', 'line ' || line_number, error) FROM rules WHERE type IS NULL LIMIT 1),
-        'is_hba_changed', (pg_stat_file(current_setting('hba_file'))).modification >= date_trunc('second', pg_conf_load_time()),
-        'next_listen', (SELECT nullif(setting, current_setting(name)) FROM pg_file_settings
-            WHERE name = 'listen_addresses' ORDER BY seqno DESC LIMIT 1),
-        'users', array(SELECT rolname FROM users),
-        'replicators', array(SELECT rolname FROM users WHERE rolreplication OR rolsuper),
-        'without_password', array(SELECT rolname FROM users WHERE rolpassword IS NULL),
-        'with_md5', array(SELECT rolname FROM users WHERE rolpassword LIKE 'md5%'),
-        'without_rewind', array(SELECT rolname FROM users, pg_database base
-            WHERE datname = 'postgres' AND (NOT has_database_privilege(users.oid, base.oid, 'CONNECT')
-                OR datname = current_database() AND NOT has_function_privilege(users.oid, 'pg_read_binary_file(text)', 'EXECUTE'))))";
+/// The servers that a machine of a cluster under Patroni can have.
+const UNDER_PATRONI: [Server; 6] =
+    [Server::Patroni, Server::Postgres, Server::PGBOUNCER, Server::Etcd, Server::Haproxy, Server::KEEPALIVED];
 
 /// Reads a machine of the cluster, or a host of clients. `connects` has the connection strings of the clients there.
 pub fn read_machine(
     cluster: &Inventory,
     machine: &Node,
     connects: &[String],
+    with_passwords: bool,
 ) -> Result<MachineFacts, Refused> {
-    within(&machine.transport, || read_inside(cluster, machine, connects))
+    let mut facts = within(&machine.transport, || read_inside(cluster, machine, connects))
         .map_err(|error| Refused::because(RefusalReason::Namespace, &error))?
-        .map_err(|error| Refused::because(RefusalReason::Host, &error))
+        .map_err(|error| Refused::because(RefusalReason::Host, &error))?;
+    if !with_passwords {
+        for route in facts.routes.iter_mut().flatten() {
+            route.password = None;
+        }
+    }
+    Ok(facts)
 }
 
 fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::Result<MachineFacts> {
+    let access = Access::of(cluster);
     let mut facts = MachineFacts {
         addresses: addresses_held(&machine.transport).into_iter().map(|(_, address)| address).collect(),
         listening: listening()?,
         udp_ports: udp_ports()?,
-        routes: connects.iter().map(|connect| hosts_of(connect).map(Endpoint::of_hosts)).collect(),
+        stopped: stopped(cluster, machine),
+        routes: connects.iter().map(|connect| access.described_client(connect)).collect(),
         ..MachineFacts::default()
     };
     let has_postgres = cluster.profile().knows(Server::Postgres);
     if let Some(node) = cluster.node(&machine.name) {
-        let is_stopped =
-            |server: &Server| matches!(Process::of(*server, node), Err(ProcessError::NotRunning { .. }));
-        facts.stopped = cluster.described_servers(node).into_iter().filter(is_stopped).collect();
-        let access = Access::of(cluster);
         if has_patroni(cluster) {
-            // Patroni's login is a superuser's, and in use. The password in the inventory can be out of date.
-            let of_patroni =
-                Access::of(&Inventory { postgres: None, nodes: vec![node.clone()], ..cluster.clone() });
             let both = async {
-                tokio::join!(postgres(node, &of_patroni), patroni::read(cluster, node, &access, &mut facts)).0
+                tokio::join!(server::ask(cluster, node), patroni::read(cluster, node, &access, &mut facts)).0
             };
-            let mut read = block_on(both)?;
-            if read.is_err() && cluster.postgres.is_some() {
-                read = block_on(postgres(node, &access))?;
-            }
-            facts.postgres = Some(read);
+            let asked = block_on(both)?;
+            facts.postgres = Some(asked.facts);
+            facts.refusal_of_patroni = asked.refusal_of_patroni;
         } else if has_postgres && !cluster.witnesses().contains(&node.name) {
-            facts.postgres = Some(block_on(postgres(node, &access))?);
+            facts.postgres = Some(block_on(server::ask(cluster, node))?.facts);
         }
     }
     if has_postgres {
         facts.haproxies = haproxies(machine, &mut Vec::new()).into_iter().map(|found| found.config).collect();
         facts.proxy_checks = checks::read(&machine.transport, &facts.haproxies);
-        facts.pooled = pooler::databases(machine);
+        facts.poolers = pooler::poolers(machine);
         facts.store_members.extend(store::zookeeper_members(cluster, machine));
     }
     facts.names = resolve_all(&machine.transport, hosts_in(&facts));
     Ok(facts)
 }
 
-async fn postgres(node: &Node, access: &Access) -> Result<PostgresFacts, String> {
-    let rows = session_inside(node, access).await?.run_within(QUERY_TIMEOUT, QUERY).await?;
-    serde_json::from_str(rows.first().and_then(|row| row.get(0)).unwrap_or_default())
-        .map_err(|error| error.to_string())
+fn stopped(cluster: &Inventory, machine: &Node) -> Vec<Server> {
+    let mut servers = match cluster.node(&machine.name) {
+        _ if has_patroni(cluster) => UNDER_PATRONI.to_vec(),
+        Some(node) => cluster.described_servers(node),
+        None => Vec::new(),
+    };
+    servers.retain(|server| matches!(Process::of(*server, machine), Err(ProcessError::NotRunning { .. })));
+    servers
 }
 
 /// Returns the hosts whose machine the controller has to find.
 fn hosts_in(facts: &MachineFacts) -> BTreeSet<String> {
     let mut endpoints: Vec<&Endpoint> =
-        facts.routes.iter().flatten().chain(&facts.pooled).flatten().collect();
+        facts.routes.iter().flatten().flat_map(|route| &route.hosts).collect();
+    for database in facts.poolers.iter().flat_map(|pooler| &pooler.databases) {
+        endpoints.extend(&database.hosts);
+    }
     for member in &facts.store_members {
         endpoints.extend(member.for_clients.iter().chain(&member.for_peers));
     }

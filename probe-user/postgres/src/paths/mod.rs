@@ -1,18 +1,21 @@
 //! The agent's part of `netsplit paths`: reads a machine, and makes new connections from there.
 //!
-//! **Invariant: it changes nothing, and no connection that it tries gets a password.** `docs/paths.md` lists all that it reads and sends.
+//! **Invariant: it changes nothing in the cluster, and only a login of `--login` gets a password.** `docs/paths.md` lists all that it reads and sends.
 
 mod attempt;
 mod checks;
 mod credentials;
 mod handshake;
+mod login;
 mod machine;
 mod names;
 mod patroni;
 mod pooler;
+mod server;
 pub(crate) mod store;
 #[cfg(test)]
 mod tests;
+mod urllib3;
 
 pub use attempt::try_paths;
 pub use machine::read_machine;

@@ -17,15 +17,20 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node},
     paths::{
-        ClientCertificate, Endpoint, Fingerprint, HbaLogin, LocalLogin, MachineFacts, Member, PatroniFacts,
-        RestAccess,
+        ClientCertificate, Endpoint, Fingerprint, HbaLogin, LocalLogin, MachineFacts, Member, NodeStatus,
+        PatroniFacts, RestAccess,
     },
 };
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-const SETTINGS: [&str; 4] =
-    ["failsafe_mode", "synchronous_mode", "synchronous_mode_strict", "synchronous_node_count"];
+const SETTINGS: [&str; 5] = [
+    "failsafe_mode",
+    "maximum_lag_on_failover",
+    "synchronous_mode",
+    "synchronous_mode_strict",
+    "synchronous_node_count",
+];
 
 /// Adds the node's Patroni and the members of its store to the facts.
 pub(super) async fn read(cluster: &Inventory, node: &Node, access: &Access, facts: &mut MachineFacts) {
@@ -42,9 +47,9 @@ pub(super) async fn read(cluster: &Inventory, node: &Node, access: &Access, fact
 }
 
 async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api: &RestApi) -> PatroniFacts {
-    let status = get(api, "/patroni").await;
-    let own = own_member(node, config, status.as_ref());
-    let status = status.unwrap_or_default();
+    let answer = get(api, "/patroni").await;
+    let own = own_member(node, config, answer.as_ref());
+    let status = answer.as_ref().unwrap_or(&Value::Null);
     let mut dynamic =
         rewind::dynamic(&Node { data_dir: config.path_in("postgresql.data_dir"), ..node.clone() });
     let timings = dynamic
@@ -52,9 +57,7 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
         .and_then(Value::as_object)
         .map_or(cluster.timings, |dynamic| cluster.timings.configured(dynamic));
     // Without its store, Patroni would log a traceback for the other requests.
-    let has_store = status["dcs_last_seen"]
-        .as_i64()
-        .is_some_and(|seen| Timestamp::now().as_second().abs_diff(seen) <= timings.loop_wait + 2);
+    let has_store = has_seen_store(status, timings.loop_wait + 2);
     if has_store && dynamic.is_none() {
         dynamic = get(api, "/config").await;
     }
@@ -68,15 +71,48 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
     let version = status["patroni"]["version"].as_str().or(cluster.patroni.version.as_deref());
     PatroniFacts {
         own,
+        status: answer.as_ref().map(|answer| node_status(answer, timings.ttl)),
         members: members(&listed.unwrap_or_default()),
         dynamic: dynamic.as_ref().map(settings),
         replication: replicator.map(|user| HbaLogin { user, database: None }),
         rewind: logins.into_iter().find(|login| login.database.is_some()),
+        for_slots: dynamic.as_ref().and_then(|dynamic| login_for_slots(config, dynamic)),
         local_logins: dynamic.as_ref().map(|dynamic| local_logins(config, dynamic)).unwrap_or_default(),
         passwords: ["superuser", "replication", "rewind"].into_iter().filter_map(password).collect(),
         rest: rest_access(config, version),
         store: store::client(node, config),
     }
+}
+
+fn has_seen_store(status: &Value, within_seconds: u64) -> bool {
+    let seen = status["dcs_last_seen"].as_i64();
+    seen.is_some_and(|seen| Timestamp::now().as_second().abs_diff(seen) <= within_seconds)
+}
+
+fn node_status(status: &Value, ttl: u64) -> NodeStatus {
+    let positions =
+        ["location", "received_location", "replayed_location"].map(|key| status["xlog"][key].as_u64());
+    NodeStatus {
+        is_running: status["state"] == "running",
+        is_paused: status["pause"] == true,
+        has_failed_watchdog: status["watchdog_failed"] == true,
+        has_store: has_seen_store(status, ttl),
+        timeline: status["timeline"].as_u64(),
+        position: positions.into_iter().flatten().max(),
+    }
+}
+
+/// A standby copies each permanent logical slot from the primary, with the login that would rewind it.
+pub(super) fn login_for_slots(config: &PatroniConfig, dynamic: &Value) -> Option<HbaLogin> {
+    let keys = ["permanent_replication_slots", "permanent_slots", "slots"];
+    let slots = keys.iter().find_map(|key| dynamic[key].as_object())?;
+    let is_logical = |slot: &Value| slot["type"] != "physical" && slot["plugin"].is_string();
+    if dynamic["postgresql"]["use_slots"] == false || !slots.values().any(is_logical) {
+        return None;
+    }
+    let user = |kind: &str| config.text(&format!("postgresql.authentication.{kind}.username"));
+    let user = user("rewind").or_else(|| user("superuser"))?;
+    Some(HbaLogin { user, database: Some(rewind::database(config, dynamic)) })
 }
 
 async fn get(api: &RestApi, path: &str) -> Option<Value> {
@@ -98,6 +134,8 @@ fn own_member(node: &Node, config: &PatroniConfig, status: Option<&Value>) -> Me
         rest: published("restapi", node.rest_port).map(|endpoint| Endpoint { has_tls, ..endpoint }),
         tags: status.map(tags),
         is_leader: matches!(role, Some("primary" | "master" | "standby_leader")),
+        is_synchronous: status
+            .is_some_and(|status| status["sync_standby"] == true || status["quorum_standby"] == true),
     }
 }
 
@@ -111,6 +149,7 @@ fn members(answer: &Value) -> BTreeMap<String, Member> {
             rest: Endpoint::parse(url, if url.starts_with("https:") { 443 } else { 80 }),
             tags: Some(tags(listed)),
             is_leader: matches!(listed["role"].as_str(), Some("leader" | "standby_leader")),
+            is_synchronous: matches!(listed["role"].as_str(), Some("sync_standby" | "quorum_standby")),
         };
         Some((listed["name"].as_str()?.to_owned(), member))
     };
@@ -156,7 +195,7 @@ fn login_in(config: &PatroniConfig, section: &str) -> Option<String> {
     access::login(config, section).map(|login| format!("{}:{}", login.user, login.password))
 }
 
-fn fingerprint(login: &str) -> Fingerprint {
+pub(super) fn fingerprint(login: &str) -> Fingerprint {
     let digits = md5_hash(b"netsplit", login.as_bytes(), [0; 4]);
     Fingerprint(u16::from_str_radix(&digits[digits.len() - 4..], 16).unwrap_or_default())
 }

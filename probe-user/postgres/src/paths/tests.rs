@@ -1,17 +1,25 @@
 //! Tries connections to servers on loopback, and reads configurations.
 
 use std::{
+    fs,
     io::{Read, Write},
     net::{TcpListener, TcpStream},
+    os::unix::fs::PermissionsExt,
     thread,
     time::Duration,
 };
 
-use super::{handshake::Dialogue, patroni::rest_access, pooler::databases_in, store, try_paths};
+use super::{
+    credentials::Programs,
+    handshake::{Dialogue, Socket},
+    patroni::{login_for_slots, rest_access},
+    pooler::{pooler_in, with_includes},
+    store, try_paths,
+};
 use netsplit_host::PatroniConfig;
 use netsplit_model::{
     cluster::{Node, Target},
-    paths::{Attempt, Credentials, Endpoint, Handshake, HbaLogin, Outcome},
+    paths::{Attempt, ClientLogin, ClientTls, Credentials, Endpoint, Handshake, HbaLogin, Outcome},
 };
 
 fn here() -> Node {
@@ -30,7 +38,7 @@ fn answered(handshake: Handshake, answer: &[u8]) -> (Outcome, Vec<u8>) {
     let stream = TcpStream::connect(endpoint.to_string()).unwrap();
     stream.set_nonblocking(true).unwrap();
     let client = thread::spawn(move || {
-        Dialogue { handshake, tls: None, needs_tls: false }.hold(stream, &endpoint, false)
+        Dialogue { handshake, tls: None, needs_tls: false }.hold(Socket::Tcp(stream), &endpoint, false)
     });
     let (mut peer, mut rest) = (listener.accept().unwrap().0, Vec::new());
     assert!(peer.read(&mut [0; 1000]).unwrap() > 0);
@@ -110,20 +118,116 @@ fn only_an_old_patroni_shows_the_certificate_of_its_server() {
 
 #[test]
 fn the_databases_of_pgbouncer_are_read() {
-    let config = "[databases]\r\n; old = host=x\r\nshop = host=a,b port=5433 pool_size=5\r\n* = host=/run\r\n[users]\r\nme = host=y";
-    assert_eq!(
-        databases_in(config),
-        [vec![Endpoint::new("a", 5433), Endpoint::new("b", 5433)], vec![Endpoint::new("/run", 5432)]]
-    );
+    let read = |file: &str| match file {
+        "more.ini" => Some("* = host=old\n\t%include last.ini".to_owned()),
+        "last.ini" => Some("* = user=pool".to_owned()),
+        "again.ini" => Some("%include again.ini".to_owned()),
+        _ => None,
+    };
+    let config = "[databases]\r\n; old = host=x\r\nshop = host=a,b port=5433 dbname=real\r\n  %include more.ini\r\n\
+        %include again.ini\r\n[users]\r\nme = host=y\r\n[pgbouncer]\r\nunix_socket_dir = /run\r\nlisten_port = 7432";
+    let pooler = pooler_in(&with_includes(config, &read, 10));
+    let mut found = Vec::new();
+    for entry in pooler.databases {
+        let hosts: Vec<_> = entry.hosts.iter().map(ToString::to_string).collect();
+        found.push(format!("{} {} {:?} {:?}", entry.name, hosts.join(","), entry.user, entry.database));
+    }
+    assert_eq!(found, [r#"* /run:5432 Some("pool") None"#, r#"shop a:5433,b:5433 None Some("real")"#]);
+    assert_eq!(pooler.port, 7432);
 }
 
 #[test]
 fn a_check_is_broken_if_its_answer_is_not_from_patroni() {
-    let answer = "# pxname,svname,check_status,check_code,\np,a,L7OK,200,\np,b,L7STS,503,\np,c,L4TOUT,,\np,d,* L6RSP,,\np,e,L7STS,404,\np,f,* L7STS,0,\n\n";
-    let broken = super::checks::broken_in(answer)
+    let answer = "# pxname,svname,status,check_status,check_code,last_chk,
+p,a,UP,L7OK,200,,
+p,b,DOWN,L7STS,503,,
+p,c,DOWN,L4TOUT,,,
+p,d,DOWN,* L6RSP,,,
+p,e,DOWN,L7STS,404,,
+p,f,DOWN,* L7STS,0,,
+p,g,DOWN,L7RSP,,HTTP content check did not match,
+p,h,DOWN,L7RSP,,,
+p,i,DOWN 1/2,L7OK,200,,
+
+";
+    let checks = super::checks::checks_in(answer)
         .into_iter()
-        .map(|check| format!("{} {}", check.server, check.status));
-    assert_eq!(broken.collect::<Vec<_>>(), ["d L6RSP", "e L7STS 404"]);
+        .map(|check| format!("{} {:?}", check.server, check.answer));
+    assert_eq!(
+        checks.collect::<Vec<_>>(),
+        ["a Passes", "b OtherRole", "d Broken", "e Broken", "g OtherRole", "h Broken"]
+    );
+}
+
+#[test]
+fn only_a_refusal_before_the_password_allows_a_second_attempt() {
+    let whole = || Handshake::WholeLogin {
+        login: ClientLogin { user: "me".to_owned(), database: "db".to_owned(), tls: ClientTls::Never },
+        password: None,
+    };
+    let refusal = |fields: &str| {
+        let body = format!("SFATAL\0Mno\0{fields}\0\0");
+        let length = u32::try_from(body.len() + 4).unwrap().to_be_bytes();
+        answered(whole(), &[b"E", &length[..], body.as_bytes()].concat()).0
+    };
+    assert!(matches!(refusal("C28000\0RClientAuthentication"), Outcome::Denied(_)));
+    for fields in ["C28000\0Rauth_failed", "C28P01", "C08P01"] {
+        assert_eq!(refusal(fields), Outcome::LoginFailed("no".to_owned()));
+    }
+    assert!(matches!(refusal("C57P03"), Outcome::Unknown(_)));
+    assert!(matches!(answered(whole(), b"R\0\0\0\x08\0\0\0\x03").0, Outcome::Unknown(_)));
+}
+
+#[test]
+fn only_permanent_logical_slots_need_a_login() {
+    let config = PatroniConfig::parsed("postgresql: {authentication: {superuser: {username: boss}}}", &[]);
+    let logical = serde_json::json!({"database": "shop", "plugin": "pgoutput"});
+    for (dynamic, user) in [
+        (serde_json::json!({"slots": {"a": null, "b": {"type": "physical"}}}), None),
+        (serde_json::json!({"slots": {"a": logical}}), Some("boss")),
+        (serde_json::json!({"slots": {"a": logical}, "postgresql": {"use_slots": false}}), None),
+    ] {
+        assert_eq!(login_for_slots(&config, &dynamic).map(|login| login.user).as_deref(), user, "{dynamic}");
+    }
+}
+
+const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/src/samples");
+
+/// Returns a node whose Patroni has this configuration.
+fn configured(folder: &tempfile::TempDir, config: &str) -> Node {
+    let file = folder.path().join("patroni.yml");
+    fs::write(&file, config.replace("SAMPLES", SAMPLES)).unwrap();
+    Node {
+        patroni_config: Some(file),
+        ..Node::new("db1", "netns:netsplit-there-is-none".parse().unwrap(), [10, 0, 0, 1].into())
+    }
+}
+
+#[test]
+fn libpq_refuses_a_key_that_others_can_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let key = folder.path().join("key");
+    fs::copy(format!("{SAMPLES}/ec.key"), &key).unwrap();
+    let login = format!("{{sslcert: 'SAMPLES/v1.crt', sslkey: '{}'}}", key.display());
+    let node = configured(&folder, &format!("postgresql: {{authentication: {{replication: {login}}}}}"));
+    let of_patroni =
+        Programs::on(&node).for_login(&HbaLogin { user: "me".to_owned(), database: None }).unwrap();
+    for (mode, is_usable) in [(0o600, true), (0o604, false)] {
+        fs::set_permissions(&key, fs::Permissions::from_mode(mode)).unwrap();
+        assert_eq!(of_patroni.files.for_libpq(None).is_ok(), is_usable, "{mode:o}");
+    }
+}
+
+#[test]
+fn with_a_certificate_an_insecure_patroni_still_verifies_the_authority() {
+    let folder = tempfile::tempdir().unwrap();
+    for (own, verifies) in [("", false), (", certfile: 'SAMPLES/v1.crt'", true)] {
+        let node = configured(&folder, &format!("ctl: {{insecure: true, cacert: 'SAMPLES/root.crt'{own}}}"));
+        assert_eq!(
+            Programs::on(&node).for_http(&Credentials::PatroniToPatroni).unwrap().has_authority(),
+            verifies
+        );
+    }
 }
 
 #[test]

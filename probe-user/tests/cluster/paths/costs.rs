@@ -116,6 +116,7 @@ fn quorum_commit_needs_the_votes() {
         2,
         "A B:8008 If P fails, no standby can take over: with quorum commit, A needs the vote of B.",
     );
+    assert_eq!(cluster.result(&[]).0["could_take_over"], serde_json::json!([]));
     cluster.assert_no_failover();
     cluster.writes_return_when_opened();
 }

@@ -2,6 +2,7 @@
 
 mod costs;
 mod findings;
+mod logins;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -72,16 +73,22 @@ impl Cluster {
         self.inventory = Some(file);
     }
 
-    fn paths(&self) -> Vec<Value> {
+    /// Returns the JSON of `netsplit paths`, and its exit code.
+    fn result(&self, options: &[&str]) -> (Value, i32) {
         let (option, cluster) = match &self.inventory {
             Some(file) => ("--cluster", file.path().to_str().unwrap()),
             None => ("--name", self.lab.name.0.as_str()),
         };
-        let output = netsplit(&["paths", option, cluster, "--format", "json"]);
-        let paths = json(&output.out)["paths"].as_array().unwrap().clone();
+        let output = netsplit(&[&["paths", option, cluster, "--format", "json"], options].concat());
+        (json(&output.out), output.code.unwrap())
+    }
+
+    fn paths(&self) -> Vec<Value> {
+        let (result, exit_code) = self.result(&[]);
+        let paths = result["paths"].as_array().unwrap().clone();
         let not_open = paths.iter().filter(|path| path["state"] != "open");
         let code = not_open.map(|path| if path["state"] == "unknown" { 3 } else { 1 }).min().unwrap_or(0);
-        assert_eq!(output.code, Some(code), "{output:?}");
+        assert_eq!(exit_code, code, "{result:#}");
         paths
     }
 

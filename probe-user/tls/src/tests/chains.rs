@@ -61,6 +61,7 @@ impl Case<'_> {
         assert!(Version1::read(&sent[0]).is_some(), "{self:?} is not of version 1");
         let host = ServerName::try_from(self.host.to_owned()).unwrap();
         let verifier = Verifier {
+            reads_common_name: true,
             trusted: Some(read(self.trusted)),
             revoked: Revoked::default(),
             hosts: vec![host.clone()],
@@ -236,8 +237,13 @@ fn no_bit_of_a_chain_can_change() {
     let [root, middle, own] = ["root", "middle", "node1"]
         .map(|name| certificates(&openssl.path(&format!("{name}.crt"))).unwrap().remove(0));
     let algorithms = provider().signature_verification_algorithms;
-    let verifier =
-        Verifier { trusted: Some(vec![root]), revoked: Revoked::default(), hosts: Vec::new(), algorithms };
+    let verifier = Verifier {
+        reads_common_name: true,
+        trusted: Some(vec![root]),
+        revoked: Revoked::default(),
+        hosts: Vec::new(),
+        algorithms,
+    };
     let accepts = |sent: &[CertificateDer<'_>]| {
         let host = "node1".try_into().unwrap();
         verifier.verify_server_cert(&sent[0], &sent[1..], &host, &[], UnixTime::now()).is_ok()

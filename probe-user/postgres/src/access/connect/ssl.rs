@@ -20,18 +20,33 @@ pub(crate) const SYSTEM_AUTHORITIES: [&str; 4] = [
     "/etc/ssl/cert.pem",
 ];
 
+/// The operator's own files must not break the connection strings that netsplit makes itself. These never require TLS.
+fn usual_file(name: &str, ssl: &Ssl, operator: &Operator) -> Option<PathBuf> {
+    let uses_home = ssl.mode >= Some(SslMode::Require) || ssl.certificate_mode == CertificateMode::Require;
+    uses_home.then(|| operator.in_home(&format!(".postgresql/{name}")))?
+}
+
+/// Returns the file of the authorities. It need not exist.
+pub(super) fn root(ssl: &Ssl, operator: &Operator) -> Option<PathBuf> {
+    if ssl.trusts_system {
+        SYSTEM_AUTHORITIES.iter().map(PathBuf::from).find(|file| file.exists())
+    } else {
+        ssl.root.clone().or_else(|| usual_file("root.crt", ssl, operator))
+    }
+}
+
+/// If the file is missing, the client connects without a certificate.
+pub(super) fn own_certificate(ssl: &Ssl, operator: &Operator) -> Option<PathBuf> {
+    let file = ssl.cert.clone().or_else(|| usual_file("postgresql.crt", ssl, operator))?;
+    (ssl.certificate_mode != CertificateMode::Disable && file.exists()).then_some(file)
+}
+
 /// Reads the files that libpq would use with these settings. If it would use none, the client has `own`, the certificate of netsplit's login.
 pub(super) fn tls(ssl: &Ssl, hosts: &[Host], own: Option<&Tls>, operator: &Operator) -> Result<Tls, String> {
     let mode = ssl.mode.unwrap_or(SslMode::Prefer);
     let needs_certificate = ssl.certificate_mode == CertificateMode::Require;
-    // The operator's own files must not break the connection strings that netsplit makes itself. These never require TLS.
-    let uses_home = mode >= SslMode::Require || needs_certificate;
-    let usual = |name| uses_home.then(|| operator.in_home(&format!(".postgresql/{name}")))?;
-    let root = if ssl.trusts_system {
-        SYSTEM_AUTHORITIES.iter().map(PathBuf::from).find(|file| file.exists())
-    } else {
-        ssl.root.clone().or_else(|| usual("root.crt"))
-    };
+    let usual = |name| usual_file(name, ssl, operator);
+    let root = root(ssl, operator);
     let cacert = root.clone().filter(|root| root.exists());
     if mode >= SslMode::VerifyCa && cacert.is_none() {
         let root = root
@@ -41,9 +56,8 @@ pub(super) fn tls(ssl: &Ssl, hosts: &[Host], own: Option<&Tls>, operator: &Opera
              the client runs, or write `sslmode=require`"
         ));
     }
-    // If the file is missing, the client connects without a certificate.
     let shows = ssl.certificate_mode != CertificateMode::Disable;
-    let cert = ssl.cert.clone().or_else(|| usual("postgresql.crt")).filter(|cert| shows && cert.exists());
+    let cert = own_certificate(ssl, operator);
     let own = own.filter(|_| shows && cacert.is_none() && cert.is_none());
     if let Some(own) = own {
         return Ok(own.clone());

@@ -1,0 +1,211 @@
+//! Says which standbys could take over now, by the answers of their Patroni.
+//!
+//! The conditions have the order of `is_healthiest_node` in Patroni's `ha.py`, as have those that explain the takeover of a run.
+
+use crate::{
+    cluster::KnownCluster,
+    need::{Need, Purpose},
+    result::{Warning, WarningKind},
+    settings::Settings,
+};
+use netsplit_model::{document::in_a_row, paths::NodeStatus};
+
+pub(crate) struct Takeover {
+    /// The standbys that meet each condition.
+    pub(crate) able: Vec<String>,
+    pub(crate) warnings: Vec<Warning>,
+}
+
+/// The first condition that a standby does not meet.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Unmet {
+    PatroniDown,
+    NoAnswer,
+    PostgresDown,
+    NoStore,
+    Maintenance,
+    Tagged,
+    NoWatchdog,
+    NotSynchronous,
+    Lag(u64),
+    TooFewVotes,
+}
+
+struct Race<'c> {
+    cluster: &'c KnownCluster,
+    settings: &'c Settings,
+    needs: &'c [Need],
+    primary: &'c str,
+}
+
+/// Returns `None` without Patroni, or without a single primary.
+pub(crate) fn takeover(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Option<Takeover> {
+    let primary = settings.primary.as_deref().filter(|_| cluster.has_patroni())?;
+    let race = Race { cluster, settings, needs, primary };
+    let mut takeover = Takeover { able: Vec::new(), warnings: Vec::new() };
+    let mut by_design = Vec::new();
+    let mut is_paused = false;
+    for node in race.standbys() {
+        match race.check(node) {
+            Ok(()) => {
+                takeover.able.push(node.clone());
+                takeover.warnings.extend(race.loss_of_wal(node));
+            }
+            Err(Unmet::Maintenance) => is_paused = true,
+            Err(unmet @ (Unmet::Tagged | Unmet::NotSynchronous)) => by_design.push(unmet.warning(node)),
+            Err(unmet) => takeover.warnings.push(unmet.warning(node)),
+        }
+    }
+    if is_paused {
+        takeover.warnings.insert(0, Unmet::Maintenance.warning(primary));
+    }
+    if takeover.able.is_empty() {
+        takeover.warnings.extend(by_design);
+    }
+    if race.standbys().next().is_none() {
+        takeover
+            .warnings
+            .push(Warning::new(WarningKind::Takeover, "The inventory has no standby.".to_owned()));
+    }
+    Some(takeover)
+}
+
+impl Race<'_> {
+    fn standbys(&self) -> impl Iterator<Item = &String> {
+        self.settings.nodes.iter().filter(|node| *node != self.primary)
+    }
+
+    fn status(&self, node: &str) -> Option<&NodeStatus> {
+        self.cluster.patroni(node)?.status.as_ref()
+    }
+
+    fn check(&self, node: &str) -> Result<(), Unmet> {
+        self.may_vote(node)?;
+        let status = self.status(node).ok_or(Unmet::NoAnswer)?;
+        if !status.has_store || self.are_all_closed(Purpose::StoreClient, |need| need.from == node) {
+            return Err(Unmet::NoStore);
+        }
+        if status.is_paused {
+            return Err(Unmet::Maintenance);
+        }
+        if let Some(lag) = self.lag(node).filter(|lag| *lag > self.settings.maximum_lag) {
+            return Err(Unmet::Lag(lag));
+        }
+        if !self.settings.is_synchronous() {
+            Ok(())
+        } else if self.settings.has_quorum_commit {
+            self.gets_its_votes(node)
+        } else if self.is_synchronous(node) {
+            Ok(())
+        } else {
+            Err(Unmet::NotSynchronous)
+        }
+    }
+
+    /// Checks what Patroni asks of a candidate and of a voter alike.
+    fn may_vote(&self, node: &str) -> Result<(), Unmet> {
+        if !self.settings.can_lead(node) {
+            return Err(Unmet::Tagged);
+        }
+        match self.status(node) {
+            None if self.cluster.is_patroni_down(node) => Err(Unmet::PatroniDown),
+            None => Err(Unmet::NoAnswer),
+            Some(status) if !status.is_running => Err(Unmet::PostgresDown),
+            Some(status) if status.has_failed_watchdog => Err(Unmet::NoWatchdog),
+            Some(_) => Ok(()),
+        }
+    }
+
+    fn are_all_closed(&self, purpose: Purpose, is_meant: impl Fn(&Need) -> bool) -> bool {
+        let meant: Vec<_> =
+            self.needs.iter().filter(|need| need.purpose == purpose && is_meant(need)).collect();
+        !meant.is_empty() && meant.iter().all(|need| need.is_closed())
+    }
+
+    fn is_synchronous(&self, node: &str) -> bool {
+        self.cluster.member(node).any(|member| member.is_synchronous)
+    }
+
+    /// The primary compares the positions of its own standbys at one moment. Two Patronis answer at different ones.
+    fn lag(&self, node: &str) -> Option<u64> {
+        let listed = self.cluster.postgres(self.primary).and_then(|postgres| postgres.lags.get(node));
+        let by_positions =
+            || Some(self.status(self.primary)?.position?.saturating_sub(self.status(node)?.position?));
+        listed.copied().or_else(by_positions)
+    }
+
+    /// A candidate that is no voter needs one vote more.
+    fn gets_its_votes(&self, node: &str) -> Result<(), Unmet> {
+        let voters: Vec<_> = self.standbys().filter(|voter| self.is_synchronous(voter)).collect();
+        let quorum = voters.len().saturating_sub(self.settings.synchronous_node_count);
+        let needed = quorum + usize::from(!self.is_synchronous(node));
+        let reached = voters.iter().filter(|voter| {
+            **voter != node
+                && self.may_vote(voter).is_ok()
+                && !self.are_all_closed(Purpose::LeaderRace, |need| need.from == node && need.to == ***voter)
+        });
+        if reached.count() >= needed { Ok(()) } else { Err(Unmet::TooFewVotes) }
+    }
+
+    /// Finds a standby that Patroni would promote although it no longer gets the primary's WAL.
+    fn loss_of_wal(&self, node: &str) -> Option<Warning> {
+        let timelines =
+            self.status(node)?.timeline.zip(self.status(self.primary).and_then(|status| status.timeline));
+        if let Some((own, newest)) = timelines.filter(|(own, newest)| own < newest) {
+            let text = format!("{node} is on the old timeline {own}, and {} on {newest}.", self.primary);
+            return Some(Warning::new(WarningKind::Timeline, text));
+        }
+        let should_stream = !self.settings.setup.nostream.contains(node);
+        (should_stream && !self.cluster.postgres(node)?.is_receiving)
+            .then(|| Warning::new(WarningKind::Lag, format!("{node} does not stream.")))
+    }
+}
+
+impl Unmet {
+    fn warning(self, node: &str) -> Warning {
+        let cannot = |kind, why: &str| Warning::new(kind, format!("{node} could not take over: {why}."));
+        match self {
+            Self::PatroniDown => cannot(WarningKind::Takeover, "its Patroni does not run"),
+            Self::NoAnswer => Warning::new(
+                WarningKind::Takeover,
+                format!(
+                    "netsplit does not know whether {node} could take over: it has no answer of that Patroni."
+                ),
+            ),
+            Self::PostgresDown => {
+                cannot(WarningKind::Takeover, "Patroni does not see its PostgreSQL running")
+            }
+            Self::NoStore => cannot(WarningKind::Takeover, "it does not reach the DCS"),
+            Self::Maintenance => Warning::new(
+                WarningKind::Maintenance,
+                "Maintenance mode is on, in which no standby takes over. `patronictl resume` ends it."
+                    .to_owned(),
+            ),
+            Self::Tagged => cannot(WarningKind::Takeover, "a tag forbids its promotion"),
+            Self::NoWatchdog => {
+                cannot(WarningKind::Watchdog, "Patroni requires a watchdog, and cannot use it")
+            }
+            Self::NotSynchronous => {
+                cannot(WarningKind::Takeover, "`synchronous_mode` is on, and it is not synchronous")
+            }
+            Self::Lag(bytes) => cannot(
+                WarningKind::Lag,
+                &format!(
+                    "it lacks {} kB of WAL, more than `maximum_lag_on_failover` allows",
+                    bytes.div_ceil(1024)
+                ),
+            ),
+            Self::TooFewVotes => {
+                cannot(WarningKind::Takeover, "with quorum commit, it would get too few votes")
+            }
+        }
+    }
+}
+
+/// Returns the line that follows the paths.
+pub fn takeover_in_words(able: &[String]) -> String {
+    if able.is_empty() {
+        return "No standby is seen to be ready to take over.".to_owned();
+    }
+    format!("{} could take over now. Only a failover proves the rest.", in_a_row(able, "or"))
+}

@@ -1,0 +1,106 @@
+//! Where the logins of applications are tried, and what their outcomes mean.
+
+use super::*;
+use netsplit_model::paths::Handshake;
+
+const APP: &str = "client = { from = 'ssh:app', connect = 'host=10.0.0.4 port=5000 user=app dbname=shop' }";
+
+/// `HAProxy` leads to this port of each node.
+fn behind_proxy(port: u16) -> World {
+    let mut world = World::patroni(&format!("{PROXY}{APP}"), &json!({}));
+    let config = format!("{HAPROXY_CFG}server three 10.0.0.3:5432").replace("5432", &port.to_string());
+    world.on("ha").haproxies = vec![HaproxyConfig::parse(&config)];
+    world
+}
+
+fn pooled() -> World {
+    let mut world = behind_proxy(6432);
+    for node in ["db1", "db2", "db3"] {
+        world.pool(node, &[("shop", &["/run"])]);
+    }
+    world
+}
+
+fn logins_without_password(world: &World) -> Vec<String> {
+    let mut all = Vec::new();
+    for Need { from, to, attempt, .. } in needs(&world.known()) {
+        if let Some(Handshake::ClientLogin(login)) = attempt.map(|attempt| attempt.handshake) {
+            all.push(format!("{from}>{to} {}@{}", login.user, login.database));
+        }
+    }
+    all
+}
+
+#[test]
+fn a_login_is_tried_from_the_machine_that_connects_to_postgres() {
+    let mut direct = logins_without_password(&behind_proxy(5432));
+    direct.sort();
+    assert_eq!(direct, ["ha>db1 app@shop", "ha>db2 app@shop", "ha>db3 app@shop"]);
+
+    let mut world = pooled();
+    world.pool("db3", &[("other", &["/run"]), ("*", &["/run"])]);
+    let entry = &mut world.on("db2").poolers[0].databases[0];
+    (entry.user, entry.database) = (Some("pool".to_owned()), Some("real".to_owned()));
+    let mut behind_poolers = logins_without_password(&world);
+    behind_poolers.sort();
+    assert_eq!(behind_poolers, ["db1>db1 app@shop", "db2>db2 pool@real", "db3>db3 app@shop"]);
+}
+
+#[test]
+fn the_server_decides_and_its_file_warns_of_the_next_reload() {
+    let mut world = behind_proxy(5432);
+    world.hba("db3", &["shop other 10.0.0.0/24", "replication all 10.0.0.0/24"]);
+    assert_eq!(world.findings(), [""; 0], "the server has admitted the login");
+    world.postgres_on("db3").is_hba_changed = true;
+    assert_eq!(world.findings(), ["ha db3:5432 denied"]);
+    let refused = behind_proxy(5432).meets(&["ha db2:5432"], &Outcome::Denied("no".to_owned()));
+    assert_eq!(refused.findings(), ["ha db2:5432 denied"]);
+}
+
+#[test]
+fn a_login_that_was_not_tried_is_named() {
+    let said = |world: &World| world.result().not_checked.join("\n");
+    assert!(said(&pooled()).contains("`--login` tries them"));
+    assert!(!said(&pooled().with_login()).contains("login") && !said(&behind_proxy(5432)).contains("login"));
+    let without_user = || World::with_client("host=10.0.0.1,10.0.0.2,10.0.0.3");
+    assert!(said(&without_user()).contains("the login of the client on ssh:app"));
+    assert_eq!(without_user().with_login().findings()[0], "ssh:app db1:5432 unknown");
+}
+
+#[test]
+fn the_configuration_of_a_pooler_must_serve_the_client() {
+    assert_eq!(pooled().findings(), [""; 0]);
+    let mut world = pooled();
+    world.pool("db2", &[("other", &["/run"])]);
+    world.pool("db3", &[("shop", &["10.0.0.1", "10.0.0.3"])]);
+    assert_eq!(world.findings(), ["ha db2:6432 denied", "ha db3:6432 unreachable"]);
+
+    let mut world = pooled();
+    world.pool("db2", &[("shop", &["/run"]), ("reports", &["10.0.0.2", "10.0.0.3"])]);
+    assert_eq!(world.findings(), [""; 0], "a list of standbys needs no primary");
+}
+
+#[test]
+fn a_whole_login_must_arrive_at_its_node() {
+    let arrives = |node: &str| {
+        let mut world = pooled().with_login();
+        world.logins.insert("ha db2:6432".to_owned(), Outcome::Arrived { start_time: node.to_owned() });
+        world.findings().join(", ")
+    };
+    let wrong = "ha db2:6432 unreachable";
+    assert_eq!(["db2", "db1", "db3", "elsewhere"].map(arrives), ["", "", wrong, wrong]);
+
+    let mut world = pooled().with_login();
+    world.pool("db2", &[("shop", &["10.0.0.1"])]);
+    let said = "whether the pooler on db2 follows a failover; it leads to db1 now".to_owned();
+    assert!(world.result().not_checked.contains(&said));
+}
+
+#[test]
+fn whole_logins_begin_at_the_primary_and_need_an_open_port() {
+    let world = pooled().with_login().drops(&["ha db2:6432"]);
+    let cluster = world.known();
+    let logins = whole_logins(&cluster, &needs(&cluster), &|need| world.outcomes_of(&cluster, need));
+    let ends: Vec<_> = logins.iter().map(|need| format!("{}>{}", need.from, need.to)).collect();
+    assert_eq!(ends, ["ssh:app>ha", "ha>db1", "ha>db3"]);
+}

@@ -1,0 +1,96 @@
+//! Who could take over, and the warnings.
+
+use super::*;
+use netsplit_model::cluster::Server;
+
+impl World {
+    fn status_of(&mut self, node: &str) -> &mut NodeStatus {
+        self.patroni_on(node).status.as_mut().unwrap()
+    }
+
+    fn able(&self) -> String {
+        self.result().could_take_over.unwrap().join(" ")
+    }
+
+    fn warnings(&self) -> String {
+        self.result().warnings.into_iter().map(|warning| warning.text).collect::<Vec<_>>().join(" ")
+    }
+}
+
+type Change = fn(&mut World);
+
+#[test]
+fn each_condition_of_a_takeover_has_its_warning() {
+    let changes: [Change; 11] = [
+        |_| {},
+        |world| ["db2", "db3"].iter().for_each(|node| world.status_of(node).is_paused = true),
+        |world| world.status_of("db2").has_failed_watchdog = true,
+        |world| world.status_of("db2").has_store = false,
+        |world| world.status_of("db2").is_running = false,
+        |world| world.patroni_on("db2").status = None,
+        |world| {
+            world.postgres_on("db1").lags.extend([("db2".to_owned(), 1 << 21), ("db3".to_owned(), 1 << 20)]);
+        },
+        |world| world.status_of("db1").position = Some(1 << 30),
+        |world| world.status_of("db2").timeline = Some(1),
+        |world| world.postgres_on("db2").is_receiving = false,
+        |world| world.inventory.nodes.truncate(1),
+    ];
+    let said = changes.map(|change| {
+        let mut world = World::plain();
+        change(&mut world);
+        format!("[{}] {}", world.able(), world.warnings()).trim_end().to_owned()
+    });
+    insta::assert_snapshot!(said.join("\n"));
+}
+
+#[test]
+fn tags_and_synchronous_mode_warn_only_if_no_standby_is_left() {
+    let barred = json!({"nofailover": true});
+    let one = World::plain().tag("db3", &barred);
+    assert_eq!((one.able(), one.warnings()), ("db2".to_owned(), String::new()));
+    assert!(one.tag("db2", &barred).warnings().starts_with("db2 could not take over: a tag"));
+
+    let mut world = World::patroni("", &json!({"synchronous_mode": true}));
+    assert!(world.warnings().contains("db3 could not take over: `synchronous_mode`"));
+    world.patroni_on("db3").own.is_synchronous = true;
+    assert_eq!((world.able(), world.warnings()), ("db3".to_owned(), String::new()));
+}
+
+#[test]
+fn with_quorum_commit_a_standby_needs_its_votes() {
+    let mut world = World::patroni("", &json!({"synchronous_mode": "quorum"}));
+    for node in ["db2", "db3"] {
+        world.patroni_on(node).own.is_synchronous = true;
+    }
+    assert_eq!(world.able(), "db2 db3");
+    let mut world = world.drops(&["db2 db3:8008"]);
+    assert_eq!(world.able(), "db3");
+    world.status_of("db2").is_running = false;
+    assert_eq!(world.able(), "");
+}
+
+#[test]
+fn a_virtual_address_needs_one_holder_and_a_next_one() {
+    let held_by = |holders: &[&str]| {
+        let mut world = World::with_client("host=10.0.0.50");
+        world.inventory.virtual_address = Some(ip(50));
+        for holder in holders {
+            world.on(holder).addresses.push(ip(50));
+        }
+        world
+    };
+    assert_eq!(held_by(&["db1"]).warnings(), "");
+    assert!(
+        held_by(&["db1", "db3"]).warnings().starts_with("db1 and db3 hold the virtual address 10.0.0.50")
+    );
+    assert!(held_by(&["db2"]).warnings().starts_with("The standby db2 holds"));
+    assert!(held_by(&[]).drops(&["ssh:app 10.0.0.50:5432"]).warnings().starts_with("No machine"));
+    assert_eq!(held_by(&[]).warnings(), "", "a machine outside the inventory answers there");
+
+    let mut world = held_by(&["db1"]);
+    world.on("db3").stopped.push(Server::KEEPALIVED);
+    assert!(world.warnings().starts_with("keepalived does not run on db3"));
+    world.on("db1").stopped.push(Server::KEEPALIVED);
+    assert_eq!(world.warnings(), "", "another program moves the address");
+}

@@ -1,0 +1,210 @@
+//! Asks a node's PostgreSQL for its roles, its `pg_hba.conf` and its standbys.
+//!
+//! **Invariant: a login that the server has refused is not repeated.** An extension such as credcheck bans a user after some failures, and
+//! `paths` runs from timers.
+
+use std::{
+    fs::{self, DirBuilder},
+    net::IpAddr,
+    os::unix::fs::DirBuilderExt,
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+use tokio_postgres::Config;
+
+use super::patroni::fingerprint;
+use crate::{
+    access::Access,
+    examine::patroni::rewind,
+    observe::postgres::session::{OpenError, PostgresSession},
+    postmaster,
+    system::has_patroni,
+};
+use netsplit_host::{PatroniConfig, path_on};
+use netsplit_model::{
+    cluster::{Inventory, Node},
+    paths::PostgresFacts,
+};
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Has a file for each login that was refused. A reboot empties it.
+const REFUSALS: &str = "/run/netsplit-paths";
+
+/// Tells the servers of a cluster apart, also behind a Unix socket. Every user may ask for it.
+pub(super) const START_TIME: &str = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text";
+
+/// The query for [`PostgresFacts`]. Only a superuser may run it. A file's time has whole seconds.
+const QUERY: &str = "
+    WITH users AS (SELECT * FROM pg_authid
+            WHERE rolcanlogin AND (rolsuper OR rolconnlimit <> 0) AND coalesce(rolvaliduntil > now(), true)),
+        rules AS (SELECT line_number, type, database, user_name, address, netmask, auth_method, error FROM pg_hba_file_rules),
+        wal AS (SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_lsn() END AS own_end)
+    SELECT json_build_object(
+        'is_primary', NOT pg_is_in_recovery(),
+        'start_time', START_TIME,
+        'is_receiving', EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+        'lags', (SELECT coalesce(json_object_agg(application_name, greatest(own_end - flush_lsn, 0)::bigint), '{}')
+            FROM pg_stat_replication, wal WHERE flush_lsn IS NOT NULL),
+        'lines', array(SELECT row_to_json(rules) FROM rules WHERE error IS NULL AND type IS NOT NULL),
+        'hba_mistake', (SELECT concat_ws(': ', 'line ' || line_number, error) FROM rules WHERE type IS NULL LIMIT 1),
+        'is_hba_changed', (pg_stat_file(current_setting('hba_file'))).modification >= date_trunc('second', pg_conf_load_time()),
+        'next_listen', (SELECT nullif(setting, current_setting(name)) FROM pg_file_settings
+            WHERE name = 'listen_addresses' ORDER BY seqno DESC LIMIT 1),
+        'users', array(SELECT rolname FROM users),
+        'replicators', array(SELECT rolname FROM users WHERE rolreplication OR rolsuper),
+        'without_password', array(SELECT rolname FROM users WHERE rolpassword IS NULL),
+        'with_md5', array(SELECT rolname FROM users WHERE rolpassword LIKE 'md5%'),
+        'without_rewind', array(SELECT rolname FROM users, pg_database base
+            WHERE datname = 'postgres' AND (NOT has_database_privilege(users.oid, base.oid, 'CONNECT')
+                OR datname = current_database() AND NOT has_function_privilege(users.oid, 'pg_read_binary_file(text)', 'EXECUTE'))))";
+
+pub(super) struct Asked {
+    pub(super) facts: Result<PostgresFacts, String>,
+    /// The words with which the server has refused Patroni's own login.
+    pub(super) refusal_of_patroni: Option<String>,
+}
+
+/// A login, and where it goes.
+struct Way {
+    access: Access,
+    login: Config,
+    /// `None` for the Unix socket.
+    address: Option<IpAddr>,
+    /// Whether Patroni logs in exactly so.
+    is_patronis: bool,
+}
+
+pub(super) async fn ask(cluster: &Inventory, node: &Node) -> Asked {
+    let config = has_patroni(cluster).then(|| PatroniConfig::of(node).ok()).flatten();
+    let hba_changed = hba_changed(node, config.as_ref());
+    let mut asked =
+        Asked { facts: Err("no login for PostgreSQL is known".to_owned()), refusal_of_patroni: None };
+    for way in ways(cluster, node, config.as_ref()) {
+        match open_unless_refused(&way, node, &record_of(&way, node, hba_changed)).await {
+            Ok(session) => {
+                asked.facts = query(&session).await;
+                if asked.facts.is_ok() {
+                    break;
+                }
+            }
+            Err(OpenError::NoLogin(words)) if way.is_patronis && way.login.get_password().is_some() => {
+                asked.refusal_of_patroni = Some(words.clone());
+                asked.facts = Err(words);
+            }
+            Err(error) => asked.facts = Err(error.into()),
+        }
+    }
+    asked
+}
+
+/// Patroni's own way comes first, because it is in use. The password in the inventory can be out of date.
+fn ways(cluster: &Inventory, node: &Node, config: Option<&PatroniConfig>) -> Vec<Way> {
+    let mut all = Vec::new();
+    if let Some(config) = config {
+        let access = Access::of(&Inventory { postgres: None, nodes: vec![node.clone()], ..cluster.clone() });
+        let dynamic =
+            rewind::dynamic(&Node { data_dir: config.path_in("postgresql.data_dir"), ..node.clone() });
+        let dynamic = dynamic.unwrap_or_default();
+        let mut login = access.postgres();
+        login.dbname(rewind::database(config, &dynamic));
+        let addresses = rewind::local_ways_by("use_unix_socket", config, &dynamic);
+        let address = addresses.first().copied().unwrap_or(Some(node.address));
+        all.push(Way { access: access.clone(), login: login.clone(), address, is_patronis: true });
+        if address.is_some() {
+            all.push(Way { access, login, address: None, is_patronis: false });
+        }
+    }
+    if cluster.postgres.is_some() || !has_patroni(cluster) {
+        let access = Access::of(cluster);
+        all.push(Way { login: access.postgres(), access, address: None, is_patronis: false });
+    }
+    all.retain(|way| way.login.get_user().is_some());
+    all
+}
+
+fn hba_changed(node: &Node, config: Option<&PatroniConfig>) -> Option<SystemTime> {
+    let named = config.and_then(|config| {
+        config.path_in("postgresql.config_dir").or_else(|| config.path_in("postgresql.data_dir"))
+    });
+    let file = named.or_else(|| node.data_dir.clone())?.join("pg_hba.conf");
+    fs::metadata(path_on(&node.transport, &file).ok()?).ok()?.modified().ok()
+}
+
+/// Returns the file that says that this login was refused. Another password or a change of `pg_hba.conf` gives another file.
+fn record_of(way: &Way, node: &Node, hba_changed: Option<SystemTime>) -> PathBuf {
+    let Way { login, address, .. } = way;
+    let all =
+        (login.get_user(), login.get_password(), login.get_dbname(), address, &node.transport, hba_changed);
+    Path::new(REFUSALS).join(format!("{}-{:04x}", node.name, fingerprint(&format!("{all:?}")).0))
+}
+
+async fn open_unless_refused(way: &Way, node: &Node, record: &Path) -> Result<PostgresSession, OpenError> {
+    let with_record = |words: String| {
+        OpenError::NoLogin(format!(
+            "{words} (netsplit repeats this login only if you remove {})",
+            record.display()
+        ))
+    };
+    if let Ok(words) = fs::read_to_string(record) {
+        return Err(with_record(words));
+    }
+    match open(way, node).await {
+        Err(OpenError::NoLogin(words)) => {
+            let _ = DirBuilder::new().mode(0o700).create(record.parent().unwrap_or(record));
+            Err(if fs::write(record, &words).is_ok() {
+                with_record(words)
+            } else {
+                OpenError::NoLogin(words)
+            })
+        }
+        other => other,
+    }
+}
+
+async fn open(way: &Way, node: &Node) -> Result<PostgresSession, OpenError> {
+    let Some(address) = way.address else {
+        return PostgresSession::open_inside(&way.login, &postmaster::socket(node)?, ANSWER_TIMEOUT).await;
+    };
+    let mut login = way.login.clone();
+    login.host(address.to_string()).port(node.postgres_port);
+    PostgresSession::open(&login, &way.access.over_network().1).await
+}
+
+async fn query(session: &PostgresSession) -> Result<PostgresFacts, String> {
+    let rows = session.run_within(ANSWER_TIMEOUT, &QUERY.replace("START_TIME", START_TIME)).await?;
+    serde_json::from_str(rows.first().and_then(|row| row.get(0)).unwrap_or_default())
+        .map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observe::fakes;
+    use netsplit_model::cluster::Target;
+
+    #[tokio::test]
+    async fn a_refused_login_is_not_repeated() {
+        const WRONG_PASSWORD: &[u8] = b"E\0\0\0\x17SFATAL\0C28P01\0Mno\0\0";
+        let server = fakes::says_in_turn(&[WRONG_PASSWORD, fakes::LOGGED_IN]);
+        let node = Node {
+            postgres_port: server.address.port(),
+            ..Node::new("db1", Target::Local, server.address.ip())
+        };
+        let mut login = Config::new();
+        login.user("postgres").ssl_mode(tokio_postgres::config::SslMode::Disable);
+        let way = Way { access: Access::default(), login, address: Some(node.address), is_patronis: true };
+        let folder = tempfile::tempdir().unwrap();
+        let record = folder.path().join("refusals/db1");
+        for _ in 0..2 {
+            let refusal = open_unless_refused(&way, &node, &record).await.unwrap_err();
+            assert!(
+                matches!(&refusal, OpenError::NoLogin(words) if words.starts_with("no (")),
+                "{refusal:?}"
+            );
+        }
+        fs::remove_file(&record).unwrap();
+        assert!(open_unless_refused(&way, &node, &record).await.is_ok());
+    }
+}

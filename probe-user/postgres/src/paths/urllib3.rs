@@ -1,0 +1,53 @@
+//! Finds the version of urllib3, which makes Patroni's requests. Version 2 ignores the Common Name of a certificate.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use netsplit_host::{arguments, path_on};
+use netsplit_model::cluster::Target;
+
+/// Returns whether Patroni is seen to have version 1. `patroni` is its process, which names the Python of a virtual environment.
+pub(super) fn reads_common_name(place: &Target, patroni: Option<u32>) -> bool {
+    let python = patroni.and_then(|pid| arguments(pid).into_iter().next()).map(PathBuf::from);
+    let own = python.as_deref().and_then(|python| python.ancestors().nth(2));
+    let own = own.filter(|prefix| prefix.is_absolute() && *prefix != Path::new("/usr"));
+    let mut prefixes = own.into_iter().chain(["/usr/local", "/usr"].map(Path::new));
+    let version = prefixes.find_map(|prefix| version_below(&path_on(place, prefix).ok()?));
+    version.is_some_and(|version| version.starts_with("1."))
+}
+
+fn version_below(prefix: &Path) -> Option<String> {
+    let libraries = prefix.join("lib");
+    for python in rests_of_names(&libraries, "python3") {
+        for packages in ["site-packages", "dist-packages"] {
+            let folder = libraries.join(format!("python3{python}")).join(packages);
+            if let Some(version) = rests_of_names(&folder, "urllib3-").pop() {
+                return Some(version);
+            }
+        }
+    }
+    None
+}
+
+/// Returns what follows `beginning` in the names of a folder's entries.
+fn rests_of_names(folder: &Path, beginning: &str) -> Vec<String> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    entries
+        .filter_map(|entry| Some(entry.file_name().to_str()?.strip_prefix(beginning)?.to_owned()))
+        .collect()
+}
+
+#[test]
+fn the_version_is_in_the_name_of_a_folder() {
+    for (folder, version) in [
+        ("lib/python3/dist-packages/urllib3-1.26.12.egg-info", Some("1.26.12.egg-info")),
+        ("lib/python3.13/site-packages/urllib3-2.3.0.dist-info", Some("2.3.0.dist-info")),
+        ("lib/python2.7/site-packages/urllib3-1.10.2.dist-info", None),
+    ] {
+        let prefix = tempfile::tempdir().unwrap();
+        fs::create_dir_all(prefix.path().join(folder)).unwrap();
+        assert_eq!(version_below(prefix.path()).as_deref(), version);
+    }
+}

@@ -1,0 +1,103 @@
+//! The logins of clients, stopped servers and warnings, on the pooled lab.
+
+use std::fs;
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+
+use super::Cluster;
+use crate::{fixture::poll_until, harness::run};
+use netsplit_model::cluster::LogLocation;
+
+const LOG_IN: &[&str] = &["--login"];
+
+impl Cluster {
+    fn pid_of(&self, machine: &str, program: &str) -> Option<Pid> {
+        let pids = run("ip", &["netns", "pids", &self.namespace(machine)]);
+        let is_meant =
+            |pid: &&str| fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|it| it.trim() == program);
+        Pid::from_raw(pids.lines().find(is_meant)?.parse().unwrap())
+    }
+
+    fn kill(&self, machine: &str, program: &str) {
+        poll_until(program, || {
+            self.pid_of(machine, program).map(|pid| kill_process(pid, Signal::KILL)).is_none()
+        });
+    }
+
+    fn change_pooler(&self, node: &str, change: impl Fn(String) -> String) {
+        let pid = self.pid_of(node, "pgbouncer").unwrap();
+        let words = fs::read_to_string(format!("/proc/{}/cmdline", pid.as_raw_nonzero())).unwrap();
+        let file = words.split('\0').nth(1).unwrap();
+        fs::write(file, change(fs::read_to_string(file).unwrap())).unwrap();
+        kill_process(pid, Signal::HUP).unwrap();
+    }
+
+    fn failed_logins(&self) -> usize {
+        let logs = self.lab.inventory().nodes.iter().map(|node| match &node.patroni_log {
+            Some(LogLocation::File(file)) => fs::read_to_string(file).unwrap(),
+            other => panic!("{other:?}"),
+        });
+        logs.collect::<String>().matches("authentication failed").count()
+    }
+}
+
+fn ends(result: &Value) -> Vec<String> {
+    let paths = result["paths"].as_array().unwrap().iter();
+    paths.map(|path| format!("{} {} {}", path["from"], path["to"], path["port"])).collect()
+}
+
+#[test]
+fn a_login_goes_through_each_pooler_and_a_stopped_server_keeps_its_paths() {
+    let cluster = Cluster::up("poolers", &["cluster.layout=pooled"]);
+    let [a, b] = &cluster.standbys;
+    let (healthy, code) = cluster.result(&["--login", "--strict"]);
+    assert_eq!((code, &healthy["could_take_over"]), (0, &json!([a, b])), "{healthy:#}");
+
+    // Only a whole login and its query meet this setting.
+    cluster
+        .change_pooler(a, |config| config.replace("auth_type = any", "auth_type = any\ndisable_pqexec = 1"));
+    poll_until("the refusal", || cluster.result(LOG_IN).1 == 1);
+    assert_eq!(cluster.result(&[]).1, 0);
+    assert!(cluster.psql("mon", &format!("host={} port=6432", super::address(a)), "SELECT 1").is_none());
+    cluster.change_pooler(a, |config| config.replace("disable_pqexec = 1", "disable_pqexec = 0"));
+
+    cluster.change_pooler(b, |config| config.replace("port=5432", "port=5432 dbname=template1"));
+    let file = cluster.ask(b, "SHOW hba_file").unwrap();
+    fs::write(&file, format!("local template1 all reject\n{}", fs::read_to_string(&file).unwrap())).unwrap();
+    cluster.ask(b, "SELECT pg_reload_conf()");
+    assert_eq!(cluster.findings("state"), ["B B:5432 denied"]);
+    cluster.change_pooler(b, |config| config.replace(" dbname=template1", ""));
+
+    cluster.lab.patronictl(&["pause", "--wait"]);
+    let (paused, code) = cluster.result(&[]);
+    assert!(
+        code == 0 && paused["warnings"][0].as_str().unwrap().starts_with("Maintenance mode"),
+        "{paused:#}"
+    );
+    assert_eq!(cluster.result(&["--strict"]).1, 1);
+    cluster.lab.patronictl(&["resume", "--wait"]);
+
+    let holder = cluster.lab.address_holders()[0];
+    let other = [a, b].into_iter().find(|node| *node != holder).unwrap();
+    for (program, fix) in [("haproxy", "start HAProxy"), ("pgbouncer", "start pgbouncer")] {
+        cluster.kill(other, program);
+        let (result, code) = cluster.result(&[]);
+        assert_eq!((code, ends(&result)), (1, ends(&healthy)), "{program}");
+        assert!(result.to_string().contains(&format!("{fix} on {other}")), "{result:#}");
+    }
+}
+
+#[test]
+fn a_wrong_password_costs_one_failed_login() {
+    let mut cluster = Cluster::up("password", &[]);
+    cluster.ask(&cluster.primary, "CREATE ROLE shop LOGIN PASSWORD 'right'").unwrap();
+    let route = cluster.lab.inventory().written_to();
+    for (password, code, failed) in [("right", 0, 0), ("wrong", 1, 1)] {
+        let client = format!("connect = '{route} user=shop dbname=postgres password={password}'");
+        cluster.change_inventory(|inventory| inventory.client = Some(toml::from_str(&client).unwrap()));
+        assert_eq!(cluster.result(&[]).1, 0);
+        let (result, seen) = cluster.result(LOG_IN);
+        assert_eq!((seen, cluster.failed_logins()), (code, failed), "{result:#}");
+    }
+}

@@ -85,17 +85,40 @@ impl Trials<'_> {
         }
     }
 
-    /// Tries the logins of one password one after the other, until a server has accepted or refused it.
+    /// Tries the logins of one password, so that it fails only once at a server that refuses it, and only once if it is wrong.
     fn log_in(&mut self, logins: &[&Need]) {
-        let mut asked = BTreeSet::new();
-        for need in logins.iter().filter(|need| asked.insert((&need.to, need.port))) {
+        let mut servers = BTreeSet::new();
+        let mut first_at_each = logins.to_vec();
+        first_at_each.retain(|need| servers.insert((&need.to, need.port)));
+        if !self.has_right_password(&first_at_each) {
+            return;
+        }
+        self.try_all(&first_at_each);
+        for need in first_at_each {
+            if !matches!(self.outcome(need), Some(Outcome::Arrived { .. } | Outcome::Denied(_))) {
+                servers.remove(&(&need.to, need.port));
+            }
+        }
+        let mut rest = logins.to_vec();
+        rest.retain(|need| servers.contains(&(&need.to, need.port)));
+        self.try_all(&rest);
+    }
+
+    /// Tries the logins one after the other, until a server has accepted or refused their password.
+    fn has_right_password(&mut self, logins: &[&Need]) -> bool {
+        for need in logins {
             self.try_all(&[need]);
-            match self.of(need).pop().map(|tried| tried.outcome) {
-                Some(Outcome::Arrived { .. }) => return self.try_all(logins),
-                Some(Outcome::LoginFailed(_)) => return,
+            match self.outcome(need) {
+                Some(Outcome::Arrived { .. }) => return true,
+                Some(Outcome::LoginFailed(_)) => return false,
                 _ => {}
             }
         }
+        false
+    }
+
+    fn outcome(&self, need: &Need) -> Option<Outcome> {
+        self.of(need).pop().map(|tried| tried.outcome)
     }
 }
 

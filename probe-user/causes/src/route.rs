@@ -10,9 +10,9 @@ use crate::{ClosedPaths, Run};
 use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
-    events::{EventKind, HeldAddresses, PathUse},
+    events::{Event, EventKind, HeldAddresses, PathUse},
 };
-use netsplit_record::{AddressHolders, ClientHistory, before};
+use netsplit_record::{AddressHolders, ClientHistory};
 
 /// With its default settings, Linux keeps a wrong entry of its neighbour table for at most this long.
 const NEIGHBOUR_ENTRY: Duration = Duration::from_secs(55);
@@ -28,6 +28,12 @@ impl Run<'_> {
         self.address_of(self.wait?.client, at)
     }
 
+    /// Includes a change at that very moment, because nothing else may change during the outage that it begins.
+    fn changes_of_addresses(&self, until: BootInstant) -> impl Iterator<Item = &Event> {
+        let so_far = self.evidence.events.iter().copied().take_while(move |event| event.boot_ns <= until);
+        so_far.filter(|event| event.kind() == EventKind::Addresses)
+    }
+
     /// Returns the same for any client.
     pub(crate) fn address_of(
         &self,
@@ -36,7 +42,7 @@ impl Run<'_> {
     ) -> Option<(IpAddr, Vec<String>)> {
         let route = &client.plan.as_ref()?.route;
         let mut holders = AddressHolders::default();
-        for event in before(&self.evidence.events, at).filter(|it| it.kind() == EventKind::Addresses) {
+        for event in self.changes_of_addresses(at) {
             holders.take(event);
         }
         let mut all: Vec<_> = holders.now().collect();
@@ -93,7 +99,7 @@ impl Run<'_> {
         let (address, _) = self.address_of_the_client(at).filter(|(_, holders)| holders.len() == 1)?;
         let mut holders = AddressHolders::default();
         let mut last = None;
-        for event in before(&self.evidence.events, at).filter(|it| it.kind() == EventKind::Addresses) {
+        for event in self.changes_of_addresses(at) {
             if holders.take(event).iter().any(|(shared, _)| *shared == address) {
                 last = Some(event);
             }

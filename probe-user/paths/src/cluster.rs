@@ -158,6 +158,13 @@ impl KnownCluster {
         haproxy.on.iter().any(|named| named.name == machine) && entries.any(|entry| entry.port() == port)
     }
 
+    /// Returns whether the clients of a port get the node's own PostgreSQL, whichever role that has.
+    pub(crate) fn ends_on_its_node(&self, node: &str, port: u16) -> bool {
+        let Some(pooler) = self.pooler_at(node, port) else { return self.is_postgres(node, port) };
+        let mut hosts = pooler.databases.iter().flat_map(|database| &database.hosts);
+        hosts.all(|host| self.name_of(host, node) == node && self.is_postgres(node, host.port))
+    }
+
     /// Returns whether the attempt of a need goes to this address.
     pub(crate) fn leads_to(&self, need: &Need, address: IpAddr) -> bool {
         let host = need.attempt.as_ref().map(|attempt| &attempt.to.host);

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use crate::{
     access::denial,
+    addresses,
     cluster::KnownCluster,
     cost::Costs,
     finding::Finding,
@@ -50,9 +51,11 @@ pub fn judge(
     let costs = Costs { settings: &settings, needs: &needs };
     let takeover = takeover(cluster, &settings, &needs);
     let mut warnings = warnings(cluster, &settings, &needs);
+    warnings.extend(addresses::warnings(cluster, &settings, &needs));
     warnings.extend(takeover.iter().flat_map(|takeover| takeover.warnings.clone()));
     let mut left_out = logins_not_checked(cluster, &needs);
     left_out.extend(poolers_not_checked(cluster, &settings, &needs, outcomes));
+    left_out.extend(addresses::not_checked(cluster, &needs));
     left_out.extend(not_checked(cluster, &settings, &unused));
     PathsResult {
         schema: PathsResult::SCHEMA,
@@ -157,10 +160,18 @@ fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &
         Outcome::LosesLargePackets => {
             denial(cluster, settings, need, tried).unwrap_or(Finding::LargePacketsLost)
         }
+        Outcome::Closed if is_whole_login && cluster.is_haproxy(&need.to, need.port) => {
+            Finding::ClosedByProxy
+        }
         Outcome::Closed => Finding::Closed,
-        Outcome::Denied(why) if !is_login => Finding::DeniedByTls(why.clone()),
+        Outcome::Denied(why) if !is_login || cluster.pooler_at(&need.to, need.port).is_some() => {
+            Finding::DeniedByTls(why.clone())
+        }
         Outcome::Denied(why) => Finding::Denied(why.clone()),
-        Outcome::Unknown(why) => Finding::NotTried(why.clone()),
+        Outcome::Unknown(why) => match need.attempt.as_ref().and_then(|attempt| attempt.program) {
+            Some(program) if cluster.is_stopped(&need.from, program) => Finding::ClientDown(program),
+            _ => Finding::NotTried(why.clone()),
+        },
     })
 }
 

@@ -6,6 +6,7 @@
 //! `judge` makes the result. For `--login`, `whole_logins` adds the logins that follow from the first outcomes.
 
 mod access;
+mod addresses;
 mod cluster;
 mod cost;
 mod finding;

@@ -10,7 +10,8 @@ use crate::{
 };
 use netsplit_model::{
     clients::Does,
-    paths::{ClientLogin, ClientTls, Endpoint, Handshake, Outcome, Password, Tried},
+    cluster::Server,
+    paths::{ClientLogin, ClientTls, Endpoint, Handshake, Outcome, Password, Pooler, Tried},
 };
 
 /// One connection on the way of a login.
@@ -58,6 +59,10 @@ pub fn whole_logins(
         let need = &needs[hop.need];
         // The logins behind that `HAProxy` are tried from its own machine.
         if matches!(need.purpose, Purpose::VirtualAddress(_)) && cluster.is_haproxy(&need.to, need.port) {
+            continue;
+        }
+        // Other paths say that its PostgreSQL is down.
+        if cluster.ends_on_its_node(&need.to, need.port) && cluster.is_stopped(&need.to, Server::Postgres) {
             continue;
         }
         let opened = outcomes(need).into_iter().find(|tried| tried.outcome == Outcome::Open);
@@ -176,6 +181,15 @@ fn mistake_of_pooler(cluster: &KnownCluster, settings: &Settings, need: &Need, h
     let Some(database) = pooler.database_for(&hop.login) else {
         return Some(Finding::NotInPooler(hop.login.database.clone()));
     };
+    let real_name = |pooler: &Pooler| {
+        Some(pooler.database_for(&hop.login)?.database.as_ref().unwrap_or(&hop.login.database).clone())
+    };
+    let of_primary = settings.primary.as_ref().and_then(|primary| cluster.pooler_at(primary, need.port));
+    if let (Some(own), Some(usual)) = (real_name(pooler), of_primary.and_then(real_name))
+        && own != usual
+    {
+        return Some(Finding::PoolerHasOtherDatabase(own));
+    }
     let mut nodes = BTreeSet::new();
     for host in &database.hosts {
         let to = cluster.name_of(host, &need.to);

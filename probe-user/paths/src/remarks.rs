@@ -1,6 +1,6 @@
 //! What a result says beside its paths.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::collections::BTreeSet;
 
 use crate::{
     cluster::KnownCluster,
@@ -11,7 +11,7 @@ use crate::{
 };
 use netsplit_model::{
     clients::Does,
-    cluster::{Server, Store},
+    cluster::Store,
     document::in_a_row,
     paths::{Outcome, ProxyChecks, Tried},
 };
@@ -34,62 +34,7 @@ pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
         let text = format!("Every connection to {} has failed.", in_a_row(isolated, "and"));
         all.push(Warning::new(WarningKind::Isolated, text));
     }
-    let mut addresses = BTreeSet::from_iter(cluster.inventory.virtual_address);
-    for need in needs {
-        if let Purpose::VirtualAddress(address) = need.purpose {
-            addresses.insert(address);
-        }
-    }
-    for address in addresses {
-        let text = trouble_of_address(cluster, settings, needs, address);
-        all.extend(text.map(|text| Warning::new(WarningKind::VirtualAddress, text)));
-    }
     all
-}
-
-fn trouble_of_address(
-    cluster: &KnownCluster,
-    settings: &Settings,
-    needs: &[Need],
-    address: IpAddr,
-) -> Option<String> {
-    let machines = cluster.inventory.machines();
-    let holds =
-        |machine: &&String| cluster.facts(machine).is_some_and(|facts| facts.addresses.contains(&address));
-    let holders: Vec<_> = machines.iter().map(|machine| &machine.name).filter(holds).collect();
-    let holder = match holders[..] {
-        [] => {
-            // It can be on a machine that the inventory lacks, or that netsplit could not enter.
-            let is_seen_elsewhere =
-                needs.iter().any(|need| need.finding.is_none() && cluster.leads_to(need, address));
-            let are_all_seen = machines.iter().all(|machine| cluster.facts(&machine.name).is_some());
-            return (are_all_seen && !is_seen_elsewhere)
-                .then(|| format!("No machine of the inventory holds the virtual address {address}."));
-        }
-        [only] => only,
-        _ => {
-            return Some(format!(
-                "{} hold the virtual address {address} at once. Look whether a firewall stops VRRP.",
-                in_a_row(holders, "and")
-            ));
-        }
-    };
-    let is_written_to = |need: &Need| {
-        need.purpose == Purpose::Entry
-            && cluster.leads_to(need, address)
-            && cluster.is_postgres(holder, need.port)
-    };
-    if settings.primary.as_ref().is_some_and(|primary| primary != holder) && needs.iter().any(is_written_to) {
-        return Some(format!(
-            "The standby {holder} holds the virtual address {address}, at which clients write."
-        ));
-    }
-    let lacks_keepalived = |machine: &str| cluster.is_stopped(machine, Server::KEEPALIVED);
-    let next_holders = needs.iter().filter(|need| need.purpose == Purpose::VirtualAddress(address));
-    let without: BTreeSet<_> = next_holders.map(|need| &need.to).filter(|to| lacks_keepalived(to)).collect();
-    (!lacks_keepalived(holder) && !without.is_empty()).then(|| {
-        format!("keepalived does not run on {}, so {address} cannot move there.", in_a_row(without, "and"))
-    })
 }
 
 /// Names the logins of applications that no server has judged.

@@ -23,6 +23,7 @@ enum Unmet {
     NoAnswer,
     PostgresDown,
     NoStore,
+    StoreUnhealthy,
     Maintenance,
     Tagged,
     NoWatchdog,
@@ -52,6 +53,7 @@ pub(crate) fn takeover(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
                 takeover.warnings.extend(race.loss_of_wal(node));
             }
             Err(Unmet::Maintenance) => is_paused = true,
+            Err(Unmet::StoreUnhealthy) => {}
             Err(unmet @ (Unmet::Tagged | Unmet::NotSynchronous)) => by_design.push(unmet.warning(node)),
             Err(unmet) => takeover.warnings.push(unmet.warning(node)),
         }
@@ -61,6 +63,11 @@ pub(crate) fn takeover(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
     }
     if takeover.able.is_empty() {
         takeover.warnings.extend(by_design);
+    }
+    takeover.warnings.extend(race.without_store());
+    if !takeover.able.is_empty() {
+        takeover.warnings.extend(race.loss_of_quorum());
+        takeover.warnings.extend(race.without_synchronous_standby());
     }
     if race.standbys().next().is_none() {
         takeover
@@ -84,6 +91,9 @@ impl Race<'_> {
         let status = self.status(node).ok_or(Unmet::NoAnswer)?;
         if !status.has_store || self.are_all_closed(Purpose::StoreClient, |need| need.from == node) {
             return Err(Unmet::NoStore);
+        }
+        if self.without_store().is_some() {
+            return Err(Unmet::StoreUnhealthy);
         }
         if status.is_paused {
             return Err(Unmet::Maintenance);
@@ -147,6 +157,53 @@ impl Race<'_> {
         if reached.count() >= needed { Ok(()) } else { Err(Unmet::TooFewVotes) }
     }
 
+    /// One node can reach only a member that is cut off. So the trouble counts only if each node has seen it.
+    fn without_store(&self) -> Option<Warning> {
+        let mut reason = None;
+        for node in self.settings.nodes.iter().filter(|node| self.cluster.patroni(node).is_some()) {
+            reason = Some(self.cluster.facts(node)?.store_trouble.as_ref()?);
+        }
+        let reason = if reason?.is_empty() { String::new() } else { format!(" ({})", reason?) };
+        let text =
+            format!("etcd says that it is not healthy{reason}, so no standby could take the leader key.");
+        Some(Warning::new(WarningKind::Takeover, text))
+    }
+
+    fn loss_of_quorum(&self) -> Option<Warning> {
+        let lists = self.cluster.all_facts().map(|facts| &facts.store_members);
+        let members = lists.max_by_key(|members| members.len())?;
+        let mut left = 0;
+        let mut has_own_member = false;
+        for member in members {
+            let peer = member.for_peers.iter().find(|endpoint| !endpoint.is_local())?;
+            let machine = self.cluster.name_of(peer, "");
+            if machine == self.primary {
+                has_own_member = true;
+            } else if !self
+                .needs
+                .iter()
+                .any(|need| need.to == machine && need.port == peer.port && need.is_server_down())
+            {
+                left += 1;
+            }
+        }
+        let text = format!(
+            "If the machine of {} fails, the DCS loses its quorum, and no standby takes over.",
+            self.primary
+        );
+        (has_own_member && 2 * left <= members.len()).then(|| Warning::new(WarningKind::Takeover, text))
+    }
+
+    fn without_synchronous_standby(&self) -> Option<Warning> {
+        let is_strict =
+            self.settings.is_synchronous() && self.settings.setup.synchronous_strict == Some(true);
+        let text = format!(
+            "After a takeover, no standby is left, so `synchronous_mode_strict` lets commits wait until {} is back.",
+            self.primary
+        );
+        (is_strict && self.standbys().count() == 1).then(|| Warning::new(WarningKind::Takeover, text))
+    }
+
     /// Finds a standby that Patroni would promote although it no longer gets the primary's WAL.
     fn loss_of_wal(&self, node: &str) -> Option<Warning> {
         let timelines =
@@ -175,7 +232,9 @@ impl Unmet {
             Self::PostgresDown => {
                 cannot(WarningKind::Takeover, "Patroni does not see its PostgreSQL running")
             }
-            Self::NoStore => cannot(WarningKind::Takeover, "it does not reach the DCS"),
+            Self::NoStore | Self::StoreUnhealthy => {
+                cannot(WarningKind::Takeover, "it does not reach the DCS")
+            }
             Self::Maintenance => Warning::new(
                 WarningKind::Maintenance,
                 "Maintenance mode is on, in which no standby takes over. `patronictl resume` ends it."

@@ -29,6 +29,8 @@ pub struct MachineFacts {
     pub refusal_of_patroni: Option<String>,
     /// The members of the configuration store, if this machine could find them out.
     pub store_members: Vec<StoreMember>,
+    /// Why the store is not healthy, if each member that has answered this machine says so. The reason can be empty.
+    pub store_trouble: Option<String>,
     pub haproxies: Vec<HaproxyConfig>,
     pub proxy_checks: ProxyChecks,
     pub poolers: Vec<Pooler>,

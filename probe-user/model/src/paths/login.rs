@@ -10,6 +10,8 @@ use super::{Endpoint, HbaLogin};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ClientRoute {
     pub hosts: Vec<Endpoint>,
+    /// Whether `target_session_attrs` lets the client look for the primary among its hosts.
+    pub looks_for_primary: bool,
     /// The login, or why netsplit cannot try it.
     pub login: Result<ClientLogin, String>,
     /// An agent reads it only for `--login`.

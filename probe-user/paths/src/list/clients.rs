@@ -53,6 +53,9 @@ impl Clients<'_> {
                 Ok(hosts) => {
                     let mut needs = self.of_route(&hosts, client.does);
                     needs.extend(self.unlisted(&needs));
+                    if cluster.route(from, place).is_some_and(|route| !route.looks_for_primary) {
+                        needs.extend(self.without_search(&needs));
+                    }
                     for need in needs.iter_mut().filter(|need| need.from == from) {
                         need.carries = Carries::Application(place);
                     }
@@ -96,7 +99,7 @@ impl Clients<'_> {
         let is_fixed = |need: &Need| {
             need.purpose == Purpose::Entry
                 && need.to != need.from
-                && self.cluster.is_postgres(&need.to, need.port)
+                && self.cluster.ends_on_its_node(&need.to, need.port)
         };
         let port = match needs {
             [only] if is_fixed(only) => only.port,
@@ -108,6 +111,25 @@ impl Clients<'_> {
         missing
             .map(|node| Need::untried(self.from, &node.name, port, Purpose::ListedNode, Finding::NotListed))
             .collect()
+    }
+
+    /// Finds the nodes that a writer does not reach as the primary, because it takes the first host of its list that answers.
+    fn without_search(&self, needs: &[Need]) -> Vec<Need> {
+        let mut all = Vec::new();
+        let listed =
+            needs.iter().filter(|need| need.purpose == Purpose::ListedNode && need.attempt.is_some());
+        for Need { to, port, .. } in listed.skip(1) {
+            if self.settings.can_lead(to) && self.cluster.ends_on_its_node(to, *port) {
+                all.push(Need::untried(
+                    self.from,
+                    to,
+                    *port,
+                    Purpose::ListedNode,
+                    Finding::NoSessionAttributes,
+                ));
+            }
+        }
+        all
     }
 
     fn of_other_system(&self) -> Vec<Need> {
@@ -197,7 +219,7 @@ impl Clients<'_> {
             Some(host) => found(host.port, Finding::NotListening { stopped: Vec::new() }),
             None if node.pgbouncer.is_none() => None,
             None if self.cluster.is_stopped(self.from, Server::PGBOUNCER) => {
-                found(node.postgres_port, Finding::PoolerDown)
+                found(node.postgres_port, Finding::ClientDown(Server::PGBOUNCER))
             }
             None => found(node.postgres_port, Finding::PoolerUnread),
         }
@@ -208,20 +230,47 @@ impl Clients<'_> {
         self.cluster.is_postgres(&to, endpoint.port) || self.cluster.is_haproxy(&to, endpoint.port)
     }
 
-    /// An `HAProxy` with another virtual address for this port serves other clients. So does one without the port, unless the
-    /// inventory names it, or it is stopped.
-    fn may_hold(&self, holder: &Node, address: IpAddr, port: u16) -> bool {
-        let sockets = self.cluster.facts(&holder.name).into_iter().flat_map(|facts| &facts.listening);
-        let at_port: Vec<_> = sockets.filter(|socket| socket.port() == port).map(SocketAddr::ip).collect();
-        if at_port.is_empty() {
-            let mut named = self.cluster.inventory.haproxy.iter().flat_map(|haproxy| &haproxy.on);
-            return named.any(|machine| machine.name == holder.name)
-                || self.cluster.is_haproxy(&holder.name, port);
+    /// Returns the paths to the `HAProxy` of each machine that can get a virtual address.
+    fn to_each_holder(&self, address: IpAddr, port: u16) -> Vec<Need> {
+        let purpose = Purpose::VirtualAddress(address);
+        let mut all = Vec::new();
+        for Node { name, address: own, .. } in self.cluster.inventory.machines() {
+            let is_named = self
+                .cluster
+                .inventory
+                .haproxy
+                .iter()
+                .flat_map(|haproxy| &haproxy.on)
+                .any(|it| it.name == *name);
+            let sockets = self.cluster.facts(name).into_iter().flat_map(|facts| &facts.listening);
+            let at_port: Vec<_> =
+                sockets.filter(|socket| socket.port() == port).map(SocketAddr::ip).collect();
+            // An `HAProxy` that listens at another virtual address serves other clients. An address that no machine has is a typing error.
+            let is_meant = |bound: &IpAddr| {
+                bound.is_unspecified()
+                    || [address, *own].contains(bound)
+                    || self.cluster.machine_at(*bound).is_none()
+            };
+            let can_get_it = if self.cluster.is_haproxy(name, port) {
+                at_port.is_empty() || at_port.iter().any(is_meant)
+            } else {
+                at_port.is_empty() && is_named
+            };
+            if can_get_it {
+                all.push(self.need(name, Endpoint::new(own, port), purpose));
+            } else if !self.cluster.is_haproxy(name, port) && self.binds(name, address, port) {
+                all.push(Need::untried(self.from, name, port, purpose, Finding::ProxyLeadsNowhere));
+            }
         }
-        let is_meant = |own: &IpAddr| {
-            own.is_unspecified() || own.is_loopback() || [address, holder.address].contains(own)
-        };
-        self.cluster.is_haproxy(&holder.name, port) && at_port.iter().any(is_meant)
+        all
+    }
+
+    /// Returns whether a running `HAProxy` on a machine would take the clients of this address.
+    fn binds(&self, machine: &str, address: IpAddr, port: u16) -> bool {
+        let configs = self.cluster.facts(machine).into_iter().flat_map(|facts| &facts.haproxies);
+        let mut binds = configs.flat_map(|config| &config.sections).flat_map(|section| &section.binds);
+        self.cluster.listens(machine, port)
+            && binds.any(|bind| bind.port() == port && (bind.ip() == address || bind.ip().is_unspecified()))
     }
 
     fn need(&self, to: &str, endpoint: Endpoint, purpose: Purpose) -> Need {
@@ -283,6 +332,22 @@ impl Clients<'_> {
         let Self { cluster, settings, from } = *self;
         let is_in_front_of_haproxy =
             cluster.inventory.haproxy.as_ref().is_some_and(|haproxy| !haproxy.on.is_empty());
+        let addresses = cluster.resolved(from, &entry.host);
+        if let Some(address) = cluster.inventory.virtual_address.filter(|address| addresses.contains(address))
+        {
+            // Its present holder can be away, or be the one with the mistake.
+            if cluster
+                .inventory
+                .machines()
+                .iter()
+                .any(|machine| cluster.is_haproxy(&machine.name, entry.port))
+            {
+                return self.to_each_holder(address, entry.port);
+            }
+            if cluster.machine(to).is_none() && cluster.inventory.haproxy.is_none() {
+                return self.to_each_candidate(Some(entry.port), Purpose::VirtualAddress(address));
+            }
+        }
         let Some(machine) = cluster.machine(to) else {
             if !cluster.inventory.pods().is_empty() && !is_in_front_of_haproxy {
                 return self.to_each_candidate(None, Purpose::FollowedPrimary);
@@ -296,27 +361,16 @@ impl Clients<'_> {
         if !is_haproxy && !is_postgres && !is_pooler {
             return of_unread_proxy(cluster, settings, to);
         }
-        let addresses = cluster.resolved(from, &entry.host);
         let is_fixed = addresses
             .iter()
             .any(|address| address.is_loopback() || machine.addresses().any(|own| own == *address));
         let port = if is_postgres { None } else { Some(entry.port) };
         match addresses.first() {
-            Some(address) if !is_fixed && is_haproxy => {
-                let holders = cluster.inventory.machines().into_iter();
-                let holders = holders.filter(|holder| self.may_hold(holder, *address, entry.port));
-                let need = |holder: &Node| {
-                    self.need(
-                        &holder.name,
-                        Endpoint::new(holder.address, entry.port),
-                        Purpose::VirtualAddress(*address),
-                    )
-                };
-                holders.map(need).collect()
-            }
+            Some(address) if !is_fixed && is_haproxy => self.to_each_holder(*address, entry.port),
             _ if is_haproxy || entry.is_local() || cluster.inventory.node(to).is_none() => Vec::new(),
             Some(address) if !is_fixed => self.to_each_candidate(port, Purpose::VirtualAddress(*address)),
-            _ if entry.address().is_none() && to != from => {
+            // A node's own name does not follow the primary.
+            _ if entry.address().is_none() && to != from && entry.host.split('.').next() != Some(to) => {
                 self.to_each_candidate(port, Purpose::FollowedPrimary)
             }
             _ => Vec::new(),

@@ -24,7 +24,7 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
             if is_down(cluster, &machine.name, backend) {
                 all.extend(needs.map(|need| Need {
                     attempt: None,
-                    finding: Some(Finding::ProxyDown),
+                    finding: Some(Finding::ClientDown(Server::Haproxy)),
                     ..need
                 }));
             } else {
@@ -35,7 +35,9 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
     }
     let Some(haproxy) = &cluster.inventory.haproxy else { return all };
     let mut named: Vec<String> = haproxy.on.iter().map(|machine| machine.name.clone()).collect();
-    if named.is_empty() {
+    // A virtual address is on no machine while its holder is away.
+    let is_virtual = cluster.inventory.virtual_address == Some(haproxy.primary.ip());
+    if named.is_empty() && (!is_virtual || all.is_empty()) {
         let observer = cluster.inventory.name_of_host(cluster.inventory.observed_from());
         named.push(cluster.name_of(&Endpoint::new(haproxy.primary.ip(), haproxy.primary.port()), &observer));
     }
@@ -43,7 +45,7 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
         let is_stopped = !haproxy.on.is_empty()
             && cluster.is_stopped(proxy, Server::Haproxy)
             && !cluster.listens(proxy, haproxy.primary.port());
-        let finding = if is_stopped { Finding::ProxyDown } else { Finding::ProxyUnread };
+        let finding = if is_stopped { Finding::ClientDown(Server::Haproxy) } else { Finding::ProxyUnread };
         for node in candidates(cluster, settings) {
             let need = |port, purpose| Need::untried(proxy, &node.name, port, purpose, finding.clone());
             all.push(need(port_for_clients(node), Purpose::ProxyWrites));
@@ -162,6 +164,8 @@ fn of_server(
         let mut need = health_check(cluster, proxy, node, server, checked, check);
         need.finding = need.finding.or_else(|| wrong_check(cluster, settings, proxy, backend, server));
         all.push(need);
+    } else if all[0].finding.is_none() {
+        all[0].finding = wrong_check(cluster, settings, proxy, backend, server);
     }
     all.into_iter().map(|need| need.opened_by(Server::Haproxy, server.source)).collect()
 }

@@ -325,3 +325,51 @@ fn replication_to_a_node_with_unread_roles_is_unknown() {
     world.on("db3").postgres = Some(Err("permission denied".to_owned()));
     assert_eq!(world.findings(), ["db1 db3:5432 unknown", "db2 db3:5432 unknown"]);
 }
+
+#[test]
+fn a_connection_string_must_follow_the_primary() {
+    let client = "client = { from = 'ssh:app', connect = 'host=10.0.0.1,10.0.0.2,10.0.0.3' }";
+    let without_attributes = World::patroni(client, &json!({}));
+    assert_eq!(
+        without_attributes.findings(),
+        ["ssh:app db2:5432 unreachable", "ssh:app db3:5432 unreachable"]
+    );
+
+    let mut one_pooler = World::with_client("host=10.0.0.1 port=6432");
+    one_pooler.pool("db1", &[("*", &["/run"])]);
+    assert_eq!(one_pooler.findings(), ["ssh:app db2:6432 unreachable", "ssh:app db3:6432 unreachable"]);
+
+    for (name, closed, is_named) in [("db1.example", 2, false), ("primary.example", 0, true)] {
+        let mut world = World::with_client(&format!("host={name}"));
+        world.on("ssh:app").names.insert(name.to_owned(), vec![ip(1)]);
+        let said = world.result().not_checked.join(" ");
+        assert_eq!(
+            (world.findings().len(), said.contains("follows a failover")),
+            (closed, is_named),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn the_next_holder_of_an_address_must_serve_it() {
+    let world = || World::with_proxy_on_each_node("host=10.0.0.50 port=5000");
+    assert_eq!(world().findings(), [""; 0]);
+    assert!(world().result().not_checked.iter().any(|line| line.starts_with("whether 10.0.0.50 moves")));
+
+    let mut mistyped = world();
+    mistyped.on("db2").listening.retain(|socket| socket.port() != 5000);
+    mistyped.on("db2").listening.push((ip(5), 5000).into());
+    assert_eq!(
+        mistyped.meets(&["ssh:app db2:5000"], &Outcome::Reset).findings(),
+        ["ssh:app db2:5000 refused"]
+    );
+
+    let mut by_http = world();
+    by_http.on("db2").haproxies = vec![HaproxyConfig::parse(&format!("defaults\nmode http\n{HAPROXY_CFG}"))];
+    assert_eq!(by_http.findings(), ["ssh:app db2:5000 unreachable"]);
+
+    let mut unheld = world();
+    unheld.on("db1").addresses.clear();
+    assert_eq!(unheld.drops(&["ssh:app 10.0.0.50:5000"]).findings(), ["ssh:app 10.0.0.50:5000 timed-out"]);
+}

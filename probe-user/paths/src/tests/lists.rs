@@ -55,15 +55,9 @@ fn a_pooler_that_names_the_primary_needs_each_node() {
 
 #[test]
 fn a_stopped_haproxy_keeps_its_paths() {
-    let on_each_node = "haproxy = { primary = '10.0.0.50:5000', proxies = {} }
-        client = { from = 'ssh:app', connect = 'host=10.0.0.50 port=5000' }";
-    let mut world = World::patroni(on_each_node, &json!({}));
-    for node in ["db1", "db2", "db3"] {
-        world.on(node).haproxies =
-            vec![HaproxyConfig::parse(&format!("{HAPROXY_CFG}server three 10.0.0.3:5432"))];
-    }
-    world.on("db1").addresses.push(ip(50));
+    let mut world = World::with_proxy_on_each_node("host=10.0.0.50 port=5000");
     let healthy = world.paths().len();
+    assert_eq!(world.listed(5000), "ssh:app>db1 ssh:app>db2 ssh:app>db3");
     world.on("db3").listening.retain(|socket| socket.port() != 5000);
     world.on("db3").stopped.push(netsplit_model::cluster::Server::Haproxy);
     let world = world.meets(&["ssh:app db3:5000"], &Outcome::Reset);

@@ -78,6 +78,8 @@ fn the_configuration_of_a_pooler_must_serve_the_client() {
     let mut world = pooled();
     world.pool("db2", &[("shop", &["/run"]), ("reports", &["10.0.0.2", "10.0.0.3"])]);
     assert_eq!(world.findings(), [""; 0], "a list of standbys needs no primary");
+    world.on("db3").poolers[0].databases[0].database = Some("postgres".to_owned());
+    assert_eq!(world.findings(), ["ha db3:6432 unreachable"]);
 }
 
 #[test]

@@ -49,6 +49,7 @@ fn route(connect: &str) -> ClientRoute {
     let login = read.user.clone().zip(read.dbname.clone()).ok_or("no user".to_owned());
     ClientRoute {
         hosts: Endpoint::of_hosts(read.hosts()),
+        looks_for_primary: read.wanted != libpq::SessionKind::Any,
         login: login.map(|(user, database)| ClientLogin { user, database, tls: ClientTls::Never }),
         password: None,
     }
@@ -121,7 +122,27 @@ impl World {
     }
 
     fn with_client(connect: &str) -> Self {
-        Self::patroni(&format!("client = {{ from = 'ssh:app', connect = '{connect}' }}"), &json!({}))
+        Self::patroni(
+            &format!(
+                "client = {{ from = 'ssh:app', connect = '{connect} target_session_attrs=read-write' }}"
+            ),
+            &json!({}),
+        )
+    }
+
+    /// Each node has an `HAProxy`, and db1 holds their address.
+    fn with_proxy_on_each_node(connect: &str) -> Self {
+        let tables = format!(
+            "virtual_address = '10.0.0.50'\nhaproxy = {{ primary = '10.0.0.50:5000', proxies = {{}} }}
+            client = {{ from = 'ssh:app', connect = '{connect}' }}"
+        );
+        let mut world = Self::patroni(&tables, &json!({}));
+        for node in ["db1", "db2", "db3"] {
+            world.on(node).haproxies =
+                vec![HaproxyConfig::parse(&format!("{HAPROXY_CFG}server three 10.0.0.3:5432"))];
+        }
+        world.on("db1").addresses.push(ip(50));
+        world
     }
 
     fn on(&mut self, machine: &str) -> &mut MachineFacts {

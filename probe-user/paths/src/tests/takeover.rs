@@ -94,3 +94,37 @@ fn a_virtual_address_needs_one_holder_and_a_next_one() {
     world.on("db1").stopped.push(Server::KEEPALIVED);
     assert_eq!(world.warnings(), "", "another program moves the address");
 }
+
+#[test]
+fn clients_must_know_more_than_one_node() {
+    let warnings = |connect| World::with_proxy_on_each_node(connect).warnings();
+    assert!(
+        warnings("host=10.0.0.3 port=5000")
+            .starts_with("The clients on ssh:app know only the address of db3")
+    );
+    assert_eq!(["host=10.0.0.50 port=5000", "host=10.0.0.2,10.0.0.3 port=5000"].map(warnings), ["", ""]);
+}
+
+#[test]
+fn the_store_must_work_without_the_machine_of_the_primary() {
+    let mut world = World::plain();
+    world.on("db1").store_trouble = Some("ALARM NOSPACE".to_owned());
+    assert_eq!(world.warnings(), "", "other nodes have a healthy member");
+    for node in ["db2", "db3"] {
+        world.on(node).store_trouble = Some("ALARM NOSPACE".to_owned());
+    }
+    assert!(world.able().is_empty() && world.warnings().contains("not healthy (ALARM NOSPACE)"));
+
+    let mut world = World::plain();
+    world.facts.values_mut().for_each(|facts| facts.store_members.truncate(2));
+    assert!(world.warnings().starts_with("If the machine of db1 fails, the DCS loses its quorum"));
+}
+
+#[test]
+fn strict_mode_needs_a_third_node_after_a_takeover() {
+    let mut world = World::patroni("", &json!({"synchronous_mode": true, "synchronous_mode_strict": true}));
+    world.patroni_on("db2").own.is_synchronous = true;
+    assert_eq!(world.warnings(), "");
+    world.inventory.nodes.truncate(2);
+    assert!(world.warnings().starts_with("After a takeover, no standby is left"));
+}

@@ -62,7 +62,10 @@ impl Row {
         let has_code = !self.check_status.starts_with('*');
         let other_role = (self.status == "DOWN").then_some(CheckAnswer::OtherRole);
         match self.check_status.trim_start_matches("* ") {
-            "L7OK" => (self.status == "UP").then_some(CheckAnswer::Passes),
+            // It can also follow another server, or have no check.
+            "L7OK" | "L6OK" | "L4OK" | "PROCOK" | "" => {
+                ["UP", "no check"].contains(&&*self.status).then_some(CheckAnswer::Passes)
+            }
             // `expect string` has not found its text.
             "L7RSP" if self.last_chk.contains("content") => other_role,
             "L7STS" if ["200", "503"].contains(&&*self.check_code) => other_role,

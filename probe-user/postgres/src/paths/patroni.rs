@@ -37,10 +37,14 @@ pub(super) async fn read(cluster: &Inventory, node: &Node, access: &Access, fact
     match PatroniConfig::of(node) {
         Ok(config) => {
             let api = access.rest(node);
-            let (patroni, members) =
-                tokio::join!(describe(cluster, node, &config, &api), store::members(cluster, node, &config));
+            let (patroni, members, trouble) = tokio::join!(
+                describe(cluster, node, &config, &api),
+                store::members(cluster, node, &config),
+                store::trouble(node, &config)
+            );
             facts.patroni = Some(Ok(patroni));
             facts.store_members = members;
+            facts.store_trouble = trouble;
         }
         Err(error) => facts.patroni = Some(Err(in_a_line(&error))),
     }

@@ -130,16 +130,31 @@ async fn etcd_members(cluster: &Inventory, of_patroni: &[Endpoint]) -> Vec<EtcdM
     answers.into_iter().flatten().flatten().next().unwrap_or_default()
 }
 
+/// Returns etcd's reason if no member that answers is healthy. A full etcd still serves reads and renews leases, but takes no new leader key.
+pub(super) async fn trouble(node: &Node, config: &PatroniConfig) -> Option<String> {
+    let StoreClient { kind, endpoints, .. } = client(node, config);
+    kind.filter(|kind| kind.is_etcd())?;
+    let answers: Vec<Value> = answers(config, &endpoints, "/health").await;
+    if answers.iter().any(|answer| answer["health"] != "false") {
+        return None;
+    }
+    Some(answers.first()?["reason"].as_str().unwrap_or_default().to_owned())
+}
+
 async fn first_answer<T: DeserializeOwned>(
     config: &PatroniConfig,
     endpoints: &[Endpoint],
     path: &str,
 ) -> Option<T> {
-    let tls = for_store(config).tls(None).ok()?;
-    let client =
-        http(Some(&tls)).redirect(reqwest::redirect::Policy::none()).timeout(ANSWER_TIMEOUT).build().ok()?;
+    answers(config, endpoints, path).await.into_iter().next()
+}
+
+async fn answers<T: DeserializeOwned>(config: &PatroniConfig, endpoints: &[Endpoint], path: &str) -> Vec<T> {
+    let Ok(tls) = for_store(config).tls(None) else { return Vec::new() };
+    let client = http(Some(&tls)).redirect(reqwest::redirect::Policy::none()).timeout(ANSWER_TIMEOUT).build();
+    let Ok(client) = client else { return Vec::new() };
     let ask = async |endpoint| client.get(url(endpoint) + path).send().await?.json().await;
-    join_all(endpoints.iter().map(ask)).await.into_iter().flatten().next()
+    join_all(endpoints.iter().map(ask)).await.into_iter().flatten().collect()
 }
 
 /// Reads the members from the configuration of a `ZooKeeper` that runs on the machine.

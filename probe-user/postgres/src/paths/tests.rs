@@ -148,6 +148,7 @@ p,f,DOWN,* L7STS,0,,
 p,g,DOWN,L7RSP,,HTTP content check did not match,
 p,h,DOWN,L7RSP,,,
 p,i,DOWN 1/2,L7OK,200,,
+p,j,UP,L4OK,,,
 
 ";
     let checks = super::checks::checks_in(answer)
@@ -155,7 +156,7 @@ p,i,DOWN 1/2,L7OK,200,,
         .map(|check| format!("{} {:?}", check.server, check.answer));
     assert_eq!(
         checks.collect::<Vec<_>>(),
-        ["a Passes", "b OtherRole", "d Broken", "e Broken", "g OtherRole", "h Broken"]
+        ["a Passes", "b OtherRole", "d Broken", "e Broken", "g OtherRole", "h Broken", "j Passes"]
     );
 }
 

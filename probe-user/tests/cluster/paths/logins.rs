@@ -35,7 +35,9 @@ impl Cluster {
 
     fn failed_logins(&self) -> usize {
         let logs = self.lab.inventory().nodes.iter().map(|node| match &node.patroni_log {
-            Some(LogLocation::File(file)) => fs::read_to_string(file).unwrap(),
+            Some(LogLocation::File(file)) => {
+                fs::read_to_string(file.with_file_name("postgresql.log")).unwrap()
+            }
             other => panic!("{other:?}"),
         });
         logs.collect::<String>().matches("authentication failed").count()
@@ -54,20 +56,20 @@ fn a_login_goes_through_each_pooler_and_a_stopped_server_keeps_its_paths() {
     let (healthy, code) = cluster.result(&["--login", "--strict"]);
     assert_eq!((code, &healthy["could_take_over"]), (0, &json!([a, b])), "{healthy:#}");
 
-    // Only a whole login and its query meet this setting.
-    cluster
-        .change_pooler(a, |config| config.replace("auth_type = any", "auth_type = any\ndisable_pqexec = 1"));
+    // The pooler has no list of users, which only a whole login shows.
+    cluster.change_pooler(a, |config| config.replace("auth_type = any", "auth_type = md5"));
     poll_until("the refusal", || cluster.result(LOG_IN).1 == 1);
     assert_eq!(cluster.result(&[]).1, 0);
     assert!(cluster.psql("mon", &format!("host={} port=6432", super::address(a)), "SELECT 1").is_none());
-    cluster.change_pooler(a, |config| config.replace("disable_pqexec = 1", "disable_pqexec = 0"));
+    cluster.change_pooler(a, |config| config.replace("auth_type = md5", "auth_type = any"));
 
-    cluster.change_pooler(b, |config| config.replace("port=5432", "port=5432 dbname=template1"));
+    cluster.ask(&cluster.primary, "CREATE ROLE pool LOGIN").unwrap();
+    cluster.change_pooler(b, |config| config.replace("user=postgres", "user=pool"));
     let file = cluster.ask(b, "SHOW hba_file").unwrap();
-    fs::write(&file, format!("local template1 all reject\n{}", fs::read_to_string(&file).unwrap())).unwrap();
+    fs::write(&file, format!("local all pool reject\n{}", fs::read_to_string(&file).unwrap())).unwrap();
     cluster.ask(b, "SELECT pg_reload_conf()");
     assert_eq!(cluster.findings("state"), ["B B:5432 denied"]);
-    cluster.change_pooler(b, |config| config.replace(" dbname=template1", ""));
+    cluster.change_pooler(b, |config| config.replace("user=pool", "user=postgres"));
 
     cluster.lab.patronictl(&["pause", "--wait"]);
     let (paused, code) = cluster.result(&[]);

@@ -331,6 +331,16 @@ fn with_a_leader_and_no_writes() -> Story {
 }
 
 #[test]
+fn the_loss_of_the_address_counts_although_nothing_changes_after_it() {
+    let story = with_a_leader_and_no_writes()
+        .set_up(|it| it.haproxy = Some(true))
+        .tell(-9.0, "pg2", Source::Agent, Some(HeldAddresses([[10, 0, 0, 5].into()].into())))
+        .tell(1.5, "pg2", Source::Agent, Some(HeldAddresses::default()));
+    let said = said(&routed(story, APP, "host=db", Patience::NEVER));
+    assert!(said.contains("No machine held the virtual address 10.0.0.5"), "{said}");
+}
+
+#[test]
 fn an_outage_after_two_holders_names_the_one_that_gave_the_address_up() {
     let said = |second_holder_since| {
         let held = || Some(HeldAddresses([[10, 0, 0, 5].into()].into()));

@@ -4,7 +4,7 @@ use std::fs;
 
 use super::{Operator, Own, client, read, ssl};
 use netsplit_model::{
-    libpq::{Parameters, SslMode},
+    libpq::{Parameters, SessionKind, SslMode},
     paths::{ClientLogin, ClientRoute, ClientTls, Endpoint, Password},
 };
 
@@ -12,10 +12,12 @@ use netsplit_model::{
 pub(in crate::access) fn described(text: &str, own: &Own<'_>) -> Result<ClientRoute, String> {
     let parameters = read(text)?;
     let hosts = Endpoint::of_hosts(parameters.hosts());
-    Ok(match login(text, &parameters, own) {
-        Ok((login, password)) => ClientRoute { hosts, login: Ok(login), password },
-        Err(why) => ClientRoute { hosts, login: Err(why), password: None },
-    })
+    let looks_for_primary = matches!(parameters.wanted, SessionKind::ReadWrite | SessionKind::Primary);
+    let (login, password) = match login(text, &parameters, own) {
+        Ok((login, password)) => (Ok(login), password),
+        Err(why) => (Err(why), None),
+    };
+    Ok(ClientRoute { hosts, looks_for_primary, login, password })
 }
 
 fn login(

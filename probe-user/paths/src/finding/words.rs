@@ -1,183 +1,11 @@
-//! Why a path is not open, and the words for that.
+//! What a finding says: what was seen, and the fix.
 
 use std::net::IpAddr;
 
-use crate::result::{Cause, PathState};
-use netsplit_model::{
-    cluster::{Server, ServerTrait},
-    document::in_a_row,
-    paths::HbaLogin,
-};
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Finding {
-    Dropped,
-    /// No answer came from a machine that netsplit has not seen alive.
-    Silent,
-    Stalled,
-    Rejected,
-    /// A RST came, although the server listens.
-    ResetOnTheWay,
-    /// A RST came from a machine whose sockets are unknown.
-    Reset,
-    Closed,
-    NotListening {
-        stopped: Vec<Server>,
-    },
-    ListensElsewhere(Vec<IpAddr>),
-    NoRoute,
-    Unresolved(String),
-    OtherMachine {
-        host: String,
-        address: IpAddr,
-        machine: String,
-    },
-    NoServer {
-        entry: u16,
-    },
-    NotListed,
-    Denied(String),
-    /// The file refuses a login that the running server still admits.
-    DeniedAfterReload(HbaLogin, Option<IpAddr>),
-    LoginFailed(String),
-    LoginStalled,
-    ArrivesAtStandby(String),
-    ArrivesOutside,
-    ArrivalUnknown,
-    /// netsplit cannot try the client's login, for this reason.
-    NoLogin(String),
-    /// A whole login was left out, because none with its password has worked.
-    PasswordUnproven,
-    OwnLoginRefused(String),
-    /// The folder has no socket of the running PostgreSQL.
-    NoSocket(String),
-    NotInPooler(String),
-    PoolerTakesTurns(String),
-    PoolerDown,
-    StandbyGetsWriters(String),
-    NotInAllowlist(IpAddr),
-    NoClientCertificate,
-    Server {
-        backend: String,
-        server_trait: ServerTrait,
-    },
-    NoCheckPort {
-        backend: String,
-    },
-    BrokenCheck(String),
-    LargePacketsLost,
-    ListensElsewhereSoon(String),
-    DeniedByTls(String),
-    DeniedLocally(HbaLogin, Option<IpAddr>),
-    InvalidHba(String),
-    NoRight(HbaLogin),
-    OtherPassword {
-        user: String,
-        than: String,
-    },
-    OtherRestLogin,
-    NoLineForClients(IpAddr),
-    ProxyDown,
-    NotAmongPeers,
-    SourceUnknown(IpAddr),
-    NoPassword {
-        user: String,
-        method: String,
-    },
-    PoolerLeadsAway(String),
-    PoolerUnread,
-    ProxySilent,
-    NoOwnSession(String),
-    NotEntered(String),
-    NotTried(String),
-    NotInInventory,
-    PatroniUnread(String),
-    ProxyUnread,
-    HbaUnread,
-    StoreWithoutTransport,
-    StoreUnnamed,
-    MembersUnknown,
-    ForeignAddress(String),
-    /// A RST came from a port that may be closed in the node's present role.
-    RoleUnknown,
-    OnlyUdp,
-    /// A firewall admits clients only at the address that moves.
-    OnlyAtEntry,
-}
+use super::Finding;
+use netsplit_model::{cluster::ServerTrait, document::in_a_row};
 
 impl Finding {
-    pub(crate) fn state(&self) -> PathState {
-        self.class().map_or(PathState::Unknown, |(state, _)| state)
-    }
-
-    pub(crate) fn cause(&self) -> Option<Cause> {
-        self.class().map(|(_, cause)| cause)
-    }
-
-    fn class(&self) -> Option<(PathState, Cause)> {
-        Some(match self {
-            Self::Dropped | Self::LargePacketsLost => (PathState::TimedOut, Cause::Network),
-            Self::Silent | Self::Stalled | Self::LoginStalled => (PathState::TimedOut, Cause::Unknown),
-            Self::Rejected | Self::ResetOnTheWay => (PathState::Refused, Cause::Network),
-            Self::Reset | Self::Closed => (PathState::Refused, Cause::Unknown),
-            Self::NotListening { .. } | Self::ProxyDown | Self::PoolerDown => {
-                (PathState::Refused, Cause::ServerDown)
-            }
-            Self::ListensElsewhere(_) | Self::ListensElsewhereSoon(_) | Self::NoSocket(_) => {
-                (PathState::Refused, Cause::Configuration)
-            }
-            Self::NoRoute => (PathState::Unreachable, Cause::Network),
-            Self::Unresolved(_)
-            | Self::OtherMachine { .. }
-            | Self::NoServer { .. }
-            | Self::NotListed
-            | Self::PoolerLeadsAway(_)
-            | Self::PoolerTakesTurns(_)
-            | Self::StandbyGetsWriters(_)
-            | Self::ArrivesAtStandby(_)
-            | Self::ArrivesOutside
-            | Self::NotAmongPeers => (PathState::Unreachable, Cause::Configuration),
-            Self::Denied(_)
-            | Self::DeniedAfterReload(..)
-            | Self::LoginFailed(_)
-            | Self::OwnLoginRefused(_)
-            | Self::NotInPooler(_)
-            | Self::NotInAllowlist(_)
-            | Self::NoClientCertificate
-            | Self::Server { .. }
-            | Self::NoCheckPort { .. }
-            | Self::BrokenCheck(_)
-            | Self::DeniedByTls(_)
-            | Self::DeniedLocally(..)
-            | Self::InvalidHba(_)
-            | Self::NoRight(_)
-            | Self::NoPassword { .. }
-            | Self::NoLineForClients(_)
-            | Self::OtherPassword { .. }
-            | Self::OtherRestLogin => (PathState::Denied, Cause::Configuration),
-            Self::NotEntered(_)
-            | Self::NotTried(_)
-            | Self::NotInInventory
-            | Self::PatroniUnread(_)
-            | Self::ProxyUnread
-            | Self::HbaUnread
-            | Self::StoreWithoutTransport
-            | Self::StoreUnnamed
-            | Self::MembersUnknown
-            | Self::ForeignAddress(_)
-            | Self::RoleUnknown
-            | Self::OnlyUdp
-            | Self::PoolerUnread
-            | Self::SourceUnknown(_)
-            | Self::ProxySilent
-            | Self::NoOwnSession(_)
-            | Self::NoLogin(_)
-            | Self::PasswordUnproven
-            | Self::ArrivalUnknown
-            | Self::OnlyAtEntry => return None,
-        })
-    }
-
     #[expect(clippy::too_many_lines, reason = "one sentence for each finding")]
     pub(crate) fn seen(&self, from: &str, to: &str, port: u16) -> String {
         match self {
@@ -235,7 +63,7 @@ impl Finding {
             }
             Self::NoLogin(why) => format!("netsplit cannot try the login of the client: {why}"),
             Self::PasswordUnproven => {
-                "netsplit has left this login out, because the first one did not work".to_owned()
+                "netsplit has left this login out, because an earlier one did not work".to_owned()
             }
             Self::OwnLoginRefused(words) => format!("PostgreSQL refuses Patroni's own login: {words}"),
             Self::NoSocket(folder) => {
@@ -247,7 +75,18 @@ impl Finding {
             Self::PoolerTakesTurns(database) => {
                 format!("pgbouncer takes the hosts of `{database}` in turn, and so sends writers to standbys")
             }
-            Self::PoolerDown => format!("pgbouncer does not run on {from}"),
+            Self::PoolerHasOtherDatabase(database) => {
+                format!("pgbouncer leads the client to the database `{database}`, unlike on the primary")
+            }
+            Self::NoSessionAttributes => {
+                "the client stays at the first host that answers, also at a standby".to_owned()
+            }
+            Self::ClosedByProxy => {
+                format!("HAProxy on {to} takes the connection, and closes it without an answer")
+            }
+            Self::ProxyLeadsNowhere => {
+                format!("no section of HAProxy on {to} leads from that port to this cluster by TCP")
+            }
             Self::StandbyGetsWriters(backend) => {
                 format!("a standby passes the health check of HAProxy's `{backend}`, and so gets writers")
             }
@@ -286,7 +125,7 @@ impl Finding {
             Self::NoLineForClients(source) | Self::SourceUnknown(source) => {
                 format!("pg_hba.conf admits no client from {source}")
             }
-            Self::ProxyDown => format!("HAProxy does not run on {from}"),
+            Self::ClientDown(program) => format!("{program} does not run on {from}"),
             Self::NotAmongPeers => format!("the list of members on {from} lacks {to}"),
             Self::NoPassword { user, method } => {
                 format!("the role `{user}` has no password that `{method}` can check")
@@ -329,18 +168,21 @@ impl Finding {
         }
     }
 
+    #[expect(clippy::too_many_lines, reason = "one sentence for each finding")]
     pub(crate) fn fix(&self, from: &str, to: &str) -> String {
         let fix = match self {
             Self::NotListening { stopped } if !stopped.is_empty() => {
                 return format!("start {} on {to}", listed(stopped));
             }
-            Self::ProxyDown => return format!("start HAProxy on {from}"),
-            Self::PoolerDown => return format!("start pgbouncer on {from}"),
+            Self::ClientDown(program) => return format!("start {program} on {from}"),
+            Self::NoSessionAttributes => "add `target_session_attrs=read-write` to the connection string",
+            Self::ClosedByProxy => "mend its path to the primary if that is closed; otherwise read its log",
+            Self::ProxyLeadsNowhere => "correct `mode` and the servers in haproxy.cfg, and reload HAProxy",
             Self::NotInAllowlist(source) if source.to_canonical() != *source => {
                 "write `0.0.0.0` in `restapi.listen`, or add the addresses in this form"
             }
             Self::LoginFailed(_) => {
-                "check the client's password, and read the logs of the pooler and of PostgreSQL"
+                "compare the client's password with that of the role, and with a pooler's own list of users; their logs say more"
             }
             Self::LoginStalled => {
                 "read the pooler's log: it may fail to log in to PostgreSQL, or have no free connection"
@@ -349,7 +191,7 @@ impl Finding {
                 "correct the servers of the pooler or the proxy"
             }
             Self::NoLogin(_) => "correct `connect`, or leave `--login` out",
-            Self::PasswordUnproven => "mend the first login",
+            Self::PasswordUnproven => "mend the login that has failed",
             Self::OwnLoginRefused(_) => {
                 "correct the superuser's password in Patroni's configuration, or pg_hba.conf"
             }
@@ -400,7 +242,9 @@ impl Finding {
                 "add a line for it; if NAT changes this address, check the file by hand"
             }
             Self::NoPassword { .. } => "set the password again, with `password_encryption = scram-sha-256`",
-            Self::PoolerLeadsAway(_) | Self::PoolerUnread => "correct [databases] of pgbouncer",
+            Self::PoolerLeadsAway(_) | Self::PoolerUnread | Self::PoolerHasOtherDatabase(_) => {
+                "correct [databases] of pgbouncer"
+            }
             Self::ProxySilent => "look whether HAProxy hangs",
             Self::NoOwnSession(_) => "start PostgreSQL, or correct pg_hba.conf or `socket_dir`",
             Self::NotEntered(_) => "start the machine, or correct its `transport`; netsplit needs root there",

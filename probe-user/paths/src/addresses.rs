@@ -1,0 +1,134 @@
+//! Whether the address at which clients enter would lead them to the next primary.
+
+use std::{collections::BTreeSet, net::IpAddr};
+
+use crate::{
+    cluster::KnownCluster,
+    need::{Carries, Need, Purpose},
+    result::{Warning, WarningKind},
+    settings::Settings,
+};
+use netsplit_model::{cluster::Server, document::in_a_row};
+
+pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Vec<Warning> {
+    let mut texts = Vec::new();
+    for address in virtual_addresses(cluster, needs) {
+        match holders(cluster, address)[..] {
+            [] => texts.extend(without_holder(cluster, needs, address)),
+            [holder] => {
+                texts.extend(at_a_standby(cluster, settings, needs, address, holder));
+                texts.extend(without_keepalived(cluster, needs, address, holder));
+            }
+            ref several => texts.push(format!(
+                "{} hold the virtual address {address} at once. Look whether a firewall stops VRRP.",
+                in_a_row(several.iter().copied(), "and")
+            )),
+        }
+    }
+    texts.extend(bound_to_one_node(cluster, needs));
+    texts.into_iter().map(|text| Warning::new(WarningKind::VirtualAddress, text)).collect()
+}
+
+/// netsplit cannot move an address, or change a name.
+pub(crate) fn not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<String> {
+    let mut all = BTreeSet::new();
+    for address in virtual_addresses(cluster, needs) {
+        all.insert(format!(
+            "whether {address} moves when its holder fails, and the next holder serves clients there"
+        ));
+    }
+    // Kubernetes itself changes a Service.
+    if cluster.inventory.pods().is_empty() {
+        for need in needs.iter().filter(|need| need.purpose == Purpose::FollowedPrimary) {
+            if let Carries::Application(_) = need.carries {
+                all.insert(format!(
+                    "whether the name that the clients on {} use follows a failover",
+                    need.from
+                ));
+            }
+        }
+    }
+    all.into_iter().collect()
+}
+
+fn virtual_addresses(cluster: &KnownCluster, needs: &[Need]) -> BTreeSet<IpAddr> {
+    let mut all = BTreeSet::from_iter(cluster.inventory.virtual_address);
+    for need in needs {
+        if let Purpose::VirtualAddress(address) = need.purpose {
+            all.insert(address);
+        }
+    }
+    all
+}
+
+fn holders(cluster: &KnownCluster, address: IpAddr) -> Vec<&str> {
+    let mut all: Vec<_> = cluster.inventory.machines().iter().map(|machine| machine.name.as_str()).collect();
+    all.retain(|machine| cluster.facts(machine).is_some_and(|facts| facts.addresses.contains(&address)));
+    all
+}
+
+/// The address can be on a machine that the inventory lacks, or that netsplit could not enter.
+fn without_holder(cluster: &KnownCluster, needs: &[Need], address: IpAddr) -> Option<String> {
+    let answers = needs.iter().any(|need| need.finding.is_none() && cluster.leads_to(need, address));
+    let are_all_seen =
+        cluster.inventory.machines().iter().all(|machine| cluster.facts(&machine.name).is_some());
+    (are_all_seen && !answers)
+        .then(|| format!("No machine of the inventory holds the virtual address {address}."))
+}
+
+fn at_a_standby(
+    cluster: &KnownCluster,
+    settings: &Settings,
+    needs: &[Need],
+    address: IpAddr,
+    holder: &str,
+) -> Option<String> {
+    if settings.primary.as_deref()? == holder {
+        return None;
+    }
+    let mut entries =
+        needs.iter().filter(|need| need.purpose == Purpose::Entry && cluster.leads_to(need, address));
+    entries
+        .any(|entry| cluster.ends_on_its_node(holder, entry.port))
+        .then(|| format!("The standby {holder} holds the virtual address {address}, at which clients write."))
+}
+
+fn without_keepalived(
+    cluster: &KnownCluster,
+    needs: &[Need],
+    address: IpAddr,
+    holder: &str,
+) -> Option<String> {
+    // Another program moves the address.
+    if cluster.is_stopped(holder, Server::KEEPALIVED) {
+        return None;
+    }
+    let next_holders = needs.iter().filter(|need| need.purpose == Purpose::VirtualAddress(address));
+    let mut without: BTreeSet<_> = next_holders.map(|need| &need.to).collect();
+    without.retain(|machine| cluster.is_stopped(machine, Server::KEEPALIVED));
+    (!without.is_empty()).then(|| {
+        format!("keepalived does not run on {}, so {address} cannot move there.", in_a_row(without, "and"))
+    })
+}
+
+/// Finds the writers that know only the own address of one node's `HAProxy`. The machine of a node is the one that fails.
+fn bound_to_one_node(cluster: &KnownCluster, needs: &[Need]) -> BTreeSet<String> {
+    let mut all = BTreeSet::new();
+    for need in needs.iter().filter(|need| need.purpose == Purpose::Entry && need.from != need.to) {
+        let (Carries::Application(_), Some(node)) = (&need.carries, cluster.inventory.node(&need.to)) else {
+            continue;
+        };
+        let mut of_client =
+            needs.iter().filter(|other| other.from == need.from && other.carries == need.carries);
+        let is_played = cluster.stand_in().is_some_and(|(observer, _)| observer == need.from);
+        if !is_played
+            && cluster.is_haproxy(&need.to, need.port)
+            && cluster.leads_to(need, node.address)
+            && of_client.all(|other| other.to == need.to)
+        {
+            let Need { from, to, .. } = need;
+            all.insert(format!("The clients on {from} know only the address of {to}, and cannot connect if that machine fails."));
+        }
+    }
+    all
+}

@@ -1,0 +1,186 @@
+//! Why a path is not open.
+
+mod words;
+
+use std::net::IpAddr;
+
+use crate::result::{Cause, PathState};
+use netsplit_model::{
+    cluster::{Server, ServerTrait},
+    paths::HbaLogin,
+};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Finding {
+    Dropped,
+    /// No answer came from a machine that netsplit has not seen alive.
+    Silent,
+    Stalled,
+    Rejected,
+    /// A RST came, although the server listens.
+    ResetOnTheWay,
+    /// A RST came from a machine whose sockets are unknown.
+    Reset,
+    Closed,
+    NotListening {
+        stopped: Vec<Server>,
+    },
+    ListensElsewhere(Vec<IpAddr>),
+    NoRoute,
+    Unresolved(String),
+    OtherMachine {
+        host: String,
+        address: IpAddr,
+        machine: String,
+    },
+    NoServer {
+        entry: u16,
+    },
+    NotListed,
+    Denied(String),
+    /// The file refuses a login that the running server still admits.
+    DeniedAfterReload(HbaLogin, Option<IpAddr>),
+    LoginFailed(String),
+    LoginStalled,
+    ArrivesAtStandby(String),
+    ArrivesOutside,
+    ArrivalUnknown,
+    /// netsplit cannot try the client's login, for this reason.
+    NoLogin(String),
+    /// A whole login was left out, because it could fail as an earlier one has.
+    PasswordUnproven,
+    OwnLoginRefused(String),
+    /// The folder has no socket of the running PostgreSQL.
+    NoSocket(String),
+    NotInPooler(String),
+    PoolerTakesTurns(String),
+    PoolerHasOtherDatabase(String),
+    NoSessionAttributes,
+    ClosedByProxy,
+    ProxyLeadsNowhere,
+    StandbyGetsWriters(String),
+    NotInAllowlist(IpAddr),
+    NoClientCertificate,
+    Server {
+        backend: String,
+        server_trait: ServerTrait,
+    },
+    NoCheckPort {
+        backend: String,
+    },
+    BrokenCheck(String),
+    LargePacketsLost,
+    ListensElsewhereSoon(String),
+    DeniedByTls(String),
+    DeniedLocally(HbaLogin, Option<IpAddr>),
+    InvalidHba(String),
+    NoRight(HbaLogin),
+    OtherPassword {
+        user: String,
+        than: String,
+    },
+    OtherRestLogin,
+    NoLineForClients(IpAddr),
+    /// The program that would connect does not run.
+    ClientDown(Server),
+    NotAmongPeers,
+    SourceUnknown(IpAddr),
+    NoPassword {
+        user: String,
+        method: String,
+    },
+    PoolerLeadsAway(String),
+    PoolerUnread,
+    ProxySilent,
+    NoOwnSession(String),
+    NotEntered(String),
+    NotTried(String),
+    NotInInventory,
+    PatroniUnread(String),
+    ProxyUnread,
+    HbaUnread,
+    StoreWithoutTransport,
+    StoreUnnamed,
+    MembersUnknown,
+    ForeignAddress(String),
+    /// A RST came from a port that may be closed in the node's present role.
+    RoleUnknown,
+    OnlyUdp,
+    /// A firewall admits clients only at the address that moves.
+    OnlyAtEntry,
+}
+
+impl Finding {
+    pub(crate) fn state(&self) -> PathState {
+        self.class().map_or(PathState::Unknown, |(state, _)| state)
+    }
+
+    pub(crate) fn cause(&self) -> Option<Cause> {
+        self.class().map(|(_, cause)| cause)
+    }
+
+    fn class(&self) -> Option<(PathState, Cause)> {
+        Some(match self {
+            Self::Dropped | Self::LargePacketsLost => (PathState::TimedOut, Cause::Network),
+            Self::Silent | Self::Stalled | Self::LoginStalled => (PathState::TimedOut, Cause::Unknown),
+            Self::Rejected | Self::ResetOnTheWay => (PathState::Refused, Cause::Network),
+            Self::Reset | Self::Closed | Self::ClosedByProxy => (PathState::Refused, Cause::Unknown),
+            Self::NotListening { .. } | Self::ClientDown(_) => (PathState::Refused, Cause::ServerDown),
+            Self::ListensElsewhere(_) | Self::ListensElsewhereSoon(_) | Self::NoSocket(_) => {
+                (PathState::Refused, Cause::Configuration)
+            }
+            Self::NoRoute => (PathState::Unreachable, Cause::Network),
+            Self::Unresolved(_)
+            | Self::OtherMachine { .. }
+            | Self::NoServer { .. }
+            | Self::NotListed
+            | Self::PoolerLeadsAway(_)
+            | Self::PoolerTakesTurns(_)
+            | Self::PoolerHasOtherDatabase(_)
+            | Self::NoSessionAttributes
+            | Self::ProxyLeadsNowhere
+            | Self::StandbyGetsWriters(_)
+            | Self::ArrivesAtStandby(_)
+            | Self::ArrivesOutside
+            | Self::NotAmongPeers => (PathState::Unreachable, Cause::Configuration),
+            Self::Denied(_)
+            | Self::DeniedAfterReload(..)
+            | Self::LoginFailed(_)
+            | Self::OwnLoginRefused(_)
+            | Self::NotInPooler(_)
+            | Self::NotInAllowlist(_)
+            | Self::NoClientCertificate
+            | Self::Server { .. }
+            | Self::NoCheckPort { .. }
+            | Self::BrokenCheck(_)
+            | Self::DeniedByTls(_)
+            | Self::DeniedLocally(..)
+            | Self::InvalidHba(_)
+            | Self::NoRight(_)
+            | Self::NoPassword { .. }
+            | Self::NoLineForClients(_)
+            | Self::OtherPassword { .. }
+            | Self::OtherRestLogin => (PathState::Denied, Cause::Configuration),
+            Self::NotEntered(_)
+            | Self::NotTried(_)
+            | Self::NotInInventory
+            | Self::PatroniUnread(_)
+            | Self::ProxyUnread
+            | Self::HbaUnread
+            | Self::StoreWithoutTransport
+            | Self::StoreUnnamed
+            | Self::MembersUnknown
+            | Self::ForeignAddress(_)
+            | Self::RoleUnknown
+            | Self::OnlyUdp
+            | Self::PoolerUnread
+            | Self::SourceUnknown(_)
+            | Self::ProxySilent
+            | Self::NoOwnSession(_)
+            | Self::NoLogin(_)
+            | Self::PasswordUnproven
+            | Self::ArrivalUnknown
+            | Self::OnlyAtEntry => return None,
+        })
+    }
+}

@@ -16,6 +16,7 @@ use crate::{
     takeover::takeover,
 };
 use netsplit_model::{
+    clients::Does,
     cluster::Server,
     paths::{Handshake, MachineFacts, Outcome, Tried},
 };
@@ -132,7 +133,10 @@ fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &
             }
             return denial(cluster, settings, need, tried);
         }
-        Outcome::Arrived { start_time } => return wrong_arrival(cluster, settings, need, start_time),
+        Outcome::Arrived { is_read_only: true, .. } if need.carries == Carries::Login(Does::Write) => {
+            Finding::ReadOnlySession
+        }
+        Outcome::Arrived { start_time, .. } => return wrong_arrival(cluster, settings, need, start_time),
         Outcome::LoginFailed(words) => Finding::LoginFailed(words.clone()),
         Outcome::Stalled if is_whole_login => Finding::LoginStalled,
         Outcome::Reset if tried.address.is_none() && cluster.listens(&need.to, need.port) => {

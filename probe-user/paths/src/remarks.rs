@@ -74,7 +74,7 @@ pub(crate) fn poolers_not_checked(
 ) -> Option<String> {
     let primary = settings.primary.as_deref()?;
     let is_at_primary = |tried: &Tried| match &tried.outcome {
-        Outcome::Arrived { start_time } => cluster.node_started_at(start_time) == Some(primary),
+        Outcome::Arrived { start_time, .. } => cluster.node_started_at(start_time) == Some(primary),
         _ => false,
     };
     let mut poolers = BTreeSet::new();

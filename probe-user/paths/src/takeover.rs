@@ -51,6 +51,7 @@ pub(crate) fn takeover(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
             Ok(()) => {
                 takeover.able.push(node.clone());
                 takeover.warnings.extend(race.loss_of_wal(node));
+                takeover.warnings.extend(race.without_writes(node));
             }
             Err(Unmet::Maintenance) => is_paused = true,
             Err(Unmet::StoreUnhealthy) => {}
@@ -64,6 +65,7 @@ pub(crate) fn takeover(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
     if takeover.able.is_empty() {
         takeover.warnings.extend(by_design);
     }
+    takeover.warnings.extend(race.without_writes(primary));
     takeover.warnings.extend(race.without_store());
     if !takeover.able.is_empty() {
         takeover.warnings.extend(race.loss_of_quorum());
@@ -167,6 +169,12 @@ impl Race<'_> {
         let text =
             format!("etcd says that it is not healthy{reason}, so no standby could take the leader key.");
         Some(Warning::new(WarningKind::Takeover, text))
+    }
+
+    fn without_writes(&self, node: &str) -> Option<Warning> {
+        let text =
+            format!("{node} has `default_transaction_read_only`, so it takes no writes as the primary.");
+        self.cluster.postgres(node)?.is_read_only.then(|| Warning::new(WarningKind::Takeover, text))
     }
 
     fn loss_of_quorum(&self) -> Option<Warning> {

@@ -71,6 +71,8 @@ pub enum Outcome {
     /// A whole login has reached the PostgreSQL that has started at this time.
     Arrived {
         start_time: String,
+        /// Whether the session has `default_transaction_read_only`.
+        is_read_only: bool,
     },
     /// No SYN got an answer.
     Silence,

@@ -136,9 +136,12 @@ pub struct LocalLogin {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an answer of its own")]
 pub struct PostgresFacts {
     pub is_primary: bool,
     pub start_time: String,
+    /// Whether `default_transaction_read_only` is on.
+    pub is_read_only: bool,
     /// Whether it streams from another server.
     pub is_receiving: bool,
     /// The bytes of WAL that each of its standbys lacks.

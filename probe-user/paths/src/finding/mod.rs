@@ -42,6 +42,7 @@ pub(crate) enum Finding {
     DeniedAfterReload(HbaLogin, Option<IpAddr>),
     LoginFailed(String),
     LoginStalled,
+    ReadOnlySession,
     ArrivesAtStandby(String),
     ArrivesOutside,
     ArrivalUnknown,
@@ -146,6 +147,7 @@ impl Finding {
             Self::Denied(_)
             | Self::DeniedAfterReload(..)
             | Self::LoginFailed(_)
+            | Self::ReadOnlySession
             | Self::OwnLoginRefused(_)
             | Self::NotInPooler(_)
             | Self::NotInAllowlist(_)

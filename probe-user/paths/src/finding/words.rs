@@ -48,6 +48,7 @@ impl Finding {
             Self::DeniedLocally(login, source) => {
                 format!("pg_hba.conf on {to} does not admit {login} {}", place(*source))
             }
+            Self::ReadOnlySession => "the session of a writer has `default_transaction_read_only`".to_owned(),
             Self::LoginFailed(words) => format!("the login fails: {words}"),
             Self::LoginStalled => {
                 "the connection opens, but the login and a query do not end within 3 s".to_owned()
@@ -191,6 +192,9 @@ impl Finding {
                 "correct the servers of the pooler or the proxy"
             }
             Self::NoLogin(_) => "correct `connect`, or leave `--login` out",
+            Self::ReadOnlySession => {
+                "switch it off for the server, the role and the database, and in the pooler"
+            }
             Self::PasswordUnproven => "mend the login that has failed",
             Self::OwnLoginRefused(_) => {
                 "correct the superuser's password in Patroni's configuration, or pg_hba.conf"

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use super::proxies::{candidates, of_unread_proxy};
+use super::proxies::{backends_on, candidates, of_unread_proxy};
 use crate::{
     cluster::KnownCluster,
     finding::Finding,
@@ -233,6 +233,10 @@ impl Clients<'_> {
     /// Returns the paths to the `HAProxy` of each machine that can get a virtual address.
     fn to_each_holder(&self, address: IpAddr, port: u16) -> Vec<Need> {
         let purpose = Purpose::VirtualAddress(address);
+        let serves = |machine: &str| {
+            backends_on(self.cluster, machine).iter().any(|backend| backend.entry == Some(port))
+        };
+        let is_served = self.cluster.inventory.machines().iter().any(|machine| serves(&machine.name));
         let mut all = Vec::new();
         for Node { name, address: own, .. } in self.cluster.inventory.machines() {
             let is_named = self
@@ -256,10 +260,10 @@ impl Clients<'_> {
             } else {
                 at_port.is_empty() && is_named
             };
-            if can_get_it {
-                all.push(self.need(name, Endpoint::new(own, port), purpose));
-            } else if !self.cluster.is_haproxy(name, port) && self.binds(name, address, port) {
+            if is_served && !serves(name) && self.binds(name, address, port) {
                 all.push(Need::untried(self.from, name, port, purpose, Finding::ProxyLeadsNowhere));
+            } else if can_get_it {
+                all.push(self.need(name, Endpoint::new(own, port), purpose));
             }
         }
         all

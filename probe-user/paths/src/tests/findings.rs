@@ -368,6 +368,10 @@ fn the_next_holder_of_an_address_must_serve_it() {
     let mut by_http = world();
     by_http.on("db2").haproxies = vec![HaproxyConfig::parse(&format!("defaults\nmode http\n{HAPROXY_CFG}"))];
     assert_eq!(by_http.findings(), ["ssh:app db2:5000 unreachable"]);
+    let with_readers = format!("{HAPROXY_CFG}mode http\nlisten reads\nbind *:5001\nserver one 10.0.0.1:5432");
+    by_http.on("db2").haproxies = vec![HaproxyConfig::parse(&with_readers)];
+    by_http.on("db2").listening.push((ip(2), 5001).into());
+    assert_eq!(by_http.findings(), ["ssh:app db2:5000 unreachable"]);
 
     let mut unheld = world();
     unheld.on("db1").addresses.clear();

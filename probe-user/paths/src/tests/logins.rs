@@ -86,7 +86,10 @@ fn the_configuration_of_a_pooler_must_serve_the_client() {
 fn a_whole_login_must_arrive_at_its_node() {
     let arrives = |node: &str| {
         let mut world = pooled().with_login();
-        world.logins.insert("ha db2:6432".to_owned(), Outcome::Arrived { start_time: node.to_owned() });
+        world.logins.insert(
+            "ha db2:6432".to_owned(),
+            Outcome::Arrived { start_time: node.to_owned(), is_read_only: false },
+        );
         world.findings().join(", ")
     };
     let wrong = "ha db2:6432 unreachable";
@@ -105,4 +108,14 @@ fn whole_logins_begin_at_the_primary_and_need_an_open_port() {
     let logins = whole_logins(&cluster, &needs(&cluster), &|need| world.outcomes_of(&cluster, need));
     let ends: Vec<_> = logins.iter().map(|need| format!("{}>{}", need.from, need.to)).collect();
     assert_eq!(ends, ["ssh:app>ha", "ha>db1", "ha>db3"]);
+}
+
+#[test]
+fn a_writer_needs_a_session_that_can_write() {
+    let mut world = pooled().with_login();
+    let read_only = Outcome::Arrived { start_time: "db2".to_owned(), is_read_only: true };
+    world.logins.insert("ha db2:6432".to_owned(), read_only);
+    assert_eq!(world.findings(), ["ha db2:6432 denied"]);
+    world.postgres_on("db3").is_read_only = true;
+    assert!(world.result().warnings[0].text.starts_with("db3 has `default_transaction_read_only`"));
 }

@@ -228,7 +228,7 @@ impl World {
         let keys = [&need.to, &attempt.to.host].map(|to| format!("{} {to}:{}", need.from, need.port));
         let (known, usual) = if matches!(attempt.handshake, Handshake::WholeLogin { .. }) {
             let node = if need.to.starts_with("db") { &need.to } else { "db1" };
-            (&self.logins, Outcome::Arrived { start_time: node.to_owned() })
+            (&self.logins, Outcome::Arrived { start_time: node.to_owned(), is_read_only: false })
         } else {
             (&self.outcomes, Outcome::Open)
         };

@@ -96,14 +96,17 @@ pub(super) async fn complete(
         Err(error) => return failure(&error),
     };
     // The connection says goodbye and ends when its client is dropped.
-    let ask = async move { client.simple_query(&format!("SELECT {START_TIME}")).await };
+    let query = format!("SELECT {START_TIME}, current_setting('default_transaction_read_only')");
+    let ask = async move { client.simple_query(&query).await };
     match tokio::join!(ask, connection) {
         (Ok(messages), _) => {
-            let start_time = messages.iter().find_map(|message| match message {
-                SimpleQueryMessage::Row(row) => row.get(0),
+            let row = messages.iter().find_map(|message| match message {
+                SimpleQueryMessage::Row(row) => Some(row),
                 _ => None,
             });
-            Outcome::Arrived { start_time: start_time.unwrap_or_default().to_owned() }
+            let column =
+                |place: usize| row.and_then(|row| row.try_get(place).ok().flatten()).unwrap_or_default();
+            Outcome::Arrived { start_time: column(0).to_owned(), is_read_only: column(1) == "on" }
         }
         (Err(_), Err(error)) | (Err(error), Ok(())) => failure(&error),
     }

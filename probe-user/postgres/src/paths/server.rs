@@ -44,6 +44,7 @@ const QUERY: &str = "
     SELECT json_build_object(
         'is_primary', NOT pg_is_in_recovery(),
         'start_time', START_TIME,
+        'is_read_only', (SELECT reset_val = 'on' AND source = 'configuration file' FROM pg_settings WHERE name = 'default_transaction_read_only'),
         'is_receiving', EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
         'lags', (SELECT coalesce(json_object_agg(application_name, greatest(own_end - flush_lsn, 0)::bigint), '{}')
             FROM pg_stat_replication, wal WHERE flush_lsn IS NOT NULL),

@@ -71,6 +71,14 @@ fn a_login_goes_through_each_pooler_and_a_stopped_server_keeps_its_paths() {
     assert_eq!(cluster.findings("state"), ["B B:5432 denied"]);
     cluster.change_pooler(b, |config| config.replace("user=pool", "user=postgres"));
 
+    for (change, code) in
+        [("SET default_transaction_read_only = on", 1), ("RESET default_transaction_read_only", 0)]
+    {
+        cluster.ask(a, &format!("ALTER SYSTEM {change}")).unwrap();
+        cluster.ask(a, "SELECT pg_reload_conf()");
+        poll_until(change, || [LOG_IN, &["--strict"]].map(|options| cluster.result(options).1) == [code; 2]);
+    }
+
     cluster.lab.patronictl(&["pause", "--wait"]);
     let (paused, code) = cluster.result(&[]);
     assert!(

@@ -19,7 +19,7 @@ use netsplit_model::{
     cluster::Server,
     events::{EventKind, PathUse},
 };
-use netsplit_record::View;
+use netsplit_record::{RESOLUTION, View};
 use scene::Scene;
 
 /// What a write or a takeover needs, and did not have.
@@ -317,13 +317,14 @@ fn obstacles(timeline: &[Lacking], phase: &Stretch, is_wanted: impl Fn(&Missing)
             obstacle.time = whole[0].time.start..whole[whole.len() - 1].time.end;
         }
     }
-    all.retain(|obstacle| obstacle.length() >= LONG);
+    // keepalived can move an address in less than that time.
+    all.retain(|obstacle| obstacle.length() >= LONG || matches!(obstacle.missing, Missing::Address { .. }));
     all
 }
 
 /// Returns what was missing during the longest outage. What was still missing when clients wrote again was not needed, and is left out.
 fn timeline(run: &Run<'_>) -> Vec<Lacking> {
-    let Some(wait) = run.wait.filter(|wait| wait.outage.length() >= LONG) else { return Vec::new() };
+    let Some(wait) = run.wait.filter(|wait| wait.outage.length() >= RESOLUTION) else { return Vec::new() };
     let (begin, end) = (wait.outage.begin, wait.outage.end.unwrap_or(wait.outage.seen_until) + TO_NOTICE);
 
     let is_change = |kind| View::holds(kind) || matches!(kind, EventKind::Pooler | EventKind::Addresses);

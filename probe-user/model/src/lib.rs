@@ -8,6 +8,8 @@ pub mod agent;
 pub mod explain;
 #[doc(hidden)]
 pub mod paths;
+#[doc(hidden)]
+pub mod takeover;
 pub mod wire;
 
 pub use netsplit_core::{

@@ -1,6 +1,4 @@
 //! Says which standbys could take over now, by the answers of their Patroni.
-//!
-//! The conditions have the order of `is_healthiest_node` in Patroni's `ha.py`, as have those that explain the takeover of a run.
 
 use crate::{
     cluster::KnownCluster,
@@ -8,7 +6,11 @@ use crate::{
     result::{Warning, WarningKind},
     settings::Settings,
 };
-use netsplit_model::{document::in_a_row, paths::NodeStatus};
+use netsplit_model::{
+    document::in_a_row,
+    paths::NodeStatus,
+    takeover::{Condition, Quorum},
+};
 
 pub(crate) struct Takeover {
     /// The standbys that meet each condition.
@@ -47,7 +49,7 @@ pub(crate) fn takeover(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
     let mut by_design = Vec::new();
     let mut is_paused = false;
     for node in race.standbys() {
-        match race.check(node) {
+        match race.check_all(node) {
             Ok(()) => {
                 takeover.able.push(node.clone());
                 takeover.warnings.extend(race.loss_of_wal(node));
@@ -88,8 +90,45 @@ impl Race<'_> {
         self.cluster.patroni(node)?.status.as_ref()
     }
 
-    fn check(&self, node: &str) -> Result<(), Unmet> {
-        self.may_vote(node)?;
+    fn check_all(&self, node: &str) -> Result<(), Unmet> {
+        // A standby with `nofailover` may lag, or be stopped, on purpose.
+        if !self.settings.can_lead(node) {
+            return Err(Unmet::Tagged);
+        }
+        let mut result = Ok(());
+        for condition in Condition::ALL {
+            match self.check(node, condition) {
+                Ok(()) => {}
+                // Patroni can make it synchronous at any moment, so its lag matters, too.
+                Err(Unmet::NotSynchronous) => result = Err(Unmet::NotSynchronous),
+                Err(unmet) => return Err(unmet),
+            }
+        }
+        result
+    }
+
+    fn check(&self, node: &str, condition: Condition) -> Result<(), Unmet> {
+        match condition {
+            Condition::IsUp => self.is_up(node),
+            Condition::ReachesStore => self.reaches_the_store(node),
+            Condition::MayLead => self.may_lead(node),
+            Condition::HasEnoughWal => self.has_enough_wal(node),
+            // A priority only chooses among the standbys that could take over.
+            Condition::HasPriority => Ok(()),
+            Condition::GetsVotes => self.gets_its_votes(node),
+        }
+    }
+
+    fn is_up(&self, node: &str) -> Result<(), Unmet> {
+        match self.status(node) {
+            None if self.cluster.is_patroni_down(node) => Err(Unmet::PatroniDown),
+            None => Err(Unmet::NoAnswer),
+            Some(status) if !status.is_running => Err(Unmet::PostgresDown),
+            Some(_) => Ok(()),
+        }
+    }
+
+    fn reaches_the_store(&self, node: &str) -> Result<(), Unmet> {
         let status = self.status(node).ok_or(Unmet::NoAnswer)?;
         if !status.has_store || self.are_all_closed(Purpose::StoreClient, |need| need.from == node) {
             return Err(Unmet::NoStore);
@@ -97,35 +136,55 @@ impl Race<'_> {
         if self.without_store().is_some() {
             return Err(Unmet::StoreUnhealthy);
         }
+        Ok(())
+    }
+
+    fn may_lead(&self, node: &str) -> Result<(), Unmet> {
+        let status = self.status(node).ok_or(Unmet::NoAnswer)?;
+        if status.has_failed_watchdog {
+            return Err(Unmet::NoWatchdog);
+        }
         if status.is_paused {
             return Err(Unmet::Maintenance);
         }
-        if let Some(lag) = self.lag(node).filter(|lag| *lag > self.settings.maximum_lag) {
-            return Err(Unmet::Lag(lag));
+        if self.settings.is_synchronous() && !self.has_quorum_commit() && !self.is_synchronous(node) {
+            return Err(Unmet::NotSynchronous);
         }
-        if !self.settings.is_synchronous() {
-            Ok(())
-        } else if self.settings.has_quorum_commit {
-            self.gets_its_votes(node)
-        } else if self.is_synchronous(node) {
-            Ok(())
-        } else {
-            Err(Unmet::NotSynchronous)
+        Ok(())
+    }
+
+    fn has_enough_wal(&self, node: &str) -> Result<(), Unmet> {
+        match self.lag(node) {
+            Some(lag) if lag > self.settings.maximum_lag => Err(Unmet::Lag(lag)),
+            _ => Ok(()),
         }
     }
 
-    /// Checks what Patroni asks of a candidate and of a voter alike.
-    fn may_vote(&self, node: &str) -> Result<(), Unmet> {
-        if !self.settings.can_lead(node) {
-            return Err(Unmet::Tagged);
+    fn gets_its_votes(&self, node: &str) -> Result<(), Unmet> {
+        if !self.has_quorum_commit() {
+            return Ok(());
         }
-        match self.status(node) {
-            None if self.cluster.is_patroni_down(node) => Err(Unmet::PatroniDown),
-            None => Err(Unmet::NoAnswer),
-            Some(status) if !status.is_running => Err(Unmet::PostgresDown),
-            Some(status) if status.has_failed_watchdog => Err(Unmet::NoWatchdog),
-            Some(_) => Ok(()),
+        let voters: Vec<_> = self.standbys().filter(|voter| self.is_synchronous(voter)).collect();
+        let quorum = Quorum::of(voters.len(), self.settings.synchronous_node_count);
+        let reached = voters.iter().filter(|voter| self.votes_for(voter, node)).count();
+        if reached < quorum.votes_needed(self.is_synchronous(node)) {
+            return Err(Unmet::TooFewVotes);
         }
+        Ok(())
+    }
+
+    /// A member that could not lead itself gives no vote.
+    fn votes_for(&self, voter: &str, candidate: &str) -> bool {
+        let is_well =
+            self.status(voter).is_some_and(|status| status.is_running && !status.has_failed_watchdog);
+        voter != candidate
+            && is_well
+            && self.settings.can_lead(voter)
+            && !self.are_all_closed(Purpose::LeaderRace, |need| need.from == candidate && need.to == voter)
+    }
+
+    fn has_quorum_commit(&self) -> bool {
+        self.settings.is_synchronous() && self.settings.has_quorum_commit
     }
 
     fn are_all_closed(&self, purpose: Purpose, is_meant: impl Fn(&Need) -> bool) -> bool {
@@ -144,19 +203,6 @@ impl Race<'_> {
         let by_positions =
             || Some(self.status(self.primary)?.position?.saturating_sub(self.status(node)?.position?));
         listed.copied().or_else(by_positions)
-    }
-
-    /// A candidate that is no voter needs one vote more.
-    fn gets_its_votes(&self, node: &str) -> Result<(), Unmet> {
-        let voters: Vec<_> = self.standbys().filter(|voter| self.is_synchronous(voter)).collect();
-        let quorum = voters.len().saturating_sub(self.settings.synchronous_node_count);
-        let needed = quorum + usize::from(!self.is_synchronous(node));
-        let reached = voters.iter().filter(|voter| {
-            **voter != node
-                && self.may_vote(voter).is_ok()
-                && !self.are_all_closed(Purpose::LeaderRace, |need| need.from == node && need.to == ***voter)
-        });
-        if reached.count() >= needed { Ok(()) } else { Err(Unmet::TooFewVotes) }
     }
 
     /// One node can reach only a member that is cut off. So the trouble counts only if each node has seen it.

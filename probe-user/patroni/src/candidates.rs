@@ -1,4 +1,4 @@
-//! Says for each standby why it did not take over. The conditions have the order of `is_healthiest_node` in Patroni's `ha.py`.
+//! Says for each standby why it did not take over.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,7 @@ use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
     events::{LeaderKey, PathUse, SynchronousStandbys, Watched},
+    takeover::{Condition, Quorum},
 };
 use netsplit_record::{
     View,
@@ -114,17 +115,23 @@ pub(crate) fn not_elected(run: &Run<'_>) -> Option<Cause> {
 
 impl<'r> Race<'r> {
     fn unmet(&self, node: &str) -> Unmet {
-        let conditions = [
-            Self::is_up,
-            Self::reaches_the_store,
-            Self::may_lead,
-            Self::has_enough_wal,
-            Self::has_priority,
-            Self::gets_its_votes,
-        ];
-        let failed = conditions.iter().find_map(|condition| condition(self, node).err());
-        let late = || self.has_not_refused(node, &[Refusal::KeyNotRenewed, Refusal::Script]).err();
-        failed.or_else(late).unwrap_or(Unmet::Unknown)
+        for condition in Condition::ALL {
+            if let Err(unmet) = self.check(node, condition) {
+                return unmet;
+            }
+        }
+        self.has_not_refused(node, &[Refusal::KeyNotRenewed, Refusal::Script]).err().unwrap_or(Unmet::Unknown)
+    }
+
+    fn check(&self, node: &str, condition: Condition) -> Result<(), Unmet> {
+        match condition {
+            Condition::IsUp => self.is_up(node),
+            Condition::ReachesStore => self.reaches_the_store(node),
+            Condition::MayLead => self.may_lead(node),
+            Condition::HasEnoughWal => self.has_enough_wal(node),
+            Condition::HasPriority => self.has_priority(node),
+            Condition::GetsVotes => self.gets_its_votes(node),
+        }
     }
 
     /// Returns the closed paths without which a standby could have taken over.
@@ -274,14 +281,13 @@ impl<'r> Race<'r> {
         }
     }
 
-    /// The voters are the last leader and its synchronous standbys. A candidate that is none of them needs one vote more.
-    /// A member with `nofailover` gives no vote.
+    /// The voters are the last leader and its synchronous standbys. A member with `nofailover` gives no vote.
     fn gets_its_votes(&self, node: &str) -> Result<(), Unmet> {
         let (Some(key), true) = (self.synchronous(), self.has_quorum_commit()) else { return Ok(()) };
         let confirming =
             self.run.setting("synchronous_node_count").and_then(|count| count.parse().ok()).unwrap_or(1);
-        let quorum = key.quorum.unwrap_or(key.standbys.len().saturating_sub(confirming));
-        let needed = quorum + usize::from(!key.has(node));
+        let quorum = key.quorum.map_or(Quorum::of(key.standbys.len(), confirming), Quorum);
+        let needed = quorum.votes_needed(key.has(node));
         let voters = key
             .standbys
             .iter()

@@ -2,13 +2,14 @@
 
 use std::{
     collections::BTreeMap,
-    net::{IpAddr, Ipv4Addr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    sync::OnceLock,
 };
 
 use crate::{list::proxies::backends_on, need::Need};
 use netsplit_model::{
     clients::Does,
-    cluster::{Inventory, Node, Server, Target},
+    cluster::{HaproxyBackend, Inventory, Node, Server, Target},
     paths::{ClientRoute, Endpoint, MachineFacts, Member, PatroniFacts, Pooler, PostgresFacts},
 };
 
@@ -20,6 +21,8 @@ pub struct KnownCluster {
     pub(crate) clients: BTreeMap<String, Vec<Client>>,
     /// What was read on each machine, or why netsplit could not enter it.
     facts: BTreeMap<String, Result<MachineFacts, String>>,
+    /// The backends of `HAProxy` that lead to the cluster, by their machine. They follow from the facts of all machines.
+    backends: OnceLock<BTreeMap<String, Vec<HaproxyBackend>>>,
     /// Whether the clients' logins are tried with their passwords.
     pub completes_logins: bool,
 }
@@ -48,7 +51,14 @@ impl KnownCluster {
                 there.push(client);
             }
         }
-        Self { inventory, machines, clients, facts: BTreeMap::new(), completes_logins: false }
+        Self {
+            inventory,
+            machines,
+            clients,
+            facts: BTreeMap::new(),
+            backends: OnceLock::new(),
+            completes_logins: false,
+        }
     }
 
     pub fn machines(&self) -> &[Node] {
@@ -61,6 +71,7 @@ impl KnownCluster {
 
     pub fn learn(&mut self, machine: &str, facts: Result<MachineFacts, String>) {
         self.facts.insert(machine.to_owned(), facts);
+        self.backends.take();
     }
 
     pub(crate) fn machine(&self, name: &str) -> Option<&Node> {
@@ -136,26 +147,42 @@ impl KnownCluster {
 
     /// Returns whether a port leads to a node's own PostgreSQL or pooler.
     pub(crate) fn is_direct(&self, machine: &str, port: u16) -> bool {
-        self.inventory.node(machine).is_some()
-            && !self.is_haproxy(machine, port)
-            && !self.is_named_proxy(machine, port)
+        self.inventory.node(machine).is_some() && !self.is_proxy(machine, port)
     }
 
     pub(crate) fn is_postgres(&self, machine: &str, port: u16) -> bool {
         self.inventory.node(machine).is_some_and(|node| node.postgres_port == port)
     }
 
-    pub(crate) fn is_haproxy(&self, machine: &str, port: u16) -> bool {
-        let configs = self.facts(machine).into_iter().flat_map(|facts| &facts.haproxies);
-        let mut binds = configs.flat_map(|config| &config.sections).flat_map(|section| &section.binds);
-        binds.any(|bind| bind.port() == port) && !backends_on(self, machine).is_empty()
+    pub(crate) fn backends(&self, machine: &str) -> &[HaproxyBackend] {
+        let all = self.backends.get_or_init(|| {
+            self.facts.keys().map(|machine| (machine.clone(), backends_on(self, machine))).collect()
+        });
+        all.get(machine).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns whether the inventory says that an `HAProxy` has this port. The file of a stopped one can be unknown.
-    pub(crate) fn is_named_proxy(&self, machine: &str, port: u16) -> bool {
-        let Some(haproxy) = &self.inventory.haproxy else { return false };
-        let mut entries = [haproxy.primary].into_iter().chain(haproxy.replica);
-        haproxy.on.iter().any(|named| named.name == machine) && entries.any(|entry| entry.port() == port)
+    /// Returns the addresses at which the files of a machine's `HAProxy` bind a port.
+    pub(crate) fn binds(&self, machine: &str, port: u16) -> impl Iterator<Item = IpAddr> {
+        let configs = self.facts(machine).into_iter().flat_map(|facts| &facts.haproxies);
+        let binds = configs.flat_map(|config| &config.sections).flat_map(|section| &section.binds);
+        binds.filter(move |bind| bind.port() == port).map(SocketAddr::ip)
+    }
+
+    /// Returns whether netsplit has read the file of an `HAProxy` of this cluster that has the port.
+    pub(crate) fn is_haproxy(&self, machine: &str, port: u16) -> bool {
+        self.binds(machine, port).next().is_some() && !self.backends(machine).is_empty()
+    }
+
+    /// Also takes the inventory's word for it, because the file of a stopped `HAProxy` can be unknown.
+    pub(crate) fn is_proxy(&self, machine: &str, port: u16) -> bool {
+        let Some(haproxy) = &self.inventory.haproxy else { return self.is_haproxy(machine, port) };
+        let is_entry =
+            haproxy.primary.port() == port || haproxy.replica.is_some_and(|entry| entry.port() == port);
+        self.is_haproxy(machine, port) || is_entry && self.is_named_for_haproxy(machine)
+    }
+
+    pub(crate) fn is_named_for_haproxy(&self, machine: &str) -> bool {
+        self.inventory.haproxy.iter().flat_map(|haproxy| &haproxy.on).any(|named| named.name == machine)
     }
 
     /// Returns whether the clients of a port get the node's own PostgreSQL, whichever role that has.

@@ -213,7 +213,7 @@ fn stopped(cluster: &KnownCluster, need: &Need) -> Vec<Server> {
     }
     let (to, port) = (need.to.as_str(), need.port);
     let node = cluster.inventory.node(to);
-    let server = if cluster.is_haproxy(to, port) || cluster.is_named_proxy(to, port) {
+    let server = if cluster.is_proxy(to, port) {
         Server::Haproxy
     } else if cluster.is_postgres(to, port) {
         // Patroni starts PostgreSQL.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::{
     cluster::KnownCluster,
-    list::proxies::{backends_on, is_down},
+    list::proxies::is_down,
     need::{Carries, Need, Purpose},
     result::{Warning, WarningKind},
     settings::Settings,
@@ -118,7 +118,7 @@ pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &
     }
     let lacks_socket = |machine: &&String| {
         cluster.facts(machine).is_some_and(|facts| facts.proxy_checks == ProxyChecks::Unread)
-            && backends_on(cluster, machine).iter().any(|backend| !is_down(cluster, machine, backend))
+            && cluster.backends(machine).iter().any(|backend| !is_down(cluster, machine, backend))
     };
     let proxies: Vec<_> =
         cluster.machines().iter().map(|machine| &machine.name).filter(lacks_socket).collect();

@@ -1,8 +1,6 @@
 //! The connections of applications and poolers.
 
-use std::net::{IpAddr, SocketAddr};
-
-use super::proxies::{backends_on, candidates, of_unread_proxy};
+use super::proxies::candidates;
 use crate::{
     cluster::KnownCluster,
     finding::Finding,
@@ -17,10 +15,10 @@ use netsplit_model::{
 };
 
 /// The clients on one machine.
-struct Clients<'c> {
-    cluster: &'c KnownCluster,
-    settings: &'c Settings,
-    from: &'c str,
+pub(super) struct Clients<'c> {
+    pub(super) cluster: &'c KnownCluster,
+    pub(super) settings: &'c Settings,
+    pub(super) from: &'c str,
 }
 
 pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
@@ -191,7 +189,7 @@ impl Clients<'_> {
         all
     }
 
-    fn hosts_of_poolers(&self, machine: &str) -> impl Iterator<Item = &Endpoint> {
+    pub(super) fn hosts_of_poolers(&self, machine: &str) -> impl Iterator<Item = &Endpoint> {
         let poolers = self.cluster.facts(machine).into_iter().flat_map(|facts| &facts.poolers);
         poolers.flat_map(|pooler| &pooler.databases).flat_map(|database| &database.hosts)
     }
@@ -225,59 +223,12 @@ impl Clients<'_> {
         }
     }
 
-    fn is_ours(&self, endpoint: &Endpoint, pooler: &str) -> bool {
+    pub(super) fn is_ours(&self, endpoint: &Endpoint, pooler: &str) -> bool {
         let to = self.cluster.name_of(endpoint, pooler);
         self.cluster.is_postgres(&to, endpoint.port) || self.cluster.is_haproxy(&to, endpoint.port)
     }
 
-    /// Returns the paths to the `HAProxy` of each machine that can get a virtual address.
-    fn to_each_holder(&self, address: IpAddr, port: u16) -> Vec<Need> {
-        let purpose = Purpose::VirtualAddress(address);
-        let serves = |machine: &str| {
-            backends_on(self.cluster, machine).iter().any(|backend| backend.entry == Some(port))
-        };
-        let is_served = self.cluster.inventory.machines().iter().any(|machine| serves(&machine.name));
-        let mut all = Vec::new();
-        for Node { name, address: own, .. } in self.cluster.inventory.machines() {
-            let is_named = self
-                .cluster
-                .inventory
-                .haproxy
-                .iter()
-                .flat_map(|haproxy| &haproxy.on)
-                .any(|it| it.name == *name);
-            let sockets = self.cluster.facts(name).into_iter().flat_map(|facts| &facts.listening);
-            let at_port: Vec<_> =
-                sockets.filter(|socket| socket.port() == port).map(SocketAddr::ip).collect();
-            // An `HAProxy` that listens at another virtual address serves other clients. An address that no machine has is a typing error.
-            let is_meant = |bound: &IpAddr| {
-                bound.is_unspecified()
-                    || [address, *own].contains(bound)
-                    || self.cluster.machine_at(*bound).is_none()
-            };
-            let can_get_it = if self.cluster.is_haproxy(name, port) {
-                at_port.is_empty() || at_port.iter().any(is_meant)
-            } else {
-                at_port.is_empty() && is_named
-            };
-            if is_served && !serves(name) && self.binds(name, address, port) {
-                all.push(Need::untried(self.from, name, port, purpose, Finding::ProxyLeadsNowhere));
-            } else if can_get_it {
-                all.push(self.need(name, Endpoint::new(own, port), purpose));
-            }
-        }
-        all
-    }
-
-    /// Returns whether a running `HAProxy` on a machine would take the clients of this address.
-    fn binds(&self, machine: &str, address: IpAddr, port: u16) -> bool {
-        let configs = self.cluster.facts(machine).into_iter().flat_map(|facts| &facts.haproxies);
-        let mut binds = configs.flat_map(|config| &config.sections).flat_map(|section| &section.binds);
-        self.cluster.listens(machine, port)
-            && binds.any(|bind| bind.port() == port && (bind.ip() == address || bind.ip().is_unspecified()))
-    }
-
-    fn need(&self, to: &str, endpoint: Endpoint, purpose: Purpose) -> Need {
+    pub(super) fn need(&self, to: &str, endpoint: Endpoint, purpose: Purpose) -> Need {
         // Through a proxy, a request would try the paths behind it again.
         let is_direct = self.cluster.is_direct(to, endpoint.port);
         Need::new(
@@ -290,7 +241,7 @@ impl Clients<'_> {
     }
 
     /// `port` is `None` for that of each node's PostgreSQL.
-    fn to_each_candidate(&self, port: Option<u16>, purpose: Purpose) -> Vec<Need> {
+    pub(super) fn to_each_candidate(&self, port: Option<u16>, purpose: Purpose) -> Vec<Need> {
         let need = |node: &Node| {
             self.need(&node.name, Endpoint::new(node.address, port.unwrap_or(node.postgres_port)), purpose)
         };
@@ -329,55 +280,5 @@ impl Clients<'_> {
             return vec![host.clone()];
         }
         addresses.into_iter().map(|address| Endpoint::new(address, host.port)).collect()
-    }
-
-    /// Returns what an entry needs under another primary, unless the configuration of a proxy says that.
-    fn behind(&self, to: &str, entry: &Endpoint) -> Vec<Need> {
-        let Self { cluster, settings, from } = *self;
-        let is_in_front_of_haproxy =
-            cluster.inventory.haproxy.as_ref().is_some_and(|haproxy| !haproxy.on.is_empty());
-        let addresses = cluster.resolved(from, &entry.host);
-        if let Some(address) = cluster.inventory.virtual_address.filter(|address| addresses.contains(address))
-        {
-            // Its present holder can be away, or be the one with the mistake.
-            if cluster
-                .inventory
-                .machines()
-                .iter()
-                .any(|machine| cluster.is_haproxy(&machine.name, entry.port))
-            {
-                return self.to_each_holder(address, entry.port);
-            }
-            if cluster.machine(to).is_none() && cluster.inventory.haproxy.is_none() {
-                return self.to_each_candidate(Some(entry.port), Purpose::VirtualAddress(address));
-            }
-        }
-        let Some(machine) = cluster.machine(to) else {
-            if !cluster.inventory.pods().is_empty() && !is_in_front_of_haproxy {
-                return self.to_each_candidate(None, Purpose::FollowedPrimary);
-            }
-            return of_unread_proxy(cluster, settings, to);
-        };
-        let is_haproxy = self.cluster.is_haproxy(to, entry.port) || cluster.is_named_proxy(to, entry.port);
-        let is_postgres = self.cluster.is_postgres(to, entry.port);
-        let is_pooler = self.hosts_of_poolers(to).any(|host| self.is_ours(host, to))
-            || machine.pgbouncer.is_some() && machine.pgbouncer_port() == entry.port;
-        if !is_haproxy && !is_postgres && !is_pooler {
-            return of_unread_proxy(cluster, settings, to);
-        }
-        let is_fixed = addresses
-            .iter()
-            .any(|address| address.is_loopback() || machine.addresses().any(|own| own == *address));
-        let port = if is_postgres { None } else { Some(entry.port) };
-        match addresses.first() {
-            Some(address) if !is_fixed && is_haproxy => self.to_each_holder(*address, entry.port),
-            _ if is_haproxy || entry.is_local() || cluster.inventory.node(to).is_none() => Vec::new(),
-            Some(address) if !is_fixed => self.to_each_candidate(port, Purpose::VirtualAddress(*address)),
-            // A node's own name does not follow the primary.
-            _ if entry.address().is_none() && to != from && entry.host.split('.').next() != Some(to) => {
-                self.to_each_candidate(port, Purpose::FollowedPrimary)
-            }
-            _ => Vec::new(),
-        }
     }
 }

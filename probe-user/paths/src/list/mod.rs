@@ -1,6 +1,7 @@
 //! Lists the connections that a cluster needs under any leader.
 
 mod clients;
+mod entries;
 mod nodes;
 mod own;
 pub(crate) mod proxies;

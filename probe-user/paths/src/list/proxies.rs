@@ -16,8 +16,8 @@ use netsplit_model::{
 pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
     let mut all = Vec::new();
     for machine in cluster.machines() {
-        let backends = backends_on(cluster, &machine.name);
-        for backend in &backends {
+        let backends = cluster.backends(&machine.name);
+        for backend in backends {
             let servers = backend.servers.iter();
             let needs =
                 servers.flat_map(|server| of_server(cluster, settings, &machine.name, backend, server));
@@ -31,7 +31,7 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
                 all.extend(needs);
             }
         }
-        all.extend(missing_servers(cluster, settings, &machine.name, &backends));
+        all.extend(missing_servers(cluster, settings, &machine.name, backends));
     }
     let Some(haproxy) = &cluster.inventory.haproxy else { return all };
     let mut named: Vec<String> = haproxy.on.iter().map(|machine| machine.name.clone()).collect();
@@ -41,7 +41,7 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
         let observer = cluster.inventory.name_of_host(cluster.inventory.observed_from());
         named.push(cluster.name_of(&Endpoint::new(haproxy.primary.ip(), haproxy.primary.port()), &observer));
     }
-    for proxy in named.iter().filter(|proxy| backends_on(cluster, proxy).is_empty()) {
+    for proxy in named.iter().filter(|proxy| cluster.backends(proxy).is_empty()) {
         let is_stopped = !haproxy.on.is_empty()
             && cluster.is_stopped(proxy, Server::Haproxy)
             && !cluster.listens(proxy, haproxy.primary.port());
@@ -112,8 +112,8 @@ fn is_running(config: &HaproxyConfig, machine: &MachineFacts) -> bool {
 /// Tells a stopped `HAProxy` from a file that is left over. The inventory names its machine, or names none and has its port.
 fn should_run(cluster: &KnownCluster, machine: &str, backend: &HaproxyBackend) -> bool {
     let haproxy = cluster.inventory.haproxy.as_ref();
-    if let Some(haproxy) = haproxy.filter(|haproxy| !haproxy.on.is_empty()) {
-        return haproxy.on.iter().any(|named| named.name == machine);
+    if haproxy.is_some_and(|haproxy| !haproxy.on.is_empty()) {
+        return cluster.is_named_for_haproxy(machine);
     }
     let routes = cluster.all_facts().flat_map(|facts| facts.routes.iter().flatten());
     let of_clients = routes.flat_map(|route| &route.hosts).map(|host| host.port);

@@ -1,42 +1,134 @@
-//! Reads revocation lists. A list can only make the client refuse a server, so its signature and its dates are not checked.
+//! Checks certificates against revocation lists, as libpq lets OpenSSL do. The signature of a list is not checked.
 
 use std::{fs, path::Path};
 
+use rustls::{CertificateError, pki_types::UnixTime};
 use x509_cert::{
     TbsCertificate,
-    der::{AnyRef, Decode, Tag, Tagged},
+    der::{AnyRef, Decode, Encode, Tag, Tagged},
     name::Name,
     serial_number::SerialNumber,
+    time::Time,
 };
 
-/// The issuers and numbers of revoked certificates.
+/// The lists against which a client checks a server. `None` turns the check off.
 #[derive(Clone, Debug, Default)]
-pub struct Revoked(Vec<(Name, SerialNumber)>);
+pub struct Revoked(Option<Vec<List>>);
+
+/// The certificates that one authority has revoked.
+#[derive(Clone, Debug)]
+struct List {
+    issuer: Name,
+    next_update: Option<UnixTime>,
+    numbers: Vec<SerialNumber>,
+}
 
 impl Revoked {
     /// Adds the lists of a file in PEM. As libpq does, it passes over a file that is missing or has none.
     pub fn add(&mut self, file: &Path) {
-        let sections =
-            fs::read(file).ok().and_then(|content| pem::parse_many(content).ok()).unwrap_or_default();
-        let lists = sections.iter().filter(|section| section.tag() == "X509 CRL");
-        self.0.extend(lists.filter_map(|list| entries(list.contents())).flatten());
+        for list in lists_in(file) {
+            self.0.get_or_insert_default().push(list);
+        }
     }
 
-    pub(crate) fn has(&self, certificate: &TbsCertificate) -> bool {
-        self.0
-            .iter()
-            .any(|(issuer, number)| *issuer == certificate.issuer && *number == certificate.serial_number)
+    /// Reads the files of `sslcrl`, `sslcrldir` and `sslrootcert`. libpq checks nothing if the first is named, and has no list.
+    #[doc(hidden)]
+    pub fn read(file: Option<&Path>, folder: Option<&Path>, authorities: Option<&Path>) -> Self {
+        let mut revoked = Self::default();
+        match (file, folder) {
+            (Some(file), _) => revoked.add(file),
+            (None, Some(_)) => revoked.0 = Some(Vec::new()),
+            (None, None) => {}
+        }
+        if !revoked.is_on() {
+            return revoked;
+        }
+        for entry in folder.into_iter().flat_map(fs::read_dir).flatten().flatten() {
+            if has_hashed_name(&entry.path()) {
+                revoked.add(&entry.path());
+            }
+        }
+        if let Some(authorities) = authorities {
+            revoked.add(authorities);
+        }
+        revoked
+    }
+
+    pub(crate) fn is_on(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Each certificate from the server's own up to the root needs a current list of its issuer. `others` has their issuers.
+    pub(crate) fn check(
+        &self,
+        own: &TbsCertificate,
+        others: &[TbsCertificate],
+        now: UnixTime,
+    ) -> Result<(), CertificateError> {
+        let Some(lists) = &self.0 else { return Ok(()) };
+        let mut certificate = own;
+        // Authorities can sign each other in a circle.
+        for _ in 0..=others.len() {
+            check_one(certificate, lists, now)?;
+            match others.iter().find(|other| other.subject == certificate.issuer) {
+                Some(issuer) if certificate.subject != certificate.issuer => certificate = issuer,
+                _ => break,
+            }
+        }
+        Ok(())
     }
 }
 
-/// Reads a list (RFC 5280, 5.1). The library's type cannot read version 1, which `openssl ca` makes by default.
-fn entries(list: &[u8]) -> Option<Vec<(Name, SerialNumber)>> {
-    let signed = parts(*parts(AnyRef::from_der(list).ok()?)?.first()?)?;
-    // The sequences are the algorithm, the issuer and the entries. A list without entries lacks the third.
-    let mut sequences = signed.into_iter().filter(|part| part.tag() == Tag::Sequence);
-    let issuer: Name = sequences.nth(1)?.decode_as().ok()?;
-    let entry = |entry| Some((issuer.clone(), parts(entry)?.first()?.decode_as().ok()?));
-    parts(sequences.next()?)?.into_iter().map(entry).collect()
+fn check_one(certificate: &TbsCertificate, lists: &[List], now: UnixTime) -> Result<(), CertificateError> {
+    let of_issuer: Vec<_> = lists.iter().filter(|list| list.issuer == certificate.issuer).collect();
+    if of_issuer.iter().any(|list| list.numbers.contains(&certificate.serial_number)) {
+        return Err(CertificateError::Revoked);
+    }
+    let mut newest = None;
+    for list in of_issuer {
+        match list.next_update {
+            Some(end) if end < now => newest = newest.max(Some(end)),
+            _ => return Ok(()),
+        }
+    }
+    match newest {
+        Some(next_update) => Err(CertificateError::ExpiredRevocationListContext { time: now, next_update }),
+        None => Err(CertificateError::UnknownRevocationStatus),
+    }
+}
+
+/// OpenSSL finds a list in a folder only under the name that `openssl rehash` gives it, such as `5ed36f99.r0`.
+fn has_hashed_name(file: &Path) -> bool {
+    let number = file.extension().and_then(|extension| extension.to_str()?.strip_prefix('r'));
+    number.is_some_and(|number| number.parse::<u32>().is_ok())
+}
+
+fn lists_in(file: &Path) -> Vec<List> {
+    let sections = fs::read(file).ok().and_then(|content| pem::parse_many(content).ok()).unwrap_or_default();
+    let lists = sections.iter().filter(|section| section.tag() == "X509 CRL");
+    lists.filter_map(|section| List::read(section.contents())).collect()
+}
+
+impl List {
+    /// Reads a list (RFC 5280, 5.1). The library's type cannot read version 1, which `openssl ca` makes by default.
+    fn read(der: &[u8]) -> Option<Self> {
+        let signed = parts(*parts(AnyRef::from_der(der).ok()?)?.first()?)?;
+        // The sequences are the algorithm, the issuer and the entries. A list without entries lacks the third.
+        let mut sequences = signed.iter().filter(|part| part.tag() == Tag::Sequence);
+        let issuer = sequences.nth(1)?.decode_as().ok()?;
+        let entries = match sequences.next() {
+            Some(entries) => parts(*entries)?,
+            None => Vec::new(),
+        };
+        let mut numbers = Vec::new();
+        for entry in entries {
+            numbers.push(parts(entry)?.first()?.decode_as().ok()?);
+        }
+        // The times are those of this update and of the next one.
+        let mut times = signed.iter().filter_map(|part| Time::from_der(&part.to_der().ok()?).ok());
+        let next_update = times.nth(1).map(|time| UnixTime::since_unix_epoch(time.to_unix_duration()));
+        Some(Self { issuer, next_update, numbers })
+    }
 }
 
 fn parts(sequence: AnyRef<'_>) -> Option<Vec<AnyRef<'_>>> {

@@ -47,6 +47,35 @@ fn refusal(sent: &str, trusted: &str, year: u64, host: Option<&'static str>) -> 
 }
 
 #[test]
+fn each_issuer_needs_a_current_list_once_there_is_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let (list, hashed) = (sample("root.crl"), folder.path().join("hashed"));
+    fs::create_dir(&hashed).unwrap();
+    fs::copy(&list, hashed.join("0a1b2c3d.r0")).unwrap();
+    fs::copy(&list, folder.path().join("root.crl")).unwrap();
+    let of_file = || Revoked::read(Some(&list), None, None);
+    for (revoked, sent, year, refusal) in [
+        (of_file(), "addressed", 2030, ""),
+        (of_file(), "v1", 2030, "Revoked"),
+        (of_file(), "addressed", 2140, "ExpiredRevocationList"),
+        (of_file(), "below-last last", 2030, "UnknownRevocationStatus"),
+        (Revoked::read(Some(&sample("missing")), Some(&hashed), None), "v1", 2030, ""),
+        (Revoked::read(None, Some(&hashed), None), "v1", 2030, "Revoked"),
+        (Revoked::read(None, Some(folder.path()), None), "addressed", 2030, "UnknownRevocationStatus"),
+        (Revoked::read(None, Some(folder.path()), Some(&list)), "addressed", 2030, ""),
+    ] {
+        let algorithms = provider().signature_verification_algorithms;
+        let trusted = Some(chain("root"));
+        let verifier = Verifier { reads_common_name: true, trusted, revoked, hosts: Vec::new(), algorithms };
+        let now = UnixTime::since_unix_epoch(Duration::from_hours((year - 1970) * 8766));
+        let (chain, name) = (chain(sent), ServerName::try_from("other").unwrap());
+        let outcome = verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], now);
+        let said = outcome.err().map(|error| format!("{error:?}")).unwrap_or_default();
+        assert!(said.contains(refusal) && said.is_empty() == refusal.is_empty(), "{sent} in {year}: {said}");
+    }
+}
+
+#[test]
 fn signatures_dates_and_issuers_are_verified_in_all_versions() {
     assert!(chain("v1 v1-rsa v1-root v1-self below-last").iter().all(|it| Version1::read(it).is_some()));
     for (sent, trusted, year, why) in [

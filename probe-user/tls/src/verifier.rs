@@ -63,6 +63,21 @@ impl Verifier {
             trusted.iter().find_map(why).map_or(error, Error::from)
         })
     }
+
+    fn check_revocation(
+        &self,
+        own: &CertificateDer<'_>,
+        sent: &[CertificateDer<'_>],
+        trusted: &[CertificateDer<'static>],
+        now: UnixTime,
+    ) -> Result<(), CertificateError> {
+        if !self.revoked.is_on() {
+            return Ok(());
+        }
+        let mut issuers: Vec<_> = trusted.iter().flat_map(fields).collect();
+        issuers.extend(sent.iter().flat_map(fields));
+        self.revoked.check(&fields(own)?, &issuers, now)
+    }
 }
 
 fn fields(der: &CertificateDer<'_>) -> Result<TbsCertificate, CertificateError> {
@@ -80,9 +95,7 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, Error> {
         if let Some(trusted) = &self.trusted {
             self.verify_chain(own, sent, trusted, now)?;
-            if [own].into_iter().chain(sent).flat_map(fields).any(|it| self.revoked.has(&it)) {
-                return Err(CertificateError::Revoked.into());
-            }
+            self.check_revocation(own, sent, trusted, now)?;
         }
         if self.hosts.iter().any(|named| named == host) {
             name::check(&fields(own)?, host, self.reads_common_name)?;

@@ -2,8 +2,11 @@
 //! host's Patroni, or from libpq's password file, and never leave the host.
 
 mod connect;
+#[cfg(test)]
+pub(crate) mod fake_server;
 mod haproxy;
 mod observer_http;
+mod owner;
 mod passfile;
 
 use std::{
@@ -22,6 +25,7 @@ pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 use netsplit_host::{ConfigError, PatroniConfig};
 use netsplit_tls::{Tls, TlsError};
 pub(crate) use observer_http::ObserverHttp;
+pub(crate) use owner::{Owner, as_owner, connect_to_socket};
 
 use crate::system::has_patroni;
 use netsplit_host::{is_here, is_own, lookup_host, socket_address_now};

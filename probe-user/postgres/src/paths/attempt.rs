@@ -1,36 +1,31 @@
 //! Makes the connections of one machine, all at the same time.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs::File,
+    collections::BTreeMap,
     io,
     net::{IpAddr, SocketAddr, TcpStream},
-    os::{fd::AsRawFd, unix::net::UnixStream},
     path::Path,
-    sync::LazyLock,
+    sync::OnceLock,
     thread,
     time::Duration,
 };
 
-use rustix::{
-    fs::{Mode, OFlags, open},
-    process::{Gid, Resource, Rlimit, Uid, getrlimit, setrlimit},
-    thread::{set_thread_res_gid, set_thread_res_uid},
-};
+use rustix::process::{Gid, Resource, Rlimit, Uid, getrlimit, setrlimit};
 
 use super::{
     credentials::Programs,
     handshake::{Dialogue, Socket},
     names::resolve_all,
 };
+use crate::access::{Owner, as_owner, connect_to_socket};
 use netsplit_cut::probe::open_connection;
-use netsplit_host::{Process, descendants_of, ids_of, on_own_thread, path_on, within};
+use netsplit_host::{Process, descendants_of, ids_of, path_on, within};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     at_once,
     cluster::{Node, Server},
     events::ProbeMet,
-    paths::{Attempt, Handshake, Outcome, Tried},
+    paths::{Attempt, Endpoint, Handshake, Outcome, Tried},
 };
 
 /// How long each new socket waits for its answer, in milliseconds. The kernel repeats the last SYN, so five must be lost for a finding.
@@ -39,10 +34,14 @@ const WAITS_MS: [u64; 4] = [400, 400, 400, 1500];
 /// The pause before a refused connection is tried again.
 const PAUSE: Duration = Duration::from_millis(200);
 
-#[derive(Clone, Copy)]
-struct Owner {
-    user: Uid,
-    group: Gid,
+/// What the attempts of one machine share.
+struct Trial<'t> {
+    machine: &'t Node,
+    attempts: &'t [Attempt],
+    programs: Programs<'t>,
+    owners: BTreeMap<Server, Option<Owner>>,
+    /// The addresses of all names. They are looked up when the first attempt needs one.
+    names: OnceLock<BTreeMap<String, Vec<IpAddr>>>,
 }
 
 /// Returns the outcomes of each attempt, one for each address of its host.
@@ -51,37 +50,49 @@ pub fn try_paths(machine: &Node, attempts: &[Attempt]) -> Result<Vec<Vec<Tried>>
     let files = getrlimit(Resource::Nofile);
     let _ = setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files });
 
-    let endpoints = attempts.iter().map(|attempt| &attempt.to);
-    let hosts = endpoints.filter(|to| !to.is_socket()).map(|to| to.host.clone()).collect();
-    let names = LazyLock::new(|| resolve_all(&machine.transport, hosts));
-    let servers: BTreeSet<Server> = attempts.iter().filter_map(|attempt| attempt.program).collect();
-    let owners: BTreeMap<_, _> =
-        servers.into_iter().map(|server| (server, owner_of(server, machine))).collect();
-    let programs = Programs::on(machine);
-    let try_host = |attempt: &Attempt| {
-        let owner = attempt.program.and_then(|server| owners[&server]);
+    let mut owners = BTreeMap::new();
+    for server in attempts.iter().filter_map(|attempt| attempt.program) {
+        owners.entry(server).or_insert_with(|| owner_of(server, machine));
+    }
+    let trial = Trial { machine, attempts, programs: Programs::on(machine), owners, names: OnceLock::new() };
+    within(&machine.transport, || at_once(attempts, |attempt| trial.try_host(attempt)))
+        .map_err(|error| Refused::because(RefusalReason::Namespace, &error))
+}
+
+impl Trial<'_> {
+    fn try_host(&self, attempt: &Attempt) -> Vec<Tried> {
+        let owner = attempt.program.and_then(|server| self.owners[&server]);
         if attempt.to.is_socket() {
-            return vec![try_socket(machine, attempt, owner).into()];
+            return vec![try_socket(self.machine, attempt, owner).into()];
         }
-        let host = &attempt.to.host;
-        // An address does not wait for the name server.
-        let addresses =
-            attempt.to.address().map(|address| vec![address]).or_else(|| names.get(host).cloned());
-        let Some(addresses) = &addresses else {
-            return vec![Outcome::Unknown(format!("the resolver gives no answer for {host}")).into()];
+        let addresses = match self.addresses_of(&attempt.to) {
+            Ok(addresses) => addresses,
+            Err(outcome) => return vec![outcome.into()],
         };
-        if addresses.is_empty() {
-            return vec![Outcome::Unresolved.into()];
-        }
-        let dialogues = match Dialogue::all_of(attempt, &programs) {
+        let dialogues = match Dialogue::all_of(attempt, &self.programs) {
             Ok(dialogues) => dialogues,
             Err(outcome) => return vec![outcome.into()],
         };
         thread::sleep(attempt.delay);
-        at_once(addresses, |address| try_both_sizes(attempt, *address, owner, &dialogues))
-    };
-    within(&machine.transport, || at_once(attempts, try_host))
-        .map_err(|error| Refused::because(RefusalReason::Namespace, &error))
+        at_once(&addresses, |address| try_both_sizes(attempt, *address, owner, &dialogues))
+    }
+
+    fn addresses_of(&self, to: &Endpoint) -> Result<Vec<IpAddr>, Outcome> {
+        // An address does not wait for the name server.
+        if let Some(address) = to.address() {
+            return Ok(vec![address]);
+        }
+        match self.names.get_or_init(|| self.look_up_names()).get(&to.host) {
+            None => Err(Outcome::Unknown(format!("the resolver gives no answer for {}", to.host))),
+            Some(addresses) if addresses.is_empty() => Err(Outcome::Unresolved),
+            Some(addresses) => Ok(addresses.clone()),
+        }
+    }
+
+    fn look_up_names(&self) -> BTreeMap<String, Vec<IpAddr>> {
+        let over_tcp = self.attempts.iter().filter(|attempt| !attempt.to.is_socket());
+        resolve_all(&self.machine.transport, over_tcp.map(|attempt| attempt.to.host.clone()).collect())
+    }
 }
 
 fn owner_of(server: Server, machine: &Node) -> Option<Owner> {
@@ -123,7 +134,7 @@ fn try_address(
     }
     for dialogue in dialogues {
         let stream =
-            match as_user(owner, || connect(SocketAddr::new(address, attempt.to.port), attempt.source)) {
+            match as_owner(owner, || connect(SocketAddr::new(address, attempt.to.port), attempt.source)) {
                 Ok(stream) => stream,
                 Err(outcome) => return Tried { outcome, ..tried },
             };
@@ -141,18 +152,14 @@ fn try_address(
     tried
 }
 
-/// Connects to a Unix socket of PostgreSQL. Its method `peer` asks the kernel for the client's user.
+/// Connects to a Unix socket of PostgreSQL.
 fn try_socket(machine: &Node, attempt: &Attempt, owner: Option<Owner>) -> Outcome {
     let file = Path::new(&attempt.to.host).join(format!(".s.PGSQL.{}", attempt.to.port));
     if !file.is_absolute() {
         return Outcome::Unknown(format!("netsplit does not try the abstract socket {}", attempt.to.host));
     }
-    let connected = path_on(&machine.transport, &file).map_err(io::Error::other).and_then(|path| {
-        // The other user may not be able to walk the path into a container, but can use the descriptor.
-        let socket = File::from(open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?);
-        let stream = as_user(owner, || UnixStream::connect(format!("/proc/self/fd/{}", socket.as_raw_fd())))?;
-        stream.set_nonblocking(true).map(|()| stream)
-    });
+    let path = path_on(&machine.transport, &file).map_err(io::Error::other);
+    let connected = path.and_then(|path| connect_to_socket(&path, owner));
     let dialogue = Dialogue { handshake: attempt.handshake.clone(), tls: None, needs_tls: false };
     match connected {
         Ok(stream) => dialogue.hold(Socket::Unix(stream), &attempt.to, false).outcome,
@@ -161,17 +168,6 @@ fn try_socket(machine: &Node, attempt: &Attempt, owner: Option<Owner>) -> Outcom
             _ => Outcome::Unknown(format!("{}: {error}", file.display())),
         },
     }
-}
-
-fn as_user<T: Send>(owner: Option<Owner>, work: impl FnOnce() -> T + Send) -> T {
-    on_own_thread(|| {
-        // Without the privilege, the socket has the agent's own user. The real user stays, so that the other one cannot signal the agent.
-        if let Some(Owner { user, group }) = owner {
-            let _ = set_thread_res_gid(None, group, None);
-            let _ = set_thread_res_uid(None, user, None);
-        }
-        work()
-    })
 }
 
 fn connect(to: SocketAddr, source: Option<IpAddr>) -> Result<TcpStream, Outcome> {

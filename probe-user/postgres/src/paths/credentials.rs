@@ -160,12 +160,10 @@ impl<'m> Programs<'m> {
             Some(_) => "superuser",
         };
         let key = |name: &str| format!("postgresql.authentication.{section}.{name}");
+        let in_home = |name: &str| Some(self.path_in_variable("HOME")?.join(".postgresql").join(name));
         // As in libpq, a missing file is no mistake.
         let file = |name: &str, usual: &str| {
-            config
-                .file(&key(name))
-                .or_else(|| Some(self.path_in_variable("HOME")?.join(".postgresql").join(usual)))
-                .filter(|file| file.exists())
+            config.file(&key(name)).or_else(|| in_home(usual)).filter(|file| file.exists())
         };
         let files = Certificates {
             cacert: match config.text(&key("sslrootcert")).as_deref() {
@@ -175,11 +173,11 @@ impl<'m> Programs<'m> {
             cert: file("sslcert", "postgresql.crt"),
             key: file("sslkey", "postgresql.key"),
         };
-        let mut revoked = Revoked::default();
-        let in_folder = config.file(&key("sslcrldir")).into_iter().flat_map(fs::read_dir).flatten().flatten();
-        for list in file("sslcrl", "root.crl").into_iter().chain(in_folder.map(|entry| entry.path())) {
-            revoked.add(&list);
+        let (mut list, folder) = (config.file(&key("sslcrl")), config.file(&key("sslcrldir")));
+        if list.is_none() && folder.is_none() {
+            list = in_home("root.crl");
         }
+        let revoked = Revoked::read(list.as_deref(), folder.as_deref(), files.cacert.as_deref());
         Ok(LoginTls {
             sslmode: config.text(&key("sslmode")).unwrap_or_default(),
             files: TlsFiles {

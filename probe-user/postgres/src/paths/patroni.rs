@@ -67,7 +67,6 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
     }
     let listed = if has_store && own.is_leader { get(api, "/cluster").await } else { None };
     let logins = rewind::logins(config, dynamic.as_ref().unwrap_or(&Value::Null));
-    let replicator = config.text("postgresql.authentication.replication.username");
     let password = |kind| {
         let section = format!("postgresql.authentication.{kind}");
         Some((config.text(&format!("{section}.username"))?, fingerprint(&login_in(config, &section)?)))
@@ -78,7 +77,7 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
         status: answer.as_ref().map(|answer| node_status(answer, timings.ttl)),
         members: members(&listed.unwrap_or_default()),
         dynamic: dynamic.as_ref().map(settings),
-        replication: replicator.map(|user| HbaLogin { user, database: None }),
+        replication: rewind::login_of_replication(config),
         rewind: logins.into_iter().find(|login| login.database.is_some()),
         for_slots: dynamic.as_ref().and_then(|dynamic| login_for_slots(config, dynamic)),
         local_logins: dynamic.as_ref().map(|dynamic| local_logins(config, dynamic)).unwrap_or_default(),
@@ -114,9 +113,7 @@ pub(super) fn login_for_slots(config: &PatroniConfig, dynamic: &Value) -> Option
     if dynamic["postgresql"]["use_slots"] == false || !slots.values().any(is_logical) {
         return None;
     }
-    let user = |kind: &str| config.text(&format!("postgresql.authentication.{kind}.username"));
-    let user = user("rewind").or_else(|| user("superuser"))?;
-    Some(HbaLogin { user, database: Some(rewind::database(config, dynamic)) })
+    rewind::login_of_rewind(config, dynamic)
 }
 
 async fn get(api: &RestApi, path: &str) -> Option<Value> {

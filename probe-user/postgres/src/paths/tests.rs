@@ -16,6 +16,10 @@ use super::{
     pooler::{pooler_in, with_includes},
     store, try_paths,
 };
+use crate::{
+    access::fake_server::{self, SAMPLES},
+    observe::fakes::LOGGED_IN,
+};
 use netsplit_host::PatroniConfig;
 use netsplit_model::{
     cluster::{Node, Target},
@@ -192,8 +196,6 @@ fn only_permanent_logical_slots_need_a_login() {
     }
 }
 
-const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/src/samples");
-
 /// Returns a node whose Patroni has this configuration.
 fn configured(folder: &tempfile::TempDir, config: &str) -> Node {
     let file = folder.path().join("patroni.yml");
@@ -216,6 +218,33 @@ fn libpq_refuses_a_key_that_others_can_read() {
     for (mode, is_usable) in [(0o600, true), (0o604, false)] {
         fs::set_permissions(&key, fs::Permissions::from_mode(mode)).unwrap();
         assert_eq!(of_patroni.files.for_libpq(None).is_ok(), is_usable, "{mode:o}");
+    }
+}
+
+#[test]
+fn patronis_login_refuses_a_revoked_server() {
+    let folder = tempfile::tempdir().unwrap();
+    for (lists, is_refused) in
+        [("sslcrl: /none", false), ("sslcrl: 'SAMPLES/root.crl'", true), ("sslcrldir: 'SAMPLES'", true)]
+    {
+        let login = format!("{{sslmode: verify-ca, sslrootcert: 'SAMPLES/root.crt', {lists}}}");
+        let node = configured(&folder, &format!("postgresql: {{authentication: {{replication: {login}}}}}"));
+        let (address, _) = fake_server::server(&[LOGGED_IN]);
+        let attempt = Attempt {
+            to: Endpoint::new(address.ip(), address.port()),
+            allowed: None,
+            source: None,
+            program: None,
+            handshake: Handshake::Login(HbaLogin { user: "me".to_owned(), database: None }),
+            delay: Duration::ZERO,
+        };
+        let dialogue = Dialogue::all_of(&attempt, &Programs::on(&node)).unwrap().remove(0);
+        let stream = TcpStream::connect(address).unwrap();
+        stream.set_nonblocking(true).unwrap();
+        match dialogue.hold(Socket::Tcp(stream), &attempt.to, false).outcome {
+            Outcome::Denied(why) => assert!(is_refused && why.contains("Revo"), "{lists}: {why}"),
+            other => assert!(!is_refused && other == Outcome::Open, "{lists}: {other:?}"),
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The settings of a connection string that are about TLS: whom the client trusts, and which certificate it shows.
 
-use std::{fs, path::PathBuf};
+use std::path::PathBuf;
 
 use rustls::pki_types::ServerName;
 
@@ -77,11 +77,5 @@ pub(super) fn tls(ssl: &Ssl, hosts: &[Host], own: Option<&Tls>, operator: &Opera
             format!("{}; {fix}", in_a_line(&error))
         })?;
     let list = ssl.crl.clone().or_else(|| usual("root.crl").filter(|_| ssl.crl_folder.is_none()));
-    let in_folder =
-        ssl.crl_folder.iter().flat_map(fs::read_dir).flatten().flatten().map(|entry| entry.path());
-    let mut revoked = Revoked::default();
-    for file in list.into_iter().chain(in_folder.filter(|file| file.is_file())) {
-        revoked.add(&file);
-    }
-    Ok(tls.refusing(revoked))
+    Ok(tls.refusing(Revoked::read(list.as_deref(), ssl.crl_folder.as_deref(), root.as_deref())))
 }

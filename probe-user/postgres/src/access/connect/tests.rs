@@ -1,26 +1,15 @@
 use std::{
-    collections::VecDeque,
-    fs,
-    io::{Read, Write},
-    net::{SocketAddr, TcpListener, TcpStream},
+    net::{SocketAddr, TcpListener},
     os::{linux::net::SocketAddrExt, unix},
-    sync::mpsc,
-    thread,
     time::Duration,
 };
 
 use rustix::net::sockopt;
-use rustls::{
-    ServerConfig, ServerConnection, StreamOwned,
-    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
-};
 use tokio_postgres::config::SslMode;
 
 use super::*;
+use crate::access::fake_server::{SAMPLES, server};
 use netsplit_model::causes::in_a_line;
-use netsplit_tls::provider;
-
-const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/src/samples");
 
 const LOGGED_IN: &[u8] = b"R\0\0\0\x08\0\0\0\0Z\0\0\0\x05I";
 const NO_HBA_LINE: &[u8] = b"E\0\0\0\x17SFATAL\0C28000\0Mno\0\0";
@@ -124,67 +113,6 @@ async fn the_kernel_gets_the_options_in_the_units_of_libpq() {
     assert_eq!((sockopt::socket_keepalive(&socket), sockopt::tcp_user_timeout(&socket)), (Ok(false), Ok(0)));
 }
 
-/// Reads a message that has no type: the first of a connection.
-fn first_message(stream: &mut impl Read) -> std::io::Result<Vec<u8>> {
-    let mut length = [0; 4];
-    stream.read_exact(&mut length)?;
-    let mut body = vec![0; u32::from_be_bytes(length) as usize - 4];
-    stream.read_exact(&mut body).map(|()| body)
-}
-
-/// Reports how a client has connected, and answers its login. Then reports a password or a cancel request, if one follows.
-fn serve(mut stream: TcpStream, answer: &[u8], report: &mpsc::Sender<String>) -> std::io::Result<()> {
-    const HANDSHAKE: u8 = 0x16;
-    let mut first = [0];
-    stream.peek(&mut first)?;
-    let is_direct = first == [HANDSHAKE];
-    if !is_direct {
-        // Only the request for TLS has no more than its code.
-        if first_message(&mut stream)?.len() > 4 {
-            let _ = report.send("plain".to_owned());
-            stream.write_all(answer)?;
-            let has_password = stream.read(&mut first).is_ok_and(|read| read == 1) && first == *b"p";
-            let _ = has_password.then(|| report.send("password".to_owned()));
-            return Ok(());
-        }
-        stream.write_all(b"S")?;
-    }
-    let cert = CertificateDer::from_pem_slice(&fs::read(format!("{SAMPLES}/v1.crt"))?).unwrap();
-    let key = PrivateKeyDer::from_pem_slice(&fs::read(format!("{SAMPLES}/ec.key"))?).unwrap();
-    let both =
-        rustls::sign::CertifiedKey::new(vec![cert], provider().key_provider.load_private_key(key).unwrap());
-    let config =
-        ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().unwrap();
-    let mut config =
-        config.with_no_client_auth().with_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(both)));
-    config.alpn_protocols = vec![b"postgresql".to_vec()];
-    let mut stream = StreamOwned::new(ServerConnection::new(Arc::new(config)).unwrap(), stream);
-    let is_cancel = first_message(&mut stream)?.starts_with(&80_877_102_u32.to_be_bytes());
-    let words = [
-        is_direct.then(|| "direct".to_owned()),
-        stream.conn.protocol_version().map(|version| format!("{version:?}")),
-        stream.conn.server_name().map(str::to_owned),
-        stream.conn.alpn_protocol().map(|name| String::from_utf8_lossy(name).into_owned()),
-        is_cancel.then(|| "cancel".to_owned()),
-    ];
-    let _ = report.send(words.into_iter().flatten().collect::<Vec<_>>().join(" "));
-    stream.write_all(answer)?;
-    stream.read(&mut first).map(drop)
-}
-
-/// Starts a server that gives each connection the next of these answers.
-fn server(answers: &[&'static [u8]]) -> (SocketAddr, mpsc::Receiver<String>) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (address, (report, reports)) = (listener.local_addr().unwrap(), mpsc::channel());
-    let mut answers: VecDeque<_> = answers.iter().copied().collect();
-    thread::spawn(move || {
-        while let Some(answer) = answers.pop_front() {
-            let _ = serve(listener.accept().unwrap().0, answer, &report);
-        }
-    });
-    (address, reports)
-}
-
 async fn log_in(text: &str) -> Result<Connected, String> {
     let to = read_in(text, false)?;
     let (host, login) = to.each_host().remove(0);
@@ -212,7 +140,7 @@ async fn the_server_sees_the_connections_that_the_string_asks_for() {
         ("sslsni=0 ssl_max_protocol_version=TLSv1.2", &[LOGGED_IN], "TLSv1_2", ""),
         (&format!("{verified} sslcrl=/none"), &[LOGGED_IN], "TLSv1_3 node1", ""),
         (&format!("{verified} sslcrl=SAMPLES/root.crl"), &[LOGGED_IN], "", "evoked"),
-        (&format!("{verified} sslcrldir=SAMPLES"), &[LOGGED_IN], "", "evoked"),
+        (&format!("{verified} sslcrldir=SAMPLES"), &[LOGGED_IN], "", "RevocationStatus"),
         ("channel_binding=require", &[LOGGED_IN], "TLSv1_3 node1", "channel binding"),
         ("require_auth=none", &[LOGGED_IN], "TLSv1_3 node1", ""),
         ("require_auth=scram-sha-256", &[LOGGED_IN], "TLSv1_3 node1", "is `none`"),

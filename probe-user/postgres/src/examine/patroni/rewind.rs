@@ -57,10 +57,21 @@ pub(crate) fn logins(config: &PatroniConfig, dynamic: &Value) -> Vec<HbaLogin> {
     if !is_on("use_pg_rewind") && !is_on("remove_data_directory_on_diverged_timelines") {
         return Vec::new();
     }
-    let user = |kind: &str| config.text(&format!("postgresql.authentication.{kind}.username"));
-    let database = database(config, dynamic);
-    let all = [(user("rewind").or_else(|| user("superuser")), Some(database)), (user("replication"), None)];
-    all.into_iter().filter_map(|(user, database)| Some(HbaLogin { user: user?, database })).collect()
+    [login_of_rewind(config, dynamic), login_of_replication(config)].into_iter().flatten().collect()
+}
+
+/// Without a user of its own, `pg_rewind` logs in as the superuser.
+pub(crate) fn login_of_rewind(config: &PatroniConfig, dynamic: &Value) -> Option<HbaLogin> {
+    let user = user(config, "rewind").or_else(|| user(config, "superuser"))?;
+    Some(HbaLogin { user, database: Some(database(config, dynamic)) })
+}
+
+pub(crate) fn login_of_replication(config: &PatroniConfig) -> Option<HbaLogin> {
+    Some(HbaLogin { user: user(config, "replication")?, database: None })
+}
+
+fn user(config: &PatroniConfig, section: &str) -> Option<String> {
+    config.text(&format!("postgresql.authentication.{section}.username"))
 }
 
 pub(crate) fn database(config: &PatroniConfig, dynamic: &Value) -> String {

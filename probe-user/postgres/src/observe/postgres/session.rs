@@ -2,22 +2,8 @@
 
 mod hosts;
 
-use std::{
-    fs::File,
-    io,
-    os::{
-        fd::AsRawFd,
-        unix::{fs::MetadataExt, net},
-    },
-    path::Path,
-    time::Duration,
-};
+use std::{io, path::Path, time::Duration};
 
-use rustix::{
-    fs::{Mode, OFlags, open},
-    process::Uid,
-    thread::set_thread_res_uid,
-};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::UnixStream,
@@ -30,8 +16,7 @@ use tokio_postgres::{
 };
 
 use super::{cancelled_waits::CancelledWaits, own_errors::is_own};
-use crate::access::{ConnectError, Connector, Destination, Reconnect};
-use netsplit_host::on_own_thread;
+use crate::access::{ConnectError, Connector, Destination, Owner, Reconnect, connect_to_socket};
 use netsplit_model::causes::in_a_line;
 use netsplit_observe::timeout;
 
@@ -257,24 +242,9 @@ impl Drop for Driver {
     }
 }
 
+/// Connects as the user that the server runs as, whom `peer` authentication lets in.
 pub(crate) fn stream_to(socket: &Path) -> io::Result<UnixStream> {
-    connect_as_owner(socket).and_then(UnixStream::from_std)
-}
-
-/// Connects as the user that the server runs as. PostgreSQL's `peer` authentication asks the kernel who the client is, and lets the
-/// server's own user in.
-fn connect_as_owner(socket: &Path) -> io::Result<net::UnixStream> {
-    // The other user may not be able to walk the path, but can use the descriptor.
-    let socket = File::from(open(socket, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?);
-    let owner = Uid::from_raw(socket.metadata()?.uid());
-    let path = format!("/proc/self/fd/{}", socket.as_raw_fd());
-    on_own_thread(|| {
-        // Only this thread changes, and it ends. Without root, netsplit connects as itself.
-        let _ = set_thread_res_uid(owner, owner, owner);
-        let stream = net::UnixStream::connect(path)?;
-        stream.set_nonblocking(true)?;
-        Ok(stream)
-    })
+    UnixStream::from_std(connect_to_socket(socket, Some(Owner::of_file(socket)?))?)
 }
 
 /// Returns whether the error only rolled the statement back. FATAL and PANIC end the session, perhaps after the commit.

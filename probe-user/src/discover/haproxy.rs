@@ -190,6 +190,26 @@ mod tests {
     }
 
     #[test]
+    fn each_usual_spelling_of_a_check_gives_the_route() {
+        for lines in [
+            "bind *:5000\noption httpchk OPTIONS/master\ndefault-server check port 8008",
+            "bind *:5000\noption httpchk GET /standby-leader\ndefault-server check port 8008",
+            "bind *:5000 accept-proxy\noption httpchk /primary\ndefault-server check port 8008",
+            "bind *:5000\noption tcp-check\ntcp-check connect port 8008\ntcp-check send GET\\ /primary\\ HTTP/1.0\\r\\n",
+        ] {
+            let node = Node::new("db1", "ssh:db1".parse().expect("a target"), [10, 0, 0, 1].into());
+            let config = HaproxyConfig::parse(&format!("listen rw\n{lines}\nserver db1 10.0.0.1:6432 check"));
+            let mut found = DiscoveredCluster {
+                haproxies: vec![FoundHaproxy { machine: node.clone(), file: "haproxy.cfg".into(), config }],
+                cluster: Some(Inventory::new("shop", Timings::DEFAULT, vec![node])),
+                ..DiscoveredCluster::default()
+            };
+            found.describe_haproxy(&[], &|_| ()).expect("no section is named");
+            assert_eq!(found.cluster.expect("a cluster").written_to(), "host=10.0.0.1 port=5000", "{lines}");
+        }
+    }
+
+    #[test]
     fn the_operator_hears_which_section_was_taken_and_can_name_another() {
         let section = |name: &str, port: u16, server: &str| {
             format!(

@@ -1,7 +1,7 @@
 //! The faults between the clients and the cluster, which no other leader would mend.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     net::{IpAddr, SocketAddr},
     time::Duration,
 };
@@ -10,12 +10,20 @@ use crate::{ClosedPaths, Run};
 use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
-    events::{Event, EventKind, HeldAddresses, PathUse},
+    events::{Event, HeldAddresses, PathUse},
 };
 use netsplit_record::{AddressHolders, ClientHistory};
 
 /// With its default settings, Linux keeps a wrong entry of its neighbour table for at most this long.
 const NEIGHBOUR_ENTRY: Duration = Duration::from_secs(55);
+
+/// The virtual addresses at one moment.
+#[derive(Default)]
+struct Addresses<'e> {
+    holders: AddressHolders,
+    /// For each address, the last event that ended a time with several holders.
+    given_up: BTreeMap<IpAddr, &'e Event>,
+}
 
 impl Run<'_> {
     pub(crate) fn host_of_the_client(&self) -> Option<&str> {
@@ -28,28 +36,37 @@ impl Run<'_> {
         self.address_of(self.wait?.client, at)
     }
 
-    /// Includes a change at that very moment, because nothing else may change during the outage that it begins.
-    fn changes_of_addresses(&self, until: BootInstant) -> impl Iterator<Item = &Event> {
-        let so_far = self.evidence.events.iter().copied().take_while(move |event| event.boot_ns <= until);
-        so_far.filter(|event| event.kind() == EventKind::Addresses)
-    }
-
     /// Returns the same for any client.
     pub(crate) fn address_of(
         &self,
         client: &ClientHistory,
         at: BootInstant,
     ) -> Option<(IpAddr, Vec<String>)> {
-        let route = &client.plan.as_ref()?.route;
-        let mut holders = AddressHolders::default();
-        for event in self.changes_of_addresses(at) {
-            holders.take(event);
+        self.address_among(&self.addresses_at(at).holders, client)
+    }
+
+    /// Includes a change at that very moment, because nothing else may change during the outage that it begins.
+    fn addresses_at(&self, at: BootInstant) -> Addresses<'_> {
+        let mut addresses = Addresses::default();
+        for event in self.evidence.events.iter().take_while(|event| event.boot_ns <= at) {
+            for (address, _) in addresses.holders.take(event) {
+                addresses.given_up.insert(address, event);
+            }
         }
+        addresses
+    }
+
+    fn address_among(
+        &self,
+        holders: &AddressHolders,
+        client: &ClientHistory,
+    ) -> Option<(IpAddr, Vec<String>)> {
+        let in_route = addresses_in(&client.plan.as_ref()?.route);
         let mut all: Vec<_> = holders.now().collect();
         // A route with a name, or with a password, does not show its address, but that is among those that netsplit watches.
-        let is_hidden = addresses_in(route).is_empty() && !self.chooses_its_node(client);
+        let is_hidden = in_route.is_empty() && !self.chooses_its_node(client);
         if !is_hidden || all.len() > 1 {
-            all.retain(|(address, _)| addresses_in(route).contains(address));
+            all.retain(|(address, _)| in_route.contains(address));
         }
         all.pop()
     }
@@ -96,16 +113,13 @@ impl Run<'_> {
     /// Returns the client's virtual address, with the machine that gave it up last while another one kept it. The other one has no reason to
     /// announce the address again, so the client's machine can keep the old holder in its neighbour table.
     pub(crate) fn address_given_up(&self, at: BootInstant) -> Option<(IpAddr, String)> {
-        let (address, _) = self.address_of_the_client(at).filter(|(_, holders)| holders.len() == 1)?;
-        let mut holders = AddressHolders::default();
-        let mut last = None;
-        for event in self.changes_of_addresses(at) {
-            if holders.take(event).iter().any(|(shared, _)| *shared == address) {
-                last = Some(event);
-            }
+        let addresses = self.addresses_at(at);
+        let (address, holders) = self.address_among(&addresses.holders, self.wait?.client)?;
+        let given_up = addresses.given_up.get(&address)?;
+        if holders.len() != 1 || at.since(given_up.boot_ns) >= NEIGHBOUR_ENTRY {
+            return None;
         }
-        let last = last.filter(|event| at.since(event.boot_ns) < NEIGHBOUR_ENTRY)?;
-        Some((address, last.node.clone()?))
+        Some((address, given_up.node.clone()?))
     }
 
     fn is_proxy_cut_off(&self, proxy: &str, leader: &str, at: BootInstant) -> bool {

@@ -163,6 +163,14 @@ impl Missing {
         }
     }
 
+    /// Returns how long it must be missing to count as a reason. keepalived moves an address faster than observers confirm other things.
+    fn shortest_time(&self) -> Duration {
+        match self {
+            Self::Address { .. } => Duration::ZERO,
+            _ => LONG,
+        }
+    }
+
     fn is_partial(&self) -> bool {
         matches!(self, Self::Path(_, paths) | Self::Majority { closed: Some(paths), .. } if paths.are_partial())
     }
@@ -317,8 +325,7 @@ fn obstacles(timeline: &[Lacking], phase: &Stretch, is_wanted: impl Fn(&Missing)
             obstacle.time = whole[0].time.start..whole[whole.len() - 1].time.end;
         }
     }
-    // keepalived can move an address in less than that time.
-    all.retain(|obstacle| obstacle.length() >= LONG || matches!(obstacle.missing, Missing::Address { .. }));
+    all.retain(|obstacle| obstacle.length() >= obstacle.missing.shortest_time());
     all
 }
 

@@ -1,5 +1,6 @@
 //! Tests that judge whole records.
 
+mod addresses;
 mod causes;
 mod clients;
 mod endings;

@@ -60,7 +60,7 @@ pub(super) fn stranded(
         for (client, wait) in stops(place) {
             let alone = others.within(wait.begin.max(history.start(zero)), wait.seen_until);
             let harm = alone.without(excused).length();
-            let usual = usual_delay(client, wait, history);
+            let usual = usual_delay(client, wait, history) + common_pause(&places, index, wait);
             if harm > usual {
                 stranded = stranded.max(harm);
                 open = open.or_else(|| why_open(wait, history));
@@ -189,6 +189,22 @@ fn usual_delay(client: &ClientHistory, wait: Outage, history: &History) -> Durat
         history.layout.leaders.iter().any(|(at, _)| wait.begin - WRITE_PAUSE < *at && *at < wait.seen_until);
     (timeout + if has_moved { NEXT_CHECK } else { NEXT_ATTEMPT }).max(WRITE_PAUSE)
         + history.layout.extra_pause
+}
+
+/// Returns the longest pause of all other places during a wait of the place at `own`, if that pause is too short to be an outage.
+///
+/// When etcd elects a leader, one place can wait 2.1 s, and the others 1.9 s. They have not written in that time.
+fn common_pause(places: &[Place<'_>], own: usize, wait: Outage) -> Duration {
+    let mut moments = vec![wait.begin, wait.seen_until];
+    for (index, place) in places.iter().enumerate() {
+        if index != own {
+            let ends = place.clients.iter().flat_map(|client| client.acknowledged()).map(|write| write.end);
+            moments.extend(ends.filter(|end| (wait.begin..wait.seen_until).contains(end)));
+        }
+    }
+    moments.sort_unstable();
+    let pauses = moments.windows(2).map(|pair| pair[1].since(pair[0]));
+    pauses.filter(|pause| (NEXT_ATTEMPT..WRITE_PAUSE).contains(pause)).max().unwrap_or_default()
 }
 
 /// Returns why a place may have been stranded for longer than this wait.

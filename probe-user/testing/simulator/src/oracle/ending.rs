@@ -31,7 +31,8 @@ impl Oracle<'_> {
         let truth = self.truth;
         let is_near = |at: Option<Ms>| at.is_some_and(|at| outage.widened(self.slack).contains(at));
         let is_inside = |at: Option<Ms>| at.is_some_and(|at| outage.from + self.slack < at && at < outage.to);
-        let is_over = outage.to < truth.clients_ended;
+        // The last write can be acknowledged in the step in which the clients end.
+        let is_over = outage.to <= truth.clients_ended && truth.at(outage.to).is_available;
         // The other nodes elect a successor whether or not the first leader returns.
         let has_failed_over = truth.at(outage.to).leader != Some(0);
         match end {

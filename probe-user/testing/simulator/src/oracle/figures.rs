@@ -67,7 +67,9 @@ impl Oracle<'_> {
     /// Returns whether one node led when the clients ended, no other one said so, and the clients had time to write there.
     pub(super) fn has_settled(&self) -> bool {
         let [before, state] = [super::PACE, 0].map(|early| self.truth.at(self.truth.clients_ended - early));
-        before.is_available && state.is_available && state.nodes.iter().filter(|node| node.leads).count() == 1
+        let is_settled =
+            |state: &State| state.is_available && state.nodes.iter().filter(|node| node.leads).count() == 1;
+        is_settled(before) && is_settled(state)
     }
 
     pub(super) fn check_figures(&mut self) {

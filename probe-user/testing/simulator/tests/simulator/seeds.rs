@@ -87,6 +87,21 @@ fn rare_coincidences_cause_no_contradiction() {
 }
 
 #[test]
+fn coincidences_at_the_revert_cause_no_contradiction() {
+    let rare: [(&str, &[u64]); 3] = [
+        ("all places pause for about two seconds", &[2571, 3386, 3675]),
+        ("the clients end with their first write", &[2202, 2918]),
+        ("a split brain ends just before the clients", &[3852]),
+    ];
+    for (what, seeds) in rare {
+        for seed in seeds {
+            let run = simulate(Case::draw(*seed));
+            assert!(run.contradictions.is_empty(), "{what}: {seed}\n{run}");
+        }
+    }
+}
+
+#[test]
 fn a_seed_repeats_its_run() {
     for seed in 0..10 {
         let [one, other] = [seed; 2].map(|seed| simulate(Case::draw(seed)));

@@ -132,18 +132,22 @@ fn the_procedure_passes_on_postgres_16() {
     assert_runs_on(&procedure.reports, "16");
 }
 
-/// The procedure knows no virtual address. So a row that takes its holder away can fail, and must then name it.
+/// The procedure knows no virtual address, and no etcd on the nodes. So a row that takes away the address's holder or etcd's leader can
+/// fail, and must then name that.
 #[test]
-fn on_postgres_18_with_the_pooled_layout_only_the_virtual_address_fails_a_row() {
+fn on_postgres_18_with_the_pooled_layout_only_the_virtual_address_or_etcd_fails_a_row() {
     let procedure = run_on("18", &["cluster.postgres=18", "cluster.layout=pooled"]);
     assert_runs_on(&procedure.reports, "18");
     for row in &procedure.suite.scenarios {
         let run = result::<RunResult>(&procedure.reports.join(&row.id));
-        let hits_the_holder = ["standby-process-3", "standby-process-3-power", "primary-isolation-complete"]
-            .contains(&&*row.id);
+        let takes_a_machine_away =
+            ["standby-process-3", "standby-process-3-power", "primary-isolation-complete"]
+                .contains(&&*row.id);
         let names_the_address = run.phases.iter().any(|phase| phase.because.contains("virtual address"));
-        let is_explained =
-            hits_the_holder && names_the_address && run.grounds.recovery.holds == Accepted::Yes;
+        let names_the_election = run.causes.iter().any(|cause| cause.name == "etcd-election");
+        let is_explained = takes_a_machine_away
+            && (names_the_address || names_the_election)
+            && run.grounds.recovery.holds == Accepted::Yes;
         assert!(
             run.verdict == RunVerdict::Pass || is_explained,
             "{}",

@@ -5,9 +5,9 @@ pub(crate) fn compare(printed: &str, shown: &[String]) -> Result<(), String> {
     if shown.is_empty() {
         return Ok(());
     }
-    // A busy machine adds remarks, and decides which client waits longest.
+    // A busy machine adds remarks, and decides which client waits longest. `status` remarks on the cuts of other tests.
     let is_remark = |line: &&str| {
-        ["Monitoring had", "99 % of writes", "    under the fault"]
+        ["Monitoring had", "99 % of writes", "    under the fault", "local: other hosts on its kernel"]
             .iter()
             .any(|start| line.starts_with(start))
     };

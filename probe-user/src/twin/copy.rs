@@ -16,7 +16,7 @@ use netsplit_model::{
     events::Configured,
 };
 
-const NEVER_COPIED: &str = "the data, the load, the hardware, TLS, the distance of clients and HAProxy, and the versions of \
+const NEVER_COPIED: &str = "the data, the load, the hardware, fsync, TLS, the distance of clients and HAProxy, and the versions of \
     etcd and HAProxy";
 
 pub(super) fn twin(seen: Seen) -> Twin {

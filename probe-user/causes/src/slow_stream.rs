@@ -6,7 +6,7 @@ use crate::{Advice, Cause, Run, Subject, Witness, earlier, lasted};
 use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
-    events::{InsideState, PathUse, Reverted},
+    events::{InsideState, PathUse, Reverted, WalReceiver},
     policy::Action,
 };
 use netsplit_record::Stall;
@@ -23,7 +23,7 @@ pub const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct SlowStreams<'r> {
     standbys: Vec<&'r str>,
     revert: BootInstant,
-    /// The stall that ended last.
+    /// The stall that lasted longest.
     last: Stall,
 }
 
@@ -35,34 +35,39 @@ impl<'r> SlowStreams<'r> {
         let closed = run
             .closed(PathUse::Replication, earlier(revert, 2))
             .only(|path| path.closed_by != Some(Action::Reset) && path.hindered_by.is_none());
-        let (mut standbys, mut stalls) = (Vec::new(), Vec::new());
+        let mut stalls = Vec::new();
         for standby in run.evidence.nodes.iter().filter(|node| closed.has(node, leader)) {
             if let Some(stall) = run.history.wal.stall_at(standby, leader, revert)
                 && stall.until.since(revert) >= SHORTEST
+                && (stall.has_ended || can_still_resume(run, standby, stall, revert))
                 && run.evidence.last.serves(standby)
                 && !has_restarted(run, standby, stall)
                 && !has_restarted(run, leader, stall)
             {
-                standbys.push(standby.as_str());
-                stalls.push(stall);
+                stalls.push((standby.as_str(), stall));
             }
         }
-        Some(Self { standbys, revert, last: stalls.into_iter().max_by_key(|stall| stall.until)? })
+        // A stream that is still silent matters more than one that has resumed.
+        if stalls.iter().any(|(_, stall)| !stall.has_ended) {
+            stalls.retain(|(_, stall)| !stall.has_ended);
+        }
+        let last = stalls.iter().map(|(_, stall)| *stall).max_by_key(|stall| stall.until)?;
+        Some(Self { standbys: stalls.into_iter().map(|(standby, _)| standby).collect(), revert, last })
     }
 
     pub fn cause(&self, run: &Run<'_>) -> Cause {
-        let what = format!(
-            "{} received WAL again only {} after the cut had ended.",
-            in_a_row(self.standbys.iter().copied(), "and"),
-            lasted(self.revert, self.last.until)
-        );
-        let because = "TCP doubles its pause after each lost attempt, so it can need as long as the cut to resume a stream.";
-        let resumed = Witness {
-            line: self.last.line,
-            at_s: run.zero.seconds(self.last.until),
-            shows: "the last of these standbys receives WAL".to_owned(),
+        let standbys = in_a_row(self.standbys.iter().copied(), "and");
+        let time = lasted(self.revert, self.last.until);
+        let (what, seen, shows) = if self.last.has_ended {
+            let what = format!("{standbys} received WAL again only {time} after the cut had ended.");
+            (what, self.last.until, "the last of these standbys receives WAL")
+        } else {
+            let what = format!("{standbys} had still received no WAL {time} after the cut had ended.");
+            (what, self.last.since, "one of these standbys reports its last position")
         };
-        Cause::new(NAME, Subject::Recovery, what, because.to_owned(), vec![resumed])
+        let because = "TCP doubles its pause after each lost attempt, so it can need as long as the cut to resume a stream.";
+        let witness = Witness { line: self.last.line, at_s: run.zero.seconds(seen), shows: shows.to_owned() };
+        Cause::new(NAME, Subject::Recovery, what, because.to_owned(), vec![witness])
     }
 
     /// Returns what the proposed timeouts do, and what they cost.
@@ -74,6 +79,14 @@ impl<'r> SlowStreams<'r> {
              `net.ipv4.tcp_syn_retries` is low."
         )
     }
+}
+
+/// Returns whether TCP explains a stream that was silent to the end: it kept its connection, and was not silent for longer than it was cut.
+fn can_still_resume(run: &Run<'_>, standby: &str, stall: Stall, revert: BootInstant) -> bool {
+    let has_broken = run.of::<Option<WalReceiver>>(standby).any(|(event, receiver)| {
+        event.boot_ns >= stall.since && *receiver == Some(WalReceiver::NotStreaming)
+    });
+    !has_broken && stall.until.since(revert) <= revert.since(stall.since) + SHORTEST
 }
 
 /// Returns whether a node's PostgreSQL stopped, or changed its role or its timeline, during a stall.

@@ -65,9 +65,10 @@ pub(crate) struct Position {
 #[derive(Clone, Copy, Debug)]
 pub struct Stall {
     pub since: BootInstant,
-    /// When the standby moved again.
+    /// When the standby moved again, or else when the leader last reported its position.
     pub until: BootInstant,
-    /// The line of the event that shows that.
+    pub has_ended: bool,
+    /// The line of the standby's next position, or else of its last one.
     pub line: Option<usize>,
 }
 
@@ -122,13 +123,26 @@ impl Wal {
         self.nodes.entry(node.to_owned()).or_default()
     }
 
-    /// Returns the time around a moment in which a standby received nothing from a leader that was ahead, if that time has ended.
+    /// Returns the time around a moment in which a standby received nothing from a leader that was ahead, if no gap hides its end.
     pub fn stall_at(&self, standby: &str, leader: &str, at: BootInstant) -> Option<Stall> {
-        let received = &self.nodes.get(standby)?.received;
-        let (last, next) = (received.until(at).last()?, received.after(at).first()?);
-        let lacked = last.first_lacked(self.nodes.get(leader)?.received.on_last_timeline())?;
-        let since = lacked.at.max(last.at);
-        (since <= at && next.earliest == next.at).then_some(Stall { since, until: next.at, line: next.line })
+        let (standby, of_leader) =
+            (self.nodes.get(standby)?, self.nodes.get(leader)?.received.on_last_timeline());
+        let last = standby.received.until(at).last()?;
+        let since = last.first_lacked(of_leader)?.at.max(last.at);
+        if since > at {
+            return None;
+        }
+        if let Some(next) = standby.received.after(at).first() {
+            let stall = Stall { since, until: next.at, has_ended: true, line: next.line };
+            return (next.earliest == next.at).then_some(stall);
+        }
+        let until = of_leader.last()?.at;
+        standby.is_seen_between(at, until).then_some(Stall {
+            since,
+            until,
+            has_ended: false,
+            line: last.line,
+        })
     }
 }
 

@@ -1,12 +1,14 @@
 //! Tests the figures of the standbys, and the recovery that their work shows.
 
+use super::takeover::closing;
 use crate::verdict::{RunResult, RunVerdict, figures::harms};
 use netsplit_model::{
     clients::Session,
     cluster::Timings,
     events::{
         Checkpoint, ClientWrite, EventKind, GapCause, HeldAddresses, LastWrite, NamedWrite, Observation,
-        PoolerState, SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition, Watched, WriteOutcome,
+        PathUse, PoolerState, SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition, WalReceiver,
+        Watched, WriteOutcome,
     },
 };
 use netsplit_record::{
@@ -66,6 +68,31 @@ fn seconds(figure: Option<&Figure>) -> (String, bool) {
 
 fn both_from(at: f64) -> Story {
     cut().following("pg2", at, END).following("pg3", at, END)
+}
+
+#[test]
+fn tcp_is_the_reason_for_a_silent_stream_only_as_long_as_the_cut_had_lasted() {
+    let reason = |story: Story| {
+        let causes = judged(closing(story, PathUse::Replication, &[("pg2", "pg1")]), "").causes;
+        causes
+            .into_iter()
+            .find(|cause| cause.name == "slow-stream")
+            .map(|cause| cause.what)
+            .unwrap_or_default()
+    };
+    let silent_until = |end: f64| {
+        let story = listed_as_healthy().writing(-8.0, end).wal("pg1", -8.0, end);
+        story.following("pg2", -8.0, 0.1).following("pg3", -8.0, end)
+    };
+    let resumed = reason(both_from(35.0));
+    assert!(resumed.starts_with("pg2 received WAL again only 15"), "{resumed}");
+    let silent = reason(silent_until(36.0));
+    assert!(silent.starts_with("pg2 had still received no WAL 1"), "{silent}");
+    assert_eq!(reason(silent_until(END)), "");
+    assert_eq!(
+        reason(silent_until(36.0).tell(25.0, "pg2", Source::Postgres, Some(WalReceiver::NotStreaming))),
+        ""
+    );
 }
 
 #[test]

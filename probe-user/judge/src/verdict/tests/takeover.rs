@@ -25,7 +25,7 @@ use netsplit_record::{
 };
 
 /// Drops the paths between these machines from before the zero to the end.
-fn closing(story: Story, used_for: PathUse, pairs: &[(&str, &str)]) -> Story {
+pub(super) fn closing(story: Story, used_for: PathUse, pairs: &[(&str, &str)]) -> Story {
     let port = match used_for {
         RestApi => 8008,
         Store => 2379,

@@ -66,10 +66,10 @@ pub(super) fn stranded(
                 open = open.or_else(|| why_open(wait, history));
             } else if alone.length() > usual {
                 cut_off = cut_off.max(alone.length());
-                // The run ended while the place still had time to come back.
-                if wait.end.is_none() {
-                    open.get_or_insert(PlaceBasis::Unfinished);
-                }
+            }
+            // The run ended before the place was back, even if it still had time for that.
+            if wait.end.is_none() && !alone.length().is_zero() {
+                open.get_or_insert(PlaceBasis::Unfinished);
             }
         }
         let outages: Vec<_> =

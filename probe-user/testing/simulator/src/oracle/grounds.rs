@@ -133,7 +133,7 @@ impl Oracle<'_> {
         match self.case.script.limits.recovery {
             Recovery::Any | Recovery::Usual => self.healthy_since().is_some().into(),
             Recovery::Within(limit) => {
-                let caught_up = self.healthy_since().map(|since| since + self.to_catch_up());
+                let caught_up = self.healthy_since().map(|since| since.max(restored) + self.to_catch_up());
                 let at_the_latest = self.within(caught_up, restored, limit).max(Fact::Close);
                 self.within(self.healthy_since(), restored, limit).min(at_the_latest)
             }

@@ -21,7 +21,8 @@ impl Oracle<'_> {
             }
             return;
         }
-        let has_lasted = truth.alone.iter().any(|span| span.to > truth.ended);
+        // No standby reports the position that it gets in the last moment.
+        let has_lasted = truth.alone.iter().any(|span| span.to > truth.ended - RESOLUTION);
         self.check_wait("unreplicated", figures.unreplicated.as_ref(), truth.unreplicated(), has_lasted);
         let has_lasted = !truth.at(truth.clients_ended - RESOLUTION).can_read;
         self.check_wait("read outage", figures.read_outage.as_ref(), truth.read_outage(), has_lasted);

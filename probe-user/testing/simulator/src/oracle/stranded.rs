@@ -48,7 +48,9 @@ impl Oracle<'_> {
             figure.as_ref().map_or((None, true), |it| (it.value, it.at_least || it.value.is_none()));
         let said = value.unwrap_or_default();
         let is_too_long = !is_hidden && (said > seconds(most + slack) || most == 0 && said > 0.0);
-        let is_too_short = (!is_hidden || !is_open) && said + seconds(slack) < seconds(least);
+        let at_the_end = self.truth.at(self.truth.clients_ended);
+        let may_be_bound = is_hidden || at_the_end.nodes.iter().any(|node| !node.takes_writes);
+        let is_too_short = !(is_open && may_be_bound) && said + seconds(slack) < seconds(least);
         if is_too_long || is_too_short || value.is_none() && !self.truth.is_disturbed() {
             let truth = format!("the truth is between {:.2} and {:.2}", seconds(least), seconds(most));
             self.object("figure stranded", format!("{figure:?}"), truth);

@@ -88,10 +88,13 @@ fn rare_coincidences_cause_no_contradiction() {
 
 #[test]
 fn coincidences_at_the_revert_cause_no_contradiction() {
-    let rare: [(&str, &[u64]); 3] = [
+    let rare: [(&str, &[u64]); 6] = [
         ("all places pause for about two seconds", &[2571, 3386, 3675]),
         ("the clients end with their first write", &[2202, 2918]),
         ("a split brain ends just before the clients", &[3852]),
+        ("the run ends before a place is back", &[4696, 14_617]),
+        ("a follower that always said so catches up too late", &[1266, 1594]),
+        ("a standby gets the writes just before the run ends", &[655]),
     ];
     for (what, seeds) in rare {
         for seed in seeds {

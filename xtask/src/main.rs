@@ -10,6 +10,7 @@ mod debian;
 mod demo;
 mod dist;
 mod failure;
+mod folder;
 mod fuzz;
 mod git;
 mod install;
@@ -22,6 +23,7 @@ mod npm;
 mod object;
 mod pictures;
 mod qemu;
+mod same_results;
 mod setup;
 mod simulate;
 mod test;
@@ -53,6 +55,7 @@ enum Verb {
     Install(install::Args),
     Kernels(kernels::Args),
     Pictures(pictures::Args),
+    SameResults(same_results::Args),
     Simulate(simulate::Args),
     Test(test::Args),
     Torture(torture::Args),
@@ -79,6 +82,7 @@ fn main() -> ExitCode {
             kernels::run(args)
         }
         Verb::Pictures(args) => pictures::run(args),
+        Verb::SameResults(args) => same_results::run(args),
         Verb::Simulate(args) => simulate::run(args),
         Verb::Test(args) => test::run(args),
         Verb::Torture(args) => torture::run(args),

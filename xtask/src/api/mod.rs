@@ -16,7 +16,6 @@ mod tests;
 
 use std::{
     collections::BTreeSet,
-    fs, io,
     path::{Path, PathBuf},
 };
 
@@ -49,7 +48,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let mut released = match &args.against {
         Some(revision) => {
             let source = folder.join("source");
-            export(&git::commit(revision, "--against")?, &source)?;
+            git::export(&git::commit(revision, "--against")?, &source)?;
             facts::list(&describe(&source, Build::Into(&folder.join("before")))?, &Listing::default())
         }
         None => Listing::read(&listing_folder())?,
@@ -92,24 +91,6 @@ fn compare(released: &Listing, current: &Listing) -> Result<(), Failure> {
         "a program that uses these items can stop compiling: restore what was released\n\n{}",
         breaks.join("\n")
     )))
-}
-
-/// Replaces a folder by the files of a commit.
-fn export(commit: &str, folder: &Path) -> Result<(), Failure> {
-    make_empty(folder)?;
-    let archive = folder.with_extension("tar");
-    command::run(command::from_root("git").args(["archive", "--output"]).arg(&archive).arg(commit))?;
-    // With the commit's time on the files, cargo would keep what it has built from a later commit.
-    let mut tar = command::from_root("tar");
-    command::run(tar.args(["--extract", "--touch", "--file"]).arg(&archive).arg("--directory").arg(folder))
-}
-
-fn make_empty(folder: &Path) -> Result<(), Failure> {
-    match fs::remove_dir_all(folder) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => fs::create_dir_all(folder),
-    }
-    .map_err(Failure::io(format!("cannot empty {}", folder.display())))
 }
 
 /// Describes the crates of a checkout that are part of the command or of the library.

@@ -14,6 +14,9 @@ pub mod journal;
 #[doc(hidden)]
 pub mod map;
 mod patroni;
+#[cfg(test)]
+mod purity;
+mod rebuild;
 pub mod recorder;
 pub mod runner;
 pub mod suite;

@@ -11,7 +11,6 @@ mod interventions;
 mod judge;
 pub mod proof;
 mod reason;
-mod rebuild;
 mod recording;
 mod result;
 mod steps;
@@ -19,13 +18,13 @@ mod troubles;
 #[doc(hidden)]
 pub mod warnings;
 
+pub use crate::rebuild::{INVENTORY, RebuildError, name, rebuild};
 #[doc(hidden)]
 pub use assessment::{Assessment, Criterion};
 pub use deviation::deviations;
 pub(crate) use deviation::measured;
 pub use grounds::{GapRecord, Ground, Grounds};
 pub use netsplit_scenario::SCENARIO;
-pub use rebuild::{INVENTORY, RebuildError, name, rebuild};
 #[doc(hidden)]
 pub use recording::{OtherCutRecord, OutageRecord, RecordingResult};
 pub(crate) use result::INTERRUPTED;

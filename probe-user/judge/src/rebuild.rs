@@ -7,8 +7,10 @@ use std::{
 
 use miette::Diagnostic;
 
-use super::RunResult;
-use crate::recorder::{EVENTS_FILE, RecordError, read_events};
+use crate::{
+    recorder::{EVENTS_FILE, RecordError, read_events},
+    verdict::RunResult,
+};
 use netsplit_model::{
     document::Rejected,
     events::{Environment, Event, Recording},

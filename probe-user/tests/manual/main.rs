@@ -6,6 +6,7 @@
 #[path = "../harness/documentation/mod.rs"]
 mod documentation;
 
+mod architecture;
 mod blocks;
 mod faults;
 mod links;

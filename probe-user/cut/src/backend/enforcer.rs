@@ -1,6 +1,6 @@
 //! The interface and the list of all backends. The code that applies, reverts and reads cuts knows nothing of eBPF or netfilter.
 //!
-//! To add a backend, implement these traits and add it to [`ENFORCERS`].
+//! The length of [`ENFORCERS`] is released. CONTRIBUTING.md says how to add a backend behind one of them.
 
 use std::{
     any::type_name,

@@ -1,5 +1,7 @@
 //! Tests with the real cargo and rustdoc, on a workspace of two tiny crates: `top` depends on `base`.
 
+use std::fs;
+
 use super::*;
 
 /// A module before and after a break, and a part of the report.

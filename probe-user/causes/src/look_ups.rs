@@ -6,10 +6,10 @@ use crate::Run;
 use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
-    events::{Applied, ClientWrite, Reverted, WriteOutcome},
+    events::{Applied, ClientWrite, Event, NameLookUp, Reverted, WriteOutcome},
     traffic::{PeerHits, RuleTraffic},
 };
-use netsplit_record::ClientHistory;
+use netsplit_record::{ClientHistory, Write};
 
 const DNS_PORT: u16 = 53;
 
@@ -47,10 +47,11 @@ impl Run<'_> {
     /// Returns the times in which a client's attempts ended at the look-up of its host.
     pub(crate) fn times_without_name(&self, client: &ClientHistory) -> Vec<Range<BootInstant>> {
         let mut times: Vec<Range<BootInstant>> = Vec::new();
+        let look_ups: Vec<_> = self.all::<NameLookUp>().collect();
         let mut has_just_failed = false;
         for write in &client.writes {
             let fails = write.outcome != WriteOutcome::Acknowledged
-                && self.error_of(client, write).is_some_and(ClientWrite::is_failed_look_up);
+                && self.failed_at_look_up(client, write, &look_ups);
             match times.last_mut() {
                 Some(time) if fails && has_just_failed => time.end = write.end,
                 _ if fails => times.push(write.begin..write.end),
@@ -59,6 +60,25 @@ impl Run<'_> {
             has_just_failed = fails;
         }
         times
+    }
+
+    fn failed_at_look_up(
+        &self,
+        client: &ClientHistory,
+        write: &Write,
+        look_ups: &[(&Event, &NameLookUp)],
+    ) -> bool {
+        let Some((name, recorded)) = self.recorded_write(client, write) else { return false };
+        if look_ups.is_empty() {
+            // An older record has no such events.
+            return recorded.error.as_deref().is_some_and(ClientWrite::is_failed_look_up);
+        }
+        for (event, look_up) in look_ups.iter().rev() {
+            if event.boot_ns <= write.end && look_up.client == name && look_up.session == write.session {
+                return look_up.fails;
+            }
+        }
+        false
     }
 
     /// Returns whether the rule of a table is in force at a moment, and lets no packet through.

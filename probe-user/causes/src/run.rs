@@ -227,15 +227,26 @@ impl<'r> Run<'r> {
 
     /// Returns the error with which a write has ended.
     pub(crate) fn error_of(&self, client: &ClientHistory, write: &Write) -> Option<&'r str> {
+        let (_, recorded) = self.recorded_write(client, write)?;
+        recorded.error.as_deref()
+    }
+
+    /// Returns a write as the record has it, with its own client's name. `client` can stand for the clients of all sites.
+    pub(crate) fn recorded_write(
+        &self,
+        client: &ClientHistory,
+        write: &Write,
+    ) -> Option<(&'r str, &'r ClientWrite)> {
         let events = &self.evidence.events;
         let then = events[events.partition_point(|it| it.boot_ns < write.end)..]
             .iter()
             .take_while(|it| it.boot_ns == write.end);
         let mut writes = then.filter_map(|event| match event.after::<NamedWrite>() {
-            Some(named) => (named.client == client.name || client.name == ANY_SITE).then_some(&named.write),
-            None => event.after::<ClientWrite>().filter(|_| client.name == APP),
+            Some(named) => Some((named.client.as_str(), &named.write)),
+            None => Some((APP, event.after::<ClientWrite>()?)),
         });
-        writes.find(|it| it.id == write.id)?.error.as_deref()
+        let is_its_client = |name: &str| name == client.name || client.name == ANY_SITE && name != APP;
+        writes.find(|(name, recorded)| is_its_client(name) && recorded.id == write.id)
     }
 
     /// Returns all events of one kind, in order.

@@ -2,7 +2,10 @@
 
 use netsplit_model::{
     clock::BootInstant,
-    events::{Checkpoint, EndedBy, Event, FaultEnded, Recording, Reverted, StepEffect, StepMark},
+    events::{
+        Checkpoint, EndedBy, Event, FaultEnded, OfKind, Recording, Reverted, StepEffect, StepEffects,
+        StepMark,
+    },
 };
 
 /// Returns when the last cut was reverted, or the last action done or undone.
@@ -28,13 +31,23 @@ pub fn clean_up(ordered: &[&Event]) -> Option<BootInstant> {
     let undoes =
         |mark: &StepMark| mark.is_undo() && mark.action.as_ref().is_some_and(|it| it.outcome.is_some());
     // By the error of its host's clock, the end of a cut can follow the step that has reverted it.
-    let reverts = |cut: &Reverted| cut.why == Reverted::REVERT && last.effect() != StepEffect::RevertAll;
+    let has_reverted_all = last.effect(step_effects(ordered)) == StepEffect::RevertAll;
+    let reverts = |cut: &Reverted| cut.why == Reverted::REVERT && !has_reverted_all;
     let mut later = ordered.iter().rev().take_while(|event| event.boot_ns >= end);
     later.any(|event| event.after().is_some_and(undoes) || event.after().is_some_and(reverts)).then_some(end)
 }
 
 /// Returns the settings of the recording, if the record is one.
 pub fn recording<'e>(ordered: &[&'e Event]) -> Option<&'e Recording> {
+    before_the_steps(ordered)
+}
+
+/// Returns what the steps do. An older record does not say.
+pub(crate) fn step_effects<'e>(ordered: &[&'e Event]) -> Option<&'e StepEffects> {
+    before_the_steps(ordered)
+}
+
+fn before_the_steps<'e, T: OfKind>(ordered: &[&'e Event]) -> Option<&'e T> {
     ordered.iter().take_while(|event| event.after::<StepMark>().is_none()).find_map(|event| event.after())
 }
 

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::marks::step_effects;
 use netsplit_model::{
     clock::BootInstant,
     events::{EdgeProbe, Event, EventKind, HitSummary, Observation, Reverted, StepMark},
@@ -119,10 +120,13 @@ pub fn first_action<'e>(events: impl IntoIterator<Item = &'e Event>) -> Option<B
 /// A node reports a revert when it has removed its programs. Packets pass before that, and other nodes may be quicker. So the moment of a
 /// revert is that at which the run began it.
 pub fn cut_ends<'run>(ordered: &[&'run Event]) -> impl Iterator<Item = (BootInstant, &'run Reverted)> {
+    let effects = step_effects(ordered);
     let mut began = None;
     ordered.iter().filter_map(move |event| {
         if let Some(mark) = event.after::<StepMark>() {
-            began = mark.may_begin_a_revert().then_some(event.boot_ns);
+            // After the end of a step, the run can end, and revert its cuts.
+            let may_revert = mark.effect(effects).reverts() || !mark.begins();
+            began = may_revert.then_some(event.boot_ns);
         }
         let end = event.after::<Reverted>()?;
         Some((began.filter(|_| end.why == Reverted::REVERT).unwrap_or(event.boot_ns), end))

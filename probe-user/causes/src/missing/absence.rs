@@ -130,7 +130,8 @@ fn of_kill(run: &Run<'_>, event: &Event, mark: &StepMark) -> Option<Vec<Absence>
     };
     let server = action_of(mark)?.server()?;
     let is_watched = run.all::<ServerProcess>().any(|(_, process)| process.server == server);
-    if mark.effect() != StepEffect::Kill || is_watched || mark.error.is_some() {
+    if run.scenario.steps.get(mark.index)?.effect() != StepEffect::Kill || is_watched || mark.error.is_some()
+    {
         return None;
     }
     let (end, _) = end_of_steps(&run.evidence.events)?;

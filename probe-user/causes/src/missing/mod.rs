@@ -17,7 +17,7 @@ use absence::{Away, How};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Server,
-    events::{EventKind, PathUse},
+    events::{EtcdEndpoints, EventKind, PathUse},
 };
 use netsplit_record::{RESOLUTION, View};
 use scene::Scene;
@@ -355,6 +355,7 @@ fn timeline(run: &Run<'_>) -> Vec<Lacking> {
         at: begin,
         view: View::default(),
         poolers: BTreeMap::new(),
+        etcd_endpoints: run.all::<EtcdEndpoints>().next().map(|(_, endpoints)| endpoints),
         endpoints: 0,
         leader: None,
         has_been_primary: false,

@@ -13,7 +13,9 @@ use crate::{Run, closed::with_majority, look_ups::FailedLookUp};
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Server, lab_setting},
-    events::{EtcdState, Event, HostRuns, Inside, NodeRole, PathUse, PoolerState, PortState, Watched},
+    events::{
+        EtcdEndpoints, EtcdState, Event, HostRuns, Inside, NodeRole, PathUse, PoolerState, PortState, Watched,
+    },
     system::SystemKind,
 };
 use netsplit_record::{ClientHistory, View};
@@ -28,6 +30,8 @@ pub(super) struct Scene<'s> {
     pub(super) view: View,
     /// The state of each pgbouncer that has ever answered, by node.
     pub(super) poolers: BTreeMap<String, PoolerState>,
+    /// The endpoints of etcd that netsplit asks. An older record does not say.
+    pub(super) etcd_endpoints: Option<&'s EtcdEndpoints>,
     /// The number of endpoints of etcd that failed last.
     pub(super) endpoints: usize,
     /// The node that leads, or else the last one that did.
@@ -39,7 +43,9 @@ pub(super) struct Scene<'s> {
 impl Scene<'_> {
     pub(super) fn take(&mut self, event: &Event) {
         self.view.take(event);
-        if let Some(endpoints) = event.after().and_then(EtcdState::failed_endpoints) {
+        if let Some(endpoints) =
+            event.after::<EtcdState>().and_then(|state| state.failed_endpoints(self.etcd_endpoints))
+        {
             self.endpoints = endpoints;
         }
         if let (Some(node), Some(pooler)) = (&event.node, event.after::<PoolerState>())

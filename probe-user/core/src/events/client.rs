@@ -170,6 +170,19 @@ pub struct LastWrite {
 
 impl Payload for LastWrite {}
 
+/// Whether the writes of a client fail because it gets no address for its host.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct NameLookUp {
+    /// The client's name.
+    pub client: String,
+    /// The session of that client.
+    pub session: Session,
+    /// Whether they fail so from now on.
+    pub fails: bool,
+}
+
+impl Payload for NameLookUp {}
+
 /// After the run, a node lacked the newest writes that the leader had.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct NodeBehind {

@@ -1,46 +1,21 @@
-//! Decodes what a record holds only as text. **Invariant: no other code reads netsplit's own words in an event.**
+//! Decodes the facts that an older record holds only as text. **Invariant: no other code reads netsplit's own words in an event.**
 //!
-//! The released types of these events cannot gain a field, so the words that this file matches are a part of the record's format.
+//! The released types of these events cannot gain a field. So a new record has each fact in an event of its own, beside the words:
+//! [`StepEffects`](super::StepEffects), [`EtcdEndpoints`], [`NameLookUp`](super::NameLookUp), and the `paths` of
+//! [`CutLinks`](super::CutLinks). The words that this file matches are those of older records, and must not change here.
 
 use super::{
-    Change, ClientWrite, CutLink, EtcdState, Event, LeaderUnseen, LeftBehind, LogUnread, NOT_READ_BACK,
-    Observation, OfKind, RowsUnread, StepMark, Trouble, UNREAD_LOG, UNSEEN_LEADER,
+    Change, ClientWrite, CutLink, EtcdEndpoints, EtcdState, Event, LeaderUnseen, LogUnread, NOT_READ_BACK,
+    Observation, OfKind, RowsUnread, StepEffect, StepMark, Trouble, UNREAD_LOG, UNSEEN_LEADER,
 };
 
-/// What a step did. Its [`Acted`](super::Acted) names the machines.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StepEffect {
-    RevertAll,
-    RevertOne,
-    /// A server was shut down.
-    Stop,
-    /// A server got a signal that ends it.
-    Kill,
-    /// Whole machines lost their power or their link, or got it back.
-    Machines {
-        are_off: bool,
-        names_a_site: bool,
-    },
-    /// netsplit undid the scenario's actions.
-    Undo,
-    EndOfRun,
-    Other,
-}
-
 impl StepMark {
-    #[doc(hidden)]
-    pub fn begins(&self) -> bool {
-        self.phase == "begin"
-    }
-
-    #[doc(hidden)]
-    pub fn effect(&self) -> StepEffect {
+    /// Returns what a step of the scenario did, from words such as `kill etcd on pg1 with SIGTERM`.
+    pub(super) fn effect_by_words(&self) -> StepEffect {
         let words: Vec<_> = self.what.split(' ').collect();
         let names_a_site =
             ["@site:", "@leader-site", "@other-site"].iter().any(|role| self.what.contains(role));
         match words[..] {
-            _ if self.what == Self::END_OF_RUN => StepEffect::EndOfRun,
-            _ if self.what == Self::UNDO => StepEffect::Undo,
             [Self::REVERT] => StepEffect::RevertAll,
             [Self::REVERT, ..] => StepEffect::RevertOne,
             ["stop", ..] => StepEffect::Stop,
@@ -55,7 +30,7 @@ impl StepMark {
 }
 
 impl CutLink {
-    /// Returns whether the cut hits the connections to a port of TCP.
+    /// Returns whether the cut hits the connections to a port of TCP, from words such as `tcp 22, tcp 5400-5500`.
     pub fn has_tcp_port(&self, port: u16) -> bool {
         let Some(traffic) = &self.traffic else { return true };
         traffic.split(", ").filter_map(|class| class.strip_prefix("tcp ")).any(|ports| {
@@ -66,38 +41,23 @@ impl CutLink {
     }
 }
 
-impl LeftBehind {
-    /// Returns whether Patroni's maintenance mode is on, or may be.
-    pub fn is_maintenance(&self) -> bool {
-        // The `undo` of a step can be the same command, but it has a node.
-        self.node.is_none() && self.command.starts_with(Self::RESUME)
-    }
-}
-
-impl Trouble {
-    #[doc(hidden)]
-    pub fn is_of_client(&self, name: &str) -> bool {
-        self.0.contains(&format!("`{name}`"))
-    }
-}
-
 impl ClientWrite {
-    /// The beginning of a client's error if it gets no address for its host.
-    #[doc(hidden)]
-    pub const NOT_RESOLVED: &'static str = "the host's name is not resolved";
-
+    /// Returns whether the error of a write says that the client got no address for its host.
     #[doc(hidden)]
     pub fn is_failed_look_up(error: &str) -> bool {
-        error.starts_with(Self::NOT_RESOLVED)
+        error.starts_with("the host's name is not resolved")
     }
 }
 
 impl EtcdState {
-    /// Returns how many endpoints were tried, if none answered.
+    /// Returns how many endpoints were tried, if none answered. Without `recorded`, it counts the errors, each of which begins with its URL.
     #[doc(hidden)]
-    pub fn failed_endpoints(&self) -> Option<usize> {
+    pub fn failed_endpoints(&self, recorded: Option<&EtcdEndpoints>) -> Option<usize> {
         let Self::Unreachable(errors) = self else { return None };
-        Some(errors.split("; ").filter(|error| error.starts_with("http")).count())
+        Some(match recorded {
+            Some(endpoints) => endpoints.count,
+            None => errors.split("; ").filter(|error| error.starts_with("http")).count(),
+        })
     }
 }
 

@@ -76,6 +76,15 @@ impl Payload for EtcdTerm {
     }
 }
 
+/// The endpoints of etcd that netsplit asks. etcd is unreachable if all of them have failed.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct EtcdEndpoints {
+    /// Their number.
+    pub count: usize,
+}
+
+impl Payload for EtcdEndpoints {}
+
 /// The `election-timeout` of a member of etcd.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct EtcdTimeout {

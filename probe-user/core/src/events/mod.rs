@@ -46,12 +46,10 @@ pub use client::{
     RowsUnread, TableRemoved, WriteOutcome,
 };
 pub use cut::{Applied, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
-#[doc(hidden)]
-pub use decode::StepEffect;
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
-pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
 #[doc(hidden)]
-pub use etcd::{EtcdTerm, EtcdTimeout};
+pub use etcd::{EtcdEndpoints, EtcdTerm, EtcdTimeout};
+pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
 pub use fault::{EndedBy, FaultEnded, LastingFault};
 pub use gap::{Checkpoint, Gap, GapCause, OrphanedActions, SeenAgain, Watched};
@@ -79,9 +77,10 @@ pub use step::{Acted, Answered, LeftBehind, StepMark};
 pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo};
 #[doc(hidden)]
 pub use {
-    client::{LastWrite, NodeBehind},
+    client::{LastWrite, NameLookUp, NodeBehind},
     environment::MadeFrom,
     postgres::WalReplay,
+    step::{StepEffect, StepEffects},
 };
 
 use crate::{
@@ -276,6 +275,15 @@ kinds! {
     /// The packets that a rule on `node` has hit so far, by peer and port. The events become rarer while the cut lasts. The last one is at its end.
     #[doc(hidden)]
     Traffic(RuleTraffic),
+    /// What each step of the scenario does. There is one such event, before the first step.
+    #[doc(hidden)]
+    StepEffects(StepEffects),
+    /// The endpoints of etcd that netsplit asks. There is one such event before the first step, if the inventory names any.
+    #[doc(hidden)]
+    EtcdEndpoints(EtcdEndpoints),
+    /// A client's writes begin to fail at the look-up of its host, or no longer do. The event comes just before the first such write.
+    #[doc(hidden)]
+    NameLookUp(NameLookUp),
 }
 
 /// A payload with its place in [`Observation`].

@@ -5,7 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Payload, StepEffect};
+use super::Payload;
 use crate::clock::BootInstant;
 
 /// The beginning or the end of a step.
@@ -43,18 +43,76 @@ impl StepMark {
 
     /// Returns whether this is the mark after the last step.
     pub fn is_end_of_run(&self) -> bool {
-        self.effect() == StepEffect::EndOfRun
+        self.what == Self::END_OF_RUN
     }
 
     /// Returns whether this mark is of the step that undoes the scenario's actions.
     pub fn is_undo(&self) -> bool {
-        self.effect() == StepEffect::Undo
+        self.what == Self::UNDO
     }
 
     /// Returns whether a run can revert cuts right after this mark: in a step for that, or after its last step.
     pub fn may_begin_a_revert(&self) -> bool {
-        matches!(self.effect(), StepEffect::RevertAll | StepEffect::RevertOne | StepEffect::Undo)
-            || !self.begins()
+        self.effect(None).reverts() || !self.begins()
+    }
+
+    #[doc(hidden)]
+    pub fn begins(&self) -> bool {
+        self.phase == "begin"
+    }
+
+    /// Returns what the step does. `recorded` is the record's list of effects, which an older record lacks.
+    #[doc(hidden)]
+    pub fn effect(&self, recorded: Option<&StepEffects>) -> StepEffect {
+        if self.is_undo() {
+            return StepEffect::Undo;
+        }
+        match recorded {
+            // A step that netsplit adds after those of the scenario only waits.
+            Some(effects) => effects.steps.get(self.index).copied().unwrap_or(StepEffect::Other),
+            None => self.effect_by_words(),
+        }
+    }
+}
+
+/// What the steps of the scenario do.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct StepEffects {
+    /// An entry for each step, in the order of their `index`.
+    pub steps: Vec<StepEffect>,
+}
+
+impl Payload for StepEffects {}
+
+/// What a step does. The `action` of its end names the machines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StepEffect {
+    /// It reverts all cuts.
+    RevertAll,
+    /// It reverts one cut.
+    RevertOne,
+    /// It shuts a server down.
+    Stop,
+    /// It sends SIGKILL or SIGTERM to a server.
+    Kill,
+    /// Whole machines lose their power or their link, or get it back.
+    Machines {
+        /// Whether they lose it.
+        are_off: bool,
+        /// Whether the step names a whole site.
+        names_a_site: bool,
+    },
+    /// netsplit undoes the scenario's actions.
+    Undo,
+    /// It does none of these.
+    Other,
+}
+
+impl StepEffect {
+    /// Returns whether the step can revert cuts.
+    pub fn reverts(self) -> bool {
+        matches!(self, Self::RevertAll | Self::RevertOne | Self::Undo)
     }
 }
 
@@ -77,11 +135,17 @@ pub struct LeftBehind {
 
 impl LeftBehind {
     /// The command that ends maintenance mode, without the cluster's name.
-    pub(super) const RESUME: &str = "patronictl resume";
+    const RESUME: &str = "patronictl resume";
 
     /// Says that Patroni's maintenance mode is on, or may be.
     pub fn in_maintenance(what: String, scope: &str) -> Self {
         Self { what, node: None, command: format!("{} {scope}", Self::RESUME) }
+    }
+
+    /// Returns whether [`Self::in_maintenance`] has made it.
+    pub fn is_maintenance(&self) -> bool {
+        // The `undo` of a step can be the same command, but it has a node.
+        self.node.is_none() && self.command.starts_with(Self::RESUME)
     }
 }
 

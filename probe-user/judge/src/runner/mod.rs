@@ -62,11 +62,11 @@ use netsplit_model::{
     causes::{Failure, full_disk, in_a_line},
     clock::{BootInstant, sleep},
     cluster::{Inventory, InventoryError, Observer},
-    events::{Configured, Event, EventSink, Hosts, MadeFrom, StepMark, Trouble},
+    events::{Configured, EtcdEndpoints, Event, EventSink, Hosts, MadeFrom, StepEffects, StepMark, Trouble},
     policy::Roles,
 };
 use netsplit_record::{in_order, outdated_cuts};
-use netsplit_scenario::{Briefing, PreparedScenario};
+use netsplit_scenario::{Briefing, PreparedScenario, Step};
 
 /// How long a run waits.
 #[derive(Clone, Copy)]
@@ -233,8 +233,8 @@ fn record<E>(
     let environment = environment::environment(scenario, cluster.inventory, facts.unwrap_or_default());
     sink.send(event(environment));
     sink.send(event(Hosts { hosts: inventory.hosts(&sites) }));
-    if let Some(file) = prepared.made_from() {
-        sink.send(event(MadeFrom { file: file.to_owned() }));
+    for event in what_is_planned(prepared, inventory) {
+        sink.send(event);
     }
     if let Some(configured) = configured {
         sink.send(event(configured));
@@ -274,6 +274,20 @@ fn record<E>(
     let mark = StepMark { index, what, phase: "end".to_owned(), error, ..StepMark::default() };
     sink.send(event(mark));
     Ok(recorder)
+}
+
+/// Returns the events that say what the judge has to know of the scenario and the inventory.
+fn what_is_planned(prepared: &PreparedScenario, inventory: &Inventory) -> Vec<Event> {
+    let steps = prepared.scenario().steps.iter().map(Step::effect).collect();
+    let mut events = vec![event(StepEffects { steps })];
+    let count = inventory.etcd_urls().len();
+    if count > 0 {
+        events.push(event(EtcdEndpoints { count }));
+    }
+    if let Some(file) = prepared.made_from() {
+        events.push(event(MadeFrom { file: file.to_owned() }));
+    }
+    events
 }
 
 /// Connects to the hosts of a cluster. After an earlier run, a host may still boot, or no node may lead. So this waits until the moment by

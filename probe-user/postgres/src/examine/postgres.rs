@@ -123,7 +123,9 @@ async fn reach(to: &Destination, own: &OwnCluster) -> Result<String, (CheckResul
     let session = PostgresSession::open_to(to).await.map_err(|error| match error {
         OpenError::NoLogin(why) => (fails(Ability::Lacking, why), false),
         OpenError::NoLoginYet(why) => (fails(Ability::Lacking, why), true),
-        OpenError::Down(why) | OpenError::Refused(why) | OpenError::Own(why) => missing(why),
+        OpenError::Down(why) | OpenError::NoAddress(why) | OpenError::Refused(why) | OpenError::Own(why) => {
+            missing(why)
+        }
     })?;
     let reached = own.prove(&session, ANSWER_TIMEOUT).await.map_err(|why| {
         let (verdict, fix) = match why {

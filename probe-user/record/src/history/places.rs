@@ -92,6 +92,7 @@ impl Layout {
         };
         let Some(Hosts { hosts }) = ordered.iter().find_map(|event| event.after()) else { return layout };
         layout.hosts.clone_from(hosts);
+        let effects = crate::marks::step_effects(ordered);
         let (mut view, mut step_began) = (View::default(), None);
         for (place, event) in ordered.iter().enumerate() {
             if let Some(CutLinks { cut, links, paths }) = event.after() {
@@ -117,7 +118,7 @@ impl Layout {
                 layout.actions.extend(mark.action.iter().map(|it| ActionDone {
                     began: it.began,
                     machines: it.names().map(str::to_owned).collect(),
-                    effect: mark.effect(),
+                    effect: mark.effect(effects),
                     what: mark.what.clone(),
                 }));
             } else if View::moves_the_lead(event.kind()) {

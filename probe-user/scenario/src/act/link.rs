@@ -8,6 +8,7 @@ use crate::{Expression, Scope};
 use netsplit_model::{
     agent::{LinkChange, LinkRequest, Operation},
     document::{Reported, Table, not_a_name},
+    events::StepEffect,
     schema::{Key, expression, one_of, some_text},
 };
 
@@ -70,6 +71,10 @@ impl ClusterAction for LinkStep {
         let name = self.interface.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
         let lease = self.lease.as_ref().map(|lease| format!(", for {lease}")).unwrap_or_default();
         format!("link{name} {}{place}{lease}", if self.up { "up" } else { "down" })
+    }
+
+    fn effect(&self, names_a_site: bool) -> StepEffect {
+        StepEffect::Machines { are_off: !self.up, names_a_site }
     }
 
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {

@@ -11,6 +11,7 @@ use netsplit_model::{
     agent::{Operation, Signal},
     cluster::{Inventory, Server},
     document::{Reported, Table, Value, nearest},
+    events::StepEffect,
     policy::Role,
     schema::{Key, one_of},
     system::Word,
@@ -134,6 +135,10 @@ impl ClusterAction for ToAllServers {
         format!("{} all servers{place}", self.verb)
     }
 
+    fn effect(&self, _: bool) -> StepEffect {
+        if self.verb == "stop" { StepEffect::Stop } else { StepEffect::Other }
+    }
+
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {
         Ok(self.operations(context)?.remove(0))
     }
@@ -202,6 +207,14 @@ impl ClusterAction for ToServer {
         }
         let with = self.signal.map(|signal| format!(" with SIG{signal}")).unwrap_or_default();
         format!("{} {}{place}{with}", self.verb, self.server)
+    }
+
+    fn effect(&self, _: bool) -> StepEffect {
+        match self.operation {
+            Operation::Stop(_) => StepEffect::Stop,
+            Operation::Kill { signal: Signal::Kill | Signal::Term, .. } => StepEffect::Kill,
+            _ => StepEffect::Other,
+        }
     }
 
     fn operation(&self, _: &StepContext<'_>) -> Result<Operation, String> {

@@ -9,6 +9,7 @@ use netsplit_model::{
     agent::Operation,
     cluster::Inventory,
     document::{Reported, Table},
+    events::StepEffect,
     schema::{Key, expression, one_of, only_true},
 };
 
@@ -83,6 +84,10 @@ impl ClusterAction for Switch {
         format!("power {}{}", if self.0 { "on" } else { "off" }, place.replacen(" on ", " ", 1))
     }
 
+    fn effect(&self, names_a_site: bool) -> StepEffect {
+        StepEffect::Machines { are_off: !self.0, names_a_site }
+    }
+
     fn operation(&self, _: &StepContext<'_>) -> Result<Operation, String> {
         Ok(Operation::Power(self.0))
     }
@@ -145,6 +150,10 @@ impl ClusterAction for Reboot {
     fn in_words(&self, place: &str) -> String {
         let what = if self.clean { "reboot" } else { "power failure" };
         format!("{what}{place}, off for {}", self.off)
+    }
+
+    fn effect(&self, names_a_site: bool) -> StepEffect {
+        StepEffect::Machines { are_off: true, names_a_site }
     }
 
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {

@@ -7,6 +7,7 @@ use netsplit_model::{
     agent::Operation,
     cluster::{Inventory, Server},
     document::{Reported, Table},
+    events::StepEffect,
     policy::{Role, Roles},
     schema::Key,
 };
@@ -58,6 +59,12 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
     /// Returns whether the action only lets a server run again, or brings a link up.
     fn restores(&self) -> bool {
         false
+    }
+
+    /// Returns what the record says that the action does. `names_a_site` is whether its step names a whole site.
+    #[doc(hidden)]
+    fn effect(&self, _names_a_site: bool) -> StepEffect {
+        StepEffect::Other
     }
 
     /// Returns whether maintenance mode is on afterwards, if the action switches it.

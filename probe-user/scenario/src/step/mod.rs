@@ -15,7 +15,7 @@ use netsplit_model::{
     accept::Accept,
     cluster::PatroniSetup,
     document::{Problem, Reported, Table, Value, did_you_mean, not_a_name},
-    events::StepMark,
+    events::{StepEffect, StepMark},
     policy::{Policy, Role, read_parts},
 };
 
@@ -56,6 +56,20 @@ impl Step {
             StepKind::Revert(None) => StepMark::REVERT.to_owned(),
             StepKind::Revert(Some(name)) => format!("{} {name}", StepMark::REVERT),
             StepKind::Act(act) => act.in_words(),
+        }
+    }
+
+    /// Returns what the record says that the step does.
+    #[doc(hidden)]
+    pub fn effect(&self) -> StepEffect {
+        match &self.kind {
+            StepKind::Revert(None) => StepEffect::RevertAll,
+            StepKind::Revert(Some(_)) => StepEffect::RevertOne,
+            StepKind::Act(act) => {
+                let names_a_site = act.node.iter().flat_map(Role::entries).any(Role::is_site);
+                act.action.effect(names_a_site)
+            }
+            StepKind::Apply(_) | StepKind::Wait(_) | StepKind::Until(_) => StepEffect::Other,
         }
     }
 

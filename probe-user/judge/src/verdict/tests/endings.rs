@@ -1,7 +1,9 @@
 //! What has ended an outage, or a fault.
 
 use crate::verdict::{RunResult, RunVerdict};
-use netsplit_model::events::{Acted, ClusterView, GapCause, MemberList, Source, StepEffect, StepMark};
+use netsplit_model::events::{
+    Acted, ClusterView, GapCause, MemberList, Source, StepEffect, StepEffects, StepMark,
+};
 use netsplit_record::{
     OutageEnd, app,
     story::{Story, boot, members},
@@ -77,12 +79,14 @@ fn an_outage_before_the_first_hit_counts() {
 }
 
 #[test]
-fn the_words_of_each_step_decode_to_its_effect() {
+fn each_step_has_its_effect_and_an_older_record_has_it_in_words() {
     let machines = |are_off, names_a_site| StepEffect::Machines { are_off, names_a_site };
     for (keys, effect) in [
         ("revert = true", StepEffect::RevertAll),
         ("revert = 'cut'", StepEffect::RevertOne),
         ("stop = 'patroni', node = 'pg1'", StepEffect::Stop),
+        ("stop = '*', node = 'pg1'", StepEffect::Stop),
+        ("pause = '*', node = 'pg1'", StepEffect::Other),
         ("kill = 'etcd', node = 'pg1'", StepEffect::Kill),
         ("kill = 'etcd', node = 'pg1', signal = 'KILL'", StepEffect::Kill),
         ("kill = 'etcd', node = 'pg1', signal = 'HUP'", StepEffect::Other),
@@ -98,8 +102,23 @@ fn the_words_of_each_step_decode_to_its_effect() {
         let text = format!(
             "title = 't'\nexpect = []\nstep = [{{ rule = [{{ node = 'pg1', action = 'drop' }}] }}, {{ {keys} }}]"
         );
-        let what = Scenario::parse("s.toml", "s", &text).expect(keys).steps[1].in_words();
-        assert_eq!(StepMark { what, ..StepMark::default() }.effect(), effect, "{keys}");
+        let step = &Scenario::parse("s.toml", "s", &text).expect(keys).steps[1];
+        assert_eq!(step.effect(), effect, "{keys}");
+        assert_eq!(StepMark { what: step.in_words(), ..StepMark::default() }.effect(None), effect, "{keys}");
+    }
+}
+
+#[test]
+fn the_effects_in_a_record_count_whatever_the_words_of_a_step_are() {
+    let recorded = StepEffects { steps: vec![StepEffect::Other, StepEffect::Kill] };
+    for (index, what, effect) in [
+        (0, "stop etcd on pg1", StepEffect::Other),
+        (1, "any words", StepEffect::Kill),
+        (2, "reboot", StepEffect::Other),
+        (2, StepMark::UNDO, StepEffect::Undo),
+    ] {
+        let mark = StepMark { index, what: what.to_owned(), ..StepMark::default() };
+        assert_eq!(mark.effect(Some(&recorded)), effect, "{what}");
     }
 }
 

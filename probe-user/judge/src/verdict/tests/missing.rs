@@ -2,9 +2,11 @@
 
 use super::causes::{result, stopped};
 use netsplit_model::{
+    clients::Session,
     cluster::{Server, Target},
     events::{
-        EndedBy, EtcdState, EventKind, FaultEnded, Host, HostRuns, Hosts, LastingFault, PoolerState, Source,
+        ClientWrite, EndedBy, EtcdEndpoints, EtcdState, EventKind, FaultEnded, Host, HostRuns, Hosts,
+        LastingFault, NameLookUp, PoolerState, Source, WriteOutcome,
     },
 };
 use netsplit_record::story::{Story, boot};
@@ -45,6 +47,31 @@ fn a_takeover_needs_a_majority_then_a_standby_then_its_patroni() {
     let story = story.tell(1.0, "", Source::Etcd, EtcdState::Unreachable("no answer".to_owned()));
     let words = "The 3 members of etcd had no majority: pg1 and pg2 were off.";
     assert!(said(&story).contains(words) && !said(&story).contains("No standby was up"), "{}", said(&story));
+    // With more endpoints than known members, netsplit cannot count the majority.
+    let story = story.tell(-10.0, "", Source::Scenario, EtcdEndpoints { count: 5 });
+    assert!(!said(&story).contains("no majority"), "{}", said(&story));
+}
+
+#[test]
+fn a_failed_look_up_is_known_by_its_event_and_in_an_older_record_by_its_words() {
+    let failing_with = |error: &str| {
+        let mut story = stopped();
+        for second in 1..30_u16 {
+            let (id, error) = (1000 + u64::from(second), Some(error.to_owned()));
+            let write = ClientWrite { id, outcome: WriteOutcome::Failed, took_ms: 900, pooled: false, error };
+            story = story.tell(f64::from(second), "", Source::Client, write);
+        }
+        story.writing(30.0, 40.0)
+    };
+    let with_event = |client: &str| {
+        let look_up = NameLookUp { client: client.to_owned(), session: Session::Kept, fails: true };
+        failing_with("any words").tell(0.9, "", Source::Client, look_up)
+    };
+    let is_named = |story: Story| said(&story).contains("The client could not look up the name of its host");
+    assert!(is_named(with_event("app")));
+    assert!(!is_named(with_event("another")));
+    assert!(is_named(failing_with("the host's name is not resolved: timed out")));
+    assert!(!is_named(failing_with("any words")));
 }
 
 #[test]

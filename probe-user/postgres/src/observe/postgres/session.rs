@@ -64,6 +64,8 @@ impl From<StatementError> for String {
 pub(crate) enum OpenError {
     /// No server answers in time, or the server is starting up or shutting down. Other clients cannot open a session either.
     Down(String),
+    /// The look-up of the host gave no address. Other clients on this machine get none either.
+    NoAddress(String),
     /// The server runs and refuses this session, for example because it has too many.
     Refused(String),
     /// The server does not accept netsplit's login, for example because of a wrong password.
@@ -98,6 +100,7 @@ impl From<OpenError> for String {
     fn from(error: OpenError) -> Self {
         match error {
             OpenError::Down(words)
+            | OpenError::NoAddress(words)
             | OpenError::Refused(words)
             | OpenError::NoLogin(words)
             | OpenError::NoLoginYet(words)

@@ -25,6 +25,8 @@ pub(super) enum Late {
 pub(super) enum NoSession {
     /// An application would have none either.
     Cluster(String),
+    /// The look-up of its host gave no address.
+    NoAddress(String),
     /// The reason is the client's login, its machine, or its proof of the cluster's identity. No cut causes that.
     Own(String),
 }
@@ -33,6 +35,7 @@ impl From<OpenError> for NoSession {
     fn from(error: OpenError) -> Self {
         match error {
             OpenError::Down(why) | OpenError::Refused(why) => Self::Cluster(why),
+            OpenError::NoAddress(why) => Self::NoAddress(why),
             // The host that refuses the login may be the primary.
             OpenError::NoLogin(why) | OpenError::NoLoginYet(why) | OpenError::Own(why) => Self::Own(why),
         }
@@ -99,7 +102,7 @@ impl Attempt {
             }
             Self::Unfinished => ENDED_FIRST,
             Self::Sent(Err(StatementError::Refused(_, why) | StatementError::Lost(why)))
-            | Self::NotSent(NoSession::Cluster(why) | NoSession::Own(why)) => why,
+            | Self::NotSent(NoSession::Cluster(why) | NoSession::NoAddress(why) | NoSession::Own(why)) => why,
         };
         Some(words.to_owned())
     }

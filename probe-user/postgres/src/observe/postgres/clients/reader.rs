@@ -117,7 +117,7 @@ impl Reader {
         let session = self.way.open().await.map_err(|error| match error {
             OpenError::NoLogin(why) => Failure::Refused(why),
             OpenError::NoLoginYet(why) | OpenError::Own(why) => Failure::Own(why),
-            OpenError::Down(why) | OpenError::Refused(why) => Failure::Down(why),
+            OpenError::Down(why) | OpenError::NoAddress(why) | OpenError::Refused(why) => Failure::Down(why),
         })?;
         let reached = self.own.prove(&session, limit(self.plan.timeout)).await.map_err(|why| match why {
             Unproven::Lost(_) => Failure::Down(why.into()),

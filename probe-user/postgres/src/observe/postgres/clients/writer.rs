@@ -25,7 +25,7 @@ use crate::observe::postgres::session::{PostgresSession, StatementError};
 use netsplit_model::{
     clients::{DEPENDENTS, Does, Patience, Session},
     clock::BootInstant,
-    events::{ClientReady, ClientWrite, LastWrite, Source, WalPosition, WriteOutcome},
+    events::{ClientReady, ClientWrite, LastWrite, NameLookUp, Source, WalPosition, WriteOutcome},
 };
 use netsplit_observe::{Client, Operations, StopSignal, limit, milliseconds, timeout, unless_stopped, work};
 
@@ -56,6 +56,8 @@ pub(super) struct Writer {
     pub(super) acknowledged: Option<BTreeSet<u64>>,
     /// Where the last write lies in the WAL, if it was acknowledged.
     last_write: Option<LastWrite>,
+    /// Whether the last write failed at the look-up of the host.
+    lacks_address: bool,
 }
 
 impl Writer {
@@ -75,6 +77,7 @@ impl Writer {
             waits_for_its_node: false,
             acknowledged: None,
             last_write: None,
+            lacks_address: false,
         }
     }
 
@@ -243,6 +246,7 @@ impl Writer {
         {
             self.operations.reporter().send(None, Source::Client, last);
         }
+        self.record_look_up(matches!(attempt, Attempt::NotSent(NoSession::NoAddress(_))));
         // PostgreSQL has no address for a session over its Unix socket.
         let is_local = address.is_some_and(str::is_empty);
         let node = match self.way.node() {
@@ -254,6 +258,15 @@ impl Writer {
             ClientWrite { id, outcome, took_ms, pooled: is_local && self.way.node().is_none(), error };
         self.operations.wrote(node.as_deref(), write);
         node
+    }
+
+    /// Sends an event if the writes begin to fail at the look-up of the host, or no longer do.
+    fn record_look_up(&mut self, fails: bool) {
+        if fails != self.lacks_address {
+            self.lacks_address = fails;
+            let (client, session) = (self.operations.client().to_owned(), self.operations.session());
+            self.operations.reporter().send(None, Source::Client, NameLookUp { client, session, fails });
+        }
     }
 
     /// Looks for a row whose commit the client has cancelled, as an application does that wants to know the outcome.

@@ -6,7 +6,6 @@ use tokio_postgres::{Config, error::SqlState};
 
 use super::{OpenError, PostgresSession, StatementError};
 use crate::access::{CONNECT, Connected, Destination, Server, connect};
-use netsplit_model::events::ClientWrite;
 use netsplit_model::libpq::{Host, SessionKind};
 use netsplit_observe::timeout;
 
@@ -107,7 +106,7 @@ impl PostgresSession {
 async fn servers_of(to: &Destination, host: &Host, limit: Duration) -> Result<Vec<Server>, OpenError> {
     let found =
         timeout(limit, to.servers_of(host)).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-    found.map_err(|error| OpenError::Down(format!("{}: {error}", ClientWrite::NOT_RESOLVED)))
+    found.map_err(|error| OpenError::NoAddress(format!("the host's name is not resolved: {error}")))
 }
 
 #[cfg(test)]

@@ -13,8 +13,9 @@ use netsplit_model::{
     policy::{Role, Roles},
 };
 use netsplit_record::{
-    Coverage, Metrics, Transition, TransitionKind, View, Zero, before, cut_ends, first_fault, in_order,
-    leaders_of_groups, member_back, metrics, new_leader, setup, sources_of_lead, touched, transitions, zero,
+    Coverage, History, Metrics, Transition, TransitionKind, View, Zero, before, cut_ends, first_fault,
+    in_order, leaders_of_groups, member_back, metrics, new_leader, setup, sources_of_lead, touched,
+    transitions, zero,
 };
 
 /// The record of one run, prepared once for all its expectations.
@@ -52,69 +53,65 @@ impl<'run> Evidence<'run> {
     pub fn new(events: &'run [Event], timings: Timings) -> Self {
         let ordered = in_order(events);
         let zero = zero(events);
-        let transitions = transitions(events);
-        let first_cut = ordered.iter().find(|it| it.kind() == EventKind::Applied).map(|it| it.boot_ns);
-        let revert = ordered.iter().rfind(|it| it.kind() == EventKind::Reverted).map(|it| it.boot_ns);
+        let first_cut = ordered.iter().find(|event| event.kind() == EventKind::Applied);
+        let first_cut = first_cut.map(|event| event.boot_ns);
+        let revert = ordered.iter().rfind(|event| event.kind() == EventKind::Reverted);
+        let revert = revert.map(|event| event.boot_ns);
         // The first cut or action, whichever came first, fixes the roles.
-        let settled = first_fault(&ordered);
-        let from = settled.or(zero.map(|zero| zero.at)).unwrap_or_default();
-        let start = View::after(before(&ordered, from));
-        let leader = start.holder().map(str::to_owned);
-        let new_leader = new_leader(&ordered, from, leader.as_deref());
+        let fault = first_fault(&ordered).or(zero.map(|zero| zero.at)).unwrap_or_default();
+        let start = View::after(before(&ordered, fault));
         let last = View::after(ordered.iter().copied());
-        let environment = ordered.iter().filter_map(|event| event.after::<Environment>());
-        let named = environment.flat_map(|on| &on.nodes).cloned();
-        let seen = last.members.keys().chain(last.rest.keys()).cloned();
-        let mut nodes: Vec<String> = named.chain(seen).collect();
-        nodes.sort_unstable();
-        nodes.dedup();
-        let environment = ordered.iter().find_map(|event| event.after::<Environment>());
-        let failover =
-            environment.and_then(Environment::described_failover).unwrap_or_else(|| timings.failover());
-        let coverage = Coverage::of(&ordered);
-        let mut metrics = metrics(events);
-        // The time of a change that was seen late is unknown.
-        let Metrics { detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s, .. } =
-            &mut metrics;
-        for at_s in [detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s] {
-            at_s.take_if(|at_s| was_seen_late(&transitions, *at_s, false));
-        }
-        // A successor shows only that the old leader, which was not seen, has lost the lead by now.
-        let ended = transitions.iter().find(|it| Some(it.at_s) == metrics.leader_lost_s);
-        if ended.is_some_and(|it| {
-            coverage.late_since(&sources_of_lead(last.kind, leader.as_slice()), it.at).is_some()
-        }) {
-            metrics.leader_lost_s = None;
-        }
-        if member_back(&ordered)
-            .is_some_and(|(_, at)| coverage.late_since(&member_sources(&ordered), at).is_some())
-        {
-            (metrics.member_back_s, metrics.member_back_after_revert_s) = (None, None);
-        }
-        let mut roles = start.roles_now().at_the_start();
-        (roles.new_leader, roles.nofailover) = (new_leader, last.nofailover.clone());
-        roles.of_groups = leaders_of_groups(&before(&ordered, from).collect::<Vec<_>>());
-        Self {
-            metrics,
-            coverage,
+        let mut evidence = Self {
+            metrics: metrics(events),
+            coverage: Coverage::of(&ordered),
             hidden_losses: None,
-            transitions,
+            transitions: transitions(events),
             zero,
             first_cut,
             revert,
             revert_began: cut_ends(&ordered).map(|(at, _)| at).max(),
             end: ordered.last().map(|event| event.boot_ns).unwrap_or_default(),
-            roles,
+            roles: roles_of_run(&ordered, fault, &start, &last),
+            nodes: node_names(&ordered, &last),
+            scope: scope_of_run(&ordered, timings, first_cut, revert),
             start,
             last,
-            nodes,
-            scope: Scope {
-                timings,
-                failover,
-                cut: first_cut.zip(revert).map(|(begin, end)| end.since(begin)),
-            },
             events: ordered,
+        };
+        evidence.forget_times_seen_late();
+        evidence
+    }
+
+    /// Removes the time of each change that was seen late from the metrics, because that time is unknown.
+    fn forget_times_seen_late(&mut self) {
+        let Metrics { detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s, .. } =
+            &mut self.metrics;
+        for at_s in [detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s] {
+            at_s.take_if(|at_s| was_seen_late(&self.transitions, *at_s, false));
         }
+        if self.was_leader_lost_unseen() {
+            self.metrics.leader_lost_s = None;
+        }
+        if let Some((_, back)) = member_back(&self.events)
+            && self.coverage.late_since(&member_sources(&self.events), back).is_some()
+        {
+            self.metrics.member_back_s = None;
+            self.metrics.member_back_after_revert_s = None;
+        }
+    }
+
+    /// Returns whether the old leader was not seen when it lost the lead. A successor then shows only that it has lost the lead by now.
+    fn was_leader_lost_unseen(&self) -> bool {
+        let lost = self.transitions.iter().find(|change| Some(change.at_s) == self.metrics.leader_lost_s);
+        let Some(lost) = lost else { return false };
+        let old_leader = self.start.holder().map(str::to_owned);
+        let sources = sources_of_lead(self.last.kind, old_leader.as_slice());
+        self.coverage.late_since(&sources, lost.at).is_some()
+    }
+
+    /// Computes the history of the clients from all events. It is empty if nothing was recorded.
+    pub(super) fn history(&self) -> History {
+        self.zero.map(|zero| History::of(&self.events, zero)).unwrap_or_default()
     }
 
     /// Returns the metrics for a result. They lack the times of an outage if a gap hides its beginning or its end.
@@ -198,6 +195,42 @@ impl<'run> Evidence<'run> {
             }
         }
         if was_seen { FirstTime::Never } else { FirstTime::NotSeen }
+    }
+}
+
+/// Returns the node of each role when the fault began, and the new leader after it. `start` is the view then, and `last` the view at the
+/// end.
+fn roles_of_run(ordered: &[&Event], fault: BootInstant, start: &View, last: &View) -> Roles {
+    let mut roles = start.roles_now().at_the_start();
+    roles.new_leader = new_leader(ordered, fault, start.holder());
+    roles.nofailover.clone_from(&last.nofailover);
+    roles.of_groups = leaders_of_groups(&before(ordered, fault).collect::<Vec<_>>());
+    roles
+}
+
+/// Returns the sorted names of the inventory's nodes, and of every other node with a member key or a REST API.
+fn node_names(ordered: &[&Event], last: &View) -> Vec<String> {
+    let mut names: Vec<String> = last.members.keys().chain(last.rest.keys()).cloned().collect();
+    for environment in ordered.iter().filter_map(|event| event.after::<Environment>()) {
+        names.extend(environment.nodes.iter().cloned());
+    }
+    names.sort_unstable();
+    names.dedup();
+    names
+}
+
+/// Returns the values that the names in a time span have in this run.
+fn scope_of_run(
+    ordered: &[&Event],
+    timings: Timings,
+    first_cut: Option<BootInstant>,
+    revert: Option<BootInstant>,
+) -> Scope {
+    let environment = ordered.iter().find_map(|event| event.after::<Environment>());
+    Scope {
+        timings,
+        failover: environment.and_then(Environment::described_failover).unwrap_or_else(|| timings.failover()),
+        cut: first_cut.zip(revert).map(|(begin, end)| end.since(begin)),
     }
 }
 

@@ -35,6 +35,14 @@ impl Amount {
             value.refuse(format!("`{}` cannot be `{text}`", value.key()), "not a size", help)
         })
     }
+
+    /// Returns the amount in this run, or why it has no value there.
+    fn evaluate(&self, evidence: &Evidence<'_>) -> Result<Size, String> {
+        match self {
+            Self::Time(span) => evidence.span(span).map(Size::Time),
+            Self::Bytes(bytes) => Ok(Size::Bytes(*bytes)),
+        }
+    }
 }
 
 /// An amount in one run.
@@ -57,8 +65,45 @@ impl fmt::Display for Size {
     }
 }
 
-/// The largest value of a measure in a run: how large it was, on which node, and when.
-type Peak = (Size, String, BootInstant);
+/// The bounds of an expectation in one run. They can have different units.
+#[derive(Clone, Copy)]
+struct Limits {
+    at_least: Option<Size>,
+    at_most: Option<Size>,
+}
+
+impl Limits {
+    fn evaluate(
+        evidence: &Evidence<'_>,
+        at_least: Option<&Amount>,
+        at_most: Option<&Amount>,
+    ) -> Result<Self, String> {
+        Ok(Self {
+            at_least: at_least.map(|amount| amount.evaluate(evidence)).transpose()?,
+            at_most: at_most.map(|amount| amount.evaluate(evidence)).transpose()?,
+        })
+    }
+}
+
+impl fmt::Display for Limits {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.at_least, self.at_most) {
+            (Some(least), Some(most)) => write!(f, "at least {least} and at most {most}"),
+            (Some(least), None) => write!(f, "at least {least}"),
+            (None, Some(most)) => write!(f, "at most {most}"),
+            (None, None) => Ok(()),
+        }
+    }
+}
+
+/// The largest value of a measure in a run.
+#[derive(Clone)]
+struct Peak {
+    size: Size,
+    /// The node that had it. Empty if that is unknown.
+    node: String,
+    at: BootInstant,
+}
 
 /// Checks the largest lag of these nodes from the zero on.
 pub(super) fn lag(
@@ -68,41 +113,51 @@ pub(super) fn lag(
     at_most: Option<&Amount>,
 ) -> Evaluation {
     let nodes = evidence.nodes_of(role);
-    let what = format!(
-        "the largest lag of {}",
-        if nodes.is_empty() { role.to_string() } else { nodes.join(" and ") }
-    );
+    let names = if nodes.is_empty() { role.to_string() } else { nodes.join(" and ") };
+    let what = format!("the largest lag of {names}");
+    let limits = match Limits::evaluate(evidence, at_least, at_most) {
+        Ok(limits) => limits,
+        Err(why) => return Evaluation::unknown(what, why),
+    };
     let lags = lags(evidence, &nodes);
-    let peak = |bound: Size| {
-        let size = |lag: &Lag| {
-            if matches!(bound, Size::Time(_)) { Size::Time(lag.time) } else { Size::Bytes(lag.bytes) }
-        };
-        let lag = lags.iter().reduce(|most, lag| if size(lag) > size(most) { lag } else { most })?;
-        Some((size(lag), lag.node.clone(), lag.at))
+    let unseen = match node_with_unseen_position(evidence, &nodes, &lags) {
+        Some(node) => Some(format!("the WAL position of {node} was not seen all the time")),
+        None if nodes.is_empty() => Some(format!("no node was {role} in this run")),
+        None => None,
     };
-    let is_unseen = |node: &&String| {
-        let (state, zero) =
-            ([Watched::State((*node).clone())], evidence.zero.map(|zero| zero.at).unwrap_or_default());
-        evidence.coverage.hiding(&state, zero, evidence.end).is_some()
-            || lags.iter().all(|lag| lag.node != **node)
-    };
-    let is_hidden = |leader: &&String| {
-        evidence
-            .coverage
-            .hiding(
-                &[Watched::State((*leader).clone())],
-                evidence.first_cut.unwrap_or_default(),
-                evidence.end,
-            )
-            .is_some()
-    };
-    let unseen = nodes
-        .iter()
-        .find(is_unseen)
-        .or(evidence.roles.leader.iter().find(is_hidden))
-        .map(|node| format!("the WAL position of {node} was not seen all the time"));
-    let unseen = unseen.or_else(|| nodes.is_empty().then(|| format!("no node was {role} in this run")));
-    bounded(evidence, &what, [at_least, at_most], peak, unseen)
+    bounded(evidence, &what, limits, |bound| largest_lag(&lags, bound), unseen)
+}
+
+/// Returns the largest lag in the unit of a bound. Of equal lags, it returns the first.
+fn largest_lag(lags: &[Lag], bound: Size) -> Option<Peak> {
+    let mut largest = lags.first()?;
+    for lag in lags {
+        if lag.in_unit_of(bound) > largest.in_unit_of(bound) {
+            largest = lag;
+        }
+    }
+    Some(Peak { size: largest.in_unit_of(bound), node: largest.node.clone(), at: largest.at })
+}
+
+/// Returns the first of the standbys whose WAL position was not seen all the time, or else the leader if its position was not.
+fn node_with_unseen_position<'n>(
+    evidence: &'n Evidence<'_>,
+    standbys: &'n [String],
+    lags: &[Lag],
+) -> Option<&'n str> {
+    let zero = evidence.zero.map(|zero| zero.at).unwrap_or_default();
+    for standby in standbys {
+        if has_gap_since(evidence, standby, zero) || lags.iter().all(|lag| lag.node != *standby) {
+            return Some(standby);
+        }
+    }
+    let leader = evidence.roles.leader.as_deref()?;
+    has_gap_since(evidence, leader, evidence.first_cut.unwrap_or_default()).then_some(leader)
+}
+
+/// Returns whether a gap can hide a state of the node between this moment and the end of the run.
+fn has_gap_since(evidence: &Evidence<'_>, node: &str, from: BootInstant) -> bool {
+    evidence.coverage.hiding(&[Watched::State(node.to_owned())], from, evidence.end).is_some()
 }
 
 /// Checks the stalest read of a client from the zero on.
@@ -112,60 +167,66 @@ pub(super) fn stale(
     at_least: Option<&Expression>,
     at_most: Option<&Expression>,
 ) -> Evaluation {
-    let history = evidence.zero.map(|zero| History::of(&evidence.events, zero)).unwrap_or_default();
-    let client = history.client(name);
-    let reads = client.map(|client| stale_reads(client, &history)).unwrap_or_default();
-    let stalest = reads
-        .into_iter()
-        .filter(|(read, _)| Some(read.end) > evidence.zero.map(|zero| zero.at))
-        .max_by_key(|(_, age)| *age);
-    let peak = stalest.map(|(read, age)| (Size::Time(age), read.node.clone().unwrap_or_default(), read.end));
-    let unanswered = evidence.zero.and_then(|zero| history.longest_wait_of(history.reader(name), zero));
-    let limit = at_most.and_then(|most| evidence.span(most).ok());
-    let unseen = if peak.is_none() {
-        Some(format!("no read of {name} had an answer"))
-    } else if let Some(((_, wait), limit)) = unanswered.zip(limit)
-        && wait.length() > limit
-    {
-        Some(format!("no read of {name} had an answer for {}", Size::Time(wait.length())))
-    } else {
-        client.and_then(|it| it.unseen.clone())
-    };
-    let [at_least, at_most] = [at_least, at_most].map(|bound| bound.cloned().map(Amount::Time));
     let what = format!("the age of the stalest read of {name}");
-    bounded(evidence, &what, [at_least.as_ref(), at_most.as_ref()], |_| peak.clone(), unseen)
+    let (at_least, at_most) = (at_least.cloned().map(Amount::Time), at_most.cloned().map(Amount::Time));
+    let limits = match Limits::evaluate(evidence, at_least.as_ref(), at_most.as_ref()) {
+        Ok(limits) => limits,
+        Err(why) => return Evaluation::unknown(what, why),
+    };
+    let history = evidence.history();
+    let peak = stalest_read(evidence, &history, name);
+    let unseen = match peak {
+        Some(_) => why_reads_may_be_staler(evidence, &history, name, limits),
+        None => Some(format!("no read of {name} had an answer")),
+    };
+    bounded(evidence, &what, limits, |_| peak.clone(), unseen)
 }
 
-/// Compares a peak with its lower and upper bound. `peak` returns it in the unit of a bound. `unseen` says why it may have been higher.
+/// Returns the client's stalest read that ended after the zero. Of equally stale reads, it returns the last.
+fn stalest_read(evidence: &Evidence<'_>, history: &History, name: &str) -> Option<Peak> {
+    let zero = evidence.zero?;
+    let reads = stale_reads(history.client(name)?, history).into_iter();
+    let (read, age) = reads.filter(|(read, _)| read.end > zero.at).max_by_key(|(_, age)| *age)?;
+    Some(Peak { size: Size::Time(age), node: read.node.clone().unwrap_or_default(), at: read.end })
+}
+
+/// Returns why the client may have missed a staler read: it had no answer for longer than the upper bound, or was not seen all the time.
+fn why_reads_may_be_staler(
+    evidence: &Evidence<'_>,
+    history: &History,
+    name: &str,
+    limits: Limits,
+) -> Option<String> {
+    if let (Some(zero), Some(Size::Time(limit))) = (evidence.zero, limits.at_most)
+        && let Some((_, wait)) = history.longest_wait_of(history.reader(name), zero)
+        && wait.length() > limit
+    {
+        return Some(format!("no read of {name} had an answer for {}", Size::Time(wait.length())));
+    }
+    history.client(name)?.unseen.clone()
+}
+
+/// Compares a peak with its limits. `peak_for` returns it in the unit of a bound. `unseen` says why it may have been higher.
 fn bounded(
     evidence: &Evidence<'_>,
     what: &str,
-    bounds: [Option<&Amount>; 2],
-    peak: impl Fn(Size) -> Option<Peak>,
+    limits: Limits,
+    peak_for: impl Fn(Size) -> Option<Peak>,
     unseen: Option<String>,
 ) -> Evaluation {
-    let size = |amount: &Amount| match amount {
-        Amount::Time(span) => evidence.span(span).map(Size::Time),
-        Amount::Bytes(bytes) => Ok(Size::Bytes(*bytes)),
-    };
-    let (at_least, at_most) = match bounds.map(|bound| bound.map(size).transpose()) {
-        [Ok(at_least), Ok(at_most)] => (at_least, at_most),
-        [Err(why), _] | [_, Err(why)] => return Evaluation::unknown(what, why),
-    };
-    let words = [at_least.map(|it| format!("at least {it}")), at_most.map(|it| format!("at most {it}"))];
-    let expected = format!("{what} is {}", words.into_iter().flatten().collect::<Vec<_>>().join(" and "));
-    let Some((size, node, at)) = at_most.or(at_least).and_then(&peak) else {
+    let expected = format!("{what} is {limits}");
+    let Some(Peak { size, node, at }) = limits.at_most.or(limits.at_least).and_then(&peak_for) else {
         return Evaluation::unknown(expected, unseen.unwrap_or_default());
     };
-    let is_too_high = at_most.is_some_and(|most| size > most);
-    let is_too_low = at_least.is_some_and(|least| peak(least).is_none_or(|(size, ..)| size < least));
+    let is_too_high = limits.at_most.is_some_and(|most| size > most);
+    let is_too_low =
+        limits.at_least.is_some_and(|least| peak_for(least).is_none_or(|peak| peak.size < least));
     let observed = if node.is_empty() { size.to_string() } else { format!("{size} on {node}") };
-    match unseen {
-        Some(why) if !is_too_high && (is_too_low || at_most.is_some()) => {
-            Evaluation::unknown(expected, format!("{observed}, but {why}"))
-        }
-        _ => Evaluation::met(!is_too_high && !is_too_low, expected, observed).at(evidence.seconds(at)),
+    let higher_peak_matters = !is_too_high && (is_too_low || limits.at_most.is_some());
+    if higher_peak_matters && let Some(why) = unseen {
+        return Evaluation::unknown(expected, format!("{observed}, but {why}"));
     }
+    Evaluation::met(!is_too_high && !is_too_low, expected, observed).at(evidence.seconds(at))
 }
 
 /// How far a node was behind the leader at one moment.
@@ -175,6 +236,15 @@ struct Lag {
     bytes: u64,
     /// The time since the leader had written more than the node has received.
     time: Duration,
+}
+
+impl Lag {
+    fn in_unit_of(&self, bound: Size) -> Size {
+        match bound {
+            Size::Time(_) => Size::Time(self.time),
+            Size::Bytes(_) => Size::Bytes(self.bytes),
+        }
+    }
 }
 
 /// Returns the lag of each of the nodes at each position of the leader, from the zero on.

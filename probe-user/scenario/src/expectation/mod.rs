@@ -3,9 +3,11 @@
 //! A [`NodeCondition`] is a condition on a node at one moment; a new one needs no change here. Any other new expectation needs an arm of
 //! [`Check`] with its fields, an entry in `table`, and a pure function from [`Evidence`] to an evaluation in its family's file.
 
+mod clients;
 mod evidence;
 mod freshness;
 mod gaps;
+mod keys;
 mod leader;
 mod origin;
 mod patroni;
@@ -248,7 +250,7 @@ impl Expectation {
         match self.client.as_deref() {
             Some(name) if name != APP && !matches!(self.check, Check::StaleReads { .. }) => {
                 let is_about_losses = matches!(self.check, Check::WritesLost { .. });
-                writes::of_client(evidence, name, is_about_losses, |evidence| self.check(evidence))
+                clients::of_client(evidence, name, is_about_losses, |evidence| self.check(evidence))
             }
             _ => self.check(evidence),
         }

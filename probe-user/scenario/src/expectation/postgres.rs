@@ -1,9 +1,61 @@
 //! Expectations about PostgreSQL's own state, seen from inside.
 
+use std::time::Duration;
+
 use super::{Evaluation, Evidence};
 use crate::Expression;
 use netsplit_model::events::Watched;
 use netsplit_record::{TransitionKind, unseen};
+
+const TWO_WRITABLE: &str = "two nodes are writable";
+
+/// The bounds of the time for which two nodes are writable, in one run.
+#[derive(Clone, Copy)]
+struct AllowedTime {
+    at_least: Option<Duration>,
+    at_most: Option<Duration>,
+}
+
+impl AllowedTime {
+    fn evaluate(
+        evidence: &Evidence<'_>,
+        at_least: Option<&Expression>,
+        at_most: Option<&Expression>,
+    ) -> Result<Self, String> {
+        Ok(Self {
+            at_least: at_least.map(|span| evidence.span(span)).transpose()?,
+            at_most: at_most.map(|span| evidence.span(span)).transpose()?,
+        })
+    }
+
+    /// Returns whether this time is within the bounds. `seconds` is `None` if two nodes were never writable.
+    fn allows(self, seconds: Option<f64>) -> bool {
+        let Some(seconds) = seconds else { return self.at_least.is_none() };
+        self.at_least.is_none_or(|least| seconds >= least.as_secs_f64())
+            && self.at_most.is_none_or(|most| seconds <= most.as_secs_f64())
+    }
+
+    /// Returns whether every longer time has the same verdict as this one.
+    fn is_settled_by(self, seconds: Option<f64>) -> bool {
+        match (self.at_most, seconds) {
+            (None, _) => self.allows(seconds),
+            (Some(most), Some(seconds)) => seconds > most.as_secs_f64(),
+            (Some(_), None) => false,
+        }
+    }
+
+    fn in_words(self) -> String {
+        match (self.at_least, self.at_most) {
+            (Some(least), Some(most)) => {
+                format!("{TWO_WRITABLE} for {:.1} s to {:.1} s", least.as_secs_f64(), most.as_secs_f64())
+            }
+            (Some(least), None) => format!("{TWO_WRITABLE} for at least {:.1} s", least.as_secs_f64()),
+            (None, Some(most)) if most.is_zero() => "two nodes are never writable".to_owned(),
+            (None, Some(most)) => format!("{TWO_WRITABLE} for at most {:.1} s", most.as_secs_f64()),
+            (None, None) => TWO_WRITABLE.to_owned(),
+        }
+    }
+}
 
 /// Checks how long more than one node would have accepted writes.
 pub(super) fn two_writable(
@@ -11,40 +63,28 @@ pub(super) fn two_writable(
     at_least: Option<&Expression>,
     at_most: Option<&Expression>,
 ) -> Evaluation {
-    let what = "two nodes are writable";
-    let span = |expression: Option<&Expression>| expression.map(|span| evidence.span(span)).transpose();
-    let (at_least, at_most) = match (span(at_least), span(at_most)) {
-        (Ok(at_least), Ok(at_most)) => (at_least, at_most),
-        (Err(why), _) | (_, Err(why)) => return Evaluation::unknown(what, why),
+    let allowed = match AllowedTime::evaluate(evidence, at_least, at_most) {
+        Ok(allowed) => allowed,
+        Err(why) => return Evaluation::unknown(TWO_WRITABLE, why),
     };
-    let expected = match (at_least, at_most) {
-        (Some(least), Some(most)) => {
-            format!("{what} for {:.1} s to {:.1} s", least.as_secs_f64(), most.as_secs_f64())
-        }
-        (Some(least), None) => format!("{what} for at least {:.1} s", least.as_secs_f64()),
-        (None, Some(most)) if most.is_zero() => "two nodes are never writable".to_owned(),
-        (None, Some(most)) => format!("{what} for at most {:.1} s", most.as_secs_f64()),
-        (None, None) => what.to_owned(),
-    };
+    let expected = allowed.in_words();
     let windows = evidence.metrics.two_writable_primaries.as_deref().unwrap_or_default();
     let seconds = evidence.metrics.two_writable_primaries_s;
-    let met = at_least.is_none_or(|least| seconds.is_some_and(|seconds| seconds >= least.as_secs_f64()))
-        && at_most.is_none_or(|most| seconds.is_none_or(|seconds| seconds <= most.as_secs_f64()));
+    let met = allowed.allows(seconds);
     let observed = match (seconds, windows.first()) {
         (Some(seconds), Some(window)) => format!("{} for {seconds:.1} s", window.nodes.join(" and ")),
         _ => "two nodes were never writable at once".to_owned(),
     };
-    let mut unseen =
+
+    // The real time can only be longer than what was seen.
+    let mut why_longer =
         evidence.zero.map(|zero| unseen(&evidence.events, &evidence.coverage, zero)).unwrap_or_default();
     if !met && windows.iter().any(|window| window.open) {
-        unseen.push("they were still writable when the run ended".to_owned());
+        why_longer.push("they were still writable when the run ended".to_owned());
     }
-    // The real time can only be longer than what was seen.
-    let is_too_long = at_most.zip(seconds).is_some_and(|(most, seconds)| seconds > most.as_secs_f64());
-    let settled = if met { at_most.is_none() } else { is_too_long };
-    if !unseen.is_empty() && !settled {
+    if !why_longer.is_empty() && !allowed.is_settled_by(seconds) {
         let seen = if windows.is_empty() { String::new() } else { format!("; seen was {observed}") };
-        return Evaluation::unknown(expected, format!("unknown: {}{seen}", unseen.join("; ")));
+        return Evaluation::unknown(expected, format!("unknown: {}{seen}", why_longer.join("; ")));
     }
     Evaluation::met(met, expected, observed).at(windows.first().map(|window| window.from_s))
 }

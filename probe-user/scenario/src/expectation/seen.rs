@@ -1,5 +1,7 @@
 //! Expectations about nodes: that a condition comes true or stays true, and that they take part again.
 
+use std::slice;
+
 use super::{
     Evaluation, Evidence, ExpectationVerdict, FirstTime, Stretch, Timing, Window, evidence::member_sources,
     timing::Extent,
@@ -129,66 +131,127 @@ fn throughout(
         Stay::Whole if let Some(unknown) = evidence.hidden(&sources, &expected, extent.from, to) => unknown,
         Stay::Whole if extent.to > evidence.end => Evaluation::too_early(evidence, expected, extent.to),
         Stay::Whole => Evaluation::met(true, expected, "true the whole time").at(evidence.seconds(extent.to)),
-        Stay::Broken { at, shown } => evidence.seen_at(false, expected, &shown, at),
+        Stay::Broken(Violation { since, shown }) => evidence.seen_at(false, expected, &shown, since),
     }
 }
 
+/// Whether a condition stayed true in a stretch of time.
 enum Stay {
     Whole,
-    Broken { at: BootInstant, shown: String },
+    Broken(Violation),
+    /// It was not seen to be false, but was unknown for a part of the time.
     SeenInPart,
     NotSeen,
 }
 
+/// A time in which the condition is false.
+struct Violation {
+    since: BootInstant,
+    /// The state of the nodes when it began, in words.
+    shown: String,
+}
+
+/// How much of a stretch of time shows whether the condition is true.
+#[derive(Default)]
+struct Visibility {
+    was_known: bool,
+    /// Whether the condition was unknown for at least the [`RESOLUTION`] without a break.
+    has_gap: bool,
+    unknown_since: Option<BootInstant>,
+}
+
+impl Visibility {
+    /// Adds the time between two events.
+    fn add(&mut self, from: BootInstant, until: BootInstant, is_known: bool) {
+        if is_known {
+            self.was_known = true;
+            self.unknown_since = None;
+        } else {
+            let since = *self.unknown_since.get_or_insert(from);
+            self.has_gap |= until.since(since) >= RESOLUTION;
+        }
+    }
+
+    /// Returns the result for a condition without a violation.
+    fn without_violation(&self) -> Stay {
+        match (self.was_known, self.has_gap) {
+            (true, false) => Stay::Whole,
+            (true, true) => Stay::SeenInPart,
+            (false, _) => Stay::NotSeen,
+        }
+    }
+}
+
+/// A condition on some nodes, with what shows it on each of them.
+struct WatchedNodes<'a> {
+    evidence: &'a Evidence<'a>,
+    condition: &'a NodeCondition,
+    sources: Vec<(&'a String, Vec<Watched>)>,
+}
+
+impl<'a> WatchedNodes<'a> {
+    fn new(evidence: &'a Evidence<'a>, condition: &'a NodeCondition, nodes: &'a [String]) -> Self {
+        let sources = nodes.iter().map(|node| (node, sources(evidence, condition, slice::from_ref(node))));
+        Self { evidence, condition, sources: sources.collect() }
+    }
+
+    /// Corrects what the view says of all nodes (`last_known`) for the gaps at this moment.
+    ///
+    /// What was last seen of a node before a gap may be out of date in it. So the other nodes can show that the condition is false, but not
+    /// that it is true.
+    fn despite_gaps(&self, last_known: Option<bool>, view: &View, at: BootInstant) -> Option<bool> {
+        let mut in_sight = Vec::new();
+        for (node, sources) in &self.sources {
+            if !self.evidence.coverage.is_blind(sources, at) {
+                in_sight.push(String::clone(node));
+            }
+        }
+        if in_sight.len() == self.sources.len() {
+            return last_known;
+        }
+        match self.condition.all(&self.evidence.start, view, &in_sight) {
+            Some(false) => Some(false),
+            Some(true) | None => None,
+        }
+    }
+}
+
+/// Follows the condition from event to event. Returns at the first violation that lasts longer than a flicker of the probe.
 fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], extent: Extent) -> Stay {
+    let watched = WatchedNodes::new(evidence, condition, nodes);
     let mut view = View::default();
-    let of_node = |node: &String| (node.clone(), sources(evidence, condition, std::slice::from_ref(node)));
-    let watched: Vec<_> = nodes.iter().map(of_node).collect();
-    let mut broken: Option<(BootInstant, String)> = None;
-    let (mut seen, mut unseen, mut unseen_since) = (false, false, None);
     let mut events = evidence.events.iter().peekable();
     while let Some(event) = events.next_if(|event| event.boot_ns <= extent.from) {
         view.take(event);
     }
+
+    let mut visibility = Visibility::default();
+    let mut violation: Option<Violation> = None;
     let mut at = extent.from;
     loop {
-        let known = condition.all(&evidence.start, &view, nodes);
-        seen |= known.is_some();
-        unseen_since = unseen_since.or(Some(at)).filter(|_| known.is_none());
-        // What was last seen before a gap may be out of date in it.
-        let in_sight = watched.iter().filter(|(_, sources)| !evidence.coverage.is_blind(sources, at));
-        let in_sight: Vec<_> = in_sight.map(|(node, _)| node.clone()).collect();
-        let so = if in_sight.len() == nodes.len() {
-            known
-        } else {
-            condition.all(&evidence.start, &view, &in_sight).filter(|so| !so)
-        };
-        match so {
-            Some(false) => {
-                broken.get_or_insert_with(|| (at, condition.shown_of(&view, nodes)));
-            }
-            Some(true) => broken = None,
-            None => {}
-        }
         // The state at `at` holds until the next event.
         let next = events.next_if(|event| event.boot_ns <= extent.to);
         let until = next.map_or(extent.to, |next| next.boot_ns);
-        unseen |= unseen_since.is_some_and(|since| until.since(since) >= RESOLUTION);
-        let flicker = condition.flicker(&view, nodes);
-        match broken {
-            Some((at, shown)) if flicker.is_zero() || until.since(at) > flicker => {
-                return Stay::Broken { at, shown };
+
+        let last_known = condition.all(&evidence.start, &view, nodes);
+        visibility.add(at, until, last_known.is_some());
+        match watched.despite_gaps(last_known, &view, at) {
+            Some(true) => violation = None,
+            Some(false) if violation.is_none() => {
+                violation = Some(Violation { since: at, shown: condition.shown_of(&view, nodes) });
             }
-            still => broken = still,
+            Some(false) | None => {}
         }
-        let Some(next) = next else { break };
+        let flicker = condition.flicker(&view, nodes);
+        if let Some(lasting) =
+            violation.take_if(|open| flicker.is_zero() || until.since(open.since) > flicker)
+        {
+            return Stay::Broken(lasting);
+        }
+
+        let Some(next) = next else { return visibility.without_violation() };
         view.take(next);
-        at = next.boot_ns;
-    }
-    match (seen, unseen) {
-        (true, false) => Stay::Whole,
-        (true, true) => Stay::SeenInPart,
-        (false, _) => Stay::NotSeen,
+        at = until;
     }
 }
 

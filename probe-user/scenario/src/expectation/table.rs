@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::{
     Amount, Benign, Check, Expectation, TimeOrigin, Timing, Window,
+    keys::{after, conditions, time, window},
     origin::Named,
     patroni::log::{BENIGN, OTHER},
 };
@@ -12,11 +13,9 @@ use crate::{
     node_condition::{ConditionSpec, node, node_or_every, words},
 };
 use netsplit_model::{
-    document::{Problem, Reported, Table, not_a_name},
+    document::{self, Problem, Reported, Table, not_a_name},
     policy::{Namer, Role},
-    schema::{
-        Key, TableKind, also, expression, flag, has, integer, one_of, says, some_text, table_of_kinds, text,
-    },
+    schema::{Key, TableKind, also, expression, flag, integer, one_of, says, some_text, table_of_kinds},
 };
 
 /// Reads the fields that only this expectation has.
@@ -142,22 +141,23 @@ impl Expectation {
         let that = table.required("that", "say what must be true, as in that = \"leader-lost\"")?;
         let own = EXPECTATIONS.map(|(word, read, _)| (word, Word::Own(read)));
         let word = that.keyword(&words(&own, Word::Node))?;
-        let name = table.optional("name").map_or_else(|| that.text(), |value| value.name(not_a_name));
+        let name = match table.optional("name") {
+            Some(value) => value.name(not_a_name),
+            None => that.text(),
+        };
         let in_table = table.optional("table").map_or(Ok(true), |value| value.boolean());
-        let abort = table
-            .optional("abort")
-            .map(|value| value.boolean().map(|wanted| wanted.then_some(value)))
-            .transpose();
+        let abort = abort_if_true(&table);
         let when = When::read(&table);
-        let client = OF_A_CLIENT.contains(&that.text()?).then(|| table.optional("client")).flatten();
-        let client = client.map(|value| value.name(not_a_name).map(str::to_owned)).transpose();
+        let client = if OF_A_CLIENT.contains(&that.text()?) { client(&table) } else { Ok(None) };
         let check = match word {
             Word::Own(read) => read(&table, steps),
             Word::Node(spec) => seen(spec, &table, steps),
         };
         table.finish();
-        let (check, abort) = (check?, abort?.flatten());
-        if let Some(value) = abort.as_ref().filter(|_| !check.can_fail_early()) {
+        let (check, abort) = (check?, abort?);
+        if let Some(value) = abort
+            && !check.can_fail_early()
+        {
             return Err(value.refuse(
                 "this expectation cannot abort a run",
                 "it is decided only at the end",
@@ -216,6 +216,17 @@ impl Expectation {
         }
         schema
     }
+}
+
+/// Returns the value of `abort` if it is true, so that a problem can point at it.
+fn abort_if_true<'d>(table: &Table<'d>) -> Result<Option<document::Value<'d>>, Reported> {
+    let Some(value) = table.optional("abort") else { return Ok(None) };
+    Ok(value.boolean()?.then_some(value))
+}
+
+fn client(table: &Table<'_>) -> Result<Option<String>, Reported> {
+    let Some(value) = table.optional("client") else { return Ok(None) };
+    Ok(Some(value.name(not_a_name)?.to_owned()))
 }
 
 fn kind(when: Value, keys: Vec<Key>) -> Vec<TableKind> {
@@ -327,73 +338,4 @@ fn bounded(table: &Table<'_>, that: &str, example: &str) -> Result<(), Reported>
     let problem = Problem::new(format!("`{that}` needs a bound"));
     let problem = problem.at(table.span(), "neither `at_least` nor `at_most`");
     Err(table.problems().report(problem.help(format!("write {example}"))))
-}
-
-fn window(required: bool) -> Vec<Key> {
-    let within = expression(
-        "The latest time at which the condition may become true, counted from the moment in `after`.",
-    );
-    vec![
-        if required { Key::required("within", within) } else { Key::optional("within", within) },
-        Key::optional(
-            "not_before",
-            expression("The earliest time for the condition, counted from the moment in `after`."),
-        ),
-        after(),
-    ]
-}
-
-fn after() -> Key {
-    let about = "The moment from which times count: `hit` (the default), `revert`, or a step's `as`. `hit` \
-                 is the first packet that a cut hits, or the first action.";
-    Key::optional("after", text(about))
-}
-
-/// Returns the keys for the time of a condition: at one moment, or throughout.
-fn time() -> Vec<Key> {
-    let mut keys = window(false);
-    keys.extend([
-        Key::optional(
-            "throughout",
-            flag("Whether the condition must be true all the time, and not only at one moment."),
-        ),
-        Key::optional(
-            "for",
-            expression("How long the condition must stay true, counted from the moment in `after`."),
-        ),
-        Key::optional(
-            "until",
-            text("The condition must stay true until `end` (of the run), `revert`, or a step's `as`."),
-        ),
-    ]);
-    keys
-}
-
-/// Returns the rules for which keys go together.
-fn conditions() -> [Value; 6] {
-    let lacks = |key: &str| json!({"not": {"required": [key]}});
-    let conditions: Vec<_> = NodeCondition::words().map(|(word, _)| word).collect();
-    let throughout = json!({"required": ["throughout"], "properties": {"throughout": {"const": true}}});
-    // For a process, the condition is that it stays the same, unless the table says otherwise.
-    let stays = json!({"allOf": [
-        says("that", &["process"]), lacks("state"), lacks("within"), lacks("throughout"),
-    ]});
-    let whole = json!({"anyOf": [throughout, stays]});
-    [
-        json!({
-            "if": {"allOf": [says("that", &conditions), whole]},
-            "then": {"properties": {"within": false}, "not": {"required": ["for", "until"]}},
-            "else": {"if": says("that", &conditions), "then": {
-                "required": ["within"], "properties": {"for": false, "until": false},
-            }},
-        }),
-        json!({
-            "if": says("that", &["log", "tracebacks", "writes-stop"]),
-            "then": {"dependentRequired": {"not_before": ["within"], "after": ["within"]}},
-        }),
-        json!({"if": says("that", &["writes-stop"]), "then": {"anyOf": [has("within"), has("at_most")]}}),
-        json!({"if": says("that", &["two-writable-primaries", "acknowledged-writes-lost", "lag", "stale-reads"]), "then": {"anyOf": [has("at_least"), has("at_most")]}}),
-        json!({"if": says("that", &["log"]), "then": {"oneOf": [has("contains"), has("lacks")]}}),
-        json!({"if": says("that", &["listed"]), "then": {"anyOf": [has("state"), has("role")]}}),
-    ]
 }

@@ -5,80 +5,14 @@ use std::time::Duration;
 use super::{Evaluation, Evidence, ExpectationVerdict, Window, uninterrupted};
 use crate::Expression;
 use netsplit_model::{
-    clients::{APP, BESIDE, client_in_words},
+    clients::APP,
     clock::{BootInstant, in_seconds},
     events::{ClientWrite, EventKind, WriteOutcome},
-    policy::{Namer, Role},
 };
 use netsplit_record::{
-    ClientHistory, History, OutageEnd, Transition, TransitionKind, WRITE_PAUSE, app, as_app,
-    at_most as hidden_outage, clean_up, put_back, stops,
+    History, OutageEnd, Transition, TransitionKind, WRITE_PAUSE, app, at_most as hidden_outage, clean_up,
+    put_back, stops,
 };
-
-/// Evaluates an expectation about writes for another client than `app`. In the name of a client beside a node, a role can stand for the node.
-/// `*` stands for each client that has outages, and for the lost writes of all.
-pub(super) fn of_client(
-    evidence: &Evidence<'_>,
-    name: &str,
-    is_about_losses: bool,
-    evaluate: impl Fn(&Evidence<'_>) -> Evaluation,
-) -> Evaluation {
-    let role = name.strip_prefix(BESIDE).and_then(|word| Role::known(word, Namer::Action));
-    let node = role.and_then(|role| evidence.nodes_of(&role).pop());
-    let name = node.map_or_else(|| name.to_owned(), |node| format!("{BESIDE}{node}"));
-    let history = evidence.zero.map(|zero| History::of(&evidence.events, zero)).unwrap_or_default();
-    let start = evidence.zero.map(|zero| history.start(zero)).unwrap_or_default();
-    let writers: Vec<_> = history
-        .clients
-        .iter()
-        .filter(|it| !it.writes.is_empty() && (name == "*" || it.name == name))
-        .collect();
-    let of = |client: &ClientHistory| {
-        let mut events = as_app(&evidence.events, client);
-        // The history knows which gaps can hide losses.
-        events.retain(|event| !is_about_losses || event.kind() != EventKind::Gap);
-        let mut own = Evidence::new(&events, evidence.scope.timings);
-        if is_about_losses {
-            own.metrics.writes_acknowledged =
-                Some(writers.iter().map(|it| it.acknowledged().count() as u64).sum());
-            own.metrics.writes_lost = writers.iter().map(|it| Some(history.lost_by(it)?.len() as u64)).sum();
-            own.hidden_losses = writers.iter().find_map(|it| history.hides_losses(it, start));
-        }
-        evaluate(&own)
-    };
-    let with_outages = writers.iter().copied().filter(|it| name != "*" || history.has_outages(it, start));
-    let longest = with_outages.clone().max_by_key(|client| {
-        client.waits().iter().filter(|(_, wait)| wait.seen_until > start).map(|(_, wait)| wait.length()).max()
-    });
-    let found = match longest.or(writers.first().copied()) {
-        None => Evaluation::unknown(evaluate(evidence).expected, "this client did not write"),
-        Some(client) => {
-            let mut found = (client, of(client));
-            // A gap or a pause of another client can hide a longer outage.
-            for other in with_outages.filter(|it| (it.unseen.is_some() || it.is_beside()) && !is_about_losses)
-            {
-                if found.1.verdict == ExpectationVerdict::Pass {
-                    let evaluation = of(other);
-                    found = if evaluation.verdict == ExpectationVerdict::Error {
-                        (other, evaluation)
-                    } else {
-                        found
-                    };
-                }
-            }
-            let (client, found) = found;
-            let is_named = name == "*" && !is_about_losses && found.verdict != ExpectationVerdict::Pass;
-            let observed = if is_named {
-                format!("for {}, {}", client_in_words(&client.name), found.observed)
-            } else {
-                found.observed
-            };
-            Evaluation { observed, ..found }
-        }
-    };
-    let name = if name == "*" { "all clients" } else { &name };
-    Evaluation { expected: format!("{name}: {}", found.expected), ..found }
-}
 
 /// How long the client can take to give up a write, if it tries several hosts.
 const LAST_ATTEMPT: Duration = Duration::from_secs(10);
@@ -110,41 +44,50 @@ fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
         Ok(span) => span,
         Err(why) => return Evaluation::unknown(format!("{what} {at_most}"), why),
     };
-    let at_most = limit.as_secs_f64();
-    let expected = format!("{what} {at_most:.1} s");
+    let expected = format!("{what} {:.1} s", limit.as_secs_f64());
     if let Some(unknown) = no_writes(evidence, &expected) {
         return unknown;
     }
-    let stops = stops(&evidence.events, &evidence.coverage);
-    let is_open = stops.last().is_some_and(|stop| stop.end.is_none());
-    let was_cut_short =
-        clean_up(&evidence.events).is_some_and(|at| stops.iter().any(|stop| stop.lasts_at(at)));
-    let found = match evidence.metrics.write_outage_longest_s {
+    let metrics = &evidence.metrics;
+    let mut found = match metrics.write_outage_longest_s {
         None => Evaluation::met(true, expected, never_stopped()),
-        Some(longest) => {
-            let observed = format!("longest outage: {longest:.1} s");
-            let open = format!("{observed}, and {}", OutageEnd::Nothing);
-            match (is_open, longest <= at_most) {
-                (false, true) if was_cut_short => {
-                    Evaluation::unknown(expected, format!("{observed}, but {}", OutageEnd::CleanUp))
-                }
-                (false, is_short) => Evaluation::met(is_short, expected, observed),
-                (true, false) => Evaluation::met(false, expected, open),
-                (true, true) => {
-                    let stop =
-                        evidence.transitions.iter().rfind(|it| it.what == TransitionKind::WritesStopped);
-                    let began = stop.map(|stop| stop.at).unwrap_or_default();
-                    Evaluation::unknown(expected, open).open(evidence, began + limit + LAST_ATTEMPT)
-                }
-            }
-            .at(evidence.metrics.writes_back_s.or(evidence.metrics.writes_stopped_s))
-        }
+        Some(longest_s) => compare_longest_outage(evidence, longest_s, limit, expected)
+            .at(metrics.writes_back_s.or(metrics.writes_stopped_s)),
     };
-    let found = match waits_since(evidence).filter(|_| found.verdict == ExpectationVerdict::Pass) {
-        Some(since) => found.open(evidence, since + limit + LAST_ATTEMPT),
-        None => found,
-    };
+    if found.verdict == ExpectationVerdict::Pass
+        && let Some(since) = waits_since(evidence)
+    {
+        found = found.open(evidence, since + limit + LAST_ATTEMPT);
+    }
     unless_longer_hidden(evidence, limit, found)
+}
+
+/// Compares the longest outage with its limit. An outage within the limit proves nothing if one is not over, or if the clean-up ended one.
+fn compare_longest_outage(
+    evidence: &Evidence<'_>,
+    longest_s: f64,
+    limit: Duration,
+    expected: String,
+) -> Evaluation {
+    let observed = format!("longest outage: {longest_s:.1} s");
+    let is_within_limit = longest_s <= limit.as_secs_f64();
+    let stops = stops(&evidence.events, &evidence.coverage);
+    if stops.last().is_some_and(|stop| stop.end.is_none()) {
+        let observed = format!("{observed}, and {}", OutageEnd::Nothing);
+        if !is_within_limit {
+            return Evaluation::met(false, expected, observed);
+        }
+        let stop = evidence.transitions.iter().rfind(|change| change.what == TransitionKind::WritesStopped);
+        let began = stop.map(|stop| stop.at).unwrap_or_default();
+        return Evaluation::unknown(expected, observed).open(evidence, began + limit + LAST_ATTEMPT);
+    }
+    if is_within_limit
+        && let Some(clean_up) = clean_up(&evidence.events)
+        && stops.iter().any(|stop| stop.lasts_at(clean_up))
+    {
+        return Evaluation::unknown(expected, format!("{observed}, but {}", OutageEnd::CleanUp));
+    }
+    Evaluation::met(is_within_limit, expected, observed)
 }
 
 /// Returns since when the client may be in an outage that the record does not show yet. A write that hangs has no event.
@@ -184,42 +127,59 @@ fn unless_longer_hidden(evidence: &Evidence<'_>, limit: Duration, found: Evaluat
 /// Checks that writes came back after they had stopped, or were never away.
 pub(super) fn back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let found = timed(evidence, window, "writes are back", TransitionKind::WritesBack);
-    let has_failed = found.verdict == ExpectationVerdict::Fail;
     let Ok(bounds) = window.bounds("", evidence) else { return found };
-    if evidence.metrics.writes_stopped_s.is_some() {
-        return match last_return(evidence) {
-            Some(back) if has_failed && back.at < evidence.first_effect(bounds.from) => {
-                let observed = format!(
-                    "they were back earlier, after {}, and did not stop again",
-                    in_seconds(back.at_s)
-                );
-                Evaluation { observed, ..found }
-            }
-            _ => found,
-        };
+    if evidence.metrics.writes_stopped_s.is_none() {
+        return back_without_outage(evidence, window, bounds.to(), found);
     }
+    if found.verdict == ExpectationVerdict::Fail
+        && let Some(back) = last_return(evidence)
+        && back.at < evidence.first_effect(bounds.from)
+    {
+        let observed =
+            format!("they were back earlier, after {}, and did not stop again", in_seconds(back.at_s));
+        return Evaluation { observed, ..found };
+    }
+    found
+}
+
+/// Corrects the evaluation of `writes-back` for a record without an outage. Writes that went on until the window's end pass, unless the
+/// window has `not_before`, which demands an outage.
+fn back_without_outage(
+    evidence: &Evidence<'_>,
+    window: &Window,
+    window_end: BootInstant,
+    found: Evaluation,
+) -> Evaluation {
+    let has_failed = found.verdict == ExpectationVerdict::Fail;
     // A write that hangs has no event yet.
     let waits_since = waits_since(evidence);
-    let went_on = has_failed && waits_since.is_none_or(|since| since + WRITE_PAUSE > bounds.to());
-    let observed = match stopped_client(evidence) {
+    let went_on = has_failed && waits_since.is_none_or(|since| since + WRITE_PAUSE > window_end);
+    if window.not_before.is_some() {
+        return if went_on { Evaluation { observed: app_never_stopped(evidence), ..found } } else { found };
+    }
+    let lacks_a_return = has_failed || found.open_until.is_some();
+    let should_pass = went_on || (lacks_a_return && uninterrupted(&evidence.events, &evidence.metrics));
+    if !should_pass {
+        return found;
+    }
+    let can_still_stop = evidence.first_cut > evidence.revert || waits_since.is_some();
+    let passed = Evaluation {
+        verdict: ExpectationVerdict::Pass,
+        observed: app_never_stopped(evidence),
+        open_until: if can_still_stop { found.open_until } else { None },
+        ..found
+    };
+    evidence.unless_hidden(&app(), passed)
+}
+
+/// Says that the writes of `app` never stopped, and whether those of another client did.
+fn app_never_stopped(evidence: &Evidence<'_>) -> String {
+    match stopped_client(evidence) {
         Some(other) => format!(
             "those of `{APP}` never stopped, but those of `{other}` did; `client = \"*\"` judges them, too"
         ),
         None => format!("they never stopped (no pause reached {} s)", WRITE_PAUSE.as_secs()),
-    };
-    if window.not_before.is_some() {
-        return if went_on { Evaluation { observed, ..found } } else { found };
     }
-    let is_missing = has_failed || found.open_until.is_some();
-    if !(went_on || is_missing && uninterrupted(&evidence.events, &evidence.metrics)) {
-        return found;
-    }
-    let can_still_stop = evidence.first_cut > evidence.revert || waits_since.is_some();
-    let open_until = if can_still_stop { found.open_until } else { None };
-    evidence.unless_hidden(
-        &app(),
-        Evaluation { verdict: ExpectationVerdict::Pass, observed, open_until, ..found },
-    )
 }
 
 /// Returns another client than `app` that counts, and whose writes stopped.
@@ -295,20 +255,30 @@ fn timed(evidence: &Evidence<'_>, window: &Window, expected: &str, what: Transit
         return unknown;
     }
     window.judge_first(expected, evidence, &app(), |from| {
-        // An attempt that meets the cut began a moment before its packet did. So an outage that lasts beyond the window's
-        // beginning belongs to the window.
-        let stopped = |at_s: Option<f64>| {
-            let zero = evidence.zero?;
-            let found = evidence.transitions.iter().find(|t| t.what == what && Some(t.at_s) == at_s)?;
-            (from <= zero.at || found.at >= from).then_some(found.at.max(from))
-        };
-        let later = || evidence.first_change(from, |change| change.what == what).map(|found| found.at);
-        if what != TransitionKind::WritesStopped {
-            return later();
+        if what == TransitionKind::WritesStopped
+            && let Some(at) = stop_in_window(evidence, from)
+        {
+            return Some(at);
         }
-        let begun = || under_way(evidence, from).then_some(from);
-        stopped(evidence.metrics.writes_stopped_s).or_else(begun).or_else(later)
+        Some(evidence.first_change(from, |change| change.what == what)?.at)
     })
+}
+
+/// Returns when the run's first outage began, if it belongs to a window that begins at `from`. Returns `from` for an outage that began
+/// just before the window.
+///
+/// An attempt that meets the cut began a moment before its packet did. So an outage that lasts beyond the window's beginning belongs to
+/// the window.
+fn stop_in_window(evidence: &Evidence<'_>, from: BootInstant) -> Option<BootInstant> {
+    let first_stop = evidence.transitions.iter().find(|change| {
+        change.what == TransitionKind::WritesStopped && Some(change.at_s) == evidence.metrics.writes_stopped_s
+    });
+    if let (Some(zero), Some(stop)) = (evidence.zero, first_stop)
+        && (from <= zero.at || stop.at >= from)
+    {
+        return Some(stop.at.max(from));
+    }
+    under_way(evidence, from).then_some(from)
 }
 
 /// Returns whether an outage was in progress at this moment that had begun with an attempt shortly before.

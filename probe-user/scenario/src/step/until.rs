@@ -176,31 +176,47 @@ fn is_renewed_in_silence(events: &[Event], timings: Timings) -> bool {
 /// node that has lost the leader key do not count.
 fn writes_back(events: &[&Event], metrics: &Metrics, nodes: &[&str], timings: Timings) -> bool {
     let view = View::after(events.iter().copied());
-    let by = events.iter().rfind(|event| event.kind() == EventKind::Write).and_then(|it| it.node.as_deref());
-    if view.holder().zip(by).is_some_and(|(leader, by)| leader != by) {
+    let last_write = events.iter().rfind(|event| event.kind() == EventKind::Write);
+    if let Some(written_to) = last_write.and_then(|write| write.node.as_deref())
+        && let Some(leader) = view.holder()
+        && leader != written_to
+    {
         return false;
     }
     if metrics.writes_back_s.is_some() {
         // That was the first outage, and another one may have begun.
         return writing(events).is_some();
     }
-    let goes_on = metrics.writes_stopped_s.is_none() && view.holder().is_some() && view.writable().len() < 2;
-    let count = |kind| events.iter().filter(|event| event.kind() == kind).count();
-    let is_calm = count(EventKind::Applied) <= count(EventKind::Reverted) && view.healthy(nodes);
-    // A primary that cannot renew its key accepts writes until it notices that, or until the key expires.
-    let on = events.iter().find_map(|event| event.after::<Environment>());
-    let failover = on
-        .filter(|on| !on.kind().profile().lead.is_in_store)
-        .map_or(timings.ttl() + Duration::from_secs(timings.loop_wait + 2), Environment::failover);
+    let is_calm = !has_cut_in_force(events) && view.healthy(nodes);
     let patience = match (uninterrupted(events, metrics), is_calm) {
-        (true, false) if metrics.new_leader_s.is_none() => failover,
+        (true, false) if metrics.new_leader_s.is_none() => time_to_fail_over(events, timings),
         (true, _) => UNDISTURBED,
-        (false, true) => failover.max(UNDISTURBED),
+        (false, true) => time_to_fail_over(events, timings).max(UNDISTURBED),
         // A load balancer can end the sessions at any time while a fault lasts.
         (false, false) => return false,
     };
-    let waited = last_step(events).zip(events.last()).map(|(step, last)| last.boot_ns.since(step.boot_ns));
-    goes_on && writing(events).is_some() && waited.is_some_and(|waited| waited >= patience)
+    let goes_on = metrics.writes_stopped_s.is_none() && view.holder().is_some() && view.writable().len() < 2;
+    goes_on && writing(events).is_some() && time_in_step(events).is_some_and(|waited| waited >= patience)
+}
+
+fn has_cut_in_force(events: &[&Event]) -> bool {
+    let applied = events.iter().filter(|event| event.kind() == EventKind::Applied).count();
+    let reverted = events.iter().filter(|event| event.kind() == EventKind::Reverted).count();
+    applied > reverted
+}
+
+/// Returns how long after a fault the old primary may still accept writes.
+fn time_to_fail_over(events: &[&Event], timings: Timings) -> Duration {
+    match events.iter().find_map(|event| event.after::<Environment>()) {
+        Some(environment) if !environment.kind().profile().lead.is_in_store => environment.failover(),
+        // A primary that cannot renew its key accepts writes until it notices that, or until the key expires.
+        _ => timings.ttl() + Duration::from_secs(timings.loop_wait + 2),
+    }
+}
+
+/// Returns the time from the beginning of the last step to the last event.
+fn time_in_step(events: &[&Event]) -> Option<Duration> {
+    Some(events.last()?.boot_ns.since(last_step(events)?.boot_ns))
 }
 
 impl fmt::Display for Condition {

@@ -6,15 +6,13 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::{
-    ExpectedState, PreparedScenario, Scope, StepContext, StepKind,
+    ActionStep, ExpectedState, PreparedScenario, Scope, StepContext, StepKind,
     outage::{latest_moments, longest_outage},
 };
-use netsplit_model::policy::ResolveError;
 use netsplit_model::{
-    causes::in_a_line,
     cluster::{Inventory, Node, PatroniSetup, Target},
     events::HostSeen,
-    policy::{Role, Roles, Targets, resolve},
+    policy::{Policy, Role, Roles, Targets, resolve},
     secrets::Secrets,
 };
 
@@ -65,94 +63,22 @@ impl Briefing {
     pub fn of(prepared: &PreparedScenario, cluster: &Inventory, roles: &Roles) -> Self {
         let prepared = &prepared.clone().accepting(&cluster.accept);
         let scenario = prepared.scenario();
-        // At the first step that does something, today's leader becomes the old one.
-        let old_leader = roles.old_leader.clone();
-        let mut roles = roles.clone().at_the_start();
-        roles.old_leader = old_leader.or(roles.old_leader);
-        let roles = &roles;
+        let roles = &roles_at_first_step(roles);
+        let scope = Scope::of(cluster);
+
+        let possible = possible_setups(cluster);
+        let outage = possible.iter().map(|setup| longest_outage(scenario, scope, setup)).max();
+
         let setup = cluster.setup();
-        // Only a run shows whether clients go through a pooler, and what the kubelet probes.
-        let has_pods = !cluster.pods().is_empty();
-        let setups = [(false, false), (true, false), (false, has_pods), (true, has_pods)]
-            .map(|(pooled, probed)| PatroniSetup { pooled, probed, ..setup.clone() });
-        let outages = setups.each_ref().map(|setup| longest_outage(scenario, Scope::of(cluster), setup));
-        let machines = cluster.with_lab_machines();
-        // A table may wrap its lines in the middle of a secret, and no later mask would find that.
-        let mut secrets = Secrets::default();
-        secrets.add_inventory(cluster);
-        secrets.add_scenario(&scenario.text);
-        let mut steps = Vec::new();
-        for (step, policy) in scenario.steps.iter().zip(&prepared.policies) {
-            if !setups.iter().any(|setup| step.is_for(setup)) {
-                continue;
-            }
-            let words = secrets.in_text(&step.in_words()).into_owned();
-            let on = match (&step.kind, policy) {
-                (StepKind::Apply(_), Some(policy)) => {
-                    let targets = Targets { cluster: Some(cluster), local: Target::Local };
-                    resolve(policy, &targets, roles)
-                        .map(|plan| (plan, ""))
-                        .or_else(|error| {
-                            let mut of_all = policy.clone();
-                            of_all.rules.iter_mut().for_each(|rule| rule.terms.peers.clear());
-                            let plan =
-                                resolve(&of_all, &targets, roles).ok().filter(|_| error.needs_a_host());
-                            Ok((
-                                plan.ok_or(error)?,
-                                ", but only for its peers, which are looked up when the cut begins",
-                            ))
-                        })
-                        .map(|(plan, but)| {
-                            let actions = plan.nodes.into_iter().flat_map(|node| {
-                                let (name, target) = (node.node, node.target);
-                                node.rules.into_iter().map(move |rule| BriefAction {
-                                    node: Some(name.clone()),
-                                    target: target.clone(),
-                                    what: format!("{rule}{but}"),
-                                })
-                            });
-                            actions.collect()
-                        })
-                        .map_err(|error: ResolveError| in_a_line(&error))
-                }
-                (StepKind::Act(act), _) => {
-                    let on = |node: Option<String>| {
-                        let target = node.as_ref().and_then(|name| machines.machine(name));
-                        let target = target.map_or(Target::Local, |node| node.transport.clone());
-                        BriefAction { node, target, what: words.clone() }
-                    };
-                    act.node.as_ref().map_or_else(
-                        || Ok(vec![on(None)]),
-                        |role| {
-                            let (context, mut names) = (StepContext::new(cluster, roles), Vec::new());
-                            for entry in role.entries() {
-                                let more = act
-                                    .machines_for(entry, &context)?
-                                    .into_iter()
-                                    .filter(|name| !names.contains(name));
-                                names.extend(more.collect::<Vec<_>>());
-                            }
-                            Ok(names.into_iter().map(Some).map(on).collect())
-                        },
-                    )
-                }
-                // The operator's consent rests on this list, so a new kind of step must be named here.
-                (StepKind::Apply(_), None) => Ok(Vec::new()),
-                (StepKind::Wait(_) | StepKind::Until(_) | StepKind::Revert(_), _) => continue,
-            };
-            // A role such as the new leader has no node yet.
-            let on = on.unwrap_or_default();
-            steps.push(BriefStep { step: words, cuts: matches!(step.kind, StepKind::Apply(_)), on });
-        }
-        let all = scenario.steps.iter().filter(|step| step.is_for(&setup));
-        let at_most =
-            latest_moments(all, Scope::of(cluster), &scenario.accept).into_iter().max().unwrap_or_default();
+        let steps = scenario.steps.iter().filter(|step| step.is_for(&setup));
+        let at_most = latest_moments(steps, scope, &scenario.accept).into_iter().max();
+
         Self {
             id: scenario.id.clone(),
             title: scenario.title.clone(),
-            outage_s: outages.into_iter().max().unwrap_or_default().as_secs_f64(),
-            at_most_s: at_most.as_secs_f64(),
-            steps,
+            outage_s: outage.unwrap_or_default().as_secs_f64(),
+            at_most_s: at_most.unwrap_or_default().as_secs_f64(),
+            steps: brief_steps(prepared, cluster, roles, &possible),
             commands: commands(prepared, cluster, roles),
         }
     }
@@ -169,21 +95,137 @@ impl Briefing {
         cluster: &'n Inventory,
         hosts: &BTreeMap<String, HostSeen>,
     ) -> Option<&'n Target> {
-        let (cut, acted) = (self.nodes(true), self.nodes(false));
-        let mut acted_on = cluster.machines();
-        acted_on.retain(|machine| acted.contains(machine.name.as_str()));
-        // What is done to a jump host may end the connections through it.
-        let is_behind = |node: &Node, jump_host: &Node| {
-            let through = hosts.get(&node.transport.to_string()).and_then(|host| host.through.as_ref());
-            through.is_some_and(|through| *through == jump_host.transport.to_string())
-        };
-        let stays =
-            |node: &Node| !acted_on.iter().any(|acted| acted.name == node.name || is_behind(node, acted));
-        let free = cluster.nodes.iter().rfind(|node| stays(node) && !cut.contains(node.name.as_str()));
-        // A node that is cut still runs.
-        let runs = || cluster.nodes.iter().rfind(|node| stays(node));
-        free.or_else(runs).or(cluster.nodes.last()).map(|node| &node.transport)
+        let (cut, acted_on) = (self.nodes(true), self.nodes(false));
+        let mut left_running: Vec<&Node> = cluster.nodes.iter().collect();
+        for machine in cluster.machines() {
+            if acted_on.contains(machine.name.as_str()) {
+                // An action on a jump host may end the connections through it.
+                left_running.retain(|node| node.name != machine.name && !is_behind(node, machine, hosts));
+            }
+        }
+        let untouched = left_running.iter().rfind(|node| !cut.contains(node.name.as_str()));
+        // A node that is cut still runs, so it is the second choice.
+        let node = untouched.or(left_running.last()).copied().or(cluster.nodes.last())?;
+        Some(&node.transport)
     }
+}
+
+/// Returns whether netsplit reaches the node through this jump host.
+fn is_behind(node: &Node, jump_host: &Node, hosts: &BTreeMap<String, HostSeen>) -> bool {
+    let Some(host) = hosts.get(&node.transport.to_string()) else { return false };
+    host.through == Some(jump_host.transport.to_string())
+}
+
+/// Returns the roles at the first step that does something. Today's leader becomes the old leader then, unless there is one already.
+fn roles_at_first_step(today: &Roles) -> Roles {
+    let mut roles = today.clone().at_the_start();
+    if today.old_leader.is_some() {
+        roles.old_leader.clone_from(&today.old_leader);
+    }
+    roles
+}
+
+/// Returns each setup that the cluster can turn out to have. Only a run shows whether clients go through a pooler, and what the kubelet
+/// probes.
+fn possible_setups(cluster: &Inventory) -> Vec<PatroniSetup> {
+    let known = cluster.setup();
+    let mut setups = Vec::new();
+    for pooled in [false, true] {
+        setups.push(PatroniSetup { pooled, probed: false, ..known.clone() });
+        if !cluster.pods().is_empty() {
+            setups.push(PatroniSetup { pooled, probed: true, ..known.clone() });
+        }
+    }
+    setups
+}
+
+/// Describes the steps that cut or act on a cluster with one of these setups.
+fn brief_steps(
+    prepared: &PreparedScenario,
+    cluster: &Inventory,
+    roles: &Roles,
+    setups: &[PatroniSetup],
+) -> Vec<BriefStep> {
+    let scenario = prepared.scenario();
+    // A table may wrap its lines in the middle of a secret, and no later mask would find that.
+    let mut secrets = Secrets::default();
+    secrets.add_inventory(cluster);
+    secrets.add_scenario(&scenario.text);
+
+    let mut steps = Vec::new();
+    for (step, policy) in scenario.steps.iter().zip(&prepared.policies) {
+        if !setups.iter().any(|setup| step.is_for(setup)) {
+            continue;
+        }
+        let words = secrets.in_text(&step.in_words()).into_owned();
+        // The operator's consent rests on this list, so a new kind of step must be named here.
+        let on = match (&step.kind, policy) {
+            (StepKind::Apply(_), Some(policy)) => rules_on_hosts(policy, cluster, roles),
+            (StepKind::Apply(_), None) => None,
+            (StepKind::Act(act), _) => action_on_hosts(act, &words, cluster, roles),
+            (StepKind::Wait(_) | StepKind::Until(_) | StepKind::Revert(_), _) => continue,
+        };
+        let cuts = matches!(step.kind, StepKind::Apply(_));
+        steps.push(BriefStep { step: words, cuts, on: on.unwrap_or_default() });
+    }
+    steps
+}
+
+/// Lists each rule of a cut with its host. Returns `None` if the policy cannot be resolved yet, for example because it names the new
+/// leader.
+fn rules_on_hosts(policy: &Policy, cluster: &Inventory, roles: &Roles) -> Option<Vec<BriefAction>> {
+    let targets = Targets { cluster: Some(cluster), local: Target::Local };
+    let (plan, caveat) = match resolve(policy, &targets, roles) {
+        Ok(plan) => (plan, ""),
+        Err(error) if error.needs_a_host() => {
+            let plan = resolve(&without_peers(policy), &targets, roles).ok()?;
+            (plan, ", but only for its peers, which are looked up when the cut begins")
+        }
+        Err(_) => return None,
+    };
+    let mut actions = Vec::new();
+    for node in &plan.nodes {
+        for rule in &node.rules {
+            let what = format!("{rule}{caveat}");
+            actions.push(BriefAction { node: Some(node.node.clone()), target: node.target.clone(), what });
+        }
+    }
+    Some(actions)
+}
+
+fn without_peers(policy: &Policy) -> Policy {
+    let mut policy = policy.clone();
+    for rule in &mut policy.rules {
+        rule.terms.peers.clear();
+    }
+    policy
+}
+
+/// Lists an action, which `words` describe, once for each of its hosts. Returns `None` if one of its roles has no node yet, such as the new
+/// leader.
+fn action_on_hosts(
+    act: &ActionStep,
+    words: &str,
+    cluster: &Inventory,
+    roles: &Roles,
+) -> Option<Vec<BriefAction>> {
+    let Some(role) = &act.node else {
+        return Some(vec![BriefAction { node: None, target: Target::Local, what: words.to_owned() }]);
+    };
+    let context = StepContext::new(cluster, roles);
+    let mut names = Vec::new();
+    for entry in role.entries() {
+        let mut of_entry = act.machines_for(entry, &context).ok()?;
+        of_entry.retain(|name| !names.contains(name));
+        names.extend(of_entry);
+    }
+    let machines = cluster.with_lab_machines();
+    let mut actions = Vec::new();
+    for name in names {
+        let target = machines.machine(&name).map_or(Target::Local, |machine| machine.transport.clone());
+        actions.push(BriefAction { node: Some(name), target, what: words.to_owned() });
+    }
+    Some(actions)
 }
 
 /// Returns the commands of the scenario's conditions, each once for each node that runs it.

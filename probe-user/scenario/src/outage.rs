@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Check, Scenario, Scope, Step, StepKind, TimeOrigin};
+use crate::{Check, Expression, Scenario, Scope, Step, StepKind, TimeOrigin};
 use netsplit_model::{accept::Accept, cluster::PatroniSetup};
 use netsplit_record::WRITE_PAUSE;
 
@@ -34,44 +34,94 @@ pub(crate) fn latest_moments<'s>(
 /// Without such an expectation, clients may be unable to write until the last step ends. If no step reverts a cut, they may be unable to
 /// write until the last expectation is decided.
 pub(crate) fn longest_outage(scenario: &Scenario, on: Scope, setup: &PatroniSetup) -> Duration {
-    let steps = scenario.steps.iter().filter(|step| step.is_for(setup));
-    let steps: Vec<&Step> = steps.skip_while(|step| !step.disturbs()).collect();
-    let moments = latest_moments(steps.iter().copied(), on, &scenario.accept);
-    let last_fault = steps.iter().rposition(|step| step.disturbs()).unwrap_or_default();
-    // Without such a step, cuts last until the end.
-    let revert =
-        steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(None))).unwrap_or(steps.len());
-    let scope = Scope { cut: Some(moments[revert]), ..on };
-    let moment = |origin: &TimeOrigin| match origin {
-        TimeOrigin::Hit => Some(0),
-        TimeOrigin::Revert => Some(revert),
-        TimeOrigin::Step { name, end } => {
-            let step = steps.iter().position(|step| step.name.as_ref() == Some(name))?;
-            Some(step + usize::from(*end))
-        }
-    };
+    let schedule = Schedule::of(scenario, on, setup);
     let expectations = scenario.expectations.iter().filter(|expectation| expectation.when.holds(setup));
-    let last_cut = steps.iter().rposition(|step| matches!(step.kind, StepKind::Apply(_)));
-    let last_revert = steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(_)));
-    let checks = expectations.clone().map(|expectation| &expectation.check);
-    let while_cut = checks.filter(|check| last_cut > last_revert && !check.follows_the_revert());
-    let decided = while_cut.filter_map(|check| {
-        let (origin, span) = check.watched_for()?;
-        Some(moments[moment(origin)?].saturating_add(span.evaluate(&scope).ok()?))
-    });
-    let end = decided.fold(moments[steps.len()], Duration::max);
-    let limits = expectations.filter_map(|expectation| {
-        let (from, span) = match &expectation.check {
-            Check::WritesContinue => return Some(WRITE_PAUSE),
-            Check::WritesStop { at_most, .. } => (0, at_most.as_ref()?),
+    let checks: Vec<&Check> = expectations.map(|expectation| &expectation.check).collect();
+    match checks.iter().filter_map(|check| schedule.outage_limit(check)).min() {
+        Some(strictest) => strictest,
+        None => schedule.end_of_faults(&checks),
+    }
+}
+
+/// The steps of a scenario from the first one that disturbs the cluster, with their latest times. All times count from that step.
+struct Schedule<'s> {
+    steps: Vec<&'s Step>,
+    /// When each step begins at the latest. One more entry says when the last step ends.
+    moments: Vec<Duration>,
+    /// The index in `moments` of the last revert of all cuts. Without such a step, cuts last until the end.
+    revert: usize,
+    scope: Scope,
+}
+
+impl<'s> Schedule<'s> {
+    fn of(scenario: &'s Scenario, on: Scope, setup: &PatroniSetup) -> Self {
+        let steps = scenario.steps.iter().filter(|step| step.is_for(setup));
+        let steps: Vec<&Step> = steps.skip_while(|step| !step.disturbs()).collect();
+        let moments = latest_moments(steps.iter().copied(), on, &scenario.accept);
+        let revert = steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(None)));
+        let revert = revert.unwrap_or(steps.len());
+        let scope = Scope { cut: Some(moments[revert]), ..on };
+        Self { steps, moments, revert, scope }
+    }
+
+    /// Returns the longest outage that a condition allows. `None` if it does not limit every outage.
+    fn outage_limit(&self, check: &Check) -> Option<Duration> {
+        match check {
+            Check::WritesContinue => Some(WRITE_PAUSE),
+            Check::WritesStop { at_most: Some(span), .. } => self.deadline(&TimeOrigin::Hit, span),
             Check::WritesBack(window) => {
-                (moment(&window.after).filter(|from| *from >= last_fault)?, &window.within)
+                let last_fault = self.steps.iter().rposition(|step| step.disturbs()).unwrap_or_default();
+                // A later fault may stop writes again.
+                if self.index_of(&window.after)? < last_fault {
+                    return None;
+                }
+                self.deadline(&window.after, &window.within)
             }
-            _ => return None,
-        };
-        Some(moments[from].saturating_add(span.evaluate(&scope).ok()?))
-    });
-    limits.min().unwrap_or(end)
+            _ => None,
+        }
+    }
+
+    /// Returns when the last step ends. If a cut is still in force then, it stays until these conditions are decided.
+    fn end_of_faults(&self, checks: &[&Check]) -> Duration {
+        let mut end = self.moments[self.steps.len()];
+        if !self.leaves_a_cut() {
+            return end;
+        }
+        for check in checks {
+            if !check.follows_the_revert()
+                && let Some((origin, span)) = check.watched_for()
+                && let Some(decided) = self.deadline(origin, span)
+            {
+                end = end.max(decided);
+            }
+        }
+        end
+    }
+
+    /// Returns whether there is a cut that no revert follows.
+    fn leaves_a_cut(&self) -> bool {
+        let last_cut = self.steps.iter().rposition(|step| matches!(step.kind, StepKind::Apply(_)));
+        let last_revert = self.steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(_)));
+        last_cut > last_revert
+    }
+
+    /// Returns when a time span that counts from `origin` ends at the latest.
+    fn deadline(&self, origin: &TimeOrigin, span: &Expression) -> Option<Duration> {
+        let from = self.moments[self.index_of(origin)?];
+        Some(from.saturating_add(span.evaluate(&self.scope).ok()?))
+    }
+
+    /// Returns the index of an origin in `moments`. `None` if it names a step that is not in the schedule.
+    fn index_of(&self, origin: &TimeOrigin) -> Option<usize> {
+        match origin {
+            TimeOrigin::Hit => Some(0),
+            TimeOrigin::Revert => Some(self.revert),
+            TimeOrigin::Step { name, end } => {
+                let step = self.steps.iter().position(|step| step.name.as_ref() == Some(name))?;
+                Some(step + usize::from(*end))
+            }
+        }
+    }
 }
 
 #[cfg(test)]

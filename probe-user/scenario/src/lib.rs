@@ -4,11 +4,13 @@
 
 mod act;
 mod briefing;
+mod conflict;
 mod expectation;
 mod expression;
 mod lexer;
 mod mistakes;
 mod model;
+mod names;
 mod needs;
 mod node_condition;
 mod outage;

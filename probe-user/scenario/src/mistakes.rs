@@ -3,10 +3,9 @@
 
 use std::time::Duration;
 
-use crate::{ActionStep, Expression, PreparedScenario, Scope, Step, StepKind, When};
+use crate::{ActionStep, Expectation, Expression, PreparedScenario, Scope, Step, StepKind, When};
 use netsplit_model::{
-    cluster::{Inventory, Server, Timings},
-    document::{did_you_mean, list_of},
+    cluster::{Inventory, Timings},
     policy::{Policy, Role, too_large},
 };
 
@@ -45,73 +44,10 @@ impl PreparedScenario {
         steps.filter(move |(_, step, _)| setup.as_ref().is_none_or(|setup| step.is_for(setup)))
     }
 
-    fn unknown_names(&self, cluster: &Inventory) -> Vec<Impossible> {
-        let nodes = cluster.names();
-        let machines = cluster.with_lab_machines();
-        let machines: Vec<_> = machines.machines().into_iter().map(|it| it.name.as_str()).collect();
-        let mut all = Vec::new();
-        let profile = cluster.profile();
-        let (of_a_lab, a_node) =
-            (if cluster.lab.is_some() { profile.lab_machines } else { &[] }, profile.a_node);
-        let mut check = |part: &str, name: &str, known: &[&str]| {
-            if !known.contains(&name) {
-                let there = format!("write {}", list_of(known.iter().copied(), "or"));
-                let lower = known.iter().find(|known| known.eq_ignore_ascii_case(name));
-                let similar = lower.map(|it| format!("did you mean `{it}`?"));
-                let similar =
-                    similar.or_else(|| did_you_mean(name, known.iter().copied()).filter(|_| known.len() > 8));
-                let why = if machines.contains(&name) || of_a_lab.contains(&name) {
-                    format!("{part} cannot name `{name}`, which is not {a_node}")
-                } else {
-                    format!("{part} names `{name}`, but the inventory has no node `{name}`")
-                };
-                all.push(Impossible { why, fix: similar.unwrap_or(there) });
-            }
-        };
-        // A cluster without a machine of its own for etcd or `HAProxy` is another kind of cluster.
-        let is_of_server = |name: &str| {
-            !profile.servers.is_empty() && Server::ALL.iter().any(|server| server.own_machine() == Some(name))
-        };
-        for (number, step, policy) in self.steps_for(Some(cluster)) {
-            let part = format!("step {number} (`{}`)", step.in_words());
-            for name in policy
-                .iter()
-                .flat_map(|policy| policy.names())
-                .filter(|name| !is_of_server(name) && !name.contains('.'))
-            {
-                check(&part, name, &machines);
-            }
-            let StepKind::Act(act) = &step.kind else {
-                names(step.roles()).for_each(|name| check(&part, name, &nodes));
-                continue;
-            };
-            let needs_a_node = match act.action.server() {
-                None | Some(Server::Etcd | Server::Haproxy | Server::KEEPALIVED) => false,
-                Some(Server::Postgres | Server::Patroni | Server::Named(_)) => true,
-            };
-            for name in names(act.node.iter().flat_map(Role::entries)) {
-                if needs_a_node {
-                    check(&part, name, &nodes);
-                } else if !(is_of_server(name) || of_a_lab.contains(&name)) {
-                    check(&part, name, &machines);
-                }
-            }
-            if !act.action.expects_an_answer() {
-                names(act.action.roles()).for_each(|name| check(&part, name, &nodes));
-            }
-        }
+    /// Returns the expectations for this cluster.
+    pub(crate) fn expectations_for(&self, cluster: &Inventory) -> impl Iterator<Item = &Expectation> {
         let setup = cluster.setup();
-        for expectation in self.scenario().expectations.iter().filter(|it| it.when.holds(&setup)) {
-            let part = format!("the expectation `{}`", expectation.name);
-            names(expectation.check.node()).for_each(|name| check(&part, name, &machines));
-        }
-        for client in self.scenario().clients.iter().filter(|client| client.target().is_none()) {
-            if let Some(name) = client.from.as_deref().filter(|it| !it.starts_with('@') && !is_of_server(it))
-            {
-                check(&format!("the client `{}`", client.name), name, &machines);
-            }
-        }
-        all
+        self.scenario().expectations.iter().filter(move |expectation| expectation.when.holds(&setup))
     }
 
     /// Finds the time spans that have no value at their step, and the timeouts that end before their action can.
@@ -123,7 +59,7 @@ impl PreparedScenario {
         let (mut all, mut reverted) = (Vec::new(), false);
         for (number, step, _) in self.steps_for(cluster) {
             let mut refuse = |what: &str, fix: &str| {
-                let why = format!("step {number} (`{}`) {what}", step.in_words());
+                let why = format!("{} {what}", step_in_words(number, step));
                 all.push(Impossible { why, fix: fix.to_owned() });
             };
             let lease = if let StepKind::Apply(apply) = &step.kind { apply.lease.as_ref() } else { None };
@@ -155,39 +91,70 @@ impl PreparedScenario {
     /// Finds the first cut that does not fit beside those that are in force then.
     fn overflow(&self, cluster: Option<&Inventory>) -> Option<Impossible> {
         let scope = cluster.map_or(Scope::with(Timings::DEFAULT), Scope::of);
-        // Each cut with its name, its step's condition, and what is left of its lease.
-        let mut in_force: Vec<(&str, &When, &Policy, Duration)> = Vec::new();
+        let mut in_force: Vec<CutInForce<'_>> = Vec::new();
         for (number, step, policy) in self.steps_for(cluster) {
             match (&step.kind, policy) {
-                (StepKind::Revert(name), _) => {
-                    in_force.retain(|(cut, ..)| name.as_ref().is_some_and(|it| it != cut));
+                (StepKind::Revert(None), _) => in_force.clear(),
+                (StepKind::Revert(Some(name)), _) => in_force.retain(|cut| cut.name != name),
+                (StepKind::Wait(span), _) => {
+                    let waited = span.evaluate(&scope).unwrap_or_default();
+                    for cut in &mut in_force {
+                        cut.lease_left = cut.lease_left.saturating_sub(waited);
+                    }
+                    in_force.retain(|cut| !cut.lease_left.is_zero());
                 }
-                (StepKind::Wait(span), _) => in_force.retain_mut(|(.., left)| {
-                    *left = left.saturating_sub(span.evaluate(&scope).unwrap_or_default());
-                    !left.is_zero()
-                }),
                 (StepKind::Apply(apply), Some(policy)) => {
                     let lease = apply.lease.as_ref().and_then(|lease| lease.evaluate(&scope).ok());
-                    in_force.push((&apply.name, &step.when, policy, lease.unwrap_or(Duration::MAX)));
-                    let meets =
-                        |when: &When| cluster.is_some() || *when == step.when || *when == When::default();
-                    let together: Vec<_> =
-                        in_force.iter().filter(|cut| meets(cut.1)).map(|cut| cut.2).collect();
-                    let Some((why, fix)) = too_large(&together, cluster) else { continue };
-                    let (beside, or) = match together.len() {
-                        1 => ("", ""),
-                        _ => {
-                            (" beside the cuts that are in force then", "; or revert a cut before this step")
-                        }
-                    };
-                    let why = format!("step {number} (`{}`) does not fit{beside}: {why}", step.in_words());
-                    return Some(Impossible { why, fix: format!("{fix}{or}") });
+                    let lease_left = lease.unwrap_or(Duration::MAX);
+                    in_force.push(CutInForce { name: &apply.name, when: &step.when, policy, lease_left });
+                    if let Some(mistake) = overflow_at(number, step, &in_force, cluster) {
+                        return Some(mistake);
+                    }
                 }
                 _ => {}
             }
         }
         None
     }
+}
+
+/// A cut that a step has applied, and that has not ended yet.
+struct CutInForce<'s> {
+    name: &'s str,
+    /// The clusters that its step is for.
+    when: &'s When,
+    policy: &'s Policy,
+    lease_left: Duration,
+}
+
+/// Returns the mistake of a step whose cut does not fit. `in_force` includes that cut.
+fn overflow_at(
+    number: usize,
+    step: &Step,
+    in_force: &[CutInForce<'_>],
+    cluster: Option<&Inventory>,
+) -> Option<Impossible> {
+    let mut together = Vec::new();
+    for cut in in_force {
+        // Without a cluster, only the cuts count that are surely applied wherever this step runs.
+        if cluster.is_some() || *cut.when == step.when || *cut.when == When::default() {
+            together.push(cut.policy);
+        }
+    }
+    let (why, fix) = too_large(&together, cluster)?;
+    let part = step_in_words(number, step);
+    if together.len() == 1 {
+        return Some(Impossible { why: format!("{part} does not fit: {why}"), fix: fix.to_owned() });
+    }
+    Some(Impossible {
+        why: format!("{part} does not fit beside the cuts that are in force then: {why}"),
+        fix: format!("{fix}; or revert a cut before this step"),
+    })
+}
+
+/// Names a step in a mistake, by its number and its words.
+pub(crate) fn step_in_words(number: usize, step: &Step) -> String {
+    format!("step {number} (`{}`)", step.in_words())
 }
 
 impl ActionStep {
@@ -216,10 +183,6 @@ impl ActionStep {
             _ => None,
         })
     }
-}
-
-fn names<'r>(roles: impl IntoIterator<Item = &'r Role>) -> impl Iterator<Item = &'r str> {
-    roles.into_iter().filter_map(|role| if let Role::Name(name) = role { Some(name.as_str()) } else { None })
 }
 
 #[cfg(test)]

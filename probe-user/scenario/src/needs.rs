@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    Amount, Check, Condition, ExpectedState, Expression, Impossible, NodeCondition, PreparedScenario, Step,
-    StepKind, Stretch, StretchEnd, Timing, Window,
+    Amount, Check, Condition, Expectation, ExpectedState, Expression, Impossible, NodeCondition,
+    PreparedScenario, Step, StepKind, Stretch, StretchEnd, Timing, Window, mistakes::step_in_words,
 };
 use netsplit_model::{
     cluster::{Inventory, Server},
@@ -211,45 +211,55 @@ impl Check {
     }
 }
 
+/// Returns the first of the needs that the cluster lacks, or else the first name in the time spans that has no value there. `part` is the
+/// step or the expectation, in words.
+fn first_lack(part: &str, needs: &[Needs], spans: &[&Expression], cluster: &Inventory) -> Option<Impossible> {
+    if let Some((what, fix)) = needs.iter().find_map(|need| need.lacking(cluster)) {
+        return Some(Impossible { why: format!("{part} {what}"), fix });
+    }
+    let known = cluster.profile().spans;
+    let name = spans.iter().find_map(|span| span.unknown_among(known))?;
+    let fix = match known {
+        [] => "write a time span such as \"10s\"",
+        _ => "write `failover`, or a time span such as \"10s\"",
+    };
+    let why = format!("{part} uses `{name}`, which has no value on this cluster");
+    Some(Impossible { why, fix: fix.to_owned() })
+}
+
 impl PreparedScenario {
     /// Returns the steps and expectations that this kind of cluster does not have.
     pub(crate) fn foreign_parts(&self, cluster: &Inventory) -> Vec<Impossible> {
-        let mut all = Vec::new();
-        let mut check = |part: String, needs: &[Needs], spans: Vec<&Expression>| {
-            let of_span = |name| {
-                let fix = match cluster.profile().spans {
-                    [] => "write a time span such as \"10s\"",
-                    _ => "write `failover`, or a time span such as \"10s\"",
-                };
-                (format!("uses `{name}`, which has no value on this cluster"), fix.to_owned())
-            };
-            let lacking = needs.iter().find_map(|needs| needs.lacking(cluster));
-            let lacking = lacking.or_else(|| {
-                spans.iter().find_map(|span| span.unknown_among(cluster.profile().spans)).map(of_span)
-            });
-            all.extend(lacking.map(|(what, fix)| Impossible { why: format!("{part} {what}"), fix }));
-        };
+        let mut mistakes = Vec::new();
         for (number, step, policy) in self.steps_for(Some(cluster)) {
+            let mut needs = step.needs().to_vec();
             // Under Patroni, a role without a node makes another kind of cluster necessary, and is no mistake.
-            let of_policy = policy
-                .filter(|_| !cluster.profile().knows(Server::Patroni))
-                .map(|policy| of_roles(Policy::roles(policy)));
-            let needs: Vec<_> = step.needs().into_iter().chain(of_policy).collect();
-            check(format!("step {number} (`{}`)", step.in_words()), &needs, step.spans().collect());
+            if let Some(policy) = policy
+                && !cluster.profile().knows(Server::Patroni)
+            {
+                needs.push(of_roles(policy.roles()));
+            }
+            let spans: Vec<_> = step.spans().collect();
+            mistakes.extend(first_lack(&step_in_words(number, step), &needs, &spans, cluster));
         }
-        let setup = cluster.setup();
-        for one in self.scenario().expectations.iter().filter(|one| one.when.holds(&setup)) {
-            check(format!("the expectation `{}`", one.name), &one.check.needs(), one.check.spans());
+        for Expectation { name, check, .. } in self.expectations_for(cluster) {
+            let part = format!("the expectation `{name}`");
+            mistakes.extend(first_lack(&part, &check.needs(), &check.spans(), cluster));
         }
-        all.extend(self.unknown_groups(cluster));
+        mistakes.extend(self.unknown_groups(cluster));
+        mistakes.extend(self.unknown_ports(cluster));
+        mistakes
+    }
+
+    /// Returns a mistake for each cut that names a port that the cluster does not have.
+    fn unknown_ports(&self, cluster: &Inventory) -> Vec<Impossible> {
+        let mut mistakes = Vec::new();
         for (number, step, policy) in self.steps_for(Some(cluster)) {
-            let unknown = policy.and_then(|policy| policy.unknown_port(cluster));
-            all.extend(unknown.map(|(why, fix)| Impossible {
-                why: format!("step {number} (`{}`): {why}", step.in_words()),
-                fix,
-            }));
+            if let Some((why, fix)) = policy.and_then(|policy| policy.unknown_port(cluster)) {
+                mistakes.push(Impossible { why: format!("{}: {why}", step_in_words(number, step)), fix });
+            }
         }
-        all
+        mistakes
     }
 
     fn unknown_groups(&self, cluster: &Inventory) -> Vec<Impossible> {

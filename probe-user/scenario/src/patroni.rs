@@ -6,7 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Scenario, StepKind, When};
-use netsplit_model::cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store, Target, lab_setting};
+use netsplit_model::cluster::{
+    Inventory, LocalConnection, PatroniSetup, Server, Store, Target, Timings, lab_setting,
+};
 
 /// The allowed number of etcd members.
 pub(crate) const MEMBERS: RangeInclusive<i64> = 1..=9;
@@ -93,117 +95,184 @@ pub struct LabNeeds {
     pub set: Vec<String>,
 }
 
+/// A property that a scenario needs and a cluster does not have.
+struct UnmetNeed {
+    /// The need and the actual state, in words.
+    what: String,
+    /// The option of `netsplit lab up` that meets the need, if there is one.
+    lab_option: Option<String>,
+}
+
+impl UnmetNeed {
+    fn new(what: impl Into<String>) -> Self {
+        Self { what: what.into(), lab_option: None }
+    }
+
+    fn met_by(self, lab_option: impl Into<String>) -> Self {
+        Self { lab_option: Some(lab_option.into()), ..self }
+    }
+
+    /// Describes the need, with the command that makes a lab that meets it.
+    fn with_fix(self) -> String {
+        match self.lab_option {
+            Some(option) => format!("{}: `netsplit lab up {option}`", self.what),
+            None => self.what,
+        }
+    }
+}
+
 impl LabNeeds {
     /// Returns the needs that the cluster does not meet, each with the fix; empty if it meets all. For settings that the inventory does not
     /// name, see [`Scenario::undecided`].
     pub fn unmet(&self, inventory: &Inventory) -> Vec<String> {
         // Only a lab can be made again in another way.
-        self.unmet_with(inventory, |option| {
-            if inventory.lab.is_some() { format!(": `netsplit lab up {option}`") } else { String::new() }
-        })
+        if inventory.lab.is_none() {
+            return self.differences(inventory);
+        }
+        self.unmet_needs(inventory).into_iter().map(UnmetNeed::with_fix).collect()
     }
 
     /// Returns the same without the fixes.
     pub fn differences(&self, inventory: &Inventory) -> Vec<String> {
-        self.unmet_with(inventory, |_| String::new())
+        self.unmet_needs(inventory).into_iter().map(|need| need.what).collect()
     }
 
-    /// `fix` gets the option of `netsplit lab up` that meets a need.
-    fn unmet_with(&self, inventory: &Inventory, fix: impl Fn(String) -> String) -> Vec<String> {
+    fn unmet_needs(&self, inventory: &Inventory) -> Vec<UnmetNeed> {
+        if self.needs_patroni() && !inventory.profile().knows(Server::Patroni) {
+            let what = "its [lab] describes a cluster under Patroni, but this cluster has no Patroni";
+            return vec![UnmetNeed::new(what)];
+        }
+        let setup = inventory.setup();
         let mut unmet = Vec::new();
+        unmet.extend(self.unmet_standby_cluster(&setup));
+        unmet.extend(self.unmet_local_connection(&setup));
+        unmet.extend(self.unmet_version(&setup));
+        unmet.extend(self.unmet_watchdog(&setup));
+        unmet.extend(self.unmet_etcd_members(inventory, &setup));
+        unmet.extend(self.unmet_stays_off(inventory));
+        unmet.extend(self.unmet_haproxy(&setup));
+        unmet.extend(self.unmet_timings(inventory.timings));
+        for setting in self.not_set(inventory) {
+            let need = UnmetNeed::new(format!("it must be a lab with {setting}"));
+            unmet.push(need.met_by(format!("--set {setting}")));
+        }
+        unmet
+    }
+
+    /// Returns whether there is a need that only a cluster under Patroni can meet.
+    fn needs_patroni(&self) -> bool {
         let of_any_system = Self {
             stays_off: self.stays_off,
             haproxy: self.haproxy,
             set: self.set.clone(),
             ..Self::default()
         };
-        if !inventory.profile().knows(Server::Patroni) && *self != of_any_system {
-            return vec![
-                "its [lab] describes a cluster under Patroni, but this cluster has no Patroni".to_owned(),
-            ];
-        }
-        let setup = inventory.setup();
-        match (self.standby_cluster, setup.standby_cluster.is_some()) {
-            (true, false) => unmet.push(
+        *self != of_any_system
+    }
+
+    fn unmet_standby_cluster(&self, setup: &PatroniSetup) -> Option<UnmetNeed> {
+        match (self.standby_cluster, &setup.standby_cluster) {
+            (true, None) => Some(UnmetNeed::new(
                 "it must be a standby cluster, as `netsplit lab hosts --standby` makes one, but clients can write \
-                 to it"
-                    .to_owned(),
-            ),
-            (false, true) => unmet.push(
-                "clients must be able to write to it, but it is a standby cluster, which only replays another one"
-                    .to_owned(),
-            ),
-            _ => {}
-        }
-        if let Some((local, is)) = self.local.zip(setup.local).filter(|(local, is)| local != is) {
-            unmet.push(format!(
-                "Patroni must reach its PostgreSQL by {local}, but uses {is}{}",
-                fix(format!("--local {local}"))
-            ));
-        }
-        let versions = self.patroni.as_ref().zip(setup.version.as_ref());
-        if let Some((wanted, is)) = versions.filter(|(wanted, is)| wanted != is) {
-            unmet
-                .push(format!("Patroni must be {wanted}, but is {is}{}", fix(format!("--patroni {wanted}"))));
-        }
-        match (self.watchdog, setup.watchdog == Some(true)) {
-            (Some(true), false) => unmet.push(format!(
-                "a watchdog must reset the host of a leader that hangs, but there is none{}",
-                fix("--watchdog".to_owned())
+                 to it",
             )),
-            (Some(false), true) => {
-                unmet.push(
-                    "no watchdog may reset the host of a leader that hangs, but there is one".to_owned(),
-                );
-            }
-            _ => {}
+            (false, Some(_)) => Some(UnmetNeed::new(
+                "clients must be able to write to it, but it is a standby cluster, which only replays another one",
+            )),
+            _ => None,
         }
-        let members = match &inventory.lab {
+    }
+
+    fn unmet_local_connection(&self, setup: &PatroniSetup) -> Option<UnmetNeed> {
+        let (wanted, actual) = (self.local?, setup.local?);
+        if wanted == actual {
+            return None;
+        }
+        let what = format!("Patroni must reach its PostgreSQL by {wanted}, but uses {actual}");
+        Some(UnmetNeed::new(what).met_by(format!("--local {wanted}")))
+    }
+
+    fn unmet_version(&self, setup: &PatroniSetup) -> Option<UnmetNeed> {
+        let (wanted, actual) = (self.patroni.as_ref()?, setup.version.as_ref()?);
+        if wanted == actual {
+            return None;
+        }
+        let what = format!("Patroni must be {wanted}, but is {actual}");
+        Some(UnmetNeed::new(what).met_by(format!("--patroni {wanted}")))
+    }
+
+    fn unmet_watchdog(&self, setup: &PatroniSetup) -> Option<UnmetNeed> {
+        let (wanted, actual) = (self.watchdog?, setup.watchdog == Some(true));
+        if wanted == actual {
+            return None;
+        }
+        Some(if wanted {
+            UnmetNeed::new("a watchdog must reset the host of a leader that hangs, but there is none")
+                .met_by("--watchdog")
+        } else {
+            UnmetNeed::new("no watchdog may reset the host of a leader that hangs, but there is one")
+        })
+    }
+
+    fn unmet_etcd_members(&self, inventory: &Inventory, setup: &PatroniSetup) -> Option<UnmetNeed> {
+        let wanted = self.etcd_members?;
+        let actual = match &inventory.lab {
             Some(lab) => usize::from(lab.etcd_members),
             None if inventory.other_store().is_some() => 0,
             None => inventory.etcd.endpoints.len(),
         };
-        if let Some(wanted) = self.etcd_members.filter(|wanted| usize::from(*wanted) != members) {
-            unmet.push(match setup.store.filter(|store| !store.is_etcd()) {
-                Some(store) => {
-                    format!("etcd must have {wanted} members, but the DCS is {store}")
-                }
-                None => format!(
-                    "etcd must have {wanted} members, but has {members}{}",
-                    fix(format!("--etcd {wanted}"))
-                ),
-            });
+        if usize::from(wanted) == actual {
+            return None;
         }
+        if let Some(store) = setup.store
+            && !store.is_etcd()
+        {
+            return Some(UnmetNeed::new(format!("etcd must have {wanted} members, but the DCS is {store}")));
+        }
+        let what = format!("etcd must have {wanted} members, but has {actual}");
+        Some(UnmetNeed::new(what).met_by(format!("--etcd {wanted}")))
+    }
+
+    fn unmet_stays_off(&self, inventory: &Inventory) -> Option<UnmetNeed> {
         let has_only_containers = !inventory.nodes.is_empty()
             && inventory.nodes.iter().all(|node| matches!(node.transport, Target::Container(_)));
-        if self.stays_off && inventory.lab.is_none() && !has_only_containers {
-            unmet.push(
-                "a machine must stay off for as long as the scenario says, but hosts start again at once"
-                    .to_owned(),
-            );
+        if !self.stays_off || inventory.lab.is_some() || has_only_containers {
+            return None;
         }
-        if self.haproxy && setup.haproxy != Some(true) {
-            unmet.push("HAProxy must lead clients to the leader, but there is none".to_owned());
-        } else if self.haproxy && !setup.proxies.is_empty() && !setup.proxies.contains("replica") {
-            unmet.push("HAProxy must lead clients to replicas, too, but has no port for them".to_owned());
+        Some(UnmetNeed::new(
+            "a machine must stay off for as long as the scenario says, but hosts start again at once",
+        ))
+    }
+
+    fn unmet_haproxy(&self, setup: &PatroniSetup) -> Option<UnmetNeed> {
+        if !self.haproxy {
+            return None;
         }
-        let timings = inventory.timings;
-        for (name, wanted, is) in [
+        if setup.haproxy != Some(true) {
+            return Some(UnmetNeed::new("HAProxy must lead clients to the leader, but there is none"));
+        }
+        if !setup.proxies.is_empty() && !setup.proxies.contains("replica") {
+            return Some(UnmetNeed::new(
+                "HAProxy must lead clients to replicas, too, but has no port for them",
+            ));
+        }
+        None
+    }
+
+    fn unmet_timings(&self, timings: Timings) -> Vec<UnmetNeed> {
+        let mut unmet = Vec::new();
+        for (name, wanted, actual) in [
             ("ttl", self.ttl, timings.ttl),
             ("loop_wait", self.loop_wait, timings.loop_wait),
             ("retry_timeout", self.retry_timeout, timings.retry_timeout),
         ] {
-            if let Some(wanted) = wanted.filter(|wanted| *wanted != is) {
-                unmet.push(format!(
-                    "{name} must be {wanted} s, but is {is} s{}",
-                    fix("--timings …".to_owned())
-                ));
+            if let Some(wanted) = wanted
+                && wanted != actual
+            {
+                let what = format!("{name} must be {wanted} s, but is {actual} s");
+                unmet.push(UnmetNeed::new(what).met_by("--timings …"));
             }
         }
-        unmet
-            .extend(self.not_set(inventory).map(|setting| {
-                format!("it must be a lab with {setting}{}", fix(format!("--set {setting}")))
-            }));
         unmet
     }
 

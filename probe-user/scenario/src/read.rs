@@ -1,11 +1,12 @@
 //! Reads a [`Scenario`] from a file's text, and describes such files in a JSON schema.
 
-use std::{collections::HashSet, path::Path};
+use std::{collections::HashSet, ops::RangeInclusive, path::Path};
 
 use serde_json::{Value as Json, json};
 
 use crate::{
-    Deviation, Expectation, LabNeeds, Row, Scenario, Step, StepKind, When,
+    Deviation, Expectation, LabNeeds, Row, Scenario, Step, When,
+    conflict::{Conflict, EarlierSteps},
     patroni::{MEMBERS, SECONDS},
 };
 use netsplit_model::{
@@ -118,36 +119,27 @@ fn list(description: &str, of: &str) -> Json {
     json!({"type": "array", "items": {"$ref": format!("#/$defs/{of}")}, "description": description})
 }
 
-fn scenario(id: &str, text: &str, file: Table<'_>) -> Result<Scenario, Reported> {
-    let id = match file.optional("id") {
-        Some(value) => value.name(not_a_file_name),
-        None => not_a_file_name(id).map_or(Ok(id), |flaw| {
-            let problem = Problem::new(format!("the scenario cannot be called `{id}`, as its file is"));
-            Err(file
-                .problems()
-                .report(problem.at(file.span(), flaw).help("rename the file, or write an `id`")))
-        }),
-    };
-    let title =
-        file.required("title", "say in one line what the scenario tests").and_then(|value| value.text());
-    let description = file.optional("description").map(|value| value.text()).transpose();
-    let document = file.optional("document").map(|value| value.text()).transpose();
+/// Reads the top table. Like every reader here, it reads all fields before it returns an error, so that each problem is reported.
+fn scenario(file_stem: &str, text: &str, file: Table<'_>) -> Result<Scenario, Reported> {
+    let id = scenario_id(&file, file_stem);
+    let title = required_text(&file, "title", "say in one line what the scenario tests");
+    let description = optional_text(&file, "description");
+    let document = optional_text(&file, "document");
     let lab = file.optional("lab").map_or(Ok(LabNeeds::default()), |value| lab(value.table("`[lab]`")?));
     let row = file.optional("row").map(|value| row(value.table("`[row]`")?)).transpose();
     let accept = file.optional("accept").map_or(Ok(Accept::default()), |value| Accept::read(&value));
     let clients = file.optional("clients").map_or(Ok(Vec::new()), |value| DeclaredClient::read_all(&value));
     let steps = steps(&file);
     // The names of the steps are known only after all steps were read.
-    let named: Option<Vec<&Step>> =
-        steps.as_ref().ok().map(|steps| steps.iter().filter(|step| step.name.is_some()).collect());
+    let named = steps.as_deref().ok().map(with_names);
     let expectations = expectations(&file, named.as_deref());
     let deviations = deviations(&file, expectations.as_deref().ok());
     file.finish();
     Ok(Scenario {
         id: id?.to_owned(),
         title: title?.to_owned(),
-        description: description?.map(|text| text.trim().to_owned()),
-        document: document?.map(|text| text.trim().to_owned()),
+        description: description?.map(trimmed),
+        document: document?.map(trimmed),
         row: row?,
         deviations: deviations?,
         lab: lab?,
@@ -160,16 +152,55 @@ fn scenario(id: &str, text: &str, file: Table<'_>) -> Result<Scenario, Reported>
     })
 }
 
+/// Reads `id`. The default is the file's name without `.toml`.
+fn scenario_id<'a>(file: &Table<'a>, file_stem: &'a str) -> Result<&'a str, Reported> {
+    if let Some(value) = file.optional("id") {
+        return value.name(not_a_file_name);
+    }
+    let Some(flaw) = not_a_file_name(file_stem) else { return Ok(file_stem) };
+    let problem = Problem::new(format!("the scenario cannot be called `{file_stem}`, as its file is"));
+    Err(file.problems().report(problem.at(file.span(), flaw).help("rename the file, or write an `id`")))
+}
+
+fn with_names(steps: &[Step]) -> Vec<&Step> {
+    steps.iter().filter(|step| step.name.is_some()).collect()
+}
+
+fn required_text<'d>(table: &Table<'d>, key: &'static str, help: &str) -> Result<&'d str, Reported> {
+    table.required(key, help)?.text()
+}
+
+fn optional_text<'d>(table: &Table<'d>, key: &'static str) -> Result<Option<&'d str>, Reported> {
+    table.optional(key).map(|value| value.text()).transpose()
+}
+
+fn optional_flag(table: &Table<'_>, key: &'static str) -> Result<Option<bool>, Reported> {
+    table.optional(key).map(|value| value.boolean()).transpose()
+}
+
+fn optional_integer<T: TryFrom<i64>>(
+    table: &Table<'_>,
+    key: &'static str,
+    bounds: RangeInclusive<i64>,
+) -> Result<Option<T>, Reported> {
+    table.optional(key).map(|value| value.integer(bounds)).transpose()
+}
+
+fn trimmed(text: &str) -> String {
+    text.trim().to_owned()
+}
+
 fn lab(table: Table<'_>) -> Result<LabNeeds, Reported> {
     let local = table.optional("local").map(|value| value.keyword(&When::LOCAL)).transpose();
-    let patroni = table.optional("patroni").map(|value| value.text()).transpose();
-    let etcd_members = table.optional("etcd_members").map(|value| value.integer(MEMBERS)).transpose();
-    let seconds = |key| table.optional(key).map(|value| value.integer(SECONDS)).transpose();
-    let stays_off = table.optional("stays_off").map_or(Ok(false), |value| value.boolean());
-    let watchdog = table.optional("watchdog").map(|value| value.boolean()).transpose();
-    let haproxy = table.optional("haproxy").map_or(Ok(false), |value| value.boolean());
-    let standby_cluster = table.optional("standby_cluster").map_or(Ok(false), |value| value.boolean());
-    let (ttl, loop_wait, retry_timeout) = (seconds("ttl"), seconds("loop_wait"), seconds("retry_timeout"));
+    let patroni = optional_text(&table, "patroni");
+    let etcd_members = optional_integer(&table, "etcd_members", MEMBERS);
+    let stays_off = optional_flag(&table, "stays_off");
+    let watchdog = optional_flag(&table, "watchdog");
+    let haproxy = optional_flag(&table, "haproxy");
+    let standby_cluster = optional_flag(&table, "standby_cluster");
+    let ttl = optional_integer(&table, "ttl", SECONDS);
+    let loop_wait = optional_integer(&table, "loop_wait", SECONDS);
+    let retry_timeout = optional_integer(&table, "retry_timeout", SECONDS);
     let set =
         table.optional("set").map_or(Ok(Vec::new()), |value| value.list()?.iter().map(setting).collect());
     table.finish();
@@ -178,9 +209,9 @@ fn lab(table: Table<'_>) -> Result<LabNeeds, Reported> {
         patroni: patroni?.map(str::to_owned),
         watchdog: watchdog?,
         etcd_members: etcd_members?,
-        stays_off: stays_off?,
-        haproxy: haproxy?,
-        standby_cluster: standby_cluster?,
+        stays_off: stays_off?.unwrap_or(false),
+        haproxy: haproxy?.unwrap_or(false),
+        standby_cluster: standby_cluster?.unwrap_or(false),
         ttl: ttl?,
         loop_wait: loop_wait?,
         retry_timeout: retry_timeout?,
@@ -196,13 +227,11 @@ fn setting(value: &Value<'_>) -> Result<String, Reported> {
 }
 
 fn row(table: Table<'_>) -> Result<Row, Reported> {
-    let text = |key, help| table.required(key, help).and_then(|value| value.text());
-    let id = text("id", "the row's number in the procedure, as in id = \"1B\"");
-    let tested = text("test", "what the procedure tests, in its words");
-    let commands = text("commands", "what a person types, in the procedure's words");
+    let id = required_text(&table, "id", "the row's number in the procedure, as in id = \"1B\"");
+    let test = required_text(&table, "test", "what the procedure tests, in its words");
+    let commands = required_text(&table, "commands", "what a person types, in the procedure's words");
     table.finish();
-    let owned = |text: &str| text.trim().to_owned();
-    Ok(Row { id: owned(id?), test: owned(tested?), commands: owned(commands?) })
+    Ok(Row { id: trimmed(id?), test: trimmed(test?), commands: trimmed(commands?) })
 }
 
 /// Reads the deviations. A deviation may name one of the `expectations`; `None` if these could not be read.
@@ -215,23 +244,21 @@ fn deviations(file: &Table<'_>, expectations: Option<&[Expectation]>) -> Result<
 
 fn deviation(table: Table<'_>, expectations: Option<&[Expectation]>) -> Result<Deviation, Reported> {
     let when = When::read(&table);
-    let claim = table.optional("claim").map(|value| value.text()).transpose();
-    let instead = table
-        .required("instead", "say what a real cluster does instead of what `document` claims")
-        .and_then(|value| value.text());
-    let because = table.required("because", "give the reason").and_then(|value| value.text());
+    let claim = optional_text(&table, "claim");
+    let instead =
+        required_text(&table, "instead", "say what a real cluster does instead of what `document` claims");
+    let because = required_text(&table, "because", "give the reason");
     let shown_by = table.optional("shown_by").map_or(Ok(Vec::new()), |value| {
         let named = |value: &Value<'_>| expectation_named(value, expectations);
         value.list()?.iter().map(named).collect()
     });
     table.finish();
-    let owned = |text: &str| text.trim().to_owned();
     Ok(Deviation {
         shown_by: shown_by?,
         when: when?,
-        claim: claim?.map(owned),
-        instead: owned(instead?),
-        because: owned(because?),
+        claim: claim?.map(trimmed),
+        instead: trimmed(instead?),
+        because: trimmed(because?),
     })
 }
 
@@ -258,53 +285,13 @@ fn steps(file: &Table<'_>) -> Result<Vec<Step>, Reported> {
     // Read all steps first, so that every error is reported.
     let places: Vec<_> = tables.iter().map(|table| (table.span(), table.problems())).collect();
     let read: Vec<_> = tables.into_iter().map(Step::read).collect();
-    let mut applied: Vec<(&str, &When)> = Vec::new();
-    let mut named: Vec<(&str, &When)> = Vec::new();
-    let mut reverted = false;
+    let mut earlier = EarlierSteps::default();
     for (step, (span, problems)) in read.iter().zip(places) {
         let Ok(step) = step else { continue };
-        // Steps for different clusters never run together.
-        let taken = |names: &[(&str, &When)], name: &str| {
-            names.iter().any(|(other, when)| *other == name && when.overlaps(&step.when))
-        };
-        let refuse = |message: &str, label: &str, help: &str| {
+        if let Some(Conflict { message, label, help }) = earlier.conflict_with(step) {
             problems.report(Problem::new(message).at(span, label).help(help));
-        };
-        let rename = "give one of them another name with `as`";
-        match (&step.kind, &step.name) {
-            (StepKind::Apply(apply), _) if taken(&applied, &apply.name) => {
-                refuse(&format!("two cuts are called `{}`", apply.name), "the second", rename);
-            }
-            (_, Some(name)) if taken(&named, name) => {
-                refuse(&format!("two steps are called `{name}`"), "the second", rename);
-            }
-            (StepKind::Revert(Some(name)), _) if !taken(&applied, name) => refuse(
-                &format!("no step before this one applies `{name}`"),
-                "nothing to revert",
-                "write revert = true for all cuts, or the `as` of an apply step",
-            ),
-            (StepKind::Revert(None), _) if applied.is_empty() => {
-                refuse(
-                    "nothing was applied before this step",
-                    "nothing to revert",
-                    "put the apply step before it",
-                );
-            }
-            _ if !reverted && step.bound().is_some_and(crate::Expression::needs_cut) => refuse(
-                "`cut` is how long the cut lasted, but no step before this one reverts it",
-                "not known yet",
-                "use it after the revert, or write a time span",
-            ),
-            _ => {}
         }
-        if let Some(name) = &step.name {
-            named.push((name, &step.when));
-        }
-        match &step.kind {
-            StepKind::Apply(apply) => applied.push((&apply.name, &step.when)),
-            StepKind::Revert(_) => reverted |= !applied.is_empty(),
-            _ => {}
-        }
+        earlier.push(step);
     }
     read.into_iter().collect()
 }

@@ -1,6 +1,6 @@
 //! Steps that name a site.
 
-use crate::{ActionStep, Impossible, Needs, PreparedScenario, StepContext};
+use crate::{ActionStep, Impossible, Needs, PreparedScenario, StepContext, mistakes::step_in_words};
 use netsplit_model::{
     cluster::{Inventory, Sites},
     policy::{Policy, Role},
@@ -44,7 +44,7 @@ impl PreparedScenario {
                 let why = policy.filter(|it| it.names_a_site())?.impossible_with_sites(cluster, sites)?;
                 why.split_once("; ").map(|(why, fix)| (why.to_owned(), fix.to_owned()))
             })?;
-            Some(Impossible { why: format!("step {number} (`{}`): {why}", step.in_words()), fix })
+            Some(Impossible { why: format!("{}: {why}", step_in_words(number, step)), fix })
         };
         self.steps_for(Some(cluster)).filter_map(mistake).collect()
     }

@@ -66,28 +66,17 @@ impl ActionStep {
 
     pub(crate) fn read(table: &Table<'_>) -> Result<Self, Reported> {
         let spec = ACTIONS.iter().find(|spec| table.has(spec.key)).unwrap_or(&ACTIONS[0]);
-        let required = || {
-            let help = "say where: \"@leader\", \"@old-leader\", \"@any-replica\" or a node's name";
-            Some(table.required("node", help).and_then(|value| Role::read(&value, Namer::Step)))
-        };
-        let optional = || table.optional("node").map(|value| Role::read(&value, Namer::Step));
-        let node = match spec.node {
-            NodeField::Required => required(),
-            NodeField::Optional => optional(),
-            NodeField::OfServer => match process::own_machine(table, spec.key) {
-                Some(machine) => optional().or(Some(Ok(machine))),
-                None => required(),
-            },
-            NodeField::Absent => None,
-        };
-        let node = node.transpose();
+        let node = read_node(table, spec);
         let timeout = table.optional("timeout").map(Expression::read).transpose();
         let action = (spec.read)(table);
-        let (timeout, action) = (timeout?, action?);
-        let usual = Expression::built_in(spec.timeout);
-        let usual =
-            action.lasts().filter(|_| table.has("after")).map_or(usual.clone(), |after| after.plus(&usual));
-        Ok(Self { node: node?, timeout: timeout.unwrap_or(usual), action: Arc::from(action) })
+        let (node, timeout, action) = (node?, timeout?, action?);
+        let mut default_timeout = Expression::built_in(spec.timeout);
+        if table.has("after")
+            && let Some(after) = action.lasts()
+        {
+            default_timeout = after.plus(&default_timeout);
+        }
+        Ok(Self { node, timeout: timeout.unwrap_or(default_timeout), action: Arc::from(action) })
     }
 
     pub fn in_words(&self) -> String {
@@ -99,6 +88,28 @@ impl ActionStep {
     pub(crate) fn roles(&self) -> Vec<&Role> {
         self.node.iter().flat_map(Role::entries).chain(self.action.roles()).collect()
     }
+}
+
+/// Reads the field `node`. For a server that has a machine of its own, the default is that machine.
+fn read_node(table: &Table<'_>, spec: &ActionSpec) -> Result<Option<Role>, Reported> {
+    match spec.node {
+        NodeField::Required => required_node(table).map(Some),
+        NodeField::Optional => optional_node(table),
+        NodeField::OfServer => match process::own_machine(table, spec.key) {
+            Some(machine) => Ok(Some(optional_node(table)?.unwrap_or(machine))),
+            None => required_node(table).map(Some),
+        },
+        NodeField::Absent => Ok(None),
+    }
+}
+
+fn required_node(table: &Table<'_>) -> Result<Role, Reported> {
+    let help = "say where: \"@leader\", \"@old-leader\", \"@any-replica\" or a node's name";
+    Role::read(&table.required("node", help)?, Namer::Step)
+}
+
+fn optional_node(table: &Table<'_>) -> Result<Option<Role>, Reported> {
+    table.optional("node").map(|value| Role::read(&value, Namer::Step)).transpose()
 }
 
 fn kinds(spec: &ActionSpec) -> Vec<TableKind> {

@@ -1,6 +1,7 @@
 //! `netsplit apply`.
 
 mod during;
+mod planned_cut;
 
 use std::{collections::BTreeMap, ffi::OsString, process, time::Duration};
 
@@ -9,31 +10,30 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use during::During;
+use planned_cut::PlannedCut;
 
 use super::{
     ExitCode,
     output::{Format, print, print_json, say, width},
-    planned::{PolicyArgs, in_force, plan_table},
+    planned::{PolicyArgs, plan_table},
     protect::ProtectArgs,
     revert::revert_command,
 };
 use crate::{
-    agents::{address_lookup, agent_on, check_whereabouts, look_up_in_passing, refused, why_nft},
-    listening::unused_ports,
+    agents::{address_lookup, refused, why_nft},
     words::listed,
 };
 use netsplit_agent::backend::Capabilities;
 use netsplit_model::{
     agent::{Agent, Refused, Request, TO_THE_END},
     clock::BootInstant,
-    cluster::{Inventory, Node, Target},
     cut::{
-        Backend, BackendChoice, Cut, CutId, CutRehearsal, CutRequest, CutStatus, DEFAULT_LEASE, HookStatus,
-        PlannedHooks, TcFlavour,
+        Backend, BackendChoice, Cut, CutId, CutRequest, CutStatus, DEFAULT_LEASE, HookStatus, PlannedHooks,
+        TcFlavour,
     },
     events::{Payload, closed_in_words, within_in_words},
-    policy::{Lookup, Plan, Policy, too_large},
-    proof::{Edge, EdgeVerdict, PlannedEdge, planned_edges},
+    policy::{Plan, Policy},
+    proof::{Edge, EdgeVerdict, PlannedEdge},
 };
 
 /// Block or delay traffic for a limited time, and print the cut's id.
@@ -127,89 +127,72 @@ pub(super) fn span(text: &str) -> Result<Duration, String> {
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let policy = args.policy.policy()?;
     let mut during = During::of(&args.command)?;
-    let (cluster, sites) = args.policy.inventory(&policy)?;
-    let (plan, roles) = args.policy.plan(&policy, cluster.as_ref(), &sites)?;
-    // nft has no such tables.
-    if let Some((why, fix)) =
-        too_large(&[&policy], cluster.as_ref()).filter(|_| args.backend != BackendChoice::Nft)
-    {
-        miette::bail!(help = fix, "the cut does not fit: {why}");
-    }
-    // Probes start on the peers, so these must be on this machine, too.
-    let is_entered = |node: &&Node| args.prove || plan.nodes.iter().any(|planned| planned.node == node.name);
-    check_whereabouts(cluster.iter().flat_map(Inventory::machines).filter(is_entered))?;
-    let peers = cluster.iter().flat_map(|cluster| &cluster.nodes).filter(|_| args.prove);
-    let targets: Vec<_> =
-        plan.nodes.iter().map(|node| &node.target).chain(peers.map(|node| &node.transport)).collect();
-    let agent = agent_on(&targets, cluster.as_ref()).map_err(refused)?;
-    let mut planned = plan.nodes.iter().flat_map(|node| &node.rules);
-    if let Some(why) = why_nft(&*agent, args.backend)?
-        && planned.all(|rule| Capabilities::of(Backend::Nft).check(rule).is_ok())
-    {
-        say(&format!("nft enforces it: {why}"));
-    }
-    let survey = args.policy.survey_addresses(&policy, &plan, cluster.as_ref(), &roles);
-    if let Some(warning) = cluster.as_ref().and_then(|cluster| plan.lets_claim(cluster.virtual_address?)) {
-        say(&warning);
-    }
+    let planned = PlannedCut::new(args, &policy)?;
+    let agent = planned.connect()?;
+    say_if_nft_enforces(&*agent, args.backend, &planned.plan)?;
+    let survey = planned.warn_of_addresses();
     if args.dry_run {
-        let (protect, cut_own_session) = (args.protect.all(cluster.as_ref())?, args.cut_own_session);
-        let way_in = CutRehearsal { plan: plan.clone(), choice: None, cut_own_session, protect };
-        agent.rehearse_cut(&way_in).map_err(|error| args.policy.refused(error))?;
-        warn_of_unused_ports(&*agent, &policy, &plan, cluster.as_ref());
-        return dry_run(args, &*agent, &policy, &plan);
+        planned.rehearse(&*agent)?;
+        return dry_run(args, &*agent, &policy, &planned.plan);
     }
+
     let lease = args.lease.unwrap_or(DEFAULT_LEASE);
-    // Only probes need the earlier cuts. If an error here matters, apply itself reports it later.
-    let earlier: Vec<CutStatus> =
-        if args.prove { agent.call(Request::Status, TO_THE_END).unwrap_or_default() } else { Vec::new() };
-    let edges = planned_edges(
-        &roles.without_further_addresses(&plan, cluster.as_ref()),
-        cluster.as_ref(),
-        &in_force(&earlier),
-    );
-    let written = if during.is_some() {
-        policy.as_written(&plan, &args.policy.targets(cluster.as_ref()), &roles)
-    } else {
-        Vec::new()
-    };
-    let request = CutRequest {
-        id: None,
-        plan,
-        edges,
-        lease,
-        choice: args.backend,
-        flavour: args.tc,
-        cut_own_session: args.cut_own_session,
-        protect: args.protect.all(cluster.as_ref())?,
-    };
+    let request = planned.request(&*agent, lease)?;
     let edges = request.edges.clone();
-    let targets: Vec<_> = request.plan.nodes.iter().map(|node| node.target.clone()).collect();
-    let id = agent.call(Request::Prepare(Box::new(request)), TO_THE_END);
-    let id: CutId = id.map_err(|error| args.policy.refused(error))?;
-    during.iter_mut().try_for_each(|during| during.guard(&id, targets.iter()))?;
-    let mut cut: Cut =
-        agent.call(Request::Commit(id), TO_THE_END).map_err(|error| args.policy.refused(error))?;
+    let written = if during.is_some() { planned.rules_as_written() } else { Vec::new() };
+    let mut cut = enforce(args, &*agent, request, during.as_mut())?;
+
     // If the id was not printed, the operator could not revert the cut. If the cut cannot be proven, it is not what the operator
     // asked for.
     let proven = if args.prove { prove(&*agent, &mut cut, edges) } else { Ok(()) };
     if let Err(error) = proven.and_then(|()| tell(args, &policy, &cut, lease)) {
-        let ended: Result<Vec<CutStatus>, _> =
-            agent.call(Request::Revert(cut.id.clone()), TO_THE_END).map_err(refused);
-        return Err(error.wrap_err(match ended {
-            Ok(_) => "the cut could not be probed or reported, so it was reverted".to_owned(),
-            Err(_) => format!("the cut {} is in force, but could not be probed or reported", cut.id),
-        }));
+        return Err(revert_after_error(&*agent, &cut, error));
     }
+
     let leaked = edges_of(&cut).any(|edge| edge.verdict == EdgeVerdict::Leaked);
     if let Some(during) = during {
-        let moved = || survey.lapses(&cut.id, address_lookup(cluster.as_ref()));
+        let moved = || survey.lapses(&cut.id, address_lookup(planned.cluster.as_ref()));
         let code = during.run(&*agent, &cut, &written, leaked, &moved)?;
         drop(agent);
         // The command can have any exit code, and `ExitCode` has only netsplit's own.
         process::exit(code.into());
     }
     Ok(if leaked { ExitCode::RunInvalid } else { ExitCode::Success })
+}
+
+/// Says why `auto` has chosen nft, unless the plan has a rule that nft cannot enforce.
+fn say_if_nft_enforces(agent: &dyn Agent, choice: BackendChoice, plan: &Plan) -> miette::Result<()> {
+    let Some(why) = why_nft(agent, choice)? else { return Ok(()) };
+    let mut rules = plan.nodes.iter().flat_map(|node| &node.rules);
+    if rules.all(|rule| Capabilities::of(Backend::Nft).check(rule).is_ok()) {
+        say(&format!("nft enforces it: {why}"));
+    }
+    Ok(())
+}
+
+/// Prepares the cut, and puts it in force. For a command, the process that guards the cut starts in between.
+fn enforce(
+    args: &Args,
+    agent: &dyn Agent,
+    request: CutRequest,
+    during: Option<&mut During>,
+) -> miette::Result<Cut> {
+    let targets: Vec<_> = request.plan.nodes.iter().map(|node| node.target.clone()).collect();
+    let prepared = agent.call(Request::Prepare(Box::new(request)), TO_THE_END);
+    let id: CutId = prepared.map_err(|error| args.policy.refused(error))?;
+    if let Some(during) = during {
+        during.guard(&id, targets.iter())?;
+    }
+    agent.call(Request::Commit(id), TO_THE_END).map_err(|error| args.policy.refused(error))
+}
+
+/// Reverts a cut that could not be probed or reported. Adds to the error whether the cut is still in force.
+fn revert_after_error(agent: &dyn Agent, cut: &Cut, error: miette::Report) -> miette::Report {
+    let reverted = agent.call::<Vec<CutStatus>>(Request::Revert(cut.id.clone()), TO_THE_END);
+    error.wrap_err(match reverted {
+        Ok(_) => "the cut could not be probed or reported, so it was reverted".to_owned(),
+        Err(_) => format!("the cut {} is in force, but could not be probed or reported", cut.id),
+    })
 }
 
 /// Probes a cut's edges, stores the results with the cut, and reads the cut again.
@@ -287,19 +270,6 @@ fn tell(args: &Args, policy: &Policy, cut: &Cut, lease: Duration) -> miette::Res
 /// Returns the command that ends a cut on all its hosts.
 fn revert(cut: &Cut) -> String {
     revert_command(&cut.id.to_string(), cut.nodes.iter().map(|node| &node.target))
-}
-
-fn warn_of_unused_ports(agent: &dyn Agent, policy: &Policy, plan: &Plan, cluster: Option<&Inventory>) {
-    let targets: Vec<_> = plan.nodes.iter().map(|node| &node.target).collect();
-    let ask = |on: &Target, lookup: &Lookup| {
-        if !targets.contains(&on) {
-            return look_up_in_passing(on, lookup);
-        }
-        agent.call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END).map_err(|refused| refused.said)
-    };
-    for sentence in unused_ports(policy, cluster, &targets, &ask) {
-        say(&format!("Warning: {sentence}"));
-    }
 }
 
 fn dry_run(args: &Args, agent: &dyn Agent, policy: &Policy, plan: &Plan) -> miette::Result<ExitCode> {

@@ -37,7 +37,7 @@ use netsplit_judge::{
     journal::{self, Journal},
 };
 use netsplit_lab::{Lab, LabError, LabName, Options, Setting, Settings};
-use netsplit_model::cluster::{LabFacts, lab_setting};
+use netsplit_model::cluster::{Inventory, LabFacts, lab_setting};
 use rounds::Rounds;
 
 const MOST_LABS: u32 = 16;
@@ -139,34 +139,52 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
 
 fn question(args: &Args, twin: Option<&Twin>, options: &Options) -> miette::Result<Question> {
     let lab = options.inventory();
-    let mut words = vec!["patronictl".to_owned()];
-    words.extend(
-        twin.and_then(|it| it.of.nodes[0].patroni_config.as_ref())
-            .map(|file| format!("-c {}", shell_word(file))),
-    );
-    words.push("edit-config".to_owned());
-    words.extend(twin.map(|it| shell_word(Path::new(&it.of.scope))));
-    words.extend(twin.and_then(|it| it.of.citus_group).map(|group| format!("--group {group}")));
-    let mut lacks = twin.map(|it| it.lacks.clone()).unwrap_or_default();
-    if twin.is_some() && !args.set.is_empty() {
-        lacks.push(format!("the cluster's own values where `--set` says {}", listed(&args.set, " ")));
-    }
-    Ok(Question {
+    let of_lab = Question {
         goal: Goal { outage_s: args.outage, survive_s: args.survive, no_lost_writes: args.no_lost_writes },
         today: Candidate::of(&lab),
         lab: lab.lab.ok_or_else(|| miette!("the lab copy is no lab"))?,
         watchdog: options.watchdog,
-        cluster: twin.map_or("a lab", |it| it.of.name()).to_owned(),
-        edit_config: words.join(" "),
-        section: twin.and_then(|it| it.section.clone()),
-        checks_assumed: twin.is_some_and(|it| it.section.is_none()),
+        cluster: "a lab".to_owned(),
+        edit_config: "patronictl edit-config".to_owned(),
+        section: None,
+        checks_assumed: false,
         given: args.set.iter().map(ToString::to_string).collect(),
-        lacks,
+        lacks: Vec::new(),
         inventory: args.like.inventory().map(shell_word),
         leaders_together: options.can_join_leaders(),
-        other_store: twin.and_then(|it| it.of.other_store()),
-        ssh_ports: twin.iter().flat_map(|it| it.of.ssh_ports()).filter(|port| *port != 22).collect(),
+        other_store: None,
+        ssh_ports: Vec::new(),
+    };
+    let Some(twin) = twin else { return Ok(of_lab) };
+    let real = &twin.of;
+    let mut lacks = twin.lacks.clone();
+    if !args.set.is_empty() {
+        lacks.push(format!("the cluster's own values where `--set` says {}", listed(&args.set, " ")));
+    }
+    Ok(Question {
+        cluster: real.name().to_owned(),
+        edit_config: edit_config_command(real),
+        section: twin.section.clone(),
+        checks_assumed: twin.section.is_none(),
+        lacks,
+        other_store: real.other_store(),
+        ssh_ports: real.ssh_ports().into_iter().filter(|port| *port != 22).collect(),
+        ..of_lab
     })
+}
+
+/// Returns the command that changes a real cluster's settings, such as `patronictl -c /etc/patroni.yml edit-config main`.
+fn edit_config_command(cluster: &Inventory) -> String {
+    let mut words = vec!["patronictl".to_owned()];
+    if let Some(file) = &cluster.nodes[0].patroni_config {
+        words.push(format!("-c {}", shell_word(file)));
+    }
+    words.push("edit-config".to_owned());
+    words.push(shell_word(Path::new(&cluster.scope)));
+    if let Some(group) = cluster.citus_group {
+        words.push(format!("--group {group}"));
+    }
+    words.join(" ")
 }
 
 /// Makes the directory, and keeps other tunings out of it while the file is open.

@@ -7,6 +7,7 @@ use super::{
     election::Election,
     faults::{Fault, Outcome},
     model::{Bounds, Candidate, Goal},
+    row::{COLUMNS, LEGEND, Row, outage},
     search::{Measured, Next, Search},
 };
 use netsplit_model::{clock::in_seconds, cluster::lab_setting::EtcdTimeouts};
@@ -39,109 +40,15 @@ pub(crate) struct Answer {
     pub measured: Vec<Row>,
 }
 
-/// One set of settings with its runs.
-#[derive(Debug, Serialize)]
-pub(crate) struct Row {
-    /// Empty for today's settings.
-    pub changes: Vec<String>,
-    pub chosen: bool,
-    pub model_outage_s: f64,
-    pub model_survives_s: f64,
-    pub runs: Vec<Outcome>,
-}
-
-pub(crate) const COLUMNS: [&str; 7] =
-    ["settings", "dead", "isolated", "model's worst", "interruptions survived", "lost writes", "goals met"];
-
-pub(crate) const LEGEND: &str = "Outages and lost writes are those of the worst run. Lost writes include a client on the old primary itself.";
-
 pub(crate) const LACKED: &str = "The real cluster can differ, because the lab copy lacked:";
+
+const UNFINISHED: &str = "The tuning is not finished, so netsplit recommends nothing yet. The same command with this `--out` resumes it.";
 
 const CONFIRM: &str = "When the real cluster has these settings, confirm the outage there. Each run cuts its primary off, and causes a failover:";
 
 const CONFIRM_TOGETHER: &str = "When the real cluster has these settings, confirm the outage there five times. Before each run, make \
     the primary's machine lead etcd: `etcdctl member list` shows its ID, and `etcdctl --endpoints ALL move-leader ID` moves the leader. \
     The run cuts etcd's leader off, which causes a failover. It fails if that machine is not the primary:";
-
-/// Names settings by what they change.
-pub(crate) fn name_of(changes: &[String]) -> String {
-    if changes.is_empty() { "today".to_owned() } else { changes.join(" ") }
-}
-
-impl Row {
-    pub(crate) fn name(&self) -> String {
-        name_of(&self.changes)
-    }
-
-    /// Returns the run with the longest outage among these faults.
-    pub(crate) fn worst(&self, faults: &[Fault]) -> Option<&Outcome> {
-        let known = self
-            .runs
-            .iter()
-            .filter(|run| faults.contains(&run.case.fault))
-            .filter_map(|run| Some((run.outage_s?, run)));
-        known.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, run)| run)
-    }
-
-    pub(crate) fn worst_failover(&self) -> Option<&Outcome> {
-        self.worst(&[Fault::Dead, Fault::Isolated])
-    }
-
-    fn most(&self, figure: fn(&Outcome) -> Option<f64>) -> Option<f64> {
-        self.runs.iter().filter_map(figure).reduce(f64::max)
-    }
-
-    pub(crate) fn has_lost_writes(&self) -> bool {
-        self.most(|run| run.lost_writes).is_some_and(|it| it > 0.0)
-    }
-
-    /// Says in how many runs these writes were lost. A run that decided nothing counts only if it lost some.
-    fn losses(&self, figure: fn(&Outcome) -> Option<f64>) -> String {
-        let counts = |run: &&Outcome| run.met.is_some() || run.lost_writes.is_some_and(|it| it > 0.0);
-        let all: Vec<_> = self.runs.iter().filter(counts).map(figure).collect();
-        let losing = all.iter().flatten().filter(|it| **it > 0.0).count();
-        let unknown = all.iter().filter(|it| it.is_none()).count();
-        let mut parts = vec![format!("{losing} of {} runs", all.len())];
-        if losing > 0 {
-            parts.extend(self.most(figure).map(|most| format!("at most {most} in one run")));
-        }
-        if unknown > 0 {
-            parts.push(format!("unknown in {unknown}"));
-        }
-        parts.join(", ")
-    }
-
-    pub(crate) fn cells(&self) -> [String; 7] {
-        [
-            self.name(),
-            outage(self.worst(&[Fault::Dead])),
-            outage(self.worst(&[Fault::Isolated])),
-            in_seconds(self.model_outage_s),
-            share(self.runs.iter().filter(|run| run.case.fault == Fault::Interrupted)),
-            self.most(|run| run.lost_writes).map_or_else(|| "unknown".to_owned(), |it| it.to_string()),
-            share(self.runs.iter()),
-        ]
-    }
-}
-
-pub(crate) fn outage(run: Option<&Outcome>) -> String {
-    outage_in_words(run.and_then(|run| run.outage_s), run.is_some_and(|run| run.at_least))
-}
-
-pub(crate) fn outage_in_words(seconds: Option<f64>, at_least: bool) -> String {
-    let bound = if at_least { "at least " } else { "" };
-    seconds.map_or_else(|| "unknown".to_owned(), |it| format!("{bound}{}", in_seconds(it)))
-}
-
-/// Says how many of the decided runs met the goal.
-fn share<'r>(runs: impl Iterator<Item = &'r Outcome>) -> String {
-    let decided: Vec<bool> = runs.filter_map(|run| run.met).collect();
-    if decided.is_empty() {
-        "unknown".to_owned()
-    } else {
-        format!("{} of {}", decided.iter().filter(|it| **it).count(), decided.len())
-    }
-}
 
 impl Answer {
     fn new(question: &Question, state: State, mut summary: Vec<String>) -> Self {
@@ -210,74 +117,32 @@ impl Answer {
     pub(crate) fn of(search: &Search) -> Self {
         let (question, next) = (&search.question, search.next());
         let today = &question.today;
-        let row = |Measured { settings, runs }: &Measured| Row {
-            changes: settings.changes(today),
-            chosen: next == Next::Found(*settings),
-            model_outage_s: settings.worst_s(),
-            model_survives_s: settings.survives_s(),
-            runs: runs.clone(),
-        };
-        let measured: Vec<Row> = search.measured.iter().map(row).collect();
+        let mut measured = Vec::new();
+        for Measured { settings, runs } in &search.measured {
+            measured.push(Row {
+                changes: settings.changes(today),
+                chosen: next == Next::Found(*settings),
+                model_outage_s: settings.worst_s(),
+                model_survives_s: settings.survives_s(),
+                runs: runs.clone(),
+            });
+        }
         let mut answer = match (&next, measured.iter().find(|row| row.chosen)) {
             (Next::Found(best), Some(row)) => Self {
                 patronictl: patronictl(question, best),
-                haproxy: best
-                    .checks
-                    .filter(|_| best.checks != today.checks || question.checks_assumed)
-                    .and_then(|it| it.lines().pop()),
+                haproxy: haproxy_line(question, best),
                 ..Self::new(question, State::Found, found(question, best, row))
             },
-            (Next::Nothing, _) => {
-                let missed = measured.iter().filter_map(|row| {
-                    let run = row.runs.iter().find(|run| run.met == Some(false))?;
-                    Some(format!("`{}` missed them: {}.", row.name(), run.reason.as_ref()?))
-                });
-                Self::new(
-                    question,
-                    State::NotFound,
-                    ["netsplit found no settings that meet the goals.".to_owned()]
-                        .into_iter()
-                        .chain(missed)
-                        .collect(),
-                )
-            }
-            _ => Self::new(
-                question,
-                State::Unfinished,
-                vec!["The tuning is not finished, so netsplit recommends nothing yet. The same command with this `--out` resumes it.".to_owned()],
-            ),
+            (Next::Nothing, _) => Self::new(question, State::NotFound, not_found(&measured)),
+            _ => Self::new(question, State::Unfinished, vec![UNFINISHED.to_owned()]),
         };
         if question.leaders_together {
             answer.summary.push("A run began only when the primary's machine also led etcd.".to_owned());
         }
         answer.summary.extend(today.election.map(cost_of_election));
-        for row in &measured {
-            if let Some(seconds) = row.most(|run| run.split_brain_s).filter(|it| *it > 0.0) {
-                answer.summary.push(format!(
-                    "With `{}`, two nodes were writable for {}.",
-                    row.name(),
-                    in_seconds(seconds)
-                ));
-            }
-        }
-        let losing: Vec<_> = measured.iter().filter(|row| !row.chosen && row.has_lost_writes()).collect();
-        if let Some(row) = losing.first() {
-            let others = if losing.len() > 1 { " Other candidates lost some, too." } else { "" };
-            answer.summary.push(format!(
-                "With `{}`, acknowledged writes were lost in {}.{others}",
-                row.name(),
-                row.losses(|run| run.lost_writes)
-            ));
-        }
-        let undecided: Vec<_> =
-            measured.iter().flat_map(|row| &row.runs).filter(|run| run.met.is_none()).collect();
-        if let Some(Outcome { directory, reason, .. }) = undecided.last() {
-            let why = reason.as_deref().unwrap_or("it has no verdict");
-            answer.summary.push(format!(
-                "Runs that decided nothing: {}. The last was {directory}: {why}.",
-                undecided.len()
-            ));
-        }
+        answer.summary.extend(measured.iter().filter_map(split_brain));
+        answer.summary.extend(losses_of_other_candidates(&measured));
+        answer.summary.extend(undecided_runs(&measured));
         Self { measured, ..answer }
     }
 
@@ -435,6 +300,51 @@ fn found(Question { goal, today, watchdog, .. }: &Question, best: &Candidate, ro
         lines.push("The outages are those of clients that give up after 2 s. Nothing ends the session of a client without a timeout, so it can hang for minutes.".to_owned());
     }
     lines
+}
+
+/// Says that nothing met the goals, and why each candidate first missed them.
+fn not_found(measured: &[Row]) -> Vec<String> {
+    let mut lines = vec!["netsplit found no settings that meet the goals.".to_owned()];
+    for row in measured {
+        if let Some(missed) = row.runs.iter().find(|run| run.met == Some(false))
+            && let Some(reason) = &missed.reason
+        {
+            lines.push(format!("`{}` missed them: {reason}.", row.name()));
+        }
+    }
+    lines
+}
+
+/// Names the longest split brain of a row, if it had one.
+fn split_brain(row: &Row) -> Option<String> {
+    let seconds = row.most(|run| run.split_brain_s).filter(|seconds| *seconds > 0.0)?;
+    Some(format!("With `{}`, two nodes were writable for {}.", row.name(), in_seconds(seconds)))
+}
+
+/// Names the first candidate that was not chosen and lost writes, if there is one.
+fn losses_of_other_candidates(measured: &[Row]) -> Option<String> {
+    let mut losing = measured.iter().filter(|row| !row.chosen && row.has_lost_writes());
+    let first = losing.next()?;
+    let others = if losing.next().is_some() { " Other candidates lost some, too." } else { "" };
+    let losses = first.losses(|run| run.lost_writes);
+    Some(format!("With `{}`, acknowledged writes were lost in {losses}.{others}", first.name()))
+}
+
+/// Counts the runs that decided nothing, and gives the reason of the last one.
+fn undecided_runs(measured: &[Row]) -> Option<String> {
+    let undecided: Vec<_> =
+        measured.iter().flat_map(|row| &row.runs).filter(|run| run.met.is_none()).collect();
+    let Outcome { directory, reason, .. } = undecided.last()?;
+    let why = reason.as_deref().unwrap_or("it has no verdict");
+    Some(format!("Runs that decided nothing: {}. The last was {directory}: {why}.", undecided.len()))
+}
+
+/// Returns the line for `haproxy.cfg`, unless netsplit has read that the cluster has these checks already.
+fn haproxy_line(question: &Question, best: &Candidate) -> Option<String> {
+    if best.checks == question.today.checks && !question.checks_assumed {
+        return None;
+    }
+    best.checks?.lines().pop()
 }
 
 fn patronictl(Question { today, edit_config, .. }: &Question, best: &Candidate) -> Option<String> {

@@ -8,6 +8,7 @@ pub(crate) mod election;
 pub(crate) mod faults;
 pub(crate) mod model;
 pub(crate) mod page;
+pub(crate) mod row;
 pub(crate) mod search;
 #[cfg(test)]
 mod tests;

@@ -2,7 +2,11 @@
 
 use maud::{Markup, html};
 
-use super::answer::{Answer, COLUMNS, LACKED, LEGEND, Row, State, outage};
+use super::{
+    answer::{Answer, LACKED, State},
+    model::{Candidate, Goal},
+    row::{COLUMNS, LEGEND, Row, outage},
+};
 use netsplit_report::page::{Section, code, page, round_step, table};
 
 const LEFT: f64 = 56.0;
@@ -60,58 +64,114 @@ fn runs(answer: &Answer) -> Markup {
     table("Every run", &["run", "comparison", "outage", "goal"], &rows)
 }
 
+/// The ranges of the plot's axes, in seconds. Both begin at 0.
+#[derive(Clone, Copy)]
+struct Scale {
+    /// The interruption at the right edge.
+    widest: f64,
+    /// The outage at the top.
+    highest: f64,
+}
+
+impl Scale {
+    /// Makes room for the goal and all rows, with a margin.
+    fn fitting(goal: &Goal, rows: &[Row]) -> Self {
+        let (mut widest, mut highest) = (goal.survive_s, goal.outage_s);
+        for row in rows {
+            widest = widest.max(row.model_survives_s);
+            highest = highest.max(row.model_outage_s).max(worst_outage_s(row).unwrap_or_default());
+        }
+        Self { widest: widest * 1.4, highest: highest * 1.1 }
+    }
+
+    fn x(self, interruption_s: f64) -> f64 {
+        (LEFT + (RIGHT - LEFT) * interruption_s / self.widest).round()
+    }
+
+    fn y(self, outage_s: f64) -> f64 {
+        (BOTTOM - (BOTTOM - TOP) * outage_s / self.highest).round()
+    }
+}
+
+fn worst_outage_s(row: &Row) -> Option<f64> {
+    row.worst_failover()?.outage_s
+}
+
+/// Returns round values from 0 to `most`, at most nine.
+fn ticks(most: f64) -> Vec<f64> {
+    let step = round_step((most / 8.0).max(1.0));
+    (0..=8).map(|index| f64::from(index) * step).filter(|tick| *tick <= most).collect()
+}
+
+fn axes(scale: Scale) -> Markup {
+    html! {
+        g.axis {
+            @for tick in ticks(scale.widest) {
+                @let x = scale.x(tick);
+                line x1=(x) x2=(x) y1=(TOP) y2=(BOTTOM) {}
+                text x=(x) y=(BOTTOM + 16.0) text-anchor="middle" { (tick) " s" }
+            }
+            @for tick in ticks(scale.highest) {
+                @let y = scale.y(tick);
+                line x1=(LEFT) x2=(RIGHT) y1=(y) y2=(y) {}
+                text x=(LEFT - 6.0) y=(y + 4.0) text-anchor="end" { (tick) " s" }
+            }
+            text x="4" y="14" { "outage" }
+            text x=(RIGHT) y=(BOTTOM + 36.0) text-anchor="end" { "interruption that is survived, by the model" }
+        }
+    }
+}
+
+/// Returns the points of the dashed line: for each interruption, the best worst case that the model allows.
+fn model_limit(today: &Candidate, scale: Scale) -> String {
+    let mut points = Vec::new();
+    for step in 0..=200 {
+        let interruption_s = scale.widest * f64::from(step) / 200.0;
+        let outage_s = today.least_outage_s(interruption_s);
+        if outage_s <= scale.highest {
+            points.push(format!("{},{}", scale.x(interruption_s), scale.y(outage_s)));
+        }
+    }
+    points.join(" ")
+}
+
+/// Draws a row's worst failover, with a line to the model's worst case. Draws nothing if the row has no measured failover.
+fn dot(number: usize, row: &Row, scale: Scale) -> Markup {
+    let Some(outage_s) = worst_outage_s(row) else { return html! {} };
+    let (x, y) = (scale.x(row.model_survives_s), scale.y(outage_s));
+    let has_missed = row.runs.iter().any(|run| run.met == Some(false));
+    let (colour, fill) = if has_missed {
+        ("var(--fail)", "var(--ground)")
+    } else if row.chosen {
+        ("var(--good)", "var(--good)")
+    } else {
+        ("var(--link)", "var(--link)")
+    };
+    let (side, anchor) = if number.is_multiple_of(2) { (10.0, "start") } else { (-10.0, "end") };
+    html! {
+        path d={ "M" (x) " " (y) "V" (scale.y(row.model_outage_s)) "m-4 0h8" } stroke=(colour) {}
+        circle cx=(x) cy=(y) r="5" stroke=(colour) stroke-width="2" fill=(fill) {}
+        text x=(x + side) y=(y + 4.0) text-anchor=(anchor) {
+            (number) @if row.changes.is_empty() { ": today" } @else if row.chosen { ": chosen" }
+        }
+    }
+}
+
 /// Plots the outage against the interruption that is survived.
 fn plot(Answer { question, measured, .. }: &Answer) -> Markup {
-    let (goal, worst) = (&question.goal, |row: &Row| row.worst_failover()?.outage_s);
-    let widest = measured.iter().map(|row| row.model_survives_s).fold(goal.survive_s, f64::max) * 1.4;
-    let highest = measured
-        .iter()
-        .map(|row| row.model_outage_s.max(worst(row).unwrap_or_default()))
-        .fold(goal.outage_s, f64::max)
-        * 1.1;
-    let x = |seconds: f64| (LEFT + (RIGHT - LEFT) * seconds / widest).round();
-    let y = |seconds: f64| (BOTTOM - (BOTTOM - TOP) * seconds / highest).round();
-    let ticks = |most: f64| {
-        (0..=8).map(move |it| f64::from(it) * round_step((most / 8.0).max(1.0))).filter(move |it| *it <= most)
-    };
-    let limit = (0..=200)
-        .map(|step| widest * f64::from(step) / 200.0)
-        .map(|it| (it, question.today.least_outage_s(it)));
-    let limit: Vec<_> = limit
-        .filter(|(_, least)| *least <= highest)
-        .map(|(it, least)| format!("{},{}", x(it), y(least)))
-        .collect();
+    let goal = &question.goal;
+    let scale = Scale::fitting(goal, measured);
+    let (goal_x, goal_y) = (scale.x(goal.survive_s), scale.y(goal.outage_s));
     html! {
         figure.strip style="max-width: 46rem" {
             figcaption { "The outage against the interruption that is survived" }
             svg viewBox="0 0 640 376" role="img" aria-label="A plot of the table above" {
-                rect x=(x(goal.survive_s)) y=(y(goal.outage_s)) width=(RIGHT - x(goal.survive_s)) height=(BOTTOM - y(goal.outage_s))
+                rect x=(goal_x) y=(goal_y) width=(RIGHT - goal_x) height=(BOTTOM - goal_y)
                     fill="var(--good)" fill-opacity=".13" {}
                 text x=(RIGHT - 8.0) y=(BOTTOM - 8.0) text-anchor="end" { "your goals" }
-                g.axis {
-                    @for it in ticks(widest) {
-                        line x1=(x(it)) x2=(x(it)) y1=(TOP) y2=(BOTTOM) {}
-                        text x=(x(it)) y=(BOTTOM + 16.0) text-anchor="middle" { (it) " s" }
-                    }
-                    @for it in ticks(highest) {
-                        line x1=(LEFT) x2=(RIGHT) y1=(y(it)) y2=(y(it)) {}
-                        text x=(LEFT - 6.0) y=(y(it) + 4.0) text-anchor="end" { (it) " s" }
-                    }
-                    text x="4" y="14" { "outage" }
-                    text x=(RIGHT) y=(BOTTOM + 36.0) text-anchor="end" { "interruption that is survived, by the model" }
-                }
-                polyline points=(limit.join(" ")) fill="none" stroke="var(--quiet)" stroke-dasharray="5 4" {}
-                @for (number, row) in (1..).zip(measured) { @if let Some(seconds) = worst(row) {
-                    @let at = x(row.model_survives_s);
-                    @let has_missed = row.runs.iter().any(|run| run.met == Some(false));
-                    @let colour = if has_missed { "var(--fail)" } else if row.chosen { "var(--good)" } else { "var(--link)" };
-                    path d={ "M" (at) " " (y(seconds)) "V" (y(row.model_outage_s)) "m-4 0h8" } stroke=(colour) {}
-                    circle cx=(at) cy=(y(seconds)) r="5" stroke=(colour) stroke-width="2" fill=(if has_missed { "var(--ground)" } else { colour }) {}
-                    @let (side, anchor) = if number % 2 == 0 { (10.0, "start") } else { (-10.0, "end") };
-                    text x=(at + side) y=(y(seconds) + 4.0) text-anchor=(anchor) {
-                        (number) @if row.changes.is_empty() { ": today" } @else if row.chosen { ": chosen" }
-                    }
-                } }
+                (axes(scale))
+                polyline points=(model_limit(&question.today, scale)) fill="none" stroke="var(--quiet)" stroke-dasharray="5 4" {}
+                @for (number, row) in (1..).zip(measured) { (dot(number, row, scale)) }
             }
         }
         p.quiet {

@@ -8,9 +8,9 @@ use crate::{
     pool::{Labs, pools},
     tune::{
         Entry, Question,
-        answer::{name_of, outage_in_words},
         faults::{Case, outcomes},
         model::{Candidate, real},
+        row::{name_of, outage_in_words},
         search::{Next, Search},
     },
 };

@@ -1,5 +1,7 @@
 //! The agents that a command needs: of this machine, and of other hosts and pods.
 
+mod roles;
+
 use std::{
     collections::BTreeSet,
     path::Path,
@@ -22,11 +24,11 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     clients::DeclaredClient,
-    cluster::{Inventory, Misplaced, Node, Observer, Sites, Target},
+    cluster::{Inventory, Misplaced, Node, Sites, Target},
     cut::{BackendChoice, CutStatus},
     events::{Event, EventSink, Observation, Source},
-    policy::Roles,
 };
+pub(crate) use roles::roles_of;
 
 /// How long a host may take to accept a connection, if it is only a guess that this host is the right one.
 pub(crate) const GUESS: Duration = Duration::from_secs(10);
@@ -303,47 +305,6 @@ pub(crate) fn address_lookup(cluster: Option<&Inventory>) -> impl Fn(&Node) -> V
             return look_up_in_passing(&machine.transport, &Lookup::Addresses).unwrap_or_default();
         }
         vec![Found::at(pods.as_ref().and_then(|pods| pods.of_machine(&machine.name)))]
-    }
-}
-
-/// Returns which node has which role, as it is seen from outside. If the inventory has no `[observer]`, and one node cannot say that, asks
-/// the next one.
-pub(crate) fn roles_of(cluster: &Inventory) -> Result<Roles, Refused> {
-    let ask = |transport: &Target| {
-        let observer = Some(Observer { transport: transport.clone() });
-        let (cluster, events) = (Inventory { observer, ..cluster.clone() }, EventSink::discard());
-        let agent: Box<dyn Agent> = if transport.is_here() {
-            Box::new(Local::of(cluster, None, events))
-        } else {
-            FleetMember::connect(transport, Some(cluster.as_seen_elsewhere()), true, events, None)?
-                .into_agent()
-        };
-        agent.call(Request::Roles, TO_THE_END)
-    };
-    let hosts = other_hosts(cluster.nodes.iter().map(|node| &node.transport));
-    let ask_each = || {
-        let events = EventSink::discard();
-        let mut members: Vec<_> = connect(&hosts, Some(cluster), true, &events, None)
-            .into_iter()
-            .map(|(_, member)| member)
-            .collect::<Result<_, _>>()?;
-        members.push(FleetMember::here(Local::of(cluster.clone(), None, events.clone())));
-        let fleet: &dyn Agent = &Fleet::new(members, Some(cluster), events);
-        fleet.call(Request::Roles, TO_THE_END)
-    };
-    // Each host runs `role` only on its own nodes.
-    if !hosts.is_empty() && cluster.system.as_ref().is_some_and(|system| system.role.is_some()) {
-        return ask_each();
-    }
-    let first = cluster.observed_from();
-    let nodes = cluster.nodes.iter().map(|node| &node.transport);
-    let others = nodes.filter(|place| cluster.observer.is_none() && *place != first);
-    let seen =
-        others.fold(ask(first), |roles, place| roles.or_else(|refused| ask(place).map_err(|_| refused)));
-    if hosts.is_empty() || cluster.profile().lead.is_in_store {
-        seen
-    } else {
-        seen.or_else(|refused| ask_each().map_err(|_| refused))
     }
 }
 

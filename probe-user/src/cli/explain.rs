@@ -26,7 +26,10 @@ use netsplit_model::{
     cluster::{Inventory, Target},
     cut::{BackendChoice, CutStatus},
     document::{QuotedText, TextPosition},
-    explain::{Decision, Outcome, Party, ReachTable, checkpoints, parties, reach_after_cuts, reach_tables},
+    explain::{
+        Checkpoint, Decision, Outcome, Party, ReachTable, checkpoints, parties, reach_after_cuts,
+        reach_tables,
+    },
     packet::{self, Packet},
     policy::{self, NodePlan, Plan, Policy},
 };
@@ -180,48 +183,66 @@ fn explain_packets(
     cluster: Option<&Inventory>,
     packets: &[Packet],
 ) -> miette::Result<()> {
-    let checkpoints = packets
-        .iter()
-        .map(|packet| checkpoints(plan, cluster, packet, args.node.as_deref()))
-        .collect::<Result<Vec<_>, _>>()
-        .map_err(miette::Report::from_err)?;
-    // Load the programs of each node only once, for all packets.
-    let mut answers: BTreeMap<&str, VecDeque<Decision>> = BTreeMap::new();
-    for node in &plan.nodes {
-        let asked: Vec<_> = packets
-            .iter()
-            .zip(&checkpoints)
-            .flat_map(|(packet, checkpoints)| checkpoints.iter().map(move |checkpoint| (checkpoint, packet)))
-            .filter(|(checkpoint, _)| checkpoint.node.node == node.node)
-            .map(|(checkpoint, packet)| Packet { way: Some(checkpoint.way), ..packet.clone() })
-            .collect();
-        if !asked.is_empty() {
-            let request = Request::Decide { node: node.clone(), packets: asked, choice: args.backend };
-            let decisions: Vec<Decision> =
-                this_machine().call(request, TO_THE_END).map_err(|error| args.policy.refused(error))?;
-            answers.insert(&node.node, decisions.into());
-        }
+    let mut routes = Vec::new();
+    for packet in packets {
+        let checkpoints =
+            checkpoints(plan, cluster, packet, args.node.as_deref()).map_err(miette::Report::from_err)?;
+        routes.push(Route { packet, checkpoints });
     }
-    let asked: Vec<_> = packets
-        .iter()
-        .zip(&checkpoints)
-        .map(|(packet, checkpoints)| {
-            let decisions = checkpoints
-                .iter()
-                .filter_map(|checkpoint| answers.get_mut(checkpoint.node.node.as_str())?.pop_front());
-            // If a packet does not leave one node, it does not arrive at the next.
-            let mut decisions: Vec<_> = decisions.collect();
-            let end = decisions.iter().position(|decision| decision.outcome != Outcome::Passes);
-            decisions.truncate(end.map_or(usize::MAX, |end| end + 1));
-            PacketTrace { packet: packet.to_string(), decisions }
-        })
-        .collect();
+    let mut answers = ask_nodes(args, plan, &routes)?;
+    let traces: Vec<_> = routes.iter().map(|route| route.trace(&mut answers)).collect();
     if args.format == Format::Json {
-        return print_json(&Explained { packets: Some(&asked), ..Explained::new(plan) });
+        return print_json(&Explained { packets: Some(&traces), ..Explained::new(plan) });
     }
     let text = args.policy.text();
-    let texts: Vec<_> = asked.iter().map(|asked| in_words(asked, policy, text.as_ref())).collect();
+    let texts: Vec<_> = traces.iter().map(|trace| in_words(trace, policy, text.as_ref())).collect();
     print(&(texts.join("\n\n") + "\n"))
+}
+
+/// A packet, and the places where it is checked, in order.
+struct Route<'a> {
+    packet: &'a Packet,
+    checkpoints: Vec<Checkpoint<'a>>,
+}
+
+/// The decisions of each node, by its name. They are in the order of the routes and their checkpoints.
+type Answers<'a> = BTreeMap<&'a str, VecDeque<Decision>>;
+
+impl Route<'_> {
+    /// Returns the packet once for each checkpoint on this node, with its direction there.
+    fn packets_at(&self, node: &NodePlan) -> Vec<Packet> {
+        let here = self.checkpoints.iter().filter(|checkpoint| checkpoint.node.node == node.node);
+        here.map(|checkpoint| Packet { way: Some(checkpoint.way), ..self.packet.clone() }).collect()
+    }
+
+    /// Takes all decisions about this packet out of the answers, and returns those that it meets.
+    fn trace(&self, answers: &mut Answers<'_>) -> PacketTrace {
+        let mut decisions = Vec::new();
+        for checkpoint in &self.checkpoints {
+            decisions.extend(answers.get_mut(checkpoint.node.node.as_str()).and_then(VecDeque::pop_front));
+        }
+        // If a packet does not leave one node, it does not arrive at the next.
+        if let Some(last) = decisions.iter().position(|decision| decision.outcome != Outcome::Passes) {
+            decisions.truncate(last + 1);
+        }
+        PacketTrace { packet: self.packet.to_string(), decisions }
+    }
+}
+
+/// Runs the programs of each node on the packets that pass it. Each node's programs are loaded only once, for all packets.
+fn ask_nodes<'p>(args: &Args, plan: &'p Plan, routes: &[Route<'_>]) -> miette::Result<Answers<'p>> {
+    let mut answers = Answers::new();
+    for node in &plan.nodes {
+        let packets: Vec<Packet> = routes.iter().flat_map(|route| route.packets_at(node)).collect();
+        if packets.is_empty() {
+            continue;
+        }
+        let request = Request::Decide { node: node.clone(), packets, choice: args.backend };
+        let decisions: Vec<Decision> =
+            this_machine().call(request, TO_THE_END).map_err(|error| args.policy.refused(error))?;
+        answers.insert(&node.node, decisions.into());
+    }
+    Ok(answers)
 }
 
 #[derive(Debug, thiserror::Error, Diagnostic)]

@@ -12,7 +12,7 @@ use netsplit_model::{
     application::Application,
     cluster::{Inventory, InventoryFile, lab_setting::is_of_sites},
     document::{LoadError, Problem, Problems},
-    policy::{self, too_large},
+    policy::{self, Policy, too_large},
 };
 
 pub(super) fn check(
@@ -23,54 +23,31 @@ pub(super) fn check(
     described: Option<&InventoryFile>,
 ) -> Result<(), SuiteError> {
     let cluster = described.map(|file| &file.inventory);
-    let mistakes = |prepared: &PreparedScenario| {
-        let mut all = prepared.mistakes(cluster);
-        // A scenario's own lab can have other sites.
-        let described = described.filter(|_| !prepared.scenario().lab.set.iter().any(|it| is_of_sites(it)));
-        all.extend(
-            described.into_iter().flat_map(|file| prepared.mistakes_with_sites(&file.inventory, &file.sites)),
-        );
-        all
-    };
-    let problem = |Impossible { why, fix }| Problem::new(why).help(fix);
     let found: Vec<Problem> = match (kind, file) {
         (FileKind::Inventory | FileKind::System, _) | (FileKind::Suite, None) => Vec::new(),
         (FileKind::Application, _) => {
             let application = Application::parse(name, name.into(), text).map_err(LoadError::from)?;
-            applications::mistake(&application, cluster).into_iter().map(problem).collect()
+            applications::mistake(&application, cluster).into_iter().map(as_problem).collect()
         }
         (FileKind::Policy, _) => {
             let policy = policy::parse(name, text).map_err(LoadError::from)?;
             notice(name, cluster, policy.names_of_a_system());
-            let large = too_large(&[&policy], cluster).map(|(why, fix)| Problem::new(why).help(fix));
-            let impossible = described
-                .and_then(|file| policy.impossible_with_sites(&file.inventory, &file.sites))
-                .map(Problem::new);
-            large.into_iter().chain(impossible).collect()
+            policy_problems(&policy, described)
         }
         (FileKind::Scenario, None) => {
             let scenario = Scenario::parse(name, "stdin", text).map_err(LoadError::from)?;
             // On stdin, there is no folder with the files that it names.
-            let prepared = PreparedScenario::reading(scenario, |_| Ok(policy::Policy::default()))?;
+            let prepared = PreparedScenario::reading(scenario, |_| Ok(Policy::default()))?;
             notice(name, cluster, prepared.names_of_a_system());
-            mistakes(&prepared).into_iter().map(problem).collect()
+            mistakes(&prepared, described).into_iter().map(as_problem).collect()
         }
-        (FileKind::Scenario | FileKind::Suite, Some(file)) => {
+        (FileKind::Scenario, Some(file)) => {
             let suite = Suite::load(&[file.to_owned()])?;
-            // The scenarios of a suite are checked as files of their own.
-            let own = suite.scenarios().filter(|_| kind == FileKind::Scenario);
-            notice(name, cluster, own.flat_map(PreparedScenario::names_of_a_system).collect());
-            let of_one = |prepared: &PreparedScenario| {
-                let within = if kind == FileKind::Suite {
-                    format!("in `{}`, ", prepared.scenario().id)
-                } else {
-                    String::new()
-                };
-                let mistakes = mistakes(prepared).into_iter();
-                mistakes.map(move |it| problem(Impossible { why: format!("{within}{it}"), ..it }))
-            };
-            suite.scenarios().flat_map(of_one).collect()
+            notice(name, cluster, suite.scenarios().flat_map(PreparedScenario::names_of_a_system).collect());
+            suite.scenarios().flat_map(|prepared| mistakes(prepared, described)).map(as_problem).collect()
         }
+        // The scenarios of a suite are checked as files of their own, and get their notices then.
+        (FileKind::Suite, Some(file)) => suite_problems(&Suite::load(&[file.to_owned()])?, described),
     };
     let problems = Problems::default();
     for problem in found {
@@ -79,9 +56,51 @@ pub(super) fn check(
     Ok(problems.conclude(name, text, Ok(())).map_err(LoadError::from)?)
 }
 
+fn policy_problems(policy: &Policy, described: Option<&InventoryFile>) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    if let Some((why, fix)) = too_large(&[policy], described.map(|file| &file.inventory)) {
+        problems.push(Problem::new(why).help(fix));
+    }
+    if let Some(file) = described
+        && let Some(why) = policy.impossible_with_sites(&file.inventory, &file.sites)
+    {
+        problems.push(Problem::new(why));
+    }
+    problems
+}
+
+/// Returns the mistakes of all scenarios, each with its scenario's id.
+fn suite_problems(suite: &Suite, described: Option<&InventoryFile>) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for prepared in suite.scenarios() {
+        for Impossible { why, fix } in mistakes(prepared, described) {
+            problems.push(Problem::new(format!("in `{}`, {why}", prepared.scenario().id)).help(fix));
+        }
+    }
+    problems
+}
+
+fn mistakes(prepared: &PreparedScenario, described: Option<&InventoryFile>) -> Vec<Impossible> {
+    let Some(file) = described else { return prepared.mistakes(None) };
+    let mut mistakes = prepared.mistakes(Some(&file.inventory));
+    // A scenario's own lab can have other sites than the inventory.
+    let has_own_sites = prepared.scenario().lab.set.iter().any(|setting| is_of_sites(setting));
+    if !has_own_sites {
+        mistakes.extend(prepared.mistakes_with_sites(&file.inventory, &file.sites));
+    }
+    mistakes
+}
+
+fn as_problem(Impossible { why, fix }: Impossible) -> Problem {
+    Problem::new(why).help(fix)
+}
+
 /// Says which names cannot be checked without a cluster. Such a name can also be a typing error.
 fn notice(file: &str, cluster: Option<&Inventory>, names: BTreeSet<String>) {
-    for name in names.into_iter().filter(|_| cluster.is_none()) {
+    if cluster.is_some() {
+        return;
+    }
+    for name in names {
         say(&format!(
             "{file}: only a [system] can have {name}; `--system FILE` or `--cluster FILE` checks that"
         ));

@@ -30,9 +30,8 @@ impl BySite {
     ) -> Result<Self, CompileError> {
         let hosts = cluster.hosts(sites);
         let links = links(plan, &parties_of(&hosts, cluster, plan, roles))?;
-        let row = |from: &Word| {
-            sites.keys().map(|to| (to.to_string(), cell(&hosts, &links, [*from, *to]))).collect()
-        };
+        let row =
+            |from: &Word| sites.keys().map(|to| (to.to_string(), cell(&hosts, &links, *from, *to))).collect();
         Ok(Self(sites.keys().map(|from| (from.to_string(), row(from))).collect()))
     }
 
@@ -47,27 +46,47 @@ impl BySite {
     }
 }
 
-/// Says what happens between the machines of two sites. If they differ, it says on how many links.
-fn cell(hosts: &[Host], links: &[CutLink], sites: [Word; 2]) -> String {
-    let [from, to] =
-        sites.map(|site| hosts.iter().filter(|host| host.site == Some(site)).collect::<Vec<_>>());
-    let pairs = from.iter().flat_map(|from| to.iter().map(move |to| (*from, *to)));
-    // Clients do not talk to each other.
-    let pairs: Vec<_> = pairs
-        .filter(|(from, to)| from != to && [from, to].iter().any(|it| it.runs != HostRuns::Clients))
-        .collect();
-    let mut counts = BTreeMap::<String, usize>::new();
-    for link in links
-        .iter()
-        .filter(|link| pairs.iter().any(|(from, to)| from.name == link.from && to.name == link.to))
-    {
-        let some = if link.partly { " of some" } else { "" };
-        let traffic = link.traffic.as_ref().map(|traffic| format!(" ({traffic})")).unwrap_or_default();
-        *counts.entry(format!("{}{some}{traffic}", link.action)).or_default() += 1;
+/// Says what happens to the packets from the machines of one site to those of another. If the links differ, it says on how many: `drop on 2
+/// of 4 links`.
+fn cell(hosts: &[Host], links: &[CutLink], from: Word, to: Word) -> String {
+    let pairs = host_pairs(hosts, from, to);
+    let mut links_by_effect = BTreeMap::<String, usize>::new();
+    for link in links {
+        if pairs.contains(&(link.from.as_str(), link.to.as_str())) {
+            *links_by_effect.entry(effect(link)).or_default() += 1;
+        }
+    }
+    if links_by_effect.is_empty() {
+        return "ok".to_owned();
     }
     let all = pairs.len();
-    let each = counts
-        .into_iter()
-        .map(|(what, count)| if count == all { what } else { format!("{what} on {count} of {all} links") });
-    each.reduce(|one, other| format!("{one}; {other}")).unwrap_or_else(|| "ok".to_owned())
+    let mut parts = Vec::new();
+    for (effect, count) in links_by_effect {
+        parts.push(if count == all { effect } else { format!("{effect} on {count} of {all} links") });
+    }
+    parts.join("; ")
+}
+
+/// Returns the names of each sender at one site and each receiver at the other.
+fn host_pairs(hosts: &[Host], from: Word, to: Word) -> Vec<(&str, &str)> {
+    let mut pairs = Vec::new();
+    for sender in hosts.iter().filter(|host| host.site == Some(from)) {
+        for receiver in hosts.iter().filter(|host| host.site == Some(to)) {
+            // Clients do not talk to each other.
+            let are_clients = sender.runs == HostRuns::Clients && receiver.runs == HostRuns::Clients;
+            if sender != receiver && !are_clients {
+                pairs.push((sender.name.as_str(), receiver.name.as_str()));
+            }
+        }
+    }
+    pairs
+}
+
+/// Says what the cut does on a link, such as `drop` or `drop of some`.
+fn effect(link: &CutLink) -> String {
+    let partly = if link.partly { " of some" } else { "" };
+    match &link.traffic {
+        Some(traffic) => format!("{}{partly} ({traffic})", link.action),
+        None => format!("{}{partly}", link.action),
+    }
 }

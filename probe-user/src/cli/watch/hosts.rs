@@ -71,6 +71,12 @@ struct Connected {
     addresses: PodAddresses,
 }
 
+/// The first attempt to connect to a host.
+struct FirstAttempt {
+    watcher: Watcher,
+    result: Result<Connected, Refused>,
+}
+
 /// Watches the other hosts of a cluster until the receiver is dropped. Returns why some of them cannot be reached yet. Returns an error if
 /// the inventory is wrong, or if no host can take the outside view.
 pub(super) fn watch(
@@ -80,47 +86,57 @@ pub(super) fn watch(
     writes: bool,
     reports: &SyncSender<HostReport>,
 ) -> Result<Vec<Refused>, Refused> {
-    let observer = cluster.observed_from().clone();
     let shared = Arc::new(Shared {
         cluster: cluster.clone(),
         addresses: addresses.clone(),
         writes,
         events: events.clone(),
-        observer: Mutex::new(observer.clone()),
+        observer: Mutex::new(cluster.observed_from().clone()),
         identity: OnceLock::new(),
     });
-    let watchers = hosts_of(cluster).into_iter().map(|host| Watcher {
-        host,
-        shared: Arc::clone(&shared),
-        reports: reports.clone(),
-    });
-    let watchers: Vec<_> = watchers.collect();
-    // The observers of all hosts begin together. Otherwise the first view would lack some nodes.
-    let all_are_there = Barrier::new(watchers.len());
-    let connected = at_once(&watchers, |watcher| {
-        watcher.connect(|| {
-            all_are_there.wait();
-        })
-    });
-    let missing: Vec<Refused> = connected.iter().filter_map(|it| it.as_ref().err().cloned()).collect();
+    let mut watchers = Vec::new();
+    for host in hosts_of(cluster) {
+        watchers.push(Watcher { host, shared: Arc::clone(&shared), reports: reports.clone() });
+    }
+    let attempts = connect_together(watchers);
+
+    let missing: Vec<Refused> =
+        attempts.iter().filter_map(|attempt| attempt.result.as_ref().err().cloned()).collect();
     // The operator has to correct a wrong inventory.
     if let Some(wrong) = missing.iter().find(|refused| refused.reason != RefusalReason::Host) {
         return Err(wrong.clone());
     }
-    let outcome = |host: &Target| {
-        watchers.iter().position(|watcher| watcher.host == *host).map(|place| &connected[place])
-    };
-    // Machines of etcd and `HAProxy` do not take the outside view.
-    let can_pass_on = || cluster.nodes.iter().any(|node| matches!(outcome(&node.transport), Some(Ok(_))));
-    if let Some(Err(refused)) = outcome(&observer)
-        && (cluster.observer.is_some() || !can_pass_on())
-    {
-        return Err(refused.clone());
-    }
-    for (watcher, connected) in watchers.into_iter().zip(connected) {
-        thread::spawn(move || watcher.watch(connected));
+    check_outside_view(cluster, &attempts)?;
+
+    for FirstAttempt { watcher, result } in attempts {
+        thread::spawn(move || watcher.watch(result));
     }
     Ok(missing)
+}
+
+/// Connects to all hosts at the same time. Their observers begin together, because otherwise the first view would lack some nodes.
+fn connect_together(watchers: Vec<Watcher>) -> Vec<FirstAttempt> {
+    let all_are_there = Barrier::new(watchers.len());
+    at_once(watchers, |watcher| {
+        let result = watcher.connect(|| {
+            all_are_there.wait();
+        });
+        FirstAttempt { watcher, result }
+    })
+}
+
+/// Fails if the host that takes the outside view cannot be reached, and no other host can take that view instead.
+fn check_outside_view(cluster: &Inventory, attempts: &[FirstAttempt]) -> Result<(), Refused> {
+    let Some(Err(refused)) = result_of(attempts, cluster.observed_from()) else { return Ok(()) };
+    // Machines of etcd and `HAProxy` do not take the outside view.
+    let reaches_a_node =
+        cluster.nodes.iter().any(|node| matches!(result_of(attempts, &node.transport), Some(Ok(_))));
+    if cluster.observer.is_none() && reaches_a_node { Ok(()) } else { Err(refused.clone()) }
+}
+
+/// Returns `None` for a place on this machine, which needs no connection.
+fn result_of<'a>(attempts: &'a [FirstAttempt], host: &Target) -> Option<&'a Result<Connected, Refused>> {
+    Some(&attempts.iter().find(|attempt| attempt.watcher.host == *host)?.result)
 }
 
 /// Only reads the cuts of the other hosts, until the receiver is dropped.

@@ -1,11 +1,8 @@
 //! Writes the command that measures a piece of advice: a comparison on labs that resemble the run's cluster.
 
-use crate::store_election::StoreElection;
+use crate::similar_lab::lab_options;
 use netsplit_causes::{Advice, Run};
-use netsplit_model::{
-    cluster::{LocalConnection, Timings, lab_setting},
-    events::{MadeFrom, Standbys},
-};
+use netsplit_model::{cluster::lab_setting, events::MadeFrom};
 use netsplit_scenario::{ApplyStep, CutSource, SCENARIO, StepKind};
 
 /// The names of a lab's nodes.
@@ -91,79 +88,6 @@ fn fits_a_lab(run: &Run<'_>) -> bool {
 /// Returns whether the scenario has a node by its name, and not by its role.
 pub(crate) fn is_named(run: &Run<'_>, node: &str) -> bool {
     ['"', '\''].iter().any(|quote| run.scenario.text.contains(&format!("{quote}{node}{quote}")))
-}
-
-/// Returns the options for a lab like the run's cluster, except for the key that is varied.
-fn lab_options(run: &Run<'_>, varied: &str, with: &[String]) -> Vec<String> {
-    let (timings, lab) = (run.environment.timings, run.environment.lab.as_ref());
-    // `--lab fast` also checks faster than real proxies do.
-    let is_fast = lab.is_some() && timings.loop_wait < Timings::DEFAULT.loop_wait;
-    let (name, preset) = if is_fast { ("fast", Timings::FAST) } else { ("default", Timings::DEFAULT) };
-    let mut words = vec!["--lab".to_owned(), name.to_owned()];
-    let is_pooled =
-        lab.is_some_and(|lab| lab_setting::value(&lab.set, lab_setting::LAYOUT) == Some("pooled"));
-    if run.setup.local == Some(LocalConnection::Socket) {
-        words.extend(["--local".to_owned(), "socket".to_owned()]);
-    } else if is_pooled {
-        words.extend(["--local".to_owned(), "tcp".to_owned()]);
-    }
-    if run.setup.watchdog == Some(true) && varied != "watchdog" {
-        words.push("--watchdog".to_owned());
-    }
-    if let Some(lab) = lab {
-        words.extend(["--patroni".to_owned(), lab.patroni.clone()]);
-        if lab.etcd_members == 3 || is_pooled && lab.etcd_members == 1 {
-            words.extend(["--etcd".to_owned(), lab.etcd_members.to_string()]);
-        }
-        words.extend(lab.tags.iter().flat_map(|tag| ["--tag".to_owned(), tag.clone()]));
-        // An application beside another cluster would not use the lab.
-        for application in &run.history.applications {
-            words.extend(["--app".to_owned(), application.plan.argument.clone()]);
-        }
-    }
-    let mut settings = lab.map_or_else(|| known_settings(run), |lab| lab.set.clone());
-    if lab.is_none()
-        && let Some(timeout) = StoreElection::find(run).and_then(|election| election.raised_timeout())
-    {
-        words.extend(["--etcd".to_owned(), "3".to_owned()]);
-        settings.push(format!("{}={}ms", lab_setting::ELECTION_TIMEOUT, timeout.as_millis()));
-    }
-    for (key, is, usual) in [
-        ("ttl", timings.ttl, preset.ttl),
-        ("loop_wait", timings.loop_wait, preset.loop_wait),
-        ("retry_timeout", timings.retry_timeout, preset.retry_timeout),
-    ] {
-        settings.retain(|setting| lab_setting::key(setting) != key);
-        settings.extend((is != usual).then(|| format!("{key}={is}")));
-    }
-    let is_replaced = |key: &str| key == varied || lab_setting::value(with, key).is_some();
-    let kept = settings.iter().filter(|setting| !is_replaced(lab_setting::key(setting)));
-    words.extend(kept.chain(with).flat_map(|setting| ["--set".to_owned(), setting.clone()]));
-    words
-}
-
-/// Returns the settings of a cluster that is no lab, as far as they are known and differ from a lab's.
-fn known_settings(run: &Run<'_>) -> Vec<String> {
-    let setup = &run.setup;
-    // The inventory says only whether synchronous mode is on. The standbys before the fault show its form.
-    let before = run
-        .environment
-        .nodes
-        .iter()
-        .filter_map(|node| run.last::<Option<Standbys>>(node, run.zero.at)?.1.as_ref());
-    let states: Vec<_> = before.flat_map(|all| all.values().map(|it| it.sync_state.as_str())).collect();
-    let count = states.iter().filter(|state| **state == "sync").count();
-    let on = [
-        ("failsafe_mode", "true", setup.failsafe),
-        ("synchronous_mode", if states.contains(&"quorum") { "quorum" } else { "true" }, setup.synchronous),
-        ("synchronous_mode_strict", "true", setup.synchronous_strict),
-        ("synchronous_node_count", &count.to_string(), setup.synchronous.filter(|_| count > 1)),
-    ];
-    let on =
-        on.into_iter().filter(|(.., is)| *is == Some(true)).map(|(key, value, _)| format!("{key}={value}"));
-    let start = setup.primary_start_timeout.map(|seconds| format!("primary_start_timeout={seconds}"));
-    let route = (setup.haproxy == Some(false)).then(|| format!("{}=hosts", lab_setting::ROUTE));
-    on.chain(start).chain(route).collect()
 }
 
 /// Returns a word as a shell reads it.

@@ -16,6 +16,7 @@ mod old_primary;
 mod recovery;
 mod replication;
 mod route;
+mod similar_lab;
 mod standbys;
 mod start;
 mod store_election;

@@ -1,6 +1,9 @@
 //! PostgreSQL and Patroni on the judge's side: the settings in force, the answers to steps, and the causes of an outage, of lost writes and of
 //! a split brain, with the settings that would change them.
 //!
+//! A cause has three parts. Its facts are a type, whose `find` reads the record and builds no sentence. Its choice of advice is a function
+//! of those facts. Its words decide only the wording. The finder in `CAUSES` joins the three.
+//!
 //! This is an inner part of netsplit. To cut from your own tests, begin with the crate `netsplit-kit`.
 
 mod answers;
@@ -12,6 +15,7 @@ mod early_key;
 mod election;
 mod facts;
 mod in_force;
+mod leader_key;
 mod old_primary;
 mod recovery;
 mod replication;
@@ -28,6 +32,7 @@ pub use start::{refusal, versions};
 
 use netsplit_causes::{Cause, Explained, Finder, Lost, Run, Witness};
 use netsplit_model::{
+    clock::BootInstant,
     events::{Event, LogEntry},
     visible::in_short,
 };
@@ -78,20 +83,25 @@ const LONGEST: usize = 110;
 
 /// An entry of a node's log.
 #[derive(Clone, Copy)]
-struct Said<'r> {
+struct LogLine<'r> {
     event: &'r Event,
     node: &'r str,
     text: &'r str,
 }
 
 /// Returns the entries of all nodes from the zero on.
-fn log<'r>(run: &Run<'r>) -> impl DoubleEndedIterator<Item = Said<'r>> + use<'r> {
+fn log<'r>(run: &Run<'r>) -> impl DoubleEndedIterator<Item = LogLine<'r>> + use<'r> {
     let zero = run.zero.at;
     let entries = run.all::<LogEntry>().filter(move |(event, _)| event.boot_ns >= zero);
-    entries.filter_map(|(event, entry)| Some(Said { event, node: event.node.as_deref()?, text: &entry.text }))
+    entries
+        .filter_map(|(event, entry)| Some(LogLine { event, node: event.node.as_deref()?, text: &entry.text }))
 }
 
-impl Said<'_> {
+impl LogLine<'_> {
+    fn at(self) -> BootInstant {
+        self.event.boot_ns
+    }
+
     fn decision(self) -> Option<Decision> {
         decision(self.event.after()?)
     }

@@ -1,68 +1,156 @@
 //! Why the old primary stayed writable after a failover.
 
 use crate::{
-    Said,
+    LogLine,
     command::{self, Varied},
-    early_key,
-    election::renewals_since,
+    early_key::EarlyKey,
+    leader_key::{is_paused, renewals_since},
     log,
 };
-use netsplit_causes::{Cause, Run, Subject, Takeover, earlier, lasted, later};
+use netsplit_causes::{Advice, Cause, Run, Subject, Takeover, earlier, lasted, later};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Server,
-    events::{RestState, ServerProcess},
+    events::{Event, RestState, ServerProcess},
 };
-use netsplit_record::two_primaries;
+use netsplit_record::{TwoPrimaries, two_primaries};
 
-/// The old primary's Patroni hung or was gone, and no watchdog stopped its PostgreSQL.
+/// Patroni sets the watchdog to this many seconds less than `ttl`, and feeds it once in each round.
+const WATCHDOG_MARGIN: u64 = 5;
+
 pub(crate) fn stayed_writable(run: &Run<'_>) -> Option<Cause> {
-    // A watchdog counts on the whole `ttl`, too.
-    let is_by_early_key = early_key::vanished(run).is_some_and(|cause| cause.about == Subject::SplitBrain);
-    if run.setup.watchdog == Some(true) || is_by_early_key {
-        return None;
-    }
-    let takeovers = run.takeovers();
-    two_primaries(&run.evidence.events)?.iter().find_map(|window| {
-        let has = |node: &str| window.nodes.iter().any(|one| one == node);
-        let Takeover { old, new, event } = takeovers.iter().rfind(|one| has(one.old) && has(one.new) && one.event.boot_ns <= later(window.begin, 2))?;
-        // A Patroni that only netsplit cannot reach still writes its log.
-        let round = run.environment.timings.loop_wait + 1;
-        let is_recent = |said: &Said<'_>| said.event.boot_ns <= window.begin && window.begin <= later(said.event.boot_ns, round);
-        let works = |said: Said<'_>| said.decision().is_some() || said.text.contains("DCS is not accessible") || said.text.contains("continue to run as");
-        if log(run).filter(|said| said.node == *old).filter(is_recent).any(works) {
+    let primary = UnfencedPrimary::find(run)?;
+    let remedy = primary.remedy(run);
+    Some(describe(&primary, remedy, run).advising(remedy.and_then(|remedy| advise(remedy, run))))
+}
+
+/// An old primary whose Patroni hung or was gone, and whose PostgreSQL no watchdog stopped.
+struct UnfencedPrimary<'r> {
+    old: &'r str,
+    new: &'r str,
+    /// The event in which `new` takes the leader key.
+    takeover: &'r Event,
+    /// The time in which both were writable.
+    window: TwoPrimaries,
+    patroni: PatroniFailure<'r>,
+}
+
+/// What was wrong with the old primary's Patroni, with the event that shows it.
+#[derive(Clone, Copy)]
+enum PatroniFailure<'r> {
+    Ended(&'r Event),
+    Silent(&'r Event),
+}
+
+impl<'r> UnfencedPrimary<'r> {
+    /// Returns the first one.
+    fn find(run: &Run<'r>) -> Option<Self> {
+        if run.setup.watchdog == Some(true) {
             return None;
         }
-        let mut processes = run.of::<ServerProcess>(old).filter(|(event, _)| event.boot_ns <= window.begin);
-        let ended = processes.rfind(|(_, it)| it.server == Server::Patroni).filter(|(_, it)| it.pid.is_none());
-        let silent = run.last::<RestState>(old, window.begin).filter(|(_, rest)| rest.status().is_none());
-        let (state, shown) = match (ended, silent) {
-            (Some((event, _)), _) => ("did not run", event),
-            (None, Some((event, _))) => ("did not answer", event),
-            (None, None) => return None,
-        };
-        // Patroni sets the watchdog to 5 s less than `ttl`, and feeds it once in each round.
-        let spare = run.environment.timings.ttl.saturating_sub(run.environment.timings.loop_wait + 5);
-        let effect = &format!("lets a watchdog device reset the host of a leader whose Patroni stops working. The host also reboots if Patroni only stalls for {spare} s.");
-        let advice = command::advice(run, &Varied { key: "watchdog", from: "false", to: "true" }, &[], effect);
-        // A container has no watchdog of its own.
-        let helps = !run.is_in_containers() && would_have_fired(run, old, window.begin);
-        let change = if helps { advice.map(|advice| advice.called("watchdog.mode=required")) } else { None };
-        let what = format!("{old} stayed writable for {} beside the new primary {new}.", lasted(window.begin, window.seen_until));
-        let instead = if change.is_some() { " No watchdog stopped it either." } else { "" };
-        let because = format!("Patroni on {old} {state}, and did not stop its PostgreSQL when {new} took over.{instead}");
-        let events = vec![
-            run.witness(shown, format!("Patroni on {old} {state}")),
-            run.witness(event, format!("{new} takes the leader key")),
-        ];
-        Some(Cause::new("no-watchdog", Subject::SplitBrain, what, because, events).advising(change))
+        // A watchdog counts on the whole `ttl`, too.
+        if EarlyKey::find(run).is_some_and(|key| key.caused_a_split_brain()) {
+            return None;
+        }
+        let takeovers = run.takeovers();
+        let windows = two_primaries(&run.evidence.events)?;
+        windows.into_iter().find_map(|window| Self::in_window(run, &takeovers, window))
+    }
+
+    fn in_window(run: &Run<'r>, takeovers: &[Takeover<'r>], window: TwoPrimaries) -> Option<Self> {
+        let &Takeover { old, new, event } = takeovers.iter().rfind(|takeover| {
+            window.nodes.iter().any(|node| node == takeover.old)
+                && window.nodes.iter().any(|node| node == takeover.new)
+                && takeover.event.boot_ns <= later(window.begin, 2)
+        })?;
+        let patroni = PatroniFailure::find(run, old, window.begin)?;
+        Some(Self { old, new, takeover: event, window, patroni })
+    }
+}
+
+impl<'r> PatroniFailure<'r> {
+    /// Returns `None` if a node's Patroni worked at this moment.
+    fn find(run: &Run<'r>, node: &str, at: BootInstant) -> Option<Self> {
+        // A Patroni that only netsplit cannot reach still writes its log.
+        if has_logged_a_round(run, node, at) {
+            return None;
+        }
+        let mut processes = run.of::<ServerProcess>(node);
+        let last =
+            processes.rfind(|(event, process)| event.boot_ns <= at && process.server == Server::Patroni);
+        if let Some((event, process)) = last
+            && process.pid.is_none()
+        {
+            return Some(Self::Ended(event));
+        }
+        let (event, rest) = run.last::<RestState>(node, at)?;
+        rest.status().is_none().then_some(Self::Silent(event))
+    }
+}
+
+/// Returns whether a node's log shows that its Patroni worked in the last round before a moment.
+fn has_logged_a_round(run: &Run<'_>, node: &str, at: BootInstant) -> bool {
+    let round = run.environment.timings.loop_wait + 1;
+    let mut recent =
+        log(run).filter(|line| line.node == node && line.at() <= at && at <= later(line.at(), round));
+    recent.any(|line| {
+        line.decision().is_some()
+            || line.text.contains("DCS is not accessible")
+            || line.text.contains("continue to run as")
     })
+}
+
+/// The proposal to require a watchdog.
+#[derive(Clone, Copy)]
+struct Watchdog {
+    /// The seconds for which Patroni may stall before the watchdog resets the host.
+    longest_stall: u64,
+}
+
+impl UnfencedPrimary<'_> {
+    fn remedy(&self, run: &Run<'_>) -> Option<Watchdog> {
+        // A container has no watchdog of its own.
+        if run.is_in_containers() || !would_have_fired(run, self.old, self.window.begin) {
+            return None;
+        }
+        let timings = run.environment.timings;
+        Some(Watchdog { longest_stall: timings.ttl.saturating_sub(timings.loop_wait + WATCHDOG_MARGIN) })
+    }
 }
 
 /// Returns whether a watchdog would have reset a leader by this moment. A key can vanish earlier, and maintenance mode switches it off.
 fn would_have_fired(run: &Run<'_>, leader: &str, at: BootInstant) -> bool {
     let (timings, fault) = (run.environment.timings, run.history.start(run.zero));
-    let renewals = renewals_since(run, leader, fault).map(|said| said.event.boot_ns);
+    let renewals = renewals_since(run, leader, fault).map(LogLine::at);
     let fed = renewals.filter(|renewed| *renewed < at).last().unwrap_or(earlier(fault, timings.loop_wait));
-    later(fed, timings.ttl.saturating_sub(5)) <= at && !run.view(at).list.is_some_and(|list| list.paused)
+    later(fed, timings.ttl.saturating_sub(WATCHDOG_MARGIN)) <= at && !is_paused(run, at)
+}
+
+fn describe(primary: &UnfencedPrimary<'_>, remedy: Option<Watchdog>, run: &Run<'_>) -> Cause {
+    let UnfencedPrimary { old, new, takeover, window, patroni } = primary;
+    let length = lasted(window.begin, window.seen_until);
+    let what = format!("{old} stayed writable for {length} beside the new primary {new}.");
+    let (state, shown) = match patroni {
+        PatroniFailure::Ended(event) => ("did not run", event),
+        PatroniFailure::Silent(event) => ("did not answer", event),
+    };
+    let mut because =
+        format!("Patroni on {old} {state}, and did not stop its PostgreSQL when {new} took over.");
+    if remedy.is_some() {
+        because += " No watchdog stopped it either.";
+    }
+    let events = vec![
+        run.witness(shown, format!("Patroni on {old} {state}")),
+        run.witness(takeover, format!("{new} takes the leader key")),
+    ];
+    Cause::new("no-watchdog", Subject::SplitBrain, what, because, events)
+}
+
+fn advise(watchdog: Watchdog, run: &Run<'_>) -> Option<Advice> {
+    let effect = format!(
+        "lets a watchdog device reset the host of a leader whose Patroni stops working. The host also reboots if Patroni only stalls for {} s.",
+        watchdog.longest_stall
+    );
+    let advice = command::advice(run, &Varied { key: "watchdog", from: "false", to: "true" }, &[], &effect)?;
+    Some(advice.called("watchdog.mode=required"))
 }

@@ -1,0 +1,72 @@
+//! A connection string with several hosts and no `connect_timeout`.
+
+use super::hang::Hang;
+use crate::command::{self, Varied};
+use netsplit_causes::{Advice, Cause, Run, Subject, later};
+use netsplit_model::{
+    clients::{Session, client_in_words},
+    cluster::lab_setting,
+    events::{Event, PortState},
+};
+
+pub(crate) fn no_connect_timeout(run: &Run<'_>) -> Option<Cause> {
+    let host = SilentHost::find(run)?;
+    Some(describe(&host, run).advising(advise_a_connect_timeout(run)))
+}
+
+/// A silent host for which a new connection waited, while another host of its list was writable.
+struct SilentHost<'r> {
+    hang: Hang<'r>,
+    node: &'r str,
+    /// The event that shows that connections to the node time out.
+    timed_out: &'r Event,
+}
+
+impl<'r> SilentHost<'r> {
+    fn find(run: &Run<'r>) -> Option<Self> {
+        let hang = Hang::find(run, Session::New)?;
+        let route = &hang.client.plan.as_ref()?.route;
+        if !lists_several_hosts(route) || has_a_connect_timeout(route) {
+            return None;
+        }
+        let (timed_out, _) = run.all::<PortState>().find(|(event, state)| {
+            **state == PortState::TimesOut
+                && run.zero.at <= later(event.boot_ns, 2)
+                && event.boot_ns < hang.attempt.end
+        })?;
+        Some(Self { hang, node: timed_out.node.as_deref()?, timed_out })
+    }
+}
+
+/// Recognises `host=a,b`, `hostaddr=a,b` and `postgresql://a,b/db`.
+fn lists_several_hosts(route: &str) -> bool {
+    route
+        .split_whitespace()
+        .any(|word| (word.starts_with("host") || word.contains("://")) && word.contains(','))
+}
+
+fn has_a_connect_timeout(route: &str) -> bool {
+    // To libpq, 0 is no limit.
+    route
+        .split([' ', '?', '&'])
+        .any(|word| word.starts_with("connect_timeout") && word != "connect_timeout=0")
+}
+
+fn describe(host: &SilentHost<'_>, run: &Run<'_>) -> Cause {
+    let SilentHost { hang, node, timed_out } = host;
+    let client = client_in_words(&hang.client.name);
+    let what = format!("A new connection of {client} hung for {}.", hang.length_in_words());
+    let because = format!(
+        "{node} did not answer, and the connection string lists several hosts without `connect_timeout`."
+    );
+    let mut events = hang.witnesses(run);
+    events.push(run.witness(timed_out, format!("connections to {node} time out")));
+    Cause::new("no-connect-timeout", Subject::Client, what, because, events)
+}
+
+fn advise_a_connect_timeout(run: &Run<'_>) -> Option<Advice> {
+    let effect = "in the applications' connection string lets libpq go on to the next host. It then also gives up a host that takes 2 s to answer.";
+    let varied = Varied { key: lab_setting::CONNECT_TIMEOUT, from: "0", to: "2" };
+    let with = [format!("{}=hosts", lab_setting::ROUTE)];
+    Some(command::advice(run, &varied, &with, effect)?.called("connect_timeout=2"))
+}

@@ -212,27 +212,29 @@ impl Recipe {
         Self(steps.iter().map(|&(disruption, wait)| RecipeStep { disruption, wait }).collect())
     }
 
-    /// Returns whether a run of it can teach something: a revert ends a cut, and something comes after it. After a failover, it is unknown
-    /// beforehand which standby leads, so nothing is done to a standby then, except to the first leader.
+    /// Returns whether a run of it can teach something. No step comes twice. A revert ends a cut, and something comes after it. After a
+    /// failover, it is unknown beforehand which standby leads, so nothing is done to a standby then, except to the first leader.
     pub(super) fn makes_sense(&self) -> bool {
-        let cut = |step: &RecipeStep| matches!(step.disruption, Disruption::Cut(_));
-        let mut reverts = self.0.iter().enumerate().filter(|(_, step)| step.disruption == Disruption::Revert);
-        let fits =
-            |(index, _): (usize, &RecipeStep)| self.0[..index].iter().any(cut) && index + 1 < self.0.len();
-        let steps = || self.0.iter().enumerate();
-        let twice =
-            steps().any(|(index, step)| self.0[..index].iter().any(|it| it.disruption == step.disruption));
-        let switches = |step: &RecipeStep| {
-            matches!(step.disruption, Disruption::Act(RecipeAction { what: ActionKind::Switchover, .. }))
-        };
-        let fails_over = |before: &[RecipeStep]| {
-            let expires = before.iter().position(|step| step.disruption.ousts_the_leader());
-            before.iter().any(switches)
-                || expires.is_some_and(|from| before[from..].iter().any(|step| step.wait == Wait::Long))
-        };
-        let lost =
-            steps().any(|(index, step)| step.disruption.names_a_standby() && fails_over(&self.0[..index]));
-        !self.0.is_empty() && self.0.len() <= Self::MOST && !twice && !lost && reverts.all(fits)
+        if self.0.is_empty() || self.0.len() > Self::MOST {
+            return false;
+        }
+        for (index, RecipeStep { disruption, .. }) in self.0.iter().enumerate() {
+            let earlier = &self.0[..index];
+            if earlier.iter().any(|step| step.disruption == *disruption) {
+                return false;
+            }
+            if disruption.names_a_standby() && has_failover(earlier) {
+                return false;
+            }
+            if *disruption == Disruption::Revert {
+                let ends_a_cut = earlier.iter().any(|step| matches!(step.disruption, Disruption::Cut(_)));
+                let is_last = index + 1 == self.0.len();
+                if !ends_a_cut || is_last {
+                    return false;
+                }
+            }
+        }
+        true
     }
 
     /// Returns a recipe for each of its steps alone, for as long as a failover takes.
@@ -302,4 +304,19 @@ impl Recipe {
             })
             .sum()
     }
+}
+
+/// Returns whether another node leads after these steps: one is a switchover, or a long wait follows once the leader is ousted.
+fn has_failover(steps: &[RecipeStep]) -> bool {
+    let mut is_leader_ousted = false;
+    for step in steps {
+        if matches!(step.disruption, Disruption::Act(RecipeAction { what: ActionKind::Switchover, .. })) {
+            return true;
+        }
+        is_leader_ousted |= step.disruption.ousts_the_leader();
+        if is_leader_ousted && step.wait == Wait::Long {
+            return true;
+        }
+    }
+    false
 }

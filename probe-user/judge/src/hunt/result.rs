@@ -1,14 +1,14 @@
 //! The result of a hunt, as it is written in `result.json`. It is a function of the hunt's journal.
 
-use std::collections::HashSet;
+use std::{cmp::Ordering, collections::HashSet};
 
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Disruption, Harm, HarmKind, HarmTrials, HuntJournalEntry, RecipeCut, Trial, finds, journal::tried,
-    scenario::FindFacts, system::hunted,
+    Disruption, Harm, HarmKind, HarmTrials, HuntJournalEntry, HuntSettings, RecipeCut, Trial, TrialOutcome,
+    finds, journal::tried, scenario::FindFacts, system::hunted,
 };
 use netsplit_model::events::Environment;
 use netsplit_record::{Accepted, Figure, FigureKind, Figures};
@@ -101,41 +101,65 @@ impl HuntResult {
     /// Calculates the result from the journal.
     pub fn of(id: &str, entries: &[HuntJournalEntry]) -> Self {
         let trials = tried(entries);
-        let environment = entries.iter().find_map(|entry| match entry {
-            HuntJournalEntry::On(environment) => Some((**environment).clone()),
-            _ => None,
-        });
-        let begun = entries.iter().find_map(|entry| match entry {
-            HuntJournalEntry::Begun { at, settings } => Some((*at, settings)),
-            _ => None,
-        });
-        let outcomes = || trials.iter().filter_map(|trial| trial.outcome.as_ref());
-        let steps_s: f64 = outcomes().map(|outcome| outcome.steps_s).sum();
+        let outcomes: Vec<_> = trials.iter().flat_map(|trial| &trial.outcome).collect();
+        let Parts { begun, settings, environment, each_took_s } = Parts::of(entries);
+        let steps_s: f64 = outcomes.iter().map(|outcome| outcome.steps_s).sum();
         let all_s: f64 = trials.iter().map(|trial| trial.took_s).sum();
-        let mut pauses: Vec<_> = outcomes().map(|outcome| outcome.pause_s).collect();
-        pauses.sort_by(f64::total_cmp);
-        let took = entries.iter().filter_map(|entry| {
-            if let HuntJournalEntry::Ended { took_s } = entry { Some(*took_s) } else { None }
-        });
+        let numbered = (1..).zip(finds(&trials));
         Self {
             id: id.to_owned(),
-            begun: begun.map(|(at, _)| at),
-            took_s: took.sum(),
-            seed: begun.map_or(0, |(_, settings)| settings.seed),
-            labs: begun.map_or(0, |(_, settings)| settings.labs),
-            runs: outcomes().count(),
-            errors: trials.iter().filter(|trial| trial.outcome.is_none()).count(),
+            begun,
+            took_s: each_took_s.iter().sum(),
+            seed: settings.map_or(0, |settings| settings.seed),
+            labs: settings.map_or(0, |settings| settings.labs),
+            runs: outcomes.len(),
+            errors: trials.len() - outcomes.len(),
             time: Spent { steps_s, around_s: all_s - steps_s },
-            pause_s: pauses.get(pauses.len() / 2).copied(),
-            finds: finds(&trials)
-                .iter()
-                .enumerate()
-                .map(|(index, found)| find(index, found, environment.as_ref()))
-                .collect(),
+            pause_s: median_pause_s(&outcomes),
+            finds: numbered.map(|(number, found)| find(number, &found, environment)).collect(),
             map: map(&trials),
-            environment,
+            environment: environment.cloned(),
         }
     }
+}
+
+/// What a journal says besides its trials. A hunt that was continued has several parts.
+#[derive(Default)]
+struct Parts<'j> {
+    /// When the first part began.
+    begun: Option<Timestamp>,
+    /// The settings of the first part.
+    settings: Option<&'j HuntSettings>,
+    /// The first environment.
+    environment: Option<&'j Environment>,
+    /// The time in seconds of each part that has ended.
+    each_took_s: Vec<f64>,
+}
+
+impl<'j> Parts<'j> {
+    fn of(entries: &'j [HuntJournalEntry]) -> Self {
+        let mut parts = Self::default();
+        for entry in entries {
+            match entry {
+                HuntJournalEntry::Begun { at, settings } => {
+                    parts.begun.get_or_insert(*at);
+                    parts.settings.get_or_insert(settings);
+                }
+                HuntJournalEntry::On(environment) => {
+                    parts.environment.get_or_insert(environment);
+                }
+                HuntJournalEntry::Ended { took_s } => parts.each_took_s.push(*took_s),
+                HuntJournalEntry::Tried(_) => {}
+            }
+        }
+        parts
+    }
+}
+
+fn median_pause_s(outcomes: &[&TrialOutcome]) -> Option<f64> {
+    let mut pauses: Vec<_> = outcomes.iter().map(|outcome| outcome.pause_s).collect();
+    pauses.sort_by(f64::total_cmp);
+    pauses.get(pauses.len() / 2).copied()
 }
 
 /// Returns the worst broken figure of a kind of harm.
@@ -146,47 +170,78 @@ fn broken(figures: &Figures, harm: HarmKind) -> Option<(FigureKind, &Figure)> {
     all.min_by_key(|(kind, _)| kind.row().severity)
 }
 
-fn find(index: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find {
+/// Describes the find with this number, from 1. `on` is the environment of the runs.
+fn find(number: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find {
     let &HarmTrials { harm, smallest, did, ran, .. } = found;
-    let runs = found.trials.iter().filter(|trial| trial.recipe == *smallest);
-    let worst =
-        runs.filter_map(|trial| Some((trial, &trial.outcome.as_ref()?.figures))).max_by(|(_, a), (_, b)| {
-            let values = |figures: &Figures| {
-                broken(figures, harm.kind).map_or(&figures.outage, |(_, figure)| figure).value
-            };
-            values(a).partial_cmp(&values(b)).unwrap_or(std::cmp::Ordering::Equal)
-        });
-    let Some((worst, figures)) = worst else { unreachable!("a find has a run") };
+    let worst = WorstRun::of(found);
     let facts = FindFacts {
         harm,
         times: format!("Seen in {did} of {ran} runs"),
         lab: on.and_then(|on| on.lab.as_ref()),
         watchdog: on.is_some_and(|on| on.setup().watchdog == Some(true)),
         outage: on.and_then(|on| on.accept.as_ref()?.outage),
-        limit: broken(figures, harm.kind).filter(|(kind, _)| !FigureKind::MAIN.contains(kind)).and_then(
-            |(kind, figure)| {
-                Some(format!(
-                    "[accept]\n{}\nbecause = \"This is the limit of the hunt.\"",
-                    kind.row().limit?.line(figure.limit?)
-                ))
-            },
-        ),
+        limit: accept_table(worst.figures, harm.kind),
     };
-    let mut seen = HashSet::from([smallest]);
-    let others = found.trials.iter().filter(|trial| seen.insert(&trial.recipe));
-    let variants =
-        others.map(|trial| SimilarFind { title: trial.recipe.in_words(), directory: trial.directory() });
     Find {
-        id: format!("{:02}-{}", index + 1, harm.kind.to_string().replace(' ', "-")),
+        id: format!("{number:02}-{}", harm.kind.to_string().replace(' ', "-")),
         title: smallest.in_words(),
         harm: harm.clone(),
         did,
         ran,
-        figures: figures.clone(),
-        directory: worst.directory(),
+        figures: worst.figures.clone(),
+        directory: worst.trial.directory(),
         scenario: hunted(on.and_then(|on| on.system.as_ref())).scenario(smallest, Some(&facts)),
-        variants: variants.collect(),
+        variants: variants(found),
     }
+}
+
+/// The run of a find's smallest recipe that did the most harm.
+struct WorstRun<'t> {
+    trial: &'t Trial,
+    figures: &'t Figures,
+}
+
+impl<'t> WorstRun<'t> {
+    /// Finds that run. Of equal runs, it takes the last.
+    fn of(found: &HarmTrials<'t>) -> Self {
+        let kind = found.harm.kind;
+        let trials = found.trials.iter().filter(|trial| trial.recipe == *found.smallest);
+        let runs = trials.filter_map(|trial| Some(Self { trial, figures: &trial.outcome.as_ref()?.figures }));
+        let worst =
+            runs.max_by(|a, b| a.amount(kind).partial_cmp(&b.amount(kind)).unwrap_or(Ordering::Equal));
+        let Some(worst) = worst else { unreachable!("a find has a run") };
+        worst
+    }
+
+    /// Returns the value of the broken figure that shows a harm. If no figure shows it, returns the length of the outage.
+    fn amount(&self, harm: HarmKind) -> Option<f64> {
+        match broken(self.figures, harm) {
+            Some((_, figure)) => figure.value,
+            None => self.figures.outage.value,
+        }
+    }
+}
+
+/// Returns the table `[accept]` with the limit that a harm has broken. `None` for the main figures, which have expectations.
+fn accept_table(figures: &Figures, harm: HarmKind) -> Option<String> {
+    let (kind, figure) = broken(figures, harm)?;
+    if FigureKind::MAIN.contains(&kind) {
+        return None;
+    }
+    let line = kind.row().limit?.line(figure.limit?);
+    Some(format!("[accept]\n{line}\nbecause = \"This is the limit of the hunt.\""))
+}
+
+/// Returns each recipe of a find except the smallest, with its first run that did the harm.
+fn variants(found: &HarmTrials<'_>) -> Vec<SimilarFind> {
+    let mut seen = HashSet::from([found.smallest]);
+    let mut variants = Vec::new();
+    for trial in &found.trials {
+        if seen.insert(&trial.recipe) {
+            variants.push(SimilarFind { title: trial.recipe.in_words(), directory: trial.directory() });
+        }
+    }
+    variants
 }
 
 fn map(trials: &[Trial]) -> Vec<CutSummary> {
@@ -195,11 +250,11 @@ fn map(trials: &[Trial]) -> Vec<CutSummary> {
         let kind = trial.harm().map(|harm| harm.kind);
         for step in &trial.recipe.0 {
             let Disruption::Cut(cut) = step.disruption else { continue };
-            let place = cells.iter().position(|cell| cell.cut == cut).unwrap_or_else(|| {
+            let index = cells.iter().position(|cell| cell.cut == cut).unwrap_or_else(|| {
                 cells.push(CutSummary { cut, ran: 0, hurt: 0, worst: None });
                 cells.len() - 1
             });
-            let cell = &mut cells[place];
+            let cell = &mut cells[index];
             cell.ran += 1;
             cell.hurt += usize::from(kind.is_some());
             cell.worst = cell.worst.into_iter().chain(kind).min();

@@ -53,6 +53,16 @@ impl<'t> Tried<'t> {
         let did = runs.clone().filter(|trial| trial.harm() == Some(harm)).count();
         (did, runs.count())
     }
+
+    /// Returns whether a step of the recipe has done harm in a run of its own.
+    fn has_harmful_step(&self, recipe: &Recipe) -> bool {
+        recipe.alone().any(|step| self.of(&step).iter().any(|trial| trial.harm().is_some()))
+    }
+
+    /// Counts in how many respects a recipe differs from the most similar one that was tried. `None` before the first trial.
+    fn distance_to(&self, recipe: &Recipe) -> Option<u32> {
+        self.0.keys().map(|other| other.unlike(recipe)).min()
+    }
 }
 
 /// Returns the finds so far, the worst first.
@@ -130,30 +140,39 @@ impl Search {
     /// Returns a recipe that was not tried: first the recipes that are likely to do harm, then those that are most unlike all before,
     /// and changes of recipes that did harm.
     fn explore(&self, trials: &[Trial], tried: &Tried<'_>) -> Recipe {
-        // An event that does harm by itself hides what it does with others.
-        let hides = |recipe: &Recipe| {
-            recipe.0.len() > 1
-                && recipe.alone().any(|one| tried.of(&one).iter().any(|trial| trial.harm().is_some()))
-        };
-        let likely = self
-            .likely
-            .iter()
-            .filter(|recipe| tried.of(recipe).is_empty())
-            .min_by_key(|recipe| hides(recipe));
-        // There are many pairs. Random recipes find other harm meanwhile.
-        if let Some(likely) = likely.filter(|recipe| recipe.0.len() == 1 || trials.len() % 4 < 2) {
-            return likely.clone();
+        if let Some(likely) = self.next_likely(tried) {
+            // There are many pairs. They get two of four runs, and random recipes find other harm meanwhile.
+            if likely.0.len() == 1 || trials.len() % 4 < 2 {
+                return likely.clone();
+            }
         }
         let mut rng = Rng::with_seed(self.seed.wrapping_add(trials.len() as u64));
+        let mut candidates = self.draw_candidates(trials, &mut rng);
+        candidates.retain(|recipe| self.faults.allows(recipe));
+        match candidates.into_iter().max_by_key(|recipe| tried.distance_to(recipe)) {
+            Some(most_unlike) => most_unlike,
+            None => Recipe::of(&[self.disruptions.one(true, &mut rng)]),
+        }
+    }
+
+    /// Returns the first likely recipe that was not tried. A step that does harm by itself hides what it does with others, so the
+    /// recipes with such a step come last.
+    fn next_likely(&self, tried: &Tried<'_>) -> Option<&Recipe> {
+        let untried = self.likely.iter().filter(|recipe| tried.of(recipe).is_empty());
+        untried.min_by_key(|recipe| recipe.0.len() > 1 && tried.has_harmful_step(recipe))
+    }
+
+    /// Draws [`DRAWS`] recipes. Once a trial has done harm, about a third of them are changes of such trials.
+    fn draw_candidates(&self, trials: &[Trial], rng: &mut Rng) -> Vec<Recipe> {
         let harmful: Vec<_> = trials.iter().filter(|trial| trial.harm().is_some()).collect();
-        let draw = |rng: &mut Rng| match rng.choice(&harmful) {
-            Some(trial) if rng.u8(..3) == 0 => self.disruptions.change(&trial.recipe, rng),
-            _ => self.disruptions.random(rng),
-        };
-        let drawn: Vec<_> = (0..DRAWS).map(|_| draw(&mut rng)).collect();
-        let nearest = |recipe: &&Recipe| tried.0.keys().map(|other| other.unlike(recipe)).min();
-        let chosen = drawn.iter().filter(|recipe| self.faults.allows(recipe)).max_by_key(nearest);
-        chosen.cloned().unwrap_or_else(|| Recipe::of(&[self.disruptions.one(true, &mut rng)]))
+        let mut candidates = Vec::new();
+        for _ in 0..DRAWS {
+            candidates.push(match rng.choice(&harmful) {
+                Some(trial) if rng.u8(..3) == 0 => self.disruptions.change(&trial.recipe, rng),
+                _ => self.disruptions.random(rng),
+            });
+        }
+        candidates
     }
 
     /// Returns any cut, with at most one more event.
@@ -184,8 +203,8 @@ impl Disruptions {
         let cuts = disruptions.partition_point(|disruption| matches!(disruption, Disruption::Cut(_)));
         // A system may name no server.
         let is_cut = cuts == disruptions.len() || rng.bool();
-        let place = if is_cut { rng.usize(..cuts) } else { rng.usize(cuts..disruptions.len()) };
-        (disruptions[place], Wait::ALL[rng.usize(..Wait::ALL.len())])
+        let index = if is_cut { rng.usize(..cuts) } else { rng.usize(cuts..disruptions.len()) };
+        (disruptions[index], Wait::ALL[rng.usize(..Wait::ALL.len())])
     }
 
     fn random(&self, rng: &mut Rng) -> Recipe {
@@ -197,9 +216,9 @@ impl Disruptions {
     /// Changes one step, or adds one.
     fn change(&self, recipe: &Recipe, rng: &mut Rng) -> Recipe {
         let mut steps: Vec<_> = recipe.0.iter().map(|step| (step.disruption, step.wait)).collect();
-        let place = rng.usize(..=steps.len().min(Recipe::MOST - 1));
-        let new = self.one(place == 0, rng);
-        match steps.get_mut(place) {
+        let index = rng.usize(..=steps.len().min(Recipe::MOST - 1));
+        let new = self.one(index == 0, rng);
+        match steps.get_mut(index) {
             Some(step) => *step = new,
             None => steps.push(new),
         }

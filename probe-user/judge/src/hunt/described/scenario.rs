@@ -23,40 +23,77 @@ const AFTER: &str = "# A node that comes back can do harm, too.\n[[step]]\nwait 
 
 /// Returns the text of a scenario that does what the recipe says. With `facts`, the scenario fails as long as the system does that harm.
 pub(super) fn text(recipe: &Recipe, failover: Duration, facts: Option<&FindFacts<'_>>) -> String {
-    let title = format!("title = \"{}\"", sentence(recipe.in_words()));
     let expectation = facts.and_then(expectation);
-    let mut head = vec![title];
-    head.extend(
-        facts.map(|FindFacts { harm, times, .. }| format!("description = \"\"\"\n{harm}.\n{times}.\n\"\"\"")),
-    );
-    head.extend(expectation.is_none().then(|| "expect = []".to_owned()));
-    let mut parts = vec![head.join("\n")];
-    let lab = facts.and_then(|facts| facts.lab).filter(|lab| !lab.set.is_empty());
-    parts.extend(lab.map(|lab| format!("[lab]\nset = {}", lab.set.iter().collect::<Array>())));
-    if let Some(limit) = facts.and_then(|facts| facts.limit.clone()) {
-        parts.push(limit);
-    } else if facts.is_some_and(|facts| facts.harm.kind == HarmKind::LostWrites) {
-        parts.push("[accept]\nlost_writes_anywhere = 0".to_owned());
+    let mut parts = vec![head(recipe, facts, expectation.is_some())];
+    if let Some(facts) = facts {
+        parts.extend(lab_table(facts));
+        parts.extend(accept_table(facts));
     }
     parts.push(BEFORE.to_owned());
+    parts.extend(steps(recipe, failover));
+    parts.extend(until_decided(recipe, facts).map(str::to_owned));
+    let undo: Vec<_> = undo(recipe).map(|keys| format!("[[step]]\n{keys}")).collect();
+    parts.push(format!("# Everything is undone.\n{}", undo.join("\n\n")));
+    if facts.is_some_and(|facts| facts.harm.kind == HarmKind::NotHealthy) {
+        parts.push(format!("{AFTER}\nrequired = true"));
+    } else {
+        parts.push(AFTER.to_owned());
+    }
+    if let Some(keys) = expectation {
+        parts.push(format!("[[expect]]\n{keys}"));
+    }
+    parts.join("\n\n") + "\n"
+}
+
+/// Returns the keys before the first table.
+fn head(recipe: &Recipe, facts: Option<&FindFacts<'_>>, has_expectation: bool) -> String {
+    let mut lines = vec![format!("title = \"{}\"", sentence(recipe.in_words()))];
+    if let Some(FindFacts { harm, times, .. }) = facts {
+        lines.push(format!("description = \"\"\"\n{harm}.\n{times}.\n\"\"\""));
+    }
+    if !has_expectation {
+        lines.push("expect = []".to_owned());
+    }
+    lines.join("\n")
+}
+
+/// Returns the table `[lab]`, if the lab of the find had settings of its own.
+fn lab_table(facts: &FindFacts<'_>) -> Option<String> {
+    let settings = &facts.lab?.set;
+    if settings.is_empty() {
+        return None;
+    }
+    Some(format!("[lab]\nset = {}", settings.iter().collect::<Array>()))
+}
+
+/// Returns the table `[accept]`, if the harm needs a limit to fail the run.
+fn accept_table(facts: &FindFacts<'_>) -> Option<String> {
+    match &facts.limit {
+        Some(table) => Some(table.clone()),
+        None if facts.harm.kind == HarmKind::LostWrites => {
+            Some("[accept]\nlost_writes_anywhere = 0".to_owned())
+        }
+        None => None,
+    }
+}
+
+/// Returns the steps that do what the recipe says, with their waits.
+fn steps(recipe: &Recipe, failover: Duration) -> Vec<String> {
+    let mut steps = Vec::new();
     for (number, RecipeStep { disruption, wait }) in (1..).zip(&recipe.0) {
-        parts.extend((number > 1 && disruption.names_the_leader()).then(|| UNTIL_A_LEADER.to_owned()));
+        if number > 1 && disruption.names_the_leader() {
+            steps.push(UNTIL_A_LEADER.to_owned());
+        }
         let keys = match disruption {
             Disruption::Cut(cut) => cut_step(*cut, number, failover),
             Disruption::Server(act) => act.step(),
             Disruption::Act(act) => act.step(),
             Disruption::Revert => "revert = true".to_owned(),
         };
-        parts.push(format!("# {}.\n[[step]]\n{keys}", sentence(disruption.in_words())));
-        parts.push(if *wait == Wait::Brief { BRIEF } else { LONG }.to_owned());
+        steps.push(format!("# {}.\n[[step]]\n{keys}", sentence(disruption.in_words())));
+        steps.push(if *wait == Wait::Brief { BRIEF } else { LONG }.to_owned());
     }
-    parts.extend(until_decided(recipe, facts).map(str::to_owned));
-    let undo: Vec<_> = undo(recipe).map(|keys| format!("[[step]]\n{keys}")).collect();
-    parts.push(format!("# Everything is undone.\n{}", undo.join("\n\n")));
-    let is_required = facts.is_some_and(|facts| facts.harm.kind == HarmKind::NotHealthy);
-    parts.push(format!("{AFTER}{}", if is_required { "\nrequired = true" } else { "" }));
-    parts.extend(expectation.map(|keys| format!("[[expect]]\n{keys}")));
-    parts.join("\n\n") + "\n"
+    steps
 }
 
 /// Returns the keys of the steps that undo what still lasts after the recipe.

@@ -83,6 +83,35 @@ impl SystemSpace {
         let servers = self.servers.iter().filter(move |_| node != NodeRole::Follower || self.nodes > 1);
         servers.map(move |&(verb, server)| Disruption::Server(ServerAction { verb, server, node }))
     }
+
+    /// Returns the disruptions that a hunt first tries as recipes of one step, in that order.
+    fn likely_alone(&self) -> Vec<Disruption> {
+        let isolation = RecipeCut::isolation(PeerGroup::Nodes);
+        let other_actions =
+            [CutAction::Flap, CutAction::Reject, CutAction::Reset, CutAction::Delay, CutAction::Lose];
+        let mut disruptions =
+            self.possible(SIDES.map(|(node, peers)| RecipeCut { node, peers, ..isolation }));
+        disruptions.extend(self.possible(self.on_each_port(isolation)));
+        disruptions.extend(self.actions(NodeRole::Leader));
+        disruptions.extend(self.possible(in_each_direction(isolation)));
+        disruptions.extend(self.possible(other_actions.map(|action| RecipeCut { action, ..isolation })));
+        disruptions
+    }
+
+    /// Returns those of the cuts that the cluster [has](Self::has).
+    fn possible(&self, cuts: impl IntoIterator<Item = RecipeCut>) -> Vec<Disruption> {
+        cuts.into_iter().filter(|cut| self.has(*cut)).map(Disruption::Cut).collect()
+    }
+
+    /// Returns the same cut for each port that has a name.
+    fn on_each_port(&self, cut: RecipeCut) -> impl Iterator<Item = RecipeCut> {
+        self.ports.iter().map(move |&ports| RecipeCut { ports, ..cut })
+    }
+}
+
+/// Returns the same cut for inbound packets alone, and for outbound ones.
+fn in_each_direction(cut: RecipeCut) -> [RecipeCut; 2] {
+    [Direction::In, Direction::Out].map(|way| RecipeCut { way, ..cut })
 }
 
 impl Faults for SystemSpace {
@@ -96,47 +125,42 @@ impl Faults for SystemSpace {
 
     /// Whole nodes come first, the leader before a follower. Then come single ports, the servers, other kinds of cuts, and pairs.
     fn likely(&self) -> Vec<Recipe> {
-        let alone = RecipeCut::isolation(PeerGroup::Nodes);
-        let possible = |cuts: &[RecipeCut]| -> Vec<_> {
-            cuts.iter().filter(|cut| self.has(**cut)).map(|cut| Disruption::Cut(*cut)).collect()
-        };
-        let shapes = possible(&SIDES.map(|(node, peers)| RecipeCut { node, peers, ..alone }));
-        let ports =
-            possible(&self.ports.iter().map(|&ports| RecipeCut { ports, ..alone }).collect::<Vec<_>>());
-        let ways = possible(&[Direction::In, Direction::Out].map(|way| RecipeCut { way, ..alone }));
-        let actions =
-            [CutAction::Flap, CutAction::Reject, CutAction::Reset, CutAction::Delay, CutAction::Lose];
-        let actions = possible(&actions.map(|action| RecipeCut { action, ..alone }));
-        let one = [shapes, ports.clone(), self.actions(NodeRole::Leader).collect(), ways, actions].concat();
-        let one = one.into_iter().map(|disruption| Recipe::of(&[(disruption, Wait::Long)]));
+        let mut recipes = Vec::new();
+        for disruption in self.likely_alone() {
+            recipes.push(Recipe::of(&[(disruption, Wait::Long)]));
+        }
         // The followers fall behind, and then the leader is gone.
-        let behind = [possible(&[alone]), ports].concat();
-        let pairs = behind.into_iter().flat_map(|cut| {
-            self.actions(NodeRole::FirstLeader)
-                .map(move |act| Recipe::of(&[(cut, Wait::Brief), (act, Wait::Long)]))
-        });
-        one.chain(pairs).filter(|recipe| self.allows(recipe)).collect()
+        let isolation = RecipeCut::isolation(PeerGroup::Nodes);
+        for cut in self.possible([isolation].into_iter().chain(self.on_each_port(isolation))) {
+            for action in self.actions(NodeRole::FirstLeader) {
+                recipes.push(Recipe::of(&[(cut, Wait::Brief), (action, Wait::Long)]));
+            }
+        }
+        recipes.retain(|recipe| self.allows(recipe));
+        recipes
     }
 
     /// TCP needs both directions, so one port in one direction often does the same harm. That saves the runs of two reductions.
     fn simpler(&self, cut: RecipeCut) -> Vec<RecipeCut> {
-        let ports = || self.ports.iter().copied().filter(move |_| cut.ports == Ports::All);
-        let is_both = cut.way == Direction::Both;
-        let (wide, narrow) = match cut.peers {
-            PeerGroup::All => (Some(PeerGroup::Nodes), &[][..]),
-            PeerGroup::Nodes => (None, &[PeerGroup::OneFollower, PeerGroup::Followers][..]),
-            _ => (None, &[][..]),
-        };
-        let mut cuts: Vec<_> = wide.map(|peers| RecipeCut { peers, ..cut }).into_iter().collect();
-        cuts.extend(ports().filter(|_| is_both).map(|ports| RecipeCut { ports, way: Direction::In, ..cut }));
-        cuts.extend(
-            [Direction::In, Direction::Out]
-                .into_iter()
-                .filter(|_| is_both)
-                .map(|way| RecipeCut { way, ..cut }),
-        );
-        cuts.extend(ports().map(|ports| RecipeCut { ports, ..cut }));
-        cuts.extend(narrow.iter().map(|&peers| RecipeCut { peers, ..cut }));
+        let has_all_ports = cut.ports == Ports::All;
+        let mut cuts = Vec::new();
+        if cut.peers == PeerGroup::All {
+            cuts.push(RecipeCut { peers: PeerGroup::Nodes, ..cut });
+        }
+        if cut.way == Direction::Both {
+            if has_all_ports {
+                cuts.extend(self.on_each_port(RecipeCut { way: Direction::In, ..cut }));
+            }
+            cuts.extend(in_each_direction(cut));
+        }
+        if has_all_ports {
+            cuts.extend(self.on_each_port(cut));
+        }
+        if cut.peers == PeerGroup::Nodes {
+            cuts.extend(
+                [PeerGroup::OneFollower, PeerGroup::Followers].map(|peers| RecipeCut { peers, ..cut }),
+            );
+        }
         cuts.retain(|cut| self.has(*cut));
         cuts
     }

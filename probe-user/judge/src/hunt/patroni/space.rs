@@ -114,33 +114,37 @@ impl RecipeCut {
 
     /// Returns every cut that makes sense in a cluster.
     pub fn all(space: Space) -> impl Iterator<Item = Self> {
-        let ends = [NodeRole::Leader, NodeRole::Standby]
-            .into_iter()
-            .flat_map(|node| PeerGroup::ALL.map(|peers| (node, peers)));
-        let packets = move |(node, peers)| {
-            DIRECTIONS.into_iter().flat_map(move |way| Ports::ALL.map(|ports| (node, peers, way, ports)))
-        };
-        ends.flat_map(packets)
-            .flat_map(|(node, peers, way, ports)| {
-                CutAction::ALL.map(|action| Self { node, peers, way, ports, action })
-            })
-            .filter(move |cut| cut.makes_sense(space))
+        let mut cuts = Vec::new();
+        for node in [NodeRole::Leader, NodeRole::Standby] {
+            for peers in PeerGroup::ALL {
+                for way in DIRECTIONS {
+                    for ports in Ports::ALL {
+                        cuts.extend(CutAction::ALL.map(|action| Self { node, peers, way, ports, action }));
+                    }
+                }
+            }
+        }
+        cuts.into_iter().filter(move |cut| cut.makes_sense(space))
     }
 
     /// Returns cuts that do less, and make sense.
     fn simpler(self, space: Space) -> Vec<Self> {
-        let fewer_ports =
-            Ports::ALL.into_iter().filter(|ports| *ports > self.ports && self.ports == Ports::All);
-        let fewer_peers =
-            PeerGroup::ALL.into_iter().filter(|peers| *peers > self.peers && self.peers < PeerGroup::Store);
-        let one_way = [Direction::In, Direction::Out].into_iter().filter(|_| self.way == Direction::Both);
-        let milder = (self.action < CutAction::Lose).then_some(CutAction::Lose);
-        let cuts = fewer_peers.map(|peers| Self { peers, ..self });
-        let cuts = cuts.chain(fewer_ports.map(|ports| Self { ports, ..self }));
-        let cuts = cuts.chain(one_way.map(|way| Self { way, ..self }));
-        cuts.chain(milder.map(|action| Self { action, ..self }))
-            .filter(|cut| cut.makes_sense(space))
-            .collect()
+        let mut cuts = Vec::new();
+        if self.peers < PeerGroup::Store {
+            let fewer_peers = PeerGroup::ALL.into_iter().filter(|peers| *peers > self.peers);
+            cuts.extend(fewer_peers.map(|peers| Self { peers, ..self }));
+        }
+        if self.ports == Ports::All {
+            cuts.extend([Ports::Postgres, Ports::Patroni].map(|ports| Self { ports, ..self }));
+        }
+        if self.way == Direction::Both {
+            cuts.extend([Direction::In, Direction::Out].map(|way| Self { way, ..self }));
+        }
+        if self.action < CutAction::Lose {
+            cuts.push(Self { action: CutAction::Lose, ..self });
+        }
+        cuts.retain(|cut| cut.makes_sense(space));
+        cuts
     }
 }
 
@@ -173,36 +177,58 @@ impl Disruption {
 /// most one more event: first each of these alone, for longer than the leader key lives, then each isolation with each event. Late and
 /// lost packets come after the isolations.
 fn likely(first: &[Disruption]) -> Vec<Recipe> {
-    let cut = |peers, way, ports| Disruption::Cut(RecipeCut { way, ports, ..RecipeCut::isolation(peers) });
-    let possible = |disruption: &Disruption| first.contains(disruption);
-    let isolations = PeerGroup::ALL.iter().flat_map(|peers| Ports::ALL.map(|ports| (*peers, ports)));
-    let isolations = isolations.map(|(peers, ports)| {
-        cut(peers, if ports == Ports::All { Direction::Both } else { Direction::In }, ports)
-    });
-    let isolations: Vec<_> = isolations.filter(possible).collect();
-    let acts = ActionKind::ALL.map(|what| Disruption::Act(RecipeAction { what, node: NodeRole::Leader }));
-    let acts: Vec<_> = acts.into_iter().filter(possible).collect();
-    let ways = [Direction::In, Direction::Out].map(|way| cut(PeerGroup::Members, way, Ports::All));
-    let bad_links = [PeerGroup::Members, PeerGroup::Store, PeerGroup::Proxy].into_iter().flat_map(|peers| {
-        [CutAction::Delay, CutAction::Lose]
-            .map(|action| Disruption::Cut(RecipeCut { action, ..RecipeCut::isolation(peers) }))
-    });
-    let others = ways.into_iter().chain(bad_links.filter(possible));
-    let alone = isolations.iter().chain(&acts).copied().chain(others);
-    let alone = alone.map(|disruption| Recipe::of(&[(disruption, Wait::Long)]));
-    let pairs = isolations.iter().flat_map(|isolation| acts.iter().map(move |act| (*isolation, *act)));
-    let pairs =
-        pairs.map(|(isolation, act)| Recipe::of(&[(isolation, Wait::Brief), (later(act), Wait::Long)]));
-    // Each event meets each kind of isolation early, not only the first one.
-    let mut pairs: Vec<_> = pairs.collect();
-    let columns = acts.len().max(1);
-    let mut place = 0;
-    pairs.sort_by_cached_key(|_| {
-        let (row, column) = (place / columns, place % columns);
-        place += 1;
-        (row + column) % columns
-    });
-    alone.chain(pairs).collect()
+    let mut isolations = isolations();
+    let mut events =
+        ActionKind::ALL.map(|what| Disruption::Act(RecipeAction { what, node: NodeRole::Leader })).to_vec();
+    let mut bad_links = bad_links();
+    for disruptions in [&mut isolations, &mut events, &mut bad_links] {
+        disruptions.retain(|disruption| first.contains(disruption));
+    }
+    let one_way = [Direction::In, Direction::Out]
+        .map(|way| Disruption::Cut(RecipeCut { way, ..RecipeCut::isolation(PeerGroup::Members) }));
+
+    let mut recipes = Vec::new();
+    for disruption in isolations.iter().chain(&events).chain(&one_way).chain(&bad_links) {
+        recipes.push(Recipe::of(&[(*disruption, Wait::Long)]));
+    }
+    recipes.extend(pairs(&isolations, &events));
+    recipes
+}
+
+/// Returns the cuts of the leader from each group of peers: all ports in both directions, and each single port inbound.
+fn isolations() -> Vec<Disruption> {
+    let mut cuts = Vec::new();
+    for peers in PeerGroup::ALL {
+        for ports in Ports::ALL {
+            let way = if ports == Ports::All { Direction::Both } else { Direction::In };
+            cuts.push(Disruption::Cut(RecipeCut { way, ports, ..RecipeCut::isolation(peers) }));
+        }
+    }
+    cuts
+}
+
+/// Returns the cuts that delay or lose packets of the leader.
+fn bad_links() -> Vec<Disruption> {
+    let mut cuts = Vec::new();
+    for peers in [PeerGroup::Members, PeerGroup::Store, PeerGroup::Proxy] {
+        for action in [CutAction::Delay, CutAction::Lose] {
+            cuts.push(Disruption::Cut(RecipeCut { action, ..RecipeCut::isolation(peers) }));
+        }
+    }
+    cuts
+}
+
+/// Returns each isolation with each event soon after it. The pairs come in rounds, and a round has each isolation once. So each event
+/// meets each kind of isolation early, not only the first one. The isolations A and B and the events x and y give Ax, By, Ay, Bx.
+fn pairs(isolations: &[Disruption], events: &[Disruption]) -> Vec<Recipe> {
+    let mut rounds = vec![Vec::new(); events.len()];
+    for (row, isolation) in isolations.iter().enumerate() {
+        for (column, event) in events.iter().enumerate() {
+            let recipe = Recipe::of(&[(*isolation, Wait::Brief), (later(*event), Wait::Long)]);
+            rounds[(row + column) % events.len()].push(recipe);
+        }
+    }
+    rounds.concat()
 }
 
 /// Returns the same disruption as a later step: what lasts is done to the first leader.

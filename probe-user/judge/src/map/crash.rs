@@ -47,7 +47,7 @@ fn steps_before_the_crash(steps: &[Step]) -> usize {
         kind => matches!(kind, StepKind::Revert(_)),
     };
     let Some(last) = steps.iter().rposition(restores) else { return steps.len() };
-    steps[..last].iter().rposition(|step| !restores(step)).map_or(0, |place| place + 1)
+    steps[..last].iter().rposition(|step| !restores(step)).map_or(0, |index| index + 1)
 }
 
 #[cfg(test)]

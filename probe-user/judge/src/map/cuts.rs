@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     End, Flow, Layout, Link, MachineRole, Survey,
-    sets::{canonical, centre, grow, has, link},
+    sets::{Sets, canonical, centre, grow, has, link},
 };
 use crate::hunt::CutAction;
 use netsplit_model::agent::Transport;
@@ -69,8 +69,8 @@ impl Survey {
         let (mut servers, mut has_clients) = (Vec::new(), false);
         for seen in &self.flows {
             match (seen.flow.from, seen.flow.to) {
-                (End::Machine(place), End::Outside(address)) if is_cut_off(place) => servers.push(address),
-                (End::Client, End::Machine(place)) if is_cut_off(place) => has_clients = true,
+                (End::Machine(index), End::Outside(address)) if is_cut_off(index) => servers.push(address),
+                (End::Client, End::Machine(index)) if is_cut_off(index) => has_clients = true,
                 _ => {}
             }
         }
@@ -86,37 +86,45 @@ impl Survey {
 
     /// Returns the cuts of a tier, the most telling first.
     pub(super) fn cuts(&self, tier: Tier) -> TierCuts {
-        if tier == Tier::Flows {
-            return TierCuts { shapes: self.cuts_of_flows(), has_more: false };
+        match tier {
+            Tier::Flows => TierCuts { shapes: self.cuts_of_flows(), has_more: false },
+            Tier::Links => self.cuts_of_tier_links(),
+            Tier::All => self.cuts_of_tier_all(),
+            Tier::Failovers => TierCuts { shapes: Vec::new(), has_more: false },
         }
-        if tier == Tier::Failovers {
-            return TierCuts { shapes: Vec::new(), has_more: false };
-        }
-        let (layout, links) = (&self.machines, self.links());
-        let is_of_one = |set: &[Link]| centre(set).is_some();
-        let grown = grow(layout, &links, |set| tier == Tier::All || is_of_one(set), MOST_SETS);
-        let mut sets = grown.sets;
-        sets.retain(|set| is_of_one(set) == (tier == Tier::Links));
-        let used = self.used_links();
-        // A set with a silent link most often does what it does without that link.
-        let silent = |set: &[Link]| set.iter().filter(|own| !used.contains(&classes(layout, **own))).count();
-        sets.sort_by_cached_key(|set| (silent(set), set.len()));
-        if tier == Tier::All {
-            return TierCuts {
-                shapes: sets.into_iter().map(Shape::Links).collect(),
-                has_more: grown.has_more,
-            };
-        }
-        let alone = (0..layout.0.len()).filter(|place| layout.class(*place) == *place).map(|place| {
-            canonical(layout, &links.iter().copied().filter(|link| has(*link, place)).collect::<Vec<_>>())
-        });
+    }
+
+    /// Returns the cuts of sites, then those that isolate a machine, then each other set of one machine's links.
+    fn cuts_of_tier_links(&self) -> TierCuts {
+        let links = self.links();
+        let Sets { mut sets, has_more } = grow(&self.machines, &links, is_of_one_machine, MOST_SETS);
+        self.sort_most_telling_first(&mut sets);
         let mut shapes = self.cuts_of_sites();
-        for set in alone.chain(sets).filter(|set| !set.is_empty()).map(Shape::Links) {
-            if !shapes.contains(&set) {
-                shapes.push(set);
+        for set in isolations(&self.machines, &links).into_iter().chain(sets) {
+            let shape = Shape::Links(set);
+            if shape != Shape::NO_CUT && !shapes.contains(&shape) {
+                shapes.push(shape);
             }
         }
-        TierCuts { shapes, has_more: grown.has_more }
+        TierCuts { shapes, has_more }
+    }
+
+    /// Returns the sets of links that have no machine in common.
+    fn cuts_of_tier_all(&self) -> TierCuts {
+        let Sets { mut sets, has_more } = grow(&self.machines, &self.links(), |_| true, MOST_SETS);
+        sets.retain(|set| !is_of_one_machine(set));
+        self.sort_most_telling_first(&mut sets);
+        TierCuts { shapes: sets.into_iter().map(Shape::Links).collect(), has_more }
+    }
+
+    /// Sorts sets by the number of their links on which netsplit saw no flow, and then by their size. A set with such a silent link most
+    /// often does what it does without that link.
+    fn sort_most_telling_first(&self, sets: &mut [Vec<Link>]) {
+        let used = self.used_links();
+        sets.sort_by_cached_key(|set| {
+            let silent = set.iter().filter(|link| !used.contains(&classes(&self.machines, **link)));
+            (silent.count(), set.len())
+        });
     }
 
     /// Drop comes first for all flows, because it is the usual fault.
@@ -124,17 +132,17 @@ impl Survey {
         let mut flows: BTreeSet<_> = self.flows.iter().map(|seen| seen.flow).collect();
         // Which node a client takes first is a matter of chance. It can be the leader, which is the first machine.
         for flow in flows.clone().into_iter().filter(|flow| flow.from == End::Client) {
-            if matches!(flow.to, End::Machine(place) if self.machines.0[place].role.is_replica()) {
+            if matches!(flow.to, End::Machine(index) if self.machines.0[index].role.is_replica()) {
                 flows.insert(Flow { to: End::Machine(0), ..flow });
             }
         }
         for flow in flows.clone() {
-            if let End::Machine(place) = flow.to
-                && self.machines.0[place].is_entered
+            if let End::Machine(index) = flow.to
+                && self.machines.0[index].is_entered
             {
                 flows.insert(Flow {
                     from: End::Everyone,
-                    to: End::Machine(self.machines.class(place)),
+                    to: End::Machine(self.machines.class(index)),
                     ..flow
                 });
             }
@@ -165,7 +173,7 @@ impl Survey {
     pub(super) fn links(&self) -> Vec<Link> {
         let (layout, used) = (&self.machines, self.used_links());
         let is_known =
-            |place: usize| layout.0[place].is_entered || used.iter().any(|it| has(*it, layout.class(place)));
+            |index: usize| layout.0[index].is_entered || used.iter().any(|it| has(*it, layout.class(index)));
         let mut links = layout.links();
         links.retain(|&(one, other)| {
             is_known(one) && is_known(other) && (layout.0[one].is_entered || layout.0[other].is_entered)
@@ -185,6 +193,22 @@ impl Survey {
     }
 }
 
+fn is_of_one_machine(set: &[Link]) -> bool {
+    centre(set).is_some()
+}
+
+/// Returns all `links` of each machine. The first of interchangeable machines stands for the others.
+fn isolations(layout: &Layout, links: &[Link]) -> Vec<Vec<Link>> {
+    let mut sets = Vec::new();
+    for machine in 0..layout.0.len() {
+        if layout.class(machine) == machine {
+            let set: Vec<_> = links.iter().copied().filter(|link| has(*link, machine)).collect();
+            sets.push(canonical(layout, &set));
+        }
+    }
+    sets
+}
+
 fn classes(layout: &Layout, (one, other): Link) -> Link {
     link(layout.class(one), layout.class(other))
 }
@@ -199,7 +223,7 @@ impl Layout {
     /// Returns the name of a flow's end, without a number.
     pub fn end_in_words(&self, end: End) -> String {
         match end {
-            End::Machine(place) => self.label(place),
+            End::Machine(index) => self.label(index),
             End::Client => "client".to_owned(),
             End::Outside(address) if address.is_ipv6() => format!("[{address}]"),
             End::Outside(address) => address.to_string(),
@@ -208,14 +232,14 @@ impl Layout {
     }
 
     /// Returns the label of a machine, with a number if the links have several that are interchangeable.
-    pub fn label_among(&self, place: usize, links: &[Link]) -> String {
-        let class = self.class(place);
+    pub fn label_among(&self, index: usize, links: &[Link]) -> String {
+        let class = self.class(index);
         let is_named = |other: &usize| self.class(*other) == class && links.iter().any(|it| has(*it, *other));
         if (0..self.0.len()).filter(is_named).count() < 2 {
-            return self.label(place);
+            return self.label(index);
         }
-        let role = self.0[place].role.name();
-        self.label(place).replacen(role, &format!("{role} {}", place - class + 1), 1)
+        let role = self.0[index].role.name();
+        self.label(index).replacen(role, &format!("{role} {}", index - class + 1), 1)
     }
 
     /// Names the other ends of one machine's links. Interchangeable ones are counted.
@@ -279,7 +303,7 @@ impl Shape {
 
     /// Returns the links that it cuts completely.
     pub fn links(&self, layout: &Layout) -> Vec<Link> {
-        let is_in = |place: usize, site: &String| layout.0[place].site.as_ref() == Some(site);
+        let is_in = |index: usize, site: &String| layout.0[index].site.as_ref() == Some(site);
         let mut links = layout.links();
         match self {
             Self::Flow(..) => links.clear(),
@@ -294,13 +318,13 @@ impl Shape {
     /// Returns whether it cuts a leader from all other machines.
     pub(super) fn isolates_leader(&self, layout: &Layout) -> bool {
         let links = self.links(layout);
-        let is_alone = |place| links.iter().filter(|link| has(**link, place)).count() + 1 == layout.0.len();
+        let is_alone = |index| links.iter().filter(|link| has(**link, index)).count() + 1 == layout.0.len();
         !links.is_empty()
             && layout
                 .0
                 .iter()
                 .enumerate()
-                .any(|(place, it)| it.role == MachineRole::Leader && is_alone(place))
+                .any(|(index, it)| it.role == MachineRole::Leader && is_alone(index))
     }
 
     /// Returns its name without its action, such as `leader ✂ proxy`.
@@ -309,7 +333,7 @@ impl Shape {
         let links = match self {
             Self::Flow(flow, _) => return flow.in_words(layout),
             Self::Site(site) => {
-                let others = survey.all_others(|place| layout.0[place].site.as_ref() == Some(site));
+                let others = survey.all_others(|index| layout.0[index].site.as_ref() == Some(site));
                 return format!("site {site} ✂ {others}");
             }
             Self::Sites(one, other) => return format!("site {one} ✂ site {other}"),
@@ -320,7 +344,7 @@ impl Shape {
             if links.len() == layout.links().len() {
                 return format!("each machine ✂ {}", survey.all_others(|_| true));
             }
-            let label = |place: &usize| layout.label_among(*place, links);
+            let label = |index: &usize| layout.label_among(*index, links);
             let each = links.iter().map(|(one, other)| format!("{} ✂ {}", label(one), label(other)));
             return each.collect::<Vec<_>>().join("; ");
         };
@@ -330,7 +354,7 @@ impl Shape {
             return format!(
                 "{} ✂ {}",
                 layout.label(own),
-                survey.all_others(|place| layout.class(place) == layout.class(own))
+                survey.all_others(|index| layout.class(index) == layout.class(own))
             );
         }
         format!("{} ✂ {}", layout.label(own), layout.counted(own, &others))

@@ -1,12 +1,18 @@
 //! Judges the loss of the leader under a cut, by the same loss without a cut.
+//!
+//! For example, the leader of three nodes fails without a cut, and clients cannot write for 20 s. That is the usual failover. The map
+//! then cuts the link between the two standbys, and takes the leader away again. The inventory accepts an outage of 15 s.
+//!
+//! - An outage of 24 s breaks that limit, but is no harm of the cut: it is at most a quarter longer than the usual one.
+//! - An outage of 26 s is the harm [`MapHarm::LongOutage`].
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{MapHarm, MapTrial, Outcome, Times, driver::has_several_writable_nodes, limits::LAST_WRITES};
-use crate::verdict::{Criterion, RunResult, StepDoes};
+use crate::verdict::{Criterion, RunResult, StepDoes, StepRecord};
 use netsplit_model::{accept::CountLimit, cluster::Inventory, events::Event};
-use netsplit_record::{FigureKind, Figures, View, by_group, in_order, zero};
+use netsplit_record::{FigureKind, Figures, View, Zero, by_group, in_order, zero};
 
 /// Asynchronous replication can lose the writes of this many seconds in any crash.
 const LAST_SECONDS: f64 = 1.0;
@@ -76,55 +82,84 @@ impl UsualFailover {
             let doubt = Some("the run ended before the loss of the leader".to_owned());
             return Outcome { doubt, ..Outcome::of(result, cluster, times, cut_inside) };
         };
-        let [calm, before, after] = views(events, [moments.first_fault_s, moments.loss_s, moments.healed_s]);
+        let views = Views::at(&moments, events);
         let takeover = Takeover {
-            successor: after.holder().filter(|node| Some(*node) != before.holder()).map(str::to_owned),
+            successor: views.successor().map(str::to_owned),
             successor_in_cut: None,
-            is_hidden: before.looks_like(&calm),
-            oldest_lost_s: result.losses.iter().map(|loss| moments.loss_s - loss.from_s).fold(0.0, f64::max),
+            is_hidden: views.before_loss.looks_like(&views.before_cut),
+            oldest_lost_s: moments.oldest_lost_s(&result),
         };
-        let are_the_last_writes = may_be_asynchronous(cluster, &result)
-            && !result.losses.is_empty()
-            && takeover.oldest_lost_s <= LAST_SECONDS
-            && result.losses.iter().all(|loss| loss.to_s <= moments.lost_s + LAST_SECONDS);
-        let lost = lost_writes(&result.figures);
-        let is_as_quick =
-            result.figures.outage.value.is_some_and(|outage_s| outage_s <= self.longest_outage_s());
-        let is_usual = |criterion: &Criterion<'_>, harm: MapHarm| {
-            let mut alike = self.0.iter().filter(|usual| usual.harm.contains(&harm));
-            match criterion {
-                Criterion::Figure(row) if row.is_about_lost_writes() => {
-                    are_the_last_writes
-                        || alike.any(|usual| loses_as_much(usual, lost, takeover.oldest_lost_s))
-                }
-                Criterion::Figure(row) if row.kind == FigureKind::Outage => {
-                    harm == MapHarm::LongOutage && is_as_quick
-                }
-                Criterion::Figure(row) => alike.any(|usual| has_as_much(usual, row.kind, row.figure.value)),
-                _ => self.was_seen() && alike.count() == self.0.len(),
-            }
+        let comparison = Comparison {
+            usual: self,
+            lost: LostWrites { count: lost_writes(&result.figures), oldest_s: takeover.oldest_lost_s },
+            could_any_crash_lose_them: may_be_asynchronous(cluster, &result)
+                && moments.are_only_last_writes_lost(&result),
+            outage_s: result.figures.outage.value,
         };
-        let early_s = match result.phases.first().zip(result.phases.last()) {
-            Some((first, end)) if moments.loss_s <= end.to_s => moments.loss_s - first.from_s,
-            _ => 0.0,
-        };
+        let stopped_before_s = moments.outage_before_loss_s(&result);
+        let is_usual = |criterion: &Criterion<'_>, harm| comparison.is_usual(criterion, harm);
         let mut outcome = Outcome::beyond(&is_usual, result, cluster, times, cut_inside);
-        if !outcome.harm.is_empty() && early_s > 2.0 * LAST_SECONDS {
-            outcome.reasons.insert(
-                0,
-                format!("In this run, writes had stopped {early_s:.0} s before the leader failed."),
-            );
-        }
-        if outcome.harm.is_empty() && before.holder() != calm.holder() {
-            outcome.doubt = Some("the cut alone had moved the lead in this run".to_owned());
-        } else if outcome.harm.is_empty() && takeover.successor.is_none() {
-            outcome.doubt.get_or_insert_with(|| "netsplit saw no other node take the lead".to_owned());
+        if outcome.harm.is_empty() {
+            outcome.doubt = views.doubt_of_a_harmless_run(outcome.doubt);
+        } else if stopped_before_s > 2.0 * LAST_SECONDS {
+            let reason =
+                format!("In this run, writes had stopped {stopped_before_s:.0} s before the leader failed.");
+            outcome.reasons.insert(0, reason);
         }
         Outcome { takeover: Some(takeover), ..outcome }
     }
+
+    /// Returns the runs that did this harm.
+    fn runs_with(&self, harm: MapHarm) -> impl Iterator<Item = &Outcome> {
+        self.0.iter().filter(move |outcome| outcome.harm.contains(&harm))
+    }
 }
 
-/// Where each node takes writes, a quorum acknowledges them, as in etcd.
+/// The facts of a run under a cut that decide which of its harms are usual.
+struct Comparison<'u> {
+    usual: &'u UsualFailover,
+    lost: LostWrites,
+    /// Whether replication may be asynchronous, and only the writes around the loss of the leader are gone.
+    could_any_crash_lose_them: bool,
+    outage_s: Option<f64>,
+}
+
+impl Comparison<'_> {
+    /// Returns whether the loss of the leader does about as much of this harm without a cut.
+    fn is_usual(&self, criterion: &Criterion<'_>, harm: MapHarm) -> bool {
+        let mut same_harm = self.usual.runs_with(harm);
+        let Criterion::Figure(row) = criterion else {
+            // A criterion such as the recovery has no amount to compare. Each run without a cut must have its harm.
+            return self.usual.was_seen() && same_harm.count() == self.usual.0.len();
+        };
+        if row.is_about_lost_writes() {
+            self.could_any_crash_lose_them || same_harm.any(|usual| loses_as_much(usual, self.lost))
+        } else if row.kind == FigureKind::Outage {
+            harm == MapHarm::LongOutage
+                && self.outage_s.is_some_and(|outage_s| outage_s <= self.usual.longest_outage_s())
+        } else {
+            same_harm.any(|usual| has_as_much(usual, row.kind, row.figure.value))
+        }
+    }
+}
+
+/// The acknowledged writes that a run has lost.
+#[derive(Clone, Copy)]
+struct LostWrites {
+    count: f64,
+    /// How long before the loss of the leader the oldest of them was acknowledged, in seconds.
+    oldest_s: f64,
+}
+
+impl LostWrites {
+    fn of(outcome: &Outcome) -> Self {
+        let oldest_s = outcome.takeover.as_ref().map_or(0.0, |takeover| takeover.oldest_lost_s);
+        Self { count: lost_writes(&outcome.figures), oldest_s }
+    }
+}
+
+/// Returns whether a leader may acknowledge a write that no other node has. Where each node takes writes, a quorum acknowledges them,
+/// as in etcd.
 fn may_be_asynchronous(cluster: &Inventory, result: &RunResult) -> bool {
     !has_several_writable_nodes(result)
         && cluster.setup().synchronous != Some(true)
@@ -139,58 +174,152 @@ pub fn lost_writes(figures: &Figures) -> f64 {
 
 /// Returns whether a run without a cut has lost about as many writes as this one, and had two primaries for about as long.
 pub(super) fn is_as_bad(usual: &Outcome, outcome: &Outcome) -> bool {
-    let oldest_s = outcome.takeover.as_ref().map_or(0.0, |takeover| takeover.oldest_lost_s);
     outcome.harm.iter().all(|harm| match harm {
         _ if !usual.harm.contains(harm) => false,
-        MapHarm::LostWrites => loses_as_much(usual, lost_writes(&outcome.figures), oldest_s),
+        MapHarm::LostWrites => loses_as_much(usual, LostWrites::of(outcome)),
         MapHarm::SplitBrain => has_as_much(usual, FigureKind::SplitBrain, outcome.figures.split_brain.value),
         _ => false,
     })
 }
 
-/// The old leader can lose many writes after the loss. They must not hide those that the cut had kept from the standbys.
-fn loses_as_much(usual: &Outcome, lost: f64, oldest_s: f64) -> bool {
-    let usual_oldest_s = usual.takeover.as_ref().map_or(0.0, |takeover| takeover.oldest_lost_s);
-    lost <= USUAL_SPREAD * lost_writes(&usual.figures) + f64::from(LAST_WRITES)
-        && oldest_s <= USUAL_SPREAD * usual_oldest_s + LAST_SECONDS
+/// Returns whether a run without a cut has lost about as many writes, and about as old ones. The old leader can lose many writes after
+/// its loss. By their count alone, they would hide the older writes that the cut had kept from the standbys.
+fn loses_as_much(usual: &Outcome, lost: LostWrites) -> bool {
+    let usual = LostWrites::of(usual);
+    lost.count <= USUAL_SPREAD * usual.count + f64::from(LAST_WRITES)
+        && lost.oldest_s <= USUAL_SPREAD * usual.oldest_s + LAST_SECONDS
 }
 
+/// Returns whether a run without a cut has about this value in a figure, or more.
 fn has_as_much(usual: &Outcome, kind: FigureKind, value: Option<f64>) -> bool {
-    let usual = usual.figures.all().find(|(own, _)| *own == kind).and_then(|(_, figure)| figure.value);
-    value.zip(usual).is_some_and(|(value, usual)| usual > 0.0 && value <= USUAL_SPREAD * usual + 1.0)
+    let Some((_, figure)) = usual.figures.all().find(|(other, _)| *other == kind) else { return false };
+    let (Some(value), Some(usual_value)) = (value, figure.value) else { return false };
+    usual_value > 0.0 && value <= USUAL_SPREAD * usual_value + 1.0
 }
 
-/// Seconds from the zero of a run.
+/// The moments of a run that takes the leader away, in seconds from its zero.
 #[expect(clippy::struct_field_names, reason = "`_s` is their unit")]
 struct Moments {
+    /// The beginning of the first fault. That is the cut, if the run has one.
     first_fault_s: f64,
-    /// The beginning and the end of the step that takes the leader away.
-    loss_s: f64,
-    lost_s: f64,
+    /// The beginning of the last fault, which takes the leader away.
+    loss_began_s: f64,
+    /// The end of that step.
+    loss_ended_s: f64,
+    /// The end of the last step under the faults.
     healed_s: f64,
 }
 
 impl Moments {
+    /// Reads the moments from the steps. `None` if the run had no fault, or ended within one of these steps.
     fn of(result: &RunResult) -> Option<Self> {
-        let steps =
-            result.steps.iter().take_while(|step| !matches!(step.does, None | Some(StepDoes::Revert)));
-        let faults = steps.clone().filter(|step| matches!(step.does, Some(StepDoes::Apply | StepDoes::Act)));
-        let (first, loss) = (faults.clone().next()?, faults.last()?);
+        let steps: Vec<_> = result.steps.iter().take_while(|step| !ends_the_faults(step)).collect();
+        let first_fault = steps.iter().find(|step| is_a_fault(step))?;
+        let loss = steps.iter().rfind(|step| is_a_fault(step))?;
         Some(Self {
-            first_fault_s: first.from_s,
-            loss_s: loss.from_s,
-            lost_s: loss.to_s?,
+            first_fault_s: first_fault.from_s,
+            loss_began_s: loss.from_s,
+            loss_ended_s: loss.to_s?,
             healed_s: steps.last()?.to_s?,
         })
     }
+
+    /// Returns how long before the loss of the leader the oldest lost write was acknowledged. 0 if no such write is lost.
+    fn oldest_lost_s(&self, result: &RunResult) -> f64 {
+        result.losses.iter().map(|writes| self.loss_began_s - writes.from_s).fold(0.0, f64::max)
+    }
+
+    /// Returns whether writes are lost, and all of them were acknowledged within [`LAST_SECONDS`] of the loss of the leader.
+    fn are_only_last_writes_lost(&self, result: &RunResult) -> bool {
+        !result.losses.is_empty()
+            && self.oldest_lost_s(result) <= LAST_SECONDS
+            && result.losses.iter().all(|writes| writes.to_s <= self.loss_ended_s + LAST_SECONDS)
+    }
+
+    /// Returns how long before the loss of the leader the longest outage began. It is 0 if that outage was over by then, and negative if
+    /// it began later.
+    fn outage_before_loss_s(&self, result: &RunResult) -> f64 {
+        match (result.phases.first(), result.phases.last()) {
+            (Some(first), Some(last)) if self.loss_began_s <= last.to_s => self.loss_began_s - first.from_s,
+            _ => 0.0,
+        }
+    }
 }
 
-/// Returns the cluster at these seconds of a run. With shards, it is the first one, whose leader the map takes away.
-fn views(events: &[Event], seconds: [f64; 3]) -> [View; 3] {
-    let (groups, zero) = (by_group(events), zero(events));
-    let ordered = groups.first().map(|group| in_order(&group.events)).unwrap_or_default();
-    seconds.map(|at_s| {
-        let is_earlier = |event: &&Event| zero.is_some_and(|zero| zero.seconds(event.boot_ns) < at_s);
-        View::after(ordered.iter().copied().take_while(is_earlier))
-    })
+fn is_a_fault(step: &StepRecord) -> bool {
+    matches!(step.does, Some(StepDoes::Apply | StepDoes::Act))
+}
+
+/// Returns whether a step is a revert, or one that the run has added after those of its scenario.
+fn ends_the_faults(step: &StepRecord) -> bool {
+    matches!(step.does, None | Some(StepDoes::Revert))
+}
+
+/// The cluster at the [`Moments`] of a run. With shards, it is the first one, whose leader the map takes away.
+struct Views {
+    before_cut: View,
+    before_loss: View,
+    at_healing: View,
+}
+
+impl Views {
+    fn at(moments: &Moments, events: &[Event]) -> Self {
+        let (groups, zero) = (by_group(events), zero(events));
+        let ordered = groups.first().map(|group| in_order(&group.events)).unwrap_or_default();
+        Self {
+            before_cut: view_before(moments.first_fault_s, &ordered, zero),
+            before_loss: view_before(moments.loss_began_s, &ordered, zero),
+            at_healing: view_before(moments.healed_s, &ordered, zero),
+        }
+    }
+
+    /// Returns the node that led when the faults ended, unless it had led before the loss, too.
+    fn successor(&self) -> Option<&str> {
+        self.at_healing.holder().filter(|node| Some(*node) != self.before_loss.holder())
+    }
+
+    /// Returns why a run without harm does not show that a failover works under its cut. `doubt` is what its figures leave open.
+    fn doubt_of_a_harmless_run(&self, doubt: Option<String>) -> Option<String> {
+        if self.before_loss.holder() != self.before_cut.holder() {
+            return Some("the cut alone had moved the lead in this run".to_owned());
+        }
+        if doubt.is_none() && self.successor().is_none() {
+            return Some("netsplit saw no other node take the lead".to_owned());
+        }
+        doubt
+    }
+}
+
+/// Returns the cluster just before this second of a run. The view is empty if the run has no zero.
+fn view_before(at_s: f64, ordered: &[&Event], zero: Option<Zero>) -> View {
+    let is_earlier = |event: &&Event| zero.is_some_and(|zero| zero.seconds(event.boot_ns) < at_s);
+    View::after(ordered.iter().copied().take_while(is_earlier))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::map::tests::{patroni, run_with_an_outage};
+
+    #[test]
+    fn an_outage_is_usual_up_to_a_quarter_longer_than_without_a_cut() {
+        let cluster = patroni();
+        let times = Times::of(&cluster, None);
+        let usual = UsualFailover(vec![Outcome::of(run_with_an_outage(20.0, 15.0), &cluster, times, None)]);
+        let harm_of = |outage_s: f64| {
+            let mut result = run_with_an_outage(outage_s, 15.0);
+            result.steps = vec![StepRecord {
+                index: 0,
+                what: "power off".to_owned(),
+                does: Some(StepDoes::Act),
+                from_s: 0.0,
+                to_s: Some(0.1),
+                error: None,
+                action: None,
+            }];
+            usual.judge(result, &[], &cluster, times, None).harm
+        };
+        assert!(harm_of(24.0).is_empty());
+        assert_eq!(harm_of(26.0), [MapHarm::LongOutage]);
+    }
 }

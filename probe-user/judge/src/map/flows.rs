@@ -73,22 +73,22 @@ impl Flow {
 
     /// Returns the flow between the first machines of the same classes.
     pub(super) fn representative(self, layout: &Layout) -> Self {
-        let first = |end| if let End::Machine(place) = end { End::Machine(layout.class(place)) } else { end };
+        let first = |end| if let End::Machine(index) = end { End::Machine(layout.class(index)) } else { end };
         let (from, mut to) = (first(self.from), first(self.to));
-        if let End::Machine(place) = to
+        if let End::Machine(index) = to
             && from == to
             && !self.is_on_lo()
         {
-            to = End::Machine(place + 1);
+            to = End::Machine(index + 1);
         }
         Self { to, from, ..self }
     }
 
-    /// Returns the flow if two machines swap their places.
+    /// Returns the flow if two machines swap their indices.
     fn swapped(self, (one, other): (usize, usize)) -> Self {
         let swap = |end| match end {
-            End::Machine(place) if place == one => End::Machine(other),
-            End::Machine(place) if place == other => End::Machine(one),
+            End::Machine(index) if index == one => End::Machine(other),
+            End::Machine(index) if index == other => End::Machine(one),
             end => end,
         };
         Self { to: swap(self.to), from: swap(self.from), ..self }
@@ -112,9 +112,9 @@ pub(super) enum Phase {
 pub(super) struct Flows<'f> {
     cluster: &'f Inventory,
     layout: &'f Layout,
-    /// The addresses that the inventory has, each with the place of its machine.
+    /// The addresses that the inventory has, each with the index of its machine.
     addresses: Vec<(IpAddr, usize)>,
-    /// The places of the first leader and of its successor, if there was a failover.
+    /// The indices of the first leader and of its successor, if there was a failover.
     successors: Option<(usize, usize)>,
     seen: Vec<SeenFlow>,
 }
@@ -123,9 +123,9 @@ impl<'f> Flows<'f> {
     pub(super) fn new(cluster: &'f Inventory, layout: &'f Layout, new_leader: Option<&str>) -> Self {
         let each = layout.0.iter().enumerate();
         let addresses = each
-            .flat_map(|(place, machine)| machine.addresses(cluster).into_iter().map(move |own| (own, place)));
-        let old = layout.leader().and_then(|leader| layout.place(&leader.name));
-        let successors = old.zip(new_leader.and_then(|name| layout.place(name)));
+            .flat_map(|(index, machine)| machine.addresses(cluster).into_iter().map(move |own| (own, index)));
+        let old = layout.leader().and_then(|leader| layout.index_of(&leader.name));
+        let successors = old.zip(new_leader.and_then(|name| layout.index_of(name)));
         Self { cluster, layout, addresses: addresses.collect(), successors, seen: Vec::new() }
     }
 
@@ -198,9 +198,9 @@ impl<'f> Flows<'f> {
             }
         }
         let mut tags = BTreeMap::<_, Vec<_>>::new();
-        for (place, machine) in self.layout.0.iter().enumerate() {
+        for (index, machine) in self.layout.0.iter().enumerate() {
             let alike = || (0..ports.len()).filter(|other| self.layout.0[*other].is_like(machine));
-            for port in ports[place].iter().filter(|port| alike().any(|other| !ports[other].contains(port))) {
+            for port in ports[index].iter().filter(|port| alike().any(|other| !ports[other].contains(port))) {
                 tags.entry(machine.name.clone()).or_default().push(format!("uses {port}"));
             }
         }
@@ -228,7 +228,7 @@ impl<'f> Flows<'f> {
     }
 
     fn flow(&self, connection: &Connection, all: &[Connection]) -> Option<Flow> {
-        let own = End::Machine(self.layout.place(&connection.machine)?);
+        let own = End::Machine(self.layout.index_of(&connection.machine)?);
         if connection.transport == Transport::Vrrp {
             return self.vrrp_flow(connection, all);
         }
@@ -250,7 +250,7 @@ impl<'f> Flows<'f> {
     /// No role decides which machine advertises, so each has one flow for both directions. Every machine of a network hears the routers'
     /// advertisements, too. So the sender must be a machine of the cluster, and the receiver of its kind.
     fn vrrp_flow(&self, connection: &Connection, all: &[Connection]) -> Option<Flow> {
-        let own = self.layout.place(&connection.machine)?;
+        let own = self.layout.index_of(&connection.machine)?;
         let End::Machine(sender) = self.machine_at(connection.from, all)? else { return None };
         let (own_role, of_sender) = (self.layout.0[own].role, self.layout.0[sender].role);
         let is_of_its_kind = own_role == of_sender || own_role.is_node() && of_sender.is_node();
@@ -268,8 +268,8 @@ impl<'f> Flows<'f> {
             Side::Client | Side::Both => other.from == address,
             Side::Server => other.to.ip() == address,
         };
-        let named = self.addresses.iter().find(|(own, _)| *own == address).map(|(_, place)| *place);
-        named.or_else(|| self.layout.place(&all.iter().find(is_own)?.machine)).map(End::Machine)
+        let named = self.addresses.iter().find(|(own, _)| *own == address).map(|(_, index)| *index);
+        named.or_else(|| self.layout.index_of(&all.iter().find(is_own)?.machine)).map(End::Machine)
     }
 
     /// Returns whether netsplit's observers can have made a flow while its clients worked. Those of a system with commands do not run then.
@@ -279,13 +279,13 @@ impl<'f> Flows<'f> {
             return false;
         }
         let has_observers = cluster.profile().knows(Server::Postgres);
-        if let End::Machine(place) = flow.from {
-            let machine = cluster.machine(&self.layout.0[place].name).map(|machine| &machine.transport);
+        if let End::Machine(index) = flow.from {
+            let machine = cluster.machine(&self.layout.0[index].name).map(|machine| &machine.transport);
             return machine == Some(cluster.written_from())
                 || has_observers && (flow.is_on_lo() || machine == Some(cluster.observed_from()));
         }
         // Without a load balancer, the clients share only the ports of PostgreSQL and of a pooler with the observers.
-        let is_on_a_node = matches!(flow.to, End::Machine(place) if self.layout.0[place].role.is_node());
+        let is_on_a_node = matches!(flow.to, End::Machine(index) if self.layout.0[index].role.is_node());
         let is_of_store = |endpoint: &String| endpoint.contains(&format!(":{}", flow.port));
         let is_watched = cluster.haproxy.is_some()
             || cluster.nodes.iter().any(|node| node.rest_port == flow.port)

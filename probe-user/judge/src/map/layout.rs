@@ -16,6 +16,9 @@ const STORE_LEADER: &str = "etcd leader";
 /// The name of Kubernetes' API server. It has several addresses, and is one machine.
 const API_SERVER: &str = "@dcs";
 
+/// The index of a machine in a [`Layout`], from 0.
+pub(super) type MachineIndex = usize;
+
 /// The machines of a cluster at one moment. Interchangeable ones stand side by side.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -156,17 +159,17 @@ impl Layout {
         self
     }
 
-    /// Returns the place of the first machine that is interchangeable with this one.
-    pub fn class(&self, place: usize) -> usize {
-        self.0.iter().position(|other| other.is_like(&self.0[place])).unwrap_or(place)
+    /// Returns the index of the first machine that is interchangeable with this one.
+    pub fn class(&self, index: usize) -> usize {
+        self.0.iter().position(|other| other.is_like(&self.0[index])).unwrap_or(index)
     }
 
-    /// Returns whether the machine in each place is interchangeable with the one in that place of the other layout.
+    /// Returns whether the machine at each index is interchangeable with the one at that index of the other layout.
     pub(super) fn is_like(&self, other: &Self) -> bool {
         self.0.len() == other.0.len() && self.0.iter().zip(&other.0).all(|(own, other)| own.is_like(other))
     }
 
-    pub(super) fn place(&self, name: &str) -> Option<usize> {
+    pub(super) fn index_of(&self, name: &str) -> Option<usize> {
         self.0.iter().position(|machine| machine.name == name)
     }
 
@@ -176,10 +179,10 @@ impl Layout {
 
     /// Returns a standby whose promotion would make this layout like the wanted one.
     pub(super) fn successor_for(&self, wanted: &Self) -> Option<&Machine> {
-        let leader = self.place(&self.leader()?.name)?;
-        let fits = |(place, machine): &(usize, &Machine)| {
+        let leader = self.index_of(&self.leader()?.name)?;
+        let fits = |(index, machine): &(usize, &Machine)| {
             let mut then = self.clone();
-            (then.0[leader].role, then.0[*place].role) = (machine.role, MachineRole::Leader);
+            (then.0[leader].role, then.0[*index].role) = (machine.role, MachineRole::Leader);
             then.0.sort();
             machine.role.is_replica() && then.is_like(wanted)
         };
@@ -210,8 +213,8 @@ impl Layout {
     }
 
     /// Returns the role of a machine, and what tells it from others with that role, such as `standby (site b)`.
-    pub fn label(&self, place: usize) -> String {
-        let machine = &self.0[place];
+    pub fn label(&self, index: usize) -> String {
+        let machine = &self.0[index];
         let others = || self.0.iter().filter(|other| other.role.name() == machine.role.name());
         let mut marks = Vec::new();
         if others().any(|other| other.site != machine.site) {

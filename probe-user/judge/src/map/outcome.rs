@@ -1,18 +1,20 @@
 //! What a run of a map showed: its harms, or that the cluster survived, or why that is unknown.
+//!
+//! For example, a run cuts the leader of three nodes from both others for 40 s. A standby leads after 22 s, and clients can write
+//! again after 25 s. The limit of an outage is 20 s. The outcome has a failover, and the harm [`MapHarm::LongOutage`].
+//!
+//! If the cut ends after 21 s, the same outage is [`MapHarm::OutageUntilHealed`], and the failover is a late one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::{Takeover, Times, limits};
-use crate::{
-    hunt::sentence,
-    verdict::{Criterion, RunResult, StepDoes, figures::all_rows},
-};
-use netsplit_causes::{Advice, Cause, Phase, Subject};
+use super::{Takeover, Times, limits, reasons::Explanation};
+use crate::verdict::{Criterion, RunResult, StepDoes, figures::all_rows};
+use netsplit_causes::Advice;
 use netsplit_model::{accept::Limit, cluster::Inventory, events::Watched};
-use netsplit_record::{Accepted, FigureKind, Figures, OutageEnd, Severity, WRITE_PAUSE};
+use netsplit_record::{Accepted, Figures, OutageEnd, Severity, WRITE_PAUSE};
 
 /// The kinds of harm, the worst first. All verbs have this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
@@ -96,6 +98,9 @@ pub struct Outcome {
     pub usual_harm: Vec<MapHarm>,
 }
 
+/// A test whether the loss of the leader does the harm of a criterion also without a cut.
+type IsUsual<'a> = dyn Fn(&Criterion<'_>, MapHarm) -> bool + 'a;
+
 impl Outcome {
     /// Returns what a run with a verdict showed. The run had the limits of `times`. The cut was on the `lo` of the machine `cut_inside`, so
     /// that it hit the client there itself.
@@ -103,80 +108,34 @@ impl Outcome {
         Self::beyond(&|_, _| false, result, cluster, times, cut_inside)
     }
 
-    /// Does the same without the harm that `is_usual`.
+    /// Returns what a run showed, as [`Self::of`] does, but leaves out each harm that `is_usual`.
     pub(super) fn beyond(
-        is_usual: &dyn Fn(&Criterion<'_>, MapHarm) -> bool,
+        is_usual: &IsUsual<'_>,
         mut result: RunResult,
         cluster: &Inventory,
         times: Times,
         cut_inside: Option<&str>,
     ) -> Self {
-        for (kind, most) in limits::of_other_figures(cluster, times) {
-            result.figures.limit_by_default(kind, most);
-        }
-        if Limit::STRANDED.in_force(&cluster.accept).is_none() {
-            judge_places(&mut result, cut_inside);
-        }
-        let (result, figures) = (&result, &result.figures);
-        let revert = result.steps.iter().find(|step| step.does == Some(StepDoes::Revert));
-        let outage_reaches_the_end = match (revert, result.phases.first().zip(result.phases.last())) {
-            _ if let Some(application) = figures.failed_application() => {
-                application.end.as_ref().is_some_and(OutageEnd::needed_help) && !application.is_down()
-            }
-            (Some(revert), Some((first, last))) => first.from_s < revert.from_s && revert.from_s <= last.to_s,
-            _ => figures.outage.at_least && figures.outage.accepted == Accepted::No,
-        };
-        let until_healed = figures.outage.accepted == Accepted::No && outage_reaches_the_end;
-        let nearest = |criterion: &Criterion<'_>| MapHarm::of(criterion.severity(), until_healed);
-        let (usual, broken): (Vec<_>, Vec<_>) =
-            result.harm().into_iter().partition(|criterion| is_usual(criterion, nearest(criterion)));
-        // A map also shows the lost writes and the split brain that the inventory accepts.
-        let has_lost = figures.uncounted.iter().any(|client| client.lost_writes > 0);
-        let damage =
-            all_rows(figures).filter(|row| row.needs_reason() || row.is_about_lost_writes() && has_lost);
-        let mut shown: Vec<_> = damage.map(Criterion::Figure).chain(broken.iter().copied()).collect();
-        let excused = shown.extract_if(.., |criterion| is_usual(criterion, nearest(criterion)));
-        let usual_harm: BTreeSet<_> = excused.map(|criterion| nearest(&criterion)).collect();
-        shown.sort_by_key(nearest);
-        let harm = Vec::from_iter(shown.iter().map(nearest).collect::<BTreeSet<_>>());
-        let is_idle =
-            !result.cuts.is_empty() && result.cuts.iter().all(|rule| rule.packets == rule.of_probes);
-        let (mut reasons, mut advice) = (Vec::new(), Vec::<Advice>::new());
-        for (because, changes) in shown.iter().flat_map(|criterion| explain(criterion, result)) {
-            if !reasons.contains(&because) {
-                reasons.push(because);
-            }
-            for change in changes {
-                if advice.iter().all(|known| known.setting != change.setting) {
-                    advice.push(change);
-                }
-            }
-        }
-        let doubt = if !broken.is_empty() {
-            other_cause(&harm, result, is_idle)
-        } else if usual.is_empty() || !result.is_valid() {
-            result.doubt()
-        } else {
-            result.unknowns()
-        };
-        let is_late =
-            |harm: &MapHarm| revert.is_some_and(|revert| began_s(*harm, result) >= Some(revert.from_s));
+        apply_limits_of_the_map(&mut result, cluster, times, cut_inside);
+        let findings = Findings::of(&result, is_usual);
+        let harm = findings.harm();
+        let Explanation { reasons, advice } = Explanation::of(findings.shown.values().flatten(), &result);
+        let late_harm = harm.iter().filter(|harm| is_after_healing(began_s(**harm, &result), &result));
         Self {
-            doubt,
-            after_healing: harm.iter().copied().filter(is_late).collect(),
-            opened_by: Vec::new(),
-            takeover: None,
-            usual_harm: Vec::from_iter(usual_harm),
-            has_late_failover: revert
-                .is_some_and(|revert| result.metrics.new_leader_s >= Some(revert.from_s)),
-            is_accepted: broken.iter().all(|criterion| limits::accepts(&cluster.accept, criterion)),
-            has_failover: result.metrics.new_leader_s.is_some(),
-            is_idle,
+            after_healing: late_harm.copied().collect(),
             harm,
-            outage_reaches_the_end,
-            figures: figures.clone(),
+            doubt: findings.doubt(&result),
+            is_accepted: findings.broken.iter().all(|criterion| limits::accepts(&cluster.accept, criterion)),
+            has_failover: result.metrics.new_leader_s.is_some(),
+            has_late_failover: is_after_healing(result.metrics.new_leader_s, &result),
+            is_idle: is_idle(&result),
+            outage_reaches_the_end: outage_reaches_the_end(&result),
+            figures: result.figures.clone(),
             reasons,
             advice,
+            opened_by: Vec::new(),
+            takeover: None,
+            usual_harm: findings.usual_damage.into_iter().collect(),
         }
     }
 
@@ -205,6 +164,117 @@ impl Outcome {
     }
 }
 
+/// The criteria of a run that show harm, divided into usual harm and the harm of the cut.
+#[derive(Default)]
+struct Findings<'r> {
+    /// The criteria that show each harm of the cut: first the [damage], then the broken ones.
+    shown: BTreeMap<MapHarm, Vec<Criterion<'r>>>,
+    /// The broken criteria whose harm is not usual.
+    broken: Vec<Criterion<'r>>,
+    /// Whether usual harm has broken a criterion.
+    has_usual_breach: bool,
+    /// The harms of the [damage] that is usual.
+    usual_damage: BTreeSet<MapHarm>,
+}
+
+impl<'r> Findings<'r> {
+    fn of(result: &'r RunResult, is_usual: &IsUsual<'_>) -> Self {
+        let until_healed = result.figures.outage.accepted == Accepted::No && outage_reaches_the_end(result);
+        let mut findings = Self::default();
+        for criterion in damage(&result.figures) {
+            let harm = MapHarm::of(criterion.severity(), until_healed);
+            if is_usual(&criterion, harm) {
+                findings.usual_damage.insert(harm);
+            } else {
+                findings.shown.entry(harm).or_default().push(criterion);
+            }
+        }
+        for criterion in result.harm() {
+            let harm = MapHarm::of(criterion.severity(), until_healed);
+            if is_usual(&criterion, harm) {
+                findings.has_usual_breach = true;
+            } else {
+                findings.shown.entry(harm).or_default().push(criterion);
+                findings.broken.push(criterion);
+            }
+        }
+        findings
+    }
+
+    /// Returns the harms of the cut, the worst first.
+    fn harm(&self) -> Vec<MapHarm> {
+        self.shown.keys().copied().collect()
+    }
+
+    /// Returns why the run does not show what its cut does. `None` if it shows that.
+    fn doubt(&self, result: &RunResult) -> Option<String> {
+        if !self.broken.is_empty() {
+            return other_cause(&self.harm(), result, is_idle(result));
+        }
+        if self.has_usual_breach && result.is_valid() {
+            // Usual harm can fail the run. That verdict is no reason for doubt.
+            return result.unknowns();
+        }
+        result.doubt()
+    }
+}
+
+/// Returns the figures that a map shows even if the inventory accepts them, such as lost writes and a split brain.
+fn damage(figures: &Figures) -> impl Iterator<Item = Criterion<'_>> {
+    let have_uncounted_lost = figures.uncounted.iter().any(|client| client.lost_writes > 0);
+    all_rows(figures)
+        .filter(move |row| row.needs_reason() || (row.is_about_lost_writes() && have_uncounted_lost))
+        .map(Criterion::Figure)
+}
+
+/// Judges the figures for which only a map has a limit.
+fn apply_limits_of_the_map(
+    result: &mut RunResult,
+    cluster: &Inventory,
+    times: Times,
+    cut_inside: Option<&str>,
+) {
+    for (kind, most) in limits::of_other_figures(cluster, times) {
+        result.figures.limit_by_default(kind, most);
+    }
+    if Limit::STRANDED.in_force(&cluster.accept).is_none() {
+        judge_places(result, cut_inside);
+    }
+}
+
+/// Returns whether the run had a cut that only netsplit's own probes met.
+fn is_idle(result: &RunResult) -> bool {
+    !result.cuts.is_empty() && result.cuts.iter().all(|rule| rule.packets == rule.of_probes)
+}
+
+/// Returns the second at which the run began to revert its cut. `None` if it had no such step.
+fn healing_s(result: &RunResult) -> Option<f64> {
+    let revert = result.steps.iter().find(|step| step.does == Some(StepDoes::Revert))?;
+    Some(revert.from_s)
+}
+
+/// Returns whether the cut had ended at this second. An unknown second counts as one under the cut.
+fn is_after_healing(at_s: Option<f64>, result: &RunResult) -> bool {
+    match (at_s, healing_s(result)) {
+        (Some(at_s), Some(healing_s)) => at_s >= healing_s,
+        _ => false,
+    }
+}
+
+/// Returns whether the longest outage lasted when the cut ended.
+fn outage_reaches_the_end(result: &RunResult) -> bool {
+    let figures = &result.figures;
+    if let Some(application) = figures.failed_application() {
+        return application.end.as_ref().is_some_and(OutageEnd::needed_help) && !application.is_down();
+    }
+    if let Some(healing_s) = healing_s(result)
+        && let (Some(first), Some(last)) = (result.phases.first(), result.phases.last())
+    {
+        return first.from_s < healing_s && healing_s <= last.to_s;
+    }
+    figures.outage.at_least && figures.outage.accepted == Accepted::No
+}
+
 /// Returns the earliest second at which a harm can have begun, if that is known.
 fn began_s(harm: MapHarm, result: &RunResult) -> Option<f64> {
     let metrics = &result.metrics;
@@ -228,7 +298,8 @@ fn judge_places(result: &mut RunResult, cut_inside: Option<&str>) {
     let Some(figure) = &mut result.figures.stranded else { return };
     let stranded = result.figures.places.iter().filter(|place| place.stranded > 0.0);
     let (hit, others): (Vec<_>, Vec<_>) = stranded.partition(|place| Some(&*place.name) == cut_inside);
-    if !hit.is_empty() && others.iter().all(|place| Some(place.stranded) <= figure.limit) {
+    let are_others_within_limit = others.iter().all(|place| Some(place.stranded) <= figure.limit);
+    if !hit.is_empty() && are_others_within_limit {
         figure.accepted = if has_gap { Accepted::Unknown } else { Accepted::Yes };
     } else if !others.is_empty() && figure.at_least && !has_gap {
         // A place that is stranded when the cut ends would stay so.
@@ -258,80 +329,14 @@ fn has_gap_of_a_client(result: &RunResult) -> bool {
     result.grounds.gaps.iter().flat_map(|gap| &gap.of).any(|of| matches!(of, Watched::Client(_)))
 }
 
-/// Returns what the run's account says of a harm: each reason, with the settings that would change it.
-fn explain(broken: &Criterion<'_>, result: &RunResult) -> Vec<(String, Vec<Advice>)> {
-    let in_words = |it: &Cause| (format!("{} {}", it.what, it.because), Vec::from_iter(it.change.clone()));
-    let about = |subject| -> Vec<_> {
-        let causes = result.causes.iter().filter(|cause| cause.about == subject).take(1);
-        causes.map(in_words).collect()
-    };
-    let plain = |text: String| vec![(sentence(text) + ".", Vec::new())];
-    let figures = &result.figures;
-    let row = match broken {
-        Criterion::Figure(row) => row,
-        Criterion::Recovery => {
-            return [plain(result.grounds.recovery.said.clone()), about(Subject::Recovery)].concat();
-        }
-        Criterion::NothingLeftBehind | Criterion::FaultLasted => {
-            return result
-                .left_behind
-                .iter()
-                .flat_map(|left| plain(format!("left behind: {left}")))
-                .collect();
-        }
-    };
-    match row.kind {
-        FigureKind::LostWrites
-            if let Some(loss) =
-                result.losses.iter().max_by_key(|loss| loss.clients.values().sum::<u64>()) =>
-        {
-            vec![(format!("Acknowledged writes were lost. {}", loss.because), loss.changes.clone())]
-        }
-        FigureKind::SplitBrain => about(Subject::SplitBrain),
-        FigureKind::Unreplicated => about(Subject::Replication),
-        FigureKind::ReadOutage => about(Subject::Reads),
-        FigureKind::Outage if let Some(application) = figures.failed_application() => {
-            let causes = result.causes.iter().filter(|cause| cause.about == Subject::Application);
-            [(format!("{application}."), Vec::new())].into_iter().chain(causes.map(in_words)).collect()
-        }
-        FigureKind::Outage | FigureKind::Outages | FigureKind::TotalOutage => {
-            // After the loss of a leader, the longest phase can be the usual wait. So one that lasts towards the limit comes first.
-            let until_s = result.phases.first().map_or(0.0, |first| first.from_s)
-                + 0.75 * row.figure.limit.unwrap_or_default();
-            let length = |phase: &Phase| phase.to_s - phase.from_s;
-            let late = result
-                .phases
-                .iter()
-                .filter(|phase| phase.to_s > until_s)
-                .max_by(|a, b| length(a).total_cmp(&length(b)));
-            let longest =
-                late.or_else(|| result.phases.iter().max_by(|a, b| length(a).total_cmp(&length(b))));
-            let mut reasons =
-                Vec::from_iter(longest.map(|phase| (phase.because.clone(), phase.changes.clone())));
-            // The setting can be that of what began the outage, and not of its longest phase.
-            let is_new = |change: &Advice| longest.is_none_or(|phase| !phase.changes.contains(change));
-            let first =
-                result.causes.iter().find(|it| it.about == Subject::Outage && it.change.iter().any(is_new));
-            reasons.splice(..0, first.map(in_words));
-            reasons
-        }
-        FigureKind::Stranded => {
-            let stranded = figures.places.iter().filter(|place| place.stranded > 0.0);
-            let names: Vec<_> =
-                stranded.map(|place| format!("at {} for {:.0} s", place.name, place.stranded)).collect();
-            plain(format!(
-                "In this run, clients could not write {}, while those elsewhere could",
-                names.join(", ")
-            ))
-        }
-        _ => plain(format!("{}: {} ({})", row.name, row.value(), row.figure.rests_on)),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::events::{Checkpoint, GapCause};
+    use crate::{
+        map::tests::{patroni, run_with_an_outage},
+        verdict::StepRecord,
+    };
+    use netsplit_model::events::GapCause;
     use netsplit_record::{app, story::Story};
     use netsplit_scenario::Scenario;
 
@@ -345,21 +350,28 @@ mod tests {
     }
 
     #[test]
-    fn no_limit_lets_a_map_accept_an_application_that_stays_down() {
-        let scenario = Scenario::parse(
-            "s.toml",
-            "s",
-            "title = 't'\nexpect = []\n[[step]]\nwait = '1s'\n[accept]\noutage = 'any'",
-        )
-        .unwrap();
-        let story = Story::failover().application().probing(-8.0, 0.3, None).probing(0.5, 57.0, Some("500"));
-        let story = story.checked(40.4, Checkpoint::PutBack).checked(57.0, Checkpoint::End);
-        let result = RunResult::of("1", &scenario, &story.events);
-        let outage = result.assessment().judged(Accepted::No)[0];
-        assert!(!limits::accepts(&scenario.accept, &outage));
-        let reasons = explain(&outage, &result);
-        assert_eq!(reasons[0].0, "shop had not come back by the end.");
-        assert_eq!(reasons[1].1[0].setting, "shop");
+    fn an_outage_has_the_worse_harm_if_it_lasts_until_the_cut_ends() {
+        let cluster = patroni();
+        let healed_at = |from_s| {
+            let mut result = run_with_an_outage(25.0, 20.0);
+            result.metrics.new_leader_s = Some(22.0);
+            result.steps = vec![StepRecord {
+                index: 0,
+                what: "revert".to_owned(),
+                does: Some(StepDoes::Revert),
+                from_s,
+                to_s: Some(from_s),
+                error: None,
+                action: None,
+            }];
+            Outcome::of(result, &cluster, Times::of(&cluster, None), None)
+        };
+        let long_cut = healed_at(40.0);
+        assert_eq!(long_cut.harm, [MapHarm::LongOutage]);
+        assert!(long_cut.fails_over_under_the_cut());
+        let short_cut = healed_at(21.0);
+        assert_eq!(short_cut.harm, [MapHarm::OutageUntilHealed]);
+        assert!(short_cut.has_late_failover);
     }
 
     #[test]

@@ -157,8 +157,8 @@ impl PolicyRun<'_> {
         let enforcing = self.policy.rules.iter().flat_map(|rule| rule.node.entries());
         enforcing.chain(self.policy.roles()).find_map(|role| match role {
             Role::AnyReplica | Role::OtherReplica => Some(role.clone()),
-            Role::NthReplica(place) => {
-                [Role::AnyReplica, Role::OtherReplica].into_iter().nth(usize::from(place.get() - 1))
+            Role::NthReplica(number) => {
+                [Role::AnyReplica, Role::OtherReplica].into_iter().nth(usize::from(number.get() - 1))
             }
             Role::Name(name) if self.cluster.node(name).is_some() && self.leader != Some(name) => {
                 Some(role.clone())

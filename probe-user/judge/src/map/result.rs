@@ -10,9 +10,10 @@ use super::{
     End, Layout, LeaderLoss, MapHarm, MapJournalEntry, MapTrial, Outcome, SeenFlow, Shape, Survey, Tier,
     Times,
     journal::{last_settings, surveyed},
-    runs::{Runs, Winner},
+    runs::Runs,
     search::Search,
     sets::contains,
+    winners::Winner,
 };
 use crate::hunt::CutAction;
 use netsplit_model::events::Environment;
@@ -125,11 +126,11 @@ impl NextFailover {
             (&survey.machines, runs.decided().flat_map(|outcome| &outcome.takeover));
         let label = |winner| match (winner, shape) {
             (Winner::Spared, _) => "node outside the cut".to_owned(),
-            (Winner::Cut(place), Shape::Flow(flow, _)) if flow.to != End::Machine(place) => {
-                format!("{} that connects", layout.label(place))
+            (Winner::Cut(index), Shape::Flow(flow, _)) if flow.to != End::Machine(index) => {
+                format!("{} that connects", layout.label(index))
             }
-            (Winner::Cut(place), Shape::Flow(..)) => format!("{} with the port", layout.label(place)),
-            (Winner::Cut(place), _) => format!("cut {}", layout.label_among(place, &shape.links(layout))),
+            (Winner::Cut(index), Shape::Flow(..)) => format!("{} with the port", layout.label(index)),
+            (Winner::Cut(index), _) => format!("cut {}", layout.label_among(index, &shape.links(layout))),
         };
         Self {
             is_hidden: runs.has_harm() && takeovers.all(|takeover| takeover.is_hidden),
@@ -218,7 +219,7 @@ impl CutResult {
     fn of(tier: Tier, number: usize, shape: &Shape, runs: &Runs, survey: &Survey) -> Self {
         let layout = &survey.machines;
         let role = |end| match end {
-            End::Machine(place) => layout.0[place].role.name().to_owned(),
+            End::Machine(index) => layout.0[index].role.name().to_owned(),
             End::Outside(address) => address.to_string(),
             other => layout.end_in_words(other),
         };
@@ -284,12 +285,12 @@ fn mark_smallest(cuts: &mut [CutResult], layout: &Layout) {
     let harmful =
         cuts.iter().enumerate().filter(|(_, cut)| cut.tier != Tier::Flows && !cut.harms().is_empty());
     let harmful: Vec<_> =
-        harmful.map(|(place, cut)| (place, cut.shape.links(layout), cut.harms().to_vec())).collect();
-    for (place, links, harms) in &harmful {
+        harmful.map(|(index, cut)| (index, cut.shape.links(layout), cut.harms().to_vec())).collect();
+    for (index, links, harms) in &harmful {
         let parts = harmful
             .iter()
             .filter(|(_, other, _)| other.len() < links.len() && contains(layout, links, other));
         let of_parts: BTreeSet<_> = parts.flat_map(|(.., harms)| harms).collect();
-        cuts[*place].is_smallest = harms.iter().any(|harm| !of_parts.contains(harm));
+        cuts[*index].is_smallest = harms.iter().any(|harm| !of_parts.contains(harm));
     }
 }

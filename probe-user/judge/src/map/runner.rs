@@ -17,7 +17,7 @@ use super::{
     journal::{last_settings, surveyed},
     read_journal,
     scenario::CutScenario,
-    search::Search,
+    search::{NextRun, Progress, Search},
 };
 use crate::{
     crew::{
@@ -275,7 +275,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
     }
 
     fn begin(&self, _: &Inventory) -> Option<MapTrial> {
-        let (mut shared, (tier, shape, times)) = loop {
+        let (mut shared, NextRun { tier, shape, times }) = loop {
             let mut shared = self.shared();
             if self.time_to_begin().is_zero() || (self.stop)() || shared.broken.is_some() {
                 return None;
@@ -328,14 +328,14 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         };
         let (result, events) = run.on(pool, |full| _ = self.shared().broken.get_or_insert(full))?;
         let cut_inside = match *shape {
-            Shape::Flow(flow @ Flow { to: End::Machine(place), .. }, _) if flow.is_on_lo() => {
-                Some(&*layout.0[place].name)
+            Shape::Flow(flow @ Flow { to: End::Machine(index), .. }, _) if flow.is_on_lo() => {
+                Some(&*layout.0[index].name)
             }
             _ => None,
         };
         let (environment, is_valid) = (result.environment.clone(), result.is_valid());
         let may_write_elsewhere = has_several_writable_nodes(&result)
-            && matches!(*shape, Shape::Flow(Flow { to: End::Machine(place), .. }, _) if !has_used(&layout.0[place].name, &result, &events));
+            && matches!(*shape, Shape::Flow(Flow { to: End::Machine(index), .. }, _) if !has_used(&layout.0[index].name, &result, &events));
         let mut outcome = if then.is_some() {
             let usual = if *shape == Shape::NO_CUT {
                 UsualFailover::default()
@@ -348,8 +348,9 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         };
         outcome.opened_by = opened_by;
         if let Some(takeover) = &mut outcome.takeover {
-            let place = takeover.successor.as_ref().and_then(|name| layout.place(name));
-            takeover.successor_in_cut = place.and_then(|place| trial.shape.own_place(shape, place, layout));
+            let index = takeover.successor.as_ref().and_then(|name| layout.index_of(name));
+            takeover.successor_in_cut =
+                index.and_then(|index| trial.shape.index_before_rotation(shape, index, layout));
         }
         if !is_valid && let Some(doubt) = outcome.doubt {
             return Err(Cause::Unjudged.with(doubt));
@@ -384,7 +385,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         shared.append(MapJournalEntry::Tried(Box::new(trial.clone())));
         let Shared { search, progress, .. } = &mut *shared;
         search.end(trial.clone());
-        let (done, all) = search.progress();
+        let Progress { done, all } = search.progress();
         let wanted = Tier::EACH.into_iter().filter(|tier| search.wants(*tier));
         let left = wanted.map(|tier| search.time_left(tier)).sum::<Duration>().min(self.time_to_begin());
         progress.notice(MapNotice::Tried { trial: &trial, survey: self.survey, done, all, left });

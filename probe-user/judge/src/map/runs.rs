@@ -1,6 +1,6 @@
 //! Decides how many runs a cut needs.
 
-use super::{LeaderIs, MapTrial, Outcome, Shape, Survey, Tier, failover::is_as_bad};
+use super::{LeaderIs, MapTrial, Outcome, Shape, Survey, Tier, failover::is_as_bad, winners::Winner};
 
 /// How many runs of a cut may show nothing, each time that a map begins or continues.
 const MOST_DOUBTS: usize = 3;
@@ -15,13 +15,6 @@ const LONE_LEADER_RUNS: usize = 8;
 /// How many runs lose the leader without a cut: at first, and if harm came only when a leader was back after its cut.
 pub(super) const WITHOUT_CUT: usize = 2;
 pub(super) const MOST_WITHOUT_CUT: usize = 8;
-
-/// A standby that can win a failover under a cut.
-pub(super) enum Winner {
-    /// The one in this place, which the cut names.
-    Cut(usize),
-    Spared,
-}
 
 /// The runs of one cut in one tier.
 pub(super) struct Runs {
@@ -91,16 +84,8 @@ impl Runs {
         if survey.leader_is == LeaderIs::Peer {
             return Vec::new();
         }
-        let winners: Vec<_> =
-            self.decided().filter_map(|outcome| outcome.takeover.as_ref()?.successor_in_cut).collect();
-        let mut missing: Vec<_> =
-            shape.never_led(&winners, &survey.machines).into_iter().map(Winner::Cut).collect();
-        let successions =
-            self.decided().filter_map(|outcome| outcome.takeover.as_ref()?.successor.as_ref()).count();
-        if shape.spares_a_standby(&survey.machines) && successions == winners.len() {
-            missing.push(Winner::Spared);
-        }
-        missing
+        let takeovers: Vec<_> = self.decided().flat_map(|outcome| &outcome.takeover).collect();
+        shape.missing_winners(&takeovers, &survey.machines)
     }
 
     pub(super) fn has_harm(&self) -> bool {

@@ -69,7 +69,7 @@ impl Times {
 pub(super) struct CutScenario<'s> {
     pub(super) survey: &'s Survey,
     pub(super) shape: &'s Shape,
-    /// The machines now, in the places of the survey's.
+    /// The machines now, at the indices of the survey's.
     pub(super) layout: &'s Layout,
     pub(super) times: Times,
     /// How the leader is taken away under the cut, if it is.
@@ -134,7 +134,7 @@ impl CutScenario<'_> {
 
     /// Returns a client that uses the node whose port for clients is cut. `app` may happen to use another one.
     fn client_at_the_cut(&self, cluster: &Inventory) -> Option<String> {
-        let Shape::Flow(Flow { from: End::Client | End::Everyone, to: End::Machine(place), port, .. }, _) =
+        let Shape::Flow(Flow { from: End::Client | End::Everyone, to: End::Machine(index), port, .. }, _) =
             *self.shape
         else {
             return None;
@@ -142,10 +142,10 @@ impl CutScenario<'_> {
         let is_of_clients =
             self.survey.flows.iter().any(|seen| (seen.flow.from, seen.flow.port) == (End::Client, port));
         let system = cluster.system.as_ref()?;
-        if !is_of_clients || system.write.is_none() || !self.layout.0[place].role.is_node() {
+        if !is_of_clients || system.write.is_none() || !self.layout.0[index].role.is_node() {
             return None;
         }
-        let connect = Value::from(format!("{}{}", DeclaredClient::FIRST_NODE, self.layout.words()[place]));
+        let connect = Value::from(format!("{}{}", DeclaredClient::FIRST_NODE, self.layout.words()[index]));
         Some(format!(
             "[[clients]]\nname = \"at-the-cut\"\nconnect = {connect}\ntimeout = \"{}ms\"",
             system.timeout().as_millis()
@@ -174,8 +174,8 @@ impl CutScenario<'_> {
     pub(super) fn rules(&self, cluster: &Inventory, within: &str) -> String {
         let all_but_ssh = format!("all_addresses = true\n{}", all_but_ssh(cluster));
         match self.shape {
-            Shape::Flow(Flow { protocol: Transport::Vrrp, to: End::Machine(place), .. }, action) => {
-                let node = Value::from(&self.layout.words()[*place]);
+            Shape::Flow(Flow { protocol: Transport::Vrrp, to: End::Machine(index), .. }, action) => {
+                let node = Value::from(&self.layout.words()[*index]);
                 format!(
                     "[[{within}rule]]\nnode = {node}\ndirection = \"both\"\nprotocol = \"other\"\n{}",
                     action.keys()
@@ -224,14 +224,14 @@ impl CutScenario<'_> {
         let (words, port) = (self.layout.words(), flow.port);
         let word = |end| {
             Value::from(match end {
-                End::Machine(place) => words[place].clone(),
+                End::Machine(index) => words[index].clone(),
                 End::Outside(address) => address.to_string(),
                 End::Client | End::Everyone => "*".to_owned(),
             })
         };
         let (from, to) = (word(flow.from), word(flow.to));
         let server = match flow.to {
-            End::Machine(place) if self.layout.0[place].is_entered => place,
+            End::Machine(index) if self.layout.0[index].is_entered => index,
             _ => return format!("node = {from}\ndirection = \"out\"\npeers = [{to}]\npeer_ports = [{port}]"),
         };
         // A system's commands use `lo`, too. So a cut takes only the addresses there that the cluster uses.

@@ -1,46 +1,91 @@
 //! Decides what a map tries next. A function of the journal, so a map can go on where it was stopped.
+//!
+//! For example, a leader and two followers have four cuts in the tier `links`. The map begins with `leader ✂ all others`. If that run
+//! shows nothing, the cut needs another one. The map then goes on in this order, as [`Turn`] decides:
+//!
+//! 1. `leader ✂ follower` and `follower ✂ other follower`, which have the rank 0;
+//! 2. `follower ✂ all others`, which has the rank 1;
+//! 3. `leader ✂ all others` again. It has the rank 0, but a repetition waits for the first runs of the next rank.
 
-use std::{collections::HashMap, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap},
+    time::Duration,
+};
 
 use super::{
-    LeaderLoss, MapHarm, MapJournalEntry, MapSettings, MapTrial, Shape, Survey, Tier, Times,
+    LeaderLoss, MapHarm, MapJournalEntry, MapSettings, MapTrial, Outcome, Shape, Survey, Tier, Times,
     cuts::TierCuts,
     failover::UsualFailover,
+    pace::Pace,
     runs::{MOST_WITHOUT_CUT, Runs, WITHOUT_CUT},
 };
 use crate::hunt::CutAction;
 
-/// What a run needs beside its steps, before one is measured: observers, clients, the recovery, reports, and the lab.
-const AROUND_S: u64 = 15;
-
-/// The share of cuts that need a second run, before any is tried.
-const USUAL_REPEATS: f64 = 0.3;
-
-/// The share of cuts that get runs in the tier `failovers`, and the further runs that each then needs.
-const USUAL_SURVIVALS: f64 = 0.55;
-const USUAL_FAILOVER_REPEATS: f64 = 2.0;
-
 /// The cuts of a map, and their runs.
 pub(super) struct Search<'s> {
     /// The tier `failovers` has no cuts of its own.
-    pub(super) tiers: Vec<(Tier, TierCuts)>,
+    pub(super) tiers: BTreeMap<Tier, TierCuts>,
     runs: HashMap<Tier, HashMap<Shape, Runs>>,
     survey: &'s Survey,
     settings: &'s MapSettings,
 }
 
+/// The run that a map makes next.
+pub(super) struct NextRun {
+    pub(super) tier: Tier,
+    pub(super) shape: Shape,
+    pub(super) times: Times,
+}
+
+/// How far a map is with the cuts that it wants.
+pub(super) struct Progress {
+    /// The number of cuts that need no further run in any tier.
+    pub(super) done: usize,
+    pub(super) all: usize,
+}
+
+/// A cut to try in a tier. The same cut can be a task of its own tier, and one of the tier `failovers`.
+#[derive(Clone, Copy)]
+struct Task<'s> {
+    tier: Tier,
+    shape: &'s Shape,
+}
+
+impl Task<'_> {
+    /// The loss of the leader without a cut.
+    const WITHOUT_CUT: Self = Self { tier: Tier::Failovers, shape: &Shape::NO_CUT };
+
+    fn has_cut(self) -> bool {
+        *self.shape != Shape::NO_CUT
+    }
+
+    /// Returns whether its runs are judged by those without a cut.
+    fn is_compared(self) -> bool {
+        self.tier == Tier::Failovers && self.has_cut()
+    }
+}
+
+/// The position of a task in the queue. The fields decide in their order, and `false` or the smaller number comes first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    /// The runs without a cut come first, because the tier `failovers` waits for them.
+    has_cut: bool,
+    is_in_tier_all: bool,
+    /// The cut's [rank](Shape::rank), and 1 more for a repetition. So a repetition waits for the first runs of the next rank.
+    rank: usize,
+    earlier_runs: usize,
+    /// The loss of the leader under a survived cut comes before the next cut.
+    is_without_leader_loss: bool,
+}
+
 impl<'s> Search<'s> {
+    /// Returns the search after the runs of this journal.
     pub(super) fn of(survey: &'s Survey, settings: &'s MapSettings, entries: &[MapJournalEntry]) -> Self {
         let tiers = Tier::EACH.map(|tier| (tier, survey.cuts(tier))).into();
         let mut search = Self { tiers, runs: HashMap::new(), survey, settings };
         for entry in entries {
             match entry {
-                MapJournalEntry::Begun { .. } => {
-                    search.runs.values_mut().flat_map(HashMap::values_mut).for_each(|runs| runs.doubts = 0);
-                    if !search.usual_failover().was_seen() {
-                        *search.runs_mut(Tier::Failovers, &Shape::NO_CUT) = Runs::NONE;
-                    }
-                }
+                MapJournalEntry::Begun { .. } => search.retry_unknown_cuts(),
                 // A map can go on with longer cuts. Of a shorter cut, only its harm still holds.
                 MapJournalEntry::Tried(trial)
                     if trial.times.hold_s >= settings.times.hold_s || trial.has_harm() =>
@@ -53,8 +98,22 @@ impl<'s> Search<'s> {
         search
     }
 
+    /// Gives new runs to the cuts whose runs showed nothing. Forgets the runs without a cut, unless one of them showed a failover.
+    fn retry_unknown_cuts(&mut self) {
+        for runs in self.runs.values_mut().flat_map(HashMap::values_mut) {
+            runs.doubts = 0;
+        }
+        if !self.usual_failover().was_seen() {
+            *self.runs_mut(Tier::Failovers, &Shape::NO_CUT) = Runs::NONE;
+        }
+    }
+
     pub(super) fn runs(&self, tier: Tier, shape: &Shape) -> &Runs {
         self.runs.get(&tier).and_then(|runs| runs.get(shape)).unwrap_or(const { &Runs::NONE })
+    }
+
+    fn runs_of(&self, task: Task<'_>) -> &Runs {
+        self.runs(task.tier, task.shape)
     }
 
     fn runs_mut(&mut self, tier: Tier, shape: &Shape) -> &mut Runs {
@@ -63,7 +122,7 @@ impl<'s> Search<'s> {
 
     /// Returns the runs that lose the leader without a cut.
     pub(super) fn without_cut(&self) -> &Runs {
-        self.runs(Tier::Failovers, &Shape::NO_CUT)
+        self.runs_of(Task::WITHOUT_CUT)
     }
 
     pub(super) fn usual_failover(&self) -> UsualFailover {
@@ -84,16 +143,20 @@ impl<'s> Search<'s> {
         }
     }
 
-    fn cuts(&self, tier: Tier) -> impl Iterator<Item = (Tier, &Shape)> {
-        let own = self.tiers.iter().filter(move |(own, _)| *own == tier);
-        own.flat_map(|(tier, cuts)| cuts.shapes.iter().map(|shape| (*tier, shape)))
+    /// Returns the cuts that a tier lists.
+    fn cuts(&self, tier: Tier) -> impl Iterator<Item = Task<'_>> {
+        self.tiers[&tier].shapes.iter().map(move |shape| Task { tier, shape })
     }
 
-    /// Returns the cuts from which the tier `failovers` takes the survived ones. By itself, it has those of both tiers.
-    fn drops(&self) -> impl Iterator<Item = (Tier, &Shape)> {
-        let is_alone = !self.wants(Tier::Flows) && !self.wants(Tier::Links);
-        let tiers = [Tier::Flows, Tier::Links].into_iter().filter(move |tier| is_alone || self.wants(*tier));
-        tiers.flat_map(|tier| self.cuts(tier)).filter(|(_, shape)| shape.action() == CutAction::Drop)
+    /// Returns the drops from which the tier `failovers` takes the survived ones, each in its own tier. They are those of `flows` or
+    /// `links`, whichever is wanted. If neither is, they are those of both.
+    fn drops(&self) -> impl Iterator<Item = Task<'_>> {
+        let sources: &[Tier] = match (self.wants(Tier::Flows), self.wants(Tier::Links)) {
+            (true, false) => &[Tier::Flows],
+            (false, true) => &[Tier::Links],
+            _ => &[Tier::Flows, Tier::Links],
+        };
+        sources.iter().flat_map(|tier| self.cuts(*tier)).filter(|task| task.shape.action() == CutAction::Drop)
     }
 
     /// Returns whether the map has given up on seeing a failover without a cut.
@@ -101,38 +164,45 @@ impl<'s> Search<'s> {
         !self.without_cut().needs_a_run() && !self.usual_failover().was_seen()
     }
 
-    /// Returns what a tier has to try, as far as that is known by now.
-    fn work(&self, tier: Tier) -> Vec<(Tier, &Shape)> {
+    fn has_first_runs_without_cut(&self) -> bool {
+        self.without_cut().decided().count() >= WITHOUT_CUT
+    }
+
+    /// Returns what a tier has to try, as far as that is known by now. Finished tasks are among them.
+    fn tasks(&self, tier: Tier) -> Vec<Task<'_>> {
         if tier != Tier::Failovers {
             return self.cuts(tier).collect();
         }
-        let mut work = vec![(tier, const { &Shape::NO_CUT })];
-        if !self.lacks_usual_failover() {
-            work.extend(self.drops().filter(|(own, _)| !self.wants(*own)));
-            let survived = self.drops().filter(|(own, shape)| self.runs(*own, shape).can_be_latent());
-            work.extend(survived.map(|(_, shape)| (tier, shape)));
+        let mut tasks = vec![Task::WITHOUT_CUT];
+        if self.lacks_usual_failover() {
+            return tasks;
         }
-        work
+        // If no other tier tries a drop, this one has to find out whether the cluster survives it.
+        tasks.extend(self.drops().filter(|task| !self.wants(task.tier)));
+        let survived = self.drops().filter(|task| self.runs_of(*task).can_be_latent());
+        tasks.extend(survived.map(|task| Task { tier: Tier::Failovers, ..task }));
+        tasks
     }
 
-    fn wanted(&self) -> impl Iterator<Item = (Tier, &Shape)> {
-        Tier::EACH.into_iter().filter(|tier| self.wants(*tier)).flat_map(|tier| self.work(tier))
+    fn wanted_tasks(&self) -> impl Iterator<Item = Task<'_>> {
+        Tier::EACH.into_iter().filter(|tier| self.wants(*tier)).flat_map(|tier| self.tasks(tier))
     }
 
+    /// Returns whether each cut of a tier has had its runs.
     pub(super) fn is_complete(&self, tier: Tier) -> bool {
-        let mut work = self.work(tier);
+        let mut tasks = self.tasks(tier);
         if tier == Tier::Failovers {
             if self.lacks_usual_failover() {
                 return false;
             }
             // Further runs without a cut can only take a finding back.
             if self.has_first_runs_without_cut() {
-                work.retain(|(_, shape)| **shape != Shape::NO_CUT);
+                tasks.retain(|task| task.has_cut());
             }
-            work.extend(self.drops());
+            // An unfinished drop can still turn out to be survived.
+            tasks.extend(self.drops());
         }
-        let has_more = |tier| self.tiers.iter().any(|(own, cuts)| *own == tier && cuts.has_more);
-        work.into_iter().all(|(tier, shape)| !has_more(tier) && self.runs(tier, shape).is_finished())
+        tasks.into_iter().all(|task| !self.tiers[&task.tier].has_more && self.runs_of(task).is_finished())
     }
 
     /// Returns whether a run is under way after which several others can begin.
@@ -140,114 +210,165 @@ impl<'s> Search<'s> {
         self.without_cut().is_under_way
     }
 
-    /// Returns the place of a cut's next run in the queue. A repetition waits for the first runs of the next rank.
-    fn turn(&self, tier: Tier, shape: &Shape) -> impl Ord + use<> {
-        let runs = self.runs(tier, shape).trials.len();
-        let rank = shape.rank(&self.survey.machines) + runs.min(1);
-        (*shape != Shape::NO_CUT, tier == Tier::All, rank, runs, tier != Tier::Failovers)
+    /// Chooses the next cut and its times, and notes that it is under way. Of tasks with the same turn, it takes the first.
+    pub(super) fn begin(&mut self) -> Option<NextRun> {
+        let ready = self.wanted_tasks().filter(|task| self.can_begin(*task));
+        let task = ready.min_by_key(|task| self.turn(*task))?;
+        let next = NextRun { tier: task.tier, shape: task.shape.clone(), times: self.times(task) };
+        self.runs_mut(next.tier, &next.shape).is_under_way = true;
+        Some(next)
     }
 
-    /// Chooses the next cut and its times, and notes that it is under way.
-    pub(super) fn begin(&mut self) -> Option<(Tier, Shape, Times)> {
-        let is_compared = |tier, shape: &Shape| tier == Tier::Failovers && *shape != Shape::NO_CUT;
-        let can_begin = |(tier, shape): &(Tier, &Shape)| {
-            let runs = self.runs(*tier, shape);
-            let waits = is_compared(*tier, shape)
-                && self.without_cut().needs_a_run()
-                && !self.has_first_runs_without_cut();
-            runs.needs_a_run() && !runs.is_under_way && !waits
-        };
-        let (tier, shape) =
-            self.wanted().filter(can_begin).min_by_key(|(tier, shape)| self.turn(*tier, shape))?;
-        let (shape, mut times) = (shape.clone(), self.settings.times);
-        if is_compared(tier, &shape) {
+    fn can_begin(&self, task: Task<'_>) -> bool {
+        let runs = self.runs_of(task);
+        let waits_for_usual_failover =
+            task.is_compared() && self.without_cut().needs_a_run() && !self.has_first_runs_without_cut();
+        runs.needs_a_run() && !runs.is_under_way && !waits_for_usual_failover
+    }
+
+    fn turn(&self, task: Task<'_>) -> Turn {
+        let earlier_runs = self.runs_of(task).trials.len();
+        Turn {
+            has_cut: task.has_cut(),
+            is_in_tier_all: task.tier == Tier::All,
+            rank: task.shape.rank(&self.survey.machines) + usize::from(earlier_runs > 0),
+            earlier_runs,
+            is_without_leader_loss: task.tier != Tier::Failovers,
+        }
+    }
+
+    /// Returns the times of a task's next run.
+    fn times(&self, task: Task<'_>) -> Times {
+        let mut times = self.settings.times;
+        if task.is_compared() {
             times = self.usual_failover().times(times);
         }
-        let runs = self.runs_mut(tier, &shape);
-        runs.is_under_way = true;
         // An outage that began late shows its length only under a longer cut.
-        let mut outcomes = runs.trials.iter().flat_map(|trial| &trial.outcome);
+        let mut outcomes = self.runs_of(task).trials.iter().flat_map(|trial| &trial.outcome);
         if outcomes.any(|outcome| !outcome.is_decided() && outcome.outage_reaches_the_end) {
             times = times.longer();
         }
-        Some((tier, shape, times))
+        times
     }
 
+    /// Adds a run that has ended.
     pub(super) fn end(&mut self, trial: MapTrial) {
         if trial.shape == Shape::NO_CUT
             && let Some(outcome) = trial.recovered()
         {
-            for (shape, runs) in self.runs.entry(Tier::Failovers).or_default() {
-                if *shape != Shape::NO_CUT {
-                    runs.take_back(outcome);
-                }
-            }
+            self.take_back_usual_harm(outcome);
         }
         let (survey, tier) = (self.survey, trial.tier);
         self.runs_mut(tier, &trial.shape).add(trial, survey);
-        if tier == Tier::Failovers && self.may_be_usual_by_chance() {
+        if tier == Tier::Failovers && self.needs_more_runs_without_cut() {
             self.runs_mut(tier, &Shape::NO_CUT).is_settled = false;
         }
     }
 
-    fn has_first_runs_without_cut(&self) -> bool {
-        self.without_cut().decided().count() >= WITHOUT_CUT
-    }
-
-    fn is_usual(&self, harm: MapHarm) -> bool {
-        self.without_cut()
-            .trials
-            .iter()
-            .filter_map(MapTrial::recovered)
-            .any(|outcome| outcome.harm.contains(&harm))
-    }
-
-    /// An old leader can do harm in only some of the runs in which it comes back, with or without a cut.
-    fn may_be_usual_by_chance(&self) -> bool {
-        let all =
-            self.runs.get(&Tier::Failovers).into_iter().flat_map(HashMap::values).flat_map(Runs::decided);
-        let mut late = all.filter(|outcome| outcome.has_only_late_harm()).flat_map(|outcome| &outcome.harm);
-        self.without_cut().decided().count() < MOST_WITHOUT_CUT && late.any(|harm| !self.is_usual(*harm))
-    }
-
-    /// Returns how many of the wanted cuts need no further run in any tier, and how many there are.
-    pub(super) fn progress(&self) -> (usize, usize) {
-        let mut is_done = HashMap::new();
-        for (tier, shape) in self.wanted().filter(|(_, shape)| **shape != Shape::NO_CUT) {
-            *is_done.entry(shape).or_insert(true) &= !self.runs(tier, shape).needs_a_run();
+    /// Takes back the failovers under a cut whose late harm this run without a cut has shown, too.
+    fn take_back_usual_harm(&mut self, usual: &Outcome) {
+        for (shape, runs) in self.runs.entry(Tier::Failovers).or_default() {
+            if *shape != Shape::NO_CUT {
+                runs.take_back(usual);
+            }
         }
-        (is_done.values().filter(|is_done| **is_done).count(), is_done.len())
+    }
+
+    /// Returns whether a failover did harm only after the healing, and further runs without a cut may still show the same harm. An old
+    /// leader can do harm in only some of the runs in which it comes back, with or without a cut.
+    fn needs_more_runs_without_cut(&self) -> bool {
+        if self.without_cut().decided().count() >= MOST_WITHOUT_CUT {
+            return false;
+        }
+        let Some(failovers) = self.runs.get(&Tier::Failovers) else { return false };
+        let late = failovers.values().flat_map(Runs::decided).filter(|outcome| outcome.has_only_late_harm());
+        late.flat_map(|outcome| &outcome.harm).any(|harm| !self.came_without_cut(*harm))
+    }
+
+    fn came_without_cut(&self, harm: MapHarm) -> bool {
+        let mut usual = self.without_cut().trials.iter().filter_map(MapTrial::recovered);
+        usual.any(|outcome| outcome.harm.contains(&harm))
+    }
+
+    /// Counts the wanted cuts. A cut that two tiers try counts once.
+    pub(super) fn progress(&self) -> Progress {
+        let mut is_done = HashMap::new();
+        for task in self.wanted_tasks().filter(|task| task.has_cut()) {
+            *is_done.entry(task.shape).or_insert(true) &= !self.runs_of(task).needs_a_run();
+        }
+        Progress { done: is_done.values().filter(|is_done| **is_done).count(), all: is_done.len() }
     }
 
     /// Estimates how long the cuts of a tier still take, from the runs so far.
-    #[expect(clippy::cast_precision_loss, reason = "counts of runs are small")]
     pub(super) fn time_left(&self, tier: Tier) -> Duration {
-        let Times { hold_s, after_s, .. } = self.settings.times;
-        let is_failover = tier == Tier::Failovers;
-        let (holds, usual_repeats) =
-            if is_failover { (2, USUAL_FAILOVER_REPEATS) } else { (1, USUAL_REPEATS) };
-        let alike = self.runs.iter().filter(|(own, _)| (**own == Tier::Failovers) == is_failover);
-        let begun: Vec<_> =
-            alike.flat_map(|(_, runs)| runs.values()).filter(|runs| !runs.trials.is_empty()).collect();
-        let trials = || begun.iter().flat_map(|runs| &runs.trials);
-        // The guess counts as much as a few runs, so that the first runs do not decide alone.
-        let weight = f64::from(self.settings.labs);
-        let guess_s = (holds * hold_s + after_s + AROUND_S) as f64;
-        let mean_s = (trials().map(|trial| trial.took_s).sum::<f64>() + weight * guess_s)
-            / (trials().count() as f64 + weight);
-        let further: usize =
-            begun.iter().map(|runs| runs.trials.len() - 1 + usize::from(runs.needs_a_run())).sum();
-        let per_cut = 1.0 + (further as f64 + 20.0 * usual_repeats) / (begun.len() as f64 + 20.0);
-        let mut needed = 0.0;
-        for runs in self.work(tier).into_iter().map(|(tier, shape)| self.runs(tier, shape)) {
-            if runs.needs_a_run() {
-                needed += (per_cut - runs.trials.len() as f64).max(1.0);
+        let pace = Pace::of(tier, &self.begun_like(tier), self.settings);
+        let mut runs_left = 0.0;
+        for task in self.tasks(tier) {
+            runs_left += pace.runs_left(self.runs_of(task));
+        }
+        if tier == Tier::Failovers && !self.lacks_usual_failover() {
+            let untried = self.drops().filter(|task| self.runs_of(*task).trials.is_empty());
+            runs_left += pace.failovers_under(untried.count());
+        }
+        pace.time_for(runs_left)
+    }
+
+    /// Returns the runs of each cut that has some, in the tiers whose runs take as long as those of this one. Only the tier `failovers`
+    /// differs from the others.
+    fn begun_like(&self, tier: Tier) -> Vec<&Runs> {
+        let mut begun = Vec::new();
+        for (other, cuts) in &self.runs {
+            if (*other == Tier::Failovers) == (tier == Tier::Failovers) {
+                begun.extend(cuts.values().filter(|runs| !runs.trials.is_empty()));
             }
         }
-        if is_failover && !self.lacks_usual_failover() {
-            let untried = self.drops().filter(|(tier, shape)| self.runs(*tier, shape).trials.is_empty());
-            needed += untried.count() as f64 * USUAL_SURVIVALS * per_cut;
-        }
-        Duration::from_secs_f64((needed / weight).ceil() * mean_s)
+        begun
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::map::{
+        MachineRole::{Follower, Leader},
+        tests::survey,
+    };
+
+    #[test]
+    fn a_repetition_waits_for_the_first_runs_of_the_next_rank() {
+        let survey = survey(&[Leader, Follower, Follower]);
+        let settings = MapSettings {
+            cluster: String::new(),
+            for_s: None,
+            tiers: vec![Tier::Links],
+            labs: 1,
+            times: Times { outage_s: 20, hold_s: 20, after_s: 4, recovery_s: 60 },
+            leader_loss: None,
+        };
+        let mut search = Search::of(&survey, &settings, &[]);
+        let NextRun { tier, shape, times } = search.begin().unwrap();
+        assert_eq!(shape.in_words(&survey), "leader ✂ all others");
+        search.end(MapTrial {
+            directory: "0001".to_owned(),
+            tier,
+            shape,
+            times,
+            outcome: None,
+            error: Some("the run is invalid".to_owned()),
+            has_begun: true,
+            scenario: None,
+            took_s: 40.0,
+        });
+        let order: Vec<_> =
+            std::iter::from_fn(|| search.begin()).map(|next| next.shape.in_words(&survey)).collect();
+        assert_eq!(
+            order,
+            [
+                "leader ✂ follower",
+                "follower ✂ other follower",
+                "follower ✂ all others",
+                "leader ✂ all others"
+            ]
+        );
     }
 }

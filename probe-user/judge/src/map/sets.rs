@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Layout;
 
-/// Two machines, by their places in the layout. The lower place comes first.
+/// Two machines, by their indices in the layout. The lower index comes first.
 pub type Link = (usize, usize);
 
 /// The sets of one size, and then those of the next.
@@ -58,13 +58,13 @@ pub(super) fn canonical(layout: &Layout, links: &[Link]) -> Vec<Link> {
         links.iter().filter(|link| has(**link, machine)).map(|(one, other)| one + other - machine).collect()
     };
     let neighbours: Vec<_> = (0..layout.0.len()).map(neighbours).collect();
-    // In each class, the machine with the most links takes the first place. Only machines with as many links can swap places.
+    // In each class, the machine with the most links takes the first index. Only machines with as many links can swap indices.
     let rank = |machine: usize| (layout.class(machine), usize::MAX - neighbours[machine].len());
     let ranks: Vec<_> = (0..layout.0.len()).map(rank).collect();
     let mut wanted = ranks.clone();
     wanted.sort_unstable();
     let mut search = Smallest { links, neighbours: &neighbours, ranks: &ranks, wanted: &wanted, best: None };
-    search.place(&mut Vec::new());
+    search.extend(&mut Vec::new());
     search.best.unwrap_or_default()
 }
 
@@ -74,18 +74,18 @@ struct Smallest<'s> {
     neighbours: &'s [BTreeSet<usize>],
     /// The rank of each machine.
     ranks: &'s [(usize, usize)],
-    /// The rank that each place takes.
+    /// The rank that each index takes.
     wanted: &'s [(usize, usize)],
     best: Option<Vec<Link>>,
 }
 
 impl Smallest<'_> {
-    /// Tries each machine that fits the place after those in `order`.
-    fn place(&mut self, order: &mut Vec<usize>) {
+    /// Tries each machine that fits the index after those in `order`.
+    fn extend(&mut self, order: &mut Vec<usize>) {
         let Some(wanted) = self.wanted.get(order.len()) else {
-            let place = |machine| order.iter().position(|own| *own == machine).unwrap_or(machine);
+            let index = |machine| order.iter().position(|own| *own == machine).unwrap_or(machine);
             let mut set: Vec<_> =
-                self.links.iter().map(|(one, other)| link(place(*one), place(*other))).collect();
+                self.links.iter().map(|(one, other)| link(index(*one), index(*other))).collect();
             set.sort_unstable();
             if self.best.as_ref().is_none_or(|best| set < *best) {
                 self.best = Some(set);
@@ -98,13 +98,13 @@ impl Smallest<'_> {
             if is_free && !tried.iter().any(|other| self.are_twins(machine, *other)) {
                 tried.push(machine);
                 order.push(machine);
-                self.place(order);
+                self.extend(order);
                 order.pop();
             }
         }
     }
 
-    /// Returns whether the set stays the same if two machines swap places.
+    /// Returns whether the set stays the same if two machines swap indices.
     fn are_twins(&self, one: usize, other: usize) -> bool {
         let mut differences = self.neighbours[one].symmetric_difference(&self.neighbours[other]);
         differences.all(|machine| *machine == one || *machine == other)
@@ -117,7 +117,7 @@ pub(super) fn contains(layout: &Layout, large: &[Link], small: &[Link]) -> bool 
     embeds(layout, large, small, &Vec::from_iter(machines), &mut Vec::new())
 }
 
-/// `images` has the places in `large` of the first of `machines`.
+/// `images` has the indices in `large` of the first of `machines`.
 fn embeds(
     layout: &Layout,
     large: &[Link],

@@ -188,7 +188,7 @@ fn isolate_leader(
     times: Times,
 ) -> Result<CutId, Failure> {
     let layout = &survey.machines;
-    let leader = layout.leader().and_then(|leader| layout.place(&leader.name)).ok_or("no node leads")?;
+    let leader = layout.leader().and_then(|leader| layout.index_of(&leader.name)).ok_or("no node leads")?;
     let shape = &Shape::Links(layout.links().into_iter().filter(|link| has(*link, leader)).collect());
     let text = CutScenario { survey, shape, layout, times, then: None }.rules(cluster.inventory, "");
     let (inventory, cutting) = (cluster.inventory, cluster.cutting);

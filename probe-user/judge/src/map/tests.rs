@@ -2,19 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::json;
+
 use super::{
     End, Flow, Layout, LeaderIs, Link, Machine, MachineRole, SeenFlow, Shape, Survey, Tier, Times,
     flows::{Flows, Phase},
     scenario::CutScenario,
     sets::{canonical, centre, contains, link},
 };
-use crate::{crew::search::prepare, hunt::made_up_system};
+use crate::{crew::search::prepare, hunt::made_up_system, verdict::RunResult};
 use MachineRole::{Follower, Leader, Proxy, Standby, Store, Sync};
+use netsplit_causes::PhaseState;
 use netsplit_model::{
     agent::{Connection, Side, Transport},
     cluster::{Inventory, Node, Observer, Sites, Target},
     policy::{Roles, Targets, resolve},
 };
+use netsplit_record::{Figure, story::Story};
+use netsplit_scenario::Scenario;
 
 fn survey_of(machines: Layout, flows: Vec<SeenFlow>) -> Survey {
     Survey {
@@ -26,7 +31,7 @@ fn survey_of(machines: Layout, flows: Vec<SeenFlow>) -> Survey {
     }
 }
 
-fn survey(roles: &[MachineRole]) -> Survey {
+pub(super) fn survey(roles: &[MachineRole]) -> Survey {
     let machine = |(number, role): (usize, &MachineRole)| Machine {
         role: *role,
         site: None,
@@ -35,6 +40,19 @@ fn survey(roles: &[MachineRole]) -> Survey {
         name: format!("m{number}"),
     };
     survey_of(Layout(roles.iter().enumerate().map(machine).collect()), Vec::new())
+}
+
+/// Returns a run whose only harm is one outage from second 0 on.
+pub(super) fn run_with_an_outage(outage_s: f64, limit_s: f64) -> RunResult {
+    let scenario = Scenario::parse("s", "s", "title = 't'\nexpect = []\nstep = [{ wait = '1s' }]").unwrap();
+    let story = Story::healthy().writing(-8.0, 30.0).applied(0.0, "pg1").hit(1.0, "pg1", 0.1, 9);
+    let story = story.reverted(20.0, "pg1").rows(30.5, &[]).over(31.0, 1, None);
+    let mut result = RunResult::of("run", &scenario, &story.events);
+    result.figures.outage =
+        Figure { value: Some(outage_s), at_least: false, ..Figure::unknown("a test") }.judge(Some(limit_s));
+    let phase = json!({ "from_s": 0.0, "to_s": outage_s, "state": PhaseState::NoLeader, "because": "" });
+    result.phases = vec![serde_json::from_value(phase).unwrap()];
+    result
 }
 
 fn sets(survey: &Survey, tier: Tier) -> Vec<Vec<Link>> {
@@ -313,7 +331,7 @@ fn a_scenario_cuts_the_same_kinds_of_machines_whichever_node_leads() {
         let mut links = BTreeSet::new();
         for node in &plan.nodes {
             let peers = node.rules.iter().flat_map(|rule| &rule.peers);
-            links.extend(peers.map(|peer| link(now.place(&node.node).unwrap(), place(peer.addr()))));
+            links.extend(peers.map(|peer| link(now.index_of(&node.node).unwrap(), place(peer.addr()))));
         }
         assert_eq!(Vec::from_iter(links), shape.links(&first), "{text}");
     }
@@ -437,7 +455,7 @@ fn each_standby_that_a_cut_treats_differently_has_to_win() {
     }
     let cut = Shape::Links(vec![(1, 3)]);
     let second = cut.rotated(1, &layout);
-    assert_eq!([1, 2].map(|winner| cut.own_place(&second, winner, &layout)), [None, Some(1)]);
+    assert_eq!([1, 2].map(|winner| cut.index_before_rotation(&second, winner, &layout)), [None, Some(1)]);
     layout.0[1].tags.push("nofailover".to_owned());
     assert_eq!(cut.never_led(&[], &layout), [0; 0]);
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fs, io, path::Path};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Inventory, InventoryError, Target, without_password};
+use super::{Inventory, InventoryError, Node, Target, without_password};
 use crate::{
     clients::{DeclaredClient, Does, OnTimeout, Patience, Session},
     secrets::{KNOWN, Secrets},
@@ -167,62 +167,23 @@ impl Inventory {
     pub fn mistakes_of_sites(&self, sites: &Sites) -> Vec<SiteMistake> {
         let cluster = self.with_lab_machines();
         let machines = cluster.machines();
-        let known = || machines.iter().map(|machine| machine.name.as_str());
-        let (mut all, mut placed) = (Vec::new(), Vec::<(String, Word)>::new());
-        let mut report = |value: &str, why, fix: &str| {
-            all.push(SiteMistake { value: value.to_owned(), why, fix: fix.to_owned() });
-        };
-        for (name, site) in sites {
-            if site.machines.is_empty() {
-                let why = format!("the site `{name}` has no machines");
-                report(&format!("site.{name}"), why, "name at least one in `machines`");
-            }
-            for unknown in site.machines.iter().filter(|it| !known().any(|known| known == *it)) {
-                let fix = did_you_mean(unknown, known()).unwrap_or_else(|| {
-                    let there = known().collect::<Vec<_>>().join(", ");
-                    format!(
-                        "write one of {there}, or add the machine as [[node]], [[etcd.on]] or [[haproxy.on]]"
-                    )
-                });
-                report(
-                    unknown,
-                    format!("the site `{name}` names `{unknown}`, which is no machine of the inventory"),
-                    &fix,
-                );
-            }
-            let from = site.from.as_ref().map(|from| {
-                let machine = machines.iter().find(|machine| machine.transport == *from);
-                machine.map_or_else(|| from.to_string(), |machine| machine.name.clone())
-            });
-            if let Some(from) = from.as_ref().filter(|from| known().any(|it| it == *from) && !site.has(from))
-            {
-                let why =
-                    format!("the client of the site `{name}` runs on `{from}`, which is not in that site");
-                report(&format!("site.{name}"), why, "add the machine to `machines`, or correct `from`");
-            }
-            let host = site.client_host(&cluster).map(Target::to_string);
-            for member in site.machines.iter().cloned().chain(host) {
-                match placed.iter().find(|(other, _)| *other == member) {
-                    Some((_, first)) if first == name => {
-                        report(&member, format!("the site `{name}` names `{member}` twice"), "name it once");
-                    }
-                    Some((_, first)) => {
-                        let why = format!("`{member}` is in two sites, `{first}` and `{name}`");
-                        report(&member, why, "a machine stands in one site: remove it from the other");
-                    }
-                    None => placed.push((member, *name)),
+        let mut site_of_member = BTreeMap::new();
+        let mut mistakes = Vec::new();
+        for (&name, site) in sites {
+            mistakes.extend(no_machines(name, site));
+            mistakes.extend(unknown_machines(name, site, &machines));
+            mistakes.extend(client_outside_site(name, site, &machines));
+            let client_host = site.client_host(&cluster).map(Target::to_string);
+            for member in site.machines.iter().cloned().chain(client_host) {
+                if let Some(&first_site) = site_of_member.get(&member) {
+                    mistakes.push(repeated_member(member, first_site, name));
+                } else {
+                    site_of_member.insert(member, name);
                 }
             }
-            let client = Site::client_name(*name);
-            if site.has_client() && self.clients.iter().any(|other| other.name == client) {
-                report(
-                    &client,
-                    format!("`{client}` is the name of the client of the site `{name}`"),
-                    "give the one in [[clients]] another name",
-                );
-            }
+            mistakes.extend(client_name_taken(name, site, &self.clients));
         }
-        all
+        mistakes
     }
 
     /// Returns the name of a host in reports: that of its machine, that in its lab, or else the target itself.
@@ -233,6 +194,80 @@ impl Inventory {
         }
         self.name_in_lab(host).map_or_else(|| host.to_string(), str::to_owned)
     }
+}
+
+fn no_machines(name: Word, site: &Site) -> Option<SiteMistake> {
+    if !site.machines.is_empty() {
+        return None;
+    }
+    Some(SiteMistake {
+        value: format!("site.{name}"),
+        why: format!("the site `{name}` has no machines"),
+        fix: "name at least one in `machines`".to_owned(),
+    })
+}
+
+/// Returns a mistake for each machine of the site that is not among the inventory's `machines`.
+fn unknown_machines(name: Word, site: &Site, machines: &[&Node]) -> Vec<SiteMistake> {
+    let known: Vec<&str> = machines.iter().map(|machine| machine.name.as_str()).collect();
+    let mut mistakes = Vec::new();
+    for machine in &site.machines {
+        if known.contains(&machine.as_str()) {
+            continue;
+        }
+        let fix = did_you_mean(machine, known.iter().copied()).unwrap_or_else(|| {
+            let known = known.join(", ");
+            format!("write one of {known}, or add the machine as [[node]], [[etcd.on]] or [[haproxy.on]]")
+        });
+        let why = format!("the site `{name}` names `{machine}`, which is no machine of the inventory");
+        mistakes.push(SiteMistake { value: machine.clone(), why, fix });
+    }
+    mistakes
+}
+
+/// Returns a mistake if the site's client runs on one of the inventory's `machines` that is not in the site.
+fn client_outside_site(name: Word, site: &Site, machines: &[&Node]) -> Option<SiteMistake> {
+    let from = site.from.as_ref()?;
+    let host = match machines.iter().find(|machine| machine.transport == *from) {
+        Some(machine) => machine.name.clone(),
+        None => from.to_string(),
+    };
+    let is_machine = machines.iter().any(|machine| machine.name == host);
+    if !is_machine || site.has(&host) {
+        return None;
+    }
+    Some(SiteMistake {
+        value: format!("site.{name}"),
+        why: format!("the client of the site `{name}` runs on `{host}`, which is not in that site"),
+        fix: "add the machine to `machines`, or correct `from`".to_owned(),
+    })
+}
+
+/// Returns the mistake that `site` names a machine or a client's host which `first_site` has named before.
+fn repeated_member(member: String, first_site: Word, site: Word) -> SiteMistake {
+    let (why, fix) = if first_site == site {
+        (format!("the site `{site}` names `{member}` twice"), "name it once")
+    } else {
+        (
+            format!("`{member}` is in two sites, `{first_site}` and `{site}`"),
+            "a machine stands in one site: remove it from the other",
+        )
+    };
+    SiteMistake { value: member, why, fix: fix.to_owned() }
+}
+
+/// Returns a mistake if one of the inventory's `clients` has the name of the site's client.
+fn client_name_taken(name: Word, site: &Site, clients: &[DeclaredClient]) -> Option<SiteMistake> {
+    let client = Site::client_name(name);
+    let is_taken = site.has_client() && clients.iter().any(|other| other.name == client);
+    if !is_taken {
+        return None;
+    }
+    Some(SiteMistake {
+        why: format!("`{client}` is the name of the client of the site `{name}`"),
+        fix: "give the one in [[clients]] another name".to_owned(),
+        value: client,
+    })
 }
 
 #[cfg(test)]

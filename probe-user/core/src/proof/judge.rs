@@ -16,30 +16,41 @@ pub fn edges_enforced(
     counters: &[RuleHits],
     by_nft: bool,
 ) -> Vec<Edge> {
-    planned
-        .iter()
-        .map(|edge| {
-            let alone = planned.iter().filter(|one| one.rule_id() == edge.rule_id()).count() == 1;
-            let packets =
-                counters.iter().filter(|one| one.rule == edge.rule_id()).map(|one| one.packets).sum();
-            let own = probes.iter().filter(|probe| probe.is_on(edge));
-            let judged = own
-                .map(|probe| passed_datagram(probe, planned).unwrap_or_else(|| judge(edge, probe, by_nft)));
-            let judged: Vec<_> = judged.collect();
-            let worst = judged.iter().rev().find(|(verdict, _)| *verdict == EdgeVerdict::Leaked);
-            let best = || judged.iter().rev().min_by_key(|(verdict, _)| *verdict);
-            let (verdict, why) =
-                worst.or_else(best).cloned().unwrap_or_else(|| unprobed(edge, packets, alone));
-            Edge {
-                node: edge.node.clone(),
-                rule: edge.rule,
-                peer: edge.peer.clone(),
-                to: edge.probe.as_ref().ok().map(|planned| planned.to),
-                verdict,
-                why,
-            }
-        })
-        .collect()
+    let mut edges = Vec::with_capacity(planned.len());
+    for edge in planned {
+        let (verdict, why) = match verdict_of_probes(edge, planned, probes, by_nft) {
+            Some(judged) => judged,
+            None => verdict_of_counters(edge, planned, counters),
+        };
+        edges.push(Edge {
+            node: edge.node.clone(),
+            rule: edge.rule,
+            peer: edge.peer.clone(),
+            to: edge.probe.as_ref().ok().map(|planned| planned.to),
+            verdict,
+            why,
+        });
+    }
+    edges
+}
+
+/// Returns the verdict of the last probe that leaked, or else of the last probe with the best verdict. Returns `None` if the
+/// edge was not probed.
+fn verdict_of_probes(
+    edge: &PlannedEdge,
+    planned: &[PlannedEdge],
+    probes: &[EdgeProbe],
+    by_nft: bool,
+) -> Option<(EdgeVerdict, String)> {
+    let mut latest_first = Vec::new();
+    for probe in probes.iter().rev().filter(|probe| probe.is_on(edge)) {
+        let (verdict, why) = passed_datagram(probe, planned).unwrap_or_else(|| judge(edge, probe, by_nft));
+        if verdict == EdgeVerdict::Leaked {
+            return Some((verdict, why));
+        }
+        latest_first.push((verdict, why));
+    }
+    latest_first.into_iter().min_by_key(|(verdict, _)| *verdict)
 }
 
 impl EdgeProbe {
@@ -61,7 +72,15 @@ fn passed_datagram(probe: &EdgeProbe, planned: &[PlannedEdge]) -> Option<(EdgeVe
 }
 
 /// Returns the verdict on an edge that was not probed.
-fn unprobed(edge: &PlannedEdge, packets: u64, alone: bool) -> (EdgeVerdict, String) {
+fn verdict_of_counters(
+    edge: &PlannedEdge,
+    planned: &[PlannedEdge],
+    counters: &[RuleHits],
+) -> (EdgeVerdict, String) {
+    let rule = edge.rule_id();
+    let packets: u64 = counters.iter().filter(|hits| hits.rule == rule).map(|hits| hits.packets).sum();
+    // A counter belongs to a rule, so it says something about an edge only if the rule has no other.
+    let alone = planned.iter().filter(|other| other.rule_id() == rule).count() == 1;
     let why_not = match &edge.probe {
         Err(why) => format!("no probe can be made: {why}"),
         Ok(_) => "no probe was made".to_owned(),

@@ -11,7 +11,7 @@ use super::{
 use crate::cluster::Server;
 use crate::{
     cluster::{Inventory, Node},
-    policy::{NodePlan, Plan, PlannedRule, PortRange, Protocol, part_of},
+    policy::{NodePlan, Peer, Plan, PlannedRule, PortRange, Protocol, part_of},
     traffic::CLIENT_PORTS,
 };
 
@@ -31,23 +31,18 @@ const ONLY_NODES: &str = "netsplit probes only between nodes";
 /// peer, and each prefix is an edge without a probe.
 pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePlan]) -> Vec<PlannedEdge> {
     let rules = Rules::of(plan, earlier);
-    let lowest = |cluster: &Inventory| cluster.system.as_ref()?.ports.values().min().copied();
-    let port = cluster
-        .filter(|cluster| !cluster.profile().knows(Server::Postgres))
-        .map(|cluster| lowest(cluster).unwrap_or(ANY_PORT));
+    let port = cluster.and_then(port_of_system);
     let mut edges = Vec::new();
     for node in &plan.nodes {
-        // An exception splits a rule for all protocols. Its parts with ports stand for it, as TCP does for the whole rule.
-        let has_ports = |rule: &PlannedRule| !matches!(rule.protocol, Protocol::Icmp | Protocol::Other);
-        let is_rest = |rule: &PlannedRule| {
-            !has_ports(rule) && node.rules.iter().any(|other| other.origin == rule.origin && has_ports(other))
-        };
+        let own = cluster.and_then(|cluster| cluster.node(&node.node));
         let origins: Vec<_> = node.rules.iter().map(|rule| rule.origin).collect();
-        for (place, rule) in node.rules.iter().enumerate().filter(|(_, rule)| !is_rest(rule)) {
-            let own = cluster.and_then(|cluster| cluster.node(&node.node));
-            let rule = RuleOnNode { node, rule, part: part_of(&origins, place), own, port, rules: &rules };
+        for (index, rule) in node.rules.iter().enumerate() {
+            if is_covered_by_part_with_ports(rule, node) {
+                continue;
+            }
+            let rule = RuleOnNode { node, rule, part: part_of(&origins, index), own, port, rules: &rules };
             edges.extend(rule.own_edges());
-            edges.extend(rule.peers(cluster));
+            edges.extend(rule.peer_edges(cluster));
         }
     }
     let mut all_rules = plan.nodes.iter().chain(earlier).flat_map(|node| &node.rules);
@@ -57,6 +52,28 @@ pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePl
         }
     }
     edges
+}
+
+/// Returns the port to probe for a rule without ports: the lowest one in `[system]`. Returns `None` for PostgreSQL, where each
+/// node has its own.
+fn port_of_system(cluster: &Inventory) -> Option<u16> {
+    if cluster.profile().knows(Server::Postgres) {
+        return None;
+    }
+    let lowest = cluster.system.as_ref().and_then(|system| system.ports.values().min());
+    Some(lowest.copied().unwrap_or(ANY_PORT))
+}
+
+/// Returns whether this part of a rule has a protocol without ports, while another part on the node has one with ports.
+///
+/// An exception splits a rule for all protocols. Its parts with ports stand for it, as TCP does for the whole rule.
+fn is_covered_by_part_with_ports(rule: &PlannedRule, node: &NodePlan) -> bool {
+    !has_ports(rule.protocol)
+        && node.rules.iter().any(|part| part.origin == rule.origin && has_ports(part.protocol))
+}
+
+fn has_ports(protocol: Protocol) -> bool {
+    !matches!(protocol, Protocol::Icmp | Protocol::Other)
 }
 
 /// A rule on its node.
@@ -124,42 +141,54 @@ impl RuleOnNode<'_> {
     }
 
     /// Returns the edges between the node and its peers.
-    fn peers(&self, cluster: Option<&Inventory>) -> Vec<PlannedEdge> {
+    fn peer_edges(&self, cluster: Option<&Inventory>) -> Vec<PlannedEdge> {
         if !self.rule.interfaces.is_empty() && self.rule.interfaces.iter().all(|name| name == "lo") {
             return Vec::new();
         }
-        let why = match (cluster, self.own) {
+        let why_no_probe = match (cluster, self.own) {
             (None, _) => "no inventory says how to enter it",
             (Some(_), None) => ONLY_NODES,
             (Some(_), Some(_)) => "it is not a node of the inventory",
         };
-        let unknown = |peer: &str| self.edge(peer, Err(why.to_owned()));
-        let is_whole_cluster =
-            cluster.is_some_and(|it| it.nodes.iter().all(|node| node.transport == self.node.target));
-        if self.rule.peers.is_empty() && self.own.is_none() && !is_whole_cluster {
-            return vec![unknown("everyone")];
+        let hosts_all_nodes =
+            cluster.is_some_and(|cluster| cluster.nodes.iter().all(|node| self.shares_host(node)));
+        if self.rule.peers.is_empty() && self.own.is_none() && !hosts_all_nodes {
+            return vec![self.edge("everyone", Err(why_no_probe.to_owned()))];
         }
-        let nodes = cluster.map_or(&[][..], |cluster| &cluster.nodes);
-        let is_named = |node: &&Node| node.addresses().any(|address| self.names(address));
-        // The edge on `lo` stands for the other nodes of the same host.
-        let others = nodes
-            .iter()
-            .filter(|other| other.name != self.node.node && other.transport != self.node.target)
-            .filter(is_named);
-        let mut edges: Vec<_> = others.flat_map(|other| self.peer(other)).collect();
-        let known = |prefix: &&IpNet| {
-            let mut addresses = nodes.iter().flat_map(Node::addresses);
-            prefix.addr().is_loopback() || addresses.any(|address| prefix.contains(&address))
-        };
-        let rest: Vec<_> = self.rule.peers.iter().filter(|prefix| !known(prefix)).collect();
-        if rest.len() > MOST_PREFIXES {
-            edges.push(unknown(&format!("{} prefixes", rest.len())));
-        } else {
-            edges.extend(
-                rest.iter().map(|prefix| unknown(&crate::policy::Peer::Prefix(**prefix).to_string())),
-            );
+
+        let nodes = cluster.map(|cluster| cluster.nodes.as_slice()).unwrap_or_default();
+        let mut edges = Vec::new();
+        for other in nodes {
+            // The edge on `lo` stands for the other nodes of the same host.
+            let is_remote = other.name != self.node.node && !self.shares_host(other);
+            if is_remote && other.addresses().any(|address| self.names(address)) {
+                edges.extend(self.peer(other));
+            }
+        }
+        for peer in self.outside_peers(nodes) {
+            edges.push(self.edge(&peer, Err(why_no_probe.to_owned())));
         }
         edges
+    }
+
+    fn shares_host(&self, node: &Node) -> bool {
+        node.transport == self.node.target
+    }
+
+    /// Returns the names of the rule's prefixes that contain none of these nodes and are not loopback. Too many of them get
+    /// one name, such as `20 prefixes`.
+    fn outside_peers(&self, nodes: &[Node]) -> Vec<String> {
+        let mut outside = Vec::new();
+        for &prefix in &self.rule.peers {
+            let has_node = nodes.iter().flat_map(Node::addresses).any(|address| prefix.contains(&address));
+            if !has_node && !prefix.addr().is_loopback() {
+                outside.push(Peer::Prefix(prefix));
+            }
+        }
+        if outside.len() > MOST_PREFIXES {
+            return vec![format!("{} prefixes", outside.len())];
+        }
+        outside.iter().map(Peer::to_string).collect()
     }
 
     fn peer(&self, other: &Node) -> Vec<PlannedEdge> {

@@ -118,24 +118,20 @@ impl System {
 
     fn check_names(&self, report: Report<'_>) {
         for name in self.env.keys() {
-            let is_word = name.chars().all(|one| one.is_ascii_alphanumeric() || one == '_');
-            if !is_word
-                || !name.starts_with(|first: char| !first.is_ascii_digit())
-                || name.starts_with("NETSPLIT_")
-            {
+            if !is_variable_name(name) {
                 let help =
                     "use letters, digits and `_`; netsplit sets the variables that begin with NETSPLIT_";
                 report(format!("`{name}` cannot be a variable's name"), help, name);
             }
         }
-        if let Some(name) = self.name.as_ref().filter(|name| name.is_empty() || name.chars().any(is_hidden)) {
+        if let Some(name) = &self.name
+            && (name.is_empty() || name.chars().any(is_hidden))
+        {
             report(format!("`{name}` cannot be a name"), "write it without control characters", name);
         }
-        // Programs get these as arguments, and would take a leading `-` for an option.
         let units = self.server.values().filter_map(|spec| spec.unit.as_ref());
         for word in self.packages.iter().chain(&self.user).chain(units) {
-            let is_plain = word.chars().all(|one| one.is_ascii_alphanumeric() || "+-._@:\\".contains(one));
-            if !is_plain || !word.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_') {
+            if !is_plain_argument(word) {
                 report(
                     format!("`{word}` is not the name of a package, a user or a unit"),
                     "write one name",
@@ -143,19 +139,34 @@ impl System {
                 );
             }
         }
-        // Scenarios and rules would refuse such a name as a typing error.
-        let servers = Server::WORDS.map(|(word, _)| word);
-        let ports = Port::WORDS.map(|(word, _)| word);
-        let all = self
-            .server
-            .keys()
-            .map(|name| (name, &servers[..]))
-            .chain(self.ports.keys().map(|name| (name, &ports[..])));
-        for (name, known) in all.map(|(name, known)| (name.as_str(), known)) {
-            if let Some(near) = nearest(name, known.iter().copied()).filter(|near| *near != name) {
-                let help = format!("call it `{near}`, or choose a name that differs more");
-                report(format!("`{name}` looks like a typing error for `{near}`"), &help, name);
-            }
+        for name in self.server.keys() {
+            check_spelling(name.as_str(), &Server::WORDS.map(|(word, _)| word), report);
         }
+        for name in self.ports.keys() {
+            check_spelling(name.as_str(), &Port::WORDS.map(|(word, _)| word), report);
+        }
+    }
+}
+
+/// Returns whether `env` may set a variable with this name.
+fn is_variable_name(name: &str) -> bool {
+    name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+        && name.starts_with(|first: char| !first.is_ascii_digit())
+        && !name.starts_with("NETSPLIT_")
+}
+
+/// Returns whether a program can get this word as an argument. It would take a leading `-` for an option.
+fn is_plain_argument(word: &str) -> bool {
+    word.chars().all(|letter| letter.is_ascii_alphanumeric() || "+-._@:\\".contains(letter))
+        && word.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_')
+}
+
+/// Reports a name that differs only a little from a built-in one. Scenarios and rules would refuse it as a typing error.
+fn check_spelling(name: &str, built_in: &[&str], report: Report<'_>) {
+    if let Some(near) = nearest(name, built_in.iter().copied())
+        && near != name
+    {
+        let help = format!("call it `{near}`, or choose a name that differs more");
+        report(format!("`{name}` looks like a typing error for `{near}`"), &help, name);
     }
 }

@@ -241,21 +241,37 @@ impl Inventory {
 
     /// Returns what a record says of the system. It says nothing there of Patroni.
     pub fn system_facts(&self) -> Option<SystemFacts> {
-        let kind = Some(self.kind()).filter(|kind| *kind != SystemKind::Patroni)?;
-        let system = self.system.as_ref();
-        let has = |command: fn(&System) -> &Option<String>| {
-            kind == SystemKind::Postgres || system.is_some_and(|it| command(it).is_some())
+        let kind = self.kind();
+        if kind == SystemKind::Patroni {
+            return None;
+        }
+        let witnesses = self.witnesses().to_vec();
+        let Some(system) = &self.system else {
+            // The inventory has only nodes.
+            return Some(SystemFacts {
+                kind,
+                name: None,
+                failover: None,
+                every: None,
+                groups: Vec::new(),
+                witnesses,
+                roles: false,
+                writes: false,
+                reads: false,
+            });
         };
+        // netsplit needs no commands for PostgreSQL.
+        let by_sql = kind == SystemKind::Postgres;
         Some(SystemFacts {
-            every: system.and_then(|it| it.every),
             kind,
-            name: system.and_then(|system| system.name.clone()),
-            failover: system.map(|system| system.failover),
-            roles: has(|system| &system.role),
-            writes: has(|system| &system.write) || has(|system| &system.driver),
-            groups: system.map(|it| it.groups.clone()).unwrap_or_default(),
-            witnesses: self.witnesses().to_vec(),
-            reads: has(|system| &system.read),
+            name: system.name.clone(),
+            failover: Some(system.failover),
+            every: system.every,
+            groups: system.groups.clone(),
+            witnesses,
+            roles: by_sql || system.role.is_some(),
+            writes: by_sql || system.write.is_some() || system.driver.is_some(),
+            reads: by_sql || system.read.is_some(),
         })
     }
 }

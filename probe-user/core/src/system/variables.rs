@@ -7,29 +7,47 @@ use crate::cluster::{Inventory, Node};
 impl Inventory {
     /// Returns the variables of a command that is about this node.
     pub fn variables(&self, node: &Node) -> BTreeMap<String, String> {
-        let each = |part: fn(&Node) -> String| self.nodes.iter().map(part).collect::<Vec<_>>().join(" ");
-        let index = self.nodes.iter().position(|other| other.name == node.name);
-        let own = [
-            ("NODE", Some(node.name.clone())),
-            ("ADDRESS", Some(node.address.to_string())),
-            ("INDEX", index.map(|index| (index + 1).to_string())),
-            ("DIR", node.dir.as_ref().map(|dir| dir.display().to_string())),
-            (
-                "FILE_DIR",
-                self.system.as_ref().and_then(|it| Some(it.file_dir.as_ref()?.display().to_string())),
-            ),
-            ("FIRST", self.nodes.first().map(|first| first.address.to_string())),
-            ("NODES", Some(each(|node| node.address.to_string()))),
-            ("MEMBERS", Some(each(|node| format!("{}={}", node.name, node.address)))),
-            ("GROUP", self.groups().first().map(ToString::to_string)),
-            ("COUNT", Some(self.nodes.len().to_string())),
-        ];
-        let mut all = self.system.as_ref().map(|system| system.env.clone()).unwrap_or_default();
-        all.extend(own.into_iter().filter_map(|(name, value)| Some((format!("NETSPLIT_{name}"), value?))));
-        for (name, port) in self.system.iter().flat_map(|system| &system.ports) {
-            let name = name.as_str().to_ascii_uppercase().replace('-', "_");
-            all.insert(format!("NETSPLIT_PORT_{name}"), port.to_string());
+        let mut variables = BTreeMap::new();
+        if let Some(system) = &self.system {
+            variables.clone_from(&system.env);
+            if let Some(folder) = &system.file_dir {
+                variables.insert("NETSPLIT_FILE_DIR".to_owned(), folder.display().to_string());
+            }
+            for (name, port) in &system.ports {
+                let name = name.as_str().to_ascii_uppercase().replace('-', "_");
+                variables.insert(format!("NETSPLIT_PORT_{name}"), port.to_string());
+            }
         }
-        all
+        for (name, value) in self.node_variables(node).into_iter().chain(self.cluster_variables()) {
+            if let Some(value) = value {
+                variables.insert(name.to_owned(), value);
+            }
+        }
+        variables
+    }
+
+    /// Returns the variables that describe one node. Those without a value are not set.
+    fn node_variables(&self, node: &Node) -> [(&'static str, Option<String>); 4] {
+        let index = self.nodes.iter().position(|other| other.name == node.name);
+        [
+            ("NETSPLIT_NODE", Some(node.name.clone())),
+            ("NETSPLIT_ADDRESS", Some(node.address.to_string())),
+            ("NETSPLIT_INDEX", index.map(|index| (index + 1).to_string())),
+            ("NETSPLIT_DIR", node.dir.as_ref().map(|dir| dir.display().to_string())),
+        ]
+    }
+
+    /// Returns the variables that describe the whole cluster. Those without a value are not set.
+    fn cluster_variables(&self) -> [(&'static str, Option<String>); 5] {
+        let addresses: Vec<_> = self.nodes.iter().map(|node| node.address.to_string()).collect();
+        let members: Vec<_> =
+            self.nodes.iter().map(|node| format!("{}={}", node.name, node.address)).collect();
+        [
+            ("NETSPLIT_FIRST", addresses.first().cloned()),
+            ("NETSPLIT_NODES", Some(addresses.join(" "))),
+            ("NETSPLIT_MEMBERS", Some(members.join(" "))),
+            ("NETSPLIT_GROUP", self.groups().first().map(ToString::to_string)),
+            ("NETSPLIT_COUNT", Some(self.nodes.len().to_string())),
+        ]
     }
 }

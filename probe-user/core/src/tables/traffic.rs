@@ -47,51 +47,92 @@ impl Tables {
     /// Divides addresses at the boundaries of the rules' prefixes. All addresses of a class match the same rules.
     fn address_classes(&self, peers: IpNet) -> Vec<AddressClass> {
         let whole = mapped(&peers);
-        let is_v6 = matches!(peers, IpNet::V6(_));
-        let mut starts: Vec<(u128, RuleMask)> = Vec::new();
-        let mut start = |at: u128, rules: RuleMask| match starts.last_mut() {
-            Some(last) if last.0 == at => last.1 = rules,
-            _ => starts.push((at, rules)),
-        };
+        let (first, last) = ends(&whole);
         // The map is sorted so that a prefix comes after all that contain it. So the last one that contains all addresses is the
         // longest.
         let around = self.peers.iter().rfind(|(prefix, _)| prefix.contains(&whole));
-        let outside = around.map_or(RuleMask::EMPTY, |(_, rules)| *rules);
-        let (first, last) = ends(&whole);
-        start(first, outside);
-        let mut open: Vec<(u128, RuleMask)> = vec![(last, outside)];
-        let close_before =
-            |at: u128, open: &mut Vec<(u128, RuleMask)>, start: &mut dyn FnMut(u128, RuleMask)| {
-                while open.len() > 1 && open.last().is_some_and(|(end, _)| *end < at) {
-                    let (end, _) = open.pop().unwrap_or_default();
-                    if let Some((until, rules)) = open.last()
-                        && end < *until
-                    {
-                        start(end + 1, *rules);
-                    }
-                }
-            };
-        for (prefix, rules) in self.peers.iter().filter(|(prefix, _)| whole.contains(*prefix)) {
-            let (first, last) = ends(prefix);
-            close_before(first, &mut open, &mut start);
-            start(first, *rules);
-            open.push((last, *rules));
+        let mut walk = PrefixWalk::default();
+        walk.enter(first, last, around.map_or(RuleMask::EMPTY, |(_, rules)| *rules));
+        for (prefix, rules) in &self.peers {
+            if whole.contains(prefix) {
+                let (first, last) = ends(prefix);
+                walk.enter(first, last, *rules);
+            }
         }
-        // Nothing begins after the last address of all.
-        close_before(last, &mut open, &mut start);
-        let behind = starts.iter().skip(1).map(|(at, _)| *at).chain([last]).collect::<Vec<_>>();
-        let classes = starts.into_iter().zip(behind).map(|((first, rules), next)| {
-            // No packet has the unspecified address, so the next one is taken if the class has more.
-            let is_no_host = Ipv6Addr::from(first).to_canonical().is_unspecified() && next > first + 1;
-            let address = Ipv6Addr::from(if is_no_host { first + 1 } else { first });
-            let like = address.to_ipv4_mapped().filter(|_| !is_v6).map_or(IpAddr::V6(address), IpAddr::V4);
-            AddressClass { like, rules }
-        });
-        // The tables have mapped IPv4 addresses only for IPv4 packets; no IPv6 packet has one.
+        // No class begins after the last address of all.
+        walk.leave_prefixes_before(last);
+
+        let mut classes = Vec::new();
+        for (index, start) in walk.starts.iter().enumerate() {
+            let next = walk.starts.get(index + 1).map_or(last, |next| next.first);
+            let address = example_address(start.first, next);
+            let like = match (address.to_ipv4_mapped(), peers) {
+                (None, _) => IpAddr::V6(address),
+                (Some(address), IpNet::V4(_)) => IpAddr::V4(address),
+                // The tables have mapped IPv4 addresses only for IPv4 packets; no IPv6 packet has one.
+                (Some(_), IpNet::V6(_)) => continue,
+            };
+            classes.push(AddressClass { like, rules: start.rules });
+        }
         classes
-            .filter(|class| !matches!(class.like, IpAddr::V6(v6) if v6.to_ipv4_mapped().is_some()))
-            .collect()
     }
+}
+
+/// A walk over nested prefixes in ascending order. It notes each address at which other rules begin to match.
+///
+/// For example, 10.0.1.0/24 within 10.0.0.0/16 gives three classes. They start at 10.0.0.0, 10.0.1.0 and 10.0.2.0.
+#[derive(Default)]
+struct PrefixWalk {
+    starts: Vec<ClassStart>,
+    /// The prefixes that the walk has entered and not yet left, the widest first.
+    open: Vec<OpenPrefix>,
+}
+
+struct ClassStart {
+    first: u128,
+    rules: RuleMask,
+}
+
+#[derive(Clone, Copy)]
+struct OpenPrefix {
+    last: u128,
+    rules: RuleMask,
+}
+
+impl PrefixWalk {
+    /// Goes on to the prefix with the addresses from `first` to `last`.
+    fn enter(&mut self, first: u128, last: u128, rules: RuleMask) {
+        self.leave_prefixes_before(first);
+        self.start_class(first, rules);
+        self.open.push(OpenPrefix { last, rules });
+    }
+
+    /// Leaves the prefixes that end before this address. Behind each, the rules of the prefix around it match again.
+    fn leave_prefixes_before(&mut self, address: u128) {
+        while let [.., outer, inner] = self.open[..]
+            && inner.last < address
+        {
+            self.open.pop();
+            if inner.last < outer.last {
+                self.start_class(inner.last + 1, outer.rules);
+            }
+        }
+    }
+
+    /// Starts a class. It replaces one that starts at the same address.
+    fn start_class(&mut self, first: u128, rules: RuleMask) {
+        match self.starts.last_mut() {
+            Some(previous) if previous.first == first => previous.rules = rules,
+            _ => self.starts.push(ClassStart { first, rules }),
+        }
+    }
+}
+
+/// Returns an address of the class that starts at `first` and ends before `next`.
+fn example_address(first: u128, next: u128) -> Ipv6Addr {
+    // No packet has the unspecified address, so the second one is taken if the class has more.
+    let is_unspecified = Ipv6Addr::from(first).to_canonical().is_unspecified();
+    Ipv6Addr::from(if is_unspecified && next > first + 1 { first + 1 } else { first })
 }
 
 /// The search for a packet in one direction, on `lo` or elsewhere.

@@ -5,7 +5,7 @@ use probe_ebpf::decode::tcp_flag::{ACK, SYN};
 
 use super::{EVERY_INTERFACE, Exception, Names, SparedInterfaces, set::Set};
 use crate::policy::{
-    Direction, Flows, PlannedRule, PortRange, Protocol,
+    Direction, Flows, PlannedRule, Port, PortRange, Protocol,
     narrow::{LongerThan, ShorterThan, TcpFlags},
 };
 
@@ -52,42 +52,23 @@ impl Region {
             except: _,
         } = packets;
         let flows = flows.unwrap_or(Flows::All);
-        let ways = match direction {
-            Some(Direction::In) => (0, 0),
-            Some(Direction::Out) => (1, 1),
-            Some(Direction::Both) | None => (0, 1),
-        };
-        let last_possible = if flows != Flows::All || narrowing.tcp_flags.is_some() {
-            0
+        let possible_protocols: &[Protocol] = if flows != Flows::All || narrowing.tcp_flags.is_some() {
+            &[Protocol::Tcp]
         } else if ports.is_empty() && peer_ports.is_empty() {
-            3
+            &PROTOCOLS
         } else {
-            1
+            &[Protocol::Tcp, Protocol::Udp]
         };
-        let is_meant = |one: Protocol| protocol.is_none_or(|said| said == one || said == Protocol::Any);
-        let protocols = (0..=last_possible).zip(PROTOCOLS).filter(|(_, one)| is_meant(*one));
-        let places = if listed.is_empty() || listed.iter().any(|name| name == EVERY_INTERFACE) {
-            Set::of([(LO, UNNAMED + interfaces.len() as u128)])
-        } else {
-            Set::each(listed.iter().map(|name| number_of(name, interfaces)))
-        };
-        let numbers = |ports: &[_], own| {
-            let ranges =
-                names.ports(ports, own)?.into_iter().map(|range| (range.first.into(), range.last.into()));
-            Ok::<_, N::Error>(if ports.is_empty() { Set::of([PORTS]) } else { Set::of(ranges) })
-        };
-        let shortest = narrowing.longer_than.map_or(0, |length| u128::from(length.0) + 1);
-        let longest = narrowing.shorter_than.map_or(u128::MAX, |length| length.0.saturating_sub(1).into());
         Ok(Self([
-            Set::of([ways]),
-            Set::each(protocols.map(|(number, _)| number)),
-            places,
+            direction_set(direction.unwrap_or(Direction::Both)),
+            protocol_set(protocol.unwrap_or(Protocol::Any), possible_protocols),
+            interface_set(listed, interfaces),
             if addresses.is_empty() { Set::all() } else { Set::of_prefixes(addresses) },
             if peers.is_empty() { Set::all() } else { Set::of_prefixes(&names.peers(peers)?) },
-            numbers(ports, true)?,
-            numbers(peer_ports, false)?,
+            port_set(ports, &names.ports(ports, true)?),
+            port_set(peer_ports, &names.ports(peer_ports, false)?),
             segments(flows, narrowing.tcp_flags),
-            Set::of([(shortest, longest)]),
+            length_set(narrowing.longer_than, narrowing.shorter_than),
         ]))
     }
 
@@ -188,6 +169,48 @@ impl Region {
         }
         rules
     }
+}
+
+/// Returns 0 for packets that arrive, and 1 for those that leave.
+fn direction_set(direction: Direction) -> Set {
+    match direction {
+        Direction::In => Set::each([0]),
+        Direction::Out => Set::each([1]),
+        Direction::Both => Set::each([0, 1]),
+    }
+}
+
+/// Returns those of the `possible` protocols that `named` means, by their indices in [`PROTOCOLS`].
+fn protocol_set(named: Protocol, possible: &[Protocol]) -> Set {
+    let mut numbers = Vec::new();
+    for (number, protocol) in (0..).zip(PROTOCOLS) {
+        if possible.contains(&protocol) && (named == protocol || named == Protocol::Any) {
+            numbers.push(number);
+        }
+    }
+    Set::each(numbers)
+}
+
+/// Returns the numbers of the `listed` interfaces. An empty list means all.
+fn interface_set(listed: &[String], interfaces: &[String]) -> Set {
+    if listed.is_empty() || listed.iter().any(|name| name == EVERY_INTERFACE) {
+        return Set::of([(LO, UNNAMED + interfaces.len() as u128)]);
+    }
+    Set::each(listed.iter().map(|name| number_of(name, interfaces)))
+}
+
+/// Returns the ports in `resolved`, which has the numbers of the `listed` ports. An empty list means all.
+fn port_set(listed: &[Port], resolved: &[PortRange]) -> Set {
+    if listed.is_empty() {
+        return Set::of([PORTS]);
+    }
+    Set::of(resolved.iter().map(|range| (range.first.into(), range.last.into())))
+}
+
+fn length_set(longer_than: Option<LongerThan>, shorter_than: Option<ShorterThan>) -> Set {
+    let shortest = longer_than.map_or(0, |length| u128::from(length.0) + 1);
+    let longest = shorter_than.map_or(u128::MAX, |length| length.0.saturating_sub(1).into());
+    Set::of([(shortest, longest)])
 }
 
 /// Returns whether one packet can have both addresses.

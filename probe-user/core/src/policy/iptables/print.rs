@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use crate::policy::{Exception, Flows, Peer, Policy, Port, Rule};
+use crate::policy::{Exception, Flows, Narrowing, Peer, Policy, Port, Rule, narrow::Process};
 
 /// Keys with their values as TOML.
 type Fields = Vec<(&'static str, String)>;
@@ -52,46 +52,61 @@ fn of_packets(packets: &Exception) -> Fields {
         narrowing,
         except,
     } = packets;
-    let port = |port: &Port| match port {
-        Port::Range(range) if range.first == range.last => range.to_string(),
-        other => quoted(other),
-    };
-    let table = |one: &Exception| {
-        let fields: Vec<_> = of_packets(one).iter().map(|(key, value)| format!("{key} = {value}")).collect();
-        format!("{{ {} }}", fields.join(", "))
-    };
-    let fields = [
+    let mut fields = with_values([
         ("direction", direction.map(quoted)),
         ("protocol", protocol.map(quoted)),
-        ("ports", list(ports.iter().map(port))),
-        ("peer_ports", list(peer_ports.iter().map(port))),
+        ("ports", list(ports.iter().map(port_value))),
+        ("peer_ports", list(peer_ports.iter().map(port_value))),
         ("peers", list(peers.iter().map(quoted))),
-        ("addresses", list(addresses.iter().map(|own| quoted(Peer::Prefix(*own))))),
+        ("addresses", list(addresses.iter().copied().map(Peer::Prefix).map(quoted))),
         ("interfaces", list(interfaces.iter().map(quoted))),
         ("flows", flows.map(quoted)),
-        (
-            "tcp_flags",
-            narrowing.tcp_flags.and_then(|flags| list(Vec::<String>::from(flags).iter().map(quoted))),
-        ),
-        (
-            "process",
-            narrowing.process.as_ref().map(|it| {
-                format!(
-                    "{{ {} = {}{} }}",
-                    it.by.key(),
-                    quoted(&it.name),
-                    if it.others { ", others = true" } else { "" }
-                )
-            }),
-        ),
+    ]);
+    fields.extend(of_narrowing(narrowing));
+    if let Some(exceptions) = list(except.0.iter().map(exception_table)) {
+        fields.push(("except", exceptions));
+    }
+    fields
+}
+
+fn of_narrowing(narrowing: &Narrowing) -> Fields {
+    let tcp_flags = narrowing.tcp_flags.map(Vec::<String>::from).unwrap_or_default();
+    let mut fields = with_values([
+        ("tcp_flags", list(tcp_flags.iter().map(quoted))),
+        ("process", narrowing.process.as_ref().map(process_table)),
         ("longer_than", narrowing.longer_than.map(|length| length.0.to_string())),
         ("shorter_than", narrowing.shorter_than.map(|length| length.0.to_string())),
         ("nth", narrowing.nth.map(|nth| format!("{{ every = {}, packet = {} }}", nth.every, nth.packet))),
         ("probability", narrowing.probability.map(|chance| chance.share().to_string())),
-        ("forwarded", narrowing.spares_forwarded().then(|| "false".to_owned())),
-        ("except", list(except.0.iter().map(table))),
-    ];
+    ]);
+    if narrowing.spares_forwarded() {
+        fields.push(("forwarded", "false".to_owned()));
+    }
+    fields
+}
+
+/// Returns the keys that have a value.
+fn with_values(fields: impl IntoIterator<Item = (&'static str, Option<String>)>) -> Fields {
     fields.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
+}
+
+/// Returns a single port as a number, and a range or a name as a string.
+fn port_value(port: &Port) -> String {
+    match port {
+        Port::Range(range) if range.first == range.last => range.to_string(),
+        other => quoted(other),
+    }
+}
+
+fn process_table(process: &Process) -> String {
+    let others = if process.others { ", others = true" } else { "" };
+    format!("{{ {} = {}{others} }}", process.by.key(), quoted(&process.name))
+}
+
+fn exception_table(exception: &Exception) -> String {
+    let fields: Vec<_> =
+        of_packets(exception).iter().map(|(key, value)| format!("{key} = {value}")).collect();
+    format!("{{ {} }}", fields.join(", "))
 }
 
 fn list(entries: impl Iterator<Item = String>) -> Option<String> {

@@ -94,47 +94,76 @@ impl Roles {
         let Some(cluster) = targets.cluster.map(Inventory::with_lab_machines) else {
             return AddressSurvey::default();
         };
-        let (mut whole, mut roles) = (policy.clone(), self.clone());
-        let named =
-            whole.rules.iter_mut().map(|rule| &mut rule.terms).filter(|terms| !terms.peers.is_empty());
-        named.chain(whole.topologies.iter_mut().map(|it| &mut it.terms)).for_each(Terms::add_all_addresses);
-        let Ok(wide) = resolve_asking(&whole, targets, &mut roles, ask) else {
+        let mut roles = self.clone();
+        let Ok(full_plan) = resolve_asking(&with_all_addresses(policy), targets, &mut roles, ask) else {
             return AddressSurvey::default();
         };
+        let mut warnings = Vec::new();
+        let open = roles.addresses_left_open(plan, &full_plan, &cluster);
+        if !open.is_empty() {
+            warnings.push(describe_open_addresses(&open));
+        }
+        for (host, why) in roles.failures(&Lookup::Addresses) {
+            warnings.push(format!(
+                "netsplit does not know whether {} has further addresses, and cuts none of them: {why}",
+                cluster.name_of_host(host)
+            ));
+        }
+        AddressSurvey::new(warnings, policy, plan, &cluster, &roles)
+    }
+
+    /// Returns the further addresses that a node cuts in `full_plan` but not in `plan`, by the name of their machine.
+    fn addresses_left_open<'c>(
+        &self,
+        plan: &Plan,
+        full_plan: &Plan,
+        cluster: &'c Inventory,
+    ) -> BTreeMap<&'c str, BTreeSet<IpAddr>> {
         let mut open = BTreeMap::<&str, BTreeSet<IpAddr>>::new();
-        for node in &wide.nodes {
-            let cuts = |plan: &Plan, address: &IpAddr| {
-                let mut here = plan.nodes.iter().filter(|it| it.node == node.node).flat_map(|it| &it.rules);
-                here.any(|rule| rule.peers.iter().any(|peer| peer.contains(address)))
-            };
+        for node in &full_plan.nodes {
             for machine in cluster.machines() {
-                let further =
-                    roles.further_addresses(&machine.transport, &node.target, &cluster).unwrap_or_default();
-                for address in
-                    further.into_iter().filter(|it| !is_link_local(*it) && cuts(&wide, it) && !cuts(plan, it))
-                {
-                    open.entry(&machine.name).or_default().insert(address);
+                let further = self.further_addresses(&machine.transport, &node.target, cluster);
+                for address in further.unwrap_or_default() {
+                    if !is_link_local(address)
+                        && has_peer(full_plan, &node.node, address)
+                        && !has_peer(plan, &node.node, address)
+                    {
+                        open.entry(&machine.name).or_default().insert(address);
+                    }
                 }
             }
         }
-        let each = open.iter().map(|(machine, addresses)| {
-            format!(
-                "{machine} also has {}",
-                addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", ")
-            )
-        });
-        let each = each.reduce(|one, other| format!("{one}; {other}"));
-        let open = each.map(|each| {
-            format!("the cut leaves addresses open: {each}. `all_addresses = true` cuts them, too")
-        });
-        let unknown = roles.failures(&Lookup::Addresses).map(|(host, why)| {
-            format!(
-                "netsplit does not know whether {} has further addresses, and cuts none of them: {why}",
-                cluster.name_of_host(host)
-            )
-        });
-        AddressSurvey::new(open.into_iter().chain(unknown).collect(), policy, plan, &cluster, &roles)
+        open
     }
+}
+
+/// Returns the policy with `all_addresses = true` in each topology, and in each rule that names peers.
+fn with_all_addresses(policy: &Policy) -> Policy {
+    let mut policy = policy.clone();
+    for rule in &mut policy.rules {
+        if !rule.terms.peers.is_empty() {
+            rule.terms.add_all_addresses();
+        }
+    }
+    for topology in &mut policy.topologies {
+        topology.terms.add_all_addresses();
+    }
+    policy
+}
+
+/// Returns whether a rule on this node has the address among its peers.
+fn has_peer(plan: &Plan, node: &str, address: IpAddr) -> bool {
+    let rules = plan.nodes.iter().filter(|planned| planned.node == node).flat_map(|planned| &planned.rules);
+    rules.flat_map(|rule| &rule.peers).any(|peer| peer.contains(&address))
+}
+
+fn describe_open_addresses(open: &BTreeMap<&str, BTreeSet<IpAddr>>) -> String {
+    let mut clauses = Vec::new();
+    for (machine, addresses) in open {
+        let addresses: Vec<_> = addresses.iter().map(IpAddr::to_string).collect();
+        clauses.push(format!("{machine} also has {}", addresses.join(", ")));
+    }
+    format!("the cut leaves addresses open: {}. `all_addresses = true` cuts them, too", clauses.join("; "))
 }
 
 /// Every interface has such an address of IPv6, and servers are rarely reached by it.

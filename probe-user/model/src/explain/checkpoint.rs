@@ -46,40 +46,64 @@ pub fn checkpoints<'p>(
     packet: &Packet,
     node: Option<&str>,
 ) -> Result<Vec<Checkpoint<'p>>, NoCheckpoint> {
-    let known = || plan.nodes.iter().map(|node| node.node.as_str()).collect::<Vec<_>>().join(", ");
-    let at = |address: IpAddr| {
-        let has_it = |node: &&Node| node.addresses().any(|own| own == address);
-        let node = cluster?.machines().into_iter().find(has_it)?;
-        plan.nodes.iter().find(|planned| planned.node == node.name)
-    };
-    let (sender, receiver) = (at(packet.source), at(packet.destination));
-    let the_only = match (node, plan.nodes.as_slice()) {
-        (Some(name), nodes) => {
-            let named = nodes.iter().find(|planned| planned.node == name);
-            Some(named.ok_or_else(|| NoCheckpoint::NoSuchNode { node: name.to_owned(), known: known() })?)
-        }
-        (None, [only]) if sender.is_none() && receiver.is_none() => Some(only),
-        (None, _) => None,
-    };
-    let checkpoint = |node, way| Checkpoint { node, way };
-    if let Some(node) = the_only {
-        if packet.way.is_none() && over_loopback(packet) {
-            return Ok(vec![checkpoint(node, Way::Egress), checkpoint(node, Way::Ingress)]);
-        }
-        let sends = sender == Some(node) && receiver != Some(node);
-        let natural = if sends { Way::Egress } else { Way::Ingress };
-        return Ok(vec![checkpoint(node, packet.way.unwrap_or(natural))]);
+    let sender = node_with_address(plan, cluster, packet.source);
+    let receiver = node_with_address(plan, cluster, packet.destination);
+    if let Some(name) = node {
+        let Some(named) = plan.nodes.iter().find(|planned| planned.node == name) else {
+            return Err(NoCheckpoint::NoSuchNode { node: name.to_owned(), known: node_names(plan) });
+        };
+        let sends = sender == Some(named) && receiver != Some(named);
+        return Ok(checkpoints_on(named, packet, if sends { Way::Egress } else { Way::Ingress }));
     }
-    let leaving =
-        sender.filter(|_| packet.way != Some(Way::Ingress)).map(|node| checkpoint(node, Way::Egress));
-    let arriving =
-        receiver.filter(|_| packet.way != Some(Way::Egress)).map(|node| checkpoint(node, Way::Ingress));
-    let checkpoints: Vec<_> = leaving.into_iter().chain(arriving).collect();
+    if let ([only], None, None) = (plan.nodes.as_slice(), sender, receiver) {
+        return Ok(checkpoints_on(only, packet, Way::Ingress));
+    }
+
+    let mut checkpoints = Vec::new();
+    if let Some(node) = sender
+        && packet.way != Some(Way::Ingress)
+    {
+        checkpoints.push(Checkpoint { node, way: Way::Egress });
+    }
+    if let Some(node) = receiver
+        && packet.way != Some(Way::Egress)
+    {
+        checkpoints.push(Checkpoint { node, way: Way::Ingress });
+    }
     if checkpoints.is_empty() {
-        let (source_address, destination) = (packet.source, packet.destination);
-        return Err(NoCheckpoint::ForeignPacket { source_address, destination, known: known() });
+        return Err(NoCheckpoint::ForeignPacket {
+            source_address: packet.source,
+            destination: packet.destination,
+            known: node_names(plan),
+        });
     }
     Ok(checkpoints)
+}
+
+/// Returns where one node checks a packet. `default_way` applies if the packet names no direction and does not use `lo`.
+fn checkpoints_on<'p>(node: &'p NodePlan, packet: &Packet, default_way: Way) -> Vec<Checkpoint<'p>> {
+    match packet.way {
+        Some(way) => vec![Checkpoint { node, way }],
+        None if over_loopback(packet) => {
+            vec![Checkpoint { node, way: Way::Egress }, Checkpoint { node, way: Way::Ingress }]
+        }
+        None => vec![Checkpoint { node, way: default_way }],
+    }
+}
+
+/// Returns the plan's entry for the first machine of the inventory that has this address.
+fn node_with_address<'p>(
+    plan: &'p Plan,
+    cluster: Option<&Inventory>,
+    address: IpAddr,
+) -> Option<&'p NodePlan> {
+    let machines = cluster?.machines();
+    let machine = machines.iter().find(|machine| machine.addresses().any(|other| other == address))?;
+    plan.nodes.iter().find(|planned| planned.node == machine.name)
+}
+
+fn node_names(plan: &Plan) -> String {
+    plan.nodes.iter().map(|node| node.node.as_str()).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns whether the node sends the packet to itself. It then uses `lo`, unless another interface is named.
@@ -111,51 +135,86 @@ const STRANGERS: [Ipv4Addr; 3] =
 /// Returns all parties that a plan may affect: the inventory's nodes, the plan's own targets, the peers that its rules
 /// name, and an outside host if a rule applies to all peers. Other machines of the inventory count only if the plan concerns them.
 pub fn parties(plan: &Plan, cluster: Option<&Inventory>) -> Vec<Party> {
-    let concerns = |machine: &Node| {
-        let names_it = |rule: &PlannedRule| names(rule, machine.address);
-        plan.nodes.iter().any(|found| found.node == machine.name || found.rules.iter().any(names_it))
-    };
-    let mut nodes = cluster.map(Inventory::machines).unwrap_or_default();
-    nodes.retain(|node| cluster.is_some_and(|cluster| cluster.node(&node.name).is_some()) || concerns(node));
-    let node = |name: &str, address, target: &Target| Party {
-        name: name.to_owned(),
-        address,
-        target: Some(target.clone()),
-    };
-    let mut parties: Vec<Party> =
-        nodes.iter().map(|found| node(&found.name, found.address, &found.transport)).collect();
-    for found in &plan.nodes {
-        if !parties.iter().any(|party| party.target.as_ref() == Some(&found.target)) {
-            parties.push(node(&found.node, Ipv4Addr::LOCALHOST.into(), &found.target));
+    let machines = concerned_machines(plan, cluster);
+    let mut parties = Vec::new();
+    for machine in &machines {
+        let target = Some(machine.transport.clone());
+        parties.push(Party { name: machine.name.clone(), address: machine.address, target });
+    }
+    for node in &plan.nodes {
+        if !parties.iter().any(|party| party.target.as_ref() == Some(&node.target)) {
+            let target = Some(node.target.clone());
+            parties.push(Party { name: node.node.clone(), address: Ipv4Addr::LOCALHOST.into(), target });
         }
     }
-    let outside = |name: String, address| Party { name, address, target: None };
-    let rules = || plan.nodes.iter().flat_map(|node| &node.rules);
-    let mut named: Vec<IpNet> = Vec::new();
-    for prefix in rules().flat_map(|rule| &rule.peers).filter(|prefix| !prefix.addr().is_loopback()) {
-        let is_party = parties.iter().any(|party| IpNet::from(party.address) == *prefix);
-        // A rule that names a node has both of its addresses.
-        let is_second = nodes.iter().any(|node| {
-            let mut with_it = rules().filter(|rule| rule.peers.contains(prefix));
-            node.rest_address.map(IpNet::from) == Some(*prefix)
-                && with_it.all(|rule| names(rule, node.address))
-        });
-        if !is_party && !is_second && !named.contains(prefix) && named.len() < MOST_PREFIXES {
-            named.push(*prefix);
-        }
+    for prefix in outside_prefixes(plan, &parties, &machines) {
+        parties.push(party_of_prefix(prefix, cluster));
     }
-    let known = known(cluster);
-    parties.extend(named.into_iter().map(|prefix| {
-        let address = an_address(prefix);
-        let name = known.iter().find(|(_, known)| *known == address).map(|(name, _)| (*name).to_owned());
-        outside(name.unwrap_or_else(|| Peer::Prefix(prefix).to_string()), address)
-    }));
-    if rules().any(|rule| rule.peers.is_empty()) {
-        let foreign = |address: &&Ipv4Addr| !rules().any(|rule| names(rule, IpAddr::V4(**address)));
-        let address = STRANGERS.iter().find(foreign).unwrap_or(&STRANGERS[0]);
-        parties.push(outside("anyone else".to_owned(), IpAddr::V4(*address)));
+    if all_rules(plan).any(|rule| rule.peers.is_empty()) {
+        parties.push(Party { name: "anyone else".to_owned(), address: unnamed_address(plan), target: None });
     }
     parties
+}
+
+/// Returns all nodes of the inventory, and those of its other machines that the plan concerns.
+fn concerned_machines<'c>(plan: &Plan, cluster: Option<&'c Inventory>) -> Vec<&'c Node> {
+    let Some(cluster) = cluster else { return Vec::new() };
+    let mut machines = cluster.machines();
+    machines.retain(|machine| {
+        let is_node = cluster.node(&machine.name).is_some();
+        let has_rules = plan.nodes.iter().any(|planned| planned.node == machine.name);
+        is_node || has_rules || is_named(plan, machine.address)
+    });
+    machines
+}
+
+/// Returns the first prefixes in the rules that stand for none of these parties.
+fn outside_prefixes(plan: &Plan, parties: &[Party], machines: &[&Node]) -> Vec<IpNet> {
+    let mut prefixes = Vec::new();
+    for &prefix in all_rules(plan).flat_map(|rule| &rule.peers) {
+        if prefixes.len() == MOST_PREFIXES {
+            break;
+        }
+        let is_party = parties.iter().any(|party| IpNet::from(party.address) == prefix)
+            || machines.iter().any(|machine| is_second_address(plan, machine, prefix));
+        if !is_party && !prefix.addr().is_loopback() && !prefixes.contains(&prefix) {
+            prefixes.push(prefix);
+        }
+    }
+    prefixes
+}
+
+/// Returns whether the prefix is the machine's REST address, and each rule with it also has the machine's main address.
+/// A rule that names a node has both of its addresses.
+fn is_second_address(plan: &Plan, machine: &Node, prefix: IpNet) -> bool {
+    let mut rules_with_prefix = all_rules(plan).filter(|rule| rule.peers.contains(&prefix));
+    machine.rest_address.map(IpNet::from) == Some(prefix)
+        && rules_with_prefix.all(|rule| names(rule, machine.address))
+}
+
+/// Returns the party for a prefix. It has a name such as `dcs` if the inventory knows its address.
+fn party_of_prefix(prefix: IpNet, cluster: Option<&Inventory>) -> Party {
+    let address = an_address(prefix);
+    let name = match known(cluster).into_iter().find(|(_, known)| *known == address) {
+        Some((name, _)) => name.to_owned(),
+        None => Peer::Prefix(prefix).to_string(),
+    };
+    Party { name, address, target: None }
+}
+
+/// Returns an address that no host uses, if possible one that no rule names.
+fn unnamed_address(plan: &Plan) -> IpAddr {
+    let addresses = STRANGERS.map(IpAddr::V4);
+    addresses.into_iter().find(|address| !is_named(plan, *address)).unwrap_or(addresses[0])
+}
+
+fn all_rules(plan: &Plan) -> impl Iterator<Item = &PlannedRule> {
+    plan.nodes.iter().flat_map(|node| &node.rules)
+}
+
+/// Returns whether any rule has the address among its peers.
+fn is_named(plan: &Plan, address: IpAddr) -> bool {
+    all_rules(plan).any(|rule| names(rule, address))
 }
 
 fn names(rule: &PlannedRule, address: IpAddr) -> bool {

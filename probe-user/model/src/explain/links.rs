@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 
 use probe_ebpf::decode::protocol;
 
-use super::{Class, Effect, Party, matrix::cells, reach_after_cuts};
+use super::{Cell, Class, Effect, MatchedRule, Party, Reachability, matrix::cells, reach_after_cuts};
 use netsplit_core::{
     cluster::Inventory,
     events::{CutLink, Host, NeededPath, PathUse},
@@ -28,31 +28,74 @@ pub fn parties_of(hosts: &[Host], cluster: &Inventory, plan: &Plan, roles: &Role
 pub fn links(plan: &Plan, parties: &[Party]) -> Result<Vec<CutLink>, CompileError> {
     let reached = reach_after_cuts(&without_flapping(plan), parties, &[])?;
     let mut links = Vec::new();
-    for (caller, from) in parties.iter().enumerate() {
-        for (called, to) in parties.iter().enumerate().filter(|(called, _)| *called != caller) {
-            // The action, whether it hits only some packets, and the traffic. Of a request whose answer is hit, the link is the way back.
-            let mut hits: Vec<(Action, bool, Class)> = Vec::new();
-            for reach in &reached {
-                let (there, back) = (&reach.after[caller][called], &reach.after[called][caller]);
-                let requests = [&there.new, &there.open].map(|it| it.hit.as_ref().filter(|hit| !hit.answer));
-                let answers = [&back.new, &back.open].map(|it| it.hit.as_ref().filter(|hit| hit.answer));
-                let both = if requests.iter().any(Option::is_some) { requests } else { answers };
-                if let Some(hit) = both.into_iter().flatten().next() {
-                    let partly = both.iter().any(|hit| hit.is_none_or(|hit| hit.only.is_some()));
-                    hits.extend(reach.classes.iter().map(|class| (hit.action, partly, *class)));
-                }
+    for (sender, from) in parties.iter().enumerate() {
+        for (receiver, to) in parties.iter().enumerate() {
+            if sender != receiver {
+                links.extend(cut_link(from, to, &hits_on_link(&reached, sender, receiver)));
             }
-            let widest = hits
-                .iter()
-                .min_by_key(|(action, partly, class)| (!action.stops(), !is_wide(*class), *partly));
-            let Some(&(action, partly, class)) = widest else { continue };
-            let named: Vec<_> =
-                hits.iter().filter(|hit| hit.0 == action).map(|hit| hit.2.to_string()).collect();
-            let traffic = (!is_wide(class)).then(|| named.join(", "));
-            links.push(CutLink { from: from.name.clone(), to: to.name.clone(), action, traffic, partly });
         }
     }
     Ok(links)
+}
+
+/// What a plan does to one class of traffic in one direction of a link.
+struct LinkHit {
+    class: Class,
+    action: Action,
+    /// Whether only some packets are hit.
+    partly: bool,
+}
+
+/// Returns the hits on the packets from one party to another. `sender` and `receiver` are indices of the matrix.
+fn hits_on_link(reached: &[Reachability], sender: usize, receiver: usize) -> Vec<LinkHit> {
+    let mut hits = Vec::new();
+    for reach in reached {
+        let mut rules = rules_for_requests(&reach.after[sender][receiver]);
+        if rules.iter().all(Option::is_none) {
+            // The link also carries the sender's answers to the receiver's requests.
+            rules = rules_for_answers(&reach.after[receiver][sender]);
+        }
+        let [for_new, for_open] = rules;
+        let Some(first) = for_new.or(for_open) else { continue };
+        let partly = !hits_every_packet(for_new) || !hits_every_packet(for_open);
+        for &class in &reach.classes {
+            hits.push(LinkHit { class, action: first.action, partly });
+        }
+    }
+    hits
+}
+
+/// Returns the rules that hit the caller's requests: of new connections, and of open ones.
+fn rules_for_requests(cell: &Cell) -> [Option<&MatchedRule>; 2] {
+    [&cell.new, &cell.open].map(|effect| effect.hit.as_ref().filter(|rule| !rule.answer))
+}
+
+/// Returns the rules that hit the answers to the caller: of new connections, and of open ones.
+fn rules_for_answers(cell: &Cell) -> [Option<&MatchedRule>; 2] {
+    [&cell.new, &cell.open].map(|effect| effect.hit.as_ref().filter(|rule| rule.answer))
+}
+
+fn hits_every_packet(rule: Option<&MatchedRule>) -> bool {
+    rule.is_some_and(|rule| rule.only.is_none())
+}
+
+/// Describes a link by its most severe hit. Returns `None` if it has no hits.
+fn cut_link(from: &Party, to: &Party, hits: &[LinkHit]) -> Option<CutLink> {
+    // It counts most whether a hit stops packets, then whether it has most ports, then whether it hits every packet.
+    let worst = hits.iter().min_by_key(|hit| (!hit.action.stops(), !is_wide(hit.class), hit.partly))?;
+    let traffic = if is_wide(worst.class) {
+        None
+    } else {
+        let same_action = hits.iter().filter(|hit| hit.action == worst.action);
+        Some(same_action.map(|hit| hit.class.to_string()).collect::<Vec<_>>().join(", "))
+    };
+    Some(CutLink {
+        from: from.name.clone(),
+        to: to.name.clone(),
+        action: worst.action,
+        traffic,
+        partly: worst.partly,
+    })
 }
 
 /// Marks the paths that a plan closes. A path stays open if one of its ends is neither a party nor an address.

@@ -24,71 +24,117 @@ const LINK_LOCAL: IpNet = IpNet::V6(Ipv6Net::new_assert(Ipv6Addr::new(0xfe80, 0,
 /// Returns the rule that the calling thread's namespace gets. Only the parts of a pulled cable differ from the plan.
 pub(super) fn fitted(node: &NodePlan, planned: &PlannedRule, links: &Links) -> Result<PlannedRule, CutError> {
     let mut rule = planned.clone();
-    let parts = || node.rules.iter().filter(|part| part.origin == planned.origin);
-    if !parts().any(|part| part.narrowing.pulls_cable()) {
+    let parts: Vec<_> = node.rules.iter().filter(|part| part.origin == planned.origin).collect();
+    if !parts.iter().any(|part| part.narrowing.pulls_cable()) {
         return Ok(rule);
     }
-    let warn = |what: &str| warn_once(&format!("on {}, rule {} {what}", node.node, planned.origin + 1));
     let routes = routes().map_err(DatapathError::from)?;
-    if rule.interfaces.is_empty() && parts().any(is_for_everyone) {
-        rule.narrowing.guests = links.spare_guests(&mut rule, &routes);
-        let spared = rule.narrowing.guests.join(", ");
-        if !spared.is_empty() {
-            warn(&format!(
-                "leaves the host's own containers and virtual machines alone, on {spared}; `interfaces` names the cables"
-            ));
-        }
+    if rule.interfaces.is_empty() && parts.into_iter().any(is_for_everyone) {
+        spare_guests(&node.node, &mut rule, links, &routes);
     }
     if !rule.narrowing.pulls_cable() {
         return Ok(rule);
     }
-    let refuse = |why: &str, fix: &str| refusal(planned, why, fix);
-    let own = addresses().map_err(DatapathError::from)?;
-    if rule.narrowing.pull_cable == Some(Cable::PulledForNewAddresses) || spares_routed_address(&rule, &own) {
-        let own: Vec<_> = own.iter().map(|(_, address)| IpNet::from(*address)).collect();
-        rule.addresses = addresses_without(&rule.addresses, &[own, vec![LINK_LOCAL]].concat());
-        if rule.addresses.is_empty() {
-            return Err(
-                refuse("an exception needs ARP for all its addresses", "give the exception `peers`").into()
-            );
-        }
-        warn(
-            "lets ARP pass for the node's present addresses, because an exception is open to every peer. So the peers' other \
-             connections hang; give the exception only `peers`",
-        );
+    let node_addresses = addresses().map_err(DatapathError::from)?;
+    if rule.narrowing.pull_cable == Some(Cable::PulledForNewAddresses)
+        || spares_routed_address(&rule, &node_addresses)
+    {
+        spare_present_addresses(&node.node, &mut rule, &node_addresses)?;
     }
     if rule.peers.is_empty() {
         return Ok(rule);
     }
+
     let gateways = needed_gateways(&planned.peers, &routes);
-    let networks: Vec<_> =
-        rule.peers.iter().copied().filter(|peer| peer.prefix_len() < peer.max_prefix_len()).collect();
-    let asked_for = asked_by_routers(&rule, &networks, &gateways, &routes, &own);
+    let networks: Vec<_> = rule.peers.iter().copied().filter(is_network).collect();
+    let asked_for = asked_by_routers(&rule, &networks, &gateways, &routes, &node_addresses);
     let_routers_ask(&node.node, &mut rule, &asked_for)?;
-    for gateway in gateways.into_iter().filter(|it| planned.peers.iter().any(|peer| peer.contains(it))) {
-        // A router of IPv6 asks from its link-local address.
-        let spared = if gateway.is_ipv6() { vec![gateway.into(), LINK_LOCAL] } else { vec![gateway.into()] };
-        rule.peers = addresses_without(&rule.peers, &spared);
-        if rule.peers.is_empty() {
-            let why =
-                format!("without ARP, the node would also lose all addresses behind its gateway {gateway}");
-            return Err(
-                refuse(&why, "leave `peers` out, and spare the other neighbours with `except`").into()
-            );
+    for gateway in gateways {
+        if planned.peers.iter().any(|peer| peer.contains(&gateway)) {
+            spare_gateway(&node.node, &mut rule, gateway)?;
         }
-        warn(&format!("lets ARP with the gateway {gateway} pass, because it spares addresses behind it"));
     }
-    if planned.peers.iter().all(|peer| peer.prefix_len() == peer.max_prefix_len()) {
-        if rule.direction != Direction::In {
-            warn(
-                "lets the node announce a virtual address by ARP to all neighbours, unless that address is among its `peers`",
-            );
-        }
-        if rule.peers.iter().any(|peer| peer.addr().is_ipv6()) {
-            rule.peers.push(IpAddr::from(UNKNOWN_SENDER).into());
-        }
+    if !planned.peers.iter().any(is_network) {
+        fit_to_single_hosts(&node.node, &mut rule);
     }
     Ok(rule)
+}
+
+/// Keeps the rule from the interfaces of the host's containers and virtual machines.
+fn spare_guests(node: &str, rule: &mut PlannedRule, links: &Links, routes: &[Route]) {
+    rule.narrowing.guests = links.spare_guests(rule, routes);
+    let spared = rule.narrowing.guests.join(", ");
+    if !spared.is_empty() {
+        let what = format!(
+            "leaves the host's own containers and virtual machines alone, on {spared}; `interfaces` names the cables"
+        );
+        warn(node, rule, &what);
+    }
+}
+
+/// Lets ARP pass for the addresses that the node has now, and for link-local ones.
+fn spare_present_addresses(
+    node: &str,
+    rule: &mut PlannedRule,
+    present: &[(u32, IpAddr)],
+) -> Result<(), CutError> {
+    let mut spared: Vec<_> = present.iter().map(|(_, address)| IpNet::from(*address)).collect();
+    spared.push(LINK_LOCAL);
+    rule.addresses = addresses_without(&rule.addresses, &spared);
+    if rule.addresses.is_empty() {
+        let why = "an exception needs ARP for all its addresses";
+        return Err(refusal(rule, why, "give the exception `peers`").into());
+    }
+    warn(
+        node,
+        rule,
+        "lets ARP pass for the node's present addresses, because an exception is open to every peer. So the peers' other \
+         connections hang; give the exception only `peers`",
+    );
+    Ok(())
+}
+
+/// Removes a gateway from the rule's peers, so that the node still reaches the spared addresses behind it.
+fn spare_gateway(node: &str, rule: &mut PlannedRule, gateway: IpAddr) -> Result<(), CutError> {
+    // A router of IPv6 asks from its link-local address.
+    let spared = if gateway.is_ipv6() { vec![gateway.into(), LINK_LOCAL] } else { vec![gateway.into()] };
+    rule.peers = addresses_without(&rule.peers, &spared);
+    if rule.peers.is_empty() {
+        let why = format!("without ARP, the node would also lose all addresses behind its gateway {gateway}");
+        return Err(
+            refusal(rule, &why, "leave `peers` out, and spare the other neighbours with `except`").into()
+        );
+    }
+    warn(
+        node,
+        rule,
+        &format!("lets ARP with the gateway {gateway} pass, because it spares addresses behind it"),
+    );
+    Ok(())
+}
+
+/// Completes a rule whose peers are single addresses, and warns of the announcements that it does not stop.
+fn fit_to_single_hosts(node: &str, rule: &mut PlannedRule) {
+    if rule.direction != Direction::In {
+        warn(
+            node,
+            rule,
+            "lets the node announce a virtual address by ARP to all neighbours, unless that address is among its `peers`",
+        );
+    }
+    if rule.peers.iter().any(|peer| peer.addr().is_ipv6()) {
+        // A neighbour checks from its link-local address whether the node is still there.
+        rule.peers.push(IpAddr::from(UNKNOWN_SENDER).into());
+    }
+}
+
+/// Returns whether a prefix has more than one address.
+fn is_network(prefix: &IpNet) -> bool {
+    prefix.prefix_len() < prefix.max_prefix_len()
+}
+
+fn warn(node: &str, rule: &PlannedRule, what: &str) {
+    warn_once(&format!("on {node}, rule {} {what}", rule.origin + 1));
 }
 
 fn refusal(rule: &PlannedRule, why: &str, fix: &str) -> UnsupportedRule {
@@ -178,42 +224,60 @@ fn asked_by_routers(
     peers: &[IpNet],
     gateways: &[IpAddr],
     routes: &[Route],
-    own: &[(u32, IpAddr)],
+    node_addresses: &[(u32, IpAddr)],
 ) -> Vec<IpNet> {
     let mut asked_for = Vec::new();
-    let routes_ipv4 = |gateway: &&IpAddr| {
-        routes.iter().any(|route| route.to.addr().is_ipv4() && route.gateways.contains(gateway))
-    };
-    for gateway in gateways.iter().filter(routes_ipv4) {
-        let on_link = routes
-            .iter()
-            .filter(|it| gateway.is_ipv4() && it.gateways.is_empty() && it.to.contains(gateway))
-            .max_by_key(|it| it.to.prefix_len());
-        // Without an IPv4 route for its network, a router can have any address.
-        let network = on_link.map_or_else(IpNet::default, |route| route.to);
-        if !peers.iter().any(|peer| peer.contains(&network) || network.contains(peer)) {
+    for gateway in gateways {
+        if !routes.iter().any(|route| route.to.addr().is_ipv4() && route.gateways.contains(gateway)) {
             continue;
         }
-        let is_there = |(index, address): &&(u32, IpAddr)| {
-            address.is_ipv4()
-                && !address.is_loopback()
-                && (network.contains(address) || on_link.is_none_or(|route| route.interface == Some(*index)))
-        };
-        let there: Vec<_> = own.iter().filter(is_there).map(|(_, address)| IpNet::from(*address)).collect();
-        // A rule that names a further address, such as a virtual one, leaves the first one as the way in.
-        let is_for_further = !rule.addresses.is_empty()
-            && rule.addresses.iter().all(|it| there.iter().skip(1).any(|own| own == it));
-        if !is_for_further {
-            asked_for.extend(
-                there.into_iter().filter(|own| {
-                    rule.addresses.is_empty() || rule.addresses.iter().any(|it| it.contains(own))
-                }),
-            );
+        let direct_route = direct_ipv4_route(gateway, routes);
+        // Without an IPv4 route for its network, a router can have any address.
+        let network = direct_route.map_or_else(IpNet::default, |route| route.to);
+        if peers.iter().any(|peer| peer.contains(&network) || network.contains(peer)) {
+            asked_for.extend(needed_but_cut(rule, addresses_on_link(direct_route, node_addresses)));
         }
     }
     asked_for.sort_unstable();
     asked_for.dedup();
     asked_for
+}
+
+/// Returns the narrowest route that leads to an IPv4 gateway without another gateway.
+fn direct_ipv4_route<'r>(gateway: &IpAddr, routes: &'r [Route]) -> Option<&'r Route> {
+    if !gateway.is_ipv4() {
+        return None;
+    }
+    let direct = routes.iter().filter(|route| route.gateways.is_empty() && route.to.contains(gateway));
+    direct.max_by_key(|route| route.to.prefix_len())
+}
+
+/// Returns the node's IPv4 addresses in the network of a route or on its interface, and all of them without a route.
+/// Loopback addresses are left out.
+fn addresses_on_link(route: Option<&Route>, node_addresses: &[(u32, IpAddr)]) -> Vec<IpNet> {
+    let mut on_link = Vec::new();
+    for &(interface, address) in node_addresses {
+        let is_on_link =
+            route.is_none_or(|route| route.to.contains(&address) || route.interface == Some(interface));
+        if is_on_link && address.is_ipv4() && !address.is_loopback() {
+            on_link.push(IpNet::from(address));
+        }
+    }
+    on_link
+}
+
+/// Returns those of the node's addresses on a router's link that the rule cuts, although the router needs them.
+fn needed_but_cut(rule: &PlannedRule, mut on_link: Vec<IpNet>) -> Vec<IpNet> {
+    if rule.addresses.is_empty() {
+        return on_link;
+    }
+    // If a rule names only further addresses, such as a virtual one, the router still reaches the first one.
+    let further = on_link.get(1..).unwrap_or_default();
+    if rule.addresses.iter().all(|named| further.contains(named)) {
+        return Vec::new();
+    }
+    on_link.retain(|address| rule.addresses.iter().any(|named| named.contains(address)));
+    on_link
 }
 
 /// Returns the gateways that lead to other addresses than peers.

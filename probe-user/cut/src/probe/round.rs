@@ -80,65 +80,107 @@ pub fn lacks_link(server: &Target) -> bool {
 
 /// Probes each edge that can be probed, and returns the results.
 pub fn probe_edges(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[PlannedEdge]) -> Vec<EdgeProbe> {
-    let probed: Vec<_> =
-        edges.iter().filter_map(|edge| Some((edge, edge.probe.as_ref().ok()?))).take(MOST).collect();
-    probed.chunks(AT_ONCE).flat_map(|some| at_once(hosts, cut, some)).collect()
+    let probed: Vec<_> = edges.iter().filter_map(ProbedEdge::of).take(MOST).collect();
+    probed.chunks(AT_ONCE).flat_map(|batch| at_once(hosts, cut, batch)).collect()
 }
 
-fn at_once(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[(&PlannedEdge, &PlannedProbe)]) -> Vec<EdgeProbe> {
-    let others = edges
-        .iter()
-        .filter_map(|(_, planned)| planned.server.as_ref().filter(|server| **server != planned.from));
-    let mut servers: Vec<Target> = others.cloned().collect();
-    servers.sort();
-    servers.dedup();
-    let Counted { hits: before, without_link: mut cut_off } = hosts.count(cut, servers.clone());
+/// An edge that can be probed.
+struct ProbedEdge<'a> {
+    edge: &'a PlannedEdge,
+    probe: &'a PlannedProbe,
+}
+
+impl<'a> ProbedEdge<'a> {
+    fn of(edge: &'a PlannedEdge) -> Option<Self> {
+        Some(Self { edge, probe: edge.probe.as_ref().ok()? })
+    }
+}
+
+/// Sends the probes of these edges at the same time, between two readings of the counters.
+fn at_once(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[ProbedEdge<'_>]) -> Vec<EdgeProbe> {
+    let servers = remote_servers(edges);
+    let before = hosts.count(cut, servers.clone());
     let began = BootInstant::now();
-    let mut met = hosts.probe(edges.iter().map(|(_, planned)| (*planned).clone()).collect());
-    let Counted { hits: after, without_link } = hosts.count(cut, servers);
-    cut_off.extend(without_link);
-    let (before, after) = (by_rule(before), by_rule(after));
-    let lost =
-        |planned: &PlannedProbe| planned.server.as_ref().is_some_and(|server| cut_off.contains(server));
-    for ((_, planned), met) in edges.iter().zip(&mut met) {
-        if *met == ProbeMet::Silence && lost(planned) {
-            *met = ProbeMet::NoWay;
-        } else if matches!(
-            (&planned.expect, &*met),
-            (ProbeMet::Late { .. }, ProbeMet::Silence | ProbeMet::Rejected)
-        ) {
-            // Only a probe that comes too early shows that a delay leaks.
-            *met = ProbeMet::Failed("something else stopped it or held it, such as another cut".to_owned());
+    let mut outcomes = hosts.probe(edges.iter().map(|edge| edge.probe.clone()).collect());
+    let after = hosts.count(cut, servers);
+
+    let without_link = [before.without_link, after.without_link].concat();
+    for (edge, met) in edges.iter().zip(&mut outcomes) {
+        discount_other_causes(met, edge.probe, &without_link);
+    }
+    let hits_by_rule = hits_between(before.hits, after.hits);
+    let mut results = Vec::new();
+    for (ProbedEdge { edge, probe }, met) in edges.iter().zip(&outcomes) {
+        let (met, hits) = match hits_by_rule.get(&probe.by) {
+            Some(&hits) => (met.clone(), hits),
+            None => (ProbeMet::Failed("the counters of the rule cannot be read".to_owned()), 0),
+        };
+        results.push(EdgeProbe {
+            cut: cut.to_string(),
+            node: edge.node.clone(),
+            rule: edge.rule,
+            peer: edge.peer.clone(),
+            to: probe.to,
+            began,
+            met,
+            hits,
+            probes: probes_to_hit(&probe.by, edges, &outcomes),
+            own_hits: probe.own_hits * u64::from(probe.tries),
+        });
+    }
+    results
+}
+
+/// Returns the hosts that get a probe from another host, each once.
+fn remote_servers(edges: &[ProbedEdge<'_>]) -> Vec<Target> {
+    let mut servers = Vec::new();
+    for ProbedEdge { probe, .. } in edges {
+        if let Some(server) = &probe.server
+            && *server != probe.from
+        {
+            servers.push(server.clone());
         }
     }
-    let counted =
-        |planned: &PlannedProbe| Some(after.get(&planned.by)?.saturating_sub(*before.get(&planned.by)?));
-    // A rule for only some packets or connections may have let all tries of a probe pass.
-    let is_missed = |planned: &PlannedProbe, met: &ProbeMet| planned.tries > 1 && *met != planned.expect;
-    let sent_to = |rule: &RuleId| {
-        let same = edges
-            .iter()
-            .zip(&met)
-            .filter(|((_, other), met)| other.by == *rule && met.could_be_hit() && !is_missed(other, met));
-        same.count() as u64
-    };
-    let probe = |((edge, planned), met): (&(&PlannedEdge, &PlannedProbe), &ProbeMet)| EdgeProbe {
-        cut: cut.to_string(),
-        node: edge.node.clone(),
-        rule: edge.rule,
-        peer: edge.peer.clone(),
-        to: planned.to,
-        began,
-        met: if counted(planned).is_some() {
-            met.clone()
-        } else {
-            ProbeMet::Failed("the counters of the rule cannot be read".to_owned())
-        },
-        hits: counted(planned).unwrap_or(0),
-        probes: sent_to(&planned.by),
-        own_hits: planned.own_hits * u64::from(planned.tries),
-    };
-    edges.iter().zip(&met).map(probe).collect()
+    servers.sort();
+    servers.dedup();
+    servers
+}
+
+/// Replaces an outcome that says nothing about the rule, such as the silence of a server without a link.
+fn discount_other_causes(met: &mut ProbeMet, probe: &PlannedProbe, without_link: &[Target]) {
+    let server_lacks_link = probe.server.as_ref().is_some_and(|server| without_link.contains(server));
+    let expects_delay = matches!(probe.expect, ProbeMet::Late { .. });
+    if *met == ProbeMet::Silence && server_lacks_link {
+        *met = ProbeMet::NoWay;
+    } else if expects_delay && matches!(met, ProbeMet::Silence | ProbeMet::Rejected) {
+        // Only a probe that comes too early shows that a delay leaks.
+        *met = ProbeMet::Failed("something else stopped it or held it, such as another cut".to_owned());
+    }
+}
+
+/// Returns how many of the probes a rule should have hit. `outcomes` has an entry for each edge.
+fn probes_to_hit(rule: &RuleId, edges: &[ProbedEdge<'_>], outcomes: &[ProbeMet]) -> u64 {
+    let mut count = 0;
+    for (ProbedEdge { probe, .. }, met) in edges.iter().zip(outcomes) {
+        // A rule for only some packets or connections may have let all tries of a probe pass.
+        let is_missed = probe.tries > 1 && *met != probe.expect;
+        if probe.by == *rule && met.could_be_hit() && !is_missed {
+            count += 1;
+        }
+    }
+    count
+}
+
+/// Returns how many packets each rule hit between two readings. A rule that is missing in one of them has no entry.
+fn hits_between(before: Vec<RuleHits>, after: Vec<RuleHits>) -> HashMap<RuleId, u64> {
+    let before = by_rule(before);
+    let mut hits = HashMap::new();
+    for (rule, packets) in by_rule(after) {
+        if let Some(&earlier) = before.get(&rule) {
+            hits.insert(rule, packets.saturating_sub(earlier));
+        }
+    }
+    hits
 }
 
 /// Adds up the counters of each rule, because one rule may be enforced in several places.

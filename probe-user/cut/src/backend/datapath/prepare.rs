@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use probe_ebpf::abi::Hook;
 
 use super::{
-    CutList, CutRecord, Datapath, Installation, Lock, RuleRecord,
+    CutList, CutRecord, Datapath, DatapathError, Installation, Lock, RuleRecord,
     attach::{attach, detach_xdp, repair},
     banks, connections,
-    hold::{Holder, check_links, delay_orders},
+    hold::{DelayOrder, Holder, check_links, delay_orders},
     integrity::note_interruptions,
     object::{Task, ready, ready_thorough},
 };
@@ -38,66 +38,36 @@ pub(super) fn prepare_rules(
     options: BackendOptions,
 ) -> Result<(Vec<RuleRecord>, Option<Holder>), CutError> {
     let at = CutError::at(&node.target);
-    let present = || interfaces(datapath.xdp_program_id()?).map_err(Into::into);
-    let mut found = present().map_err(&at)?;
+    let mut present = present_interfaces(datapath).map_err(&at)?;
     let links = Links::read().map_err(|error| at(error.into()))?;
-    let once = needs_once(node.rules.iter());
-    let has_pass_by_tc = records(journal).any(passes_by_tc);
-    let mut counters = journal.free_counters();
-    let mut rules = Vec::with_capacity(node.rules.len());
-    let mut attachments = BTreeSet::new();
-    let mut delayed = Vec::new();
-    for planned in &node.rules {
-        let rule = &cable::fitted(node, planned, &links)?;
-        let on = holds_on(&node.target, rule, &found)?;
-        let mut enforcement = choose_among(&links, options.choice, rule, &on)?;
-        if has_pass_by_tc && !is_plain_drop(rule) {
-            enforcement = choose_among(&links, BackendChoice::Tc, rule, &on)?;
-        }
-        attachments.extend(enforcement.attachments);
-        let record = RuleRecord {
-            rule: rule.clone(),
-            xdp: enforcement.ingress == Hook::Xdp,
-            counter: counters.next().ok_or_else(|| CutError::NoCounter(node.target.clone()))?,
-            bound_to: links.bound_to(rule, once),
-        };
-        check_links(rule, &links)?;
-        delayed.extend(delay_orders(&record, &indexes(on.into_iter())));
-        rules.push(record);
-    }
+    let NewRules { rules, attachments, delayed } =
+        NewRules::plan(node, journal, &links, &present, options.choice)?;
+
     note_interruptions(&datapath.pins, &journal.cuts).map_err(&at)?;
     connections::free_ended(&datapath.pins, journal).map_err(&at)?;
-    let attachments = one_mode_each(attachments);
     ready(&datapath.pins, &rules.iter().flat_map(tasks).collect::<Vec<_>>()).map_err(&at)?;
     let mut installed = datapath.name(&node.target).map_err(&at)?;
-    let answers_natively = |interface: &&Interface| {
-        interface.xdp == XdpState::Ours(XdpMode::Native)
-            && attachments.contains(&(interface.index, Attachment::XdpGeneric))
-    };
-    let is_hooked = |index| {
-        attachments.iter().any(|it| it.0 == index)
-            || installed.attached.iter().any(|it| {
-                it.ifindex == index
-                    || links.iter().any(|link| link.index == index && link.name == it.interface)
-            })
-    };
-    banks::write_links(&datapath.pins, &banks::link_entries(&links, is_hooked)).map_err(&at)?;
-    // XDP would check a narrowed rule again for a packet that TC sends to its hook a second time.
-    let meets_xdp_twice = rules.iter().any(|it| passes_by_tc(it) && !it.rule.action.stops())
-        && records(journal).any(|it| it.xdp && !it.rule.narrowing.is_open());
-    if meets_xdp_twice || found.iter().any(|interface| answers_natively(&interface)) {
-        enforce_by_tc(lock, datapath, &mut installed, journal, &found, options)?;
-        for interface in found.iter().filter(answers_natively) {
+    let link_entries =
+        banks::link_entries(&links, |index| is_hooked(index, &attachments, &installed, &links));
+    banks::write_links(&datapath.pins, &link_entries).map_err(&at)?;
+
+    let changing_mode = native_to_generic(&present, &attachments);
+    if meets_xdp_twice(&rules, journal) || !changing_mode.is_empty() {
+        enforce_by_tc(lock, datapath, &mut installed, journal, &present, options)?;
+        for interface in changing_mode {
             detach_xdp(&datapath.pins, interface).map_err(&at)?;
         }
-        found = present().map_err(&at)?;
+        present = present_interfaces(datapath).map_err(&at)?;
     }
     for &(ifindex, attachment) in &attachments {
-        let Some(interface) = found.iter().find(|interface| interface.index == ifindex) else { continue };
+        let Some(interface) = present.iter().find(|interface| interface.index == ifindex) else { continue };
         attach(&datapath.pins, &mut installed, interface, attachment, options.flavour).map_err(&at)?;
     }
-    repair(&datapath.pins, &mut installed, &found, &attachments).map_err(&at)?;
-    journal.cuts.iter_mut().for_each(|cut| bind_again(cut, &links));
+    repair(&datapath.pins, &mut installed, &present, &attachments).map_err(&at)?;
+    for cut in &mut journal.cuts {
+        bind_again(cut, &links);
+    }
+
     if records(journal).chain(&rules).any(RuleRecord::is_thorough)
         || banks::has_links(&datapath.pins).map_err(&at)?
     {
@@ -105,6 +75,87 @@ pub(super) fn prepare_rules(
     }
     let holder = if delayed.is_empty() { None } else { Some(datapath.hold(delayed).map_err(&at)?) };
     Ok((rules, holder))
+}
+
+/// The rules of a new cut on one node, and what they need.
+struct NewRules {
+    rules: Vec<RuleRecord>,
+    /// The programs to attach, each with the index of its interface.
+    attachments: BTreeSet<(u32, Attachment)>,
+    delayed: Vec<DelayOrder>,
+}
+
+impl NewRules {
+    /// Gives each rule a hook and a free counter.
+    fn plan(
+        node: &NodePlan,
+        journal: &CutList,
+        links: &Links,
+        present: &[Interface],
+        choice: BackendChoice,
+    ) -> Result<Self, CutError> {
+        let once = needs_once(node.rules.iter());
+        let has_pass_by_tc = records(journal).any(passes_by_tc);
+        let mut counters = journal.free_counters();
+        let mut rules = Vec::with_capacity(node.rules.len());
+        let mut attachments = BTreeSet::new();
+        let mut delayed = Vec::new();
+        for planned in &node.rules {
+            let rule = &cable::fitted(node, planned, links)?;
+            let on = holds_on(&node.target, rule, present)?;
+            let mut enforcement = choose_among(links, choice, rule, &on)?;
+            if has_pass_by_tc && !is_plain_drop(rule) {
+                enforcement = choose_among(links, BackendChoice::Tc, rule, &on)?;
+            }
+            attachments.extend(enforcement.attachments);
+            let record = RuleRecord {
+                rule: rule.clone(),
+                xdp: enforcement.ingress == Hook::Xdp,
+                counter: counters.next().ok_or_else(|| CutError::NoCounter(node.target.clone()))?,
+                bound_to: links.bound_to(rule, once),
+            };
+            check_links(rule, links)?;
+            delayed.extend(delay_orders(&record, &indexes(on.into_iter())));
+            rules.push(record);
+        }
+        Ok(Self { rules, attachments: one_mode_each(attachments), delayed })
+    }
+}
+
+fn present_interfaces(datapath: &Datapath) -> Result<Vec<Interface>, DatapathError> {
+    Ok(interfaces(datapath.xdp_program_id()?)?)
+}
+
+/// Returns whether an interface gets one of our programs, or already got one under its index or its name.
+fn is_hooked(
+    index: u32,
+    attachments: &BTreeSet<(u32, Attachment)>,
+    installed: &Installation,
+    links: &Links,
+) -> bool {
+    if attachments.iter().any(|(ifindex, _)| *ifindex == index) {
+        return true;
+    }
+    installed.attached.iter().any(|attached| {
+        attached.ifindex == index
+            || links.iter().any(|link| link.index == index && link.name == attached.interface)
+    })
+}
+
+/// Returns the interfaces on which our XDP program runs in native mode, while the new rules need generic mode.
+fn native_to_generic<'i>(
+    present: &'i [Interface],
+    attachments: &BTreeSet<(u32, Attachment)>,
+) -> Vec<&'i Interface> {
+    let native = present.iter().filter(|interface| interface.xdp == XdpState::Ours(XdpMode::Native));
+    native.filter(|interface| attachments.contains(&(interface.index, Attachment::XdpGeneric))).collect()
+}
+
+/// Returns whether XDP would check a narrowed rule of an earlier cut twice. That happens to a packet that TC sends to its hook
+/// a second time.
+fn meets_xdp_twice(new_rules: &[RuleRecord], journal: &CutList) -> bool {
+    new_rules.iter().any(|record| passes_by_tc(record) && !record.rule.action.stops())
+        && records(journal).any(|record| record.xdp && !record.rule.narrowing.is_open())
 }
 
 fn records(journal: &CutList) -> impl Iterator<Item = &RuleRecord> {

@@ -50,6 +50,14 @@ struct Link {
     tunnel: Option<Vec<LinkInfo>>,
 }
 
+/// An interface on the way of some packets. Certain hops are sorted after the others.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Hop {
+    /// Whether the packets must pass it.
+    is_certain: bool,
+    index: u32,
+}
+
 impl Network {
     /// Returns an empty network if there is no tunnel.
     pub(super) fn read() -> io::Result<Self> {
@@ -69,44 +77,78 @@ impl Network {
 
     /// Returns the tunnels on the way to some of these addresses, and those that carry these tunnels.
     pub(super) fn tunnels_to(&self, addresses: IpNet) -> Vec<Tunnel> {
-        let within =
-            self.routes.iter().map(|(prefix, _)| prefix).filter(|prefix| addresses.contains(*prefix));
-        let examples = within.chain([&addresses]).flat_map(|prefix| prefix.hosts().take(2));
-        let mut rest: BTreeSet<_> = examples.flat_map(|address| self.way_to(address)).collect();
-        let (mut tunnels, mut seen) = (Vec::new(), BTreeSet::new());
-        while let Some((is_certain, index)) = rest.pop_last() {
-            let link = &self.links[&index];
-            let Some(settings) = link.tunnel.as_ref().filter(|_| seen.insert(index)) else { continue };
-            let is_above = |other: &u32| self.stack(*other, true).iter().any(|(_, below)| *below == index);
-            let (above, others): (Vec<u32>, Vec<u32>) = self.links.keys().copied().partition(is_above);
-            let is_certain = is_certain && !settings.contains(&LinkInfo::Kind(InfoKind::Tun));
-            let outers = Outer::all_of(index, &link.name, settings);
-            let mut ways = Vec::new();
-            for outer in &outers {
-                let way = outer.remote.map(|remote| self.way_to(remote)).unwrap_or_default();
-                rest.extend(
-                    way.iter().map(|&(is_only, index)| (is_only && is_certain && outers.len() == 1, index)),
-                );
-                // A VPN for all addresses routes its own packets by their mark, so their way is unknown.
-                let way: Vec<_> =
-                    way.iter().map(|(_, index)| *index).filter(|it| others.contains(it)).collect();
-                let way = if way.is_empty() { &others } else { &way };
-                ways.push((*outer, way.iter().map(|index| self.links[index].name.clone()).collect()));
+        let mut pending = self.hops_to(addresses);
+        let mut seen = BTreeSet::new();
+        let mut tunnels = Vec::new();
+        // The certain hops come first. So a tunnel that is also among the others counts as certain.
+        while let Some(hop) = pending.pop_last() {
+            if let Some(settings) = &self.links[&hop.index].tunnel
+                && seen.insert(hop.index)
+            {
+                tunnels.push(self.follow_tunnel(hop, settings, &mut pending));
             }
-            let inside =
-                self.routes.iter().filter(|(to, by)| to.prefix_len() >= WIDEST_INSIDE && above.contains(by));
-            tunnels.push(Tunnel {
-                name: link.name.clone(),
-                is_certain,
-                inside: inside.map(|(to, _)| *to).collect(),
-                ways,
-            });
         }
         tunnels
     }
 
+    /// Returns the hops to some of these addresses: to the first two of the prefix, and of each route within it.
+    fn hops_to(&self, addresses: IpNet) -> BTreeSet<Hop> {
+        let routed =
+            self.routes.iter().map(|(prefix, _)| *prefix).filter(|prefix| addresses.contains(prefix));
+        let mut hops = BTreeSet::new();
+        for prefix in routed.chain([addresses]) {
+            for address in prefix.hosts().take(2) {
+                hops.extend(self.way_to(address));
+            }
+        }
+        hops
+    }
+
+    /// Describes the tunnel at a hop, and adds the hops of its outer packets to `pending`.
+    fn follow_tunnel(&self, hop: Hop, settings: &[LinkInfo], pending: &mut BTreeSet<Hop>) -> Tunnel {
+        let name = self.links[&hop.index].name.clone();
+        let is_certain = hop.is_certain && !settings.contains(&LinkInfo::Kind(InfoKind::Tun));
+        let entrances = self.interfaces_into(hop.index);
+        let outers = Outer::all_of(hop.index, &name, settings);
+        let mut ways = Vec::new();
+        for outer in &outers {
+            let way = outer.remote.map(|remote| self.way_to(remote)).unwrap_or_default();
+            for next in &way {
+                pending
+                    .insert(Hop { is_certain: next.is_certain && is_certain && outers.len() == 1, ..*next });
+            }
+            ways.push((*outer, self.outer_interfaces(&way, &entrances)));
+        }
+        Tunnel { name, is_certain, inside: self.prefixes_routed_to(&entrances), ways }
+    }
+
+    /// Returns an interface, and all that have it in their [stack](Self::stack).
+    fn interfaces_into(&self, index: u32) -> Vec<u32> {
+        let all = self.links.keys().copied();
+        all.filter(|upper| self.stack(*upper, true).iter().any(|hop| hop.index == index)).collect()
+    }
+
+    /// Returns the names of the interfaces that a tunnel's outer packets may take. `way` is the route to its remote end, and
+    /// `entrances` lead into the tunnel itself.
+    fn outer_interfaces(&self, way: &[Hop], entrances: &[u32]) -> Vec<String> {
+        let mut indexes: Vec<u32> =
+            way.iter().map(|hop| hop.index).filter(|index| !entrances.contains(index)).collect();
+        if indexes.is_empty() {
+            // A VPN for all addresses routes its own packets by their mark, so their way is unknown.
+            indexes = self.links.keys().copied().filter(|index| !entrances.contains(index)).collect();
+        }
+        indexes.iter().map(|index| self.links[index].name.clone()).collect()
+    }
+
+    /// Returns the destinations of the routes by these interfaces, except those that stand for a default route.
+    fn prefixes_routed_to(&self, interfaces: &[u32]) -> Vec<IpNet> {
+        let routes =
+            self.routes.iter().filter(|(to, by)| to.prefix_len() >= WIDEST_INSIDE && interfaces.contains(by));
+        routes.map(|(to, _)| *to).collect()
+    }
+
     /// Returns the [stack](Self::stack) of the interface by which packets leave for an address.
-    fn way_to(&self, address: IpAddr) -> Vec<(bool, u32)> {
+    fn way_to(&self, address: IpAddr) -> Vec<Hop> {
         let question = RouteMessageBuilder::<IpAddr>::new()
             .destination_prefix(address, IpNet::from(address).prefix_len());
         // An error of the kernel means that there is no route.
@@ -115,13 +157,13 @@ impl Network {
         found.flat_map(|(_, index)| self.stack(index, true)).collect()
     }
 
-    /// Returns an interface and all below it, each after whether the packets must pass it.
-    fn stack(&self, index: u32, is_only: bool) -> Vec<(bool, u32)> {
+    /// Returns an interface and all below it. `is_certain` says whether the packets must pass that interface.
+    fn stack(&self, index: u32, is_certain: bool) -> Vec<Hop> {
         let Some(link) = self.links.get(&index) else { return Vec::new() };
         let ports = self.links.iter().filter(|(_, port)| port.master == Some(index)).map(|(index, _)| *index);
         let below: Vec<_> = ports.chain(link.lower).collect();
-        let stacks = below.iter().flat_map(|lower| self.stack(*lower, is_only && below.len() == 1));
-        stacks.chain([(is_only, index)]).collect()
+        let stacks = below.iter().flat_map(|lower| self.stack(*lower, is_certain && below.len() == 1));
+        stacks.chain([Hop { is_certain, index }]).collect()
     }
 }
 

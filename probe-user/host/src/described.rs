@@ -32,32 +32,59 @@ pub(crate) fn first_processes(
     is_there: &dyn Fn(u32) -> bool,
 ) -> Vec<u32> {
     let noted = node.process_file(server).and_then(|file| fs::read_to_string(file).ok());
-    if let Some(pid) = noted.as_deref().and_then(still_running).filter(|pid| is_there(*pid)) {
-        return vec![below_shells(pid)];
-    }
-    // Another server of the lab may run the same program.
-    if noted.is_some() && spec.program.is_none() {
-        return Vec::new();
+    if let Some(noted) = noted {
+        if let Some(pid) = still_running(&noted)
+            && is_there(pid)
+        {
+            return vec![below_shells(pid)];
+        }
+        // Another server of the lab may run the same program.
+        if spec.program.is_none() {
+            return Vec::new();
+        }
     }
     let has_systemd = is_own(&node.transport) && Path::new("/run/systemd/system").is_dir();
-    let unit = spec.service().filter(|_| has_systemd);
-    let usual = [Some(server.word()), spec.unit.as_deref().map(|unit| unit.trim_end_matches(".service"))];
-    let programs = spec.program.as_deref().map_or(usual, |program| [Some(program), None]);
-    let is_meant = |pid: u32| match &unit {
-        Some(unit) => unit_of(pid).is_some_and(|own| stands_for(unit, &own)),
-        None => programs.iter().flatten().any(|program| runs(pid, program)),
+    let first = match spec.service() {
+        Some(unit) if has_systemd => first_of_unit(&unit, is_there),
+        _ => first_of_programs(&program_names(&server, spec), is_there),
     };
-    let all: Vec<u32> = pids().filter(|pid| is_meant(*pid) && is_there(*pid)).collect();
-    let mut first: Vec<u32> =
-        all.iter().copied().filter(|pid| parent_of(pid).is_none_or(|it| !all.contains(&it))).collect();
-    if unit.is_some() {
-        // systemd also runs helpers in the unit, such as that of `ExecStop`.
-        first.sort_by_key(|pid| begin_of(*pid));
-        let oldest = first.first().copied();
-        let its_unit = oldest.and_then(unit_of);
-        first.retain(|pid| Some(*pid) == oldest || unit_of(*pid).is_some_and(|own| Some(own) != its_unit));
-    }
     first.into_iter().map(below_shells).collect()
+}
+
+/// Returns the oldest first process of a unit. If the name stands for further units, their first processes follow.
+fn first_of_unit(unit: &str, is_there: &dyn Fn(u32) -> bool) -> Vec<u32> {
+    let in_unit =
+        pids().filter(|pid| unit_of(*pid).is_some_and(|actual| stands_for(unit, &actual)) && is_there(*pid));
+    let mut first = without_children(&in_unit.collect::<Vec<_>>());
+    first.sort_by_key(|pid| begin_of(*pid));
+    let Some(&oldest) = first.first() else { return first };
+    // systemd also runs helpers in the unit, such as that of `ExecStop`.
+    let unit_of_oldest = unit_of(oldest);
+    first.retain(|pid| *pid == oldest || unit_of(*pid).is_some_and(|unit| Some(unit) != unit_of_oldest));
+    first
+}
+
+fn first_of_programs(programs: &[&str], is_there: &dyn Fn(u32) -> bool) -> Vec<u32> {
+    let running = pids().filter(|pid| programs.iter().any(|program| runs(*pid, program)) && is_there(*pid));
+    without_children(&running.collect::<Vec<_>>())
+}
+
+/// Returns the program that the inventory names, or else the names of the server and of its unit.
+fn program_names<'a>(server: &'a Server, spec: &'a ServerSpec) -> Vec<&'a str> {
+    match (&spec.program, &spec.unit) {
+        (Some(program), _) => vec![program],
+        (None, Some(unit)) => vec![server.word(), unit.trim_end_matches(".service")],
+        (None, None) => vec![server.word()],
+    }
+}
+
+/// Returns the processes whose parent is not among them.
+fn without_children(processes: &[u32]) -> Vec<u32> {
+    processes
+        .iter()
+        .copied()
+        .filter(|pid| parent_of(pid).is_none_or(|parent| !processes.contains(&parent)))
+        .collect()
 }
 
 /// Returns whether the unit that a file names means the unit of a process. Debian's `postgresql.service` has no process. It starts a unit

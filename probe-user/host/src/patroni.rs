@@ -41,24 +41,27 @@ impl PatroniProcess {
     pub(crate) fn of(pid: u32) -> io::Result<Self> {
         let words = arguments(pid);
         let (program, file) = programs(&words);
-        let variables = environment_of(pid)?.into_iter();
-        let is_for_the_store =
-            |name: &OsStr| FOR_THE_STORE.iter().any(|start| name.as_bytes().starts_with(start.as_bytes()));
-        let for_the_store = variables.clone().filter(|(name, _)| is_for_the_store(name)).collect();
-        let own = variables.filter(|(name, _)| name.as_bytes().starts_with(b"PATRONI"));
-        let named = file.map(|file| (PATRONICTL_CONFIG.into(), file.into()));
+        let (mut environment, mut for_the_store) = (Vec::new(), Vec::new());
+        for (name, value) in environment_of(pid)? {
+            if name.as_bytes().starts_with(b"PATRONI") {
+                environment.push((name, value));
+            } else if is_for_the_store(&name) {
+                for_the_store.push((name, value));
+            }
+        }
+        if let Some(file) = file {
+            environment.push((PATRONICTL_CONFIG.into(), file.into()));
+        }
         let folder = fs::read_link(format!("/proc/{pid}/cwd"))?;
-        let ids = |key| ids_of(pid, key).map(|ids| ids.iter().map(u32::to_string).collect::<Vec<_>>());
-        let effective = |key| ids(key).map(|ids| ids.into_iter().nth(1).unwrap_or_default());
         Ok(Self {
             program,
-            environment: own.chain(named).collect(),
+            environment,
             file: file.map(|file| folder.join(file)),
             for_the_store,
             folder,
-            user: effective("Uid:")?,
-            group: effective("Gid:")?,
-            groups: ids("Groups:")?,
+            user: effective_id(pid, "Uid:")?,
+            group: effective_id(pid, "Gid:")?,
+            groups: ids_of(pid, "Groups:")?.iter().map(u32::to_string).collect(),
         })
     }
 
@@ -97,6 +100,15 @@ impl PatroniProcess {
         let variables = self.environment.iter().flat_map(|(name, _)| ["--env".into(), name.clone()]);
         place.into_iter().chain(variables).collect()
     }
+}
+
+fn is_for_the_store(variable: &OsStr) -> bool {
+    FOR_THE_STORE.iter().any(|start| variable.as_bytes().starts_with(start.as_bytes()))
+}
+
+/// Returns a process's effective user or group. It is the second id on the line `key` (`proc_pid_status(5)`).
+fn effective_id(pid: u32, key: &str) -> io::Result<String> {
+    Ok(ids_of(pid, key)?.get(1).map(u32::to_string).unwrap_or_default())
 }
 
 /// Returns the path of `patronictl` and Patroni's configuration file, by Patroni's command line.

@@ -9,7 +9,7 @@ use std::{
     io::{self, Read, Seek},
     os::unix::process::{CommandExt, ExitStatusExt},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Child, Command, ExitStatus, Stdio},
     time::Duration,
 };
 
@@ -141,44 +141,30 @@ impl Shell {
         limit: Duration,
         stop: &dyn Fn(u32) -> bool,
     ) -> Result<Ended, NoResult> {
-        let file = || {
-            memfd_create("netsplit-output", MemfdFlags::CLOEXEC).map(File::from).map_err(|it| unusable(&it))
-        };
-        let (stdout, stderr) = (file()?, file()?);
-        let copy = |file: &File| file.try_clone().map_err(|error| unusable(&error));
+        let (stdout, stderr) = (output_file()?, output_file()?);
         let mut command = Command::new("/bin/sh");
         command.args(["-c", GUARD, "sh", text]).process_group(0);
-        command.stdin(Stdio::piped()).stdout(copy(&stdout)?).stderr(copy(&stderr)?);
+        command.stdin(Stdio::piped()).stdout(duplicate(&stdout)?).stderr(duplicate(&stderr)?);
         let mut child = self.spawn(command, self.keeps_rights)?;
-        // `Child::wait` would close it.
+        // `Child::wait` would close the input, and `GUARD` would kill the command.
         let _input = child.stdin.take();
-        let first = child.id();
-        let stop = || stop(first);
-        let size = |file: &File| file.metadata().map_or(0, |file| file.len());
-        let is_flood = || size(&stdout) + size(&stderr) > MOST_OUTPUT;
-        let has_ended =
-            Process::open(first).is_none_or(|it| it.ended_within(limit, &|| stop() || is_flood()));
-        if let Some(group) = i32::try_from(child.id()).ok().and_then(Pid::from_raw).filter(|_| !has_ended) {
-            let _ = kill_process_group(group, Signal::KILL);
+        let pid = child.id();
+
+        let has_ended = match Process::open(pid) {
+            Some(process) => process.ended_within(limit, &|| stop(pid) || is_flood(&stdout, &stderr)),
+            None => true,
+        };
+        if !has_ended {
+            kill_group(pid);
         }
         let status = child.wait().map_err(|error| unusable(&error))?;
-        if is_flood() {
+        if is_flood(&stdout, &stderr) {
             return Err(NoResult::Unusable(format!("it prints more than {} MB", MOST_OUTPUT >> 20)));
         }
         if !has_ended {
-            return Err(if stop() { NoResult::Stopped } else { NoResult::Late(limit) });
+            return Err(if stop(pid) { NoResult::Stopped } else { NoResult::Late(limit) });
         }
-        let code = status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(-1);
-        let errors = text_of(stderr);
-        let ended = Ended { code, stdout: text_of(stdout), said: last_line(&errors) };
-        // In a pipeline, only the last program decides the exit code.
-        match errors.lines().find(|line| is_complaint_of_shell(line)) {
-            Some(line) if code != 0 || ended.stdout.trim().is_empty() => {
-                Err(NoResult::Unusable(last_line(line)))
-            }
-            _ if matches!(code, 126 | 127) => Err(NoResult::Unusable(ended.why())),
-            _ => Ok(ended),
-        }
+        result_of(status, stdout, stderr)
     }
 
     /// Runs a command that has to succeed, and returns its output.
@@ -200,7 +186,7 @@ impl Shell {
     pub fn start_server(&self, text: &str, log: File) -> Result<Child, NoResult> {
         let mut command = Command::new("setsid");
         command.args(["/bin/sh", "-c", text]).stdin(Stdio::null());
-        command.stdout(log.try_clone().map_err(|error| unusable(&error))?).stderr(log);
+        command.stdout(duplicate(&log)?).stderr(log);
         self.spawn(command, true)
     }
 
@@ -236,6 +222,46 @@ impl Shell {
             _ => unusable(&error),
         })
     }
+}
+
+/// Returns an empty file in memory for a command's output.
+fn output_file() -> Result<File, NoResult> {
+    memfd_create("netsplit-output", MemfdFlags::CLOEXEC).map(File::from).map_err(|error| unusable(&error))
+}
+
+fn duplicate(file: &File) -> Result<File, NoResult> {
+    file.try_clone().map_err(|error| unusable(&error))
+}
+
+/// Returns whether a command has printed more than it may.
+fn is_flood(stdout: &File, stderr: &File) -> bool {
+    file_size(stdout) + file_size(stderr) > MOST_OUTPUT
+}
+
+fn file_size(file: &File) -> u64 {
+    file.metadata().map_or(0, |metadata| metadata.len())
+}
+
+fn kill_group(leader: u32) {
+    if let Some(group) = i32::try_from(leader).ok().and_then(Pid::from_raw) {
+        let _ = kill_process_group(group, Signal::KILL);
+    }
+}
+
+/// Returns the result of a command that has ended by itself. There is none if the shell could not run it.
+fn result_of(status: ExitStatus, stdout: File, stderr: File) -> Result<Ended, NoResult> {
+    let code = status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(-1);
+    let errors = text_of(stderr);
+    let ended = Ended { code, stdout: text_of(stdout), said: last_line(&errors) };
+    // In a pipeline, only the last program decides the exit code.
+    let may_have_failed = code != 0 || ended.stdout.trim().is_empty();
+    if may_have_failed && let Some(complaint) = errors.lines().find(|line| is_complaint_of_shell(line)) {
+        return Err(NoResult::Unusable(last_line(complaint)));
+    }
+    if matches!(code, 126 | 127) {
+        return Err(NoResult::Unusable(ended.why()));
+    }
+    Ok(ended)
 }
 
 /// Returns whether the shell says in this line that it cannot run the command. dash, ash and bash begin such lines with their own name.

@@ -6,7 +6,9 @@ use std::{
     process::{ChildStdin, ChildStdout},
 };
 
-use super::{Duty, Kubectl, PodObject, PodOptions, container::Wanted, programs::Bundle};
+use super::{
+    ContainerSpec, ContainerStatus, Duty, Kubectl, PodObject, PodOptions, container::Wanted, programs::Bundle,
+};
 use crate::ssh::{Started, limit, lines, spawn};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
@@ -50,35 +52,55 @@ pub(crate) fn is_same_pod(pod: &Pod, boot: &str) -> Option<bool> {
 
 fn begin(pod: &Pod, duty: Duty, cluster: Option<&Inventory>) -> Result<Started, Refused> {
     let (kubectl, options) = (Kubectl::of(pod), PodOptions::get());
-    let not_yet = |why: &str| Refused::of(RefusalReason::Reset, why.to_owned());
-    let object = kubectl.pod(&pod.name)?.ok_or_else(|| not_yet("there is no such pod"))?;
-    if object.is_terminating() {
-        return Err(not_yet("the pod is being deleted"));
-    }
+    let Some(object) = kubectl.pod(&pod.name)? else { return Err(not_yet("there is no such pod")) };
     let table = cluster.and_then(|cluster| cluster.kubernetes.as_ref());
-    let database =
-        object.database(table.and_then(|table| table.container.as_deref())).cloned().unwrap_or_default();
-    let runs = object.status_of(&database.name).is_some_and(super::ContainerStatus::is_running);
-    if object.status.phase != "Running" {
-        return Err(not_yet(&format!("the pod does not run: its phase is {}", object.status.phase)));
-    } else if duty == Duty::Watch && !runs {
-        return Err(not_yet(&format!("the container {} does not run", database.name)));
-    }
+    let named_container = table.and_then(|table| table.container.as_deref());
+    let database = object.database(named_container).cloned().unwrap_or_default();
+    check_running(&object, &database, duty)?;
+
     let image = options.image.as_deref().or(table.and_then(|table| table.image.as_deref()));
     let (container, object) =
         Wanted { duty, database: &database, image, options }.provide(&kubectl, object)?;
-    let own = Target::Pod(pod.clone());
-    let is_node = |cluster: &Inventory| cluster.nodes.iter().any(|node| node.transport == own);
-    let id = id_of(&object, &database.name);
-    let enters = (duty == Duty::Watch).then(|| EnteredContainer {
-        id: (object.spec.share_process_namespace || object.spec.host_pid).then(|| id.to_owned()),
-        has_postgres: cluster
-            .is_some_and(|cluster| cluster.profile().knows(Server::Postgres) && is_node(cluster)),
-    });
-    let mut started = exec(&kubectl, pod, &container, &PodOrder { own, enters })?;
-    let boot = if duty == Duty::Watch { id } else { &started.hello.boot };
+    let target = Target::Pod(pod.clone());
+    let database_id = id_of(&object, &database.name);
+    let enters = if duty == Duty::Watch {
+        let shares_processes = object.spec.share_process_namespace || object.spec.host_pid;
+        Some(EnteredContainer {
+            id: shares_processes.then(|| database_id.to_owned()),
+            has_postgres: has_postgres(cluster, &target),
+        })
+    } else {
+        None
+    };
+    let mut started = exec(&kubectl, pod, &container, &PodOrder { own: target, enters })?;
+    let boot = if duty == Duty::Watch { database_id } else { &started.hello.boot };
     started.hello.boot = format!("{}/{boot}", object.metadata.uid);
     Ok(started)
+}
+
+/// Refuses unless the pod runs. To watch the database, its container has to run, too.
+fn check_running(pod: &PodObject, database: &ContainerSpec, duty: Duty) -> Result<(), Refused> {
+    if pod.is_terminating() {
+        return Err(not_yet("the pod is being deleted"));
+    }
+    if pod.status.phase != "Running" {
+        return Err(not_yet(&format!("the pod does not run: its phase is {}", pod.status.phase)));
+    }
+    if duty == Duty::Watch && !pod.status_of(&database.name).is_some_and(ContainerStatus::is_running) {
+        return Err(not_yet(&format!("the container {} does not run", database.name)));
+    }
+    Ok(())
+}
+
+/// Returns a refusal after which a later attempt may succeed.
+fn not_yet(why: &str) -> Refused {
+    Refused::of(RefusalReason::Reset, why.to_owned())
+}
+
+/// Returns whether the target is a node of a cluster of PostgreSQL.
+fn has_postgres(cluster: Option<&Inventory>, target: &Target) -> bool {
+    let Some(cluster) = cluster else { return false };
+    cluster.profile().knows(Server::Postgres) && cluster.nodes.iter().any(|node| node.transport == *target)
 }
 
 /// Returns the id of a container, without the name of the runtime.

@@ -110,36 +110,50 @@ fn write_and_read(cluster: &Inventory, system: &System, leader: &Node) -> Vec<Ch
     let id = run.id(0, 1);
     let connect = cluster.client.as_ref().map(|client| client.connect.as_str());
     let shell = Shell::on(cluster, leader).of_client(run, "doctor", connect);
-    let attempt = |shell: &Shell, command: &Option<String>, limit| {
-        command
-            .as_ref()
-            .map(|command| shell.succeed(command, limit, &|| false).map(|_| "succeeds".to_owned()))
-    };
-    let mut found = Vec::new();
-    found.extend(
-        attempt(&shell, &system.prepare, COMMAND_TIMEOUT)
-            .map(|it| judged("prepare", it, "no client writes without it")),
-    );
-    let written = try_write(system, &shell, id).or_else(|| try_driver(system, &shell, run));
-    let is_written = written.as_ref().is_some_and(|finding| finding.verdict == Ability::Works);
-    found.extend(written);
-    if system.read.is_some() {
-        let writer = if system.driver.is_some() { "driver" } else { "write" };
-        let read = read_ids(cluster, leader, &run.to_string(), COMMAND_TIMEOUT, &|| false);
-        let read = read.map_err(|why| why.trim_start_matches("`read` ").to_owned()).and_then(|ids| {
-            match (is_written, ids.contains(&id)) {
-                (true, false) => Err(format!("does not print the id {id}, which `{writer}` has written")),
-                (true, true) => Ok(format!("prints the id that `{writer}` has written")),
-                (false, _) => Ok("succeeds".to_owned()),
-            }
-        });
-        found.push(judged("read", read, "without it, lost writes are unknown"));
+
+    let mut results = Vec::new();
+    if let Some(prepare) = &system.prepare {
+        results.push(judged("prepare", try_command(&shell, prepare), "no client writes without it"));
     }
-    found.extend(
-        attempt(&shell, &system.clean, COMMAND_TIMEOUT)
-            .map(|it| judged("clean", it, "without it, a run's ids stay in the cluster")),
-    );
-    found
+    let write = try_write(system, &shell, id).or_else(|| try_driver(system, &shell, run));
+    let is_written = write.as_ref().is_some_and(|result| result.verdict == Ability::Works);
+    results.extend(write);
+    if system.read.is_some() {
+        let read = try_read(cluster, system, leader, run, is_written.then_some(id));
+        results.push(judged("read", read, "without it, lost writes are unknown"));
+    }
+    if let Some(clean) = &system.clean {
+        results.push(judged(
+            "clean",
+            try_command(&shell, clean),
+            "without it, a run's ids stay in the cluster",
+        ));
+    }
+    results
+}
+
+/// Runs a command whose output does not matter.
+fn try_command(shell: &Shell, command: &str) -> Result<String, String> {
+    shell.succeed(command, COMMAND_TIMEOUT, &|| false)?;
+    Ok("succeeds".to_owned())
+}
+
+/// Runs `read` on the leader. If an id was written, `read` has to print it.
+fn try_read(
+    cluster: &Inventory,
+    system: &System,
+    leader: &Node,
+    run: RunNumber,
+    written_id: Option<u64>,
+) -> Result<String, String> {
+    let ids = read_ids(cluster, leader, &run.to_string(), COMMAND_TIMEOUT, &|| false)
+        .map_err(|why| why.trim_start_matches("`read` ").to_owned())?;
+    let writer = if system.driver.is_some() { "driver" } else { "write" };
+    match written_id {
+        None => Ok("succeeds".to_owned()),
+        Some(id) if ids.contains(&id) => Ok(format!("prints the id that `{writer}` has written")),
+        Some(id) => Err(format!("does not print the id {id}, which `{writer}` has written")),
+    }
 }
 
 fn try_write(system: &System, shell: &Shell, id: u64) -> Option<CheckResult> {

@@ -33,37 +33,22 @@ pub(crate) struct Distances {
 impl Distances {
     /// Returns `None` if no pair of machines has a round trip. `servers` are those that [`ROUND_TRIP`] is about.
     pub(crate) fn of(settings: &[String], servers: &[Machine], sites: &[LabSite]) -> Option<Self> {
-        let site_of =
-            |machine: &Machine| sites.iter().position(|site| site.machines().any(|own| own == *machine));
-        let of_sites = sites.iter().flat_map(LabSite::machines).filter(|machine| !servers.contains(machine));
-        let machines: Vec<_> = servers.iter().copied().chain(of_sites).collect();
-        let seconds = |from: &Machine, to: &Machine| {
-            let keys = [format!("{ROUND_TRIP}.{from}.{to}"), format!("{ROUND_TRIP}.{to}.{from}")];
-            let of_pair = settings
-                .iter()
-                .filter_map(|it| it.split_once('='))
-                .rfind(|(key, _)| keys.iter().any(|it| it == key));
-            let are_apart = site_of(from).zip(site_of(to)).is_some_and(|(one, other)| one != other);
-            let of_sites = lab_setting::value(settings, SITES_ROUND_TRIP).filter(|_| are_apart);
-            let usual = lab_setting::value(settings, ROUND_TRIP)
-                .filter(|_| servers.contains(from) && servers.contains(to));
-            let value = of_pair.map(|(_, value)| value).or(of_sites).or(usual);
-            f64::from(value.and_then(round_trip_ms).unwrap_or(0)) / 2000.0
-        };
-        let to_others = |from: &Machine| -> BTreeMap<String, f64> {
-            machines
-                .iter()
-                .filter(|to| *to != from)
-                .map(|to| (format!("v-{to}"), seconds(from, to)))
-                .collect()
-        };
-        let one_way: BTreeMap<_, _> =
-            machines.iter().map(|from| (format!("v-{from}"), to_others(from))).collect();
-        one_way
-            .values()
-            .flat_map(BTreeMap::values)
-            .any(|seconds| *seconds > 0.0)
-            .then_some(Self { machines, one_way })
+        let mut machines = servers.to_vec();
+        machines
+            .extend(sites.iter().flat_map(LabSite::machines).filter(|machine| !servers.contains(machine)));
+        let round_trips = RoundTrips { settings, servers, sites };
+        let mut one_way = BTreeMap::new();
+        for &from in &machines {
+            let mut to_others = BTreeMap::new();
+            for &to in &machines {
+                if to != from {
+                    to_others.insert(format!("v-{to}"), round_trips.one_way_seconds(from, to));
+                }
+            }
+            one_way.insert(format!("v-{from}"), to_others);
+        }
+        let has_round_trip = one_way.values().flat_map(BTreeMap::values).any(|seconds| *seconds > 0.0);
+        has_round_trip.then_some(Self { machines, one_way })
     }
 
     /// Starts the program with this Python. Returns its log, and its end.
@@ -81,5 +66,54 @@ impl Distances {
         let child = within(&layout.switch(), || command.spawn())?
             .map_err(|source| LabError::Start { daemon: NAME.to_owned(), source })?;
         Ok((log, processes::watch(child)))
+    }
+}
+
+/// A lab's settings for round trips, with the machines that they are about.
+struct RoundTrips<'a> {
+    settings: &'a [String],
+    servers: &'a [Machine],
+    sites: &'a [LabSite],
+}
+
+impl RoundTrips<'_> {
+    fn one_way_seconds(&self, from: Machine, to: Machine) -> f64 {
+        let milliseconds = self.setting(from, to).and_then(round_trip_ms).unwrap_or(0);
+        f64::from(milliseconds) / 2000.0
+    }
+
+    /// Returns the setting that applies to two machines: that of the pair, else that between sites, else that between servers.
+    fn setting(&self, from: Machine, to: Machine) -> Option<&str> {
+        if let Some(value) = self.setting_of_pair(from, to) {
+            return Some(value);
+        }
+        if self.are_in_different_sites(from, to)
+            && let Some(value) = lab_setting::value(self.settings, SITES_ROUND_TRIP)
+        {
+            return Some(value);
+        }
+        if self.servers.contains(&from) && self.servers.contains(&to) {
+            return lab_setting::value(self.settings, ROUND_TRIP);
+        }
+        None
+    }
+
+    /// Returns the last setting that names both machines, in either order.
+    fn setting_of_pair(&self, from: Machine, to: Machine) -> Option<&str> {
+        let (forward, backward) = (format!("{ROUND_TRIP}.{from}.{to}"), format!("{ROUND_TRIP}.{to}.{from}"));
+        let mut settings = self.settings.iter().filter_map(|setting| setting.split_once('='));
+        let (_, value) = settings.rfind(|(key, _)| *key == forward || *key == backward)?;
+        Some(value)
+    }
+
+    fn are_in_different_sites(&self, from: Machine, to: Machine) -> bool {
+        match (self.site_index(from), self.site_index(to)) {
+            (Some(from), Some(to)) => from != to,
+            _ => false,
+        }
+    }
+
+    fn site_index(&self, machine: Machine) -> Option<usize> {
+        self.sites.iter().position(|site| site.machines().any(|member| member == machine))
     }
 }

@@ -5,7 +5,7 @@
 
 use std::{
     collections::BTreeSet,
-    fs,
+    fs, io,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -29,29 +29,57 @@ pub(crate) fn switch_off(packages: &[&str]) -> Result<(), SetupError> {
 
 /// Disables what links to one of the `files`, which has a path on each line. Returns the system's units that would have started at boot.
 fn disable(etc: &Path, files: &str) -> Result<BTreeSet<String>, SetupError> {
-    // `/lib` is usually a link to `/usr/lib`. A package's own links may lead to files of other packages, or to `/dev/null`.
-    let files = files.lines().map(Path::new).filter(|file| !file.is_symlink() && file.is_file());
-    let files: BTreeSet<_> = files.filter_map(|file| file.canonicalize().ok()).collect();
-    let links = |folder: &str| {
-        let mut links = links_below(&etc.join(folder));
-        links.retain(|link| link.canonicalize().is_ok_and(|target| files.contains(&target)));
-        links
-    };
-    let failed = |link: &Path| SetupError::io(format!("cannot disable {}", link.display()));
-    let name = |link: &Path| link.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let system = links("systemd/system");
-    for link in system.iter().chain(&links("systemd/user")) {
-        fs::remove_file(link).map_err(failed(link))?;
+    let files = regular_files(files);
+    let system_links = links_to(&files, &etc.join("systemd/system"));
+    let user_links = links_to(&files, &etc.join("systemd/user"));
+    for link in system_links.iter().chain(&user_links) {
+        fs::remove_file(link).map_err(cannot_disable(link))?;
     }
-    // `update-rc.d NAME disable` does the same. An upgrade would make removed links again.
-    for link in "2345".chars().flat_map(|level| links(&format!("rc{level}.d"))) {
-        if let Some(script) = name(&link).strip_prefix('S') {
-            fs::rename(&link, link.with_file_name(format!("K{script}"))).map_err(failed(&link))?;
+    for level in 2..=5 {
+        for link in links_to(&files, &etc.join(format!("rc{level}.d"))) {
+            disable_init_script(&link)?;
         }
     }
+    Ok(system_links.iter().filter_map(|link| unit_started_by(link)).collect())
+}
+
+/// Returns the real paths of the regular files in a list that has a path on each line.
+fn regular_files(list: &str) -> BTreeSet<PathBuf> {
+    // `/lib` is usually a link to `/usr/lib`. A package's own links may lead to files of other packages, or to `/dev/null`.
+    let files = list.lines().map(Path::new).filter(|file| !file.is_symlink() && file.is_file());
+    files.filter_map(|file| file.canonicalize().ok()).collect()
+}
+
+/// Returns the links below a folder that lead to one of these files.
+fn links_to(files: &BTreeSet<PathBuf>, folder: &Path) -> Vec<PathBuf> {
+    let mut links = links_below(folder);
+    links.retain(|link| link.canonicalize().is_ok_and(|target| files.contains(&target)));
+    links
+}
+
+/// Renames a link such as `S01db` to `K01db`, as `update-rc.d NAME disable` does. An upgrade would make a removed link again.
+fn disable_init_script(link: &Path) -> Result<(), SetupError> {
+    if let Some(script) = file_name(link).strip_prefix('S') {
+        fs::rename(link, link.with_file_name(format!("K{script}"))).map_err(cannot_disable(link))?;
+    }
+    Ok(())
+}
+
+/// Returns the unit that a link starts at boot.
+fn unit_started_by(link: &Path) -> Option<String> {
+    let unit = file_name(link);
     // The links outside of folders such as `timers.target.wants` are aliases. A template cannot run.
-    let wanted = system.iter().filter(|link| link.parent().and_then(Path::extension).is_some());
-    Ok(wanted.map(|link| name(link)).filter(|unit| !unit.contains("@.")).collect())
+    let is_alias = link.parent().and_then(Path::extension).is_none();
+    let is_template = unit.contains("@.");
+    if is_alias || is_template { None } else { Some(unit) }
+}
+
+fn file_name(link: &Path) -> String {
+    link.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+fn cannot_disable(link: &Path) -> impl FnOnce(io::Error) -> SetupError {
+    SetupError::io(format!("cannot disable {}", link.display()))
 }
 
 fn links_below(folder: &Path) -> Vec<PathBuf> {

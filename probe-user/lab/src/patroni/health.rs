@@ -225,35 +225,14 @@ impl Lab {
     /// Reads the state of every machine, Patroni's list and `HAProxy`'s view.
     pub(crate) fn patroni_status(&self) -> Result<LabStatus, LabError> {
         let shape = self.shape();
-        let view = within(&self.layout().target(LabMachine::Mon), || {
-            Ok::<_, LabError>(runtime()?.block_on(Probe::new(&shape).cluster()).unwrap_or_default())
-        })??;
-        let hosts = shape
-            .machines()
-            .into_iter()
-            .map(|host| {
-                let member = view.members.iter().find(|member| member.name == host.name);
-                let pids = self.pids_on(host);
-                HostStatus {
-                    name: host.to_string(),
-                    address: host.address.to_string(),
-                    namespace: self.layout().on(host).target.to_string(),
-                    role: member.map(|member| member.role.clone()),
-                    state: member.map(|member| member.state.clone()),
-                    timeline: member.and_then(|member| member.timeline),
-                    patroni_pid: pids.patroni,
-                    postgres_pid: pids.postmaster,
-                    etcd_pid: pids.etcd,
-                    haproxy_pid: pids.haproxy,
-                    ..HostStatus::default()
-                }
-            })
-            .collect();
-        let leader = view.leader().map_or("no node", |leader| &leader.name);
+        let view = self.view_from_observer(&shape)?;
+        let hosts = shape.machines().into_iter().map(|host| self.patroni_host_status(host, &view)).collect();
         let holders = keepalived::holders(self.layout(), &shape);
         let mut problems = self.missing_daemons();
-        problems
-            .extend(shape.virtual_address.and_then(|follows| keepalived::problem(&holders, follows, leader)));
+        if let Some(follows) = shape.virtual_address {
+            let leader = view.leader().map_or("no node", |leader| &leader.name);
+            problems.extend(keepalived::problem(&holders, follows, leader));
+        }
         // Clients use the HAProxy beside the virtual address.
         let proxy = holders.into_iter().chain(shape.proxies()).next();
         let servers = proxy.and_then(|host| haproxy::servers(&self.layout().on(host).haproxy_socket()).ok());
@@ -270,6 +249,32 @@ impl Lab {
             haproxy: servers.unwrap_or_default(),
             ..LabStatus::default()
         })
+    }
+
+    /// Asks Patroni for its list, from the observer's machine. The list is empty if no node answers.
+    fn view_from_observer(&self, shape: &Shape) -> Result<LabView, LabError> {
+        within(&self.layout().target(LabMachine::Mon), || {
+            Ok(runtime()?.block_on(Probe::new(shape).cluster()).unwrap_or_default())
+        })?
+    }
+
+    /// Returns the processes of a machine, and what Patroni's list says about it.
+    fn patroni_host_status(&self, host: Machine, view: &LabView) -> HostStatus {
+        let member = view.members.iter().find(|member| member.name == host.name);
+        let pids = self.pids_on(host);
+        HostStatus {
+            name: host.to_string(),
+            address: host.address.to_string(),
+            namespace: self.layout().on(host).target.to_string(),
+            role: member.map(|member| member.role.clone()),
+            state: member.map(|member| member.state.clone()),
+            timeline: member.and_then(|member| member.timeline),
+            patroni_pid: pids.patroni,
+            postgres_pid: pids.postmaster,
+            etcd_pid: pids.etcd,
+            haproxy_pid: pids.haproxy,
+            ..HostStatus::default()
+        }
     }
 }
 

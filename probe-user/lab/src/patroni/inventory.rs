@@ -1,6 +1,9 @@
 //! The inventory of Patroni's lab.
 
-use std::{collections::BTreeMap, net::SocketAddr};
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, SocketAddr},
+};
 
 use super::{Shape, config, etcd, haproxy, pgbouncer};
 use crate::{LabMachine, Layout, Options, layout::Machine};
@@ -10,25 +13,9 @@ use netsplit_model::cluster::{
 
 /// Returns a lab's inventory.
 pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
-    let proxies = ["primary", "replica"].map(|proxy| (proxy.to_owned(), proxy.to_owned()));
     let shape = Shape::of(options);
-    let entry = shape.entry(LabMachine::Ha.into()).address;
-    let at = |port| SocketAddr::new(entry.into(), port);
-    let machine = |host: Machine| Node::new(host.name, layout.on(host).target, host.address.into());
-    // `Inventory::with_lab_machines` knows the usual single member.
-    let stores = shape.stores().filter(|_| shape.etcd != [LabMachine::Dcs.into()] || !shape.sites.is_empty());
-    let proxies_on =
-        shape.proxies().into_iter().filter(|_| !shape.sites.is_empty() || shape.virtual_address.is_some());
-    let without_postgres = |host| Node { postgres_port: 0, rest_port: 0, ..machine(host) };
-    let nodes = shape.nodes.iter().map(|&host| Node {
-        pgbouncer: shape
-            .pgbouncer
-            .then(|| layout.on(host).socket_dir().join(format!(".s.PGSQL.{}", pgbouncer::PORT))),
-        socket_dir: Some(layout.on(host).socket_dir()),
-        data_dir: Some(layout.on(host).data_dir()),
-        patroni_log: Some(LogLocation::File(layout.on(host).log("patroni"))),
-        ..machine(host)
-    });
+    let entry = IpAddr::from(shape.entry(LabMachine::Ha.into()).address);
+    let nodes = shape.nodes.iter().map(|&host| postgres_node(layout, &shape, host)).collect();
     Inventory {
         namespace: config::NAMESPACE.to_owned(),
         observer: Some(Observer { transport: layout.target(LabMachine::Mon) }),
@@ -43,18 +30,9 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
             ..options.settings.setup()
         },
         client: options.settings.client(&shape),
-        etcd: EtcdEndpoints {
-            on: stores.map(without_postgres).collect(),
-            ..EtcdEndpoints::at(shape.etcd.iter().copied().map(etcd::endpoint).collect())
-        },
-        virtual_address: shape.virtual_address.map(|_| entry.into()),
-        haproxy: shape.proxies().first().map(|first| HaproxyEndpoints {
-            replica: Some(at(haproxy::REPLICA_PORT)),
-            stats_socket: Some(layout.on(*first).haproxy_socket()),
-            on: proxies_on.map(without_postgres).collect(),
-            proxies: BTreeMap::from(proxies),
-            ..HaproxyEndpoints::at(at(haproxy::PRIMARY_PORT))
-        }),
+        etcd: etcd_endpoints(layout, &shape),
+        virtual_address: shape.virtual_address.is_some().then_some(entry),
+        haproxy: haproxy_endpoints(layout, &shape, entry),
         lab: Some(LabFacts {
             name: layout.name().to_string(),
             local: options.local,
@@ -63,6 +41,53 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
             set: options.settings.texts(),
             tags: options.settings.tags.iter().map(ToString::to_string).collect(),
         }),
-        ..Inventory::new(config::SCOPE, options.timings, nodes.collect())
+        ..Inventory::new(config::SCOPE, options.timings, nodes)
     }
+}
+
+fn etcd_endpoints(layout: &Layout, shape: &Shape) -> EtcdEndpoints {
+    let mut endpoints = EtcdEndpoints::at(shape.etcd.iter().copied().map(etcd::endpoint).collect());
+    // `Inventory::with_lab_machines` knows the usual single member.
+    let is_usual = shape.etcd == [LabMachine::Dcs.into()] && shape.sites.is_empty();
+    if !is_usual {
+        endpoints.on = shape.stores().map(|host| machine_without_postgres(layout, host)).collect();
+    }
+    endpoints
+}
+
+/// Returns `None` if the lab has no HAProxy. Clients reach it at the address `entry`.
+fn haproxy_endpoints(layout: &Layout, shape: &Shape, entry: IpAddr) -> Option<HaproxyEndpoints> {
+    let hosts = shape.proxies();
+    let first = *hosts.first()?;
+    let on = if shape.sites.is_empty() && shape.virtual_address.is_none() {
+        Vec::new()
+    } else {
+        hosts.into_iter().map(|host| machine_without_postgres(layout, host)).collect()
+    };
+    Some(HaproxyEndpoints {
+        replica: Some(SocketAddr::new(entry, haproxy::REPLICA_PORT)),
+        stats_socket: Some(layout.on(first).haproxy_socket()),
+        on,
+        proxies: BTreeMap::from(["primary", "replica"].map(|proxy| (proxy.to_owned(), proxy.to_owned()))),
+        ..HaproxyEndpoints::at(SocketAddr::new(entry, haproxy::PRIMARY_PORT))
+    })
+}
+
+fn postgres_node(layout: &Layout, shape: &Shape, host: Machine) -> Node {
+    let place = layout.on(host);
+    Node {
+        pgbouncer: shape.pgbouncer.then(|| place.socket_dir().join(format!(".s.PGSQL.{}", pgbouncer::PORT))),
+        socket_dir: Some(place.socket_dir()),
+        data_dir: Some(place.data_dir()),
+        patroni_log: Some(LogLocation::File(place.log("patroni"))),
+        ..machine(layout, host)
+    }
+}
+
+fn machine_without_postgres(layout: &Layout, host: Machine) -> Node {
+    Node { postgres_port: 0, rest_port: 0, ..machine(layout, host) }
+}
+
+fn machine(layout: &Layout, host: Machine) -> Node {
+    Node::new(host.name, layout.on(host).target, host.address.into())
 }

@@ -15,35 +15,63 @@ const MOST_REASONS: usize = 3;
 pub(super) fn gaps(evidence: &Evidence<'_>, zero: Zero) -> Vec<GapRecord> {
     let from = checkpoint(&evidence.events, Checkpoint::Baseline).unwrap_or(zero.at);
     let to = checkpoint(&evidence.events, Checkpoint::End).unwrap_or(evidence.end);
-    let all = evidence.coverage.all().iter().filter(|gap| gap.overlaps(from, to));
-    // The agent of a lab is a part of the controller, and reports the same stall.
-    let is_same = |own: &Unseen, other: &Unseen| {
-        let is_near =
-            |one: BootInstant, other: BootInstant| one.max(other).since(one.min(other)) < RESOLUTION / 4;
-        other.of != own.of
-            && other.cause == own.cause
-            && is_near(own.since, other.since)
-            && is_near(own.end(), other.end())
-    };
-    let is_told = |gap: &&Unseen| match gap.cause {
-        _ if gap.of == Watched::Steps => !evidence.coverage.all().iter().any(|other| is_same(gap, other)),
+    let all = evidence.coverage.all();
+    let mut listed: Vec<_> =
+        all.iter().filter(|gap| gap.overlaps(from, to) && is_listed(gap, all, to)).collect();
+    listed.sort_by_key(|gap| (gap.since, &gap.why));
+    let alike = listed.chunk_by(|gap, next| gap.since == next.since && gap.why == next.why);
+    alike.map(|gaps| merge(gaps, zero)).collect()
+}
+
+/// Returns whether a result lists this gap. It leaves out short gaps, unless they are stalls.
+fn is_listed(gap: &Unseen, all: &[Unseen], end_of_run: BootInstant) -> bool {
+    if gap.of == Watched::Steps {
+        // The agent of a lab is a part of the controller, and reports the same stall.
+        return !all.iter().any(|other| other.of != gap.of && is_same_gap(gap, other));
+    }
+    match gap.cause {
         GapCause::Stall => true,
         GapCause::Connection => gap.is_long(),
-        _ => gap.end().min(to).since(gap.since) >= RESOLUTION,
+        _ => gap.end().min(end_of_run).since(gap.since) >= RESOLUTION,
+    }
+}
+
+/// Returns whether two gaps have the same cause, and nearly the same beginning and end.
+fn is_same_gap(gap: &Unseen, other: &Unseen) -> bool {
+    gap.cause == other.cause && is_near(gap.since, other.since) && is_near(gap.end(), other.end())
+}
+
+fn is_near(moment: BootInstant, other: BootInstant) -> bool {
+    moment.max(other).since(moment.min(other)) < RESOLUTION / 4
+}
+
+/// Makes one record of gaps with the same reason and beginning. It ends when the last of them ends.
+fn merge(gaps: &[&Unseen], zero: Zero) -> GapRecord {
+    let first = gaps[0];
+    let last_end = gaps.iter().map(|gap| gap.end()).max();
+    let to_s = match last_end {
+        Some(end) if end.ns != u64::MAX => Some(zero.seconds(end)),
+        _ => None,
     };
-    let mut all: Vec<_> = all.filter(is_told).collect();
-    all.sort_by_key(|gap| (gap.since, &gap.why));
-    let each = all.chunk_by(|one, next| (one.since, &one.why) == (next.since, &next.why)).map(|same| {
-        let mut of: Vec<Watched> = same.iter().map(|gap| gap.of.clone()).collect();
-        of.sort();
-        of.dedup_by(|part, whole| whole.covers(part));
-        let whole: Vec<_> = of.iter().filter(|it| matches!(it, Watched::Node(_))).cloned().collect();
-        of.retain(|part| whole.iter().all(|whole| whole == part || !whole.covers(part)));
-        let until = same.iter().map(|gap| gap.end()).max().filter(|until| until.ns != u64::MAX);
-        let (from_s, to_s) = (zero.seconds(same[0].since), until.map(|until| zero.seconds(until)));
-        GapRecord { of, from_s, to_s, cause: same[0].cause, why: same[0].why.clone() }
-    });
-    each.collect()
+    GapRecord {
+        of: unseen_parts(gaps),
+        from_s: zero.seconds(first.since),
+        to_s,
+        cause: first.cause,
+        why: first.why.clone(),
+    }
+}
+
+/// Returns what these gaps hide, in order. It leaves out a part if the list has the whole, such as the part's node.
+fn unseen_parts(gaps: &[&Unseen]) -> Vec<Watched> {
+    let mut parts: Vec<Watched> = gaps.iter().map(|gap| gap.of.clone()).collect();
+    parts.sort();
+    parts.dedup_by(|part, whole| whole.covers(part));
+    let nodes: Vec<_> = parts.iter().filter(|part| matches!(part, Watched::Node(_))).cloned().collect();
+    for node in &nodes {
+        parts.retain(|part| part == node || !node.covers(part));
+    }
+    parts
 }
 
 pub(super) fn of(gaps: &[GapRecord]) -> Ground {

@@ -110,10 +110,15 @@ impl Grounds {
         }
         let gaps = coverage::gaps(evidence, zero);
         let recovered = recovery::of(scenario, evidence);
-        let ((mut fault, overtime), mut late_by_s) = (fault::of(scenario, evidence), None);
-        if let Some(late) = overtime.filter(|_| fault.holds != Accepted::No) {
+        let fault::Lasted { ground: mut fault, overtime } = fault::of(scenario, evidence);
+        let mut late_by_s = None;
+        if let Some(late) = overtime
+            && fault.holds != Accepted::No
+        {
             let matters = late.matters(outcome, zero, recovered.ground.holds);
-            late_by_s = (matters || !late.is_slight).then(|| milliseconds(late.by.as_secs_f64()));
+            if matters || !late.is_slight {
+                late_by_s = Some(milliseconds(late.by.as_secs_f64()));
+            }
             if matters {
                 fault = Ground::new(Accepted::No, late.said);
             } else if late_by_s.is_some() && fault.holds == Accepted::Yes {

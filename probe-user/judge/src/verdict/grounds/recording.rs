@@ -9,8 +9,8 @@ use netsplit_model::{
     events::{Checkpoint, Environment},
 };
 use netsplit_record::{
-    Accepted, Health, OutageEnd, WRITE_PAUSE, WorkInWords, Zero, before, checkpoint, health, lacks_now,
-    stale_reads,
+    Accepted, Health, History, OutageEnd, WRITE_PAUSE, WorkInWords, Zero, before, checkpoint, health,
+    lacks_now, stale_reads,
 };
 
 /// The reads and the WAL of this last time show the state at the end.
@@ -65,22 +65,32 @@ fn lasting_faults(outcome: &Outcome<'_>, end: BootInstant) -> Vec<String> {
     if outcome.figures.outage_end == Some(OutageEnd::Nothing) {
         signs.push("a client cannot write".to_owned());
     }
-    let mut ages = BTreeMap::new();
-    for client in &outcome.history.clients {
+    signs.extend(signs_of_readers(outcome.history, end));
+    signs
+}
+
+/// Names the readers that get no answer in the last seconds, and then the nodes whose last stale answer in those seconds was too old.
+fn signs_of_readers(history: &History, end: BootInstant) -> Vec<String> {
+    let mut signs = Vec::new();
+    let mut last_age_by_node = BTreeMap::new();
+    for client in &history.clients {
         if client.plan.as_ref().is_none_or(|plan| plan.does != Does::Read) {
             continue;
         }
         if client.reads.last().is_some_and(|read| end.since(read.end) > LAST_SECONDS) {
             signs.push(format!("{} gets no answer", client_in_words(&client.name)));
         }
-        let last = stale_reads(client, outcome.history)
-            .into_iter()
-            .filter(|(read, _)| end.since(read.end) <= LAST_SECONDS);
-        ages.extend(last.map(|(read, age)| (read.node.as_deref().unwrap_or("a standby"), age)));
+        for (read, age) in stale_reads(client, history) {
+            if end.since(read.end) <= LAST_SECONDS {
+                last_age_by_node.insert(read.node.as_deref().unwrap_or("a standby"), age);
+            }
+        }
     }
-    ages.retain(|_, age| *age >= WRITE_PAUSE);
-    signs
-        .extend(ages.iter().map(|(node, age)| format!("{node} is {} behind", in_seconds(age.as_secs_f64()))));
+    for (node, age) in last_age_by_node {
+        if age >= WRITE_PAUSE {
+            signs.push(format!("{node} is {} behind", in_seconds(age.as_secs_f64())));
+        }
+    }
     signs
 }
 

@@ -1,5 +1,7 @@
 //! How the cluster ended.
 
+use std::time::Duration;
+
 use super::{Ground, Timetable, catch_up};
 use netsplit_model::{
     accept::TimeLimit,
@@ -18,6 +20,12 @@ pub(super) struct Recovered {
     pub(super) limit_s: Option<f64>,
     /// Whether the run ended before its limit, and saw what the cluster still lacked.
     pub(super) ended_unhealthy: bool,
+}
+
+impl Recovered {
+    fn new(holds: Accepted, words: impl Into<String>) -> Self {
+        Self { ground: Ground::new(holds, words), ..Self::default() }
+    }
 }
 
 /// A moment from which a time of recovery counts.
@@ -70,110 +78,178 @@ impl Origins {
     }
 }
 
+/// Judges whether the cluster became healthy after the faults.
 pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
-    let events = &evidence.events;
-    let Some(on) = events.iter().find_map(|event| event.after::<Environment>()) else {
+    let Some(environment) = evidence.events.iter().find_map(|event| event.after::<Environment>()) else {
         return Recovered::default();
     };
-    let unknown = |said: String| Ground::new(Accepted::Unknown, said);
-    if let Some(why) = on.why_no_health() {
-        return Recovered {
-            ground: unknown(format!("whether the cluster is healthy is unknown: {why}")),
-            ..Recovered::default()
+    if let Some(why) = environment.why_no_health() {
+        return Recovered::new(
+            Accepted::Unknown,
+            format!("whether the cluster is healthy is unknown: {why}"),
+        );
+    }
+    let Some(origins) = Origins::of(scenario, evidence) else { return Recovered::default() };
+    let recovery = Recovery::new(evidence, environment, &origins);
+    Recovered { limit_s: recovery.wait_limit.map(|limit| limit.as_secs_f64()), ..recovery.judge() }
+}
+
+/// The part of a run in which the cluster had to become healthy.
+struct Recovery<'r> {
+    evidence: &'r Evidence<'r>,
+    nodes: Vec<&'r str>,
+    /// The moment from which the limits count.
+    start: Origin,
+    /// The moment from which the reported time of recovery counts.
+    reported_from: Origin,
+    /// When the run stopped watching the cluster's health.
+    end: BootInstant,
+    /// Whether the run began to wait for a healthy cluster.
+    has_waited: bool,
+    /// How long the run would wait. `None` if it did not wait.
+    wait_limit: Option<Duration>,
+    /// The `recovery` of `[accept]`. Its default does not count here: that only says how long a run waits, and a scenario may wait longer
+    /// itself.
+    acceptable: Option<Duration>,
+}
+
+impl<'r> Recovery<'r> {
+    fn new(evidence: &'r Evidence<'r>, environment: &'r Environment, origins: &Origins) -> Self {
+        let has_waited = checkpoint(&evidence.events, Checkpoint::PutBack).is_some();
+        let acceptable = match environment.accept.as_ref().and_then(|accept| accept.recovery) {
+            Some(TimeLimit::AtMost(most)) => Some(most),
+            _ => None,
         };
-    }
-    let waited_from = checkpoint(events, Checkpoint::PutBack);
-    let limit = on.recovery().filter(|_| waited_from.is_some());
-    // Without a checkpoint, the clients have ended before the record did.
-    let last_write = || events.iter().rfind(|event| event.kind() == EventKind::Write).map(|it| it.boot_ns);
-    let end = checkpoint(events, Checkpoint::End).or_else(last_write).unwrap_or(evidence.end);
-    let Some(Origins { of_limit, of_recovery }) = Origins::of(scenario, evidence) else {
-        return Recovered::default();
-    };
-    let from = of_limit.at;
-    let nodes: Vec<_> = on.nodes.iter().map(String::as_str).collect();
-    let at = |now| health(events, &nodes, from, now);
-    let mut state = at(end);
-    // A gap can begin between the recovery and the end of the run.
-    if let (Health::Unseen(_) | Health::Unsettled, Some(before @ Health::Since { .. })) =
-        (&state, checkpoint(events, Checkpoint::Healthy).map(at))
-    {
-        state = before;
-    }
-    let (mut after_s, mut ended_unhealthy) = (None, false);
-    let ground = match catch_up::delayed(state, events) {
-        Health::Since { .. } if let Some(node) = went_down(evidence, end) => Ground::new(
-            Accepted::No,
-            format!("the cluster had become healthy, but {node} was down when the run ended"),
-        ),
-        Health::Since { .. }
-            if let Some(catch_up::Behind { node, writes, at }) = catch_up::still_behind(events) =>
-        {
-            let has_waited = limit.is_some_and(|limit| at >= from + limit);
-            Ground::new(
-                if has_waited { Accepted::No } else { Accepted::Unknown },
-                format!(
-                    "the node {node} had not caught up {}: it lacked the last {writes} writes",
-                    of_limit.until(at)
-                ),
-            )
+        Self {
+            evidence,
+            nodes: environment.nodes.iter().map(String::as_str).collect(),
+            start: origins.of_limit,
+            reported_from: origins.of_recovery,
+            end: end_of_watch(evidence),
+            has_waited,
+            wait_limit: if has_waited { environment.recovery() } else { None },
+            acceptable,
         }
-        Health::Since { at, earliest } => {
-            let is_exact = at.since(earliest) < RESOLUTION;
-            let has_client =
-                !evidence.coverage.gaps(&app()).any(|gap| gap.until.is_none() && gap.since < at + RESOLUTION);
-            after_s = (is_exact && has_client).then(|| milliseconds(at.since(of_recovery.at).as_secs_f64()));
-            // The default only says how long a run waits. A scenario may wait longer itself.
-            let broken_limit = match on.accept.as_ref().and_then(|accept| accept.recovery) {
-                Some(TimeLimit::AtMost(most)) if at > from + most => Some(most),
-                _ => None,
-            };
-            let said = if broken_limit.is_some() { of_limit } else { of_recovery }.healthy_at(at, is_exact);
-            let said = if has_client {
-                said
-            } else {
-                format!("{said}, as far as its nodes show: the client was not seen")
-            };
-            match broken_limit {
-                Some(most) => {
-                    let holds = if earliest > from + most { Accepted::No } else { Accepted::Unknown };
-                    Ground::new(
-                        holds,
-                        format!("{said}, and {} is acceptable", in_seconds(most.as_secs_f64())),
-                    )
-                }
-                _ if !has_client => unknown(said),
-                _ => {
-                    let unchecked = WorkInWords::between(events, &nodes, from, end).unchecked;
-                    Ground::new(Accepted::Yes, [vec![said], unchecked].concat().join("; "))
-                }
+    }
+
+    fn judge(&self) -> Recovered {
+        match catch_up::delayed(self.health_at_the_end(), &self.evidence.events) {
+            Health::Since { at, earliest } => match self.judge_reading_back() {
+                Some(not_recovered) => not_recovered,
+                None => self.judge_healthy(at, earliest),
+            },
+            _ if self.has_ended_too_soon() => {
+                Recovered::new(Accepted::Unknown, "the run ended before it saw whether the cluster recovers")
+            }
+            Health::Lacks(lacks) => self.judge_unhealthy(&lacks),
+            Health::Unsettled => {
+                let words = unsettled_in_words(&self.start.until(self.end), &self.work().pending);
+                Recovered::new(Accepted::Unknown, words)
+            }
+            Health::Unseen(gap) => {
+                let words = format!(
+                    "whether the cluster recovered is unknown, because {} was not seen at the end: {}",
+                    gap.of, gap.why
+                );
+                Recovered::new(Accepted::Unknown, words)
             }
         }
-        _ if end < from || (end == from && waited_from.is_none()) => {
-            unknown("the run ended before it saw whether the cluster recovers".to_owned())
+    }
+
+    fn health_at_the_end(&self) -> Health {
+        let events = &self.evidence.events;
+        let at_the_end = health(events, &self.nodes, self.start.at, self.end);
+        // A gap can begin between the recovery and the end of the run.
+        if matches!(at_the_end, Health::Unseen(_) | Health::Unsettled)
+            && let Some(seen_healthy) = checkpoint(events, Checkpoint::Healthy)
+            && let earlier @ Health::Since { .. } = health(events, &self.nodes, self.start.at, seen_healthy)
+        {
+            return earlier;
         }
-        Health::Lacks(lacks) if limit.is_some_and(|limit| end >= from + limit) => {
-            let said = format!("the cluster was not healthy {}: {}", of_limit.until(end), lacks.join("; "));
-            Ground::new(Accepted::No, said)
+        at_the_end
+    }
+
+    /// Judges a cluster that looked healthy, if a node turned out to be down or behind while the rows were read back.
+    fn judge_reading_back(&self) -> Option<Recovered> {
+        if let Some(node) = went_down(self.evidence, self.end) {
+            let words = format!("the cluster had become healthy, but {node} was down when the run ended");
+            return Some(Recovered::new(Accepted::No, words));
         }
-        Health::Lacks(lacks) => {
-            ended_unhealthy = true;
-            unknown(format!(
-                "the cluster was not healthy yet when the run ended, {}: {}",
-                of_limit.until(end),
-                lacks.join("; ")
-            ))
+        let catch_up::Behind { node, writes, at } = catch_up::still_behind(&self.evidence.events)?;
+        let holds = if self.is_wait_over(at) { Accepted::No } else { Accepted::Unknown };
+        let when = self.start.until(at);
+        let words = format!("the node {node} had not caught up {when}: it lacked the last {writes} writes");
+        Some(Recovered::new(holds, words))
+    }
+
+    /// Judges a cluster that has been healthy since `at`. If a gap came before that, it may have been healthy since `earliest`.
+    fn judge_healthy(&self, at: BootInstant, earliest: BootInstant) -> Recovered {
+        let is_exact = at.since(earliest) < RESOLUTION;
+        let was_client_seen = self.was_client_seen(at);
+        let exceeded_limit = self.acceptable.filter(|most| at > self.start.at + *most);
+
+        let origin = if exceeded_limit.is_some() { self.start } else { self.reported_from };
+        let mut words = origin.healthy_at(at, is_exact);
+        if !was_client_seen {
+            words.push_str(", as far as its nodes show: the client was not seen");
         }
-        Health::Unsettled => {
-            let pending = WorkInWords::between(events, &nodes, from, end).pending;
-            unknown(unsettled_in_words(&of_limit.until(end), &pending))
+        let mut recovered = match exceeded_limit {
+            Some(most) => {
+                let holds = if earliest > self.start.at + most { Accepted::No } else { Accepted::Unknown };
+                Recovered::new(
+                    holds,
+                    format!("{words}, and {} is acceptable", in_seconds(most.as_secs_f64())),
+                )
+            }
+            None if was_client_seen => {
+                Recovered::new(Accepted::Yes, [vec![words], self.work().unchecked].concat().join("; "))
+            }
+            None => Recovered::new(Accepted::Unknown, words),
+        };
+        if is_exact && was_client_seen {
+            recovered.after_s = Some(milliseconds(at.since(self.reported_from.at).as_secs_f64()));
         }
-        Health::Unseen(gap) => unknown(format!(
-            "whether the cluster recovered is unknown, because {} was not seen at the end: {}",
-            gap.of, gap.why
-        )),
-    };
-    Recovered { ground, after_s, ended_unhealthy, limit_s: limit.map(|limit| limit.as_secs_f64()) }
+        recovered
+    }
+
+    /// Judges a cluster that still lacks something. It has failed only if the run has waited for the whole limit.
+    fn judge_unhealthy(&self, lacks: &[String]) -> Recovered {
+        let when = self.start.until(self.end);
+        let lacks = lacks.join("; ");
+        if self.is_wait_over(self.end) {
+            return Recovered::new(Accepted::No, format!("the cluster was not healthy {when}: {lacks}"));
+        }
+        let words = format!("the cluster was not healthy yet when the run ended, {when}: {lacks}");
+        Recovered { ended_unhealthy: true, ..Recovered::new(Accepted::Unknown, words) }
+    }
+
+    /// Returns whether the run gave the cluster no time at all.
+    fn has_ended_too_soon(&self) -> bool {
+        self.end < self.start.at || (self.end == self.start.at && !self.has_waited)
+    }
+
+    fn is_wait_over(&self, moment: BootInstant) -> bool {
+        self.wait_limit.is_some_and(|limit| moment >= self.start.at + limit)
+    }
+
+    /// Returns false if a gap of the client `app` had begun by about this moment, and never ended.
+    fn was_client_seen(&self, moment: BootInstant) -> bool {
+        !self.evidence.coverage.gaps(&app()).any(|gap| gap.until.is_none() && gap.since < moment + RESOLUTION)
+    }
+
+    fn work(&self) -> WorkInWords {
+        WorkInWords::between(&self.evidence.events, &self.nodes, self.start.at, self.end)
+    }
+}
+
+/// Returns when the run stopped watching the cluster's health.
+fn end_of_watch(evidence: &Evidence<'_>) -> BootInstant {
+    if let Some(end) = checkpoint(&evidence.events, Checkpoint::End) {
+        return end;
+    }
+    // Without a checkpoint, the clients have ended before the record did.
+    let last_write = evidence.events.iter().rfind(|event| event.kind() == EventKind::Write);
+    last_write.map_or(evidence.end, |write| write.boot_ns)
 }
 
 fn unsettled_in_words(when: &str, pending: &[String]) -> String {
@@ -185,14 +261,16 @@ fn unsettled_in_words(when: &str, pending: &[String]) -> String {
 
 /// Returns a node whose server went down after this moment, while the rows were read back.
 fn went_down<'e>(evidence: &'e Evidence<'_>, after: BootInstant) -> Option<&'e str> {
-    let is_down = |node: &&str| {
-        let here = evidence.events.iter().rev().filter(|event| event.node.as_deref() == Some(node));
-        let known = here.filter_map(|event| event.after()).find(|role| !matches!(role, NodeRole::Unknown(_)));
-        matches!(known, Some(NodeRole::Down(_))) || evidence.last.inside.get(*node) == Some(&None)
-    };
     let later = evidence
         .events
         .iter()
         .filter(|event| event.boot_ns > after && matches!(event.kind(), EventKind::Role | EventKind::Inside));
-    later.filter_map(|event| event.node.as_deref()).find(is_down)
+    later.filter_map(|event| event.node.as_deref()).find(|node| is_down_at_the_end(evidence, node))
+}
+
+fn is_down_at_the_end(evidence: &Evidence<'_>, node: &str) -> bool {
+    let newest_first = evidence.events.iter().rev().filter(|event| event.node.as_deref() == Some(node));
+    let mut roles = newest_first.filter_map(|event| event.after::<NodeRole>());
+    let last_known = roles.find(|role| !matches!(role, NodeRole::Unknown(_)));
+    matches!(last_known, Some(NodeRole::Down(_))) || evidence.last.inside.get(node) == Some(&None)
 }

@@ -125,11 +125,15 @@ pub fn lost_elsewhere(figures: &Figures) -> Option<String> {
 
 /// Returns the same for a narrow column, such as `+35 by other clients`.
 pub fn lost_elsewhere_in_short(figures: &Figures) -> Option<String> {
-    let sum = |of: fn(&Uncounted) -> u64| {
-        Some(figures.uncounted.iter().map(of).sum::<u64>()).filter(|sum| *sum > 0)
-    };
-    let lost = sum(|met| met.lost_writes).map(|lost| format!("+{lost} by other clients"));
-    lost.or_else(|| sum(|met| met.seen_then_lost).map(|seen| format!("{seen} read, then lost")))
+    let lost: u64 = figures.uncounted.iter().map(|client| client.lost_writes).sum();
+    if lost > 0 {
+        return Some(format!("+{lost} by other clients"));
+    }
+    let seen: u64 = figures.uncounted.iter().map(|client| client.seen_then_lost).sum();
+    if seen > 0 {
+        return Some(format!("{seen} read, then lost"));
+    }
+    None
 }
 
 /// Names the harm that a run did to the data, to a place or to reads, whether or not it is acceptable.

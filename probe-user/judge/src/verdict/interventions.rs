@@ -28,37 +28,49 @@ struct Ended<'r> {
     has_kept_majority: bool,
 }
 
+/// Returns the steps that can have ended an outage, and then the faults that something else has ended.
 pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>, history: &History) -> Vec<Intervention> {
-    let Some((client, session, longest)) = evidence.zero.and_then(|zero| longest_wait(history, zero)) else {
-        return Vec::new();
-    };
+    let Some(zero) = evidence.zero else { return Vec::new() };
+    let Some((client, longest_session, longest)) = longest_wait(history, zero) else { return Vec::new() };
     let table = Timetable::of(scenario, evidence);
     let mut all = Vec::new();
     let mut previous_end = BootInstant::default();
-    for (_, outage) in client.waits().into_iter().filter(|(own, wait)| *own == session && wait.is_stop()) {
+    for (session, outage) in client.waits() {
+        if session != longest_session || !outage.is_stop() {
+            continue;
+        }
         let Some(back) = outage.end else { continue };
-        let acts_in_it = |step: &Done<'_>| {
-            step.action.is_some() && step.begin <= back && outage.begin <= step.end + RESOLUTION
-        };
         // A gap divides an outage into parts with the same end.
-        if outage == longest || outage.end != longest.end && table.steps.iter().any(acts_in_it) {
+        let is_another_outage = outage.end != longest.end;
+        if outage == longest || (is_another_outage && has_action_between(&table, outage.begin, back)) {
             let ended = Ended::new(evidence, outage, back);
             let found = table.steps.iter().filter_map(|step| ended.by_step(step));
             all.extend(found.filter(|found| (previous_end..=back).contains(&found.at)));
             previous_end = back;
         }
     }
+    all.extend(faults_ended_by_others(evidence, &table));
+    all
+}
+
+/// Returns whether an action ran in this time, or had ended just before it.
+fn has_action_between(table: &Timetable<'_>, from: BootInstant, to: BootInstant) -> bool {
+    table.steps.iter().any(|step| step.action.is_some() && step.begin <= to && from <= step.end + RESOLUTION)
+}
+
+/// Returns the ends of faults that neither a step nor a deadline explains.
+fn faults_ended_by_others(evidence: &Evidence<'_>, table: &Timetable<'_>) -> Vec<Intervention> {
+    let mut all = Vec::new();
     for event in &evidence.events {
         let Some(fault) = event.after::<FaultEnded>() else { continue };
-        let is_early = fault.deadline.is_none_or(|deadline| event.boot_ns + RESOLUTION < deadline);
-        let is_in_an_action = |step: &Done<'_>| {
-            step.action.is_some() && (step.begin - RESOLUTION..=step.end).contains(&event.boot_ns)
-        };
+        let at = event.boot_ns;
+        let is_early = fault.deadline.is_none_or(|deadline| at + RESOLUTION < deadline);
+        let mut actions = table.steps.iter().filter(|step| step.action.is_some());
         if matches!(fault.by, EndedBy::Other | EndedBy::AgentGone)
             && is_early
-            && !table.steps.iter().any(is_in_an_action)
+            && !actions.any(|step| (step.begin - RESOLUTION..=step.end).contains(&at))
         {
-            all.push(Intervention { at: event.boot_ns, end: OutageEnd::Unknown });
+            all.push(Intervention { at, end: OutageEnd::Unknown });
         }
     }
     all

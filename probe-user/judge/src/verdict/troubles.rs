@@ -6,23 +6,38 @@ use netsplit_model::events::{ClientReady, Event, TableRemoved};
 /// that it has not.
 pub(super) fn in_words(ordered: &[&Event]) -> Vec<String> {
     let mut all: Vec<String> = ordered.iter().filter_map(|event| trouble(event)).collect();
-    let made = ordered.iter().filter_map(|event| event.after::<ClientReady>()).filter(|ready| ready.made);
-    let made: Vec<_> = made.map(|ready| (&ready.table, &ready.database)).collect();
-    let removed = ordered.iter().filter_map(|event| event.after::<TableRemoved>());
-    let removed: Vec<_> = removed.map(|removed| (&removed.table, &removed.database)).collect();
-    for (table, database) in removed.iter().filter(|table| !made.contains(table)) {
+    let made = made_tables(ordered);
+    let removed = removed_tables(ordered);
+    for Table { name, database } in removed.iter().filter(|table| !made.contains(table)) {
         all.push(format!(
-            "a killed client had left the table {table} in the database `{database}`; this run has removed it"
+            "a killed client had left the table {name} in the database `{database}`; this run has removed it"
         ));
     }
-    for (table, database) in made.iter().filter(|table| !removed.contains(table)) {
-        let words = TableRemoved::is_missing(table, database);
+    for Table { name, database } in made.iter().filter(|table| !removed.contains(table)) {
+        let words = TableRemoved::is_missing(name, database);
         // The client may have said so itself, with the cause.
-        if !all.iter().any(|said| said.contains(&words)) {
+        if !all.iter().any(|trouble| trouble.contains(&words)) {
             all.push(words);
         }
     }
     all
+}
+
+/// A client's table.
+#[derive(PartialEq, Eq)]
+struct Table<'e> {
+    name: &'e str,
+    database: &'e str,
+}
+
+fn made_tables<'e>(ordered: &[&'e Event]) -> Vec<Table<'e>> {
+    let made = ordered.iter().filter_map(|event| event.after::<ClientReady>()).filter(|ready| ready.made);
+    made.map(|ready| Table { name: &ready.table, database: &ready.database }).collect()
+}
+
+fn removed_tables<'e>(ordered: &[&'e Event]) -> Vec<Table<'e>> {
+    let removed = ordered.iter().filter_map(|event| event.after::<TableRemoved>());
+    removed.map(|removed| Table { name: &removed.table, database: &removed.database }).collect()
 }
 
 fn trouble(event: &Event) -> Option<String> {

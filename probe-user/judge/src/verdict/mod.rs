@@ -1,18 +1,26 @@
 //! The verdict on a run: did the cluster do what was expected, and is that acceptable?
 //!
-//! It follows from `events.jsonl` and the scenario alone, and [`RunResult::of`] is pure.
+//! It follows from `events.jsonl` and the scenario alone, and [`RunResult::of`] is pure. It takes three steps:
+//!
+//! 1. `recorded` reads what netsplit did: its `steps`, its `rules` with their counters, and what its `probes` prove.
+//! 2. `findings` judges what the cluster did: the expectations, the figures, the `grounds` and the causes.
+//! 3. `decision` chooses the verdict, and `reason` puts it into words.
 
 mod assessment;
+mod decision;
 mod deviation;
 pub mod figures;
 mod findings;
 mod grounds;
 mod interventions;
 mod judge;
+mod probes;
 pub mod proof;
 mod reason;
+mod recorded;
 mod recording;
 mod result;
+mod rules;
 mod steps;
 mod troubles;
 #[doc(hidden)]

@@ -1,26 +1,19 @@
-//! Reads the steps of a run, and the counters of its cuts.
-
-use std::collections::BTreeMap;
+//! Reads the steps of a run, and the cuts that they have applied.
 
 use super::{
-    RuleResult, StepDoes, StepRecord,
-    proof::{self, RulePart},
+    StepDoes, StepRecord,
+    probes::{self, CutEdge},
+    rules::{Counters, CutOnNode, RuleLine},
 };
-use netsplit_model::{
-    events::{Applied, Event, HitSummary, Observation},
-    policy::{PlannedRule, part_of, rule_in_words},
-};
+use netsplit_model::events::{Applied, Event, Observation, StepMark};
 use netsplit_patroni::judge_answer;
-use netsplit_record::{Zero, hits};
+use netsplit_record::Zero;
 use netsplit_scenario::{Condition, Judgement, Scenario, StepKind};
 
 /// What the events say about the steps and the cuts.
 pub(super) struct StepsAndCuts {
     pub(super) steps: Vec<StepRecord>,
-    pub(super) cuts: Vec<RuleResult>,
-    /// For each of `cuts`, the place of its rule in the policy.
-    pub(super) origins: Vec<usize>,
-    pub(super) hit_only_observers: Vec<usize>,
+    pub(super) rules: Vec<RuleLine>,
     pub(super) end: EndMark,
 }
 
@@ -32,85 +25,59 @@ pub(super) enum EndMark {
 }
 
 pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Option<Zero>) -> StepsAndCuts {
-    let mut record = StepsAndCuts {
-        steps: Vec::new(),
-        cuts: Vec::new(),
-        origins: Vec::new(),
-        hit_only_observers: Vec::new(),
-        end: EndMark::Missing,
-    };
-    let Some(zero) = zero else { return record };
-    let counters = last_counters(ordered);
-    let mut parts = Vec::new();
-    let mut without_observers = Vec::new();
-    let mut planned = Vec::new();
-    let mut step = None;
+    let mut found = StepsAndCuts { steps: Vec::new(), rules: Vec::new(), end: EndMark::Missing };
+    let Some(zero) = zero else { return found };
+    let counters = Counters::read(ordered);
+    let mut planned_edges = Vec::new();
     for event in ordered {
         match &event.observation {
-            Observation::Step(mark) => {
-                let mark = &mark.after;
-                if mark.is_end_of_run() && mark.index >= scenario.steps.len() {
-                    record.end = mark.error.clone().map_or(EndMark::Whole, EndMark::Failed);
-                } else if mark.begins() {
-                    step = Some(mark.index);
-                    let from_s = zero.seconds(event.boot_ns);
-                    record.steps.push(StepRecord {
-                        index: mark.index,
-                        what: mark.what.clone(),
-                        does: scenario.steps.get(mark.index).map(|step| does(&step.kind)),
-                        from_s,
-                        to_s: None,
-                        error: None,
-                        action: None,
-                    });
-                } else if let Some(open) = record.steps.iter_mut().rfind(|open| open.index == mark.index) {
-                    open.to_s = Some(zero.seconds(event.boot_ns));
-                    open.error.clone_from(&mark.error);
-                    open.action.clone_from(&mark.action);
-                }
-            }
+            Observation::Step(mark) => found.take_mark(scenario, &mark.after, zero.seconds(event.boot_ns)),
             Observation::Applied(applied) => {
                 let applied = &applied.after;
-                let name = match step.and_then(|index| scenario.steps.get(index)).map(|step| &step.kind) {
-                    Some(StepKind::Apply(apply)) => apply.name.clone(),
-                    _ => applied.cut.clone(),
-                };
                 let node = event.node.as_deref().unwrap_or_default();
-                for (part, rule) in lines(applied, node, &counters) {
-                    let hit = counters.get(&(applied.cut.as_str(), node, part.rule, part.part));
-                    record.cuts.push(RuleResult {
-                        cut: applied.cut.clone(),
-                        name: name.clone(),
-                        node: node.to_owned(),
-                        rule,
-                        backend: applied.backend.clone(),
-                        hook: applied.hooks.join(", "),
-                        packets: hit.map_or(0, |hit| hit.packets),
-                        of_probes: hit
-                            .and_then(|hit| Some(hit.packets.saturating_sub(hit.of_others?)))
-                            .unwrap_or(0),
-                        bytes: hit.map_or(0, |hit| hit.bytes),
-                        first_hit_s: hit.and_then(|hit| hit.first).map(|at| zero.seconds(at)),
-                        last_hit_s: hit.and_then(|hit| hit.last).map(|at| zero.seconds(at)),
-                        example: hit.and_then(|hit| hit.example.clone()),
-                        edges: Vec::new(),
-                    });
-                    record.origins.push(part.rule);
-                    parts.push(part);
-                    without_observers.push(hit.and_then(|hit| hit.without_observers));
-                }
-                planned.extend(applied.edges.iter().map(|edge| (applied.cut.as_str(), edge)));
+                let name = name_of_cut(scenario, found.steps.last(), applied);
+                found.rules.extend(CutOnNode { applied, node, name }.lines(&counters, zero));
+                planned_edges.extend(applied.edges.iter().map(|edge| CutEdge { cut: &applied.cut, edge }));
             }
             _ => {}
         }
     }
-    proof::prove(&mut record.cuts, &parts, &planned, ordered, zero);
-    for (place, (rule, packets)) in record.cuts.iter().zip(without_observers).enumerate() {
-        if packets.is_some_and(|packets| packets <= rule.of_probes) {
-            record.hit_only_observers.push(place);
+    probes::prove(&mut found.rules, &planned_edges, ordered, zero);
+    found
+}
+
+impl StepsAndCuts {
+    /// Takes the end of the run, the beginning of a step, or the end of a step.
+    fn take_mark(&mut self, scenario: &Scenario, mark: &StepMark, at_s: f64) {
+        if mark.is_end_of_run() && mark.index >= scenario.steps.len() {
+            self.end = mark.error.clone().map_or(EndMark::Whole, EndMark::Failed);
+        } else if mark.begins() {
+            self.steps.push(StepRecord {
+                index: mark.index,
+                what: mark.what.clone(),
+                does: scenario.steps.get(mark.index).map(|step| does(&step.kind)),
+                from_s: at_s,
+                to_s: None,
+                error: None,
+                action: None,
+            });
+        } else if let Some(begun) = self.steps.iter_mut().rfind(|step| step.index == mark.index) {
+            begun.to_s = Some(at_s);
+            begun.error.clone_from(&mark.error);
+            begun.action.clone_from(&mark.action);
         }
     }
-    record
+}
+
+/// Returns the name that the current step gives its cut. Returns the cut's id if that step applies no cut.
+fn name_of_cut<'r>(scenario: &'r Scenario, current: Option<&StepRecord>, applied: &'r Applied) -> &'r str {
+    if let Some(current) = current
+        && let Some(step) = scenario.steps.get(current.index)
+        && let StepKind::Apply(apply) = &step.kind
+    {
+        return &apply.name;
+    }
+    &applied.cut
 }
 
 /// Returns one judgement for each step that expects an answer to its request.
@@ -135,56 +102,16 @@ fn does(step: &StepKind) -> StepDoes {
     }
 }
 
-/// Counters by cut, node, rule and part.
-type Counters<'run> = BTreeMap<(&'run str, &'run str, usize, Option<usize>), HitSummary>;
-
-fn last_counters<'run>(ordered: &[&'run Event]) -> Counters<'run> {
-    let mut counters = Counters::new();
-    for event in ordered {
-        for hit in hits(event) {
-            let key = (hit.cut.as_str(), event.node.as_deref().unwrap_or_default(), hit.rule, hit.part);
-            let known = counters.entry(key).or_insert_with(|| hit.clone());
-            let example = hit.example.clone().or(known.example.take());
-            // The last counters of a cut do not tell the observers apart.
-            let of_others = hit.of_others.max(known.of_others);
-            let without_observers = hit.without_observers.max(known.without_observers);
-            if hit.packets >= known.packets {
-                *known = hit.clone();
-            }
-            (known.example, known.of_others, known.without_observers) =
-                (example, of_others, without_observers);
-        }
-    }
-    counters
-}
-
-/// Returns the report's lines for a cut on a node, each with its rule in words. Each part of a rule has a line. An older record has only the
-/// sum of the parts, so they share one line.
-fn lines(applied: &Applied, node: &str, counters: &Counters<'_>) -> Vec<(RulePart, String)> {
-    let origins: Vec<_> = applied.rules.iter().map(|rule| rule.origin).collect();
-    let mut lines: Vec<(RulePart, String)> = Vec::new();
-    for (place, planned @ PlannedRule { origin, protocol, .. }) in applied.rules.iter().enumerate() {
-        let is_whole = counters.contains_key(&(applied.cut.as_str(), node, *origin, None))
-            || applied.edges.iter().any(|edge| edge.rule == *origin && edge.part.is_none());
-        let part = part_of(&origins, place).filter(|_| !is_whole);
-        let words = rule_in_words(planned);
-        match lines.iter_mut().find(|(line, _)| (line.rule, line.part) == (*origin, part)) {
-            Some((_, all)) => all.extend(["; ", &words]),
-            None => lines.push((RulePart { rule: *origin, part, protocol: *protocol }, words)),
-        }
-    }
-    lines
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::verdict::RuleResult;
     use netsplit_fakes::host::INVENTORY;
     use netsplit_model::{
         cluster::{Inventory, Target},
         cut::{CutStatus, HookKind, HookStatus, RuleStatus},
         events::{EdgeProbe, ProbeMet, Reverted, Source},
-        policy::{self, Protocol, Roles, Targets, resolve},
+        policy::{self, PlannedRule, Protocol, Roles, Targets, resolve},
         proof::{
             EdgeVerdict::{Confirmed, Leaked, NoTraffic},
             planned_edges,
@@ -227,7 +154,8 @@ mod tests {
             Story::default().tell(0.0, "pg1", Source::Cut, applied).tell(2.0, "pg1", Source::Cut, reverted);
         let scenario =
             Scenario::parse("s", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
-        steps_and_cuts(&scenario, &in_order(&story.events), zero(&story.events)).cuts
+        let rules = steps_and_cuts(&scenario, &in_order(&story.events), zero(&story.events)).rules;
+        rules.into_iter().map(|line| line.result).collect()
     }
 
     #[test]
@@ -264,8 +192,8 @@ mod tests {
                 &in_order(&events),
                 zero(&events),
             )
-            .cuts;
-            cuts.iter().find_map(|line| line.edges.first()).unwrap().verdict
+            .rules;
+            cuts.iter().find_map(|line| line.result.edges.first()).unwrap().verdict
         };
         let alone = Story::default().tell(0.0, "pg1", Source::Cut, applied.clone());
         let status =

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::{RuleResult, steps::StepsAndCuts};
+use super::{recorded::RecordedRun, rules::RuleLine};
 use netsplit_model::{
     events::{Applied, EdgeProbe, Event},
     traffic::{CutUsage, EntryUse, RuleTraffic, SentProbe, WrittenCut, WrittenEntry, WrittenRule},
 };
-use netsplit_record::{CutByHand, EntryName, RuleName, Warning, recording};
+use netsplit_record::{CutByHand, EntryName, RuleName, Warning};
 
 /// A rule that hit no real traffic on any node.
 #[derive(Debug)]
@@ -42,49 +42,55 @@ pub(super) fn traffic(ordered: &[&Event]) -> Vec<RuleTraffic> {
     tables
 }
 
-pub(super) fn of_run(record: &StepsAndCuts, traffic: &[RuleTraffic], ordered: &[&Event]) -> Vec<Warning> {
-    let mut cuts: Vec<&RuleResult> = record.cuts.iter().collect();
-    cuts.dedup_by_key(|line| &line.cut);
+/// Returns the warnings of each cut, and one for each cut that another command had in force.
+pub(super) fn of_run(run: &RecordedRun<'_>) -> Vec<Warning> {
+    let mut cuts: Vec<_> = run.rules.iter().map(|line| &line.result).collect();
+    cuts.dedup_by_key(|rule| &rule.cut);
     let mut warnings = Vec::new();
-    for RuleResult { cut, name, .. } in &cuts {
-        // A cut without a hit makes the run invalid, unless its step expects that.
-        if !record.cuts.iter().any(|line| line.cut == *cut && has_hit(line)) {
-            continue;
-        }
-        // An older record does not have the written rules.
-        let written = ordered
-            .iter()
-            .filter_map(|event| event.after::<WrittenCut>())
-            .find(|written| written.cut == *cut);
-        let traffic: Vec<_> = traffic.iter().filter(|table| table.cut == *cut).cloned().collect();
-        let usage = CutUsage { rules: written.map_or(&[], |written| &written.rules), traffic: &traffic };
-        let name = (cuts.len() > 1).then_some(name.as_str());
-        warnings.extend(of_cut(usage, unused_rules(record, cut), name));
+    for first_rule in &cuts {
+        let name = if cuts.len() > 1 { Some(first_rule.name.as_str()) } else { None };
+        warnings.extend(of_recorded_cut(run, &first_rule.cut, name));
     }
-    if recording(ordered).is_none() {
-        let others: BTreeSet<_> = CutByHand::all(ordered).into_iter().map(|other| other.id).collect();
+    if run.recording.is_none() {
+        let others: BTreeSet<_> = CutByHand::all(&run.ordered).into_iter().map(|other| other.id).collect();
         warnings.extend(others.into_iter().map(|cut| Warning::OtherCut { cut }));
     }
     warnings
 }
 
-fn has_hit(line: &RuleResult) -> bool {
-    line.packets > line.of_probes
+/// Returns the warnings of the cut with this id. `name` tells it from other cuts.
+fn of_recorded_cut(run: &RecordedRun<'_>, cut: &str, name: Option<&str>) -> Vec<Warning> {
+    let lines: Vec<_> = run.rules.iter().filter(|line| line.result.cut == cut).collect();
+    // A cut without a hit makes the run invalid, unless its step expects that.
+    if !lines.iter().any(|line| line.has_hit()) {
+        return Vec::new();
+    }
+    let traffic: Vec<_> = run.traffic.iter().filter(|table| table.cut == cut).cloned().collect();
+    let usage = CutUsage { rules: written_rules(&run.ordered, cut), traffic: &traffic };
+    of_cut(usage, unused_rules(&lines), name)
 }
 
-fn unused_rules(record: &StepsAndCuts, cut: &str) -> Vec<UnusedRule> {
-    let (mut unused, mut used) = (Vec::<UnusedRule>::new(), BTreeSet::new());
-    for (place, line) in record.cuts.iter().enumerate().filter(|(_, line)| line.cut == cut) {
-        let (index, hit_monitoring) = (record.origins[place], record.hit_only_observers.contains(&place));
-        if has_hit(line) && !hit_monitoring {
+/// Returns the rules of a cut as its policy has them. An older record has none.
+fn written_rules<'e>(ordered: &[&'e Event], cut: &str) -> &'e [WrittenRule] {
+    let mut written_cuts = ordered.iter().filter_map(|event| event.after::<WrittenCut>());
+    match written_cuts.find(|written| written.cut == cut) {
+        Some(written) => &written.rules,
+        None => &[],
+    }
+}
+
+/// Returns the rules of one cut of which no line has hit real traffic. The first line describes its rule.
+fn unused_rules(lines: &[&RuleLine]) -> Vec<UnusedRule> {
+    let mut used = BTreeSet::new();
+    let mut unused: Vec<UnusedRule> = Vec::new();
+    for line in lines {
+        let index = line.origin.rule;
+        let hit_monitoring = line.has_hit_only_observers();
+        if line.has_hit() && !hit_monitoring {
             used.insert(index);
         } else if unused.iter().all(|rule| rule.index != index) {
-            unused.push(UnusedRule {
-                index,
-                node: line.node.clone(),
-                in_words: line.rule.clone(),
-                hit_monitoring,
-            });
+            let (node, in_words) = (line.result.node.clone(), line.result.rule.clone());
+            unused.push(UnusedRule { index, node, in_words, hit_monitoring });
         }
     }
     unused.retain(|rule| !used.contains(&rule.index));
@@ -93,35 +99,50 @@ fn unused_rules(record: &StepsAndCuts, cut: &str) -> Vec<UnusedRule> {
 
 /// Returns the warnings of a cut that has hit something. `name` tells it from other cuts.
 pub fn of_cut(usage: CutUsage<'_>, mut unused: Vec<UnusedRule>, name: Option<&str>) -> Vec<Warning> {
-    let rule_name = |index, rule: Option<&WrittenRule>| RuleName {
-        cut: name.map(str::to_owned),
-        index,
-        name: rule.map_or_else(|| format!("rule {}", index + 1), |rule| rule.name.clone()),
-    };
     // The estimate of the probes' packets is closer in a table than in a rule's own counter.
     unused.retain(|rule| !usage.is_used(rule.index));
     let mut indexes: BTreeSet<usize> = usage.rules.iter().map(|written| written.rule).collect();
     indexes.extend(unused.iter().map(|rule| rule.index));
+
     let mut warnings = Vec::new();
     for index in indexes {
         let written = usage.rules.iter().find(|written| written.rule == index);
-        let rule = rule_name(index, written);
-        let Some(idle) = unused.iter().find(|rule| rule.index == index) else {
-            let uses = written.map(|written| usage.of_entries(written));
-            warnings.extend(of_entries(&uses.unwrap_or_default(), &rule));
-            continue;
-        };
-        match written.and_then(|written| usage.of_idle_rule(written)) {
-            Some(uses) => warnings.extend(of_entries(&uses, &rule)),
-            None => warnings.push(Warning::UnusedRule {
-                rule,
-                node: idle.node.clone(),
-                in_words: idle.in_words.clone(),
-                hit_monitoring: idle.hit_monitoring,
-            }),
+        let rule = rule_name(name, index, written);
+        if let Some(idle) = unused.iter().find(|idle| idle.index == index) {
+            warnings.extend(of_unused_rule(usage, idle, written, rule));
+        } else if let Some(written) = written {
+            warnings.extend(of_entries(&usage.of_entries(written), &rule));
         }
     }
     warnings
+}
+
+fn rule_name(cut: Option<&str>, index: usize, written: Option<&WrittenRule>) -> RuleName {
+    let name = match written {
+        Some(written) => written.name.clone(),
+        None => format!("rule {}", index + 1),
+    };
+    RuleName { cut: cut.map(str::to_owned), index, name }
+}
+
+/// Warns of a whole rule. If another rule has hit the same connections at their other end, it warns only of the ports without traffic.
+fn of_unused_rule(
+    usage: CutUsage<'_>,
+    unused: &UnusedRule,
+    written: Option<&WrittenRule>,
+    rule: RuleName,
+) -> Vec<Warning> {
+    if let Some(written) = written
+        && let Some(uses) = usage.of_idle_rule(written)
+    {
+        return of_entries(&uses, &rule);
+    }
+    vec![Warning::UnusedRule {
+        rule,
+        node: unused.node.clone(),
+        in_words: unused.in_words.clone(),
+        hit_monitoring: unused.hit_monitoring,
+    }]
 }
 
 fn of_entries(uses: &[(&WrittenEntry, EntryUse)], rule: &RuleName) -> Vec<Warning> {

@@ -1,0 +1,123 @@
+//! What a record shows about the cluster, before the verdict.
+//!
+//! `group` judges each group alone; most systems have only one. `merge` joins the groups. This module adds what belongs to no group.
+
+mod expectations;
+mod group;
+mod merge;
+
+use super::{
+    Grounds, GroupResult, interventions,
+    recorded::RecordedRun,
+    recording::{self, OutageRecord},
+    steps::answers,
+    warnings,
+};
+use group::GroupFindings;
+use merge::NamedGroup;
+use netsplit_causes::{Account, Run, Subject, lasting_errors, of_applications};
+use netsplit_model::clients::APP;
+use netsplit_record::{AllClients, ClientResult, Figures, Metrics, Transition, by_group};
+use netsplit_scenario::{Evidence, Judgement};
+
+/// The findings of a whole run.
+pub(super) struct Findings {
+    /// The scenario's expectations, and then those of the steps that expect an answer.
+    pub(super) expectations: Vec<Judgement>,
+    pub(super) figures: Figures,
+    /// The figures of each group. Empty unless the system has several.
+    pub(super) groups: Vec<GroupResult>,
+    pub(super) clients: Vec<ClientResult>,
+    pub(super) grounds: Grounds,
+    pub(super) metrics: Metrics,
+    pub(super) transitions: Vec<Transition>,
+    pub(super) account: Account,
+    /// The outages of a recording, in order of time.
+    pub(super) outages: Vec<OutageRecord>,
+}
+
+impl Findings {
+    pub(super) fn of(run: &RecordedRun<'_>) -> Self {
+        let (mut found, groups) = of_all_groups(run);
+        add_applications(&mut found, run);
+        add_first_outage(&mut found);
+        found.outages.sort_by(|left, right| left.from_s.total_cmp(&right.from_s));
+        found.figures.warnings = warnings::of_run(run);
+        add_to_metrics(&mut found.metrics, &found.figures, &found.clients);
+
+        let mut expectations: Vec<_> = found.expectations.into_values().collect();
+        expectations.extend(answers(run.scenario, &run.steps));
+        Self {
+            expectations,
+            figures: found.figures,
+            groups,
+            clients: found.clients,
+            grounds: found.grounds,
+            metrics: found.metrics,
+            transitions: found.transitions,
+            account: found.account,
+            outages: found.outages,
+        }
+    }
+}
+
+/// Returns the findings of all groups together, and the figures of each group if there are several.
+fn of_all_groups(run: &RecordedRun<'_>) -> (GroupFindings, Vec<GroupResult>) {
+    let groups = by_group(run.events);
+    let first = GroupFindings::of(run, &groups[0], &groups);
+    let (Some(name), Some(zero)) = (groups[0].name, run.zero) else { return (first, Vec::new()) };
+
+    let mut named = vec![NamedGroup { name, found: first }];
+    for group in &groups[1..] {
+        if let Some(name) = group.name {
+            named.push(NamedGroup { name, found: GroupFindings::of(run, group, &groups) });
+        }
+    }
+    let results = named.iter().map(NamedGroup::result).collect();
+    (merge::groups(run, named, zero), results)
+}
+
+/// Adds the figures and causes of the applications. An application belongs to no group.
+fn add_applications(found: &mut GroupFindings, run: &RecordedRun<'_>) {
+    let Some(history) = &mut found.history else { return };
+    if history.applications.is_empty() {
+        return;
+    }
+    let evidence = Evidence::new(run.events, run.timings);
+    for index in 0..history.applications.len() {
+        let alone = history.applications[index].alone_in(history);
+        history.applications[index].interventions = interventions::of(run.scenario, &evidence, &alone);
+    }
+    let Some(explained) = Run::new(run.scenario, &evidence, history, None, false) else { return };
+    found.figures.add_applications(history, explained.zero, &run.accept);
+    for (result, application) in found.figures.applications.iter_mut().zip(&history.applications) {
+        result.lasting_errors = lasting_errors(&explained, application);
+    }
+    let causes = of_applications(&explained, &found.stops);
+    if !causes.is_empty() && found.figures.failed_application().is_some() {
+        found.account.explained_first.get_or_insert(Subject::Application);
+    }
+    found.account.causes.extend(causes);
+}
+
+/// Adds the outage in which a recording began to its figures and its outages.
+fn add_first_outage(found: &mut GroupFindings) {
+    let Some(first) = found.first_outage.take() else { return };
+    // The phases must be those of the longest outage.
+    if Some(first.seconds) > found.figures.outage.value {
+        found.account.phases.clear();
+        found.account.causes.retain(|cause| cause.about != Subject::Outage || cause.part.is_none());
+    }
+    recording::count_first_outage(&mut found.figures, &first);
+    found.outages.push(first);
+}
+
+/// Adds the numbers that need the figures of all groups.
+fn add_to_metrics(metrics: &mut Metrics, figures: &Figures, clients: &[ClientResult]) {
+    let of_app = clients.iter().find(|client| client.name == APP);
+    metrics.all_clients = AllClients::of(clients, figures);
+    metrics.under_the_fault = of_app.and_then(|app| app.speed.under);
+    metrics.stranded_s = figures.stranded.as_ref().and_then(|figure| figure.value);
+    metrics.unreplicated_s = figures.unreplicated.as_ref().and_then(|figure| figure.value);
+    metrics.read_outage_s = figures.read_outage.as_ref().and_then(|figure| figure.value);
+}

@@ -3,41 +3,65 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Change, Difference, Measure, Noise, Trend, side::Run};
-use netsplit_record::{Accepted, Figure, FigureKind, FigureUnit, HARMFUL_WAIT, Uncounted, WRITE_PAUSE};
+use netsplit_record::{Accepted, Figure, FigureKind, FigureUnit, Figures, HARMFUL_WAIT, WRITE_PAUSE};
 
 type Readings = BTreeMap<Measure, Figure>;
 
 /// Returns the changes of figures and their limits. Each new run is held against the worst old one.
-pub(super) fn changes(new: &[&Run], old: &[&Run], noise: Noise) -> Vec<Change> {
-    let runs = [new, old].concat();
-    let with_sums = runs
-        .iter()
-        .any(|run| run.result.figures.total_outage.is_some() || run.result.figures.outages.is_some());
-    let [new, old] =
-        [new, old].map(|runs| runs.iter().map(|run| readings(run, with_sums)).collect::<Vec<_>>());
-    let measures: BTreeSet<_> = new.iter().chain(&old).flat_map(Readings::keys).collect();
-    let mut measures = Vec::from_iter(measures);
-    measures.sort_by_key(|measure| (measure.kind(), !matches!(measure, Measure::Figure(_))));
-    let mut all = Vec::new();
-    for measure in measures {
-        let limit = |side: &[Readings]| side.iter().find_map(|run| run.get(measure)?.limit);
-        let allowed = limit(&new);
+pub(super) fn changes(new_runs: &[&Run], old_runs: &[&Run], noise: Noise) -> Vec<Change> {
+    let runs = [new_runs, old_runs].concat();
+    let with_sums = runs.iter().any(|run| has_sums(&run.result.figures));
+    let new: Vec<_> = new_runs.iter().map(|run| readings(run, with_sums)).collect();
+    let old: Vec<_> = old_runs.iter().map(|run| readings(run, with_sums)).collect();
+
+    let mut changes = Vec::new();
+    for measure in measures_in_order(&new, &old) {
+        let is_ignored = limit(measure, &new).is_none() && is_by_chance(measure.kind(), &runs);
         let is_measured = new.iter().any(|run| run.contains_key(measure));
-        let is_ignored = allowed.is_none() && is_by_chance(measure.kind(), &runs);
-        if let Some(before) = limit(&old)
-            && (is_measured || is_ignored)
-            && allowed.is_none_or(|allowed| allowed > before)
-        {
-            let difference =
-                Difference::LoosenedLimit { measure: measure.clone(), old: before, new: allowed };
-            all.push(Change { trend: Trend::Changed, difference });
+        if is_measured || is_ignored {
+            changes.extend(loosened_limit(measure, &new, &old));
         }
         if !is_ignored {
-            let each = new.iter().map(|run| against_all(measure, run.get(measure), &old, noise));
-            all.extend(each.max_by_key(|change| change.trend));
+            changes.extend(worst_change(measure, &new, &old, noise));
         }
     }
-    all
+    changes
+}
+
+/// Returns whether the figures have the number of all outages, or their total length.
+fn has_sums(figures: &Figures) -> bool {
+    figures.total_outage.is_some() || figures.outages.is_some()
+}
+
+/// Returns the measures of all runs by their kinds. The run's own figure comes first in its kind, before those of groups, for example.
+fn measures_in_order<'r>(new: &'r [Readings], old: &'r [Readings]) -> Vec<&'r Measure> {
+    let distinct: BTreeSet<_> = new.iter().chain(old).flat_map(Readings::keys).collect();
+    let mut measures: Vec<_> = distinct.into_iter().collect();
+    measures.sort_by_key(|measure| (measure.kind(), !matches!(measure, Measure::Figure(_))));
+    measures
+}
+
+/// Returns the limit of the first run that has one for this measure.
+fn limit(measure: &Measure, runs: &[Readings]) -> Option<f64> {
+    runs.iter().find_map(|run| run.get(measure)?.limit)
+}
+
+/// Returns a change if the old runs had a limit, and the new ones have a higher one or none.
+fn loosened_limit(measure: &Measure, new: &[Readings], old: &[Readings]) -> Option<Change> {
+    let old_limit = limit(measure, old)?;
+    let new_limit = limit(measure, new);
+    let is_loosened = new_limit.is_none_or(|new_limit| new_limit > old_limit);
+    if !is_loosened {
+        return None;
+    }
+    let difference = Difference::LoosenedLimit { measure: measure.clone(), old: old_limit, new: new_limit };
+    Some(Change { trend: Trend::Changed, difference })
+}
+
+/// Returns the change of the new run with the worst trend.
+fn worst_change(measure: &Measure, new: &[Readings], old: &[Readings], noise: Noise) -> Option<Change> {
+    let changes = new.iter().map(|run| against_all(measure, run.get(measure), old, noise));
+    changes.max_by_key(|change| change.trend)
 }
 
 /// Returns whether chance decides a figure of these runs, such as the node that a reader is connected to.
@@ -139,30 +163,38 @@ fn exactly(count: u64) -> Figure {
 /// Returns all figures of a run, with those that a result leaves out because nothing was found.
 fn readings(run: &Run, with_sums: bool) -> Readings {
     let mut figures = run.result.figures.clone();
+    add_omitted_figures(&mut figures, with_sums);
+    let mut readings = Readings::new();
+    for (kind, figure) in figures.all() {
+        readings.insert(Measure::Figure(kind), figure.clone());
+    }
+    if run.result.clients.iter().any(|client| !client.counts) || !figures.uncounted.is_empty() {
+        let lost_writes = figures.uncounted.iter().map(|client| client.lost_writes).sum();
+        let seen_then_lost = figures.uncounted.iter().map(|client| client.seen_then_lost).sum();
+        readings.insert(Measure::UncountedLostWrites, exactly(lost_writes));
+        readings.insert(Measure::SeenThenLost, exactly(seen_then_lost));
+    }
+    if let Some(outage) = figures.cluster_outage {
+        readings.insert(Measure::ClusterOutage, outage);
+    }
+    for application in figures.applications {
+        if let Some(outage) = application.outage {
+            readings.insert(Measure::ApplicationOutage(application.name), outage);
+        }
+    }
+    for group in &run.result.groups {
+        readings.insert(Measure::GroupOutage(group.name.to_string()), group.figures.outage.clone());
+    }
+    readings
+}
+
+/// Adds the figures that a result leaves out: counts of zero, and with `with_sums` the sums of a run with at most one outage.
+fn add_omitted_figures(figures: &mut Figures, with_sums: bool) {
     figures.stored_twice.get_or_insert_with(|| exactly(0));
     figures.failed_but_stored.get_or_insert_with(|| exactly(0));
     if with_sums {
-        figures.outages.get_or_insert_with(|| {
-            exactly(u64::from(figures.outage.value >= Some(WRITE_PAUSE.as_secs_f64())))
-        });
+        let has_outage = figures.outage.value >= Some(WRITE_PAUSE.as_secs_f64());
+        figures.outages.get_or_insert_with(|| exactly(u64::from(has_outage)));
         figures.total_outage.get_or_insert_with(|| figures.outage.clone().judge(None));
     }
-    let uncounted = |count: fn(&Uncounted) -> u64| exactly(figures.uncounted.iter().map(count).sum());
-    let mut all: Readings =
-        figures.all().map(|(kind, figure)| (Measure::Figure(kind), figure.clone())).collect();
-    if run.result.clients.iter().any(|client| !client.counts) || !figures.uncounted.is_empty() {
-        all.insert(Measure::UncountedLostWrites, uncounted(|client| client.lost_writes));
-        all.insert(Measure::SeenThenLost, uncounted(|client| client.seen_then_lost));
-    }
-    all.extend(figures.cluster_outage.map(|outage| (Measure::ClusterOutage, outage)));
-    all.extend(
-        figures
-            .applications
-            .into_iter()
-            .filter_map(|one| Some((Measure::ApplicationOutage(one.name), one.outage?))),
-    );
-    for group in &run.result.groups {
-        all.insert(Measure::GroupOutage(group.name.to_string()), group.figures.outage.clone());
-    }
-    all
 }

@@ -167,28 +167,11 @@ impl Comparison {
         });
         let (begun, settings) = begun.unzip();
         let settings = settings.unwrap_or_default();
-        let ended = entries.iter().rev().find_map(|entry| match entry {
-            ComparisonJournalEntry::Ended { took_s, interrupted, stopped } => {
-                Some((*took_s, *interrupted, stopped.clone()))
-            }
-            _ => None,
-        });
-        let killed = || Some("netsplit was killed before it ended".to_owned());
-        let (took_s, interrupted, stopped) =
-            ended.map_or_else(|| (None, false, killed()), |(took, stop, why)| (Some(took), stop, why));
-        let mut measures = measures(runs.values().find_map(|run| run.environment.as_ref()));
-        if runs.values().any(|run| run.figures.cluster_outage.is_some()) {
-            measures.extend(application::MEASURES);
-        }
+        let Ending { took_s, interrupted, stopped } = Ending::read(entries);
+        let measures = measures_of(runs);
         let cells: Vec<Combination> = (0..settings.cells.len())
             .map(|cell| cell_of(cell, &settings, entries, runs, &measures))
             .collect();
-        let mut environments: Vec<Environment> = Vec::new();
-        for environment in runs.values().filter_map(|run| run.environment.as_ref()) {
-            if !environments.iter().any(|known| are_alike(known, environment)) {
-                environments.push(environment.clone());
-            }
-        }
         Self {
             schema: SCHEMA,
             id: id.to_owned(),
@@ -204,7 +187,7 @@ impl Comparison {
             repeat: settings.repeat,
             seed: settings.seed,
             labs: settings.labs,
-            environments,
+            environments: distinct_environments(runs),
             measures: measures.iter().map(named).collect(),
             significance: SIGNIFICANCE,
             cells,
@@ -216,6 +199,51 @@ impl Comparison {
         let runs = || self.cells.iter().flat_map(|cell| &cell.runs);
         (runs().filter(|run| run.counts).count(), runs().count())
     }
+}
+
+/// How a comparison ended.
+struct Ending {
+    /// `None` if netsplit was killed.
+    took_s: Option<f64>,
+    interrupted: bool,
+    /// Why it ended early.
+    stopped: Option<String>,
+}
+
+impl Ending {
+    /// Reads the last end in the journal. A journal without one shows that netsplit was killed.
+    fn read(entries: &[ComparisonJournalEntry]) -> Self {
+        for entry in entries.iter().rev() {
+            if let ComparisonJournalEntry::Ended { took_s, interrupted, stopped } = entry {
+                return Self { took_s: Some(*took_s), interrupted: *interrupted, stopped: stopped.clone() };
+            }
+        }
+        Self {
+            took_s: None,
+            interrupted: false,
+            stopped: Some("netsplit was killed before it ended".to_owned()),
+        }
+    }
+}
+
+/// Returns the measures of the runs' system, and those of applications if a run has their figures.
+fn measures_of(runs: &BTreeMap<String, RunResult>) -> Vec<Measure> {
+    let mut measures = measures(runs.values().find_map(|run| run.environment.as_ref()));
+    if runs.values().any(|run| run.figures.cluster_outage.is_some()) {
+        measures.extend(application::MEASURES);
+    }
+    measures
+}
+
+/// Returns the environments of the runs. Of those that are alike, it keeps the first.
+fn distinct_environments(runs: &BTreeMap<String, RunResult>) -> Vec<Environment> {
+    let mut environments: Vec<Environment> = Vec::new();
+    for environment in runs.values().filter_map(|run| run.environment.as_ref()) {
+        if !environments.iter().any(|known| are_alike(known, environment)) {
+            environments.push(environment.clone());
+        }
+    }
+    environments
 }
 
 fn named(measure: &Measure) -> Named {

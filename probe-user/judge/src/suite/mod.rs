@@ -4,6 +4,7 @@
 //! do not contain; every report of the suite can be rebuilt from it and the runs.
 
 mod environments;
+mod evaluation;
 mod file;
 mod journal;
 mod load;

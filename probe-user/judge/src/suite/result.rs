@@ -1,20 +1,19 @@
 //! The result of a suite, which is the content of its `result.json`.
 
-use std::{collections::BTreeMap, fmt};
+use std::fmt;
 
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    LeftOut, Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry,
-    environments::environments,
-    journal::{is_one, killed_in_words, one, unended},
-    time::{TimeSplit, waited_s},
+    LeftOut,
+    journal::{is_one, one},
+    time::TimeSplit,
 };
-use crate::verdict::{RunResult, RunVerdict, deviations, figures::accepted_because, measured};
+use crate::verdict::{RunResult, RunVerdict};
 use netsplit_model::events::Environment;
-use netsplit_record::{Figures, Metrics, milliseconds};
+use netsplit_record::{Figures, Metrics};
 use netsplit_scenario::{Judgement, Row};
 
 pub const SUITE_SCHEMA: u32 = 1;
@@ -249,186 +248,7 @@ pub fn judge(
 }
 
 impl SuiteResult {
-    /// Judges a suite from its journal and its runs, by directory. `id` is the name of its own directory. Pure.
-    pub fn of(id: &str, entries: &[SuiteJournalEntry], runs: &BTreeMap<String, RunResult>) -> Self {
-        let outline = entries.iter().find_map(|entry| match entry {
-            SuiteJournalEntry::Begun { at, suite } => Some((*at, suite.clone())),
-            _ => None,
-        });
-        let (begun, suite) = outline.unzip();
-        let suite = suite.unwrap_or_else(|| Outline { repeat: 1, labs: 1, ..Outline::default() });
-        let scenarios = suite.sections.iter().flat_map(|section| {
-            section.scenarios.iter().map(move |outline| scenario(section, outline, entries, runs))
-        });
-        let mut scenarios: Vec<_> = scenarios.collect();
-        let environments = environments(&mut scenarios, runs);
-        let (ended, interrupted, stopped) = entries
-            .iter()
-            .find_map(|entry| match entry {
-                SuiteJournalEntry::Ended { took_s, interrupted, stopped } => {
-                    Some((Some(*took_s), *interrupted, stopped.clone()))
-                }
-                _ => None,
-            })
-            .unwrap_or_else(|| (None, false, Some(killed_in_words(entries))));
-        let worst = scenarios.iter().map(|one| one.verdict).max().unwrap_or(SuiteVerdict::Error);
-        let verdict = match worst {
-            _ if interrupted => SuiteVerdict::Interrupted,
-            // If a run that failed kept the other scenarios from running, its verdict counts.
-            SuiteVerdict::NotRun => {
-                let ran = scenarios.iter().map(|one| one.verdict).filter(|one| *one != SuiteVerdict::NotRun);
-                ran.max().filter(|ran| *ran != SuiteVerdict::Pass).unwrap_or(SuiteVerdict::Error)
-            }
-            worst => worst,
-        };
-        let reason = if interrupted { Some("interrupted".to_owned()) } else { stopped };
-        Self {
-            schema: SUITE_SCHEMA,
-            suite: suite.id,
-            id: id.to_owned(),
-            title: suite.title,
-            description: suite.description,
-            source: suite.source,
-            verdict,
-            reason,
-            begun,
-            repeat: suite.repeat,
-            side_by_side: suite.labs,
-            totals: totals(&scenarios),
-            time: time(entries, &scenarios, ended, suite.labs),
-            environments,
-            healing: healing(entries, None, 1),
-            labs: labs(entries),
-            scenarios,
-            left_out: suite.left_out,
-        }
-    }
-
     pub fn scenario(&self, id: &str) -> Option<&ScenarioRecord> {
         self.scenarios.iter().find(|one| one.id == id)
     }
-}
-
-fn scenario(
-    section: &SectionOutline,
-    outline: &ScenarioOutline,
-    entries: &[SuiteJournalEntry],
-    results: &BTreeMap<String, RunResult>,
-) -> ScenarioRecord {
-    let mut runs = Vec::new();
-    let ends = unended(entries);
-    for entry in entries.iter().chain(&ends) {
-        let SuiteJournalEntry::Ran { scenario, repetition, directory, took_s, health_s, error } = entry
-        else {
-            continue;
-        };
-        if *scenario != outline.id {
-            continue;
-        }
-        let result = directory.as_ref().and_then(|directory| results.get(directory));
-        let healing = healing(entries, Some(scenario), *repetition);
-        let lost = healing.as_ref().and_then(|healing| healing.lost.as_deref());
-        let (verdict, reason) = judge(result, error.as_deref(), lost);
-        let environment = result.and_then(|result| result.environment.as_ref());
-        runs.push(RunRecord {
-            repetition: *repetition,
-            directory: directory.clone(),
-            verdict,
-            reason,
-            seconds: milliseconds(*took_s),
-            waiting_s: milliseconds(health_s + result.map_or(0.0, waited_s)),
-            expectations: result.map(|result| result.expectations.clone()).unwrap_or_default(),
-            figures: result.map(|result| result.figures.clone()),
-            metrics: result.map(|result| result.metrics.clone()),
-            lab: environment.and_then(|environment| environment.lab.as_ref()).map(|lab| lab.name.clone()),
-            environment: None,
-            healing,
-        });
-    }
-    let verdict = runs.iter().map(|run| run.verdict).max().unwrap_or(SuiteVerdict::NotRun);
-    // The first run with the worst verdict decides.
-    let decided = runs.iter().find(|run| run.verdict == verdict);
-    let result = decided.and_then(|run| results.get(run.directory.as_ref()?));
-    ScenarioRecord {
-        id: outline.id.clone(),
-        title: outline.title.clone(),
-        row: outline.row.clone(),
-        document: outline.document.clone(),
-        section: section.title.clone(),
-        verdict,
-        reason: decided.and_then(|run| run.reason.clone()),
-        measured: result.map(measured).unwrap_or_default(),
-        deviations: result.map(deviations).unwrap_or_default(),
-        differs: result
-            .is_some_and(|result| result.verdict.is_as_expected() && !result.deviations.is_empty()),
-        because: result.and_then(|result| accepted_because(result).map(str::to_owned)),
-        passed: runs.iter().filter(|run| run.verdict == SuiteVerdict::Pass).count(),
-        runs,
-    }
-}
-
-fn healing(entries: &[SuiteJournalEntry], scenario: Option<&str>, time: u32) -> Option<Healing> {
-    entries.iter().find_map(|entry| match entry {
-        SuiteJournalEntry::Healed { after, repetition, took_s, repaired, lost }
-            if after.as_deref() == scenario && *repetition == time =>
-        {
-            Some(Healing { seconds: milliseconds(*took_s), repaired: repaired.clone(), lost: lost.clone() })
-        }
-        _ => None,
-    })
-}
-
-fn labs(entries: &[SuiteJournalEntry]) -> Vec<LabRecord> {
-    let labs = entries.iter().filter_map(|entry| match entry {
-        SuiteJournalEntry::Lab { lab, why, took_s, error, .. } => Some(LabRecord {
-            lab: lab.clone(),
-            why: why.clone(),
-            seconds: milliseconds(*took_s),
-            error: error.clone(),
-        }),
-        _ => None,
-    });
-    labs.collect()
-}
-
-fn totals(scenarios: &[ScenarioRecord]) -> Totals {
-    let count = |verdict| scenarios.iter().filter(|one| one.verdict == verdict).count();
-    Totals {
-        scenarios: scenarios.len(),
-        passed: count(SuiteVerdict::Pass),
-        unknown: count(SuiteVerdict::Unknown),
-        not_acceptable: count(SuiteVerdict::NotAcceptable),
-        failed: count(SuiteVerdict::Fail),
-        invalid: count(SuiteVerdict::Invalid),
-        error: count(SuiteVerdict::Error),
-        interrupted: count(SuiteVerdict::Interrupted),
-        not_run: count(SuiteVerdict::NotRun),
-        runs: scenarios.iter().map(|one| one.runs.len()).sum(),
-        runs_passed: scenarios.iter().map(|one| one.passed).sum(),
-    }
-}
-
-fn time(
-    entries: &[SuiteJournalEntry],
-    scenarios: &[ScenarioRecord],
-    ended: Option<f64>,
-    side_by_side: u32,
-) -> TimeSplit {
-    let runs = || scenarios.iter().flat_map(|one| &one.runs);
-    let (mut healing, mut labs) = (0.0_f64, 0.0_f64);
-    for entry in entries {
-        match entry {
-            SuiteJournalEntry::Healed { took_s, .. } => healing += took_s,
-            SuiteJournalEntry::Lab { took_s, .. } => labs += took_s,
-            _ => {}
-        }
-    }
-    let waiting = runs().map(|run| run.waiting_s).sum::<f64>() + healing;
-    // If the suite was killed, its length is the sum of the known times.
-    let wall = ended.unwrap_or_else(|| runs().map(|run| run.seconds).sum::<f64>() + healing + labs);
-    if side_by_side > 1 {
-        let own = runs().map(|run| (run.seconds - run.waiting_s).max(0.0)).sum();
-        return TimeSplit::side_by_side(wall, waiting, labs, own);
-    }
-    TimeSplit::new(wall, waiting, labs)
 }

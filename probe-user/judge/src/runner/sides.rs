@@ -13,25 +13,35 @@ use netsplit_model::{
     events::{Applied, EtcdState, Event, EventKind, Gap, GapCause, Reverted, Watched},
     policy::{Action, PlannedRule, PortRange, Roles, Targets, resolve},
 };
-use netsplit_record::{ClientHistory, History, RESOLUTION, View, before, by_group, in_order, zero};
+use netsplit_record::{ClientHistory, History, Outage, RESOLUTION, View, before, by_group, in_order, zero};
 use netsplit_scenario::PreparedScenario;
 
 /// The rules of a cut, each with the node that enforces it.
 type Rules<'r> = Vec<(&'r str, &'r PlannedRule)>;
 
 /// Returns the nodes from which a cut parts this one, and not everyone else.
-fn parted_from<'c>(own: &Node, cluster: &'c Inventory, rules: &Rules<'_>) -> Vec<&'c str> {
-    let peers = |of: &Node| {
-        rules.iter().filter(|(on, _)| *on == of.name).map(|(_, it)| &it.peers).collect::<Vec<_>>()
-    };
-    let shuns_all = |node: &Node| peers(node).into_iter().any(Vec::is_empty);
-    let names =
-        |node: &Node, other: &Node| peers(node).into_iter().flatten().any(|it| it.contains(&other.address));
-    let others = cluster.nodes.iter().filter(|other| other.name != own.name && !shuns_all(other));
-    others
-        .filter(|other| shuns_all(own) || names(own, other) || names(other, own))
-        .map(|it| &*it.name)
-        .collect()
+fn parted_from<'c>(node: &Node, cluster: &'c Inventory, rules: &Rules<'_>) -> Vec<&'c str> {
+    let mut parted = Vec::new();
+    for other in &cluster.nodes {
+        if other.name == node.name || cuts_all_peers(other, rules) {
+            continue;
+        }
+        if cuts_all_peers(node, rules) || names_peer(node, other, rules) || names_peer(other, node, rules) {
+            parted.push(other.name.as_str());
+        }
+    }
+    parted
+}
+
+/// Returns whether the node has a rule without peers. Such a rule is for all of them.
+fn cuts_all_peers(node: &Node, rules: &Rules<'_>) -> bool {
+    rules.iter().any(|(on, rule)| *on == node.name && rule.peers.is_empty())
+}
+
+/// Returns whether a rule on the node has the peer's address.
+fn names_peer(node: &Node, peer: &Node, rules: &Rules<'_>) -> bool {
+    let on_node = rules.iter().filter(|(on, _)| *on == node.name);
+    on_node.flat_map(|(_, rule)| &rule.peers).any(|network| network.contains(&peer.address))
 }
 
 /// Returns the rules that cut nearly all ports, and so also those of the clients.
@@ -117,22 +127,33 @@ struct Behind<'c> {
 /// Returns a gap for each time in which the outside view, or a client in its place, could not see the other side of a cut.
 pub(super) fn gaps(cluster: &Inventory, events: &[Event]) -> Vec<Event> {
     let ordered = in_order(events);
-    let all = times_behind(cluster, &ordered);
-    let is_watched = cluster.profile().lead.is_in_store;
-    let mut gaps: Vec<_> =
-        all.iter().filter(|_| is_watched).filter_map(|it| it.of_the_view(&ordered)).collect();
+    let times = times_behind(cluster, &ordered);
+    let mut gaps = Vec::new();
+    if cluster.profile().lead.is_in_store {
+        gaps.extend(times.iter().filter_map(|behind| behind.of_the_view(&ordered)));
+    }
     // A client that the operator has put there stands for the applications there.
     let is_placed = cluster.client.as_ref().is_some_and(|client| client.from.is_some());
-    let Some(zero) = zero(events).filter(|_| !is_placed && !all.is_empty()) else { return gaps };
-    for (place, group) in by_group(events).iter().enumerate() {
+    if !is_placed && !times.is_empty() {
+        gaps.extend(gaps_of_clients(&times, events));
+    }
+    gaps
+}
+
+/// Returns the gaps of the clients that run where the observers do. Those of a group other than the first have its name.
+fn gaps_of_clients(times: &[Behind<'_>], events: &[Event]) -> Vec<Event> {
+    let mut gaps = Vec::new();
+    let Some(zero) = zero(events) else { return gaps };
+    for (index, group) in by_group(events).iter().enumerate() {
         let history = History::of(&in_order(&group.events), zero);
-        for client in
-            [APP, NEW_CONNECTIONS, PATIENT, READER].into_iter().filter_map(|name| history.client(name))
-        {
-            let own = all.iter().flat_map(|behind| behind.of_a_client(client, &history));
-            gaps.extend(
-                own.map(|gap| group.name.filter(|_| place > 0).into_iter().fold(gap, Event::in_group)),
-            );
+        for name in [APP, NEW_CONNECTIONS, PATIENT, READER] {
+            let Some(client) = history.client(name) else { continue };
+            for gap in times.iter().flat_map(|behind| behind.of_a_client(client, &history)) {
+                gaps.push(match group.name {
+                    Some(group) if index > 0 => gap.in_group(group),
+                    _ => gap,
+                });
+            }
         }
     }
     gaps
@@ -195,23 +216,46 @@ impl Behind<'_> {
     /// Returns a gap while the client wrote to a leader that only it could reach. Returns another one if it waited until the cut ended, while
     /// the other side took writes.
     fn of_a_client(&self, client: &ClientHistory, history: &History) -> Vec<Event> {
-        let gap =
-            |from, until| self.gap(Watched::Client(client.name.clone()), "the clients ran", from, until);
+        let mut gaps = Vec::new();
         if client.name == READER {
-            return self.is_wide.then(|| gap(self.from, Some(self.to))).into_iter().collect();
+            if self.is_wide {
+                gaps.push(self.gap_of_client(client, self.from, Some(self.to)));
+            }
+            return gaps;
         }
-        let waits = client.waits().into_iter().map(|(_, wait)| wait);
-        let wait = waits.filter(|it| {
-            it.is_stop() && it.begin < self.to && it.end.is_none_or(|end| self.to < end + RESOLUTION)
-        });
-        let wait = wait.min_by_key(|it| it.begin);
+        let wait = self.wait_until_the_end(client);
         let stopped = wait.map_or(self.to, |wait| wait.begin.max(self.from));
-        let beside = self.others.iter().filter_map(|node| history.client(&format!("{BESIDE}{node}")));
-        let taken = beside.filter_map(|it| Some(it.acknowledged().find(|write| write.begin > stopped)?.end));
-        let taken = taken.min().filter(|from| *from < self.to).zip(wait);
-        let alone =
-            (self.has_led && self.is_wide && self.from < stopped).then(|| gap(self.from, Some(stopped)));
-        alone.into_iter().chain(taken.map(|(from, wait)| gap(from, wait.end))).collect()
+        if self.has_led && self.is_wide && self.from < stopped {
+            gaps.push(self.gap_of_client(client, self.from, Some(stopped)));
+        }
+        if let Some(wait) = wait
+            && let Some(acknowledged) = self.first_write_of_other_side(history, stopped)
+            && acknowledged < self.to
+        {
+            gaps.push(self.gap_of_client(client, acknowledged, wait.end));
+        }
+        gaps
+    }
+
+    fn gap_of_client(&self, client: &ClientHistory, from: BootInstant, until: Option<BootInstant>) -> Event {
+        self.gap(Watched::Client(client.name.clone()), "the clients ran", from, until)
+    }
+
+    /// Returns the client's first outage that began before the cut ended, and lasted about until then or longer.
+    fn wait_until_the_end(&self, client: &ClientHistory) -> Option<Outage> {
+        let waits = client.waits().into_iter().map(|(_, wait)| wait);
+        let lasting = waits.filter(|wait| {
+            wait.is_stop() && wait.begin < self.to && wait.end.is_none_or(|end| self.to < end + RESOLUTION)
+        });
+        lasting.min_by_key(|wait| wait.begin)
+    }
+
+    /// Returns when the other side first acknowledged a write that began after this moment.
+    fn first_write_of_other_side(&self, history: &History, after: BootInstant) -> Option<BootInstant> {
+        let clients = self.others.iter().filter_map(|node| history.client(&format!("{BESIDE}{node}")));
+        let first_writes =
+            clients.filter_map(|client| client.acknowledged().find(|write| write.begin > after));
+        first_writes.map(|write| write.end).min()
     }
 }
 

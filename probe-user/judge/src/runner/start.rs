@@ -13,6 +13,7 @@ use crate::system::judged;
 use netsplit_model::{
     agent::{Request, Watching},
     clock::BootInstant,
+    cluster::Inventory,
     events::{Event, EventKind, Source, Trouble},
 };
 use netsplit_record::{Group, Hopeless, View, by_group, in_any_group, in_order, lacks_now};
@@ -24,8 +25,64 @@ fn in_each_group(events: &[Event], holds: impl Fn(&[Event]) -> bool) -> bool {
     by_group(events).iter().all(|group| holds(&group.events))
 }
 
+fn has_write(events: &[Event]) -> bool {
+    events.iter().any(|event| event.kind() == EventKind::Write)
+}
+
+/// Returns the last problem of a client. A client that must not write has said why.
+fn last_trouble_of_a_client(events: &[Event]) -> Option<String> {
+    let mut newest_first = events.iter().rev().filter(|event| event.source == Source::Client);
+    let Trouble(why) = newest_first.find_map(Event::after::<Trouble>)?;
+    Some(why.clone())
+}
+
+/// A check of the cluster's health that remembers its earlier looks.
+struct HealthCheck<'c> {
+    cluster: &'c Inventory,
+    /// One for each group.
+    hopeless: RefCell<Vec<Hopeless>>,
+}
+
+impl HealthCheck<'_> {
+    /// Returns what the cluster lacks, in words. The text is empty if the cluster is healthy.
+    fn lacks(&self, events: &[Event]) -> String {
+        let nodes = self.cluster.names();
+        in_any_group(events, |of_group| lacks_now(&in_order(of_group), &nodes)).join("; ")
+    }
+
+    /// Returns a fix if a group has been wrong for some time, in a way that waiting does not mend.
+    fn fix_if_hopeless(&self, events: &[Event]) -> Option<&'static str> {
+        let groups = by_group(events);
+        let mut hopeless = self.hopeless.borrow_mut();
+        hopeless.resize_with(groups.len(), Hopeless::default);
+        for (group, hopeless) in groups.iter().zip(hopeless.iter_mut()) {
+            let view = View::after(in_order(&group.events));
+            if let Some(fix) = hopeless.after(&view, self.cluster.failover(), BootInstant::now()) {
+                return Some(fix);
+            }
+        }
+        None
+    }
+
+    fn is_healthy_or_hopeless(&self, events: &[Event]) -> bool {
+        self.lacks(events).is_empty() || self.fix_if_hopeless(events).is_some()
+    }
+}
+
 impl Attempt<'_> {
+    /// Starts the observers, and waits until they show a healthy cluster.
     pub(super) fn wait_for_health(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
+        self.start_observers()?;
+        self.wait_for_first_events()?;
+        let system = judged(self.inventory.kind());
+        if let Some(why) = system.refusal(self.inventory, &View::after(in_order(self.live.events()))) {
+            return Err(EarlyEnd::Failed(why));
+        }
+        self.wait_until_healthy(until)
+    }
+
+    /// Starts the observers, and waits until they have seen everything once.
+    fn start_observers(&mut self) -> Result<(), EarlyEnd> {
         self.progress.notice(RunNotice::Phase("starting the observers"));
         self.agent.call::<()>(Request::Watch(Watching::Run), self.stop)?;
         self.is_watched = true;
@@ -34,63 +91,63 @@ impl Attempt<'_> {
         while let Err(refused) = self.agent.call::<()>(Request::Seen { within: GLANCE }, self.stop) {
             if BootInstant::now() >= deadline {
                 self.live.look(self.progress);
-                // A client that must not write has said why.
-                let of_clients =
-                    self.live.events().iter().rev().filter(|event| event.source == Source::Client);
-                let why =
-                    of_clients.filter_map(Event::after::<Trouble>).map(|Trouble(why)| why.clone()).next();
-                return Err(why.map_or_else(|| refused.into(), EarlyEnd::Failed));
+                return Err(match last_trouble_of_a_client(self.live.events()) {
+                    Some(why) => EarlyEnd::Failed(why),
+                    None => refused.into(),
+                });
             }
             self.check_interrupt()?;
         }
-        // The agent's answer can overtake its events. Health and the other clients depend on those of `app`.
-        if self.inventory.why_no_client().is_none() {
-            let has_written = |events: &[Event]| events.iter().any(|event| event.kind() == EventKind::Write);
-            self.wait(READY, |events| in_each_group(events, has_written))?;
+        Ok(())
+    }
+
+    /// Waits until the record has what the observers have seen. The agent's answer can overtake its events.
+    fn wait_for_first_events(&mut self) -> Result<(), EarlyEnd> {
+        let cluster = self.inventory;
+        // Health and the other clients depend on the events of `app`.
+        if cluster.why_no_client().is_none() {
+            self.wait(READY, |events| in_each_group(events, has_write))?;
         }
-        let (system, cluster) = (judged(self.inventory.kind()), self.inventory);
+        let system = judged(cluster.kind());
         self.wait_for_arrival(|events| {
-            in_each_group(events, |own| system.is_seen(cluster, &View::after(in_order(own))))
+            in_each_group(events, |of_group| system.is_seen(cluster, &View::after(in_order(of_group))))
         });
-        if let Some(why) = system.refusal(cluster, &View::after(in_order(self.live.events()))) {
-            return Err(EarlyEnd::Failed(why));
-        }
+        Ok(())
+    }
+
+    /// Returns an error if the cluster is not healthy by this moment, or earlier if waiting cannot help.
+    fn wait_until_healthy(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
         self.progress.notice(RunNotice::Waiting("waiting for a healthy cluster"));
-        let (nodes, hopeless) = (cluster.names(), RefCell::new(Vec::<Hopeless>::new()));
-        let lacks =
-            |events: &[Event]| in_any_group(events, |own| lacks_now(&in_order(own), &nodes)).join("; ");
-        let fix_of_file = |events: &[Event]| {
-            let (groups, mut each) = (by_group(events), hopeless.borrow_mut());
-            each.resize_with(groups.len(), Hopeless::default);
-            let look = |(group, own): (&Group<'_>, &mut Hopeless)| {
-                own.after(&View::after(in_order(&group.events)), cluster.failover(), BootInstant::now())
-            };
-            groups.iter().zip(each.iter_mut()).find_map(look)
-        };
-        let is_decided = |events: &[Event]| lacks(events).is_empty() || fix_of_file(events).is_some();
-        if !self.wait(QUIET.min(until.since(BootInstant::now())), is_decided)? {
-            let what = format!("waiting for a healthy cluster: {}", lacks(self.live.events()));
+        let check = HealthCheck { cluster: self.inventory, hopeless: RefCell::default() };
+        // A short wait comes first. Only a longer one tells the user what the cluster lacks.
+        let short_wait = QUIET.min(until.since(BootInstant::now()));
+        if !self.wait(short_wait, |events| check.is_healthy_or_hopeless(events))? {
+            let what = format!("waiting for a healthy cluster: {}", check.lacks(self.live.events()));
             self.progress.notice(RunNotice::Waiting(&what));
-            self.wait(until.since(BootInstant::now()), is_decided)?;
+            self.wait(until.since(BootInstant::now()), |events| check.is_healthy_or_hopeless(events))?;
         }
-        let lacks = lacks(self.live.events());
+        let lacks = check.lacks(self.live.events());
         if lacks.is_empty() {
             return Ok(());
         }
-        if let Some(fix) = fix_of_file(self.live.events()) {
-            let why = format!(
+        let why = match check.fix_if_hopeless(self.live.events()) {
+            Some(fix) => format!(
                 "the cluster does not become healthy, so the run did not start: {lacks}. To mend that, {fix}"
-            );
-            return Err(EarlyEnd::Failed(why));
-        }
+            ),
+            None => self.not_healthy_in_time(&lacks),
+        };
+        Err(EarlyEnd::Failed(why))
+    }
+
+    fn not_healthy_in_time(&self, lacks: &str) -> String {
         let fix = match self.inventory.lab {
             Some(_) => "Repair it first; with `--only` or a folder, `netsplit run` repairs a lab itself",
             None => "Repair it first; netsplit repairs only labs itself",
         };
-        Err(EarlyEnd::Failed(format!(
+        format!(
             "the cluster was not healthy within {} s, so the run did not start: {lacks}. {fix}",
             self.waits.for_health(self.inventory).as_secs()
-        )))
+        )
     }
 
     /// Starts the clients that join `app`, and waits until each of them works.

@@ -36,88 +36,167 @@ fn lacks_only_answers(view: &View, nodes: &[&str]) -> bool {
 
 /// Returns the health of the cluster of these nodes at `now`, counted from the moment `from`.
 pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootInstant) -> Health {
-    let coverage = Coverage::of(ordered);
-    // A role that is unknown for a moment is no change of the cluster.
-    let is_blink = |event: &Event| {
-        matches!(event.after(), Some(NodeRole::Unknown(_)))
-            && !coverage.is_blind(watched_by(event).as_slice(), event.boot_ns + Duration::from_nanos(1))
-    };
-    let mut later = ordered.iter().filter(|event| event.boot_ns > now);
-    let next = later.find_map(|event| Some(Write::of(event, event.after()?, Session::Kept)));
-    let hangs = next.is_some_and(|write| write.begin + WRITE_PAUSE < now);
-    // A run sets that mark only when the work is shown. An older run did not wait for it, so only what it has seen counts against it.
-    let is_marked_healthy = checkpoint(ordered, Checkpoint::Healthy).is_some();
-    let so_far = ordered.iter().copied().take_while(|event| event.boot_ns <= now);
-    let ordered = &so_far.filter(|event| !is_blink(event)).collect::<Vec<_>>();
-    let of_nodes =
-        nodes.iter().flat_map(|node| [Watched::State((*node).to_owned()), Watched::Role((*node).to_owned())]);
-    let sources: Vec<_> = of_nodes.chain([Watched::Store, Watched::Proxy]).collect();
-    // What was not watched before the first fault either is no part of this cluster's health.
-    let baseline = checkpoint(ordered, Checkpoint::Baseline).unwrap_or_default();
-    let gaps =
-        || coverage.gaps(&sources).filter(|gap| gap.since > baseline && gap.since <= now && gap.hides());
-    if let Some(gap) = gaps().find(|gap| gap.end() >= now && gap.of != Watched::Store) {
+    let observed = Observed::until(now, ordered, nodes);
+    if let Some(gap) = observed.current_gap() {
         return Health::Unseen(gap.clone());
     }
-    let view = View::after(ordered.iter().copied());
-    let mut unknown = view.roles.iter().filter(|(_, role)| matches!(role, NodeRole::Unknown(_)));
-    if let Some(gap) = unknown
-        .find_map(|(node, _)| gaps().filter(|gap| gap.of.covers(&Watched::Role(node.to_owned()))).last())
-    {
+    let view = View::after(observed.so_far.iter().copied());
+    if let Some(gap) = observed.gap_of_an_unknown_role(&view) {
         return Health::Unseen(gap.clone());
     }
-    // A client that does not work shows nothing of the cluster. One that went with its agent is no part of the cluster's health.
-    let is_present =
-        |gap: &&Unseen| gap.cause != GapCause::Connection && gap.since <= now && gap.end() + SETTLE >= now;
-    if let Some(gap) = coverage.gaps(&app()).find(is_present)
-        && lacks_only_answers(&view, nodes)
-    {
-        return Health::Unseen(gap.clone());
+    if let Some(health) = observed.unless_serving(&view) {
+        return health;
     }
-    let idle = coverage.gaps(&app()).find(is_present).filter(|_| writing(ordered).is_none()).cloned();
-    let mut lacks = view.lacking(nodes);
-    if idle.is_none() {
-        lacks.extend(lack_of_writes(ordered, view.kind));
-    }
-    let last_write = ordered.iter().rev().find_map(|event| event.after::<ClientWrite>());
-    let is_acknowledged =
-        !hangs && last_write.is_some_and(|write| write.outcome == WriteOutcome::Acknowledged);
-    // No write has ended since the last step began, and none has failed.
-    if idle.is_none() && !lacks.is_empty() && is_acknowledged && view.healthy(nodes) {
-        return Health::Unsettled;
-    }
-    if !lacks.is_empty() {
-        return Health::Lacks(in_words(&lacks));
-    }
-    if let Some(gap) = idle {
-        return Health::Unseen(gap);
-    }
-    let work = Work::of(ordered, &coverage, nodes, from, now);
+    let work = Work::of(&observed.so_far, &observed.coverage, nodes, from, now);
     if work.has_failed() {
         return Health::Lacks(in_words(&work.lacks));
     }
-    if work.is_undecided() && !is_marked_healthy {
+    // A run sets that mark only when the work is shown. An older run did not wait for it, so only what it has seen counts against it.
+    if work.is_undecided() && checkpoint(ordered, Checkpoint::Healthy).is_none() {
         return work.unseen.map_or(Health::Unsettled, Health::Unseen);
     }
-    let since = listed_as_healthy_since(ordered, nodes, from);
-    let written = stops(ordered, &coverage).last().and_then(|stop| stop.end);
-    let of_app = coverage.gaps(&app()).filter(|gap| gap.hides()).collect::<Vec<_>>();
-    let seen = gaps().chain(of_app).filter_map(|gap| gap.until).filter(|until| *until <= now);
-    let at = seen.chain(written).chain(work.since).fold(since, BootInstant::max);
-    if now.since(at) < SETTLE {
-        return Health::Unsettled;
+    observed.healthy_since(from, &work)
+}
+
+/// What netsplit has observed of a cluster up to one moment.
+struct Observed<'r> {
+    now: BootInstant,
+    nodes: &'r [&'r str],
+    /// The whole record. It can go on after `now`.
+    record: &'r [&'r Event],
+    /// The gaps of the whole record.
+    coverage: Coverage,
+    /// The events until `now`, without the roles that were unknown only for a moment.
+    so_far: Vec<&'r Event>,
+    /// The sources that show the cluster's health, apart from the client.
+    sources: Vec<Watched>,
+    /// The last moment before the first fault.
+    baseline: BootInstant,
+}
+
+impl<'r> Observed<'r> {
+    fn until(now: BootInstant, record: &'r [&'r Event], nodes: &'r [&'r str]) -> Self {
+        let coverage = Coverage::of(record);
+        let until_now = record.iter().copied().take_while(|event| event.boot_ns <= now);
+        let so_far: Vec<_> = until_now.filter(|event| !is_briefly_unknown_role(event, &coverage)).collect();
+        let mut sources = Vec::new();
+        for &node in nodes {
+            sources.extend([Watched::State(node.to_owned()), Watched::Role(node.to_owned())]);
+        }
+        sources.extend([Watched::Store, Watched::Proxy]);
+        let baseline = checkpoint(&so_far, Checkpoint::Baseline).unwrap_or_default();
+        Self { now, nodes, record, coverage, so_far, sources, baseline }
     }
-    // A gap after the last change delays the proof, and not the recovery.
-    let all = [&sources[..], &app()].concat();
-    let earliest = written.into_iter().chain([since]).map(|at| coverage.earliest(&all, at));
-    Health::Since { at, earliest: earliest.chain(work.earliest).fold(from, BootInstant::max) }
+
+    /// Returns the gaps so far that can hide a state of the cluster. What was not watched before the first fault either is no part of this
+    /// cluster's health.
+    fn cluster_gaps(&self) -> impl Iterator<Item = &Unseen> {
+        let gaps = self.coverage.gaps(&self.sources);
+        gaps.filter(|gap| gap.since > self.baseline && gap.since <= self.now && gap.hides())
+    }
+
+    /// Returns a gap that hides a node or the proxy now.
+    fn current_gap(&self) -> Option<&Unseen> {
+        self.cluster_gaps().find(|gap| gap.end() >= self.now && gap.of != Watched::Store)
+    }
+
+    /// Returns the last gap in the role of a node, if that role is still unknown.
+    fn gap_of_an_unknown_role(&self, view: &View) -> Option<&Unseen> {
+        for (node, _) in view.roles.iter().filter(|(_, role)| matches!(role, NodeRole::Unknown(_))) {
+            let role = Watched::Role(node.to_owned());
+            if let Some(gap) = self.cluster_gaps().filter(|gap| gap.of.covers(&role)).last() {
+                return Some(gap);
+            }
+        }
+        None
+    }
+
+    /// Returns a gap of the client that lasts now, or that ended within [`SETTLE`]. A client that went with its agent is no part of the
+    /// cluster's health.
+    fn client_gap(&self) -> Option<&Unseen> {
+        self.coverage.gaps(&app()).find(|gap| {
+            gap.cause != GapCause::Connection && gap.since <= self.now && gap.end() + SETTLE >= self.now
+        })
+    }
+
+    /// Returns the cluster's health, unless its view lacks nothing and no acknowledgement is missing.
+    fn unless_serving(&self, view: &View) -> Option<Health> {
+        let mut lacks = view.lacking(self.nodes);
+        if let Some(gap) = self.client_gap() {
+            if lacks_only_answers(view, self.nodes) {
+                return Some(Health::Unseen(gap.clone()));
+            }
+            // A client that does not work shows nothing of the cluster, so the missing writes are no lack.
+            if writing(&self.so_far).is_none() {
+                return Some(if lacks.is_empty() {
+                    Health::Unseen(gap.clone())
+                } else {
+                    Health::Lacks(in_words(&lacks))
+                });
+            }
+        }
+        if let Some(no_fresh_write) = lack_of_writes(&self.so_far, view.kind) {
+            // No write has ended since the last step began, and none has failed.
+            if lacks.is_empty() && self.is_last_write_acknowledged() && !self.has_hanging_write() {
+                return Some(Health::Unsettled);
+            }
+            lacks.push(no_fresh_write);
+        }
+        if lacks.is_empty() { None } else { Some(Health::Lacks(in_words(&lacks))) }
+    }
+
+    fn is_last_write_acknowledged(&self) -> bool {
+        let last = self.so_far.iter().rev().find_map(|event| event.after::<ClientWrite>());
+        last.is_some_and(|write| write.outcome == WriteOutcome::Acknowledged)
+    }
+
+    /// Returns whether the write that ends next has been waiting for longer than [`WRITE_PAUSE`]. Only a record that goes on shows that.
+    fn has_hanging_write(&self) -> bool {
+        let mut later = self.record.iter().filter(|event| event.boot_ns > self.now);
+        let next = later.find_map(|event| Some(Write::of(event, event.after()?, Session::Kept)));
+        next.is_some_and(|write| write.begin + WRITE_PAUSE < self.now)
+    }
+
+    /// Returns since when a cluster that lacks nothing has been healthy, or that it has not stayed so for long enough.
+    ///
+    /// The latest of these counts: the view lacked nothing, writes came back, the standbys and readers worked, and the last gap ended.
+    fn healthy_since(&self, from: BootInstant, work: &Work<'_>) -> Health {
+        let listed = listed_as_healthy_since(&self.so_far, self.nodes, from);
+        let writes_back = stops(&self.so_far, &self.coverage).last().and_then(|stop| stop.end);
+        let at =
+            [writes_back, work.since, self.end_of_last_gap()].into_iter().flatten().fold(listed, Ord::max);
+        if self.now.since(at) < SETTLE {
+            return Health::Unsettled;
+        }
+        // A gap after the last change delays the proof, and not the recovery.
+        let sources = [&self.sources[..], &app()].concat();
+        let earliest_of_each = [
+            Some(self.coverage.earliest(&sources, listed)),
+            writes_back.map(|seen| self.coverage.earliest(&sources, seen)),
+            work.earliest,
+        ];
+        Health::Since { at, earliest: earliest_of_each.into_iter().flatten().fold(from, Ord::max) }
+    }
+
+    /// Returns when the last gap ended that can hide a state of the cluster or of the client.
+    fn end_of_last_gap(&self) -> Option<BootInstant> {
+        let client = app();
+        let gaps = self.cluster_gaps().chain(self.coverage.gaps(&client).filter(|gap| gap.hides()));
+        gaps.filter_map(|gap| gap.until).filter(|until| *until <= self.now).max()
+    }
+}
+
+/// Returns whether the event says that a role is unknown, and no long gap follows. That is no change of the cluster.
+fn is_briefly_unknown_role(event: &Event, coverage: &Coverage) -> bool {
+    matches!(event.after(), Some(NodeRole::Unknown(_)))
+        && !coverage.is_blind(watched_by(event).as_slice(), event.boot_ns + Duration::from_nanos(1))
 }
 
 /// Returns since when the view of the cluster has lacked nothing, from the moment `from` on.
 fn listed_as_healthy_since(ordered: &[&Event], nodes: &[&str], from: BootInstant) -> BootInstant {
     let (mut view, mut since, mut was_healthy) = (View::default(), from, false);
     for event in ordered.iter().filter(|event| View::holds(event.kind())) {
-        // The end of its gap counts in `health`.
+        // The end of its gap counts in `healthy_since`.
         if event.after().is_some_and(|role| matches!(role, NodeRole::Unknown(_))) {
             continue;
         }

@@ -52,17 +52,29 @@ pub fn milliseconds(seconds: f64) -> f64 {
 ///
 /// `None` only if there are no events at all. The order of `events` does not matter.
 pub fn zero(events: &[Event]) -> Option<Zero> {
-    let of_probes = || events.iter().flat_map(hits).filter_map(|hit| hit.first).min();
-    let applied =
-        || events.iter().filter(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns).min();
-    let begins_a_step = |event: &&Event| event.after::<StepMark>().is_some_and(StepMark::begins);
-    let first_step = || events.iter().filter(begins_a_step).map(|event| event.boot_ns).min();
-    let start = || first_step().or_else(|| events.iter().map(|event| event.boot_ns).min());
-    fixed_zero(events)
-        .or_else(|| of_probes().map(|at| Zero { at, from: ZeroFrom::Hit }))
-        .or_else(|| applied().map(|at| Zero { at, from: ZeroFrom::Applied }))
-        .or_else(|| first_action(events).map(|at| Zero { at, from: ZeroFrom::Action }))
-        .or_else(|| start().map(|at| Zero { at, from: ZeroFrom::Start }))
+    if let Some(zero) = fixed_zero(events) {
+        return Some(zero);
+    }
+    // Only netsplit's own probes can have been hit.
+    if let Some(at) = events.iter().flat_map(hits).filter_map(|hit| hit.first).min() {
+        return Some(Zero { at, from: ZeroFrom::Hit });
+    }
+    if let Some(at) = earliest(events, |event| event.kind() == EventKind::Applied) {
+        return Some(Zero { at, from: ZeroFrom::Applied });
+    }
+    if let Some(at) = first_action(events) {
+        return Some(Zero { at, from: ZeroFrom::Action });
+    }
+    if let Some(at) = earliest(events, |event| event.after::<StepMark>().is_some_and(StepMark::begins)) {
+        return Some(Zero { at, from: ZeroFrom::Start });
+    }
+    let at = events.iter().map(|event| event.boot_ns).min()?;
+    Some(Zero { at, from: ZeroFrom::Start })
+}
+
+/// Returns the time of the earliest event that matches. The order of `events` does not matter.
+fn earliest(events: &[Event], matches: impl Fn(&Event) -> bool) -> Option<BootInstant> {
+    events.iter().filter(|event| matches(event)).map(|event| event.boot_ns).min()
 }
 
 /// Returns the zero if no later hit can move it.
@@ -87,21 +99,26 @@ pub fn first_fault(ordered: &[&Event]) -> Option<BootInstant> {
 }
 
 /// Returns the first hit that cannot come from netsplit's own probes.
+fn first_of_others(events: &[Event]) -> Option<BootInstant> {
+    let probes: Vec<&EdgeProbe> = events.iter().filter_map(Event::after).collect();
+    events.iter().flat_map(hits).filter_map(|counters| hit_of_others(counters, &probes)).min()
+}
+
+/// Returns when a rule has certainly hit other traffic than netsplit's own probes.
 ///
 /// A rule's counters keep its first hit. If that came before any probe of the cut, other traffic caused it. Otherwise other
 /// traffic is certain only once there are more hits than the probes can have caused; then the last hit counts, at most a second
 /// after the first.
-fn first_of_others(events: &[Event]) -> Option<BootInstant> {
-    let probes = own_probes(&in_order(events));
-    let mut counted: Vec<_> = events.iter().flat_map(hits).collect();
-    counted.sort_by_key(|hit| hit.last);
-    let of_others = counted.iter().filter_map(|hit| {
-        let of_cut = || probes.iter().filter(|probe| probe.cut == hit.cut);
-        let own: u64 = of_cut().map(|probe| probe.own_hits).sum();
-        let before = of_cut().all(|probe| hit.first.is_some_and(|first| first < probe.began));
-        if before { hit.first } else { hit.last.filter(|_| hit.packets > own) }
-    });
-    of_others.min()
+fn hit_of_others(counters: &HitSummary, probes: &[&EdgeProbe]) -> Option<BootInstant> {
+    let mut of_cut = probes.iter().filter(|probe| probe.cut == counters.cut);
+    let hits_of_probes: u64 = of_cut.clone().map(|probe| probe.own_hits).sum();
+    if of_cut.all(|probe| counters.first.is_some_and(|first| first < probe.began)) {
+        counters.first
+    } else if counters.packets > hits_of_probes {
+        counters.last
+    } else {
+        None
+    }
 }
 
 /// Returns the results of netsplit's own probes, in order.

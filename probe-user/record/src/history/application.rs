@@ -1,6 +1,6 @@
 //! What the probes of an application met.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use super::{ClientHistory, History};
 use crate::{Coverage, Intervention, Outage, RESOLUTION, Unseen, View, WRITE_PAUSE, Write, Zero, checkpoint};
@@ -60,7 +60,6 @@ impl ApplicationHistory {
     }
 
     fn of(plan: &AppPlan, ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Self {
-        let name = &plan.application;
         let end = checkpoint(ordered, Checkpoint::End);
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let at_zero = View::after(ordered.iter().copied().take_while(|event| event.boot_ns < zero.at));
@@ -75,25 +74,11 @@ impl ApplicationHistory {
             first_leader: at_zero.holder().map(str::to_owned),
             seen_until: end.or(ordered.last().map(|event| event.boot_ns)).unwrap_or_default(),
             interventions: Vec::new(),
-            gaps: coverage.gaps(&[Watched::Client(name.clone())]).cloned().collect(),
+            gaps: coverage.gaps(&[Watched::Client(plan.application.clone())]).cloned().collect(),
             was_awaited: end.is_some() && checkpoint(ordered, Checkpoint::PutBack).is_some(),
         };
         for event in ordered.iter().take_while(|event| end.is_none_or(|end| event.boot_ns <= end)) {
-            if let Some(probe) = event.after::<AppProbe>().filter(|probe| probe.application == *name) {
-                history.add_probe(event, probe);
-            }
-            if let Some(rounds) = event.after::<AppRounds>().filter(|rounds| rounds.application == *name) {
-                history.rounds.push((event.boot_ns, rounds.clone()));
-            }
-            if let Some(late) = event.after::<AppLateAnswer>().filter(|late| late.application == *name) {
-                history.late_answers.push((event.boot_ns, Duration::from_millis(late.took_ms)));
-            }
-            if let Some(look) = event.after::<AppSockets>().filter(|look| look.application == *name) {
-                history.looks.push((event.boot_ns, look.clone()));
-            }
-            if let Some(ended) = event.after::<AppEnded>().filter(|ended| ended.application == *name) {
-                history.ended.push((event.boot_ns, ended.clone()));
-            }
+            history.take(event);
         }
         // The last probe can still have been under way.
         if let (Some(last), Some(end)) = (history.probes.last(), end)
@@ -102,6 +87,32 @@ impl ApplicationHistory {
             history.add_silence(last.end, None);
         }
         history
+    }
+
+    /// Processes an event, if it is about this application.
+    fn take(&mut self, event: &Event) {
+        let at = event.boot_ns;
+        if let Some(probe) = event.after::<AppProbe>()
+            && probe.application == self.name()
+        {
+            self.add_probe(event, probe);
+        } else if let Some(rounds) = event.after::<AppRounds>()
+            && rounds.application == self.name()
+        {
+            self.rounds.push((at, rounds.clone()));
+        } else if let Some(late) = event.after::<AppLateAnswer>()
+            && late.application == self.name()
+        {
+            self.late_answers.push((at, Duration::from_millis(late.took_ms)));
+        } else if let Some(look) = event.after::<AppSockets>()
+            && look.application == self.name()
+        {
+            self.looks.push((at, look.clone()));
+        } else if let Some(ended) = event.after::<AppEnded>()
+            && ended.application == self.name()
+        {
+            self.ended.push((at, ended.clone()));
+        }
     }
 
     fn add_probe(&mut self, event: &Event, probe: &AppProbe) {
@@ -149,20 +160,28 @@ impl ApplicationHistory {
     /// Returns for how long it had worked before each time that it failed again, after the cluster's last outage.
     pub fn relapses(&self, run: &History) -> Vec<Duration> {
         let fault = run.fault.map(|(begin, _)| begin).unwrap_or_default();
-        let back = run.stops_of_the_cluster().iter().map(|stop| stop.seen_until).fold(fault, Ord::max);
-        let writes = self.as_client().writes;
-        let failed = writes
-            .chunk_by(|one, next| one.outcome == next.outcome)
-            .filter(|same| same[0].outcome == WriteOutcome::Failed);
-        let times: Vec<_> = failed
-            .map(|same| same[0].begin..same[same.len() - 1].end)
-            .filter(|time| time.end > fault)
-            .collect();
-        times
-            .windows(2)
-            .filter(|pair| pair[1].start > back)
-            .map(|pair| pair[1].start.since(pair[0].end))
-            .collect()
+        let cluster_back =
+            run.stops_of_the_cluster().iter().map(|stop| stop.seen_until).fold(fault, Ord::max);
+        let failures = self.failures_after(fault);
+        let mut worked = Vec::new();
+        for (previous, next) in failures.iter().zip(failures.iter().skip(1)) {
+            if next.start > cluster_back {
+                worked.push(next.start.since(previous.end));
+            }
+        }
+        worked
+    }
+
+    /// Returns the times in which its probes failed, if they ended after `from`.
+    fn failures_after(&self, from: BootInstant) -> Vec<Range<BootInstant>> {
+        let mut failures = Vec::new();
+        for series in self.as_client().writes.chunk_by(|probe, next| probe.outcome == next.outcome) {
+            let (first, last) = (&series[0], &series[series.len() - 1]);
+            if first.outcome == WriteOutcome::Failed && last.end > from {
+                failures.push(first.begin..last.end);
+            }
+        }
+        failures
     }
 
     /// Returns whether it has worked for long enough to be back for good: for twice as long as between any two of its failures.

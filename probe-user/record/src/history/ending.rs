@@ -5,7 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ClientHistory, History, Outage, RESOLUTION, Unseen};
+use crate::{ClientHistory, History, Outage, RESOLUTION};
 use netsplit_model::{clock::BootInstant, events::GapCause};
 
 /// A sentence shortens a step that has more words.
@@ -60,35 +60,31 @@ impl OutageEnd {
     /// Finds how a client's outage ended. The last thing that netsplit did in it gets the credit, and so does each one before that to
     /// which the cluster had no time to react.
     pub fn of(outage: Outage, client: &ClientHistory, history: &History) -> Self {
-        let long_gaps = || client.gaps.iter().filter(|gap| gap.is_long());
-        // A gap divides an outage into parts with the same end.
-        let waits = client.waits().into_iter().map(|(_, wait)| wait);
-        let parts = waits.filter(|wait| wait.is_stop() && wait.end == outage.end);
-        let seen_until = parts.map(|part| part.seen_until).fold(outage.seen_until, Ord::max);
+        let long_gaps: Vec<_> = client.gaps.iter().filter(|gap| gap.is_long()).collect();
+        let seen_until = last_seen(outage, client);
         let Some(end) = outage.end else {
-            let is_hidden = long_gaps().any(|gap| gap.end() > seen_until);
+            let is_hidden = long_gaps.iter().any(|gap| gap.end() > seen_until);
             return if is_hidden { Self::Unknown } else { Self::Nothing };
         };
-        if long_gaps().any(|gap| gap.cause == GapCause::NoAnswer && gap.overlaps(outage.begin, end)) {
+        if long_gaps.iter().any(|gap| gap.cause == GapCause::NoAnswer && gap.overlaps(outage.begin, end)) {
             return Self::Unknown;
         }
-        let clean_up = history.clean_up.filter(|at| outage.lasts_at(*at));
-        let mut earlier = history.interventions_before(clean_up.unwrap_or(end));
-        let last = clean_up.map(|at| Intervention { at, end: Self::CleanUp }).or_else(|| earlier.pop());
-        let Some(last) = last else { return Self::without_help(outage, history) };
-        let hides_the_beginning =
-            |gap: &Unseen| gap.overlaps(outage.begin - RESOLUTION, end) && gap.since < last.at + RESOLUTION;
+        let mut earlier = history.interventions_until_the_end(outage, end);
+        let Some(last) = earlier.pop() else { return Self::without_help(outage, history) };
+        // A gap hides whether writes were back before the last intervention.
         if seen_until < last.at {
-            Self::Unknown
-        } else if outage.begin < last.at || last.end == Self::CleanUp {
+            return Self::Unknown;
+        }
+        if outage.begin < last.at || last.end == Self::CleanUp {
             let since = outage.begin.max(last.at - history.layout.failover.max(RESOLUTION));
             earlier.retain(|intervention| since < intervention.at);
-            last.end.or_any_of(earlier)
-        } else if long_gaps().any(hides_the_beginning) {
-            Self::Unknown
-        } else {
-            Self::without_help(outage, history)
+            return last.end.or_any_of(earlier);
         }
+        // The outage was first seen after the last intervention. In a gap, it can have begun before that.
+        let is_beginning_hidden = long_gaps
+            .iter()
+            .any(|gap| gap.overlaps(outage.begin - RESOLUTION, end) && gap.since < last.at + RESOLUTION);
+        if is_beginning_hidden { Self::Unknown } else { Self::without_help(outage, history) }
     }
 
     /// Returns the end of an outage in which netsplit did nothing. Who made another fault can also have ended it, unseen.
@@ -148,7 +144,26 @@ impl OutageEnd {
     }
 }
 
+/// Returns the last moment at which the client was seen in an outage. A gap divides an outage into parts with the same end.
+fn last_seen(outage: Outage, client: &ClientHistory) -> BootInstant {
+    let waits = client.waits().into_iter().map(|(_, wait)| wait);
+    let parts = waits.filter(|wait| wait.is_stop() && wait.end == outage.end);
+    parts.map(|part| part.seen_until).fold(outage.seen_until, Ord::max)
+}
+
 impl History {
+    /// Returns all that netsplit did before the `end` of an outage, in order. If the outage lasted until the clean-up, that is the last one.
+    fn interventions_until_the_end(&self, outage: Outage, end: BootInstant) -> Vec<Intervention> {
+        match self.clean_up {
+            Some(at) if outage.lasts_at(at) => {
+                let mut interventions = self.interventions_before(at);
+                interventions.push(Intervention { at, end: OutageEnd::CleanUp });
+                interventions
+            }
+            _ => self.interventions_before(end),
+        }
+    }
+
     /// Returns the reverts and actions before a moment, in order.
     pub(crate) fn interventions_before(&self, until: BootInstant) -> Vec<Intervention> {
         let reverts = self.reverts.iter().map(|&at| Intervention { at, end: OutageEnd::Revert });

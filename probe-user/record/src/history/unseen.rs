@@ -47,7 +47,34 @@ struct Node<'c> {
     without_agent: Vec<BootInstant>,
 }
 
-impl Node<'_> {
+impl<'c> Node<'c> {
+    fn of(name: &'c str, ordered: &[&Event], coverage: &'c Coverage) -> Self {
+        let sources = [Watched::State(name.to_owned()), Watched::Writable(name.to_owned())];
+        let gaps = coverage.gaps(&sources).collect();
+        let mut node = Self { name, looks: Vec::new(), gaps, without_agent: Vec::new() };
+        for event in ordered.iter().filter(|event| event.node.as_deref() == Some(name)) {
+            if is_without_agent(event) {
+                node.without_agent.push(event.boot_ns);
+            }
+            if let Some(look) = look(event) {
+                node.looks.push((event.boot_ns, look));
+            }
+        }
+        node
+    }
+
+    /// Returns whether this node may have been writable beside another of `members` in one of its gaps.
+    ///
+    /// A gap hides nothing if the node stayed out, or if no other node may have been writable meanwhile. That is not concluded for a gap
+    /// that is not over, or in which a host was lost.
+    fn may_hide_two_writable(&self, gap: &Unseen, members: &[Self]) -> bool {
+        if gap.until.is_none() || gap.cause == GapCause::Connection {
+            return true;
+        }
+        !self.stayed_out(gap)
+            && members.iter().any(|other| other.name != self.name && other.may_write_in(gap))
+    }
+
     /// Returns the last look at or before a moment.
     fn at(&self, at: BootInstant) -> Option<Look> {
         self.looks.iter().rfind(|(seen, _)| *seen <= at).map(|(_, look)| *look)
@@ -78,36 +105,22 @@ impl Node<'_> {
 }
 
 /// Returns each member that may have been writable beside another one while netsplit did not see it, with the first such gap after `from`.
-///
-/// A gap hides nothing if the node stayed out, or if no other node may have been writable meanwhile. That is not concluded for a gap
-/// that is not over, or in which a host was lost.
 pub(super) fn hiding_two_writable<'c>(
     ordered: &[&Event],
     coverage: &'c Coverage,
     members: impl IntoIterator<Item = &'c str>,
     from: BootInstant,
 ) -> Vec<(&'c str, &'c Unseen)> {
-    let node = |name: &'c str| {
-        let here = ordered.iter().filter(|event| event.node.as_deref() == Some(name));
-        let sources = [Watched::State(name.to_owned()), Watched::Writable(name.to_owned())];
-        Node {
-            name,
-            without_agent: here.clone().filter(|it| is_without_agent(it)).map(|it| it.boot_ns).collect(),
-            looks: here.filter_map(|event| Some((event.boot_ns, look(event)?))).collect(),
-            gaps: coverage.gaps(&sources).collect(),
+    let nodes: Vec<_> = members.into_iter().map(|name| Node::of(name, ordered, coverage)).collect();
+    let mut hiding = Vec::new();
+    for node in &nodes {
+        if let Some(gap) =
+            node.gaps.iter().find(|gap| gap.end() > from && node.may_hide_two_writable(gap, &nodes))
+        {
+            hiding.push((node.name, *gap));
         }
-    };
-    let nodes: Vec<_> = members.into_iter().map(node).collect();
-    let is_harmless = |node: &Node<'_>, gap: &Unseen| {
-        let mut others = nodes.iter().filter(|other| other.name != node.name);
-        gap.until.is_some()
-            && gap.cause != GapCause::Connection
-            && (node.stayed_out(gap) || !others.any(|other| other.may_write_in(gap)))
-    };
-    let first = |node: &Node<'c>| {
-        Some((node.name, *node.gaps.iter().find(|gap| gap.end() > from && !is_harmless(node, gap))?))
-    };
-    nodes.iter().filter_map(first).collect()
+    }
+    hiding
 }
 
 /// Returns a node that began to lead so late that no client wrote beside it, while the last writable node still said that it leads.

@@ -1,30 +1,24 @@
 //! Reads a [`History`] from the events of a run.
 
+mod as_app;
+mod roles;
+mod unseen_members;
+
+pub use as_app::as_app;
+pub use unseen_members::unseen;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{
-    ApplicationHistory, ClientHistory, CutByHand, History, Layout, Replication, RoleHistory,
-    unseen::{hiding_two_writable, leads_after_the_clients},
-};
+use super::{ApplicationHistory, ClientHistory, CutByHand, History, Layout, Replication, RoleHistory};
 use crate::{
-    Coverage, MarkedTwice, PrimaryMark, Read, Reader, View, WRITE_PAUSE, Wal, Write, Zero, ZeroFrom, app,
-    checkpoint, clean_up,
-    copies::{diverged, uncompared},
-    cut_ends,
-    digest::follows_left_out,
-    first_fault,
-    holders::two_holders,
-    operations::began,
-    primaries::writable_now,
-    put_back, recording, two_primaries,
+    Coverage, Read, Reader, Unseen, View, WRITE_PAUSE, Wal, Write, Zero, ZeroFrom, checkpoint, clean_up,
+    copies::diverged, cut_ends, first_fault, operations::began, put_back, recording,
 };
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
-    document::in_a_row,
     events::{
-        Change, Checkpoint, ClientWrite, Environment, Event, EventKind, Gap, Inside, NamedWrite, NodeRole,
-        Observation, OfKind, Reverted, RowsUnread, Source, Watched, Writable,
+        Checkpoint, Environment, Event, EventKind, NamedWrite, Observation, Reverted, RowsUnread, Watched,
     },
     system::SystemFacts,
 };
@@ -34,56 +28,48 @@ impl History {
     pub fn of(ordered: &[&Event], zero: Zero) -> Self {
         let coverage = Coverage::of(ordered);
         let zero = Zero { at: zero.or_first_fault(ordered), ..zero };
-        let of_kubernetes =
-            coverage.all().iter().filter(|gap| matches!(gap.of, Watched::Pod(_) | Watched::Service));
+        let end = ordered.last().map_or(zero.at, |last| last.boot_ns);
         let mut history = Self {
             last_takeover: last_takeover(ordered).filter(|at| *at >= zero.at),
-            kubernetes_gaps: of_kubernetes.cloned().collect(),
+            kubernetes_gaps: kubernetes_gaps(&coverage),
             no_client: no_client(ordered),
             unread: unread(ordered),
-            roles: roles(ordered, &coverage, zero),
+            roles: RoleHistory::of(ordered, &coverage, zero),
             diverged: diverged(ordered),
             cuts: cuts(ordered),
             clean_up: clean_up(ordered),
-            fault: match recording(ordered) {
-                Some(_) => ordered.last().map(|last| (zero.at, last.boot_ns)),
-                None => fault(ordered),
-            },
-            peers: View::after(ordered.iter().copied().take_while(|event| event.boot_ns < zero.at))
-                .roles
-                .peers()
-                .into_iter()
-                .map(str::to_owned)
-                .collect(),
+            fault: if recording(ordered).is_some() { Some((zero.at, end)) } else { fault(ordered) },
+            peers: peers_before(ordered, zero.at),
             has_own_fault: first_fault(ordered).is_some(),
             other_cuts: CutByHand::all(ordered),
             layout: Layout::of(ordered),
-            readers: Reader::all(ordered, &coverage, ordered.last().map_or(zero.at, |last| last.boot_ns)),
+            readers: Reader::all(ordered, &coverage, end),
             wal: Wal::of(ordered, &coverage),
             applications: ApplicationHistory::all(ordered, &coverage, zero),
-            // If a cut ends with a reset of its host, that is the cluster's own reaction.
-            reverts: cut_ends(ordered)
-                .filter(|(_, end)| ![Reverted::RESET, Reverted::POD_GONE].contains(&end.why.as_str()))
-                .map(|(at, _)| at)
-                .collect(),
+            reverts: reverts(ordered),
             ..Self::default()
         };
+        history.add_clients(ordered, &coverage, zero);
+        history.was_read_too_early = history.roles.by_clients && history.is_read_too_early(ordered);
+        history.any_site.extend(history.sites_as_one());
+        history.replication = Replication::of(&history, ordered, &coverage, zero);
+        history
+    }
+
+    /// Adds each client that has a plan or has written, with its operations and its gaps, and the rows that the stores had after the run.
+    fn add_clients(&mut self, ordered: &[&Event], coverage: &Coverage, zero: Zero) {
         for plan in ordered.iter().filter_map(|event| event.after::<ClientPlan>()) {
-            history.entry(&plan.name).plan = Some(plan.clone());
+            self.entry(&plan.name).plan = Some(plan.clone());
         }
         for event in ordered {
-            history.take(event);
+            self.take(event);
         }
-        for client in &mut history.clients {
+        self.clients.retain(|client| client.plan.is_some() || !client.writes.is_empty());
+        for client in &mut self.clients {
             client.gaps = coverage.gaps(&[Watched::Client(client.name.clone())]).cloned().collect();
             let long = client.gaps.iter().find(|gap| gap.is_long() && gap.end() > zero.at);
             client.unseen = long.map(|gap| gap.why.clone());
         }
-        history.was_read_too_early = history.roles.by_clients && history.is_read_too_early(ordered);
-        history.clients.retain(|client| client.plan.is_some() || !client.writes.is_empty());
-        history.any_site = history.sites_as_one().into_iter().collect();
-        history.replication = Replication::of(&history, ordered, &coverage, zero);
-        history
     }
 
     /// Returns whether the rows were read before a takeover, or in an outage that no takeover had ended yet.
@@ -166,49 +152,27 @@ pub(super) fn leaders(ordered: &[&Event]) -> Vec<(BootInstant, String)> {
     leaders
 }
 
-/// Returns the record with the writes and the gaps of this client in the place of those of `app`. Of several sessions, it keeps the one that
-/// waited longest. A client beside a node pauses while the node follows, and its writes have not gone on then.
-pub fn as_app(ordered: &[&Event], client: &ClientHistory) -> Vec<Event> {
-    let longest = client.waits().into_iter().max_by_key(|(_, wait)| wait.length());
-    let session = longest.map(|(session, _)| session);
-    let replaced = ordered.iter().filter_map(|&event| match &event.observation {
-        Observation::Write(_) if client.name != APP => None,
-        Observation::ClientRead(_)
-        | Observation::Log(_)
-        | Observation::Lsn(_)
-        | Observation::Replay(_)
-        | Observation::InGroup(_)
-        // The client's gaps are known already.
-        | Observation::Gap(_)
-        | Observation::SeenAgain(_)
-        | Observation::LostAgent(_)
-        | Observation::Checkpoint(_) => None,
-        Observation::ClientWrite(named) => {
-            let is_meant =
-                named.after.client == client.name && session.is_none_or(|it| it == named.after.session);
-            let after = is_meant.then(|| named.after.write.clone())?;
-            Some(Event {
-                observation: ClientWrite::observation(Change { before: None, after }),
-                ..event.clone()
-            })
-        }
-        _ => Some(event.clone()),
-    });
-    let silences = if client.is_beside() {
-        let joined: BTreeSet<_> = ordered.iter().filter_map(|event| follows_left_out(event)).collect();
-        let mut silences = Coverage::of(ordered).silences(&client.name, &client.writes);
-        silences.retain(|gap| gap.until.is_none_or(|until| !joined.contains(&until)));
-        silences
-    } else {
-        Vec::new()
-    };
-    let gaps = client.gaps.iter().chain(&silences).filter_map(|gap| {
-        let after = Gap { of: app().into(), cause: gap.cause, why: gap.why.clone(), until: gap.until };
-        let observation = Gap::observation(Change { before: None, after });
-        let (wall, boot_ns) = (ordered.first()?.wall, gap.since);
-        Some(Event { wall, boot_ns, node: None, source: Source::Client, observation, line: None })
-    });
-    replaced.chain(gaps).collect()
+fn kubernetes_gaps(coverage: &Coverage) -> Vec<Unseen> {
+    coverage
+        .all()
+        .iter()
+        .filter(|gap| matches!(gap.of, Watched::Pod(_) | Watched::Service))
+        .cloned()
+        .collect()
+}
+
+/// Returns the nodes that were peers just before a moment.
+fn peers_before(ordered: &[&Event], at: BootInstant) -> Vec<String> {
+    let view = View::after(ordered.iter().copied().take_while(|event| event.boot_ns < at));
+    view.roles.peers().into_iter().map(str::to_owned).collect()
+}
+
+/// Returns when cuts were ended by the run or by their leases. If a cut ends with a reset of its host, that is the cluster's own reaction.
+fn reverts(ordered: &[&Event]) -> Vec<BootInstant> {
+    cut_ends(ordered)
+        .filter(|(_, end)| ![Reverted::RESET, Reverted::POD_GONE].contains(&end.why.as_str()))
+        .map(|(at, _)| at)
+        .collect()
 }
 
 /// Returns the beginning and the end of each cut on each node.
@@ -237,59 +201,6 @@ fn fault(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
     let last_report = ordered.iter().rfind(|event| event.kind() == EventKind::Reverted).map(|it| it.boot_ns);
     let reverted = cut_ends(ordered).map(|(at, _)| at).max().filter(|_| last_report == put_back(ordered));
     Some((begin, reverted.or(checkpoint(ordered, Checkpoint::PutBack)).or(Some(ordered.last()?.boot_ns))?))
-}
-
-fn roles(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> RoleHistory {
-    let view = View::after(ordered.iter().copied());
-    let was_writable = |node: &&String| {
-        let inside = view.inside.get(*node).and_then(Option::as_ref);
-        inside.is_some_and(Inside::writable) && view.holder() != Some(node.as_str())
-    };
-    let first_writable = ordered.iter().filter_map(|event| writable_now(event)).find(|(_, is)| *is);
-    let holders: BTreeSet<_> = ordered
-        .iter()
-        .filter(|event| event.kind() == EventKind::Addresses)
-        .filter_map(|it| it.node.clone())
-        .collect();
-    let is_unseen = |machine: &String| {
-        coverage.gaps(&[Watched::Addresses(machine.clone())]).any(|gap| gap.is_long() && gap.end() > zero.at)
-    };
-    RoleHistory {
-        members: members(ordered).len(),
-        by_clients: view.kind.profile().is_probed_by_writes,
-        unseen: unseen(ordered, coverage, zero),
-        two_writable: two_primaries(ordered).unwrap_or_default(),
-        last_seen_writable: view
-            .unseen
-            .iter()
-            .find(was_writable)
-            .cloned()
-            .or_else(|| last_seen_writable(ordered, &view)),
-        writable_in_a_copy: first_writable
-            .filter(|_| on_standby_cluster(ordered))
-            .map(|(node, _)| node.to_owned()),
-        two_holders: two_holders(ordered),
-        two_labelled: MarkedTwice::of(ordered, PrimaryMark::Label),
-        two_endpoints: MarkedTwice::of(ordered, PrimaryMark::Service),
-        unseen_holders: holders.into_iter().filter(is_unseen).collect(),
-    }
-}
-
-/// Returns a node that does not lead, and that acknowledged writes when netsplit last knew its role.
-fn last_seen_writable(ordered: &[&Event], view: &View) -> Option<String> {
-    let was_writable = |node: &String| {
-        let mut states = ordered
-            .iter()
-            .rev()
-            .filter(|event| event.node.as_ref() == Some(node))
-            .filter_map(|event| event.after());
-        states.find(|state| !matches!(state, Writable::Unknown(_))) == Some(&Writable::Yes)
-    };
-    let unknown = view.accepts.iter().filter(|(_, state)| matches!(state, Writable::Unknown(_)));
-    unknown
-        .map(|(node, _)| node)
-        .find(|node| view.holder() != Some(node.as_str()) && was_writable(node))
-        .cloned()
 }
 
 fn system<'e>(ordered: &[&'e Event]) -> Option<&'e SystemFacts> {
@@ -367,56 +278,4 @@ pub(super) fn members(ordered: &[&Event]) -> BTreeSet<String> {
         }
     }
     members
-}
-
-/// Returns the members of which it is not known since the zero whether they were writable beside another node, each with the reason. If
-/// nothing was done to the cluster, it is enough that they were watched at some time.
-pub fn unseen(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Vec<String> {
-    let by_clients = system(ordered).filter(|system| system.kind.profile().is_probed_by_writes);
-    if let Some(why) = by_clients.and_then(SystemFacts::why_not_seen_writable) {
-        return vec![why.to_owned()];
-    }
-    let members = members(ordered);
-    if members.is_empty() {
-        return vec!["the record does not name the cluster's members".to_owned()];
-    }
-    // Without a fault, the zero can be a moment at which not every node was seen yet.
-    let baseline = checkpoint(ordered, Checkpoint::Baseline).filter(|_| zero.from == ZeroFrom::Start);
-    let from = zero.at.max(baseline.unwrap_or_default());
-    let hidden = hiding_two_writable(ordered, coverage, members.iter().map(String::as_str), from);
-    let too_late = by_clients.and_then(|_| leads_after_the_clients(ordered));
-    let may_have_faults = zero.from != ZeroFrom::Start || recording(ordered).is_some();
-    let mut by_gap = BTreeMap::<&str, Vec<String>>::new();
-    let why = |member: &String| {
-        if too_late == Some(member) {
-            return Some(format!("{member} began to lead beside another node when the clients had ended"));
-        }
-        let mut here = ordered.iter().filter(|event| event.node.as_ref() == Some(member));
-        let first = here.find(|event| matches!(event.kind(), EventKind::Inside | EventKind::Writable));
-        let is_late = first.is_some_and(|first| may_have_faults && first.boot_ns > zero.at);
-        Some(match (first, by_clients) {
-            (None, None) => format!("{member} is not watched from inside"),
-            (None, Some(_)) => format!("no client wrote beside {member}"),
-            (_, None) if is_late => format!("{member} was watched from inside too late"),
-            (_, Some(_)) if is_late => format!("the client beside {member} began too late"),
-            _ => {
-                let (_, gap) = hidden.iter().find(|(node, _)| node == member)?;
-                by_gap.entry(&gap.why).or_default().push(member.clone());
-                return None;
-            }
-        })
-    };
-    let is_peer = |node: &&String| {
-        ordered.iter().any(|it| it.node.as_ref() == Some(node) && it.after() == Some(&NodeRole::Peer))
-    };
-    let peers: Vec<_> = members.iter().filter(is_peer).collect();
-    let has_ended = zero.from != ZeroFrom::Start || checkpoint(ordered, Checkpoint::End).is_some();
-    let of_peers = (peers.len() > 1 && has_ended).then(|| uncompared(ordered, &peers)).flatten();
-    let mut reasons: Vec<_> = members.iter().filter_map(why).collect();
-    for (why, nodes) in by_gap {
-        let verb = if nodes.len() == 1 { "was" } else { "were" };
-        reasons.push(format!("{} {verb} not watched all the time: {why}", in_a_row(nodes, "and")));
-    }
-    reasons.extend(of_peers);
-    reasons
 }

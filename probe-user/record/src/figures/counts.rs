@@ -5,7 +5,7 @@
 use super::{
     ClientResult, Figure,
     basis::{Basis, CountBasis, Surplus, SurplusBasis},
-    client::is_on_a_route,
+    waits::is_on_a_route,
 };
 use crate::{ClientHistory, History, Outage, Unseen, Zero, milliseconds, writes::whole_waits};
 use netsplit_model::{
@@ -18,27 +18,59 @@ use netsplit_model::{
 /// Returns the number of outages and their sum, each of the worst client that counts. Each is there if it has a limit, or if a client had
 /// several outages.
 pub(super) fn outages(run: Option<(&History, Zero)>, rto: &Figure, accept: &Accept) -> [Option<Figure>; 2] {
-    let limits = [Limit::OUTAGES, Limit::TOTAL_OUTAGE].map(|limit| limit.in_force(accept));
-    let Some((history, zero)) = run.filter(|_| rto.value.is_some()) else {
-        return limits.map(|limit| {
-            limit.map(|_| Figure::unmeasured(Basis::Quoted { why: &rto.rests_on }).judge(limit))
-        });
+    let (count_limit, sum_limit) = (Limit::OUTAGES.in_force(accept), Limit::TOTAL_OUTAGE.in_force(accept));
+    let worst = match run {
+        Some((history, zero)) if rto.value.is_some() => WorstSession::of(history, zero),
+        _ => return [unknown_like_rto(rto, count_limit), unknown_like_rto(rto, sum_limit)],
     };
-    let counted = history.behind_the_rto().filter(|it| is_on_a_route(it));
-    let each = counted
-        .clone()
-        .flat_map(|it| [Session::Kept, Session::New].map(|session| stops(it, session, history.start(zero))));
-    let (count, sum) =
-        each.fold((0, 0.0_f64), |(count, sum), own| (count.max(own.len()), sum.max(own.iter().sum())));
     // The RTO and the ground `coverage` have the reasons.
-    let unseen = counted.clone().any(|it| it.unseen.is_some()).then_some(CountBasis::ClientUnseen);
-    let open = unseen.or(rto.at_least.then_some(CountBasis::RtoIsBound));
-    let figure = |value, open: Option<CountBasis>, limit: Option<f64>| {
-        let exact = || Figure::exactly(value, CountBasis::AllStops);
-        (count > 1 || limit.is_some())
-            .then(|| open.map_or_else(exact, |why| Figure::at_least(value, why)).judge(limit))
-    };
-    [figure(count as f64, unseen, limits[0]), figure(milliseconds(sum), open, limits[1])]
+    let count_doubt = worst.is_client_unseen.then_some(CountBasis::ClientUnseen);
+    let sum_doubt = count_doubt.or(rto.at_least.then_some(CountBasis::RtoIsBound));
+    [
+        worst.figure(worst.count as f64, count_doubt, count_limit),
+        worst.figure(milliseconds(worst.seconds), sum_doubt, sum_limit),
+    ]
+}
+
+/// Returns a figure that is unknown for the same reason as the RTO, if it has a limit.
+fn unknown_like_rto(rto: &Figure, limit: Option<f64>) -> Option<Figure> {
+    Some(Figure::unmeasured(Basis::Quoted { why: &rto.rests_on }).judge(Some(limit?)))
+}
+
+/// The most outages that one session of a client that counts had, and their largest sum. The two can be of different sessions.
+#[derive(Default)]
+struct WorstSession {
+    count: usize,
+    seconds: f64,
+    /// Whether netsplit did not see one of these clients all the time.
+    is_client_unseen: bool,
+}
+
+impl WorstSession {
+    fn of(history: &History, zero: Zero) -> Self {
+        let mut worst = Self::default();
+        for client in history.behind_the_rto().filter(|client| is_on_a_route(client)) {
+            worst.is_client_unseen |= client.unseen.is_some();
+            for session in [Session::Kept, Session::New] {
+                let lengths = stops(client, session, history.start(zero));
+                worst.count = worst.count.max(lengths.len());
+                worst.seconds = worst.seconds.max(lengths.iter().sum());
+            }
+        }
+        worst
+    }
+
+    /// Makes a figure, which a `doubt` turns into a lower bound. Without a limit, only several outages are worth a figure.
+    fn figure(&self, value: f64, doubt: Option<CountBasis>, limit: Option<f64>) -> Option<Figure> {
+        if self.count <= 1 && limit.is_none() {
+            return None;
+        }
+        let figure = match doubt {
+            Some(why) => Figure::at_least(value, why),
+            None => Figure::exactly(value, CountBasis::AllStops),
+        };
+        Some(figure.judge(limit))
+    }
 }
 
 /// Returns the seconds that were seen of each outage of a session. A gap does not make two outages of one.

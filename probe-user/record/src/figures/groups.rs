@@ -1,60 +1,99 @@
 //! The figures of a run with several groups: the worst outage and split brain, and the sum of the losses.
 
-use super::{ClientResult, Figure, Figures, basis::Basis, longest_wait};
+use std::time::Duration;
+
+use super::{ClientResult, Figure, FigureKind, Figures, PlaceResult, basis::Basis, longest_wait};
 use crate::{ClientHistory, History, Zero};
 use netsplit_model::{accept::Accept, system::Word};
 
 impl Figures {
     /// Returns the figures and the clients of all groups together. A client of another group than the first is called `CLIENT:GROUP`.
     pub fn of_groups(groups: &[(Word, &History)], zero: Zero, accept: &Accept) -> (Self, Vec<ClientResult>) {
-        let (mut whole, mut clients, mut each) = (History::default(), Vec::new(), Vec::new());
-        for (place, &(group, history)) in groups.iter().enumerate() {
+        let (mut whole, mut each) = (AllGroups::default(), Vec::new());
+        for (index, &(group, history)) in groups.iter().enumerate() {
             let results = ClientResult::all(history, zero, accept);
             each.push((group, Self::of(Some((history, zero)), &results, accept)));
-            if place == 0 {
-                whole = History { clients: Vec::new(), ..history.clone() };
+            if index == 0 {
+                whole = AllGroups::of_first(history, results);
             } else {
-                whole.add_doubts_of(history);
-                whole.readers.extend(history.readers.iter().cloned());
-                let named = |client: &ClientHistory| ClientHistory {
-                    name: format!("{}:{group}", client.name),
-                    ..client.clone()
-                };
-                whole.any_site.extend(history.any_site.iter().map(named));
-            }
-            let own = history.clients.iter().cloned().zip(results);
-            // Most nodes have no data of most groups.
-            for (mut client, mut result) in own.filter(|(it, _)| !it.is_beside() || !it.writes.is_empty()) {
-                if place > 0 {
-                    client.name = format!("{}:{group}", client.name);
-                    result.name.clone_from(&client.name);
-                }
-                whole.clients.push(client);
-                clients.push(result);
+                whole.add(group, history, results);
             }
         }
-        let length = |history: &History| longest_wait(history, zero).map(|(.., wait)| wait.length());
-        if let Some((_, worst)) = groups.iter().max_by_key(|(_, history)| length(history)) {
-            whole.interventions.clone_from(&worst.interventions);
+        if let Some((_, worst)) = groups.iter().max_by_key(|(_, history)| length_of_rto(history, zero)) {
+            whole.history.interventions.clone_from(&worst.interventions);
         }
-        let mut all = Self::of(Some((&whole, zero)), &clients, accept);
-        let split = each.iter().map(|(group, own)| (*group, &own.split_brain)).collect::<Vec<_>>();
-        all.split_brain = joined(&split, f64::max).unwrap_or(all.split_brain);
-        let diverged =
-            each.iter().filter_map(|(group, own)| Some((*group, own.diverged.as_ref()?))).collect::<Vec<_>>();
-        all.diverged = joined(&diverged, |one, other| one + other);
-        let stranded =
-            each.iter().filter_map(|(group, own)| Some((*group, own.stranded.as_ref()?))).collect::<Vec<_>>();
-        all.stranded = joined(&stranded, f64::max);
-        all.places.clear();
-        for place in each.iter().flat_map(|(_, own)| &own.places) {
-            match all.places.iter_mut().find(|known| known.name == place.name) {
-                Some(known) => known.add(place),
-                None => all.places.push(place.clone()),
-            }
-        }
-        (all, clients)
+        let mut all = Self::of(Some((&whole.history, zero)), &whole.results, accept);
+        all.split_brain =
+            joined(&of_kind(&each, FigureKind::SplitBrain), f64::max).unwrap_or(all.split_brain);
+        all.diverged = joined(&of_kind(&each, FigureKind::Diverged), |sum, writes| sum + writes);
+        all.stranded = joined(&of_kind(&each, FigureKind::Stranded), f64::max);
+        all.places = worst_of_each_place(&each);
+        (all, whole.results)
     }
+}
+
+/// The clients of all groups, as if they were those of a run with one group.
+#[derive(Default)]
+struct AllGroups {
+    history: History,
+    /// The result of each client of `history`, in the same order.
+    results: Vec<ClientResult>,
+}
+
+impl AllGroups {
+    fn of_first(history: &History, results: Vec<ClientResult>) -> Self {
+        let (clients, results) = with_data(history, results).unzip();
+        Self { history: History { clients, ..history.clone() }, results }
+    }
+
+    /// Adds a further group. Its clients are called `CLIENT:GROUP`.
+    fn add(&mut self, group: Word, history: &History, results: Vec<ClientResult>) {
+        self.history.add_doubts_of(history);
+        self.history.readers.extend(history.readers.iter().cloned());
+        for sites in &history.any_site {
+            self.history.any_site.push(named_by_group(sites.clone(), group));
+        }
+        for (client, result) in with_data(history, results) {
+            let client = named_by_group(client, group);
+            self.results.push(ClientResult { name: client.name.clone(), ..result });
+            self.history.clients.push(client);
+        }
+    }
+}
+
+/// Returns each client with its result, except the clients beside a node that never wrote. Most nodes have no data of most groups.
+fn with_data(
+    history: &History,
+    results: Vec<ClientResult>,
+) -> impl Iterator<Item = (ClientHistory, ClientResult)> {
+    let clients = history.clients.iter().cloned().zip(results);
+    clients.filter(|(client, _)| !client.is_beside() || !client.writes.is_empty())
+}
+
+fn named_by_group(client: ClientHistory, group: Word) -> ClientHistory {
+    ClientHistory { name: format!("{}:{group}", client.name), ..client }
+}
+
+fn length_of_rto(history: &History, zero: Zero) -> Option<Duration> {
+    let (_, _, wait) = longest_wait(history, zero)?;
+    Some(wait.length())
+}
+
+/// Returns one kind of figure of each group that has it.
+fn of_kind(each: &[(Word, Figures)], kind: FigureKind) -> Vec<(Word, &Figure)> {
+    each.iter().filter_map(|(group, figures)| Some((*group, kind.get(figures)?))).collect()
+}
+
+/// Returns each place once, with the worst that it met in any group.
+fn worst_of_each_place(each: &[(Word, Figures)]) -> Vec<PlaceResult> {
+    let mut places: Vec<PlaceResult> = Vec::new();
+    for place in each.iter().flat_map(|(_, figures)| &figures.places) {
+        match places.iter_mut().find(|known| known.name == place.name) {
+            Some(known) => known.add(place),
+            None => places.push(place.clone()),
+        }
+    }
+    places
 }
 
 impl History {

@@ -13,6 +13,7 @@ mod counts;
 mod decode;
 mod figure;
 mod groups;
+mod hidden;
 mod losses;
 mod rto;
 mod speed;
@@ -23,16 +24,19 @@ mod stranded;
 mod table;
 #[cfg(test)]
 mod tests;
+mod waits;
 mod words;
 
 pub use application::{ApplicationResult, EarlyExit};
-pub use client::{ClientResult, CutOff, at_most, longest_wait};
+pub use client::{ClientResult, CutOff};
 pub use figure::{Accepted, Figure};
+pub use hidden::at_most;
 pub use speed::{Speed, Speeds};
 pub use stale::stale_reads;
 pub use standbys::WritesAtRisk;
 pub use stranded::PlaceResult;
 pub use table::{FigureKind, FigureRow, FigureUnit, Severity};
+pub use waits::longest_wait;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 use super::{
     Accepted, Figure,
     basis::{Basis, OutageBasis},
-    client,
+    waits::{self, Longest},
 };
 use crate::{ClientHistory, History, OutageEnd, Zero};
 use netsplit_model::clients::APP;
@@ -16,50 +16,95 @@ pub(super) struct Rto {
 
 /// Returns the longest outage of the clients that count, and judges it.
 pub(super) fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Rto {
-    let counted = history.behind_the_rto();
-    let outages: Vec<_> =
-        counted.filter_map(|it| Some((&it.name, client::outage(it, history, zero)?))).collect();
-    let at_most = outages.iter().try_fold(0.0, |most: f64, (_, longest)| Some(most.max(longest.at_most?)));
-    // One client's gap leaves the figure exact if it cannot hide more than another client has waited.
-    let seen = outages.iter().filter_map(|(_, longest)| longest.figure.value).fold(0.0, f64::max);
-    let stopped = outages.iter().rev().map(|(_, longest)| longest).filter(|longest| longest.end.is_some());
-    let deciding = stopped.max_by_key(|longest| {
-        let is_cut_short =
-            longest.at_most.is_none() && longest.end.as_ref().is_some_and(OutageEnd::needed_help);
-        (is_cut_short, longest.figure.value == Some(seen))
-    });
-    let end = deciding.and_then(|longest| longest.end.clone());
-    let settled = |client::Longest { figure, at_most, .. }| {
-        let is_shorter = figure.value < Some(seen) && at_most.is_some_and(|most| most <= seen);
-        Figure { at_least: figure.at_least && !is_shorter, ..figure }
-    };
-    let figures: Vec<_> = outages.into_iter().map(|(name, longest)| (name, settled(longest))).collect();
-    let figure = longest_of(&figures, history).judge(limit);
-    let figure = match (at_most.zip(limit), figure.accepted) {
-        (Some((most, limit)), Accepted::Unknown) if figure.value.is_some() && most <= limit => {
-            Figure { accepted: Accepted::Yes, ..figure }
-        }
-        (Some((most, limit)), Accepted::Yes) if most > limit => {
-            let rests_on = OutageBasis::ShortGap { at_most_s: most }.to_string();
-            Figure { at_least: true, rests_on, accepted: Accepted::Unknown, ..figure }
-        }
-        (None, Accepted::Unknown)
-            if let Some(limit) = limit
-                && outlasts_steps(history) =>
-        {
-            let basis = OutageBasis::StepsEndedBeforeLimit { figure: &figure, limit_s: limit };
-            Figure { rests_on: basis.to_string(), ..figure }
-        }
-        (None, Accepted::Unknown)
-            if let Some(limit) = limit
-                && end.as_ref().is_some_and(|end| end.includes(&OutageEnd::Revert)) =>
-        {
-            let basis = OutageBasis::RevertedBeforeLimit { figure: &figure, limit_s: limit };
-            Figure { rests_on: basis.to_string(), ..figure }
-        }
-        _ => figure,
+    let outages = Outages::of(history, zero);
+    let end = outages.deciding_end();
+    let figure = longest_of(&outages.figures(), history).judge(limit);
+    let figure = match (limit, outages.at_most()) {
+        (None, _) => figure,
+        (Some(limit), Some(at_most)) => judge_by_upper_bound(figure, at_most, limit),
+        (Some(limit), None) => with_advice(figure, limit, end.as_ref(), history),
     };
     Rto { figure, end }
+}
+
+/// The longest wait of each client that counts.
+struct Outages<'h> {
+    by_client: Vec<(&'h String, Longest)>,
+    /// The longest of them, as far as it was seen, in seconds.
+    seen: f64,
+}
+
+impl<'h> Outages<'h> {
+    fn of(history: &'h History, zero: Zero) -> Self {
+        let mut by_client = Vec::new();
+        for client in history.behind_the_rto() {
+            if let Some(longest) = waits::outage(client, history, zero) {
+                by_client.push((&client.name, longest));
+            }
+        }
+        let seen = by_client.iter().filter_map(|(_, longest)| longest.figure.value).fold(0.0, f64::max);
+        Self { by_client, seen }
+    }
+
+    /// Returns the longest that any of them can have been, in seconds. Returns `None` if one has no such bound.
+    fn at_most(&self) -> Option<f64> {
+        self.by_client.iter().try_fold(0.0, |most: f64, (_, longest)| Some(most.max(longest.at_most?)))
+    }
+
+    /// Returns the end that the run reports. An outage that netsplit cut short comes first, then the longest one, then the first client's.
+    fn deciding_end(&self) -> Option<OutageEnd> {
+        let stopped = self.by_client.iter().filter(|(_, longest)| longest.end.is_some());
+        let (_, deciding) = stopped.rev().max_by_key(|(_, longest)| {
+            let is_cut_short =
+                longest.at_most.is_none() && longest.end.as_ref().is_some_and(OutageEnd::needed_help);
+            let is_longest = longest.figure.value == Some(self.seen);
+            (is_cut_short, is_longest)
+        })?;
+        deciding.end.clone()
+    }
+
+    /// Returns the figure of each client. One client's gap leaves its figure exact if it cannot hide more than another client has waited.
+    fn figures(&self) -> Vec<(&'h String, Figure)> {
+        let mut figures = Vec::new();
+        for (name, longest) in &self.by_client {
+            let mut figure = longest.figure.clone();
+            if figure.value < Some(self.seen) && longest.at_most.is_some_and(|most| most <= self.seen) {
+                figure.at_least = false;
+            }
+            figures.push((*name, figure));
+        }
+        figures
+    }
+}
+
+/// Judges a figure again, by the longest outage that gaps can hide. An outage of 10 s next to a gap of 3 s passes a limit of 15 s, but is
+/// unknown with one of 12 s.
+fn judge_by_upper_bound(figure: Figure, at_most: f64, limit: f64) -> Figure {
+    match figure.accepted {
+        Accepted::Unknown if figure.value.is_some() && at_most <= limit => {
+            Figure { accepted: Accepted::Yes, ..figure }
+        }
+        Accepted::Yes if at_most > limit => {
+            let rests_on = OutageBasis::ShortGap { at_most_s: at_most }.to_string();
+            Figure { at_least: true, rests_on, accepted: Accepted::Unknown, ..figure }
+        }
+        _ => figure,
+    }
+}
+
+/// Adds advice to a figure that is undecided because the steps or a revert ended the fault before the outage had reached the limit.
+fn with_advice(figure: Figure, limit_s: f64, end: Option<&OutageEnd>, history: &History) -> Figure {
+    if figure.accepted != Accepted::Unknown {
+        return figure;
+    }
+    let basis = if outlasts_steps(history) {
+        OutageBasis::StepsEndedBeforeLimit { figure: &figure, limit_s }
+    } else if end.is_some_and(|end| end.includes(&OutageEnd::Revert)) {
+        OutageBasis::RevertedBeforeLimit { figure: &figure, limit_s }
+    } else {
+        return figure;
+    };
+    Figure { rests_on: basis.to_string(), ..figure }
 }
 
 /// Returns whether a client that counts could not write when the clean-up began.

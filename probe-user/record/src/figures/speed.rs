@@ -126,35 +126,73 @@ fn is_slower(client: &ClientHistory, fault: Span, [before, under]: [Speed; 2]) -
 /// Returns the 99th percentile under the fault of the slowest client that counts, and judges it. Returns `None` if it has no limit, and no such
 /// client was clearly slower than before.
 pub(super) fn latency(history: Option<&History>, limit: Option<f64>) -> Option<Figure> {
-    let unknown = |why: LatencyBasis<'_>| limit.map(|_| Figure::unmeasured(why).judge(limit));
-    let Some((history, fault)) = history.and_then(|history| Some((history, history.fault?))) else {
-        return unknown(LatencyBasis::NoFault);
+    let measured = match history {
+        Some(history) => measure_latency(history, limit.is_some()),
+        None => Err(LatencyBasis::NoFault),
     };
-    let writers = history.counted().filter(|it| !it.writes.is_empty());
-    let mut all: Vec<_> = writers.map(|client| (client, Speeds::of(client, history))).collect();
-    let mut gaps = all.iter().flat_map(|(client, _)| &client.gaps);
-    if let Some(gap) = gaps.find(|gap| limit.is_some() && gap.is_long() && gap.overlaps(fault.0, fault.1)) {
-        return unknown(LatencyBasis::ClientUnseen { gap });
+    match measured {
+        Ok(figure) => Some(figure.judge(limit)),
+        Err(why) if limit.is_some() => Some(Figure::unmeasured(why).judge(limit)),
+        Err(_) => None,
     }
-    all.retain(|(client, speeds)| {
-        let both = speeds.before.zip(speeds.under);
-        limit.is_some() || both.is_some_and(|(before, under)| is_slower(client, fault, [before, under]))
-    });
-    let known: Option<Vec<_>> =
-        all.iter().rev().map(|(client, it)| Some((it.under?.p99_ms?, client, it.before))).collect();
-    let Some((p99_ms, client, before)) = known.into_iter().flatten().max_by_key(|(p99_ms, ..)| *p99_ms)
-    else {
-        return unknown(LatencyBasis::NoAcknowledgement);
-    };
-    let (_, of_first) = all.first()?;
-    let then = client.writes.iter().filter(|write| fault.0 < write.end && write.begin < fault.1);
+}
+
+/// Returns the latency, or why it is unknown. With a limit, all clients that count are compared. Without one, only those are that became
+/// clearly slower.
+fn measure_latency(history: &History, has_limit: bool) -> Result<Figure, LatencyBasis<'_>> {
+    let fault @ (begin, end) = history.fault.ok_or(LatencyBasis::NoFault)?;
+    let mut writers = Vec::new();
+    for client in history.counted().filter(|client| !client.writes.is_empty()) {
+        if has_limit
+            && let Some(gap) = client.gaps.iter().find(|gap| gap.is_long() && gap.overlaps(begin, end))
+        {
+            return Err(LatencyBasis::ClientUnseen { gap });
+        }
+        let writer = Writer { client, speeds: Speeds::of(client, history) };
+        if has_limit || writer.became_slower(fault) {
+            writers.push(writer);
+        }
+    }
+    let (writer, p99_ms) = slowest_under_the_fault(&writers).ok_or(LatencyBasis::NoAcknowledgement)?;
     let slowest = SlowestClient {
-        name: &client.name,
+        name: &writer.client.name,
         by_commands: history.roles.by_clients,
-        p99_before_ms: before.and_then(|before| before.p99_ms),
-        of_first,
-        unacknowledged: then.filter(|write| write.outcome != WriteOutcome::Acknowledged).count(),
+        p99_before_ms: writer.speeds.before.and_then(|before| before.p99_ms),
+        of_first: &writers[0].speeds,
+        unacknowledged: writer.unacknowledged_in(fault),
     };
     let seconds = milliseconds(Duration::from_millis(p99_ms).as_secs_f64());
-    Some(Figure::exactly(seconds, LatencyBasis::Measured { slowest }).judge(limit))
+    Ok(Figure::exactly(seconds, LatencyBasis::Measured { slowest }))
+}
+
+/// A client that wrote, and how fast it was.
+struct Writer<'h> {
+    client: &'h ClientHistory,
+    speeds: Speeds,
+}
+
+impl Writer<'_> {
+    fn became_slower(&self, fault: Span) -> bool {
+        let (Some(before), Some(under)) = (self.speeds.before, self.speeds.under) else { return false };
+        is_slower(self.client, fault, [before, under])
+    }
+
+    /// Counts the writes in a time that had no acknowledgement.
+    fn unacknowledged_in(&self, (begin, end): Span) -> usize {
+        let writes = self.client.writes.iter().filter(|write| begin < write.end && write.begin < end);
+        writes.filter(|write| write.outcome != WriteOutcome::Acknowledged).count()
+    }
+}
+
+/// Returns the first writer with the highest 99th percentile under the fault, and that percentile in milliseconds. Returns `None` if any
+/// writer has no such percentile.
+fn slowest_under_the_fault<'w, 'h>(writers: &'w [Writer<'h>]) -> Option<(&'w Writer<'h>, u64)> {
+    let mut slowest = None;
+    for writer in writers {
+        let p99_ms = writer.speeds.under?.p99_ms?;
+        if slowest.is_none_or(|(_, highest_ms)| p99_ms > highest_ms) {
+            slowest = Some((writer, p99_ms));
+        }
+    }
+    slowest
 }

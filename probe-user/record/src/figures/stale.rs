@@ -17,6 +17,13 @@ struct Due<'h> {
 }
 
 impl<'h> Due<'h> {
+    /// Takes the acknowledged writes of a session, without those that are known to be lost.
+    fn of(client: &'h ClientHistory, session: Session, kept: Option<&Rows>) -> Self {
+        let acknowledged = client.acknowledged().filter(|write| write.session == session);
+        let writes = acknowledged.filter(|write| kept.is_none_or(|kept| kept.has(&client.name, write.id)));
+        Self { client: &client.name, writes: writes.collect() }
+    }
+
     fn ranges<'r>(&self, rows: &'r Rows) -> &'r [[u64; 2]] {
         rows.0.get(self.client).map_or(&[], Vec::as_slice)
     }
@@ -47,33 +54,63 @@ pub fn stale_reads<'h>(client: &'h ClientHistory, history: &History) -> Vec<(&'h
     if client.reads.is_empty() {
         return Vec::new();
     }
-    let kept = history.kept_for(client);
-    let writers = history.clients.iter().filter(|writer| writer.store == client.store);
-    let sessions = writers.flat_map(|writer| {
-        [Session::Kept, Session::New].map(|session| {
-            let is_due =
-                |it: &&Write| it.session == session && kept.is_none_or(|kept| kept.has(&writer.name, it.id));
-            Due { client: &writer.name, writes: writer.acknowledged().filter(is_due).collect() }
-        })
-    });
-    let sessions: Vec<_> = sessions.collect();
-    // A read may have only the newest rows. It must have each write that began after one of them had ended.
-    let mut horizons = BTreeMap::new();
-    let mut age = |read: &'h Read| {
-        let seen = sessions.iter().flat_map(|due| due.among(&read.rows));
-        let own = match kept {
-            _ if read.rows.0.is_empty() => Some(BootInstant::default()),
-            Some(_) => seen.filter_map(|writes| Some(writes.first()?.end)).min(),
-            // An older write that it lacks may be lost.
-            None => seen.filter_map(|writes| Some(writes.last()?.begin)).max(),
-        };
+    let store = DueInStore::of(client, history);
+    let mut last_horizon_by_node = BTreeMap::new();
+    let mut ages = Vec::new();
+    for read in &client.reads {
         // The newest rows of a deposed primary can all be lost. It still lacks what it has lacked before.
-        let horizon = own.or(horizons.get(&read.node).copied()).or_else(|| first_end(&read.rows, history))?;
-        horizons.insert(&read.node, horizon);
-        let missing = sessions.iter().filter_map(|due| due.first_missing(&read.rows, horizon));
-        missing.map(|write| read.begin.since(write.end)).max()
-    };
-    client.reads.iter().map(|read| (read, age(read).unwrap_or_default())).collect()
+        let last_horizon = last_horizon_by_node.get(&read.node).copied();
+        let horizon = store.horizon(&read.rows).or(last_horizon).or_else(|| first_end(&read.rows, history));
+        let mut age = Duration::ZERO;
+        if let Some(horizon) = horizon {
+            last_horizon_by_node.insert(&read.node, horizon);
+            age = store.age(read, horizon);
+        }
+        ages.push((read, age));
+    }
+    ages
+}
+
+/// The writes of all sessions that a read of one store has to show.
+struct DueInStore<'h> {
+    sessions: Vec<Due<'h>>,
+    /// Whether netsplit read the store after the run. If it did not, some of these writes may be lost.
+    was_read_back: bool,
+}
+
+impl<'h> DueInStore<'h> {
+    fn of(reader: &ClientHistory, history: &'h History) -> Self {
+        let kept = history.kept_for(reader);
+        let mut sessions = Vec::new();
+        for writer in history.clients.iter().filter(|writer| writer.store == reader.store) {
+            sessions.push(Due::of(writer, Session::Kept, kept));
+            sessions.push(Due::of(writer, Session::New, kept));
+        }
+        Self { sessions, was_read_back: kept.is_some() }
+    }
+
+    /// Returns the horizon of a read with these rows: it must have each write that began after that moment. Returns `None` if it has rows,
+    /// but none of the due writes.
+    ///
+    /// A read may have only the newest rows. It must have each write that began after one of them had ended.
+    fn horizon(&self, rows: &Rows) -> Option<BootInstant> {
+        if rows.0.is_empty() {
+            return Some(BootInstant::default());
+        }
+        let seen = self.sessions.iter().flat_map(|due| due.among(rows));
+        if self.was_read_back {
+            seen.filter_map(|writes| Some(writes.first()?.end)).min()
+        } else {
+            // An older write that it lacks may be lost.
+            seen.filter_map(|writes| Some(writes.last()?.begin)).max()
+        }
+    }
+
+    /// Returns the time to the beginning of the read from the first write after the horizon that it lacks. That is zero if it lacks none.
+    fn age(&self, read: &Read, horizon: BootInstant) -> Duration {
+        let missing = self.sessions.iter().filter_map(|due| due.first_missing(&read.rows, horizon));
+        missing.map(|write| read.begin.since(write.end)).max().unwrap_or_default()
+    }
 }
 
 /// Returns when the first of these rows was written, whatever became of it.

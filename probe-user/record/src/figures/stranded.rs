@@ -5,8 +5,8 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Figure, basis::PlaceBasis, client::outage};
-use crate::{ClientHistory, History, Outage, Place, WRITE_PAUSE, Zero, milliseconds, spans::Spans};
+use super::{Figure, basis::PlaceBasis, waits::outage};
+use crate::{ClientHistory, History, Layout, Outage, Place, WRITE_PAUSE, Zero, milliseconds, spans::Spans};
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
     document::in_a_row,
@@ -45,48 +45,22 @@ pub(super) fn stranded(
     limit: Option<f64>,
 ) -> (Option<Figure>, Vec<PlaceResult>) {
     let places = run.map(|(history, _)| history.places()).unwrap_or_default();
-    let Some((history, zero)) = run.filter(|_| places.len() > 1) else {
-        return (limit.map(|_| Figure::unmeasured(PlaceBasis::OnePlace).judge(limit)), Vec::new());
-    };
-    let excused: Vec<_> = places.iter().map(|place| excused(place, history)).collect();
-    // A place behind the cut can go on writing to an old leader. That strands nobody.
-    let writing: Vec<_> =
-        places.iter().zip(&excused).map(|(place, own)| writing(place, history).without(own)).collect();
-    let (mut results, mut open) = (Vec::new(), None);
-    for (index, (place, excused)) in places.iter().zip(&excused).enumerate() {
-        let others = writing.iter().enumerate().filter(|(other, _)| *other != index);
-        let others: Spans = others.flat_map(|(_, spans)| spans.iter()).collect();
-        let (mut stranded, mut cut_off) = (Duration::ZERO, Duration::ZERO);
-        for (client, wait) in stops(place) {
-            let alone = others.within(wait.begin.max(history.start(zero)), wait.seen_until);
-            let harm = alone.without(excused).length();
-            let usual = usual_delay(client, wait, history) + common_pause(&places, index, wait);
-            if harm > usual {
-                stranded = stranded.max(harm);
-                open = open.or_else(|| why_open(wait, history));
-            } else if alone.length() > usual {
-                cut_off = cut_off.max(alone.length());
-            }
-            // The run ended before the place was back, even if it still had time for that.
-            if wait.end.is_none() && !alone.length().is_zero() {
-                open.get_or_insert(PlaceBasis::Unfinished);
-            }
+    let (history, zero) = match run {
+        Some(run) if places.len() > 1 => run,
+        _ if limit.is_some() => {
+            return (Some(Figure::unmeasured(PlaceBasis::OnePlace).judge(limit)), Vec::new());
         }
-        let outages: Vec<_> =
-            place.clients.iter().filter_map(|it| Some(outage(it, history, zero)?.figure)).collect();
-        results.push(PlaceResult {
-            name: place.name.clone(),
-            is_site: place.is_site,
-            outage: outages.iter().filter_map(|figure| figure.value).reduce(f64::max),
-            outage_at_least: outages.iter().any(|figure| figure.at_least),
-            stranded: milliseconds(stranded.as_secs_f64()),
-            cut_off: milliseconds(cut_off.as_secs_f64()),
-        });
+        _ => return (None, Vec::new()),
+    };
+    let timelines: Vec<_> = places.iter().map(|place| Timeline::of(place, history)).collect();
+    let (mut results, mut why_longer) = (Vec::new(), None);
+    for timeline in &timelines {
+        let stranding = timeline.stranding(&timelines, history, zero);
+        why_longer = why_longer.or(stranding.why_longer);
+        results.push(PlaceResult::of(timeline.place, &stranding, history, zero));
     }
     let longest = results.iter().map(|place| place.stranded).fold(0.0, f64::max);
-    let unseen =
-        places.iter().flat_map(|place| &place.clients).find_map(|client| unseen(client, history, zero));
-    let figure = match (unseen.or_else(|| peer_without_writes(history)), open) {
+    let figure = match (why_unseen(&places, history, zero), why_longer) {
         (Some(why), _) if longest == 0.0 => Figure::unmeasured(why),
         (Some(why), _) | (None, Some(why)) => Figure::at_least(longest, why),
         (None, None) => Figure::exactly(longest, PlaceBasis::ClientInEach { places: places.len() }),
@@ -94,7 +68,72 @@ pub(super) fn stranded(
     (Some(figure.judge(limit)), results)
 }
 
+/// When one place wrote, and when the fault itself kept it from writing.
+struct Timeline<'h> {
+    place: &'h Place<'h>,
+    /// The times in which it could not write because of the fault itself.
+    excused: Spans,
+    /// The times in which it wrote, without the excused ones. A place behind the cut can go on writing to an old leader. That strands nobody.
+    writing: Spans,
+}
+
+/// The longest times in which one place could not write while another could.
+#[derive(Default)]
+struct Stranding {
+    /// The longest one that the fault does not excuse.
+    stranded: Duration,
+    /// The longest one that the fault excuses.
+    cut_off: Duration,
+    /// The first reason why the place may have been stranded for longer.
+    why_longer: Option<PlaceBasis<'static>>,
+}
+
+impl<'h> Timeline<'h> {
+    fn of(place: &'h Place<'h>, history: &History) -> Self {
+        let mut excused = excused_by_cuts(place, &history.layout);
+        excused.extend(excused_by_actions(place, &history.layout));
+        let excused: Spans = excused.into_iter().collect();
+        Self { place, writing: writing(place, history).without(&excused), excused }
+    }
+
+    /// Compares each outage of this place with the times in which the other places wrote. `all` includes this place.
+    fn stranding(&self, all: &[Self], history: &History, zero: Zero) -> Stranding {
+        let others: Vec<_> = all.iter().filter(|other| other.place.name != self.place.name).collect();
+        let others_writing: Spans = others.iter().flat_map(|other| other.writing.iter()).collect();
+        let mut found = Stranding::default();
+        for (client, wait) in stops(self.place) {
+            let alone = others_writing.within(wait.begin.max(history.start(zero)), wait.seen_until);
+            let harm = alone.without(&self.excused).length();
+            let usual = usual_delay(client, wait, history) + common_pause(&others, wait);
+            if harm > usual {
+                found.stranded = found.stranded.max(harm);
+                found.why_longer = found.why_longer.or(why_open(wait, history));
+            } else if alone.length() > usual {
+                found.cut_off = found.cut_off.max(alone.length());
+            }
+            // The run ended before the place was back, even if it still had time for that.
+            if wait.end.is_none() && !alone.length().is_zero() {
+                found.why_longer.get_or_insert(PlaceBasis::Unfinished);
+            }
+        }
+        found
+    }
+}
+
 impl PlaceResult {
+    fn of(place: &Place<'_>, stranding: &Stranding, history: &History, zero: Zero) -> Self {
+        let outages: Vec<_> =
+            place.clients.iter().filter_map(|client| outage(client, history, zero)).collect();
+        Self {
+            name: place.name.clone(),
+            is_site: place.is_site,
+            outage: outages.iter().filter_map(|longest| longest.figure.value).reduce(f64::max),
+            outage_at_least: outages.iter().any(|longest| longest.figure.at_least),
+            stranded: milliseconds(stranding.stranded.as_secs_f64()),
+            cut_off: milliseconds(stranding.cut_off.as_secs_f64()),
+        }
+    }
+
     /// Keeps the worse of what this place met in two groups.
     pub(super) fn add(&mut self, other: &Self) {
         self.outage = self.outage.into_iter().chain(other.outage).reduce(f64::max);
@@ -105,25 +144,39 @@ impl PlaceResult {
 
     /// Says which places were stranded, and which were cut off. `None` if there is nothing to say.
     pub fn in_words(places: &[Self]) -> Option<String> {
-        let those = |seconds: fn(&Self) -> f64| {
-            let hit = places.iter().filter(move |place| seconds(place) > 0.0);
-            hit.map(move |place| (&place.name, in_seconds(seconds(place)))).collect::<Vec<_>>()
-        };
-        let each = |all: &[(&String, String)]| {
-            in_a_row(all.iter().map(|(name, time)| format!("{name} for {time}")), "and")
-        };
-        // The figure has the time of a single place.
-        let stranded = match &those(|it| it.stranded)[..] {
-            [] => None,
-            [(name, _)] => Some(format!("clients at {name} could not write, while others could")),
-            all => Some(format!("clients could not write at {}, while others could", each(all))),
-        };
-        let cut_off = Some(those(|it| it.cut_off)).filter(|all| !all.is_empty());
-        let cut_off = cut_off.map(|all| {
-            format!("not counted, because the fault isolated or stopped these clients, too: {}", each(&all))
-        });
-        stranded.into_iter().chain(cut_off).reduce(|one, other| format!("{one}; {other}"))
+        let mut sentences = Vec::new();
+        let stranded: Vec<_> = places.iter().filter(|place| place.stranded > 0.0).collect();
+        match stranded[..] {
+            [] => {}
+            // The figure has the time of a single place.
+            [place] => {
+                sentences.push(format!("clients at {} could not write, while others could", place.name));
+            }
+            _ => {
+                let times = names_with_times(&stranded, |place| place.stranded);
+                sentences.push(format!("clients could not write at {times}, while others could"));
+            }
+        }
+        let cut_off: Vec<_> = places.iter().filter(|place| place.cut_off > 0.0).collect();
+        if !cut_off.is_empty() {
+            let times = names_with_times(&cut_off, |place| place.cut_off);
+            sentences.push(format!(
+                "not counted, because the fault isolated or stopped these clients, too: {times}"
+            ));
+        }
+        if sentences.is_empty() { None } else { Some(sentences.join("; ")) }
     }
+}
+
+/// Lists places with a time of each, such as `n1 for 4.0 s and n2 for 6.5 s`.
+fn names_with_times(places: &[&PlaceResult], seconds: fn(&PlaceResult) -> f64) -> String {
+    in_a_row(places.iter().map(|place| format!("{} for {}", place.name, in_seconds(seconds(place)))), "and")
+}
+
+/// Returns why netsplit may have missed that a place was stranded.
+fn why_unseen<'h>(places: &[Place<'h>], history: &'h History, zero: Zero) -> Option<PlaceBasis<'h>> {
+    let mut clients = places.iter().flat_map(|place| &place.clients);
+    clients.find_map(|client| unseen(client, history, zero)).or_else(|| peer_without_writes(history))
 }
 
 /// Each peer is meant to take writes. One that took none before the fault is among no place's clients.
@@ -154,32 +207,40 @@ fn writing(place: &Place<'_>, history: &History) -> Spans {
     each.filter(|(one, next)| next.since(*one) < WRITE_PAUSE + history.layout.extra_pause).collect()
 }
 
-/// Returns the times in which a place could not write because of the fault itself.
+/// Returns the times in which cuts kept a place from all others, each with the time that the place then needed to write again.
 ///
-/// TCP finds a path again after as long as it was cut, and the place then has the time of a failover. An action ends with the outage that it
-/// began.
-fn excused(place: &Place<'_>, history: &History) -> Spans {
-    let layout = &history.layout;
+/// TCP finds a path again after as long as it was cut, and the place then has the time of a failover. More than that is not excused.
+fn excused_by_cuts(place: &Place<'_>, layout: &Layout) -> Vec<(BootInstant, BootInstant)> {
+    let mut excused = Vec::new();
+    for (from, to) in cut_off_times(place, layout).iter() {
+        let lasting = stops(place).filter(|(_, wait)| wait.begin < to + WRITE_PAUSE && to < wait.seen_until);
+        let writes_again = lasting.map(|(_, wait)| wait.seen_until).max().unwrap_or(to);
+        let deadline = to + to.since(from) + layout.failover;
+        excused.push((from, writes_again.min(deadline)));
+    }
+    excused
+}
+
+/// Returns the times in which cuts kept a place from all others.
+fn cut_off_times(place: &Place<'_>, layout: &Layout) -> Spans {
     let changes = Vec::from_iter(layout.changes());
-    let cut_off = changes.windows(2).filter(|pair| layout.is_cut_off(place, &layout.links_at(pair[0])));
-    let cut_off: Spans = cut_off.map(|pair| (pair[0], pair[1])).collect();
-    let until_it_writes = |at: BootInstant| {
-        let lasting = stops(place).filter(|(_, wait)| wait.begin < at + WRITE_PAUSE && at < wait.seen_until);
-        lasting.map(|(_, wait)| wait.seen_until).max().unwrap_or(at)
-    };
-    let cuts = cut_off
-        .iter()
-        .map(|(from, to)| (from, until_it_writes(to).min(to + to.since(from) + layout.failover)));
-    let actions = layout.actions.iter().filter(|action| action.hits(place, layout));
-    // A server can take a while to stop, so the outage need not begin with the action.
-    let actions = actions.map(|action| {
-        let at = &action.began;
-        let next = stops(place)
-            .map(|(_, wait)| wait)
-            .filter(|wait| *at < wait.seen_until && wait.begin < *at + layout.failover);
-        (*at, next.map(|wait| wait.seen_until).min().unwrap_or(*at))
-    });
-    cuts.chain(actions).collect()
+    let periods = changes.windows(2).map(|pair| (pair[0], pair[1]));
+    periods.filter(|(from, _)| layout.is_cut_off(place, &layout.links_at(*from))).collect()
+}
+
+/// Returns the time from each action on the place itself to the end of the outage that it began.
+fn excused_by_actions(place: &Place<'_>, layout: &Layout) -> Vec<(BootInstant, BootInstant)> {
+    let mut excused = Vec::new();
+    for action in layout.actions.iter().filter(|action| action.hits(place, layout)) {
+        let began = action.began;
+        // A server can take a while to stop, so the outage need not begin with the action.
+        let caused =
+            stops(place).filter(|(_, wait)| began < wait.seen_until && wait.begin < began + layout.failover);
+        if let Some(end) = caused.map(|(_, wait)| wait.seen_until).min() {
+            excused.push((began, end));
+        }
+    }
+    excused
 }
 
 /// Returns how much later than other places a client can be back, although nothing is wrong with its place.
@@ -191,16 +252,14 @@ fn usual_delay(client: &ClientHistory, wait: Outage, history: &History) -> Durat
         + history.layout.extra_pause
 }
 
-/// Returns the longest pause of all other places during a wait of the place at `own`, if that pause is too short to be an outage.
+/// Returns the longest pause of all other places during the wait of one place, if that pause is too short to be an outage.
 ///
 /// When etcd elects a leader, one place can wait 2.1 s, and the others 1.9 s. They have not written in that time.
-fn common_pause(places: &[Place<'_>], own: usize, wait: Outage) -> Duration {
+fn common_pause(others: &[&Timeline<'_>], wait: Outage) -> Duration {
     let mut moments = vec![wait.begin, wait.seen_until];
-    for (index, place) in places.iter().enumerate() {
-        if index != own {
-            let ends = place.clients.iter().flat_map(|client| client.acknowledged()).map(|write| write.end);
-            moments.extend(ends.filter(|end| (wait.begin..wait.seen_until).contains(end)));
-        }
+    for client in others.iter().flat_map(|other| &other.place.clients) {
+        let ends = client.acknowledged().map(|write| write.end);
+        moments.extend(ends.filter(|end| (wait.begin..wait.seen_until).contains(end)));
     }
     moments.sort_unstable();
     let pauses = moments.windows(2).map(|pair| pair[1].since(pair[0]));

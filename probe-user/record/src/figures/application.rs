@@ -73,19 +73,29 @@ pub struct EarlyExit {
 
 impl ApplicationResult {
     fn of(application: &ApplicationHistory, history: &History, zero: Zero, limit: Option<f64>) -> Self {
-        let probes = || application.probes.iter().filter(|probe| probe.end > history.start(zero));
+        let result = Self::observed(application, history, zero);
+        if application.plan.probe.is_some() {
+            result.with_probe(application, history, zero, limit)
+        } else {
+            result.without_probe(application, history, limit)
+        }
+    }
+
+    /// Returns the result without its outage.
+    fn observed(application: &ApplicationHistory, history: &History, zero: Zero) -> Self {
+        let probes = application.probes.iter().filter(|probe| probe.end > history.start(zero));
         let ended = application.ended.iter().map(|(at, ended)| EarlyExit {
             command: ended.command,
             at_s: zero.seconds(*at),
             exit: ended.exit,
             last_lines: ended.last_lines.clone(),
         });
-        let mut result = Self {
+        Self {
             name: application.name().to_owned(),
             outage: None,
             end: None,
-            probes: probes().count(),
-            failed_probes: probes().filter(|probe| probe.outcome == WriteOutcome::Failed).count(),
+            probes: probes.clone().count(),
+            failed_probes: probes.filter(|probe| probe.outcome == WriteOutcome::Failed).count(),
             relapses: application.relapses(history).len(),
             ended: ended.collect(),
             defect: application.defect(history).map(|(defect, _)| defect),
@@ -100,32 +110,41 @@ impl ApplicationResult {
             lasting_errors: Vec::new(),
             rounds_reduced: matches!(&application.rounds[..], [(_, before), .., (_, after)] if after.requests < before.requests),
             rounds_unused: application.rounds.first().and_then(|(_, rounds)| rounds.error.clone()),
-        };
-        if application.plan.probe.is_none() {
-            return result.without_probe(application, history, limit);
         }
+    }
+
+    /// Adds the longest outage of its probes, and judges it. An application has to come back, whatever the limit is.
+    fn with_probe(
+        mut self,
+        application: &ApplicationHistory,
+        history: &History,
+        zero: Zero,
+        limit: Option<f64>,
+    ) -> Self {
         let Rto { mut figure, end } = outage((&application.alone_in(history), zero), limit);
-        result.end = end;
-        // An application has to come back, whatever the limit is.
+        self.end = end;
         let is_open = application.stops().iter().any(|stop| stop.end.is_none());
         let is_unseen = figure.value.is_none() || application.gaps.iter().any(|gap| gap.until.is_none());
-        if result.relapses > 1 && application.was_awaited && !is_unseen && !application.has_settled(history) {
-            result.end = Some(OutageEnd::Nothing);
+        let keeps_failing =
+            self.relapses > 1 && application.was_awaited && !is_unseen && !application.has_settled(history);
+        if keeps_failing {
+            self.end = Some(OutageEnd::Nothing);
             figure.at_least = true;
         }
-        if result.defect.is_some() || result.is_down() && application.was_awaited {
+        if self.defect.is_some() || self.is_down() && application.was_awaited {
             figure.accepted = Accepted::No;
         } else if is_open || is_unseen || application.failed_rounds().is_some() {
             figure.accepted = figure.accepted.max(Accepted::Unknown);
-            if !result.is_down() {
-                result.end = Some(OutageEnd::Unknown);
+            if !self.is_down() {
+                self.end = Some(OutageEnd::Unknown);
             }
-        } else if result.doubt.is_some() {
+        } else if self.doubt.is_some() {
             figure.accepted = figure.accepted.max(Accepted::Unknown);
         }
-        result.outage = Some(figure.clone());
-        figure.rests_on = result.to_string();
-        Self { outage: Some(figure), ..result }
+        // The result's sentence needs the outage, and then becomes its basis.
+        self.outage = Some(figure.clone());
+        figure.rests_on = self.to_string();
+        Self { outage: Some(figure), ..self }
     }
 
     /// Without a probe, it has an outage only from a defect on. If its process has ended with 0, it may have done its work.

@@ -7,44 +7,89 @@ use super::{
     basis::{Basis, LossBasis},
 };
 use crate::{ClientHistory, History, Unseen, Zero};
-use netsplit_model::{accept::Accept, clients::Does, clock::BootInstant, events::GapCause};
+use netsplit_model::{
+    accept::Accept,
+    clients::{Counts, Does},
+    clock::BootInstant,
+    events::GapCause,
+};
 
-/// Returns the sum of the lost writes of these clients.
-pub(super) fn lost_writes((history, zero): (&History, Zero), clients: &[&ClientResult]) -> Figure {
-    let writers: Vec<_> = clients.iter().filter(|client| client.does == Does::Write).collect();
+/// The acknowledged writes that were lost.
+pub(super) struct Rpo {
+    pub(super) figure: Figure,
+    /// Whether it is the sum of all clients, and not only of those that always count.
+    pub(super) is_of_all_clients: bool,
+}
+
+impl Rpo {
+    /// Judges the losses by `lost_writes` and by `lost_writes_anywhere`. Both limits must hold. The figure is that of all clients, unless
+    /// the other one is worse.
+    pub(super) fn of(run: Option<(&History, Zero)>, clients: &[ClientResult], accept: &Accept) -> Self {
+        let counted =
+            lost_writes(run, clients, |client| client.counts() == Counts::Always).judge(accept.lost_writes());
+        if let Some(limit) = accept.lost_writes_anywhere() {
+            let anywhere = lost_writes(run, clients, |_| true).judge(Some(limit));
+            if anywhere.accepted >= counted.accepted {
+                return Self { figure: anywhere, is_of_all_clients: true };
+            }
+        }
+        Self { figure: counted, is_of_all_clients: false }
+    }
+}
+
+/// Returns the sum of the lost writes of the chosen clients.
+fn lost_writes(
+    run: Option<(&History, Zero)>,
+    results: &[ClientResult],
+    is_chosen: fn(&ClientHistory) -> bool,
+) -> Figure {
+    let Some((history, zero)) = run else { return Figure::unmeasured(Basis::NoWriter) };
+    let mut writers = Vec::new();
+    for (client, result) in history.clients.iter().zip(results) {
+        if is_chosen(client) && result.does == Does::Write {
+            writers.push(result);
+        }
+    }
     if writers.is_empty() {
         return Figure::unmeasured(Basis::Quoted { why: history.no_client });
     }
-    let Some(lost) = writers.iter().filter_map(|client| client.lost_writes).reduce(|one, other| one + other)
-    else {
+    if writers.iter().all(|writer| writer.lost_writes.is_none()) {
         return match &history.unread {
             Some(why) => Figure::unmeasured(Basis::Quoted { why }),
             None => Figure::unmeasured(LossBasis::AllUnread),
         };
-    };
-    let at_least = |why: LossBasis<'_>| Figure::at_least(lost as f64, why);
-    if let Some(unread) = writers.iter().find(|client| client.lost_writes.is_none()) {
-        return at_least(LossBasis::Unread { client: &unread.name });
+    }
+    let lost: u64 = writers.iter().filter_map(|writer| writer.lost_writes).sum();
+    if let Some(why) = why_more_may_be_lost(&writers, history, zero) {
+        return Figure::at_least(lost as f64, why);
+    }
+    let acknowledged: u64 = writers.iter().filter_map(|writer| writer.acknowledged).sum();
+    let names: Vec<_> = writers.iter().map(|writer| writer.name.as_str()).collect();
+    Figure::exactly(lost as f64, LossBasis::ReadBack { acknowledged, clients: &names })
+}
+
+/// Returns the first reason why these clients may have lost more writes than netsplit has counted.
+fn why_more_may_be_lost<'h>(
+    writers: &[&'h ClientResult],
+    history: &'h History,
+    zero: Zero,
+) -> Option<LossBasis<'h>> {
+    if let Some(unread) = writers.iter().find(|writer| writer.lost_writes.is_none()) {
+        return Some(LossBasis::Unread { client: &unread.name });
     }
     if history.roles.two_writable.iter().any(|window| window.end.is_none()) {
-        return at_least(if history.roles.by_clients {
+        return Some(if history.roles.by_clients {
             LossBasis::TwoWritableAtClientsEnd
         } else {
             LossBasis::TwoWritableAtReading
         });
     }
     if let Some(node) = &history.roles.last_seen_writable {
-        return at_least(LossBasis::LastSeenWritable { node });
+        return Some(LossBasis::LastSeenWritable { node });
     }
-    if let Some(why) = writers
+    writers
         .iter()
-        .find_map(|client| history.hidden_losses(history.client(&client.name)?, history.start(zero)))
-    {
-        return at_least(why);
-    }
-    let acknowledged: u64 = writers.iter().filter_map(|client| client.acknowledged).sum();
-    let names: Vec<_> = writers.iter().map(|client| client.name.as_str()).collect();
-    Figure::exactly(lost as f64, LossBasis::ReadBack { acknowledged, clients: &names })
+        .find_map(|writer| history.hidden_losses(history.client(&writer.name)?, history.start(zero)))
 }
 
 impl History {

@@ -42,11 +42,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::{
-    basis::{Basis, ReadBasis},
-    losses::{diverged, lost_writes},
+    basis::Basis,
+    losses::{Rpo, diverged},
     rto::{Rto, outage},
     split_brain::{split_brain, two_holders, two_pods},
-    stale::stalest,
 };
 use crate::{History, OutageEnd, PrimaryMark, Warning, Zero};
 use netsplit_model::{
@@ -168,59 +167,47 @@ impl Figures {
     /// Calculates the figures of a run, and whether they are acceptable. `clients` must be of the same history. There is no history if
     /// nothing was recorded.
     pub fn of(run: Option<(&History, Zero)>, clients: &[ClientResult], accept: &Accept) -> Self {
-        let unknown = || Figure::unmeasured(Basis::NothingRecorded);
-        let Rto { figure: outage, end: outage_end } = match run {
-            Some(run) => outage(run, accept.outage_s()),
-            None => Rto { figure: unknown().judge(accept.outage_s()), end: None },
+        let history = run.map(|(history, _)| history);
+        let (rto, split_brain) = if let Some(run) = run {
+            (outage(run, accept.outage_s()), split_brain(run))
+        } else {
+            let unknown = Figure::unmeasured(Basis::NothingRecorded);
+            (Rto { figure: unknown.clone().judge(accept.outage_s()), end: None }, unknown)
         };
-        let lost = |of: &dyn Fn(Counts) -> bool| {
-            let writers = run.iter().flat_map(|(history, _)| history.clients.iter().zip(clients));
-            let writers: Vec<_> =
-                writers.filter(|(client, _)| of(client.counts())).map(|(_, it)| it).collect();
-            run.map_or_else(|| Figure::unmeasured(Basis::NoWriter), |run| lost_writes(run, &writers))
-        };
-        let counted = lost(&|counts| counts == Counts::Always).judge(accept.lost_writes());
-        let anywhere = accept.lost_writes_anywhere().map(|limit| lost(&|_| true).judge(Some(limit)));
-        // Both limits must hold. The figure is that of all clients, unless the other one is worse.
-        let anywhere = anywhere.filter(|anywhere| anywhere.accepted >= counted.accepted);
-        let stale_reads = run
-            .and_then(|(history, _)| stalest(history, clients))
-            .or_else(|| accept.stale_reads_s().map(|_| Figure::unmeasured(ReadBasis::NoReader)));
-        let [outages, total_outage] = counts::outages(run, &outage, accept);
-        let [stored_twice, failed_but_stored] = counts::surplus(run.map(|run| run.0), clients, accept);
-        let longest = run.and_then(|(history, zero)| longest_wait(history, zero));
+        let rpo = Rpo::of(run, clients, accept);
+        let [outages, total_outage] = counts::outages(run, &rto.figure, accept);
+        let [stored_twice, failed_but_stored] = counts::surplus(history, clients, accept);
         let (mut stranded, places) = stranded::stranded(run, Limit::STRANDED.in_force(accept));
         if places.is_empty() && accept.stranded_optional == Some(true) {
             stranded = None;
         }
         Self {
-            applications: Vec::new(),
-            cluster_outage: None,
-            warnings: Vec::new(),
-            stranded,
-            places,
-            outage_of: longest.filter(|(.., wait)| wait.is_stop()).map(|(client, ..)| client.name.clone()),
-            outage_end,
+            uncounted: uncounted(clients, &rto.figure, rpo.is_of_all_clients, history),
+            outage: rto.figure,
+            outage_end: rto.end,
+            outage_of: run.and_then(client_with_the_rto),
             outages,
             total_outage,
+            lost_writes: rpo.figure,
+            split_brain: split_brain.judge(accept.split_brain_s()),
+            stranded,
+            places,
             stored_twice,
             failed_but_stored,
-            uncounted: uncounted(clients, &outage, anywhere.is_some(), run.map(|(history, _)| history)),
-            outage,
-            lost_writes: anywhere.unwrap_or(counted),
-            split_brain: run.map_or_else(unknown, split_brain).judge(accept.split_brain_s()),
-            diverged: run.and_then(|(history, _)| diverged(history, accept)),
-            stale_reads: stale_reads
-                .map(|figure| standbys::unless_unanswered(figure.judge(accept.stale_reads_s()), run)),
-            unreplicated: standbys::unreplicated(run.map(|run| run.0), Limit::UNREPLICATED.in_force(accept)),
+            diverged: history.and_then(|history| diverged(history, accept)),
+            stale_reads: stale::judged(run, clients, accept.stale_reads_s()),
+            unreplicated: standbys::unreplicated(history, Limit::UNREPLICATED.in_force(accept)),
             at_risk: run.and_then(|(history, zero)| WritesAtRisk::of(history, zero)),
-            survived: None,
             read_outage: standbys::read_outage(run, Limit::READ_OUTAGE.in_force(accept)),
-            latency: speed::latency(run.map(|(history, _)| history), accept.latency_s()),
+            latency: speed::latency(history, accept.latency_s()),
             two_holders: run.and_then(two_holders).map(|figure| figure.judge(accept.split_brain_s())),
             two_labelled: run.and_then(|run| two_pods(&run.0.roles.two_labelled, PrimaryMark::Label, run)),
             two_endpoints: run
                 .and_then(|run| two_pods(&run.0.roles.two_endpoints, PrimaryMark::Service, run)),
+            survived: None,
+            applications: Vec::new(),
+            cluster_outage: None,
+            warnings: Vec::new(),
         }
     }
 
@@ -270,6 +257,12 @@ impl Figures {
     }
 }
 
+/// Returns the name of the client whose wait is the RTO, if that wait was an outage.
+fn client_with_the_rto((history, zero): (&History, Zero)) -> Option<String> {
+    let (client, _, wait) = longest_wait(history, zero)?;
+    wait.is_stop().then(|| client.name.clone())
+}
+
 /// An uncounted client's outage is worth a word if it is longer than the RTO by this many seconds.
 const CLEARLY_LONGER_S: f64 = 3.0;
 
@@ -280,17 +273,23 @@ fn uncounted(
     has_all_losses: bool,
     history: Option<&History>,
 ) -> Vec<Uncounted> {
-    let each = history.iter().flat_map(|history| &history.clients).zip(clients).map(|(client, result)| {
-        let is_longer = |own: &f64| rto.value.is_some_and(|rto| *own > rto + CLEARLY_LONGER_S);
+    let Some(history) = history else { return Vec::new() };
+    let mut uncounted = Vec::new();
+    for (client, result) in history.clients.iter().zip(clients) {
+        let is_longer =
+            result.outage.zip(rto.value).is_some_and(|(outage, rto)| outage > rto + CLEARLY_LONGER_S);
         let is_in_rpo = has_all_losses || client.counts() == Counts::Always;
-        Uncounted {
+        let met = Uncounted {
             client: result.name.clone(),
             // A longer outage of a client that serves its place is in the figure `stranded`.
-            outage: result.outage.filter(|own| client.counts() == Counts::Shown && is_longer(own)),
+            outage: if is_longer && client.counts() == Counts::Shown { result.outage } else { None },
             outage_at_least: result.outage_at_least,
-            lost_writes: result.lost_writes.filter(|_| !is_in_rpo).unwrap_or_default(),
+            lost_writes: if is_in_rpo { 0 } else { result.lost_writes.unwrap_or_default() },
             seen_then_lost: result.seen_then_lost.unwrap_or_default(),
+        };
+        if met.outage.is_some() || met.lost_writes > 0 || met.seen_then_lost > 0 {
+            uncounted.push(met);
         }
-    });
-    each.filter(|met| met.outage.is_some() || met.lost_writes > 0 || met.seen_then_lost > 0).collect()
+    }
+    uncounted
 }

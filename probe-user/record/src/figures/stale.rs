@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use super::{ClientResult, Figure, basis::ReadBasis};
-use crate::{ClientHistory, History, Read, Write};
+use super::{ClientResult, Figure, basis::ReadBasis, standbys::unless_unanswered};
+use crate::{ClientHistory, History, Read, Write, Zero};
 use netsplit_model::{
     clients::{Does, Session},
     clock::BootInstant,
@@ -120,8 +120,22 @@ fn first_end(rows: &Rows, history: &History) -> Option<BootInstant> {
     history.clients.iter().filter(|writer| rows.0.contains_key(&writer.name)).filter_map(first).min()
 }
 
+/// Returns the stalest read of all readers, and judges it. Returns `None` if there is no reader, and no limit.
+pub(super) fn judged(
+    run: Option<(&History, Zero)>,
+    clients: &[ClientResult],
+    limit: Option<f64>,
+) -> Option<Figure> {
+    let figure = match run.and_then(|(history, _)| stalest(history, clients)) {
+        Some(figure) => figure,
+        None if limit.is_some() => Figure::unmeasured(ReadBasis::NoReader),
+        None => return None,
+    };
+    Some(unless_unanswered(figure.judge(limit), run))
+}
+
 /// Returns the stalest read of all readers, if there are any.
-pub(super) fn stalest(history: &History, clients: &[ClientResult]) -> Option<Figure> {
+fn stalest(history: &History, clients: &[ClientResult]) -> Option<Figure> {
     let readers: Vec<_> = clients.iter().filter(|client| client.does == Does::Read).collect();
     let known = readers.iter().filter_map(|client| Some((client.stalest_read?, &client.name)));
     match (known.max_by(|one, other| one.0.total_cmp(&other.0)), doubt(history, &readers)) {

@@ -113,7 +113,13 @@ fn without_a_client_nothing_is_known_of_writes_and_the_run_says_so_before() {
 
 #[test]
 fn the_figures_name_no_product() {
-    for source in [include_str!("mod.rs"), include_str!("client.rs"), include_str!("../history/mod.rs")] {
+    for source in [
+        include_str!("mod.rs"),
+        include_str!("client.rs"),
+        include_str!("waits.rs"),
+        include_str!("hidden.rs"),
+        include_str!("../history/mod.rs"),
+    ] {
         for word in ["postgres", "patroni", "etcd", "haproxy", "observation", "insidestate"] {
             assert!(!source.to_lowercase().contains(word), "{word}");
         }

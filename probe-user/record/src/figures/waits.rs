@@ -44,7 +44,7 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
     }
     let why = match &client.unseen {
         Some(why) => OutageBasis::NeverSeen { why },
-        // The client wrote before the fault, and had no turn since.
+        // The client works, but has had no turn to write since the fault began.
         None if client.plan.is_some() && client.acknowledged().next().is_some() => return None,
         None => OutageBasis::NeverAcknowledged,
     };

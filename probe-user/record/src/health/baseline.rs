@@ -6,7 +6,7 @@ use super::{
     lack::{Lack, Unsteady},
     words::in_words,
 };
-use crate::{ClientHistory, History, RESOLUTION, View, WRITE_PAUSE, Write, Zero, ZeroFrom};
+use crate::{ClientHistory, History, Outage, RESOLUTION, View, WRITE_PAUSE, Write, Zero, ZeroFrom};
 use netsplit_model::{
     clients::{APP, Counts, Does, Session},
     clock::BootInstant,
@@ -51,30 +51,40 @@ fn unsteady(
     if let Some(gap) = client.gaps.iter().find(|gap| gap.is_long() && gap.end() + RESOLUTION > now) {
         return Some(Unsteady::Gap(gap));
     }
-    // A write that needs most of its time limit on a healthy cluster fails as soon as anything is slower.
-    let timeout = client.plan.as_ref().and_then(|plan| plan.timeout.0);
-    let slow = timeout.map_or(WRITE_PAUSE, |timeout| WRITE_PAUSE.min(timeout * 3 / 4));
-    let is_quick = |write: &&&Write| write.outcome == WriteOutcome::Acknowledged && write.took() < slow;
     let writes: Vec<_> = client.writes_of(session).collect();
-    let (before, steady) = writes.split_at(writes.len() - writes.iter().rev().take_while(is_quick).count());
     let Some(last) = writes.last() else { return Some(Unsteady::NoWrite) };
     let idle = now.since(last.end);
     if idle >= WRITE_PAUSE + extra {
         return Some(Unsteady::Idle { length: idle });
     }
-    let stop =
-        client.waits().into_iter().rfind(|(of, wait)| *of == session && wait.is_stop()).map(|(_, wait)| wait);
-    if let Some(stop) = stop.filter(|stop| now.since(stop.seen_until) < stop.length().min(LONGEST_PROOF)) {
-        return Some(Unsteady::RecentOutage { length: stop.length() });
+    if let Some(outage) = last_outage(client, session)
+        && now.since(outage.seen_until) < outage.length().min(LONGEST_PROOF)
+    {
+        return Some(Unsteady::RecentOutage { length: outage.length() });
     }
     let needed = if extra.is_zero() { IN_A_ROW } else { 1 };
-    (steady.len() < needed).then(|| match before.last() {
-        Some(write) if write.outcome == WriteOutcome::Acknowledged => {
-            Unsteady::SlowWrite { took: write.took() }
+    for write in writes.iter().rev().take(needed) {
+        if write.outcome != WriteOutcome::Acknowledged {
+            return Some(Unsteady::Unacknowledged);
         }
-        Some(_) => Unsteady::Unacknowledged,
-        None => Unsteady::TooFewWrites { count: steady.len() },
-    })
+        if is_slow(write, client) {
+            return Some(Unsteady::SlowWrite { took: write.took() });
+        }
+    }
+    (writes.len() < needed).then_some(Unsteady::TooFewWrites { count: writes.len() })
+}
+
+fn last_outage(client: &ClientHistory, session: Session) -> Option<Outage> {
+    let (_, outage) =
+        client.waits().into_iter().rfind(|(waiting, wait)| *waiting == session && wait.is_stop())?;
+    Some(outage)
+}
+
+/// Returns whether a write took too long for a steady session. A write that needs most of its time limit on a healthy cluster fails as soon
+/// as anything is slower.
+fn is_slow(write: &Write, client: &ClientHistory) -> bool {
+    let timeout = client.plan.as_ref().and_then(|plan| plan.timeout.0);
+    write.took() >= WRITE_PAUSE || timeout.is_some_and(|timeout| write.took() >= timeout * 3 / 4)
 }
 
 fn last_error<'e>(ordered: &[&'e Event], client: &str) -> Option<&'e str> {
@@ -89,14 +99,22 @@ fn last_error<'e>(ordered: &[&'e Event], client: &str) -> Option<&'e str> {
 /// over, the clients' writes would fail for a reason of their own.
 fn without_table<'e>(ordered: &[&'e Event], view: &View) -> Vec<&'e str> {
     let made = ordered.iter().rposition(|event| event.after::<ClientReady>().is_some_and(|ready| ready.made));
-    let Some((made, leader)) = made.zip(view.holder()) else { return Vec::new() };
-    let position = |event: &&'e Event| Some((event.node.as_deref()?, event.after::<WalPosition>()?.bytes()?));
-    let mut last: BTreeMap<_, _> = ordered.iter().filter_map(position).collect();
-    if last.remove(leader).is_none() {
+    let (Some(made), Some(leader)) = (made, view.holder()) else { return Vec::new() };
+    let mut last_positions = BTreeMap::new();
+    // This is the leader's first position after the last table. No standby has the table for certain before it is known.
+    let mut needed = None;
+    for (index, event) in ordered.iter().enumerate() {
+        let Some(bytes) = event.after().and_then(WalPosition::bytes) else { continue };
+        let Some(node) = event.node.as_deref() else { continue };
+        last_positions.insert(node, bytes);
+        if node == leader && index >= made {
+            needed.get_or_insert(bytes);
+        }
+    }
+    if last_positions.remove(leader).is_none() {
         return Vec::new();
     }
-    let needed =
-        ordered[made..].iter().filter_map(position).find(|(node, _)| *node == leader).map(|(_, bytes)| bytes);
-    last.retain(|node, bytes| !view.nostream.contains(*node) && needed.is_none_or(|needed| *bytes < needed));
-    last.into_keys().collect()
+    last_positions
+        .retain(|node, bytes| !view.nostream.contains(*node) && needed.is_none_or(|needed| *bytes < needed));
+    last_positions.into_keys().collect()
 }

@@ -121,32 +121,49 @@ impl View {
         if !self.up_somewhere(node) {
             lacks.push(NodeLack::DownInProxy);
         }
-        // A standby that runs and does not stream yet would lose writes if it were promoted now. PostgreSQL shows the state only to some logins.
-        let mut standbys = self.replication.values().flatten();
-        let may_stream = |state: &str| ["streaming", Streaming::HIDDEN].contains(&state);
-        // A primary can list a standby for a minute after its end, so the standby must say so, too.
-        let says_so = !self.denies_streaming(node) && self.inside_now(node) != Some(&None);
-        let is_listed = standbys.any(|from| from.get(node).is_some_and(|it| may_stream(&it.state)));
-        // If netsplit cannot look inside the leader, only the standby's own word is known.
-        let is_watched = |leader| self.inside.contains_key(leader) || self.replication.contains_key(leader);
-        let is_unlisted = !is_listed && leader.is_some_and(is_watched);
-        let streams = self.nostream.contains(node) || says_so && !is_unlisted;
-        if !self.replication.is_empty() && leader.is_some_and(|leader| leader != node) && !streams {
-            lacks.push(NodeLack::NotStreaming);
-        }
-        // An old primary that was not rewound can stream the rest of its own timeline for a moment.
-        let timeline = |node| Some(self.inside_now(node)?.as_ref()?.timeline);
-        let is_visible = self.receivers.get(node) == Some(&Some(WalReceiver::Streaming));
-        if let Some((own, _)) = timeline(node)
-            .zip(leader.and_then(timeline))
-            .filter(|(own, of_leader)| is_visible && own < of_leader)
-        {
-            lacks.push(NodeLack::OldTimeline { timeline: own });
+        if let Some(leader) = leader {
+            // A standby that runs and does not stream yet would lose writes if it were promoted now.
+            if node != leader && !self.counts_as_streaming(node, leader) {
+                lacks.push(NodeLack::NotStreaming);
+            }
+            if let Some(timeline) = self.old_timeline(node, leader) {
+                lacks.push(NodeLack::OldTimeline { timeline });
+            }
         }
         if self.standby_cluster && leader == Some(node) && !self.replays(node) {
             lacks.push(NodeLack::NotReplaying);
         }
         lacks
+    }
+
+    /// Returns whether a standby streams as far as netsplit watches that, or need not stream.
+    fn counts_as_streaming(&self, standby: &str, leader: &str) -> bool {
+        if self.replication.is_empty() || self.nostream.contains(standby) {
+            return true;
+        }
+        // A primary can list a standby for a minute after its end, so the standby must say so, too.
+        let is_silent = self.inside_now(standby) == Some(&None);
+        if is_silent || self.denies_streaming(standby) {
+            return false;
+        }
+        // If netsplit cannot look inside the leader, only the standby's own word is known.
+        let is_leader_watched = self.inside.contains_key(leader) || self.replication.contains_key(leader);
+        !is_leader_watched || self.is_listed_as_streaming(standby)
+    }
+
+    /// Returns whether any node lists the standby as streaming from it. PostgreSQL shows the state only to some logins.
+    fn is_listed_as_streaming(&self, standby: &str) -> bool {
+        let mut entries = self.replication.values().flatten().filter_map(|standbys| standbys.get(standby));
+        entries.any(|entry| ["streaming", Streaming::HIDDEN].contains(&&*entry.state))
+    }
+
+    /// Returns the node's timeline, if it streams on an older one than the leader's. An old primary that was not rewound can stream the rest
+    /// of its own timeline for a moment.
+    fn old_timeline(&self, node: &str, leader: &str) -> Option<u32> {
+        let timeline = self.inside_now(node)?.as_ref()?.timeline;
+        let of_leader = self.inside_now(leader)?.as_ref()?.timeline;
+        let streams = self.receivers.get(node) == Some(&Some(WalReceiver::Streaming));
+        (streams && timeline < of_leader).then_some(timeline)
     }
 
     /// Returns whether the leader of a standby cluster replays the other cluster, as far as this version of Patroni lists it.

@@ -119,7 +119,7 @@ impl<'r> Observed<'r> {
         })
     }
 
-    /// Returns the cluster's health, unless its view lacks nothing and no acknowledgement is missing.
+    /// Returns the health of a cluster that is not seen to serve now. Returns `None` if its view lacks nothing, and no write is missing.
     fn unless_serving(&self, view: &View) -> Option<Health> {
         let mut lacks = view.lacking(self.nodes);
         if let Some(gap) = self.client_gap() {

@@ -24,25 +24,31 @@ struct Copies<'e> {
 impl<'e> Copies<'e> {
     /// Returns `None` unless netsplit has read the leader, and tried another node.
     fn of(ordered: &[&'e Event]) -> Option<Self> {
-        let of_node = |event: &&'e Event| Some((event.node.as_deref()?, event.after::<NodeRows>()?));
-        let others: BTreeMap<_, _> = ordered.iter().filter_map(of_node).collect();
-        others.first_key_value()?;
-        let ready = ordered.iter().filter_map(|event| event.after::<ClientReady>());
-        let stores: BTreeMap<_, _> = ready.map(|it| (it.client.as_str(), &it.database)).collect();
+        let (mut others, mut stores) = (BTreeMap::new(), BTreeMap::new());
+        for event in ordered {
+            if let Some(rows) = event.after::<NodeRows>()
+                && let Some(node) = event.node.as_deref()
+            {
+                others.insert(node, rows);
+            } else if let Some(ready) = event.after::<ClientReady>() {
+                stores.insert(ready.client.as_str(), ready.database.as_str());
+            }
+        }
+        if others.is_empty() {
+            return None;
+        }
         let store = *stores.get(APP)?;
-        let (leader, kept) = ordered.iter().rev().find_map(|event| {
-            Some((
-                event.node.as_deref()?,
-                &event.after::<RowsKept>().filter(|it| it.database == *store)?.rows,
-            ))
-        })?;
-        let writes = ordered.iter().filter_map(|&event| {
-            let named = event.after::<NamedWrite>().map(|it| (it.client.as_str(), &it.write));
-            let (client, write) = named.or_else(|| Some((APP, event.after::<ClientWrite>()?)))?;
-            let counts = write.outcome == WriteOutcome::Acknowledged && stores.get(client) == Some(&store);
-            counts.then(|| (client, Write::of(event, write, Session::Kept)))
-        });
-        Some(Self { leader, kept, others, writes: writes.collect() })
+        let (leader, kept) = last_rows_kept(ordered, store)?;
+        let mut writes = Vec::new();
+        for event in ordered {
+            if let Some((client, write)) = client_and_write(event)
+                && write.outcome == WriteOutcome::Acknowledged
+                && stores.get(client) == Some(&store)
+            {
+                writes.push((client, Write::of(event, write, Session::Kept)));
+            }
+        }
+        Some(Self { leader, kept, others, writes })
     }
 
     /// Returns the other nodes that have given their rows.
@@ -61,13 +67,106 @@ impl<'e> Copies<'e> {
         })
     }
 
-    /// Returns the times in which a node acknowledged only writes that these rows lack. The last one has no end if it never stopped.
-    fn unreached(&self, node: &str, rows: &Rows) -> Vec<(BootInstant, BootInstant, bool)> {
-        let own = self.writes.iter().filter(|(_, write)| write.node.as_deref() == Some(node));
-        let own: Vec<_> = own.map(|(client, write)| (write, rows.has(client, write.id))).collect();
-        let runs = own.chunk_by(|one, next| one.1 == next.1).filter(|run| !run[0].1);
-        let is_last = |write: &Write| own.last().is_some_and(|(last, _)| *last == write);
-        runs.map(|run| (run[0].0.end, run[run.len() - 1].0.end, is_last(run[run.len() - 1].0))).collect()
+    /// Returns the times in which a node acknowledged only writes that these rows lack.
+    fn unreached(&self, node: &str, rows: &Rows) -> Vec<Unreached> {
+        let of_node = self.writes.iter().filter(|(_, write)| write.node.as_deref() == Some(node));
+        let writes: Vec<_> = of_node.map(|(client, write)| (write, rows.has(client, write.id))).collect();
+        let Some(&(last_of_node, _)) = writes.last() else { return Vec::new() };
+        let mut times = Vec::new();
+        for series in
+            writes.chunk_by(|(_, has_arrived), (_, has_next_arrived)| has_arrived == has_next_arrived)
+        {
+            let ((first, has_arrived), (last, _)) = (series[0], series[series.len() - 1]);
+            if !has_arrived {
+                times.push(Unreached { from: first.end, until: last.end, goes_on: last == last_of_node });
+            }
+        }
+        times
+    }
+
+    /// Returns, for each pair of nodes, the times in which both acknowledged writes that the other one lacks.
+    fn pairs_apart(&self) -> Vec<TwoPrimaries> {
+        let nodes: Vec<_> = self.read().chain([(self.leader, self.kept)]).collect();
+        let mut pairs = Vec::new();
+        for (index, &(node, rows)) in nodes.iter().enumerate() {
+            for &(peer, rows_of_peer) in &nodes[..index] {
+                let times_of_peer = self.unreached(peer, rows);
+                for time in self.unreached(node, rows_of_peer) {
+                    pairs.extend(
+                        times_of_peer.iter().filter_map(|of_peer| time.overlap(of_peer, [node, peer])),
+                    );
+                }
+            }
+        }
+        pairs
+    }
+
+    /// Compares the rows of each node that was read with the leader's. Returns the nodes that have diverged, and a doubt for each node that
+    /// is only behind. In a physical copy, only acknowledged writes count.
+    fn compare(&self, is_physical: bool) -> (Vec<Difference>, Vec<Doubt>) {
+        let acknowledged: BTreeSet<_> =
+            self.writes.iter().map(|(client, write)| (*client, write.id)).collect();
+        let (mut differences, mut behind) = (Vec::new(), Vec::new());
+        for (node, rows) in self.read() {
+            let only_on_node = StoredWrite::all(rows.beyond(self.kept), &acknowledged, is_physical);
+            let only_on_leader = StoredWrite::all(self.kept.beyond(rows), &acknowledged, is_physical);
+            let node = node.to_owned();
+            if !only_on_node.is_empty() || self.has_a_hole(rows) {
+                differences.push(Difference {
+                    node,
+                    leader: self.leader.to_owned(),
+                    only_on_node,
+                    only_on_leader,
+                });
+            } else if !only_on_leader.is_empty() {
+                behind.push(Doubt::Behind { node, writes: only_on_leader.len() });
+            }
+        }
+        (differences, behind)
+    }
+
+    /// Returns a doubt for each node that has not given its rows.
+    fn unread(&self) -> impl Iterator<Item = Doubt> {
+        self.others.iter().filter_map(|(node, rows)| match rows {
+            NodeRows::Unread(why) => Some(Doubt::Unread { node: (*node).to_owned(), why: why.clone() }),
+            NodeRows::LeftOut(why) => Some(Doubt::LeftOut { node: (*node).to_owned(), why: why.clone() }),
+            _ => None,
+        })
+    }
+}
+
+/// Returns the node from which netsplit last read the rows of a store, and those rows.
+fn last_rows_kept<'e>(ordered: &[&'e Event], store: &str) -> Option<(&'e str, &'e Rows)> {
+    ordered.iter().rev().find_map(|event| {
+        let kept = event.after::<RowsKept>().filter(|kept| kept.database == store)?;
+        Some((event.node.as_deref()?, &kept.rows))
+    })
+}
+
+fn client_and_write(event: &Event) -> Option<(&str, &ClientWrite)> {
+    match event.after::<NamedWrite>() {
+        Some(named) => Some((&named.client, &named.write)),
+        None => Some((APP, event.after()?)),
+    }
+}
+
+/// A time in which one node acknowledged only writes that another node lacks.
+struct Unreached {
+    from: BootInstant,
+    until: BootInstant,
+    /// Whether it ends with the node's last write, so that it was not seen to stop.
+    goes_on: bool,
+}
+
+impl Unreached {
+    /// Returns the time that two nodes have in common. It has no end if neither was seen to stop.
+    fn overlap(&self, other: &Self, nodes: [&str; 2]) -> Option<TwoPrimaries> {
+        let (begin, seen_until) = (self.from.max(other.from), self.until.min(other.until));
+        if begin >= seen_until {
+            return None;
+        }
+        let end = if self.goes_on && other.goes_on { None } else { Some(seen_until) };
+        Some(TwoPrimaries { nodes: nodes.map(str::to_owned).into(), begin, end, seen_until })
     }
 }
 
@@ -101,6 +200,24 @@ pub(crate) struct StoredWrite {
     pub(crate) is_acknowledged: bool,
 }
 
+impl StoredWrite {
+    /// Returns the write of each row. A row is a client and an id.
+    fn all<'r>(
+        rows: impl Iterator<Item = (&'r str, u64)>,
+        acknowledged: &BTreeSet<(&str, u64)>,
+        only_acknowledged: bool,
+    ) -> Vec<Self> {
+        let mut writes = Vec::new();
+        for (client, row) in rows {
+            let is_acknowledged = acknowledged.contains(&(client, row));
+            if is_acknowledged || !only_acknowledged {
+                writes.push(Self { client: client.to_owned(), row, is_acknowledged });
+            }
+        }
+        writes
+    }
+}
+
 /// Why it is unknown whether a node has diverged.
 #[derive(Clone, Debug)]
 pub(crate) enum Doubt {
@@ -111,52 +228,38 @@ pub(crate) enum Doubt {
 
 /// Compares the rows of each node with the leader's. Returns `None` if no nodes were compared.
 pub(crate) fn diverged(ordered: &[&Event]) -> Option<Divergence> {
-    let on = ordered.iter().find_map(|event| event.after::<Environment>())?;
-    let copies =
-        on.recovery().and(checkpoint(ordered, Checkpoint::PutBack)).and_then(|_| Copies::of(ordered))?;
-    let is_physical = on.kind().profile().replays_a_log;
-    let acknowledged: BTreeSet<_> = copies.writes.iter().map(|(client, write)| (*client, write.id)).collect();
-    let counts = |row: &(&str, u64)| !is_physical || acknowledged.contains(row);
-    let stored = |&(client, row): &(&str, u64)| StoredWrite {
-        client: client.to_owned(),
-        row,
-        is_acknowledged: acknowledged.contains(&(client, row)),
-    };
-    let (mut differing, mut differences, mut doubts) = (BTreeSet::new(), Vec::new(), Vec::new());
-    for (node, rows) in copies.read() {
-        let own: Vec<_> = rows.beyond(copies.kept).filter(counts).collect();
-        let lacked: Vec<_> = copies.kept.beyond(rows).filter(counts).collect();
-        if !own.is_empty() || copies.has_a_hole(rows) {
-            differences.push(Difference {
-                node: node.to_owned(),
-                leader: copies.leader.to_owned(),
-                only_on_node: own.iter().map(stored).collect(),
-                only_on_leader: lacked.iter().map(stored).collect(),
-            });
-            differing.extend(own.into_iter().chain(lacked));
-        } else if !lacked.is_empty() {
-            doubts.push(Doubt::Behind { node: node.to_owned(), writes: lacked.len() });
-        }
+    let environment = ordered.iter().find_map(|event| event.after::<Environment>())?;
+    if environment.recovery().is_none() || checkpoint(ordered, Checkpoint::PutBack).is_none() {
+        return None;
     }
-    doubts.extend(copies.others.iter().filter_map(|(node, rows)| match rows {
-        NodeRows::Unread(why) => Some(Doubt::Unread { node: (*node).to_owned(), why: why.clone() }),
-        NodeRows::LeftOut(why) => Some(Doubt::LeftOut { node: (*node).to_owned(), why: why.clone() }),
-        _ => None,
-    }));
-    let matters = |doubt: &Doubt| match doubt {
+    let copies = Copies::of(ordered)?;
+    let is_physical = environment.kind().profile().replays_a_log;
+    let (differences, mut doubts) = copies.compare(is_physical);
+    doubts.extend(copies.unread());
+    let has_serious_doubt = doubts.iter().any(|doubt| match doubt {
         Doubt::Behind { .. } => !is_physical,
         Doubt::Unread { .. } => true,
         Doubt::LeftOut { .. } => false,
-    };
-    // A cluster that has not recovered is not acceptable anyway.
-    let is_in_doubt = checkpoint(ordered, Checkpoint::Healthy).is_some() && doubts.iter().any(matters);
+    });
     Some(Divergence {
-        writes: differing.len(),
+        writes: count_distinct_writes(&differences),
         nodes: copies.others.len() + 1,
         differences,
         doubts,
-        is_in_doubt,
+        // A cluster that has not recovered is not acceptable anyway.
+        is_in_doubt: has_serious_doubt && checkpoint(ordered, Checkpoint::Healthy).is_some(),
     })
+}
+
+/// Counts the writes that only some nodes have. One that several nodes lack counts once.
+fn count_distinct_writes(differences: &[Difference]) -> usize {
+    let mut writes = BTreeSet::new();
+    for difference in differences {
+        for write in difference.only_on_node.iter().chain(&difference.only_on_leader) {
+            writes.insert((&write.client, write.row));
+        }
+    }
+    writes.len()
 }
 
 /// Returns the nodes that only lacked the leader's newest writes after the run, each with their number. A standby of PostgreSQL is never among
@@ -180,27 +283,7 @@ pub fn nodes_behind<'e>(ordered: &[&'e Event]) -> Vec<(&'e str, usize)> {
 /// Returns the times in which two nodes acknowledged writes that never reached each other.
 pub(crate) fn times_apart(ordered: &[&Event]) -> Vec<TwoPrimaries> {
     let Some(copies) = Copies::of(ordered) else { return Vec::new() };
-    let nodes: Vec<_> = copies.read().chain([(copies.leader, copies.kept)]).collect();
-    let mut pairs = Vec::new();
-    for (place, (one, of_one)) in nodes.iter().enumerate() {
-        for (other, of_other) in &nodes[..place] {
-            for (from, to, goes_on) in copies.unreached(one, of_other) {
-                for (since, until, lasts) in copies.unreached(other, of_one) {
-                    let (begin, seen_until) = (from.max(since), to.min(until));
-                    let (nodes, end) = (
-                        vec![(*one).to_owned(), (*other).to_owned()],
-                        (!goes_on || !lasts).then_some(seen_until),
-                    );
-                    pairs.extend((begin < seen_until).then_some(TwoPrimaries {
-                        nodes,
-                        begin,
-                        end,
-                        seen_until,
-                    }));
-                }
-            }
-        }
-    }
+    let mut pairs = copies.pairs_apart();
     pairs.sort_by_key(|window| window.begin);
     // Only a time that reaches to the clients' end has none of its own.
     let over = checkpoint(ordered, Checkpoint::End).unwrap_or_default() - 3 * crate::WRITE_PAUSE;

@@ -9,7 +9,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Site,
     events::{
-        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, NeededPath, Reverted, StepEffect,
+        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, NeededPath, Reverted, StepEffect, StepEffects,
         StepMark, WriteOutcome,
     },
     system::Word,
@@ -40,6 +40,17 @@ pub struct ActionDone {
 }
 
 impl ActionDone {
+    /// Returns the action of a step, if the mark has one.
+    fn of(mark: &StepMark, effects: Option<&StepEffects>) -> Option<Self> {
+        let action = mark.action.as_ref()?;
+        Some(Self {
+            began: action.began,
+            machines: action.names().map(str::to_owned).collect(),
+            effect: mark.effect(effects),
+            what: mark.what.clone(),
+        })
+    }
+
     /// Returns whether it is done to a place itself. A client with a route does not need the servers on its own host.
     pub fn hits(&self, place: &Place<'_>, layout: &Layout) -> bool {
         let is_named = |host: &Host| self.machines.contains(&host.name);
@@ -80,6 +91,16 @@ impl Place<'_> {
     pub fn is_beside(&self) -> bool {
         self.clients.iter().all(|client| client.is_beside())
     }
+
+    /// Returns whether these links stop enough between the hosts on its side and the others that its clients cannot write.
+    fn is_parted(&self, its_side: &[&Host], others: &[&Host], links: &[&CutLink]) -> bool {
+        match stopped_between(its_side, others, links) {
+            None => false,
+            Some(Stopped::AllTraffic) => true,
+            // A client with a route could use another port. One beside a node has only that node.
+            Some(Stopped::Only(_)) => self.is_beside(),
+        }
+    }
 }
 
 impl Layout {
@@ -94,33 +115,19 @@ impl Layout {
         layout.hosts.clone_from(hosts);
         let effects = crate::marks::step_effects(ordered);
         let (mut view, mut step_began) = (View::default(), None);
-        for (place, event) in ordered.iter().enumerate() {
+        let kind = environment.map(Environment::kind).unwrap_or_default();
+        for (index, event) in ordered.iter().enumerate() {
             if let Some(CutLinks { cut, links, paths }) = event.after() {
-                let end = ordered[place..]
-                    .iter()
-                    .rfind(|it| it.after::<Reverted>().is_some_and(|end| end.cut == *cut));
-                let to = end.or(ordered.last()).map_or(event.boot_ns, |it| it.boot_ns);
-                // Packets are hit before the hosts have said so.
                 layout.cuts.push(LinksCut {
+                    // Packets are hit before the hosts have said so.
                     from: step_began.unwrap_or(event.boot_ns),
-                    to,
+                    to: end_of_cut(cut, &ordered[index..]).unwrap_or(event.boot_ns),
                     links: links.clone(),
-                    paths: paths.clone().unwrap_or_else(|| {
-                        old_paths::of_links(
-                            links,
-                            hosts,
-                            environment.map(Environment::kind).unwrap_or_default(),
-                        )
-                    }),
+                    paths: paths.clone().unwrap_or_else(|| old_paths::of_links(links, hosts, kind)),
                 });
             } else if let Some(mark) = event.after::<StepMark>() {
                 step_began = mark.begins().then_some(event.boot_ns);
-                layout.actions.extend(mark.action.iter().map(|it| ActionDone {
-                    began: it.began,
-                    machines: it.names().map(str::to_owned).collect(),
-                    effect: mark.effect(effects),
-                    what: mark.what.clone(),
-                }));
+                layout.actions.extend(ActionDone::of(mark, effects));
             } else if View::moves_the_lead(event.kind()) {
                 view.take(event);
                 if layout.leaders.last().map(|(_, node)| node.as_deref()) != Some(view.holder()) {
@@ -148,24 +155,36 @@ impl Layout {
 
     /// Returns whether these links cut a place off from all others: by itself, or with its whole site.
     pub fn is_cut_off(&self, place: &Place<'_>, links: &[&CutLink]) -> bool {
-        let machines = || self.hosts.iter().filter(|host| host.runs != HostRuns::Clients);
-        let are_parted = |some: &[&Host], others: &[&Host]| match stopped_between(some, others, links) {
-            // A client with a route could use another port. One beside a node has only that node.
-            Some(traffic) => traffic.contains(&None) || place.is_beside(),
-            None => false,
-        };
-        let with_site = place.host.site.is_some_and(|site| {
-            let own: Vec<_> = machines().filter(|it| it.site == Some(site)).chain([place.host]).collect();
-            let is_other =
-                |it: &&Host| it.site != Some(site) && (it.site.is_some() || it.runs == HostRuns::Node);
-            are_parted(&own, &machines().filter(is_other).collect::<Vec<_>>())
-        });
-        // A site's client needs the machines of its site, too. A node and an application need the nodes.
-        let is_needed =
-            |host: &&Host| host.runs == HostRuns::Node || place.is_site && host.site == place.host.site;
-        let others: Vec<_> =
-            machines().filter(is_needed).filter(|host| host.name != place.host.name).collect();
-        with_site || are_parted(&[place.host], &others)
+        self.is_cut_off_with_its_site(place, links) || self.is_cut_off_alone(place, links)
+    }
+
+    /// Returns whether these links part the place and the machines of its site from the other sites, and from the nodes without a site.
+    fn is_cut_off_with_its_site(&self, place: &Place<'_>, links: &[&CutLink]) -> bool {
+        let Some(site) = place.host.site else { return false };
+        let (mut inside, mut outside) = (vec![place.host], Vec::new());
+        for host in self.machines() {
+            if host.site == Some(site) {
+                inside.push(host);
+            } else if host.site.is_some() || host.runs == HostRuns::Node {
+                outside.push(host);
+            }
+        }
+        place.is_parted(&inside, &outside, links)
+    }
+
+    /// Returns whether these links part the place's host from all machines that its clients need. A node and an application need the nodes.
+    /// A site's client needs the machines of its site, too.
+    fn is_cut_off_alone(&self, place: &Place<'_>, links: &[&CutLink]) -> bool {
+        let others = self.machines().filter(|host| host.name != place.host.name);
+        let needed: Vec<_> = others
+            .filter(|host| host.runs == HostRuns::Node || place.is_site && host.site == place.host.site)
+            .collect();
+        place.is_parted(&[place.host], &needed, links)
+    }
+
+    /// Returns the hosts that run more than clients.
+    fn machines(&self) -> impl Iterator<Item = &Host> {
+        self.hosts.iter().filter(|host| host.runs != HostRuns::Clients)
     }
 
     fn host_of(&self, client: &ClientHistory) -> Option<&Host> {
@@ -181,25 +200,46 @@ impl Layout {
     }
 }
 
-/// Returns the traffic that is stopped between each of some hosts and each of the others, in one direction at least. `None` in it means all
-/// traffic. There is no result if nothing is stopped, or if the pairs differ.
-fn stopped_between<'l>(
-    some: &[&Host],
-    others: &[&Host],
-    links: &[&'l CutLink],
-) -> Option<BTreeSet<Option<&'l str>>> {
-    let stopped = |one: &Host, other: &Host| {
-        let ends = [(&one.name, &other.name), (&other.name, &one.name)];
-        let between = links.iter().filter(|link| ends.contains(&(&link.from, &link.to)));
-        let traffic: BTreeSet<_> = between
-            .filter(|link| link.action.stops() && !link.partly)
-            .map(|link| link.traffic.as_deref())
-            .collect();
-        if traffic.contains(&None) { BTreeSet::from([None]) } else { traffic }
-    };
-    let mut each: BTreeSet<_> =
-        some.iter().flat_map(|one| others.iter().map(|other| stopped(one, other))).collect();
-    each.pop_first().filter(|traffic| each.is_empty() && !traffic.is_empty())
+/// Returns when the last host reported the end of a cut. A cut that no host has reverted ends with the record.
+fn end_of_cut(cut: &str, later: &[&Event]) -> Option<BootInstant> {
+    let revert = later.iter().rfind(|event| event.after::<Reverted>().is_some_and(|end| end.cut == cut));
+    Some(revert.or(later.last())?.boot_ns)
+}
+
+/// The traffic that is stopped between two hosts, in one direction at least.
+#[derive(PartialEq, Eq)]
+enum Stopped<'l> {
+    AllTraffic,
+    Only(BTreeSet<&'l str>),
+}
+
+impl<'l> Stopped<'l> {
+    /// Returns `None` if these links stop nothing between the two hosts.
+    fn between(host: &Host, peer: &Host, links: &[&'l CutLink]) -> Option<Self> {
+        let directions = [(&host.name, &peer.name), (&peer.name, &host.name)];
+        let mut kinds = BTreeSet::new();
+        for link in links {
+            if directions.contains(&(&link.from, &link.to)) && link.action.stops() && !link.partly {
+                let Some(kind) = link.traffic.as_deref() else { return Some(Self::AllTraffic) };
+                kinds.insert(kind);
+            }
+        }
+        if kinds.is_empty() { None } else { Some(Self::Only(kinds)) }
+    }
+}
+
+/// Returns the traffic that is stopped between each of `hosts` and each of `peers`. Returns `None` if nothing is stopped, or if the pairs
+/// differ.
+fn stopped_between<'l>(hosts: &[&Host], peers: &[&Host], links: &[&'l CutLink]) -> Option<Stopped<'l>> {
+    let first = Stopped::between(hosts.first()?, peers.first()?, links)?;
+    for host in hosts {
+        for peer in peers {
+            if Stopped::between(host, peer, links)? != first {
+                return None;
+            }
+        }
+    }
+    Some(first)
 }
 
 impl History {

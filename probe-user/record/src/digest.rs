@@ -12,7 +12,10 @@ use crate::{WRITE_PAUSE, patroni::decision, zero};
 use netsplit_model::{
     clients::{APP, Session},
     clock::BootInstant,
-    events::{AppProbe, ClientWrite, Environment, Event, EventKind, Observation, WriteOutcome},
+    events::{
+        AppProbe, AppSockets, ClientWrite, Environment, Event, EventKind, Observation, SocketState,
+        WriteOutcome,
+    },
     system::Word,
 };
 
@@ -55,9 +58,9 @@ impl Digest {
     pub fn extend(&mut self, events: Vec<Event>, now: BootInstant) {
         if now.since(self.thinned) >= RECENT / 3 {
             self.thinned = now;
-            let (stays, joined) = self.choose(now);
-            for place in joined {
-                join(&mut self.events[place].observation);
+            let Choice { stays, joined } = Chooser::new(&self.events, self.memory, now).choose();
+            for index in joined {
+                join(&mut self.events[index].observation);
             }
             let mut stays = stays.into_iter();
             self.events.retain(|_| stays.next() == Some(true));
@@ -65,59 +68,132 @@ impl Digest {
         self.taken += events.len();
         self.events.extend(events);
     }
+}
 
-    /// Returns whether each event stays, and the places of those that follow one which does not.
-    fn choose(&self, now: BootInstant) -> (Vec<bool>, Vec<usize>) {
-        let (events, old) = (&self.events, now - (2 * RECENT + self.memory));
-        let extra = events.iter().find_map(Event::after).map(Environment::extra_pause).unwrap_or_default();
-        let zero = zero(events).map(|zero| zero.at);
-        let (mut stays, mut joined) = (vec![true; events.len()], Vec::new());
-        let mut hanging = BTreeMap::new();
-        let marks: BTreeSet<_> =
-            events.iter().filter(|event| is_a_mark(event)).map(|mark| mark.boot_ns).collect();
-        let is_near_a_mark =
-            |event: &Event| marks.range(event.boot_ns - NEAR..=event.boot_ns + NEAR).next().is_some();
-        // The last event of each series, and whether it repeats the one before it.
-        let (mut last, mut logged) = (BTreeMap::<Series<'_>, (usize, bool)>::new(), HashSet::new());
-        for (place, event) in events.iter().enumerate() {
+/// The events that a digest keeps.
+struct Choice {
+    /// Whether each event stays.
+    stays: Vec<bool>,
+    /// The indices of the events whose predecessor in their series does not stay.
+    joined: Vec<usize>,
+}
+
+/// One pass over the events of a digest, which decides for each whether it stays.
+struct Chooser<'e> {
+    events: &'e [Event],
+    now: BootInstant,
+    /// The largest age of a read, or lag, that the digest has to show.
+    memory: Duration,
+    /// What a slow pace adds to the pause between two writes.
+    extra_pause: Duration,
+    zero: Option<BootInstant>,
+    /// The times of the checkpoints, the steps and the reverts.
+    marks: BTreeSet<BootInstant>,
+    /// The port and the state of each waiting connection at the last look, by application.
+    waiting: BTreeMap<&'e str, Vec<(u16, SocketState)>>,
+    /// The routine lines of the logs since the last step or revert.
+    logged: HashSet<RoutineLine<'e>>,
+    last_of_series: BTreeMap<Series<'e>, LastOfSeries>,
+    choice: Choice,
+}
+
+/// A line of a log that shows no decision. Only the first of equal ones stays.
+#[derive(PartialEq, Eq, Hash)]
+struct RoutineLine<'e> {
+    node: Option<&'e str>,
+    text: &'e str,
+    is_after_zero: bool,
+}
+
+/// The last event of a series so far.
+struct LastOfSeries {
+    index: usize,
+    /// Whether it repeats the one before it.
+    is_repeat: bool,
+}
+
+impl<'e> Chooser<'e> {
+    fn new(events: &'e [Event], memory: Duration, now: BootInstant) -> Self {
+        Self {
+            events,
+            now,
+            memory,
+            extra_pause: events
+                .iter()
+                .find_map(Event::after)
+                .map(Environment::extra_pause)
+                .unwrap_or_default(),
+            zero: zero(events).map(|zero| zero.at),
+            marks: events.iter().filter(|event| is_a_mark(event)).map(|mark| mark.boot_ns).collect(),
+            waiting: BTreeMap::new(),
+            logged: HashSet::new(),
+            last_of_series: BTreeMap::new(),
+            choice: Choice { stays: vec![true; events.len()], joined: Vec::new() },
+        }
+    }
+
+    /// Goes through the events. One stays unless its arm says otherwise.
+    fn choose(mut self) -> Choice {
+        let old = self.now - (2 * RECENT + self.memory);
+        for (index, event) in self.events.iter().enumerate() {
+            let is_recent = event.boot_ns + RECENT > self.now;
             match own(event).1 {
                 Observation::AppSockets(look) => {
-                    let ports: Vec<_> =
-                        look.after.waiting().map(|socket| (socket.port, socket.state)).collect();
-                    let is_change =
-                        hanging.insert(&look.after.application, ports.clone()).unwrap_or_default() != ports;
-                    stays[place] = is_change || event.boot_ns + RECENT > now;
+                    let is_change = self.take_sockets(&look.after);
+                    self.choice.stays[index] = is_change || is_recent;
                 }
                 Observation::ClientRead(_) => {
-                    stays[place] = event.boot_ns + RECENT + self.memory > now || is_near_a_mark(event);
+                    self.choice.stays[index] =
+                        event.boot_ns + RECENT + self.memory > self.now || self.is_near_a_mark(event);
                 }
-                Observation::Lsn(_) | Observation::Replay(_) if is_near_a_mark(event) => {
-                    series(event).and_then(|series| last.remove(&series));
+                Observation::Lsn(_) | Observation::Replay(_) if self.is_near_a_mark(event) => {
+                    if let Some(series) = series(event) {
+                        self.last_of_series.remove(&series);
+                    }
                 }
-                Observation::ServerLine(_) | Observation::AppLine(_) => {
-                    stays[place] = event.boot_ns + RECENT > now;
-                }
+                Observation::ServerLine(_) | Observation::AppLine(_) => self.choice.stays[index] = is_recent,
                 _ if event.boot_ns > old => {}
                 Observation::Log(log) if log.after.level == "INFO" && decision(&log.after).is_none() => {
-                    let is_late = Some(event.boot_ns) >= zero;
-                    stays[place] = logged.insert((&event.node, &log.after.text, is_late));
+                    self.choice.stays[index] = self.logged.insert(RoutineLine {
+                        node: event.node.as_deref(),
+                        text: &log.after.text,
+                        is_after_zero: Some(event.boot_ns) >= self.zero,
+                    });
                 }
                 // Expectations about the log count from these.
-                Observation::Step(_) | Observation::Reverted(_) => logged.clear(),
-                Observation::Hit(hit) if hit.after.last == zero => {}
-                _ if let Some(series) = series(event) => {
-                    let before =
-                        last.get(&series).copied().filter(|(it, _)| repeats(&events[*it], event, extra));
-                    if let Some((between, true)) = before {
-                        stays[between] = false;
-                        joined.push(place);
-                    }
-                    last.insert(series, (place, before.is_some()));
-                }
-                _ => {}
+                Observation::Step(_) | Observation::Reverted(_) => self.logged.clear(),
+                Observation::Hit(hit) if hit.after.last == self.zero => {}
+                _ => self.take_in_series(index, event),
             }
         }
-        (stays, joined)
+        self.choice
+    }
+
+    fn is_near_a_mark(&self, event: &Event) -> bool {
+        self.marks.range(event.boot_ns - NEAR..=event.boot_ns + NEAR).next().is_some()
+    }
+
+    /// Processes a look at an application, and returns whether its waiting connections have changed.
+    fn take_sockets(&mut self, look: &'e AppSockets) -> bool {
+        let waiting: Vec<_> = look.waiting().map(|socket| (socket.port, socket.state)).collect();
+        self.waiting.insert(&look.application, waiting.clone()).unwrap_or_default() != waiting
+    }
+
+    /// Processes an old event, if it belongs to a series. Of three events that repeat each other, the middle one does not stay.
+    fn take_in_series(&mut self, index: usize, event: &'e Event) {
+        let Some(series) = series(event) else { return };
+        let repeated = self
+            .last_of_series
+            .get(&series)
+            .filter(|last| repeats(&self.events[last.index], event, self.extra_pause));
+        if let Some(middle) = repeated
+            && middle.is_repeat
+        {
+            self.choice.stays[middle.index] = false;
+            self.choice.joined.push(index);
+        }
+        let is_repeat = repeated.is_some();
+        self.last_of_series.insert(series, LastOfSeries { index, is_repeat });
     }
 }
 

@@ -352,27 +352,34 @@ fn end_of_last_fault(ordered: &[&Event]) -> Option<BootInstant> {
 fn member_serves(ordered: &[&Event], last: BootInstant, has_stalled: bool) -> Option<BootInstant> {
     let nodes = touched(ordered);
     let starts: Vec<_> = actions(ordered).map(|(_, began, _)| began).collect();
-    let first = cuts(ordered).map(|event| event.boot_ns).chain(starts.iter().copied()).min()?;
-    let mut begins = starts.into_iter().max();
-    // A PostgreSQL can be back before its manager or its proxy has missed it.
-    let is_away = |view: &View, node: &str| is_away(view, node) || view.inside_now(node) == Some(&None);
-    let mut view = View::default();
-    let mut was_away = false;
+    let first_fault = cuts(ordered).map(|event| event.boot_ns).chain(starts.iter().copied()).min()?;
+    let mut last_action = starts.into_iter().max();
     // A record without a baseline keeps the meaning with which its steps have waited.
     let is_back =
         if checkpoint(ordered, Checkpoint::Baseline).is_some() { View::serves } else { View::takes_part };
+    let mut view = View::default();
+    let mut was_away = false;
     for event in ordered {
-        if begins.take_if(|began| event.boot_ns >= *began).is_some() {
-            was_away = nodes.iter().any(|node| is_away(&view, node));
+        // A node that was away only before the last action does not count.
+        if last_action.take_if(|began| event.boot_ns >= *began).is_some() {
+            was_away = is_any_away(&view, &nodes);
         }
         view.take(event);
-        was_away = was_away || event.boot_ns >= first && nodes.iter().any(|node| is_away(&view, node));
+        if !was_away && event.boot_ns >= first_fault {
+            was_away = is_any_away(&view, &nodes);
+        }
         if event.boot_ns >= last && (was_away || has_stalled) && nodes.iter().all(|node| is_back(&view, node))
         {
             return Some(event.boot_ns);
         }
     }
     None
+}
+
+/// Returns whether one of the nodes is seen not to take part, or its PostgreSQL does not answer. A PostgreSQL can be back before its manager
+/// or its proxy has missed it.
+fn is_any_away(view: &View, nodes: &BTreeSet<String>) -> bool {
+    nodes.iter().any(|node| is_away(view, node) || view.inside_now(node) == Some(&None))
 }
 
 /// Returns the events at which cuts came into force.

@@ -10,24 +10,31 @@ const MOST_PEERS: usize = 4;
 
 /// Returns the words for each rule. An exception makes several parts of a rule for all protocols, and these are said as one.
 pub fn rules_in_words(rules: &[PlannedRule]) -> Vec<String> {
-    let are_parts = |one: &PlannedRule, next: &PlannedRule| {
-        (one.origin, one.direction, &one.peers) == (next.origin, next.direction, &next.peers)
-            && one.protocol != next.protocol
-    };
-    rules
-        .chunk_by(are_parts)
-        .flat_map(|parts| {
-            let of_tcp = parts.iter().filter(|part| part.protocol == Protocol::Tcp);
-            let others = parts.iter().filter(|part| part.protocol != Protocol::Tcp);
-            let is_whole = others.clone().all(|part| part.ports.is_empty() && part.peer_ports.is_empty());
-            match of_tcp.collect::<Vec<_>>()[..] {
-                [tcp] if is_whole && !tcp.peers.is_empty() => {
-                    vec![shortened(tcp, &others.map(|part| part.protocol).collect::<Vec<_>>())]
-                }
-                _ => parts.iter().map(|part| shortened(part, &[])).collect(),
-            }
-        })
-        .collect()
+    let mut words = Vec::new();
+    for parts in rules.chunk_by(are_parts_of_one_rule) {
+        match as_one(parts) {
+            Some(whole) => words.push(whole),
+            None => words.extend(parts.iter().map(|part| shortened(part, &[]))),
+        }
+    }
+    words
+}
+
+fn are_parts_of_one_rule(rule: &PlannedRule, next: &PlannedRule) -> bool {
+    (rule.origin, rule.direction, &rule.peers) == (next.origin, next.direction, &next.peers)
+        && rule.protocol != next.protocol
+}
+
+/// Returns the words for all parts of a rule together. That needs a single part for TCP, which names its peers, and no ports in the others.
+fn as_one(parts: &[PlannedRule]) -> Option<String> {
+    let (of_tcp, others): (Vec<_>, Vec<_>) = parts.iter().partition(|part| part.protocol == Protocol::Tcp);
+    let [tcp] = of_tcp[..] else { return None };
+    if tcp.peers.is_empty() || others.iter().any(|part| !part.ports.is_empty() || !part.peer_ports.is_empty())
+    {
+        return None;
+    }
+    let protocols: Vec<_> = others.iter().map(|part| part.protocol).collect();
+    Some(shortened(tcp, &protocols))
 }
 
 fn shortened(rule: &PlannedRule, also: &[Protocol]) -> String {

@@ -217,12 +217,8 @@ impl<'r> Run<'r> {
         from: BootInstant,
         to: BootInstant,
     ) -> Option<&'r str> {
-        let mut counts = BTreeMap::<_, usize>::new();
-        let then = client.writes.iter().filter(|write| from < write.end && write.begin < to);
-        for error in then.filter_map(|write| self.error_of(client, write)) {
-            *counts.entry(error).or_default() += 1;
-        }
-        counts.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
+        let writes = client.writes.iter().filter(|write| from < write.end && write.begin < to);
+        most_frequent(writes.filter_map(|write| self.error_of(client, write)))
     }
 
     /// Returns the error with which a write has ended.
@@ -337,6 +333,15 @@ impl<'r> Run<'r> {
 pub fn synchronous(standbys: Option<&Standbys>) -> Vec<&str> {
     let all = standbys.into_iter().flatten();
     all.filter(|(_, it)| it.is_synchronous()).map(|(name, _)| name.as_str()).collect()
+}
+
+/// Returns the error that comes most often. Of equally frequent ones, it returns the last in sorted order.
+pub(crate) fn most_frequent<'e>(errors: impl Iterator<Item = &'e str>) -> Option<&'e str> {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for error in errors {
+        *counts.entry(error).or_default() += 1;
+    }
+    counts.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
 }
 
 /// Returns the time between two moments in words.

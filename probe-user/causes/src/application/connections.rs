@@ -14,7 +14,9 @@ use netsplit_model::{
 const LOOK: Duration = Duration::from_millis(1500);
 
 /// The connections that have the same trouble with the same server.
-pub(super) struct Stuck {
+pub(super) struct Stuck<'r> {
+    /// The event that shows them.
+    pub(super) event: &'r Event,
     pub(super) count: usize,
     /// The number of all connections to the cluster.
     pub(super) of: usize,
@@ -45,49 +47,97 @@ impl Server {
     }
 }
 
-/// Returns the worst of an application's connections at a moment, and the event that shows them.
-pub(super) fn stuck<'r>(run: &Run<'r>, name: &str, at: BootInstant) -> Option<(&'r Event, Stuck)> {
+/// A socket of the application, and the server at which it ends.
+struct Connection<'r> {
+    socket: &'r AppSocket,
+    server: Server,
+}
+
+impl<'r> Stuck<'r> {
+    /// Returns the worst of an application's connections at a moment.
+    pub(super) fn find(run: &Run<'r>, name: &str, at: BootInstant) -> Option<Self> {
+        let (event, all) = connections_at(run, name, at)?;
+        let worst = all
+            .iter()
+            .filter(|connection| connection.is_stuck(run, &all))
+            .min_by_key(|connection| rank(connection.socket.state))?;
+        let alike: Vec<_> = all.iter().filter(|connection| connection.is_like(worst)).collect();
+        let longest_timer = alike.iter().filter_map(|connection| connection.timer()).max();
+        Some(Self {
+            event,
+            count: alike.len(),
+            of: all.len(),
+            state: worst.socket.state,
+            server: worst.server.clone(),
+            is_through_proxy: worst.socket.peer == AppPeer::Proxy,
+            given_up_at_s: longest_timer.map(|timer| run.zero.seconds(event.boot_ns + timer)),
+            lack_keepalive: alike.iter().all(|connection| connection.socket.gives_up == SocketEnd::Never),
+            is_server_silent: is_silent(run, &worst.socket.peer, at),
+        })
+    }
+}
+
+/// Returns the last look at an application's sockets up to a moment, with its connections.
+fn connections_at<'r>(
+    run: &Run<'r>,
+    name: &str,
+    at: BootInstant,
+) -> Option<(&'r Event, Vec<Connection<'r>>)> {
     let looks: Vec<_> = run
         .all::<AppSockets>()
         .filter(|(event, look)| look.application == name && event.boot_ns <= at)
         .collect();
     let &(event, look) = looks.last()?;
-    let all: Vec<_> =
-        look.sockets.iter().map(|socket| (socket, server_of(run, socket, &looks, at))).collect();
-    let has_drivers_for_all_nodes = run.environment.kind().profile().is_probed_by_writes;
-    let is_stuck = |(socket, server): &&(&AppSocket, Server)| {
-        // An application can read from standbys, and a driver can watch all nodes.
-        let has_another =
-            all.iter().any(|(other, to)| other.server.port() == socket.server.port() && !to.is_wrong());
-        match server {
-            _ if !is_established(socket) => true,
-            Server::OldPrimary(_) if !has_drivers_for_all_nodes => true,
-            _ => server.is_wrong() && !has_another,
+    let connections =
+        look.sockets.iter().map(|socket| Connection { socket, server: server_of(run, socket, &looks, at) });
+    Some((event, connections.collect()))
+}
+
+impl Connection<'_> {
+    /// Returns whether it cannot carry a write that the application needs it for. `all` are the application's connections.
+    fn is_stuck(&self, run: &Run<'_>, all: &[Self]) -> bool {
+        if !is_established(self.socket) {
+            return true;
         }
-    };
-    let (worst, server) = all.iter().filter(is_stuck).min_by_key(|(socket, _)| match socket.state {
+        // An application can read from standbys, and a driver can watch all nodes.
+        let has_drivers_for_all_nodes = run.environment.kind().profile().is_probed_by_writes;
+        if matches!(self.server, Server::OldPrimary(_)) && !has_drivers_for_all_nodes {
+            return true;
+        }
+        let port = self.socket.server.port();
+        let has_another =
+            all.iter().any(|other| other.socket.server.port() == port && !other.server.is_wrong());
+        self.server.is_wrong() && !has_another
+    }
+
+    fn is_like(&self, other: &Self) -> bool {
+        self.socket.state == other.socket.state && self.server == other.server
+    }
+
+    /// Returns the time after which the kernel gives it up.
+    fn timer(&self) -> Option<Duration> {
+        match self.socket.gives_up {
+            SocketEnd::After(seconds) => Some(Duration::from_secs(seconds)),
+            SocketEnd::Never | SocketEnd::Unknown => None,
+        }
+    }
+}
+
+/// Returns 0 for the worst state.
+fn rank(state: SocketState) -> u8 {
+    match state {
         SocketState::Retransmitting => 0,
         SocketState::Connecting => 1,
         SocketState::Unanswered => 2,
         SocketState::Open => 3,
         SocketState::ClosedByPeer => 4,
-    })?;
-    let same = || all.iter().filter(|(socket, to)| socket.state == worst.state && to == server);
-    let ends = same().filter_map(|(socket, _)| match socket.gives_up {
-        SocketEnd::After(seconds) => Some(event.boot_ns + Duration::from_secs(seconds)),
-        SocketEnd::Never | SocketEnd::Unknown => None,
-    });
-    let stuck = Stuck {
-        count: same().count(),
-        is_server_silent: matches!(&worst.peer, AppPeer::Node(node) if run.last::<PortState>(node, at).is_some_and(|(_, port)| *port != PortState::Accepts)),
-        of: all.len(),
-        state: worst.state,
-        server: server.clone(),
-        is_through_proxy: worst.peer == AppPeer::Proxy,
-        given_up_at_s: ends.max().map(|end| run.zero.seconds(end)),
-        lack_keepalive: same().all(|(socket, _)| socket.gives_up == SocketEnd::Never),
-    };
-    Some((event, stuck))
+    }
+}
+
+/// Returns whether the peer is a node that did not accept netsplit's own connections.
+fn is_silent(run: &Run<'_>, peer: &AppPeer, at: BootInstant) -> bool {
+    let AppPeer::Node(node) = peer else { return false };
+    run.last::<PortState>(node, at).is_some_and(|(_, port)| *port != PortState::Accepts)
 }
 
 fn is_established(socket: &AppSocket) -> bool {

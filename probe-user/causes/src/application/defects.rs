@@ -1,65 +1,96 @@
 //! Why an application did not recover, if no long outage of its probe shows that.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
-use super::{
-    connections, probes_in, usual_error,
-    words::{CATCH_THE_ERROR, PROCESS_ENDED, QUERY_TIMEOUT, REPLACE_EACH, USER_TIMEOUT, some_probes_failed},
+use super::{connections::Stuck, probes::Probes};
+use crate::{Cause, Quote, Run, news::new_output};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{AppCommand, AppEnded, AppRounds, Event},
 };
-use crate::{Advice, Cause, Run, Subject, lasted, news::new_output};
-use netsplit_model::events::{AppCommand, AppEnded, AppRounds, SocketState};
 use netsplit_record::{ApplicationHistory, Defect};
 
 /// `has_cause` says whether an outage of the application is explained already.
 pub(super) fn cause(run: &Run<'_>, application: &ApplicationHistory, has_cause: bool) -> Option<Cause> {
-    let name = application.name();
-    let cause = |what, because, event, effect: &str| {
-        let advice = Advice { setting: name.to_owned(), effect: effect.to_owned(), command: None };
-        let witness = run.witness(event, format!("netsplit looked at {name}"));
-        Cause::new("application", Subject::Application, what, because, vec![witness]).advising(Some(advice))
-    };
-    let (mut found, time, error) = match application.defect(run.history) {
-        Some((Defect::Hangs, time)) => {
-            let (event, stuck) = connections::stuck(run, name, time.end - Duration::from_secs(1))?;
-            let what = format!(
-                "{name} waited for {} on a dead connection while the cluster took writes.",
-                lasted(time.start, time.end)
-            );
-            let effect = if stuck.state == SocketState::Unanswered { QUERY_TIMEOUT } else { USER_TIMEOUT };
-            (cause(what, stuck.to_string(), event, effect), time, None)
+    let defect = AppDefect::find(run, application, has_cause)?;
+    let advice = defect.remedy().in_words(defect.name);
+    Some(defect.describe(run).advising(Some(advice)))
+}
+
+/// What netsplit saw of an application that did not recover.
+pub(super) struct AppDefect<'r> {
+    pub(super) name: &'r str,
+    /// The time in which it had the symptom.
+    pub(super) time: Range<BootInstant>,
+    pub(super) symptom: Symptom<'r>,
+    /// The event that shows the symptom.
+    pub(super) event: &'r Event,
+    /// The most telling new lines of its output.
+    pub(super) output: Vec<Quote>,
+}
+
+pub(super) enum Symptom<'r> {
+    /// It waited on these dead connections.
+    Hangs(Stuck<'r>),
+    /// Some requests of its last round of concurrent ones failed. `error` is that of the last.
+    PoolFails {
+        requests: usize,
+        failed: usize,
+        error: &'r str,
+    },
+    ProcessFailed,
+    /// Its probes failed again and again. `error` is that of most.
+    Relapses {
+        probes: usize,
+        failed: usize,
+        error: &'r str,
+    },
+}
+
+impl<'r> AppDefect<'r> {
+    fn find(run: &Run<'r>, application: &'r ApplicationHistory, has_cause: bool) -> Option<Self> {
+        let name = application.name();
+        match application.defect(run.history) {
+            Some((Defect::Hangs, time)) => Self::hanging(run, name, time),
+            Some((Defect::PoolFails, time)) => Self::failing_pool(run, name, time),
+            _ if has_cause => None,
+            Some((Defect::ProcessFailed, time)) => Self::failed_process(run, name, time),
+            _ => Self::relapsing(run, application),
         }
-        Some((Defect::PoolFails, time)) => {
-            let (event, AppRounds { requests, failed, error, .. }) =
-                run.all::<AppRounds>().rfind(|(_, rounds)| rounds.application == name)?;
-            let what = format!(
-                "A part of {name} was still broken when the cluster had taken writes for {}.",
-                lasted(time.start, time.end)
-            );
-            let because = format!(
-                "{failed} of {requests} concurrent requests failed, the last with «{}».",
-                error.as_ref()?
-            );
-            (cause(what, because, event, REPLACE_EACH), time, error.as_deref())
+    }
+
+    fn hanging(run: &Run<'r>, name: &'r str, time: Range<BootInstant>) -> Option<Self> {
+        let stuck = Stuck::find(run, name, time.end - Duration::from_secs(1))?;
+        let output = new_output(run, name, &time, None);
+        Some(Self { name, time, event: stuck.event, symptom: Symptom::Hangs(stuck), output })
+    }
+
+    fn failing_pool(run: &Run<'r>, name: &'r str, time: Range<BootInstant>) -> Option<Self> {
+        let (event, rounds) = run.all::<AppRounds>().rfind(|(_, rounds)| rounds.application == name)?;
+        let error = rounds.error.as_deref()?;
+        let symptom = Symptom::PoolFails { requests: rounds.requests, failed: rounds.failed, error };
+        let output = new_output(run, name, &time, Some(error));
+        Some(Self { name, time, symptom, event, output })
+    }
+
+    fn failed_process(run: &Run<'r>, name: &'r str, time: Range<BootInstant>) -> Option<Self> {
+        let (event, _) = run
+            .all::<AppEnded>()
+            .find(|(_, ended)| ended.application == name && ended.command == AppCommand::Start)?;
+        Some(Self { name, time, symptom: Symptom::ProcessFailed, event, output: Vec::new() })
+    }
+
+    fn relapsing(run: &Run<'r>, application: &'r ApplicationHistory) -> Option<Self> {
+        if application.relapses(run.history).len() <= 1 || application.has_settled(run.history) {
+            return None;
         }
-        _ if has_cause => return None,
-        Some((Defect::ProcessFailed, time)) => {
-            let (event, _) = run
-                .all::<AppEnded>()
-                .find(|(_, ended)| ended.application == name && ended.command == AppCommand::Start)?;
-            let what = format!("{name} was down from {} on.", run.when(time.start));
-            return Some(cause(what, PROCESS_ENDED.to_owned(), event, CATCH_THE_ERROR));
-        }
-        _ if application.relapses(run.history).len() > 1 && !application.has_settled(run.history) => {
-            let time = run.history.writing_since(application.seen_until)?..application.seen_until;
-            let probes = probes_in(run, name, &time);
-            let failed: Vec<_> = probes.iter().filter(|(_, probe)| probe.error.is_some()).collect();
-            let error = usual_error(&probes)?;
-            let what = format!("{name} failed again and again while the cluster took writes.");
-            let because = some_probes_failed(failed.len(), probes.len(), error);
-            (cause(what, because, failed.last()?.0, REPLACE_EACH), time, Some(error))
-        }
-        _ => return None,
-    };
-    found.evidence = new_output(run, name, &time, error);
-    Some(found)
+        let name = application.name();
+        let time = run.history.writing_since(application.seen_until)?..application.seen_until;
+        let probes = Probes::within(run, name, &time);
+        let error = probes.usual_error()?;
+        let (event, _) = probes.failed().next_back()?;
+        let symptom = Symptom::Relapses { probes: probes.count(), failed: probes.failed().count(), error };
+        let output = new_output(run, name, &time, Some(error));
+        Some(Self { name, time, symptom, event, output })
+    }
 }

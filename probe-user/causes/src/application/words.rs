@@ -3,28 +3,29 @@
 use std::fmt;
 
 use super::{
-    Finding, Reason,
+    advice::Remedy,
     connections::{Server, Stuck},
+    defects::{AppDefect, Symptom},
+    outage::{AppOutage, Reason},
 };
-use crate::Advice;
+use crate::{Advice, Cause, Run, Subject, lasted};
 use netsplit_model::{clock::in_seconds, events::SocketState};
-use netsplit_record::STEADY;
 
-pub(super) const CATCH_THE_ERROR: &str = "has to catch the error of a lost connection, and to connect again.";
-pub(super) const REPLACE_EACH: &str =
-    "has to replace a broken connection in each slot of its pool, and in each worker.";
-pub(super) const USER_TIMEOUT: &str =
-    "needs a short TCP_USER_TIMEOUT, or a timeout that closes the connection. Keepalive does not help here.";
+const NAME: &str = "application";
+const PROCESS_ENDED: &str = "Its process had ended.";
 
-pub(super) const QUERY_TIMEOUT: &str = "needs its own timeout for each request, which closes the connection. `statement_timeout` runs on the server, and does not help here.";
-pub(super) const PROCESS_ENDED: &str = "Its process had ended.";
+impl AppOutage<'_> {
+    pub(super) fn describe(self, run: &Run<'_>) -> Cause {
+        let name = self.name;
+        let mut events = vec![run.witness(self.first_probe, format!("a probe of {name} ended"))];
+        if let Reason::Connections(stuck) = &self.reason {
+            events.push(run.witness(stuck.event, format!("the connections of {name} were read")));
+        }
+        let cause = Cause::new(NAME, Subject::Application, self.what(), self.because(), events);
+        Cause { evidence: self.output, ..cause }
+    }
 
-pub(super) fn some_probes_failed(failed: usize, all: usize, error: &str) -> String {
-    format!("{failed} of {all} probes failed, most often with «{error}».")
-}
-
-impl Finding<'_> {
-    pub(super) fn what(&self) -> String {
+    fn what(&self) -> String {
         let name = self.name;
         let state = if matches!(self.reason, Reason::Slow { .. }) { "slow" } else { "down" };
         match self.alone_for {
@@ -36,7 +37,7 @@ impl Finding<'_> {
         }
     }
 
-    pub(super) fn because(&self) -> String {
+    fn because(&self) -> String {
         let mut sentences = match &self.reason {
             Reason::ProcessEnded => return PROCESS_ENDED.to_owned(),
             Reason::Slow { answer, limit, stuck } => {
@@ -62,70 +63,101 @@ impl Finding<'_> {
         }
         sentences.join(" ")
     }
+}
 
-    /// Names the side to change: the proxy by its setting, or the application by its name.
-    pub(super) fn advice(&self) -> Option<Advice> {
-        let advice = |setting: &str, effect: &str| {
-            Some(Advice { setting: setting.to_owned(), effect: effect.to_owned(), command: None })
-        };
-        let effect = match &self.reason {
-            Reason::ProcessEnded => CATCH_THE_ERROR,
-            Reason::Slow { .. } => {
-                return advice(
-                    "timeout",
-                    "in the application's file sets what is too slow. Raise it if your users can wait so long.",
-                );
+impl AppDefect<'_> {
+    pub(super) fn describe(self, run: &Run<'_>) -> Cause {
+        let events = vec![run.witness(self.event, format!("netsplit looked at {}", self.name))];
+        let cause = Cause::new(NAME, Subject::Application, self.what(run), self.because(), events);
+        Cause { evidence: self.output, ..cause }
+    }
+
+    fn what(&self, run: &Run<'_>) -> String {
+        let (name, length) = (self.name, lasted(self.time.start, self.time.end));
+        match self.symptom {
+            Symptom::Hangs(_) => {
+                format!("{name} waited for {length} on a dead connection while the cluster took writes.")
             }
-            Reason::Connections(stuck) if stuck.server.is_wrong() || self.is_beside_app => {
-                match stuck.state {
-                    SocketState::Open | SocketState::Unanswered if stuck.is_through_proxy => {
-                        return advice(
-                            "on-marked-down shutdown-sessions",
-                            "in HAProxy closes such connections. Or let the application close one after a read-only error, or after a timeout.",
-                        );
-                    }
-                    SocketState::Open if stuck.is_server_silent && stuck.lack_keepalive => {
-                        "needs a keepalive, or a ping with a timeout. A connection that only waits, as a listener does, gets no error from a dead peer."
-                    }
-                    SocketState::Open if stuck.is_server_silent => {
-                        "needs a shorter keepalive, or a ping with a timeout. Until then, a connection that only waits gets no error."
-                    }
-                    SocketState::Open => {
-                        "has to close a connection after a read-only error or a timeout, and to look for the primary again."
-                    }
-                    SocketState::Retransmitting => USER_TIMEOUT,
-                    SocketState::Unanswered => QUERY_TIMEOUT,
-                    SocketState::Connecting => {
-                        "waits for a dead host in each new connection. A short connect timeout limits that wait, if it then tries another host."
-                    }
-                    SocketState::ClosedByPeer => "has to replace the connections that a server has closed.",
-                }
+            Symptom::PoolFails { .. } => {
+                format!("A part of {name} was still broken when the cluster had taken writes for {length}.")
             }
-            _ if self.alone_for.is_some() && self.error.is_some_and(says_read_only) => {
-                "has to close a connection after this error, and to look for the primary again."
+            Symptom::ProcessFailed => format!("{name} was down from {} on.", run.when(self.time.start)),
+            Symptom::Relapses { .. } => {
+                format!("{name} failed again and again while the cluster took writes.")
             }
-            _ if self.alone_for >= Some(2 * STEADY)
-                && 2 * self.failed_probes < self.probes
-                && self.error.is_some() =>
-            {
-                REPLACE_EACH
+        }
+    }
+
+    fn because(&self) -> String {
+        match &self.symptom {
+            Symptom::Hangs(stuck) => stuck.to_string(),
+            Symptom::PoolFails { requests, failed, error } => {
+                format!("{failed} of {requests} concurrent requests failed, the last with «{error}».")
             }
-            _ if self.alone_for.is_some() => {
-                "has to change, or its way to the cluster. A faster failover does not shorten this time. A new connection \
-                 also lacks what the old one had set up, such as `LISTEN`."
-            }
-            _ => return None,
-        };
-        advice(self.name, effect)
+            Symptom::ProcessFailed => PROCESS_ENDED.to_owned(),
+            Symptom::Relapses { probes, failed, error } => some_probes_failed(*failed, *probes, error),
+        }
     }
 }
 
-/// Servers and drivers spell it in several ways.
-fn says_read_only(error: &str) -> bool {
-    error.to_lowercase().replace(['-', '_', ' '], "").contains("readonly")
+fn some_probes_failed(failed: usize, all: usize, error: &str) -> String {
+    format!("{failed} of {all} probes failed, most often with «{error}».")
 }
 
-impl fmt::Display for Stuck {
+impl Remedy {
+    /// Names the side to change: the proxy or the application's file by its setting, or the application by its name.
+    pub(super) fn in_words(self, application: &str) -> Advice {
+        let setting = match self {
+            Self::LongerProbeTimeout => "timeout",
+            Self::ShutdownSessions => "on-marked-down shutdown-sessions",
+            _ => application,
+        };
+        Advice { setting: setting.to_owned(), effect: self.effect().to_owned(), command: None }
+    }
+
+    fn effect(self) -> &'static str {
+        match self {
+            Self::LongerProbeTimeout => {
+                "in the application's file sets what is too slow. Raise it if your users can wait so long."
+            }
+            Self::ShutdownSessions => {
+                "in HAProxy closes such connections. Or let the application close one after a read-only error, or after a timeout."
+            }
+            Self::CatchTheError => "has to catch the error of a lost connection, and to connect again.",
+            Self::AddKeepalive => {
+                "needs a keepalive, or a ping with a timeout. A connection that only waits, as a listener does, gets no error from a dead peer."
+            }
+            Self::ShorterKeepalive => {
+                "needs a shorter keepalive, or a ping with a timeout. Until then, a connection that only waits gets no error."
+            }
+            Self::CloseAfterErrorOrTimeout => {
+                "has to close a connection after a read-only error or a timeout, and to look for the primary again."
+            }
+            Self::CloseAfterThisError => {
+                "has to close a connection after this error, and to look for the primary again."
+            }
+            Self::TcpUserTimeout => {
+                "needs a short TCP_USER_TIMEOUT, or a timeout that closes the connection. Keepalive does not help here."
+            }
+            Self::RequestTimeout => {
+                "needs its own timeout for each request, which closes the connection. `statement_timeout` runs on the server, and does not help here."
+            }
+            Self::ConnectTimeout => {
+                "waits for a dead host in each new connection. A short connect timeout limits that wait, if it then tries another host."
+            }
+            Self::ReplaceClosedConnections => "has to replace the connections that a server has closed.",
+            Self::ReplaceInEachSlot => {
+                "has to replace a broken connection in each slot of its pool, and in each worker."
+            }
+            Self::ChangeTheApplication => {
+                "has to change, or its way to the cluster. A faster failover does not shorten this time. A new connection \
+                 also lacks what the old one had set up, such as `LISTEN`."
+            }
+        }
+    }
+}
+
+impl fmt::Display for Stuck<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { count, of, server, .. } = self;
         match of {

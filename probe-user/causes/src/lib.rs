@@ -5,7 +5,10 @@
 //! The account is a pure function of the record. [`phases`] and [`losses`] divide the outage and the lost writes, in the same way for every
 //! system. A cause is what a system knows of such a part, or of another figure. It needs its evidence, and is left out if the time of that
 //! evidence is unknown. A kind of system adds its causes by [`Explained`].
+//!
+//! The code of a cause has three parts: a type with its facts, which `find` fills; the choice of its advice and its phase; and its words.
 
+mod account;
 mod application;
 mod closed;
 pub mod fatal;
@@ -30,6 +33,7 @@ mod unreplicated;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use account::Account;
 #[doc(hidden)]
 pub use application::of_applications;
 pub use losses::{Loss, Lost};
@@ -229,73 +233,5 @@ impl Subject {
             limits.filter(|(_, figure)| figure.accepted == Accepted::No).map(|(subject, _)| subject);
         let recovery = (recovery == Accepted::No).then_some(Self::Recovery);
         recovery.into_iter().chain(failed.iter().flat_map(of_check)).chain(exceeded).collect()
-    }
-}
-
-/// All that explains a run.
-#[derive(Default)]
-pub struct Account {
-    pub phases: Vec<Phase>,
-    pub losses: Vec<Loss>,
-    /// The causes of the subject that comes first, and then the others in the order of their first events.
-    pub causes: Vec<Cause>,
-    pub explained_first: Option<Subject>,
-}
-
-impl Account {
-    /// The first of the `failures` of which something is known is explained first.
-    pub fn of(run: &Run<'_>, system: &dyn Explained, failures: &[Subject]) -> Self {
-        let mut causes: Vec<Cause> = system.causes().iter().filter_map(|find| find(run)).collect();
-        causes.extend(kubernetes::service_led_astray(run));
-        causes.extend(read_outage::cause(run));
-        causes.retain(|cause| run.is_in_time(cause));
-        let obstacles = missing::Obstacles::of(run);
-        let mut phases = phases::in_words(run, system, &obstacles);
-        for cause in &causes {
-            if let Some(phase) = cause.part.and_then(|part| phases.get_mut(part)) {
-                cause.add_to(&mut phase.because, &mut phase.changes);
-            }
-        }
-        for place in 0..phases.len() {
-            if let Some(advice) = obstacles.advice(run, place)
-                && phases.iter().all(|phase| !phase.changes.contains(&advice))
-            {
-                phases[place].changes.push(advice);
-            }
-        }
-        let has_recovered = !failures.contains(&Subject::Recovery) && !recovery::ends_with_a_node_down(run);
-        let has_outage = run.longest_phase(|_| true).is_some();
-        if !has_recovered || has_outage {
-            let mut news = news::News::of(run);
-            if has_outage {
-                news.add_to(&mut phases, &obstacles);
-            }
-            if !has_recovered {
-                recovery::add_evidence(run, &mut news, &mut causes);
-            }
-        }
-        let mut losses = Vec::new();
-        for (part, lost) in losses::by_node(run).iter().enumerate() {
-            let mut loss = lost.in_words(run);
-            let own = system.lost(run, lost).filter(|it| run.is_in_time(it));
-            if let Some(own) = &own {
-                own.add_to(&mut loss.because, &mut loss.changes);
-            }
-            causes.extend(own.or_else(|| lost.cause(run)).map(|cause| Cause { part: Some(part), ..cause }));
-            losses.push(loss);
-        }
-        for cause in &mut causes {
-            cause.events.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
-        }
-        let begin = |cause: &Cause| cause.events.first().map_or(0.0, |event| event.at_s);
-        causes.sort_by(|one, other| begin(one).total_cmp(&begin(other)));
-        let is_explained = |subject: &Subject| match subject {
-            Subject::Outage if !phases.is_empty() => true,
-            Subject::LostWrites => !losses.is_empty(),
-            _ => causes.iter().any(|cause| cause.about == *subject),
-        };
-        let explained_first = failures.iter().copied().find(is_explained);
-        causes.sort_by_key(|cause| Some(cause.about) != explained_first);
-        Self { phases, losses, causes, explained_first }
     }
 }

@@ -1,10 +1,10 @@
 //! Why a client's reads had no answer.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::net::IpAddr;
 
 use crate::{
-    Cause, ClosedPaths, Run, Subject, Witness, fatal::quoted, lasted, look_ups::FailedLookUp,
-    route::holders_in_words,
+    Advice, Cause, ClosedPaths, Run, Subject, fatal::quoted, lasted, look_ups::FailedLookUp, missing::Away,
+    route::holders_in_words, run::most_frequent,
 };
 use netsplit_model::{
     accept::Limit,
@@ -15,37 +15,38 @@ use netsplit_model::{
 };
 use netsplit_record::{HARMFUL_WAIT, Outage, View, put_back};
 
+pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
+    let outage = ReadOutage::find(run)?;
+    Some(outage.describe(run).advising(outage.advice()))
+}
+
 /// The longest time in which one client's reads had no answer, and what was in their way.
 struct ReadOutage<'r> {
     client: &'r str,
     wait: Outage,
     /// The first read that failed.
     first: &'r Event,
-    /// The error with which most of the reads ended.
-    error: Option<&'r str>,
     /// Whether `HAProxy` had all its servers for reads DOWN.
     has_no_server: bool,
-    /// The standbys that were away, each in words.
-    away: Vec<String>,
-    closed: Option<ClosedPaths>,
-    look_up: Option<FailedLookUp>,
-    /// The client's virtual address and its holders, unless exactly one machine held it.
-    astray: Option<(IpAddr, Vec<String>)>,
+    /// What kept the reads from the standbys. There is at least one.
+    obstacles: Vec<Obstacle<'r>>,
     /// When the last fault ended, if the outage went on for long after that.
     outlasted: Option<BootInstant>,
 }
 
-pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
-    let outage = ReadOutage::find(run)?;
-    let what = format!(
-        "The reads of {} had no answer for {}, from {} on.",
-        client_in_words(outage.client),
-        lasted(outage.wait.begin, outage.wait.seen_until),
-        run.when(outage.wait.begin)
-    );
-    let events: Vec<Witness> = vec![run.witness(outage.first, format!("a read of {} fails", outage.client))];
-    let cause = Cause::new("read-outage", Subject::Reads, what, outage.reasons().join(" "), events);
-    Some(cause.advising(outage.closed.map(|paths| paths.advice())))
+enum Obstacle<'r> {
+    /// No machine held the client's virtual address, or several did.
+    Address {
+        address: IpAddr,
+        holders: Vec<String>,
+    },
+    ClosedPaths(ClosedPaths),
+    StandbysAway(Vec<Away>),
+    LookUp(FailedLookUp),
+    /// netsplit saw no obstacle. `error` is the one with which most of the reads ended.
+    Unknown {
+        error: Option<&'r str>,
+    },
 }
 
 impl<'r> ReadOutage<'r> {
@@ -59,68 +60,62 @@ impl<'r> ReadOutage<'r> {
         {
             return None;
         }
-        let mut failed: Vec<_> =
-            run.all::<ClientRead>().filter(|(_, read)| read.client == reader.name).collect();
-        failed.retain(|(event, read)| {
-            read.rows.is_none() && (wait.begin..=wait.seen_until).contains(&event.boot_ns)
-        });
-        let halfway = wait.begin + length / 2;
-        let view = run.view(halfway);
+        let failed = failed_reads(run, &reader.name, wait);
+        let &(first, _) = failed.first()?;
+        let view = run.view(halfway(wait));
         let standbys: Vec<_> = run.evidence.nodes.iter().filter(|node| view.holder() != Some(node)).collect();
-        let client = run.history.clients.iter().find(|client| client.name == reader.name);
-        let address = client.and_then(|client| run.address_of(client, halfway));
-        // A cut can have ended long before the reads are answered again.
-        let closed = [halfway, run.zero.at.max(wait.begin)]
-            .into_iter()
-            .find_map(|at| closed_paths(run, &standbys, at));
-        let astray = address.filter(|(_, holders)| holders.len() != 1);
+
+        let mut obstacles = Vec::new();
+        obstacles.extend(obstacle_on_the_route(run, &reader.name, &standbys, wait));
+        obstacles.extend(standbys_away(run, &standbys, halfway(wait)));
+        if obstacles.is_empty() {
+            obstacles.push(match run.stopped_look_ups(halfway(wait)) {
+                Some(look_up) => Obstacle::LookUp(look_up),
+                None => Obstacle::Unknown {
+                    error: most_frequent(failed.iter().filter_map(|(_, read)| read.error.as_deref())),
+                },
+            });
+        }
         Some(Self {
             client: &reader.name,
             wait,
-            first: failed.first()?.0,
-            error: most_frequent(failed.iter().filter_map(|(_, read)| read.error.as_deref())),
+            first,
             has_no_server: has_no_server_for_reads(&view),
-            away: standbys.iter().filter_map(|standby| run.why_away(standby, halfway)).collect(),
-            closed: closed.filter(|_| astray.is_none()),
-            astray,
-            look_up: run.stopped_look_ups(halfway),
+            obstacles,
             outlasted: put_back(&run.evidence.events)
                 .filter(|end| wait.begin < *end && wait.seen_until.since(*end) >= HARMFUL_WAIT),
         })
     }
+}
 
-    fn reasons(&self) -> Vec<String> {
-        let mut sentences = Vec::new();
-        if self.has_no_server {
-            sentences.push("HAProxy had no server for reads.".to_owned());
-        }
-        if let Some((address, holders)) = &self.astray {
-            sentences.push(format!("{}.", holders_in_words(*address, holders)));
-        }
-        if let Some(paths) = &self.closed {
-            sentences.push(format!(
-                "{} to reach {} {}.",
-                paths.who_needs(),
-                paths.servers(),
-                paths.on_ports()
-            ));
-        }
-        if !self.away.is_empty() {
-            sentences.push(format!("In that time, {}.", in_a_row(self.away.clone(), "and")));
-        }
-        if self.closed.is_none() && self.astray.is_none() && self.away.is_empty() {
-            sentences.push(match (&self.look_up, self.error) {
-                (Some(failed), _) => format!("{failed}."),
-                (None, Some(error)) => format!("Most reads ended with {}.", quoted(error)),
-                (None, None) => "netsplit knows no cause.".to_owned(),
-            });
-        }
-        if let Some(end) = self.outlasted {
-            let more = lasted(end, self.wait.seen_until);
-            sentences.push(format!("The reads still had no answer {more} after the faults were removed."));
-        }
-        sentences
+fn halfway(wait: Outage) -> BootInstant {
+    wait.begin + wait.length() / 2
+}
+
+fn failed_reads<'r>(run: &Run<'r>, client: &str, wait: Outage) -> Vec<(&'r Event, &'r ClientRead)> {
+    run.all::<ClientRead>()
+        .filter(|(_, read)| read.client == client && read.rows.is_none())
+        .filter(|(event, _)| (wait.begin..=wait.seen_until).contains(&event.boot_ns))
+        .collect()
+}
+
+/// Returns the client's virtual address unless exactly one machine held it, or else the closed paths to the standbys.
+fn obstacle_on_the_route<'r>(
+    run: &Run<'_>,
+    reader: &str,
+    standbys: &[&String],
+    wait: Outage,
+) -> Option<Obstacle<'r>> {
+    if let Some(client) = run.history.clients.iter().find(|client| client.name == reader)
+        && let Some((address, holders)) = run.address_of(client, halfway(wait))
+        && holders.len() != 1
+    {
+        return Some(Obstacle::Address { address, holders });
     }
+    // A cut can have ended long before the reads are answered again.
+    let begin = run.zero.at.max(wait.begin);
+    let paths = closed_paths(run, standbys, halfway(wait)).or_else(|| closed_paths(run, standbys, begin))?;
+    Some(Obstacle::ClosedPaths(paths))
 }
 
 /// Returns the closed paths by which clients, or their proxy, reach the standbys.
@@ -129,16 +124,61 @@ fn closed_paths(run: &Run<'_>, standbys: &[&String], at: BootInstant) -> Option<
     uses.into_iter().find_map(|used_for| run.closed(used_for, at).to(standbys).some())
 }
 
+fn standbys_away<'r>(run: &Run<'_>, standbys: &[&String], at: BootInstant) -> Option<Obstacle<'r>> {
+    let away: Vec<_> = standbys.iter().filter_map(|standby| run.member_away(standby, at)).cloned().collect();
+    if away.is_empty() { None } else { Some(Obstacle::StandbysAway(away)) }
+}
+
 fn has_no_server_for_reads(view: &View) -> bool {
     let servers: Vec<&ServerState> =
         view.servers.values().filter(|server| server.proxy != "primary").collect();
     !servers.is_empty() && !servers.iter().any(|server| server.is_up())
 }
 
-fn most_frequent<'e>(errors: impl Iterator<Item = &'e str>) -> Option<&'e str> {
-    let mut counts = BTreeMap::<&str, usize>::new();
-    for error in errors {
-        *counts.entry(error).or_default() += 1;
+impl ReadOutage<'_> {
+    /// Returns the advice to open the closed paths, if they were an obstacle.
+    fn advice(&self) -> Option<Advice> {
+        self.obstacles.iter().find_map(|obstacle| match obstacle {
+            Obstacle::ClosedPaths(paths) => Some(paths.advice()),
+            _ => None,
+        })
     }
-    counts.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
+
+    fn describe(&self, run: &Run<'_>) -> Cause {
+        let Self { client, wait, .. } = *self;
+        let what = format!(
+            "The reads of {} had no answer for {}, from {} on.",
+            client_in_words(client),
+            lasted(wait.begin, wait.seen_until),
+            run.when(wait.begin)
+        );
+        let mut sentences = Vec::new();
+        if self.has_no_server {
+            sentences.push("HAProxy had no server for reads.".to_owned());
+        }
+        sentences.extend(self.obstacles.iter().map(Obstacle::sentence));
+        if let Some(end) = self.outlasted {
+            let more = lasted(end, wait.seen_until);
+            sentences.push(format!("The reads still had no answer {more} after the faults were removed."));
+        }
+        let events = vec![run.witness(self.first, format!("a read of {client} fails"))];
+        Cause::new("read-outage", Subject::Reads, what, sentences.join(" "), events)
+    }
+}
+
+impl Obstacle<'_> {
+    fn sentence(&self) -> String {
+        match self {
+            Self::Address { address, holders } => format!("{}.", holders_in_words(*address, holders)),
+            Self::ClosedPaths(paths) => {
+                format!("{} to reach {} {}.", paths.who_needs(), paths.servers(), paths.on_ports())
+            }
+            Self::StandbysAway(away) => {
+                format!("In that time, {}.", in_a_row(away.iter().map(Away::to_string), "and"))
+            }
+            Self::LookUp(failed) => format!("{failed}."),
+            Self::Unknown { error: Some(error) } => format!("Most reads ended with {}.", quoted(error)),
+            Self::Unknown { error: None } => "netsplit knows no cause.".to_owned(),
+        }
+    }
 }

@@ -19,9 +19,16 @@ const SHORTEST: Duration = Duration::from_secs(6);
 /// The proposed timeout of both ends of a stream.
 pub const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Returns the cause for a system whose labs cannot measure the advice.
+pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
+    let streams = SlowStreams::find(run)?;
+    Some(streams.cause(run).advising(Some(shorter_timeouts())))
+}
+
 /// The standbys whose streams stood still long after a revert, although both ends ran all the time.
 pub struct SlowStreams<'r> {
     standbys: Vec<&'r str>,
+    /// When the last cut ended.
     revert: BootInstant,
     /// The stall that lasted longest.
     last: Stall,
@@ -35,50 +42,44 @@ impl<'r> SlowStreams<'r> {
         let closed = run
             .closed(PathUse::Replication, earlier(revert, 2))
             .only(|path| path.closed_by != Some(Action::Reset) && path.hindered_by.is_none());
-        let mut stalls = Vec::new();
-        for standby in run.evidence.nodes.iter().filter(|node| closed.has(node, leader)) {
-            if let Some(stall) = run.history.wal.stall_at(standby, leader, revert)
-                && stall.until.since(revert) >= SHORTEST
-                && (stall.has_ended || can_still_resume(run, standby, stall, revert))
-                && run.evidence.last.serves(standby)
-                && !has_restarted(run, standby, stall)
-                && !has_restarted(run, leader, stall)
+        let mut streams = Vec::new();
+        for standby in &run.evidence.nodes {
+            if closed.has(standby, leader)
+                && let Some(stall) = stall_by_tcp(run, standby, leader, revert)
             {
-                stalls.push((standby.as_str(), stall));
+                streams.push(SlowStream { standby, stall });
             }
         }
         // A stream that is still silent matters more than one that has resumed.
-        if stalls.iter().any(|(_, stall)| !stall.has_ended) {
-            stalls.retain(|(_, stall)| !stall.has_ended);
+        if streams.iter().any(SlowStream::is_still_silent) {
+            streams.retain(SlowStream::is_still_silent);
         }
-        let last = stalls.iter().map(|(_, stall)| *stall).max_by_key(|stall| stall.until)?;
-        Some(Self { standbys: stalls.into_iter().map(|(standby, _)| standby).collect(), revert, last })
+        let last = streams.iter().max_by_key(|stream| stream.stall.until)?.stall;
+        Some(Self { standbys: streams.iter().map(|stream| stream.standby).collect(), revert, last })
     }
+}
 
-    pub fn cause(&self, run: &Run<'_>) -> Cause {
-        let standbys = in_a_row(self.standbys.iter().copied(), "and");
-        let time = lasted(self.revert, self.last.until);
-        let (what, seen, shows) = if self.last.has_ended {
-            let what = format!("{standbys} received WAL again only {time} after the cut had ended.");
-            (what, self.last.until, "the last of these standbys receives WAL")
-        } else {
-            let what = format!("{standbys} had still received no WAL {time} after the cut had ended.");
-            (what, self.last.since, "one of these standbys reports its last position")
-        };
-        let because = "TCP doubles its pause after each lost attempt, so it can need as long as the cut to resume a stream.";
-        let witness = Witness { line: self.last.line, at_s: run.zero.seconds(seen), shows: shows.to_owned() };
-        Cause::new(NAME, Subject::Recovery, what, because.to_owned(), vec![witness])
-    }
+/// The stalled stream of one standby.
+struct SlowStream<'r> {
+    standby: &'r str,
+    stall: Stall,
+}
 
-    /// Returns what the proposed timeouts do, and what they cost.
-    pub fn effect() -> String {
-        let seconds = STREAM_TIMEOUT.as_secs();
-        format!(
-            "with `wal_sender_timeout={seconds}s` ends a silent stream, so that the standby connects again. \
-             It also ends a stream that only stalls for {seconds} s. New connections back off, too, unless \
-             `net.ipv4.tcp_syn_retries` is low."
-        )
+impl SlowStream<'_> {
+    fn is_still_silent(&self) -> bool {
+        !self.stall.has_ended
     }
+}
+
+/// Returns the stall of a standby's stream at the revert, if it went on for long, and only TCP's pause explains that.
+fn stall_by_tcp(run: &Run<'_>, standby: &str, leader: &str, revert: BootInstant) -> Option<Stall> {
+    let stall = run.history.wal.stall_at(standby, leader, revert)?;
+    let is_by_tcp = stall.until.since(revert) >= SHORTEST
+        && (stall.has_ended || can_still_resume(run, standby, stall, revert))
+        && run.evidence.last.serves(standby)
+        && !has_restarted(run, standby, stall)
+        && !has_restarted(run, leader, stall);
+    is_by_tcp.then_some(stall)
 }
 
 /// Returns whether TCP explains a stream that was silent to the end: it kept its connection, and was not silent for longer than it was cut.
@@ -103,9 +104,35 @@ fn has_restarted(run: &Run<'_>, node: &str, stall: Stall) -> bool {
     false
 }
 
-/// Returns the cause for a system whose labs cannot measure the advice.
-pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
+fn shorter_timeouts() -> Advice {
     let setting = format!("wal_receiver_timeout={}s", STREAM_TIMEOUT.as_secs());
-    let advice = Advice { setting, effect: SlowStreams::effect(), command: None };
-    Some(SlowStreams::find(run)?.cause(run).advising(Some(advice)))
+    Advice { setting, effect: SlowStreams::effect(), command: None }
+}
+
+impl SlowStreams<'_> {
+    /// Returns the cause in words, without advice.
+    pub fn cause(&self, run: &Run<'_>) -> Cause {
+        let standbys = in_a_row(self.standbys.iter().copied(), "and");
+        let time = lasted(self.revert, self.last.until);
+        let (what, seen, shows) = if self.last.has_ended {
+            let what = format!("{standbys} received WAL again only {time} after the cut had ended.");
+            (what, self.last.until, "the last of these standbys receives WAL")
+        } else {
+            let what = format!("{standbys} had still received no WAL {time} after the cut had ended.");
+            (what, self.last.since, "one of these standbys reports its last position")
+        };
+        let because = "TCP doubles its pause after each lost attempt, so it can need as long as the cut to resume a stream.";
+        let witness = Witness { line: self.last.line, at_s: run.zero.seconds(seen), shows: shows.to_owned() };
+        Cause::new(NAME, Subject::Recovery, what, because.to_owned(), vec![witness])
+    }
+
+    /// Returns what the proposed timeouts do, and what they cost.
+    pub fn effect() -> String {
+        let seconds = STREAM_TIMEOUT.as_secs();
+        format!(
+            "with `wal_sender_timeout={seconds}s` ends a silent stream, so that the standby connects again. \
+             It also ends a stream that only stalls for {seconds} s. New connections back off, too, unless \
+             `net.ipv4.tcp_syn_retries` is low."
+        )
+    }
 }

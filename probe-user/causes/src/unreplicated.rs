@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Advice, Cause, ClosedPaths, Run, Subject, Witness, lasted};
+use crate::{Advice, Cause, ClosedPaths, Run, Subject, Witness, lasted, missing::Away};
 use netsplit_model::{
     accept::Limit,
     clock::BootInstant,
@@ -11,6 +11,13 @@ use netsplit_model::{
 };
 use netsplit_record::{UnreplicatedTime, WaitEnd, put_back};
 
+/// Returns the cause for a system of which netsplit knows no setting.
+pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
+    let found = Unreplicated::find(run)?;
+    let cause = found.cause(run).advising(found.open_the_path(run));
+    Some(if found.lasts_to_the_end_of_the_fault(run) { with_how_to_try_a_crash(cause) } else { cause })
+}
+
 /// A time without a standby that needs a reason.
 pub struct Unreplicated<'r> {
     pub time: &'r UnreplicatedTime,
@@ -18,12 +25,14 @@ pub struct Unreplicated<'r> {
     pub at: BootInstant,
     /// Each standby that could have had the writes, with what kept it from that.
     standbys: Vec<(&'r str, Obstacle)>,
+    /// The other nodes, which do not count because they may not take over.
+    nofailover: Vec<String>,
 }
 
 #[derive(Clone, PartialEq, Eq)]
 enum Obstacle {
-    /// Its machine or its server was away, in these words.
-    Away(String),
+    /// Its machine or its server was away.
+    Away(Away),
     ClosedPath,
     /// It streamed from this standby, which lacked the writes itself.
     Upstream(String),
@@ -46,10 +55,79 @@ impl<'r> Unreplicated<'r> {
         let at = time.longest.acknowledged + Duration::from_secs(1);
         let standbys =
             time.standbys.iter().map(|standby| (standby.as_str(), Obstacle::of(run, standby, time, at)));
-        Some(Self { time, at, standbys: standbys.collect() })
+        let nofailover = run.setup.nofailover.iter().filter(|node| **node != time.primary);
+        Some(Self { time, at, standbys: standbys.collect(), nofailover: nofailover.cloned().collect() })
     }
 
-    /// Returns the cause, with the advice to open a path if one was closed.
+    /// Returns whether the writes were still on the primary alone when the last fault ended. That is where `--then crash` stops the primary.
+    pub fn lasts_to_the_end_of_the_fault(&self, run: &Run<'_>) -> bool {
+        let wait = self.time.longest;
+        let end = run.history.fault.map(|(_, end)| end).min(put_back(&run.evidence.events));
+        self.is_crash_untried(run) && end.is_some_and(|end| (wait.acknowledged..=wait.until).contains(&end))
+    }
+
+    /// Returns whether the primary kept its place, so that the run does not show what its crash would have lost.
+    pub fn is_crash_untried(&self, run: &Run<'_>) -> bool {
+        let wait = self.time.longest;
+        let halfway = wait.acknowledged + wait.length() / 2;
+        let is_away = |at| run.member_away(&self.time.primary, at).is_some();
+        wait.end != WaitEnd::Promotion && !is_away(halfway) && !is_away(wait.until)
+    }
+
+    fn with(&self, obstacle: &Obstacle) -> Vec<&'r str> {
+        self.standbys.iter().filter(|(_, own)| own == obstacle).map(|(standby, _)| *standby).collect()
+    }
+
+    fn closed_paths(&self, run: &Run<'_>) -> ClosedPaths {
+        run.closed(PathUse::Replication, self.at)
+            .from(&self.with(&Obstacle::ClosedPath))
+            .to(&[&self.time.primary])
+    }
+}
+
+impl Obstacle {
+    fn of(run: &Run<'_>, standby: &str, time: &UnreplicatedTime, at: BootInstant) -> Self {
+        if run.closed(PathUse::Replication, at).has(standby, &time.primary) {
+            return Self::ClosedPath;
+        }
+        let halfway = time.longest.acknowledged + time.longest.length() / 2;
+        if let Some(away) = run.member_away(standby, at).or_else(|| run.member_away(standby, halfway)) {
+            return Self::Away(away.clone());
+        }
+        if let Some(node) = upstream_standby(run, standby, at).filter(|node| *node != time.primary) {
+            return Self::Upstream(node);
+        }
+        let receiver = run.last::<Option<WalReceiver>>(standby, halfway).map(|(_, receiver)| *receiver);
+        if matches!(receiver, Some(Some(WalReceiver::Streaming | WalReceiver::Hidden)) | None) {
+            return Self::Unknown;
+        }
+        let mut cuts = run.history.layout.cuts.iter().filter(|cut| cut.from <= at);
+        if cuts.any(|cut| run.closed_to_the_store(standby, cut.from).is_some()) {
+            Self::WithoutDcs
+        } else if run.stopped_look_ups(halfway).is_some() {
+            Self::WithoutDns
+        } else {
+            Self::NotStreaming
+        }
+    }
+}
+
+/// Returns the node from which a standby last streamed, if that was a standby, too.
+fn upstream_standby(run: &Run<'_>, standby: &str, at: BootInstant) -> Option<String> {
+    let lists = run.all::<Option<Standbys>>().take_while(|(event, _)| event.boot_ns <= at);
+    let (event, _) =
+        lists.filter(|(_, list)| list.as_ref().is_some_and(|list| list.contains_key(standby))).last()?;
+    let (node, view) = (event.node.clone()?, run.view(event.boot_ns));
+    view.inside.get(&node)?.as_ref()?.in_recovery.then_some(node)
+}
+
+impl Unreplicated<'_> {
+    /// Returns the advice to open the closed paths, if there are any.
+    pub fn open_the_path(&self, run: &Run<'_>) -> Option<Advice> {
+        Some(self.closed_paths(run).some()?.advice())
+    }
+
+    /// Returns the cause in words, without advice.
     pub fn cause(&self, run: &Run<'_>) -> Cause {
         let UnreplicatedTime { primary, longest, .. } = self.time;
         let what = format!(
@@ -69,36 +147,6 @@ impl<'r> Unreplicated<'r> {
             self.reasons(run).join(" "),
             vec![acknowledged],
         )
-    }
-
-    /// Returns the advice to open the closed paths, if there are any.
-    pub fn open_the_path(&self, run: &Run<'_>) -> Option<Advice> {
-        Some(self.closed_paths(run).some()?.advice())
-    }
-
-    /// Returns whether the writes were still on the primary alone when the last fault ended. That is where `--then crash` stops the primary.
-    pub fn lasts_to_the_end_of_the_fault(&self, run: &Run<'_>) -> bool {
-        let wait = self.time.longest;
-        let end = run.history.fault.map(|(_, end)| end).min(put_back(&run.evidence.events));
-        self.is_crash_untried(run) && end.is_some_and(|end| (wait.acknowledged..=wait.until).contains(&end))
-    }
-
-    /// Returns whether the primary kept its place, so that the run does not show what its crash would have lost.
-    pub fn is_crash_untried(&self, run: &Run<'_>) -> bool {
-        let wait = self.time.longest;
-        let halfway = wait.acknowledged + wait.length() / 2;
-        let is_away = |at| run.why_away(&self.time.primary, at).is_some();
-        wait.end != WaitEnd::Promotion && !is_away(halfway) && !is_away(wait.until)
-    }
-
-    fn with(&self, obstacle: &Obstacle) -> Vec<&'r str> {
-        self.standbys.iter().filter(|(_, own)| own == obstacle).map(|(standby, _)| *standby).collect()
-    }
-
-    fn closed_paths(&self, run: &Run<'_>) -> ClosedPaths {
-        run.closed(PathUse::Replication, self.at)
-            .from(&self.with(&Obstacle::ClosedPath))
-            .to(&[&self.time.primary])
     }
 
     /// Returns a sentence for each kind of obstacle.
@@ -130,8 +178,9 @@ impl<'r> Unreplicated<'r> {
                 sentences.push(format!("{} {words}.", in_a_row(standbys, "and")));
             }
         }
-        let barred = run.setup.nofailover.iter().filter(|node| **node != self.time.primary);
-        sentences.extend(barred.map(|node| format!("{node} does not count, because it may not take over.")));
+        for node in &self.nofailover {
+            sentences.push(format!("{node} does not count, because it may not take over."));
+        }
         if self.standbys.len() < 2 {
             sentences.push("No standby was left.".to_owned());
         }
@@ -139,48 +188,7 @@ impl<'r> Unreplicated<'r> {
     }
 }
 
-impl Obstacle {
-    fn of(run: &Run<'_>, standby: &str, time: &UnreplicatedTime, at: BootInstant) -> Self {
-        if run.closed(PathUse::Replication, at).has(standby, &time.primary) {
-            return Self::ClosedPath;
-        }
-        let halfway = time.longest.acknowledged + time.longest.length() / 2;
-        if let Some(how) = run.why_away(standby, at).or_else(|| run.why_away(standby, halfway)) {
-            return Self::Away(how);
-        }
-        if let Some(node) = upstream_standby(run, standby, at).filter(|node| *node != time.primary) {
-            return Self::Upstream(node);
-        }
-        let receiver = run.last::<Option<WalReceiver>>(standby, halfway).map(|(_, receiver)| *receiver);
-        if matches!(receiver, Some(Some(WalReceiver::Streaming | WalReceiver::Hidden)) | None) {
-            return Self::Unknown;
-        }
-        let mut cuts = run.history.layout.cuts.iter().filter(|cut| cut.from <= at);
-        if cuts.any(|cut| run.closed_to_the_store(standby, cut.from).is_some()) {
-            Self::WithoutDcs
-        } else if run.stopped_look_ups(halfway).is_some() {
-            Self::WithoutDns
-        } else {
-            Self::NotStreaming
-        }
-    }
-}
-
-/// Returns the node from which a standby last streamed, if that was a standby, too.
-fn upstream_standby(run: &Run<'_>, standby: &str, at: BootInstant) -> Option<String> {
-    let lists = run.all::<Option<Standbys>>().take_while(|(event, _)| event.boot_ns <= at);
-    let (event, _) =
-        lists.filter(|(_, list)| list.as_ref().is_some_and(|list| list.contains_key(standby))).last()?;
-    let (node, view) = (event.node.clone()?, run.view(event.boot_ns));
-    view.inside.get(&node)?.as_ref()?.in_recovery.then_some(node)
-}
-
-/// Returns the cause for a system of which netsplit knows no setting.
-pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
-    let found = Unreplicated::find(run)?;
-    let mut cause = found.cause(run).advising(found.open_the_path(run));
-    if found.lasts_to_the_end_of_the_fault(run) {
-        cause.because += " To try a crash at that point, repeat the command with `--then crash`.";
-    }
-    Some(cause)
+fn with_how_to_try_a_crash(mut cause: Cause) -> Cause {
+    cause.because += " To try a crash at that point, repeat the command with `--then crash`.";
+    cause
 }

@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use super::words::list;
 use crate::Run;
 use netsplit_model::{
     clock::BootInstant,
@@ -14,7 +13,7 @@ use netsplit_scenario::StepKind;
 
 /// A machine that cannot do its part.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Away {
+pub(crate) struct Away {
     pub(super) machine: String,
     pub(super) how: How,
 }
@@ -59,10 +58,15 @@ impl Run<'_> {
         self.away_on(machine, at).find(|away| away.how.server().is_none_or(|own| servers.contains(&own)))
     }
 
+    /// Returns how a node's machine, its Patroni or its PostgreSQL is away at a moment.
+    pub(crate) fn member_away(&self, node: &str, at: BootInstant) -> Option<&Away> {
+        self.away(node, &[Server::Patroni, Server::Postgres], at)
+    }
+
     /// Says why a node under Patroni cannot do its part, such as `pg2 was off`.
     #[doc(hidden)]
     pub fn why_away(&self, node: &str, at: BootInstant) -> Option<String> {
-        self.away(node, &[Server::Patroni, Server::Postgres], at).map(|away| list([away]))
+        self.member_away(node, at).map(Away::to_string)
     }
 
     #[doc(hidden)]

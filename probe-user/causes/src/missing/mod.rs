@@ -12,8 +12,8 @@ use crate::{
     look_ups::FailedLookUp,
     phases::{LONG, Stretch, TO_NOTICE},
 };
-pub(crate) use absence::{Absence, absences};
-use absence::{Away, How};
+use absence::How;
+pub(crate) use absence::{Absence, Away, absences};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Server,

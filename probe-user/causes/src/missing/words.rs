@@ -1,6 +1,6 @@
 //! The words for what was missing.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt};
 
 use super::{
     Missing, Obstacle, Voters, Wanted,
@@ -109,8 +109,14 @@ fn need(wanted: Wanted, paths: &ClosedPaths) -> String {
     }
 }
 
+impl fmt::Display for Away {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&list([self]))
+    }
+}
+
 /// Returns words such as `n1 was off, and sentinel on n2 and n3 did not run`.
-pub(super) fn list<'a>(all: impl IntoIterator<Item = &'a Away>) -> String {
+fn list<'a>(all: impl IntoIterator<Item = &'a Away>) -> String {
     let mut machines = BTreeMap::<How, Vec<&str>>::new();
     for away in all {
         machines.entry(away.how).or_default().push(&away.machine);

@@ -9,7 +9,7 @@ use netsplit_model::{
     events::{Event, FaultEnded, HostRuns, LastingFault, ServerProcess, StepEffect, StepMark, Watched},
 };
 use netsplit_record::end_of_steps;
-use netsplit_scenario::StepKind;
+use netsplit_scenario::{ActionStep, StepKind};
 
 /// A machine that cannot do its part.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,28 +127,43 @@ fn of_process(run: &Run<'_>, event: &Event, process: &ServerProcess) -> Option<A
     Some(Absence { away: Away { machine, how: How::NotRunning(process.server) }, time })
 }
 
+/// Returns an absence for each machine on which a step has killed a server whose process netsplit does not watch.
 fn of_kill(run: &Run<'_>, event: &Event, mark: &StepMark) -> Option<Vec<Absence>> {
-    let action_of = |mark: &StepMark| match &run.scenario.steps.get(mark.index)?.kind {
-        StepKind::Act(act) => Some(&act.action),
-        _ => None,
-    };
-    let server = action_of(mark)?.server()?;
+    let server = step_of(run, mark)?.action.server()?;
     let is_watched = run.all::<ServerProcess>().any(|(_, process)| process.server == server);
     if run.scenario.steps.get(mark.index)?.effect() != StepEffect::Kill || is_watched || mark.error.is_some()
     {
         return None;
     }
     let (end, _) = end_of_steps(&run.evidence.events)?;
-    let absence = |machine: &str| {
-        let restored = run.all::<StepMark>().find(|(later, step)| {
-            later.boot_ns > event.boot_ns
-                && action_of(step).is_some_and(|action| action.restores())
-                && step.action.iter().any(|action| action.names().any(|name| name == machine))
-        });
-        Absence {
+    let mut absences = Vec::new();
+    for machine in mark.action.as_ref()?.names() {
+        absences.push(Absence {
             away: Away { machine: machine.to_owned(), how: How::Killed(server) },
-            time: event.boot_ns..restored.map_or(end, |(later, _)| later.boot_ns),
+            time: event.boot_ns..next_restore(run, machine, event.boot_ns).unwrap_or(end),
+        });
+    }
+    Some(absences)
+}
+
+/// Returns when a step next restored something on a machine.
+fn next_restore(run: &Run<'_>, machine: &str, after: BootInstant) -> Option<BootInstant> {
+    for (event, mark) in run.all::<StepMark>() {
+        if event.boot_ns > after
+            && step_of(run, mark).is_some_and(|step| step.action.restores())
+            && let Some(acted) = &mark.action
+            && acted.names().any(|name| name == machine)
+        {
+            return Some(event.boot_ns);
         }
-    };
-    Some(mark.action.as_ref()?.names().map(absence).collect())
+    }
+    None
+}
+
+/// Returns the scenario's step for a mark, if that step acts on the cluster.
+fn step_of<'r>(run: &Run<'r>, mark: &StepMark) -> Option<&'r ActionStep> {
+    match &run.scenario.steps.get(mark.index)?.kind {
+        StepKind::Act(step) => Some(step),
+        _ => None,
+    }
 }

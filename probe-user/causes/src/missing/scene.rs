@@ -6,19 +6,19 @@ use std::{
 };
 
 use super::{
-    Missing, Voters,
+    Missing,
     absence::{Away, How},
 };
-use crate::{Run, closed::with_majority, look_ups::FailedLookUp};
+use crate::{Run, look_ups::FailedLookUp, phases::TO_NOTICE};
 use netsplit_model::{
     clock::BootInstant,
-    cluster::{Server, lab_setting},
-    events::{
-        EtcdEndpoints, EtcdState, Event, HostRuns, Inside, NodeRole, PathUse, PoolerState, PortState, Watched,
-    },
-    system::SystemKind,
+    cluster::Server,
+    events::{EtcdEndpoints, EtcdState, Event, HostRuns, Inside, NodeRole, PoolerState, PortState, Watched},
 };
 use netsplit_record::{ClientHistory, View};
+
+/// The servers that are no managers. Other questions are about them.
+const WITH_ANOTHER_JOB: [Server; 4] = [Server::Etcd, Server::Haproxy, Server::PGBOUNCER, Server::KEEPALIVED];
 
 pub(super) struct Scene<'s> {
     pub(super) run: &'s Run<'s>,
@@ -40,7 +40,23 @@ pub(super) struct Scene<'s> {
     pub(super) has_been_primary: bool,
 }
 
-impl Scene<'_> {
+impl<'s> Scene<'s> {
+    /// Returns a scene that has taken no event yet.
+    pub(super) fn new(run: &'s Run<'s>, client: &'s ClientHistory, at: BootInstant) -> Self {
+        Self {
+            run,
+            client,
+            without_name: run.times_without_name(client),
+            at,
+            view: View::default(),
+            poolers: BTreeMap::new(),
+            etcd_endpoints: run.all::<EtcdEndpoints>().next().map(|(_, endpoints)| endpoints),
+            endpoints: 0,
+            leader: None,
+            has_been_primary: false,
+        }
+    }
+
     pub(super) fn take(&mut self, event: &Event) {
         self.view.take(event);
         if let Some(endpoints) =
@@ -184,74 +200,6 @@ impl Scene<'_> {
         (pooler.waiting > Some(0)).then_some(Missing::PooledConnection { leader })
     }
 
-    /// The inventory need not have the machines of all members. So they count only if the store fails, and has no further endpoint.
-    fn majority_of_the_store(&self) -> Option<Missing> {
-        let members = self.store();
-        let fails_at_times = self.endpoints > 0 && self.run.closed(PathUse::StorePeer, self.at).are_partial();
-        if self.view.etcd != Some(false) && !fails_at_times || self.endpoints > members.len() {
-            return None;
-        }
-        self.majority(Voters::Store, &members, |member| self.server_away(member, Server::Etcd))
-    }
-
-    fn answer_of_the_store(&self) -> Option<Missing> {
-        if self.majority_of_the_store().is_some() {
-            return None;
-        }
-        let members = self.store();
-        let away = members.iter().filter_map(|member| self.server_away(member, Server::Etcd)).collect();
-        (self.view.etcd == Some(false) && self.sees(&Watched::Outside)).then_some(Missing::Store(away))
-    }
-
-    /// The nodes of PostgreSQL do not vote, and a pair of nodes cannot fail over by a majority of its own.
-    fn majority_of_peers(&self) -> Option<Missing> {
-        if self.view.kind != SystemKind::Commands {
-            return None;
-        }
-        let has_groups = !self.run.leaders_of_groups.is_empty();
-        let without_data = self.view.roles.without_data();
-        let nodes: Vec<_> =
-            self.nodes().filter(|node| !has_groups || !without_data.contains(*node)).collect();
-        let leaders = self.leaders_of_groups();
-        let are_apart = leaders.iter().any(|leader| without_data.contains(*leader));
-        if are_apart && leaders.len() > 2 {
-            self.majority(Voters::LeadersOfGroups, &Vec::from_iter(leaders), |node| self.voter_away(node))
-        } else if nodes.len() > 2 || self.view.roles.has_peers() {
-            self.majority(Voters::Nodes, &nodes, |node| self.voter_away(node))
-        } else {
-            None
-        }
-    }
-
-    fn majority(&self, of: Voters, voters: &[&str], away: impl Fn(&str) -> Option<Away>) -> Option<Missing> {
-        let count = voters.len();
-        let up: Vec<_> = voters.iter().copied().filter(|voter| away(voter).is_none()).collect();
-        let has_majority =
-            |are_apart: &dyn Fn(&str, &str) -> bool| !with_majority(&up, count, are_apart).is_empty();
-        // The store is asked about only if it has failed. Other voters can have borne a hindered path.
-        let all = if of == Voters::Store {
-            self.run.closed(PathUse::StorePeer, self.at)
-        } else {
-            self.run.closed(PathUse::Peer, self.at).fully()
-        };
-        let all = all.from(&up).to(&up);
-        // `[system]` does not say on which port the nodes vote. While they have a leader, a single port is not blamed.
-        let is_electing = of == Voters::Store || self.view.holder().is_none();
-        let mut ports = all.port_numbers();
-        ports.retain(|port| {
-            let own = all.clone().only(|path| path.port == *port);
-            is_electing && !has_majority(&|one, other| own.separates(one, other))
-        });
-        if count == 0
-            || ports.is_empty() && has_majority(&|one, other| of != Voters::Store && self.is_cut(one, other))
-        {
-            return None;
-        }
-        let away = voters.iter().filter_map(|voter| away(voter)).collect();
-        let closed = (2 * up.len() > count).then(|| all.only(|path| ports.contains(&path.port)));
-        Some(Missing::Majority { of, count, away, closed })
-    }
-
     fn writable_leader(&self) -> Option<Missing> {
         let (leader, inside) = (self.view.holder()?, self.inside_the_leader()?);
         if !inside.in_recovery {
@@ -270,21 +218,35 @@ impl Scene<'_> {
         all_away(self.standbys(), |node| self.node_away(node)).map(Missing::Standby)
     }
 
+    /// Returns the first server that is away on each standby that is up, or on some of them and lost on half of all nodes.
     fn manager(&self) -> Option<Missing> {
         let standbys = self.standbys_up();
         let on_standbys = standbys.iter().flat_map(|node| self.away_on(node));
         let servers: BTreeSet<_> = on_standbys.filter_map(|away| away.how.server()).collect();
-        let is_cut_off = |node: &str| standbys.iter().all(|standby| self.is_cut(node, standby));
-        let with_another_job = [Server::Etcd, Server::Haproxy, Server::PGBOUNCER, Server::KEEPALIVED];
-        servers.into_iter().filter(|server| !with_another_job.contains(server)).find_map(|server| {
-            let away: Vec<_> = self.nodes().filter_map(|node| self.server_away(node, server)).collect();
-            let is_on_each_standby = standbys.iter().all(|node| away.iter().any(|it| it.machine == *node));
-            let lost =
-                self.nodes().filter(|node| self.server_away(node, server).is_some() || is_cut_off(node));
+        for server in servers {
+            if WITH_ANOTHER_JOB.contains(&server) {
+                continue;
+            }
+            let is_away_on_each_standby =
+                standbys.iter().all(|node| self.server_away(node, server).is_some());
             // One Patroni can take over alone.
-            let is_on_most = server != Server::Patroni && 2 * lost.count() >= self.nodes().count();
-            (is_on_each_standby || is_on_most).then_some(Missing::Manager(away))
-        })
+            let lacks_majority =
+                server != Server::Patroni && self.is_lost_on_half_of_the_nodes(server, &standbys);
+            if is_away_on_each_standby || lacks_majority {
+                let away = self.nodes().filter_map(|node| self.server_away(node, server));
+                return Some(Missing::Manager(away.collect()));
+            }
+        }
+        None
+    }
+
+    /// Returns whether a server is away, or cut from all these standbys, on at least half of the nodes.
+    fn is_lost_on_half_of_the_nodes(&self, server: Server, standbys: &[&str]) -> bool {
+        let lost = self.nodes().filter(|node| {
+            self.server_away(node, server).is_some()
+                || standbys.iter().all(|standby| self.is_cut(node, standby))
+        });
+        2 * lost.count() >= self.nodes().count()
     }
 
     fn permission(&self) -> Option<Missing> {
@@ -307,16 +269,13 @@ impl Scene<'_> {
     fn confirmation(&self) -> Option<Missing> {
         let begin = self.run.phases.first()?.from;
         let is_new = |away: &Away| {
-            self.run
-                .absences
-                .iter()
-                .any(|it| it.away == *away && begin.since(it.time.start) < super::TO_NOTICE)
+            self.run.absences.iter().any(|it| it.away == *away && begin.since(it.time.start) < TO_NOTICE)
         };
         let away: Vec<_> = self.standbys().filter_map(|node| self.node_away(node)).filter(is_new).collect();
         (!away.is_empty()).then_some(Missing::Confirmation(away))
     }
 
-    fn sees(&self, source: &Watched) -> bool {
+    pub(super) fn sees(&self, source: &Watched) -> bool {
         self.run.gap_at(std::slice::from_ref(source), self.at).is_none()
     }
 
@@ -324,11 +283,11 @@ impl Scene<'_> {
         self.view.inside_now(self.leader.as_deref()?)?.as_ref()
     }
 
-    fn nodes(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &str> {
         self.run.evidence.nodes.iter().map(String::as_str)
     }
 
-    fn leaders_of_groups(&self) -> BTreeSet<&str> {
+    pub(super) fn leaders_of_groups(&self) -> BTreeSet<&str> {
         self.run.leaders_of_groups.iter().filter_map(|leaders| leaders.at(self.at)).collect()
     }
 
@@ -348,18 +307,9 @@ impl Scene<'_> {
         hosts.filter(move |host| host.runs == runs).map(|host| host.name.as_str())
     }
 
-    /// Returns the machines that have a member of etcd. An older record names those on nodes only in the settings of its lab.
-    fn store(&self) -> Vec<&str> {
-        let of_lab = self.run.lab_value(lab_setting::ETCD).unwrap_or_default();
-        let members = self.run.history.layout.hosts.iter().filter(|host| {
-            host.runs == HostRuns::Etcd || host.with_etcd || of_lab.split('+').any(|name| name == host.name)
-        });
-        members.map(|host| host.name.as_str()).collect()
-    }
-
     /// Returns whether a cut stops all traffic between two nodes, in one direction at least. Any traffic counts if the leader is up and
     /// has given up the lead: the cut has then hit the port on which the nodes vote.
-    fn is_cut(&self, one: &str, other: &str) -> bool {
+    pub(super) fn is_cut(&self, one: &str, other: &str) -> bool {
         let has_given_up = self.view.holder().is_none() && self.leader().is_none();
         self.run.history.layout.links_at(self.at).iter().any(|link| {
             let is_between = [(one, other), (other, one)].contains(&(&link.from, &link.to));
@@ -371,12 +321,12 @@ impl Scene<'_> {
         self.run.away_on(machine, self.at)
     }
 
-    fn server_away(&self, machine: &str, server: Server) -> Option<Away> {
+    pub(super) fn server_away(&self, machine: &str, server: Server) -> Option<Away> {
         self.run.away(machine, &[server], self.at).cloned()
     }
 
     /// A node votes as long as one of its servers works, such as the Sentinel beside a dead Redis.
-    fn voter_away(&self, node: &str) -> Option<Away> {
+    pub(super) fn voter_away(&self, node: &str) -> Option<Away> {
         let servers = self.view.processes.keys().filter(|(machine, _)| machine == node);
         let away: Option<Vec<_>> = servers.map(|(_, server)| self.server_away(node, *server)).collect();
         away?.into_iter().next().or_else(|| self.node_away(node))

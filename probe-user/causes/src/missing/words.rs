@@ -3,8 +3,9 @@
 use std::{collections::BTreeMap, fmt};
 
 use super::{
-    Missing, Obstacle, Voters, Wanted,
+    Missing, Voters, Wanted,
     absence::{Away, How},
+    obstacles::Obstacle,
 };
 use crate::{
     ClosedPaths, Run,

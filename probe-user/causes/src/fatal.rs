@@ -74,29 +74,51 @@ pub struct Fatal<'r> {
     pub words: &'r str,
 }
 
-/// Returns the fatal words of a line, after their rank. The worst have 0. One error can quote another, which is then the reason.
-pub(crate) fn in_line(line: &str) -> Option<(usize, &str)> {
-    let last = |levels: &[&str], text: &str| {
-        let mut heads = text.rmatch_indices(':').map(|(at, _)| &text[..at]);
-        heads.find_map(|head| levels.iter().find_map(|level| head.strip_suffix(level))).map(str::len)
-    };
-    if let Some(at) = last(&PANIC, line) {
-        return Some((0, line[at..].trim_end()));
+/// The kinds of fatal words, the worst first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Rank {
+    Panic,
+    Fatal,
+    /// A line with neither level says that the disk is full.
+    NoSpace,
+}
+
+/// Returns the fatal words of a line, after their rank. One error can quote another, which is then the reason.
+pub(crate) fn in_line(line: &str) -> Option<(Rank, &str)> {
+    if let Some(at) = last_level(&PANIC, line) {
+        return Some((Rank::Panic, line[at..].trim_end()));
     }
-    let Some(at) = last(&FATAL, line) else { return Some((2, line[line.rfind(NO_SPACE)?..].trim_end())) };
+    let Some(at) = last_level(&FATAL, line) else {
+        let at = line.rfind(NO_SPACE)?;
+        return Some((Rank::NoSpace, line[at..].trim_end()));
+    };
     let (before, words) = line.split_at(at);
-    let reason = without_code(words.split_once(':')?.1.trim_start());
-    let is_a_reason = if LOGIN.iter().any(|words| reason.contains(words)) {
+    let (_, message) = words.split_once(':')?;
+    is_a_reason(before, without_code(message.trim_start())).then_some((Rank::Fatal, words.trim_end()))
+}
+
+/// Returns where the last of these levels begins that has a colon behind it.
+fn last_level(levels: &[&str], text: &str) -> Option<usize> {
+    for (colon, _) in text.rmatch_indices(':') {
+        if let Some(before) = levels.iter().find_map(|level| text[..colon].strip_suffix(level)) {
+            return Some(before.len());
+        }
+    }
+    None
+}
+
+/// Returns whether a fatal message is a reason for the node's own trouble. `before` is the part of the line before its level.
+fn is_a_reason(before: &str, message: &str) -> bool {
+    if LOGIN.iter().any(|words| message.contains(words)) {
         // If a connection of the node itself was refused, its own words come first.
-        before.contains("connect")
+        return before.contains("connect")
             || before.contains("psycopg")
             || before.contains("pg_rewind:")
-            || last(&FATAL, before).is_some()
-    } else {
-        reason.split(':').next()?.split(' ').any(|word| ENGLISH.contains(&word))
-            && !ROUTINE.iter().any(|words| reason.starts_with(words))
-    };
-    is_a_reason.then_some((1, words.trim_end()))
+            || last_level(&FATAL, before).is_some();
+    }
+    let first_clause = message.split(':').next().unwrap_or_default();
+    let is_english = first_clause.split(' ').any(|word| ENGLISH.contains(&word));
+    is_english && !ROUTINE.iter().any(|words| message.starts_with(words))
 }
 
 /// Returns whether a server says that it has refused someone's login. A client of netsplit, or a standby, says that of its own login itself.

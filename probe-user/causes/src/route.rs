@@ -92,22 +92,33 @@ impl Run<'_> {
     /// Returns the client's virtual address with the machines that hold it, if there are none, or if one of them does not lead to the leader.
     pub(crate) fn address_astray(&self, leader: &str, at: BootInstant) -> Option<(IpAddr, Vec<String>)> {
         let (address, holders) = self.address_of_the_client(at)?;
-        let is_seen =
-            |machine: &str| self.last::<Option<HeldAddresses>>(machine, at).is_some_and(|it| it.1.is_some());
         let is_astray = if self.setup.haproxy != Some(true) {
-            is_seen(leader) && holders != [leader]
+            self.are_addresses_seen(leader, at) && holders != [leader]
         } else if holders.is_empty() {
-            self.proxies_in_use(at).iter().all(|proxy| is_seen(proxy) || self.is_proxy_away(proxy, at))
+            let proxies = self.proxies_in_use(at);
+            proxies.iter().all(|proxy| self.are_addresses_seen(proxy, at) || self.is_proxy_away(proxy, at))
         } else {
-            // If no other machine would have served either, the closed path is the nearer reason.
-            let mut others =
-                self.needed(PathUse::ProxyWrites).map(|path| &path.from).filter(|proxy| *proxy != leader);
-            let has_better =
-                holders.len() > 1 || others.any(|proxy| !self.is_proxy_cut_off(proxy, leader, at));
-            let is_cut_off = |holder: &str| has_better && self.is_proxy_cut_off(holder, leader, at);
-            holders.iter().any(|holder| self.is_proxy_away(holder, at) || is_cut_off(holder))
+            self.is_held_by_a_wrong_proxy(&holders, leader, at)
         };
         is_astray.then_some((address, holders))
+    }
+
+    /// Returns whether netsplit knows which virtual addresses a machine holds.
+    fn are_addresses_seen(&self, machine: &str, at: BootInstant) -> bool {
+        self.last::<Option<HeldAddresses>>(machine, at).is_some_and(|(_, held)| held.is_some())
+    }
+
+    /// Returns whether the proxy on a holder is away, or is cut off while another machine could have served.
+    fn is_held_by_a_wrong_proxy(&self, holders: &[String], leader: &str, at: BootInstant) -> bool {
+        if holders.iter().any(|holder| self.is_proxy_away(holder, at)) {
+            return true;
+        }
+        // If no other machine would have served either, the closed path is the nearer reason.
+        let has_better = holders.len() > 1
+            || self
+                .needed(PathUse::ProxyWrites)
+                .any(|path| path.from != leader && !self.is_proxy_cut_off(&path.from, leader, at));
+        has_better && holders.iter().any(|holder| self.is_proxy_cut_off(holder, leader, at))
     }
 
     /// Returns the client's virtual address, with the machine that gave it up last while another one kept it. The other one has no reason to

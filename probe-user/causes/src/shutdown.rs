@@ -112,34 +112,51 @@ fn spans<'r, T: OfKind + 'r>(run: &Run<'r>, node: &str, source: &Watched) -> Vec
 
 /// Returns a sentence about the sessions, if this phase has the middle of the time in which they held a leader during the outage.
 pub(crate) fn held_by_sessions(run: &Run<'_>, wait: Wait<'_>, stretch: &Stretch) -> Option<String> {
-    run.all::<SmartShutdown>().find_map(|(event, sessions)| {
-        let (node, at) = (event.node.as_deref()?, event.boot_ns);
-        let (_, InsideState::Answers(inside)) = run.last(node, at)? else { return None };
-        let (from, end) = (at.max(wait.outage.begin), run.phases.last()?.to);
-        let to = run
-            .of::<InsideState>(node)
-            .map(|(it, _)| it.boot_ns)
-            .find(|it| *it > at)
-            .map_or(end, |it| it.min(end));
-        if inside.in_recovery
-            || to < later(from, 1)
-            || !(stretch.from..stretch.to).contains(&(from + to.since(from) / 2))
+    for (event, sessions) in run.all::<SmartShutdown>() {
+        if let Some(node) = event.node.as_deref()
+            && (sessions.of_clients > 0 || sessions.of_others > 0)
+            && let Some(middle) = middle_of_smart_shutdown(run, wait, node, event.boot_ns)
+            && (stretch.from..stretch.to).contains(&middle)
         {
-            return None;
+            let sessions = sessions_in_words(sessions);
+            return Some(format!(" The smart shutdown of {node} waited for open sessions: {sessions}."));
         }
-        let all = [
-            (sessions.of_clients, "netsplit's clients, which stay as applications do"),
-            (sessions.of_others, "other programs"),
-        ];
-        let all: Vec<_> = all
-            .iter()
-            .filter(|(count, _)| *count > 0)
-            .map(|(count, whose)| format!("{count} of {whose}"))
-            .collect();
-        (!all.is_empty()).then(|| {
-            format!(" The smart shutdown of {node} waited for open sessions: {}.", all.join(", and "))
-        })
-    })
+    }
+    None
+}
+
+/// Returns the middle of the time in which a smart shutdown held a primary during the outage, if that was a second or more. The time ends
+/// with the node's next state.
+fn middle_of_smart_shutdown(
+    run: &Run<'_>,
+    wait: Wait<'_>,
+    node: &str,
+    began: BootInstant,
+) -> Option<BootInstant> {
+    let (_, InsideState::Answers(inside)) = run.last(node, began)? else { return None };
+    if inside.in_recovery {
+        return None;
+    }
+    let from = began.max(wait.outage.begin);
+    let mut to = run.phases.last()?.to;
+    if let Some((next_state, _)) = run.of::<InsideState>(node).find(|(event, _)| event.boot_ns > began) {
+        to = to.min(next_state.boot_ns);
+    }
+    if to < later(from, 1) {
+        return None;
+    }
+    Some(from + to.since(from) / 2)
+}
+
+fn sessions_in_words(sessions: &SmartShutdown) -> String {
+    let mut parts = Vec::new();
+    if sessions.of_clients > 0 {
+        parts.push(format!("{} of netsplit's clients, which stay as applications do", sessions.of_clients));
+    }
+    if sessions.of_others > 0 {
+        parts.push(format!("{} of other programs", sessions.of_others));
+    }
+    parts.join(", and ")
 }
 
 /// Does the same for a record without that event. It names the clients which still wrote to a node that said these words. PostgreSQL lets

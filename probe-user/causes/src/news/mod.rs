@@ -32,7 +32,7 @@ pub use output::lasting_errors;
 pub(crate) use output::new_output;
 use relevance::{is_a_short_delay, is_of_an_orderly_stop, is_of_another_group, outlasts_the_outage, time_of};
 use routine::Words;
-use series::Series;
+use series::{Series, Speaker};
 use signs::Sign;
 
 /// The most lines that a summary gets for the longest phase, and for anything else.
@@ -84,9 +84,28 @@ struct Window<'w> {
 
 /// A line that is not routine.
 struct Unusual<'u> {
-    series: &'u Series<'u>,
+    speaker: Speaker<'u>,
+    /// When the run first had a line of its kind.
+    begin: BootInstant,
     quote: Quote,
     words: Words,
+}
+
+/// Such a line, with its signs that it names a reason.
+struct Ranked<'u> {
+    line: Unusual<'u>,
+    signs: Vec<Sign>,
+}
+
+impl Ranked<'_> {
+    fn is_an_error(&self) -> bool {
+        self.signs.contains(&Sign::IsAnError)
+    }
+
+    /// Outside the longest phase, only a line of the source that decides can be telling.
+    fn is_telling(&self, window: &Window<'_>) -> bool {
+        signs::are_telling(&self.signs) && (window.is_longest || self.signs.contains(&Sign::IsOfTheDecider))
+    }
 }
 
 /// The new kinds of line of a run.
@@ -213,39 +232,17 @@ impl<'r> News<'r> {
 
     /// Returns the lines with the most signs. Of equal ones, an error comes first, and then the earlier, since a reason comes before its effects.
     fn best(&mut self, window: &Window<'_>, places: &[usize]) -> Vec<Quote> {
-        let mut unusual = Vec::new();
-        for series in places.iter().map(|place| &self.all[*place]) {
-            let Some(quote) = series.quote(self.run, &window.time) else { continue };
-            let words = Words::of(&quote.text, &self.names);
-            let is_of_a_stranger = series.speaker.node.is_some() && is_a_refused_login(&quote.text);
-            if !words.are_routine() && !is_of_a_stranger {
-                unusual.push(Unusual { series, quote, words });
-            }
-        }
+        let unusual = self.unusual(window, places);
         let signs: Vec<_> = unusual.iter().map(|line| self.signs(line, &unusual, window)).collect();
-        let mut ranked: Vec<_> = unusual.into_iter().zip(signs).collect();
-        ranked.retain(|(_, signs)| {
-            signs::are_telling(signs) && (window.is_longest || signs.contains(&Sign::IsOfTheDecider))
-        });
-        ranked.sort_by_key(|(_, signs)| Reverse((signs.len(), signs.contains(&Sign::IsAnError))));
-        // Beside a good reason, a weak line only distracts.
-        let most_signs = ranked.first().map_or(0, |(_, signs)| signs.len());
-        let slack = usize::from(window.is_longest);
-        ranked.retain(|(_, signs)| signs.len() + slack >= most_signs);
-        // What a source notes in passing after its own error follows from that error.
-        if let Some((best, signs)) = ranked.first()
-            && signs.contains(&Sign::IsAnError)
-        {
-            let (speaker, end) = (best.series.speaker, later(best.series.begin(), 1));
-            ranked.retain(|(line, signs)| {
-                signs.contains(&Sign::IsAnError)
-                    || line.series.speaker.source != speaker.source
-                    || line.series.begin() <= end
-            });
-        }
+        let mut ranked: Vec<_> =
+            unusual.into_iter().zip(signs).map(|(line, signs)| Ranked { line, signs }).collect();
+        ranked.retain(|line| line.is_telling(window));
+        ranked.sort_by_key(|line| Reverse((line.signs.len(), line.is_an_error())));
+        leave_out_the_distracting(&mut ranked, window);
+
         let most = if window.is_longest { MOST_FOR_THE_LONGEST } else { MOST };
         let mut quotes = Vec::new();
-        for (line, _) in ranked {
+        for Ranked { line, .. } in ranked {
             if quotes.len() < most && !self.quoted.iter().any(|other| line.words.are_like(other)) {
                 self.quoted.push(line.words);
                 quotes.push(line.quote);
@@ -254,8 +251,23 @@ impl<'r> News<'r> {
         quotes
     }
 
+    /// Returns the lines of a time that are neither routine nor about the refused login of a stranger. `places` are those in `all`.
+    fn unusual(&self, window: &Window<'_>, places: &[usize]) -> Vec<Unusual<'r>> {
+        let mut unusual = Vec::new();
+        for &place in places {
+            let series = &self.all[place];
+            let Some(quote) = series.quote(self.run, &window.time) else { continue };
+            let words = Words::of(&quote.text, &self.names);
+            let is_of_a_stranger = series.speaker.node.is_some() && is_a_refused_login(&quote.text);
+            if !words.are_routine() && !is_of_a_stranger {
+                unusual.push(Unusual { speaker: series.speaker, begin: series.begin(), quote, words });
+            }
+        }
+        unusual
+    }
+
     fn signs(&self, line: &Unusual<'_>, all: &[Unusual<'_>], window: &Window<'_>) -> Vec<Sign> {
-        let speaker = line.series.speaker;
+        let speaker = line.speaker;
         let mut signs = signs::in_text(&line.quote.text);
 
         let is_of_the_node = window.node.is_some() && speaker.node == window.node;
@@ -270,11 +282,27 @@ impl<'r> News<'r> {
             signs.push(Sign::CameOnce);
         }
         // The lines of one second belong together, such as an error and its details.
-        let mut own = all.iter().filter(|other| other.series.speaker == speaker);
-        if own.all(|other| other.series.begin() <= later(line.series.begin(), 1)) {
+        let mut own = all.iter().filter(|other| other.speaker == speaker);
+        if own.all(|other| other.begin <= later(line.begin, 1)) {
             signs.push(Sign::IsTheLastWord);
         }
         signs
+    }
+}
+
+/// Removes the lines that add nothing to the best one, which is the first.
+fn leave_out_the_distracting(ranked: &mut Vec<Ranked<'_>>, window: &Window<'_>) {
+    let Some(best) = ranked.first() else { return };
+    let (most_signs, is_an_error) = (best.signs.len(), best.is_an_error());
+    let (source, end_of_best) = (best.line.speaker.source, later(best.line.begin, 1));
+    // Beside a good reason, a weak line only distracts.
+    let slack = usize::from(window.is_longest);
+    ranked.retain(|other| other.signs.len() + slack >= most_signs);
+    // What a source notes in passing after its own error follows from that error.
+    if is_an_error {
+        ranked.retain(|other| {
+            other.is_an_error() || other.line.speaker.source != source || other.line.begin <= end_of_best
+        });
     }
 }
 

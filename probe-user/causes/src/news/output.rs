@@ -68,23 +68,24 @@ pub(crate) fn new_output(
 /// Returns the errors that are new since the fault, and came again and again while the cluster took writes: until the clean-up, or the end.
 /// The death of a thread lasts, too.
 pub fn lasting_errors(run: &Run<'_>, application: &ApplicationHistory) -> Vec<String> {
-    let goes_on_until = |lines: &NewLines, end: BootInstant| {
-        let Some(back) = run.history.writing_since(end) else { return false };
-        let mut moments: Vec<_> =
-            lines.moments.iter().copied().filter(|at| (back..end).contains(at)).collect();
-        // Concurrent requests can print many at once.
-        moments.dedup_by(|next, kept| next.since(*kept) < STEADY / 2);
-        let [first, _, .., last] = moments[..] else { return false };
-        let pause = moments.windows(2).map(|pair| pair[1].since(pair[0])).max().unwrap_or_default();
-        last.since(first) >= STEADY && end.since(last) <= pause + STEADY / 2
-    };
     let mut all = new_lines(run, application.name(), application.seen_until);
     all.retain(|lines| {
         let mut ends = run.history.clean_up.into_iter().chain([application.seen_until]);
         let text = &lines.quote.text;
-        ends_a_worker(text) || is_an_error(text) && ends.any(|end| goes_on_until(lines, end))
+        ends_a_worker(text) || is_an_error(text) && ends.any(|end| goes_on_until(run, lines, end))
     });
     all.into_iter().take(MOST).map(|lines| lines.quote.text).collect()
+}
+
+/// Returns whether lines came at least three times and for a while since the cluster took writes again, and kept their pace until `end`.
+fn goes_on_until(run: &Run<'_>, lines: &NewLines, end: BootInstant) -> bool {
+    let Some(back) = run.history.writing_since(end) else { return false };
+    let mut moments: Vec<_> = lines.moments.iter().copied().filter(|at| (back..end).contains(at)).collect();
+    // Concurrent requests can print many at once.
+    moments.dedup_by(|next, kept| next.since(*kept) < STEADY / 2);
+    let [first, _, .., last] = moments[..] else { return false };
+    let longest_pause = moments.windows(2).map(|pair| pair[1].since(pair[0])).max().unwrap_or_default();
+    last.since(first) >= STEADY && end.since(last) <= longest_pause + STEADY / 2
 }
 
 /// Java's loggers put the thread, the level and the class before ` - `. That would fill half of a quote.

@@ -188,27 +188,38 @@ impl Moment<'_> {
         if needed.is_empty() {
             return self.run.setup.synchronous_strict == Some(true);
         }
-        let is_away =
-            |node: &&str| self.view.inside_now(node) == Some(&None) || self.view.denies_streaming(node);
+        if needed.iter().any(|node| self.is_standby_away(node)) || self.gives_up_one_of(leader, &needed) {
+            return true;
+        }
         let is_cut = self.run.history.cuts.iter().any(|(from, to)| (*from..=*to).contains(&self.at));
-        // After a cut, a stream stays silent until TCP sends again.
-        let was_cut = self
-            .run
-            .history
-            .layout
-            .cuts
-            .iter()
-            .filter(|cut| (self.wait.outage.begin..=self.at).contains(&cut.to))
+        (is_cut || self.was_stream_cut(leader)) && beside.is_some()
+    }
+
+    fn is_standby_away(&self, node: &str) -> bool {
+        self.view.inside_now(node) == Some(&None) || self.view.denies_streaming(node)
+    }
+
+    /// Returns whether one of these standbys ceases to be synchronous, between now and shortly after the outage.
+    fn gives_up_one_of(&self, leader: &str, needed: &[&str]) -> bool {
+        let rest = self.at..=self.wait.outage.seen_until + WRITE_PAUSE;
+        for (event, standbys) in self.run.of::<Option<Standbys>>(leader) {
+            if rest.contains(&event.boot_ns) && standbys.is_some() {
+                let still_synchronous = synchronous(standbys.as_ref());
+                if needed.iter().any(|node| !still_synchronous.contains(node)) {
+                    return true;
+                }
+            }
+        }
+        false
+    }
+
+    /// Returns whether a cut of a stream from the leader has ended since the outage began. That stream stays silent until TCP sends again.
+    fn was_stream_cut(&self, leader: &str) -> bool {
+        let so_far = self.wait.outage.begin..=self.at;
+        let ended = self.run.history.layout.cuts.iter().filter(|cut| so_far.contains(&cut.to));
+        ended
             .flat_map(|cut| &cut.paths)
-            .any(|path| path.used_for == PathUse::Replication && path.to == leader && path.is_hit());
-        let end = self.wait.outage.seen_until + WRITE_PAUSE;
-        let mut later = self
-            .run
-            .of::<Option<Standbys>>(leader)
-            .filter(|(event, _)| (self.at..=end).contains(&event.boot_ns));
-        let is_given_up = later
-            .any(|(_, now)| now.is_some() && needed.iter().any(|it| !synchronous(now.as_ref()).contains(it)));
-        needed.iter().any(is_away) || is_given_up || (is_cut || was_cut) && beside.is_some()
+            .any(|path| path.used_for == PathUse::Replication && path.to == leader && path.is_hit())
     }
 
     /// Returns the client's last attempt that has begun.
@@ -222,18 +233,22 @@ impl Moment<'_> {
 
     /// Returns how the present write of the client beside this node went. `None` if there is no such client, or if it does not work.
     fn beside(&self, node: &str) -> Option<Went> {
-        let is_there = |machine: Option<&String>| machine.is_some_and(|machine| machine == node);
-        let mut beside = self.run.history.clients.iter().filter(|client| client.is_beside());
-        let client =
-            beside.find(|client| is_there(client.plan.as_ref().and_then(|plan| plan.machine.as_ref())))?;
+        let client = self.run.history.clients.iter().find(|client| is_beside(client, node))?;
         let write = client.writes[..client.writes.partition_point(|write| write.begin <= self.at)].last()?;
         let is_fresh = self.at.since(write.end) < WAITING + self.run.environment.extra_pause()
             && !client.gaps.iter().any(|gap| gap.overlaps(write.begin, write.end.max(self.at)));
+        if !is_fresh {
+            return None;
+        }
         // A write that ends well can still have waited until then.
         let usual = client.acknowledged().take(5).map(Write::took).min().unwrap_or_default();
         let waits = self.at < write.end && write.took() >= WAITING / 2 + 2 * usual;
-        is_fresh.then(|| if waits { Went::Waiting } else { went(client, write) })
+        Some(if waits { Went::Waiting } else { went(client, write) })
     }
+}
+
+fn is_beside(client: &ClientHistory, node: &str) -> bool {
+    client.is_beside() && client.plan.as_ref().is_some_and(|plan| plan.machine.as_deref() == Some(node))
 }
 
 fn went(client: &ClientHistory, write: &Write) -> Went {

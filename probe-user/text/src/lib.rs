@@ -5,6 +5,8 @@
 
 pub mod causes;
 pub mod document;
+#[doc(hidden)]
+pub mod endpoint;
 pub mod libpq;
 pub mod packet;
 pub mod schema;

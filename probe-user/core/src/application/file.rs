@@ -14,6 +14,7 @@ use crate::{
 };
 use netsplit_text::{
     document::{self, LoadError, Problem, Rejected, Reported, Table, Value},
+    endpoint::HttpEndpoint,
     schema::{Key, also, has, some_text, span, table},
 };
 
@@ -29,8 +30,9 @@ impl Application {
         let absolute = |file: &str| {
             path::absolute(file).map_err(|source| LoadError::Unreadable { path: file.into(), source })
         };
-        if argument.contains("://") {
-            let name = name_from(host_of(argument));
+        let url = HttpEndpoint::parse(argument);
+        if url.scheme.is_some() {
+            let name = name_from(url.host_and_port);
             let text = format!("url = {}\nname = \"{name}\"\n", toml::Value::from(argument));
             return Ok(Self::parse("--app", absolute(NO_FILE)?, &text)?);
         }
@@ -186,34 +188,27 @@ fn url(value: &Value<'_>) -> Result<String, Reported> {
     const EXAMPLE: &str = "write it as \"http://localhost:8080/health\", or use a command as `probe`";
     let text = value.text()?.trim();
     let refuse = |label: &str, fix: &str| Err(value.refuse("`url` cannot be probed", label, fix));
-    let (scheme, rest) = text.split_once("://").unwrap_or_default();
-    let (scheme, host) = (scheme.to_ascii_lowercase(), host_of(text));
+    let url = HttpEndpoint::parse(text);
+    let scheme = url.scheme.unwrap_or_default().to_ascii_lowercase();
     if !["http", "https"].contains(&scheme.as_str()) {
         return refuse("it does not begin with http:// or https://", EXAMPLE);
     }
     if text.contains(|c: char| c.is_whitespace() || c.is_control()) {
         return refuse("it has a space or a control character", "write %20 for a space");
     }
-    if host.contains('$') {
+    if url.host_and_port.contains('$') {
         return refuse("no shell replaces this variable", "write its value, or use `curl -fsS` as `probe`");
     }
-    if host.is_empty() || host.starts_with(':') {
+    if url.host.is_empty() || url.host.starts_with(':') {
         return refuse("it has no host", EXAMPLE);
     }
-    if let Some((_, port)) = host.rsplit_once(':')
-        && !host.ends_with(']')
+    if let Some(port) = url.port
         && !port.parse::<u16>().is_ok_and(|port| port > 0)
     {
         return refuse("its port is no number from 1 to 65535", EXAMPLE);
     }
-    Ok(format!("{scheme}://{rest}"))
-}
-
-/// Returns the host of a URL, with its port.
-fn host_of(url: &str) -> &str {
-    let (_, rest) = url.split_once("://").unwrap_or_default();
-    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
-    authority.rsplit('@').next().unwrap_or_default()
+    let after_scheme = &text[scheme.len()..];
+    Ok(format!("{scheme}{after_scheme}"))
 }
 
 fn limit(value: &Value<'_>) -> Result<Duration, Reported> {

@@ -19,6 +19,7 @@ use super::{
 use crate::{accept::Accept, clients::DeclaredClient, cluster::Server, secrets::Secrets, system::System};
 use netsplit_text::{
     document::{Problem, Problems, Rejected, not_a_file_name},
+    endpoint::HttpEndpoint,
     libpq::Mistake,
     visible::is_hidden,
 };
@@ -309,7 +310,7 @@ impl Inventory {
         }
         self.check_store(&report);
         let page = self.haproxy.iter().filter_map(|haproxy| haproxy.stats_url.as_ref());
-        for url in page.filter(|url| !url.starts_with("http://")) {
+        for url in page.filter(|url| HttpEndpoint::parse(url).scheme != Some("http")) {
             let help = "write it like `http://127.0.0.1:7000/`";
             report(format!("`{url}` does not lead to statistics that netsplit can read"), help, url);
         }

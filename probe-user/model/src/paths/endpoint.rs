@@ -8,6 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use netsplit_core::libpq::Host;
+use netsplit_text::endpoint::HttpEndpoint;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Endpoint {
@@ -25,16 +26,16 @@ impl Endpoint {
 
     /// Reads `HOST`, `HOST:PORT` or a URL. Leaves out the URL's login and path.
     pub fn parse(text: &str, usual_port: u16) -> Option<Self> {
-        let (scheme, rest) = text.trim().split_once("://").unwrap_or(("", text.trim()));
-        let place = rest.rsplit('@').next()?.split('/').next()?;
-        let (host, port) = match place.rsplit_once(':') {
-            Some((host, port)) if !place.ends_with(']') && !host.ends_with(':') => (host, port.parse().ok()?),
-            _ => (place, usual_port),
+        let url = HttpEndpoint::parse_configured(text.trim());
+        let (host, port) = match url.port {
+            // The end of `fd00::1` is no port.
+            Some(port) if !url.host.ends_with(':') => (url.host, port.parse().ok()?),
+            _ => (url.host_and_port, usual_port),
         };
         if host.is_empty() {
             return None;
         }
-        Some(Self { has_tls: scheme == "https", ..Self::new(host.trim_matches(['[', ']']), port) })
+        Some(Self { has_tls: url.is_https(), ..Self::new(host.trim_matches(['[', ']']), port) })
     }
 
     /// Returns the hosts of a connection string, except Unix sockets.

@@ -32,6 +32,7 @@ use netsplit_host::{is_here, is_own, lookup_host, socket_address_now};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Certificates, Inventory, Login, Node},
+    endpoint::HttpEndpoint,
     paths::ClientRoute,
 };
 
@@ -72,7 +73,7 @@ impl Access {
         if !cluster.profile().has("[postgres]") {
             return Self::default();
         }
-        let with_tls = cluster.etcd_urls().iter().any(|url| url.starts_with("https:"));
+        let with_tls = cluster.etcd_urls().iter().any(|url| HttpEndpoint::parse(url).is_https());
         let needed = cluster.postgres.is_none() || with_tls || cluster.patroni.https;
         // A host that has only etcd or `HAProxy` needs no login.
         let nodes = cluster.nodes.iter().map(|node| &node.transport);
@@ -277,7 +278,10 @@ fn etcd_login(config: &PatroniConfig) -> Option<Login> {
     let Some(url) = config.text("etcd3.proxy").or_else(|| config.text("etcd3.url")) else {
         return login(config, "etcd3");
     };
-    let (user, password) = url.split_once("://")?.1.rsplit_once('@')?.0.split_once(':')?;
+    let endpoint = HttpEndpoint::parse_configured(&url);
+    // Without a scheme, it is no URL.
+    endpoint.scheme?;
+    let (user, password) = endpoint.user_and_password()?;
     Some(Login { user: user.to_owned(), password: password.to_owned() })
 }
 

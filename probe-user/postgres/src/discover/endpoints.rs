@@ -10,7 +10,10 @@ use crate::{
     observe::patroni::etcd::{EtcdMember, gateways},
 };
 use netsplit_host::{PatroniConfig, resolve};
-use netsplit_model::cluster::{EtcdEndpoints, Inventory, Node, Target, endpoint_address};
+use netsplit_model::{
+    cluster::{EtcdEndpoints, Inventory, Node, Target, endpoint_address},
+    endpoint::HttpEndpoint,
+};
 
 /// etcd's usual port for clients.
 const PORT: u16 = 2379;
@@ -113,10 +116,9 @@ pub(crate) fn urls_in(config: &PatroniConfig, section: &str) -> Vec<String> {
     let protocol = config.text(&key("protocol")).unwrap_or_else(|| "http".to_owned());
     let port = config.text(&key("port")).and_then(|port| port.parse().ok());
     let url = |text: &str, port: u16| {
-        let (scheme, rest) = text.split_once("://").unwrap_or((&protocol, text));
+        let endpoint = HttpEndpoint::parse_configured(text);
         // The login must stay on this host.
-        let host = rest.rsplit('@').next().and_then(|rest| rest.split('/').next()).unwrap_or_default();
-        format!("{scheme}://{}", with_port(host, port))
+        format!("{}://{}", endpoint.scheme.unwrap_or(&protocol), with_port(endpoint.host_and_port, port))
     };
     if let Some(named) = config.text(&key("proxy")).or_else(|| config.text(&key("url"))) {
         return vec![url(&named, PORT)];
@@ -150,9 +152,11 @@ pub(super) fn store_ports(config: &PatroniConfig, section: &str) -> BTreeSet<u16
 /// Returns URLs with addresses instead of names, and whether other hosts can reach one of them. If they can, a loopback address
 /// beside it becomes the node's own.
 fn addressed(own: &Node, urls: &[String]) -> (bool, Vec<String>) {
-    let parts = urls.iter().filter_map(|url| url.trim_end_matches('/').split_once("://"));
-    let mut found: Vec<(&str, SocketAddr)> =
-        parts.filter_map(|(scheme, host)| Some((scheme, resolve(&own.transport, host)?))).collect();
+    let mut found: Vec<(&str, SocketAddr)> = urls
+        .iter()
+        .map(|url| HttpEndpoint::parse_configured(url))
+        .filter_map(|url| Some((url.scheme?, resolve(&own.transport, url.host_and_port)?)))
+        .collect();
     let reachable = found.iter().any(|(_, address)| !address.ip().is_loopback());
     for (_, address) in &mut found {
         if reachable && address.ip().is_loopback() {

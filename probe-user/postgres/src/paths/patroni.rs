@@ -16,6 +16,7 @@ use netsplit_host::PatroniConfig;
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node},
+    endpoint::HttpEndpoint,
     paths::{
         ClientCertificate, Endpoint, Fingerprint, HbaLogin, LocalLogin, MachineFacts, Member, NodeStatus,
         PatroniFacts, RestAccess,
@@ -147,7 +148,7 @@ fn members(answer: &Value) -> BTreeMap<String, Member> {
         let url = listed["api_url"].as_str().unwrap_or_default();
         let member = Member {
             postgres: listed["host"].as_str().map(|host| Endpoint::new(host, port)),
-            rest: Endpoint::parse(url, if url.starts_with("https:") { 443 } else { 80 }),
+            rest: Endpoint::parse(url, if HttpEndpoint::parse_configured(url).is_https() { 443 } else { 80 }),
             tags: Some(tags(listed)),
             is_leader: matches!(listed["role"].as_str(), Some("leader" | "standby_leader")),
             is_synchronous: matches!(listed["role"].as_str(), Some("sync_standby" | "quorum_standby")),

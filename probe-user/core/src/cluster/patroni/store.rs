@@ -3,9 +3,10 @@
 use std::net::{IpAddr, SocketAddr};
 
 use crate::cluster::{Inventory, Node, Store, endpoint_address};
+use netsplit_text::endpoint::HttpEndpoint;
 
 fn is_url(endpoint: &str) -> bool {
-    endpoint.starts_with("http://") || endpoint.starts_with("https://")
+    matches!(HttpEndpoint::parse(endpoint).scheme, Some("http" | "https"))
 }
 
 impl Inventory {

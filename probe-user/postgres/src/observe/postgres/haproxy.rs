@@ -28,6 +28,7 @@ use netsplit_model::{
     causes::in_a_line,
     clock::BootInstant,
     cluster::{HaproxyConfig, Inventory, Login, Node, Target},
+    endpoint::HttpEndpoint,
     events::{ServerState, Source, Trouble, Watched},
 };
 use netsplit_observe::{Reporter, Sight, Subject, poll, timeout};
@@ -192,8 +193,7 @@ async fn show_stat(socket: &Path) -> io::Result<Vec<u8>> {
 
 /// Asks a statistics page for its CSV, from the network of this target.
 async fn get(target: &Target, url: &str, login: Option<&Login>) -> io::Result<Vec<u8>> {
-    let scheme = if url.contains("://") { "" } else { "http://" };
-    let url = Url::parse(&format!("{scheme}{url}")).map_err(io::Error::other)?;
+    let url = HttpEndpoint::parse(url).to_url().map_err(io::Error::other)?;
     let client =
         http(None).timeout(2 * ANSWER_TIMEOUT).redirect(Policy::none()).build().map_err(io::Error::other)?;
     let mut request = client.get(format!("{url};csv"));

@@ -43,6 +43,7 @@ use netsplit_model::{
     cluster::{
         Inventory, LogLocation, Node, PatroniSetup, Protected, Server, Store, Target, Timings, replayed_hosts,
     },
+    endpoint::HttpEndpoint,
 };
 use setup::{can_write, namespace, setup, watchdog};
 use virtual_address::{HostAddresses, virtual_addresses};
@@ -393,7 +394,8 @@ fn member(place: &Target, value: &Value) -> Option<Node> {
     let address = resolve(place, &format!("{host}:{}", value["port"].as_u64().unwrap_or(5432)))?;
     let mut node = Node::new(name, Target::Local, address.ip());
     node.postgres_port = address.port();
-    let api = value["api_url"].as_str().and_then(|url| url.split('/').nth(2));
+    let api_url = value["api_url"].as_str().map(HttpEndpoint::parse_configured);
+    let api = api_url.filter(|url| url.scheme.is_some()).map(|url| url.host_and_port);
     if let Some(port) = api.and_then(port_of) {
         node.rest_port = port;
     }
@@ -418,6 +420,15 @@ mod tests {
         // A member that has not started yet has no address.
         let stopped = serde_json::json!({"name": "db2", "role": "replica", "state": "stopped"});
         assert_eq!(member(&Target::Local, &stopped), None);
+    }
+
+    #[test]
+    fn a_login_is_no_part_of_the_host_of_the_rest_api() {
+        let listed = serde_json::json!({
+            "name": "db1", "host": "10.0.0.1", "api_url": "https://me:se/c@ret@10.1.0.1:8009/patroni"
+        });
+        let node = member(&Target::Local, &listed).expect("a member");
+        assert_eq!((node.rest_address, node.rest_port), (Some([10, 1, 0, 1].into()), 8009));
     }
 
     #[test]

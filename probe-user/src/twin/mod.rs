@@ -27,6 +27,7 @@ use netsplit_model::{
         HaproxyChecks, Inventory, InventoryFile, Node, Server, Sites, Target, endpoint_address,
         lab_setting::NODE_NAMES,
     },
+    endpoint::HttpEndpoint,
 };
 
 #[derive(Debug)]
@@ -212,7 +213,7 @@ fn servers(cluster: &Inventory) -> Vec<SocketAddr> {
 }
 
 fn etcd_members(cluster: &Inventory) -> impl Iterator<Item = SocketAddr> {
-    cluster.etcd_urls().iter().filter_map(|url| url.split('/').nth(2)?.parse().ok())
+    cluster.etcd_urls().iter().filter_map(|url| HttpEndpoint::parse(url).host_and_port.parse().ok())
 }
 
 fn node_of(cluster: &Inventory, server: SocketAddr) -> Option<usize> {

@@ -54,6 +54,13 @@ fn a_twin_follows_the_live_cluster_and_names_what_was_not_read() {
 }
 
 #[test]
+fn a_member_of_etcd_is_found_behind_a_login() {
+    let mut cluster = cluster(2);
+    cluster.etcd.endpoints = vec!["http://root:secret@192.0.2.1:2379".to_owned()];
+    assert_eq!(etcd_members(&cluster).collect::<Vec<_>>(), [SocketAddr::from(([192, 0, 2, 1], 2379))]);
+}
+
+#[test]
 fn a_cluster_that_tells_no_settings_has_no_twin() {
     let error = read_without(&[1, 2]).unwrap_err();
     assert!(error.is::<HostCannot>());

@@ -1,17 +1,12 @@
 //! The place where a node runs: this machine, a network namespace or a container on it, another host, or a pod.
 
-use std::{
-    fmt,
-    net::{IpAddr, SocketAddr},
-    path::PathBuf,
-    str::FromStr,
-};
+use std::{fmt, net::IpAddr, path::PathBuf, str::FromStr};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Pod;
-use netsplit_text::document::not_a_file_name;
+use netsplit_text::{document::not_a_file_name, endpoint::HttpEndpoint};
 
 /// A place where netsplit can enforce rules and run programs: `local`, `netns:NAME`, `container:NAME`,
 /// `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`.
@@ -200,10 +195,7 @@ impl From<Target> for String {
 
 /// Returns the IP address in an endpoint such as `http://10.88.0.20:2379`; `None` for a host name.
 pub fn endpoint_address(endpoint: &str) -> Option<IpAddr> {
-    let authority = endpoint.split_once("://").map_or(endpoint, |(_, rest)| rest);
-    let authority = authority.split('/').next().unwrap_or_default();
-    let bare = || authority.trim_matches(['[', ']']).parse().ok();
-    authority.parse::<SocketAddr>().map(|socket| socket.ip()).ok().or_else(bare)
+    HttpEndpoint::parse(endpoint).address()
 }
 
 #[cfg(test)]
@@ -272,6 +264,7 @@ mod tests {
             ("http://[fd00::20]:2379/", Some("fd00::20")),
             ("http://10.88.0.20", Some("10.88.0.20")),
             ("http://etcd1:2379", None),
+            ("http://root:p@ss@10.88.0.20:2379", Some("10.88.0.20")),
         ] {
             let address = address.map(|address| address.parse().expect("an address"));
             assert_eq!(endpoint_address(endpoint), address, "{endpoint}");

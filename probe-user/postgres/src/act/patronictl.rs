@@ -11,6 +11,7 @@ use netsplit_model::clock::wait_for;
 use netsplit_model::{
     agent::{PatroniChange, PatroniRequest},
     cluster::{Inventory, Node, Target},
+    endpoint::HttpEndpoint,
     events::Answered,
 };
 
@@ -106,8 +107,24 @@ fn command(
 
 /// Returns the environment variables that tell `patronictl` about the cluster, taken from the inventory only.
 fn settings(inventory: &Inventory) -> [(&'static str, String); 2] {
-    let hosts = inventory.etcd_urls().iter();
-    let bare = |url: &String| url.split("://").last().unwrap_or_default().trim_end_matches('/').to_owned();
-    let hosts: Vec<_> = hosts.map(bare).collect();
+    let hosts: Vec<_> = inventory.etcd_urls().iter().map(|url| etcd_host(url)).collect();
     [("PATRONI_ETCD3_HOSTS", hosts.join(",")), ("PATRONI_NAMESPACE", inventory.namespace.clone())]
+}
+
+/// Returns a URL without its scheme, its login and the `/` at its end. `patronictl` would take a login for a part of the host's name.
+fn etcd_host(url: &str) -> String {
+    let endpoint = HttpEndpoint::parse_configured(url);
+    format!("{}{}", endpoint.host_and_port, endpoint.path.trim_end_matches('/'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patronictl_gets_the_hosts_of_etcd_without_a_login() {
+        for url in ["http://etcd1:2379", "https://etcd1:2379/", "http://root:se/c@ret@etcd1:2379"] {
+            assert_eq!(etcd_host(url), "etcd1:2379", "{url}");
+        }
+    }
 }

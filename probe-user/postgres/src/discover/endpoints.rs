@@ -80,11 +80,12 @@ pub(super) async fn other_store(
 /// Returns the URLs of a member that other hosts can use, with addresses instead of names.
 fn advertised(own: &Node, urls: &[String]) -> Vec<String> {
     let usable = |url: &String| {
-        let (scheme, host) = url.trim_end_matches('/').split_once("://")?;
-        let mut address = resolve(&own.transport, host)?;
+        let endpoint = HttpEndpoint::parse_configured(url);
+        let scheme = endpoint.scheme?;
+        let mut address = resolve(&own.transport, endpoint.host_and_port)?;
         if address.ip().is_loopback() {
             // Debian's `/etc/hosts` gives a host's own name a loopback address. Any member may say `localhost`.
-            let is_own_name = endpoint_address(url).is_none() && !host.starts_with("localhost");
+            let is_own_name = endpoint.address().is_none() && !endpoint.host.starts_with("localhost");
             address.set_ip(is_own_name.then_some(own.address)?);
         }
         Some(format!("{scheme}://{address}"))
@@ -256,6 +257,13 @@ mod tests {
             let (is_reachable, found) = addressed(&own, &urls(named));
             assert_eq!(completed(found, is_reachable, &members), urls(expected), "{named}");
         }
+    }
+
+    #[test]
+    fn a_login_is_no_part_of_the_host_of_a_member() {
+        let own = Node::new("db1", Target::Local, [10, 0, 0, 1].into());
+        let urls = ["https://root:se/c@ret@10.0.0.2:2379/".to_owned()];
+        assert_eq!(advertised(&own, &urls), ["https://10.0.0.2:2379"]);
     }
 
     #[test]

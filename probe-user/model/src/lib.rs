@@ -18,6 +18,6 @@ pub use netsplit_core::{
 };
 #[doc(hidden)]
 pub use netsplit_core::{application, traffic};
-#[doc(hidden)]
-pub use netsplit_text::endpoint;
 pub use netsplit_text::{causes, document, packet, schema, visible};
+#[doc(hidden)]
+pub use netsplit_text::{endpoint, haproxy_stats};

@@ -6,7 +6,7 @@
 //! Patroni is still writing then, may notice the reset, and before 4.1.5 logs a traceback of it.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     fmt::Write as _,
     io::{self, Read, Write},
     os::unix::net::UnixStream,
@@ -16,7 +16,7 @@ use std::{
 
 use super::{Shape, daemon::Daemon, servers::Servers};
 use crate::{Layout, Options, layout::Machine};
-use netsplit_model::cluster::HaproxyChecks;
+use netsplit_model::{cluster::HaproxyChecks, haproxy_stats};
 
 pub(crate) const PRIMARY_PORT: u16 = 5000;
 
@@ -143,22 +143,16 @@ pub(crate) fn problems(
     problems
 }
 
-/// Parses the servers in the output of `show stat`. Columns are found by their names in the first line.
+/// Returns the servers in the output of `show stat` that are machines of a lab.
 fn parse(csv: &str) -> Vec<ProxyServer> {
-    let mut lines = csv.lines();
-    let header = lines.next().unwrap_or_default().trim_start_matches("# ");
-    let column: BTreeMap<_, _> = header.split(',').enumerate().map(|(at, name)| (name, at)).collect();
-    lines
-        .filter_map(|line| {
-            let cells: Vec<_> = line.split(',').collect();
-            let cell = |name| column.get(name).and_then(|at| cells.get(*at)).map(ToString::to_string);
-            let server = ProxyServer {
-                proxy: cell("pxname")?,
-                server: cell("svname")?,
-                status: cell("status")?,
-                check: cell("check_status")?,
-            };
-            Machine::named(&server.server).is_some().then_some(server)
+    haproxy_stats::rows(csv.as_bytes())
+        .flatten()
+        .filter(|row| Machine::named(&row.server).is_some())
+        .map(|row| ProxyServer {
+            proxy: row.proxy,
+            server: row.server,
+            status: row.status,
+            check: row.check_status,
         })
         .collect()
 }

@@ -2,28 +2,14 @@
 
 use std::{io, time::Duration};
 
-use serde::Deserialize;
-
 use crate::discover::haproxy::ask_socket;
 use netsplit_model::{
     cluster::{HaproxyConfig, Target},
+    haproxy_stats::{self, StatRow},
     paths::{CheckAnswer, ProxyChecks, ServerCheck},
 };
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// A row of `show stat` (`HAProxy` management guide, 9.1).
-#[derive(Deserialize)]
-struct Row {
-    #[serde(rename = "# pxname")]
-    backend: String,
-    svname: String,
-    status: String,
-    check_status: String,
-    check_code: String,
-    #[serde(default)]
-    last_chk: String,
-}
 
 pub(super) fn read(place: &Target, configs: &[HaproxyConfig]) -> ProxyChecks {
     let mut all = Vec::new();
@@ -42,36 +28,32 @@ pub(super) fn read(place: &Target, configs: &[HaproxyConfig]) -> ProxyChecks {
 }
 
 pub(super) fn checks_in(answer: &str) -> Vec<ServerCheck> {
-    let check = |row: Row| {
-        let answer = row.answer()?;
-        let status = format!("{} {}", row.check_status.trim_start_matches("* "), row.check_code);
-        Some(ServerCheck {
-            backend: row.backend,
-            server: row.svname,
-            answer,
-            status: status.trim_end().to_owned(),
-        })
-    };
-    csv::Reader::from_reader(answer.as_bytes()).deserialize().flatten().filter_map(check).collect()
+    haproxy_stats::rows(answer.as_bytes()).flatten().filter_map(server_check).collect()
 }
 
-impl Row {
-    /// Patroni answers a check with 200 or 503. A timeout or a refusal can be out of date, and netsplit's own connection shows those.
-    fn answer(&self) -> Option<CheckAnswer> {
-        // While the next check runs, the status has a `*`, and the code can be 0 again.
-        let has_code = !self.check_status.starts_with('*');
-        let other_role = (self.status == "DOWN").then_some(CheckAnswer::OtherRole);
-        match self.check_status.trim_start_matches("* ") {
-            // It can also follow another server, or have no check.
-            "L7OK" | "L6OK" | "L4OK" | "PROCOK" | "" => {
-                ["UP", "no check"].contains(&&*self.status).then_some(CheckAnswer::Passes)
-            }
-            // `expect string` has not found its text.
-            "L7RSP" if self.last_chk.contains("content") => other_role,
-            "L7STS" if ["200", "503"].contains(&&*self.check_code) => other_role,
-            "L7RSP" | "L7STS" => has_code.then_some(CheckAnswer::Broken),
-            "SOCKERR" | "L6RSP" => Some(CheckAnswer::Broken),
-            _ => None,
+fn server_check(row: StatRow) -> Option<ServerCheck> {
+    let answer = check_answer(&row)?;
+    let status = format!("{} {}", row.last_check_status(), row.check_code);
+    Some(ServerCheck { backend: row.proxy, server: row.server, answer, status: status.trim_end().to_owned() })
+}
+
+/// Returns what the server has answered to the last check. Patroni answers with 200 or 503.
+///
+/// Returns `None` for a timeout or a refusal. Those can be out of date, and netsplit's own connection shows them.
+fn check_answer(row: &StatRow) -> Option<CheckAnswer> {
+    // While the next check runs, the code can be 0 again.
+    let has_code = !row.is_check_running();
+    let other_role = (row.status == "DOWN").then_some(CheckAnswer::OtherRole);
+    match row.last_check_status() {
+        // It can also follow another server, or have no check.
+        "L7OK" | "L6OK" | "L4OK" | "PROCOK" | "" => {
+            ["UP", "no check"].contains(&&*row.status).then_some(CheckAnswer::Passes)
         }
+        // `expect string` has not found its text.
+        "L7RSP" if row.check_text.contains("content") => other_role,
+        "L7STS" if ["200", "503"].contains(&&*row.check_code) => other_role,
+        "L7RSP" | "L7STS" => has_code.then_some(CheckAnswer::Broken),
+        "SOCKERR" | "L6RSP" => Some(CheckAnswer::Broken),
+        _ => None,
     }
 }

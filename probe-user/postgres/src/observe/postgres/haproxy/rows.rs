@@ -3,15 +3,13 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
-    net::SocketAddr,
 };
-
-use serde::Deserialize;
 
 use netsplit_host::address_in_inventory;
 use netsplit_model::{
     cluster::{HaproxyEndpoints, Node},
     events::ServerState,
+    haproxy_stats::{self, StatRow},
 };
 
 /// One server of one proxy. It has no state while its check is running.
@@ -19,32 +17,6 @@ use netsplit_model::{
 pub(super) struct ListedServer {
     pub(super) node: String,
     pub(super) state: Option<ServerState>,
-}
-
-/// The columns that matter (`HAProxy` management guide, 9.1 CSV format); newer versions append more.
-#[derive(Deserialize)]
-struct Row {
-    #[serde(rename = "# pxname")]
-    proxy: String,
-    #[serde(rename = "svname")]
-    server: String,
-    status: String,
-    #[serde(default)]
-    check_status: String,
-    #[serde(default)]
-    check_code: String,
-    /// 3 for a `bind`, which has a row with `option socket-stats`.
-    #[serde(default, rename = "type")]
-    kind: String,
-    /// It is empty on a socket with `level user`, and on a page without `stats show-legends`.
-    #[serde(default)]
-    addr: String,
-}
-
-impl Row {
-    fn address(&self) -> Option<SocketAddr> {
-        self.addr.parse().ok()
-    }
 }
 
 /// The inventory's names for what the statistics show.
@@ -68,9 +40,8 @@ impl Names {
     /// Returns the servers of the named proxies, each with the name of its node. A server's address decides before its name: DNS gives the
     /// servers of a template their addresses in any order.
     pub(super) fn servers(&self, csv: &[u8]) -> io::Result<Vec<ListedServer>> {
-        let mut reader = csv::ReaderBuilder::new().flexible(true).from_reader(csv);
-        let mut rows = reader.deserialize().collect::<Result<Vec<Row>, _>>()?;
-        rows.retain(|row| !matches!(row.server.as_str(), "FRONTEND" | "BACKEND") && row.kind != "3");
+        let mut rows = haproxy_stats::rows(csv).collect::<io::Result<Vec<_>>>()?;
+        rows.retain(StatRow::is_server);
         self.refuse_other_cluster(&rows)?;
         rows.retain(|row| self.proxies.contains_key(&row.proxy));
         // If a proxy has two servers for a node, the first one at its address counts.
@@ -82,7 +53,7 @@ impl Names {
             if !seen.insert((&row.proxy, node)) {
                 continue;
             }
-            let state = (!row.check_status.starts_with('*')).then(|| ServerState {
+            let state = (!row.is_check_running()).then(|| ServerState {
                 proxy: self.proxies[&row.proxy].clone(),
                 status: without_count(&row.status).to_owned(),
                 check: match row.check_code.as_str() {
@@ -95,7 +66,7 @@ impl Names {
         Ok(servers)
     }
 
-    fn node_at(&self, row: &Row) -> Option<&Node> {
+    fn node_at(&self, row: &StatRow) -> Option<&Node> {
         let address = address_in_inventory(row.address()?.ip());
         let there: Vec<_> =
             self.nodes.iter().filter(|node| node.addresses().any(|own| own == address)).collect();
@@ -108,8 +79,8 @@ impl Names {
 
     /// Fails if no server of a named proxy has the address of a node, while another proxy leads to the nodes' PostgreSQL. Without that other
     /// proxy, `HAProxy` may only reach the nodes by another network.
-    fn refuse_other_cluster(&self, rows: &[Row]) -> io::Result<()> {
-        let is_postgres = |row: &&Row| {
+    fn refuse_other_cluster(&self, rows: &[StatRow]) -> io::Result<()> {
+        let is_postgres = |row: &&StatRow| {
             self.node_at(row)
                 .zip(row.address())
                 .is_some_and(|(node, address)| node.postgres_port == address.port())
@@ -118,7 +89,7 @@ impl Names {
         let Some(own) = unnamed.find(is_postgres) else { return Ok(()) };
         for name in self.proxies.keys() {
             let servers = || rows.iter().filter(|row| row.proxy == *name);
-            let mut addresses = servers().filter_map(Row::address);
+            let mut addresses = servers().filter_map(StatRow::address);
             if let Some(address) = addresses.find(|address| !address.ip().is_loopback())
                 && servers().all(|row| self.node_at(row).is_none())
             {

@@ -2,12 +2,12 @@
 
 pub(crate) mod endpoints;
 pub(crate) mod haproxy;
+mod node;
 mod pod;
 pub(crate) mod setup;
 mod virtual_address;
 
 use std::{
-    fs,
     net::{IpAddr, SocketAddr},
     time::Duration,
 };
@@ -17,7 +17,6 @@ use serde_json::{Map, Value};
 use crate::{
     access::Access,
     observe::{
-        patroni::log::OUTPUT,
         postgres::{
             inside::{physical_slots, replication_peers},
             pgbouncer,
@@ -31,7 +30,7 @@ use haproxy::haproxies;
 use netsplit_cut::cut::own_connections;
 use netsplit_host::{
     NamespaceError, PatroniConfig, Process, address_towards, block_on, is_own, names_of, names_of_containers,
-    path_on, resolve, resolve_beside, unit_of, within,
+    path_on, resolve, resolve_beside, within,
 };
 use netsplit_model::{
     agent::{
@@ -40,13 +39,12 @@ use netsplit_model::{
     },
     at_once,
     causes::in_a_line,
-    cluster::{
-        Inventory, LogLocation, Node, PatroniSetup, Protected, Server, Store, Target, Timings, replayed_hosts,
-    },
+    cluster::{Inventory, Node, PatroniSetup, Protected, Server, Store, Target, Timings, replayed_hosts},
     endpoint::HttpEndpoint,
 };
+use node::{patroni_log, set_postgres_address, set_rest_address};
 use setup::{can_write, namespace, setup, watchdog};
-use virtual_address::{HostAddresses, virtual_addresses};
+use virtual_address::{HostAddresses, MovableAddresses};
 
 /// How long Patroni may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -132,17 +130,6 @@ fn postgres_of(place: &Target, config: &PatroniConfig) -> Option<SocketAddr> {
     addresses.min_by_key(|address| address.ip().is_loopback())
 }
 
-/// Returns where the stderr of a Patroni in a container leads: to a file, or to the output of the container's first process.
-fn log_in_container(container: &Target, patroni: &Process) -> Option<LogLocation> {
-    let stderr = fs::read_link(format!("/proc/{}/fd/2", patroni.pid())).ok()?;
-    if path_on(container, &stderr).ok()?.is_file() {
-        return Some(LogLocation::File(stderr));
-    }
-    let of_first = path_on(container, "/proc/1/fd".as_ref()).ok()?;
-    let is_shared = |number: &&str| fs::read_link(of_first.join(number)).is_ok_and(|it| it == stderr);
-    ["1", "2"].iter().any(is_shared).then(|| LogLocation::File(OUTPUT.into()))
-}
-
 fn way_in(client: SocketAddr, server: SocketAddr) -> Protected {
     Protected { addresses: client.ip().into(), port: Some(server.port()) }
 }
@@ -171,45 +158,62 @@ fn address_of(place: &Target, host: &str) -> Option<IpAddr> {
     resolve(place, &format!("{host}:5432")).map(|address| address.ip())
 }
 
+/// Returns the addresses by which the cluster knows the searched machine: those of its node, or else those of its `HAProxy`.
+fn known_addresses(cluster: &Inventory, haproxies: &[FoundHaproxy]) -> Vec<IpAddr> {
+    match (cluster.nodes.first(), haproxies.first()) {
+        (Some(node), _) => node.addresses().collect(),
+        (None, Some(haproxy)) => haproxy.machine.addresses().collect(),
+        (None, None) => Vec::new(),
+    }
+}
+
+/// Returns each name of each address. Looks all addresses up at the same time.
+fn host_names(addresses: Vec<IpAddr>) -> Vec<(IpAddr, String)> {
+    at_once(addresses, |address| {
+        names_of(address).into_iter().map(|name| (address, name)).collect::<Vec<_>>()
+    })
+    .concat()
+}
+
+/// Returns the other containers of this machine, if the target is a container.
+fn neighbours(target: &Target) -> Vec<Target> {
+    let Target::Container(container) = target else { return Vec::new() };
+    names_of_containers().into_iter().filter(|name| name != container).map(Target::Container).collect()
+}
+
 impl Discovery {
+    /// Ends the search, and adds the machine's addresses and the connections by which netsplit has entered it.
     fn described(self, target: &Target, cluster: Inventory, haproxies: Vec<FoundHaproxy>) -> Discovered {
-        let own = cluster.nodes.first().or(haproxies.first().map(|haproxy| &haproxy.machine));
-        let own: Vec<IpAddr> = own.into_iter().flat_map(Node::addresses).collect();
-        let (held, mut moving) = (HostAddresses::of(target), virtual_addresses(target));
-        moving.retain(|address| held.all().any(|held| held == *address));
+        let known = known_addresses(&cluster, &haproxies);
+        let held = HostAddresses::of(target);
         // kubectl does not enter a pod by the pod's network.
         let connections = if target.pod().is_some() { Vec::new() } else { own_connections() };
-        let mut entries = connections.iter().map(|(_, server)| server.ip().to_canonical());
-        let movable_entry = entries
-            .find(|entry| !own.contains(entry) && (moving.contains(entry) || held.is_added(*entry, &own)));
-        // The machine itself needs another name, too, if its target has a virtual address.
-        let others = cluster.nodes.iter().skip(1).chain(&cluster.etcd.on).map(|machine| machine.address);
-        let others = others.chain(movable_entry.and(own.first().copied()));
-        let names_at =
-            |address| names_of(address).into_iter().map(|name| (address, name)).collect::<Vec<_>>();
+        let entries = connections.iter().map(|(_, server)| server.ip().to_canonical());
+        let movable = MovableAddresses::find(target, &held, &known, entries);
+
+        let others = cluster.nodes.iter().skip(1).chain(&cluster.etcd.on);
+        let mut to_name: Vec<IpAddr> = others.map(|machine| machine.address).collect();
+        if movable.entry.is_some() {
+            // The machine itself needs another name, too, if its target has a virtual address.
+            to_name.extend(known.first());
+        }
+        to_name.extend(&self.peers);
         // Only ssh needs the names of hosts.
-        let names = if is_own(target) && target.pod().is_none() {
-            at_once(others.chain(self.peers.iter().copied()), names_at).concat()
-        } else {
-            Vec::new()
-        };
+        let needs_names = is_own(target) && target.pod().is_none();
+
         Discovered {
-            names,
+            names: if needs_names { host_names(to_name) } else { Vec::new() },
             cluster,
             patronis: self.patronis,
             haproxies,
             addresses: held.all().filter(|address| !self.foreign.contains(address)).collect(),
-            movable_entry,
+            movable_entry: movable.entry,
             way_in: connections.iter().map(|(client, server)| way_in(*client, *server)).collect(),
-            neighbours: if let Target::Container(own) = target {
-                names_of_containers().into_iter().filter(|name| name != own).map(Target::Container).collect()
-            } else {
-                Vec::new()
-            },
+            neighbours: neighbours(target),
             slots: self.slots,
             peers: self.peers,
             pgbouncer: self.pgbouncer,
-            virtual_address: movable_entry.filter(|entry| moving.contains(entry)).or(moving.first().copied()),
+            virtual_address: movable.virtual_address,
             pod: self.pod,
             refusal: self.refusal,
             unknown: self.unknown,
@@ -233,21 +237,8 @@ impl Discovery {
 
     /// Adds what Patroni's configuration says about the node on which Patroni runs.
     fn describe_node(&mut self, node: &mut Node, config: &PatroniConfig) {
-        let rest = config.text("restapi.connect_address").or_else(|| config.text("restapi.listen"));
-        let rest = rest.map(|host| with_port(&host, node.rest_port));
-        let listen = config.text("postgresql.listen");
-        node.postgres_port = listen.as_deref().and_then(port_of).unwrap_or(node.postgres_port);
-        if let Some(address) = postgres_of(&node.transport, config) {
-            (node.address, node.postgres_port) = (address.ip(), address.port());
-        }
-        let listen = config.text("restapi.listen").and_then(|host| host.parse::<SocketAddr>().ok());
-        let connect = rest.as_deref().and_then(|host| resolve_beside(node.address, &node.transport, host));
-        // Debian's `/etc/hosts` gives a host's own name a loopback address, and Patroni may not answer there.
-        let mut usable = [connect, listen].into_iter().flatten().map(|address| address.ip());
-        node.rest_address = usable.find(|address| !address.is_loopback() && !address.is_unspecified());
-        if let Some(port) = rest.as_deref().and_then(port_of) {
-            node.rest_port = port;
-        }
+        set_postgres_address(node, config);
+        set_rest_address(node, config);
         node.socket_dir = node.data_dir.as_ref().and_then(|folder| socket_dir(&node.transport, folder));
         if node.socket_dir.is_none() {
             self.unknown.push(format!(
@@ -255,19 +246,7 @@ impl Discovery {
                 node.name
             ));
         }
-        let process = Process::of(Server::Patroni, node).ok();
-        // Without `log.dir`, Patroni writes its log to stderr, which leads to a file or to systemd.
-        let file = || fs::read_link(format!("/proc/{}/fd/2", process.as_ref()?.pid())).ok();
-        let file = || file().filter(|file| file.is_file()).map(LogLocation::File);
-        let unit = || process.as_ref().and_then(|process| unit_of(process.pid())).map(LogLocation::Journal);
-        node.patroni_log = match config.path_in("log.dir") {
-            Some(folder) => Some(LogLocation::File(folder.join("patroni.log"))),
-            None if matches!(node.transport, Target::Container(_)) => {
-                process.as_ref().and_then(|it| log_in_container(&node.transport, it))
-            }
-            None if node.transport.pod().is_some() => file().or_else(|| pod::log_of(process.as_ref()?)),
-            None => file().or_else(unit),
-        };
+        node.patroni_log = patroni_log(node, config);
         if node.patroni_log.is_none() {
             self.unknown.push(format!("where Patroni on {} writes its log", node.name));
         }

@@ -32,42 +32,74 @@ pub(crate) struct HaproxyFiles {
 pub(crate) fn haproxy_files(machine: &Node) -> Vec<Result<HaproxyFiles, String>> {
     let processes = Process::all(Server::Haproxy, machine).unwrap_or_default();
     if processes.is_empty() {
-        let text = read_on(&machine.transport, Path::new(USUAL)).into_iter();
-        return text
-            .map(|text| Ok(HaproxyFiles { first: USUAL.into(), text, pid: None, environment: None }))
-            .collect();
+        return match read_on(&machine.transport, Path::new(USUAL)) {
+            Ok(text) => vec![Ok(HaproxyFiles { first: USUAL.into(), text, pid: None, environment: None })],
+            Err(_) => Vec::new(),
+        };
     }
     // After a reload, the old process has the same files until its last client has left.
     let mut by_files = BTreeMap::new();
-    for pid in processes.iter().map(Process::pid) {
-        let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
-        let environment: Option<BTreeMap<_, _>> = environment_of(pid)
-            .ok()
-            .map(|all| all.into_iter().map(|(name, value)| (text(name), text(value))).collect());
-        // As a daemon, `HAProxy` leaves the folder in which it was started.
-        let started_in = environment.as_ref().and_then(|all| all.get("PWD")).map(PathBuf::from);
-        let folders: Vec<_> =
-            fs::read_link(format!("/proc/{pid}/cwd")).into_iter().chain(started_in).collect();
-        let exists = |path: &PathBuf| path_on(&machine.transport, path).is_ok_and(|path| path.exists());
-        let found =
-            |file: PathBuf| folders.iter().map(|folder| folder.join(&file)).find(exists).unwrap_or(file);
-        by_files
-            .insert(named(&arguments(pid)).into_iter().map(found).collect::<Vec<_>>(), (pid, environment));
+    for process in &processes {
+        let haproxy = RunningHaproxy::of(process.pid(), &machine.transport);
+        by_files.insert(haproxy.files.clone(), haproxy);
     }
-    let configuration = |(mut files, (pid, environment)): (Vec<PathBuf>, _)| {
-        if files.is_empty() {
-            files.push(USUAL.into());
+    by_files.into_values().map(|haproxy| haproxy.read_files(machine)).collect()
+}
+
+/// A process of `HAProxy`.
+struct RunningHaproxy {
+    pid: u32,
+    environment: Option<BTreeMap<String, String>>,
+    /// The files and folders on its command line.
+    files: Vec<PathBuf>,
+}
+
+impl RunningHaproxy {
+    fn of(pid: u32, place: &Target) -> Self {
+        let environment = variables_of(pid);
+        let mut folders = Vec::new();
+        if let Ok(current) = fs::read_link(format!("/proc/{pid}/cwd")) {
+            folders.push(current);
         }
-        let text = files.iter().map(|file| {
-            read_on(&machine.transport, file).map_err(|error| {
+        // As a daemon, `HAProxy` leaves the folder in which it was started.
+        if let Some(started_in) = environment.as_ref().and_then(|variables| variables.get("PWD")) {
+            folders.push(started_in.into());
+        }
+        let files = named(&arguments(pid)).into_iter().map(|file| locate(file, &folders, place)).collect();
+        Self { pid, environment, files }
+    }
+
+    /// Reads its files, or the usual one if its command line names none.
+    fn read_files(self, machine: &Node) -> Result<HaproxyFiles, String> {
+        let mut files = if self.files.is_empty() { vec![USUAL.into()] } else { self.files };
+        let mut text = String::new();
+        for file in &files {
+            text += &read_on(&machine.transport, file).map_err(|error| {
                 let (file, machine) = (file.display(), &machine.name);
                 format!("{file}, the configuration of HAProxy on {machine}: {}", in_a_line(&error))
-            })
-        });
-        let text = text.collect::<Result<String, String>>()?;
-        Ok(HaproxyFiles { first: files.swap_remove(0), text, pid: Some(pid), environment })
-    };
-    by_files.into_iter().map(configuration).collect()
+            })?;
+        }
+        Ok(HaproxyFiles {
+            first: files.swap_remove(0),
+            text,
+            pid: Some(self.pid),
+            environment: self.environment,
+        })
+    }
+}
+
+fn variables_of(pid: u32) -> Option<BTreeMap<String, String>> {
+    let mut variables = BTreeMap::new();
+    for (name, value) in environment_of(pid).ok()? {
+        variables.insert(name.to_string_lossy().into_owned(), value.to_string_lossy().into_owned());
+    }
+    Some(variables)
+}
+
+/// Returns the file's path in the first folder that has it. If none has it, returns the path as it is.
+fn locate(file: PathBuf, folders: &[PathBuf], place: &Target) -> PathBuf {
+    let mut candidates = folders.iter().map(|folder| folder.join(&file));
+    candidates.find(|candidate| path_on(place, candidate).is_ok_and(|path| path.exists())).unwrap_or(file)
 }
 
 fn read_on(place: &Target, path: &Path) -> io::Result<String> {

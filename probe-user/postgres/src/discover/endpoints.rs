@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
 };
 
 use crate::{
@@ -176,31 +176,40 @@ pub(super) fn port_of(host: &str) -> Option<u16> {
 /// Returns the machines of these endpoints that are not nodes, by the names of etcd's members. How netsplit can enter them is unknown.
 fn apart(nodes: &[Node], endpoints: &[String], members: &[EtcdMember]) -> Vec<Node> {
     let mut apart: Vec<Node> = Vec::new();
-    for address in endpoints.iter().filter_map(|url| endpoint_address(url)).filter(|ip| !ip.is_loopback()) {
-        let known = nodes.iter().chain(&apart);
-        if known.clone().flat_map(Node::addresses).any(|known| known == address) {
+    for address in endpoints.iter().filter_map(|url| endpoint_address(url)) {
+        let known: Vec<&Node> = nodes.iter().chain(&apart).collect();
+        let is_known = known.iter().copied().flat_map(Node::addresses).any(|known| known == address);
+        if address.is_loopback() || is_known {
             continue;
         }
-        let is_there = |url: &String| endpoint_address(url) == Some(address);
-        let member = members.iter().find(|member| member.urls.iter().any(is_there));
-        // `default` is etcd's default.
-        let is_free = |name: &str| {
-            !["default", "local"].contains(&name) && !known.clone().any(|node| node.name == name)
+        let name = match member_at(address, members) {
+            Some(member) if can_name_machine(&member.name, &known) => member.name.clone(),
+            _ => numbered_name(apart.len() + 1, &known),
         };
-        let name = member.map(|member| member.name.clone()).filter(|name| {
-            let is_word = name.chars().all(|one| one.is_alphanumeric() || "-_.".contains(one));
-            is_word && name.starts_with(char::is_alphanumeric) && is_free(name)
-        });
-        let name = name.unwrap_or_else(|| {
-            let mut number = apart.len() + 1;
-            while !is_free(&format!("etcd{number}")) {
-                number += 1;
-            }
-            format!("etcd{number}")
-        });
         apart.push(Node::new(&name, Target::Local, address));
     }
     apart
+}
+
+fn member_at(address: IpAddr, members: &[EtcdMember]) -> Option<&EtcdMember> {
+    members.iter().find(|member| member.urls.iter().any(|url| endpoint_address(url) == Some(address)))
+}
+
+/// Returns whether a name is a word that is not reserved, and that no known machine has.
+fn can_name_machine(name: &str, known: &[&Node]) -> bool {
+    let is_word = name.starts_with(char::is_alphanumeric)
+        && name.chars().all(|character| character.is_alphanumeric() || "-_.".contains(character));
+    // `default` is etcd's default.
+    let is_reserved = ["default", "local"].contains(&name);
+    is_word && !is_reserved && known.iter().all(|machine| machine.name != name)
+}
+
+/// Returns the first free name such as `etcd2`, from this number on.
+fn numbered_name(mut number: usize, known: &[&Node]) -> String {
+    while !can_name_machine(&format!("etcd{number}"), known) {
+        number += 1;
+    }
+    format!("etcd{number}")
 }
 
 #[cfg(test)]

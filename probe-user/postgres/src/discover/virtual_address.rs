@@ -38,6 +38,36 @@ impl HostAddresses {
     }
 }
 
+/// The addresses of a machine that may move to another one.
+pub(super) struct MovableAddresses {
+    /// The address at which netsplit has entered the machine, if it may move.
+    pub(super) entry: Option<IpAddr>,
+    /// An address that the machine holds, and that vip-manager or keepalived names. Of several, it is `entry`, or else the first.
+    pub(super) virtual_address: Option<IpAddr>,
+}
+
+impl MovableAddresses {
+    /// Finds them among the addresses that a target holds. The cluster knows the machine by `known`, and netsplit has entered it at
+    /// `entries`.
+    pub(super) fn find(
+        target: &Target,
+        held: &HostAddresses,
+        known: &[IpAddr],
+        mut entries: impl Iterator<Item = IpAddr>,
+    ) -> Self {
+        let mut configured = virtual_addresses(target);
+        configured.retain(|address| held.all().any(|held| held == *address));
+        let entry = entries.find(|entry| {
+            !known.contains(entry) && (configured.contains(entry) || held.is_added(*entry, known))
+        });
+        let virtual_address = match entry {
+            Some(entry) if configured.contains(&entry) => Some(entry),
+            _ => configured.first().copied(),
+        };
+        Self { entry, virtual_address }
+    }
+}
+
 /// Returns the virtual addresses that a machine's configurations name. Some packages install an example with an address that no machine has.
 pub(super) fn virtual_addresses(target: &Target) -> Vec<IpAddr> {
     let named = FILES.iter().filter_map(|(file, word)| {

@@ -17,7 +17,7 @@ use netsplit_model::{
     agent::{Ability, CheckResult},
     at_once,
     causes::in_a_line,
-    cluster::{Inventory, LogLocation, Node},
+    cluster::{Inventory, LogLocation, Node, Target},
 };
 use netsplit_observe::{Examined, Identity, ObserveError};
 pub use patroni::log::judge_log;
@@ -50,33 +50,16 @@ pub(crate) fn cluster(
     identity: Identity<'_>,
 ) -> Result<(), ObserveError> {
     findings.extend(block_on(inspect_haproxy(cluster))?);
-    // Without `[observer]`, a run watches from a node that its scenario does not touch, so each node must be able to.
-    let views: Vec<_> = match &cluster.observer {
-        Some(observer) => vec![(observer.transport.to_string(), &observer.transport)],
-        None => cluster.nodes.iter().map(|node| (node.name.clone(), &node.transport)).collect(),
-    };
-    // A node's container may be stopped.
-    let not_entered = |what, table, error: NamespaceError| {
-        let fix = match error {
-            NamespaceError::Enter { .. } => "run netsplit as root".to_owned(),
-            _ => format!("start it, or name another place in [{table}]"),
-        };
-        vec![CheckResult::fails(what, Ability::Missing, in_a_line(&error), &fix)]
-    };
-    let views = views.into_iter().filter(|(_, place)| is_here(place));
-    let seen = at_once(views, |(name, place)| {
-        let seen = within(place, || block_on(outside_view(cluster, access))?);
-        let seen = seen.unwrap_or_else(|error| Ok(not_entered(CheckResult::REST, "observer", error)))?;
-        Ok::<Vec<_>, ObserveError>(seen.into_iter().map(|finding| finding.of(&name)).collect())
-    });
-    for seen in seen {
-        findings.extend(seen?);
+    let views = at_once(observer_places(cluster), |(name, place)| view_from(&name, place, cluster, access));
+    for view in views {
+        findings.extend(view?);
     }
     if is_here(cluster.written_from()) {
-        let own = OwnCluster::new(cluster, access, identity());
-        let client = within(cluster.written_from(), || block_on(client(cluster, access, &own))?);
-        findings
-            .extend(client.unwrap_or_else(|error| Ok(not_entered(CheckResult::CLIENT, "client", error)))?);
+        let own_cluster = OwnCluster::new(cluster, access, identity());
+        match within(cluster.written_from(), || block_on(client(cluster, access, &own_cluster))?) {
+            Ok(of_client) => findings.extend(of_client?),
+            Err(error) => findings.push(not_entered(CheckResult::CLIENT, "client", &error)),
+        }
     }
     if findings.iter().any(|finding| finding.verdict != Ability::Works) {
         let fix = "correct the inventory, or let netsplit read Patroni's configuration on the host";
@@ -85,6 +68,40 @@ pub(crate) fn cluster(
         findings.extend(access.troubles.iter().map(trouble));
     }
     Ok(())
+}
+
+/// Returns the places on this host from which a run may watch, each with its name.
+fn observer_places(cluster: &Inventory) -> Vec<(String, &Target)> {
+    let mut places = match &cluster.observer {
+        Some(observer) => vec![(observer.transport.to_string(), &observer.transport)],
+        // Without `[observer]`, a run watches from a node that its scenario does not touch, so each node must be able to.
+        None => cluster.nodes.iter().map(|node| (node.name.clone(), &node.transport)).collect(),
+    };
+    places.retain(|(_, place)| is_here(place));
+    places
+}
+
+/// Tries the view from outside at one place. Each finding gets the name of the place.
+fn view_from(
+    name: &str,
+    place: &Target,
+    cluster: &Inventory,
+    access: &Access,
+) -> Result<Vec<CheckResult>, ObserveError> {
+    let findings = match within(place, || block_on(outside_view(cluster, access))?) {
+        Ok(findings) => findings?,
+        Err(error) => vec![not_entered(CheckResult::REST, "observer", &error)],
+    };
+    Ok(findings.into_iter().map(|finding| finding.of(name)).collect())
+}
+
+/// Returns the finding for a place that netsplit cannot enter, such as a stopped container. `table` is the inventory's table for the place.
+fn not_entered(what: &str, table: &str, error: &NamespaceError) -> CheckResult {
+    let fix = match error {
+        NamespaceError::Enter { .. } => "run netsplit as root".to_owned(),
+        _ => format!("start it, or name another place in [{table}]"),
+    };
+    CheckResult::fails(what, Ability::Missing, in_a_line(error), &fix)
 }
 
 /// Asks over the network who leads: the nodes themselves, or else Patroni.

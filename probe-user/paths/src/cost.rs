@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::{
     need::{Need, Purpose},
     settings::Settings,
+    store_peers::StorePeers,
 };
 use netsplit_model::{cluster::Store, document::in_a_row};
 
@@ -230,50 +231,26 @@ impl Costs<'_> {
 
     fn of_store_peer(&self, from: &str, to: &str) -> String {
         let store = self.store();
-        let members: BTreeSet<&str> = self.with(Purpose::StorePeer).map(|need| need.from.as_str()).collect();
-        // A member that is down opens no connection either.
-        let is_down = |member: &str| {
-            let own =
-                || self.with(Purpose::StorePeer).filter(|need| need.to == member || need.from == member);
-            own().any(|need| need.to == member && need.is_server_down())
-                || own().any(|need| need.to == member && need.is_closed())
-                    && own().all(|need| need.finding.is_some())
-        };
-        let is_apart = |one: &str, other: &str| {
-            is_down(one)
-                || is_down(other)
-                || self.is_closed(one, other, Purpose::StorePeer)
-                    && self.is_closed(other, one, Purpose::StorePeer)
-        };
-        // One member has to reach a majority.
-        let has_quorum = |failed: Option<&str>| {
-            let left = || members.iter().copied().filter(|member| Some(*member) != failed);
-            left().any(|leader| 2 * left().filter(|member| !is_apart(leader, member)).count() > members.len())
-        };
-        if !has_quorum(None) {
+        let peers = StorePeers::among(self.needs);
+        if !peers.has_quorum_without(&[]) {
             return format!(
                 "Once its members have to reconnect, {store} has no quorum, and no failover is possible."
             );
         }
-        let others: Vec<_> = members.iter().copied().filter(|member| ![from, to].contains(member)).collect();
-        let vital: Vec<_> = members.iter().copied().filter(|member| !has_quorum(Some(member))).collect();
-        match others[..] {
-            _ if is_apart(from, to) && !vital.is_empty() => {
-                format!(
-                    "If {} fails, {store} loses its quorum, and no failover is possible.",
-                    in_a_row(vital, "or")
-                )
-            }
-            [only]
-                if self
-                    .with(Purpose::StorePeer)
-                    .any(|back| back.from == to && back.to == from && back.finding.is_none()) =>
-            {
-                format!(
-                    "If {only} fails, the quorum of {store} rests on {from} and {to}, which connect in one direction only."
-                )
-            }
-            _ => format!("While {to} leads {store}, the member on {from} cannot connect to its leader."),
+        let vital = peers.vital_members();
+        if peers.are_apart(from, to) && !vital.is_empty() {
+            return format!(
+                "If {} fails, {store} loses its quorum, and no failover is possible.",
+                in_a_row(vital, "or")
+            );
         }
+        if let [third] = peers.members_except(&[from, to])[..]
+            && peers.is_open(to, from)
+        {
+            return format!(
+                "If {third} fails, the quorum of {store} rests on {from} and {to}, which connect in one direction only."
+            );
+        }
+        format!("While {to} leads {store}, the member on {from} cannot connect to its leader.")
     }
 }

@@ -18,6 +18,7 @@ mod need;
 mod remarks;
 mod result;
 mod settings;
+mod store_peers;
 mod takeover;
 #[cfg(test)]
 mod tests;

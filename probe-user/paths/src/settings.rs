@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::cluster::KnownCluster;
 use netsplit_model::{
@@ -31,54 +31,47 @@ pub(crate) struct Settings {
 impl Settings {
     pub(crate) fn of(cluster: &KnownCluster) -> Self {
         let nodes: Vec<String> = cluster.inventory.nodes_with_data().map(|node| node.name.clone()).collect();
-        let leads = |node: &&String| {
-            cluster.member(node).any(|member| member.is_leader)
-                || cluster.postgres(node).is_some_and(|postgres| postgres.is_primary)
-        };
-        let primary = match nodes.iter().filter(leads).collect::<Vec<_>>()[..] {
-            [only] => Some(only.clone()),
-            _ => None,
-        };
-        let mut patronis = primary.iter().filter_map(|node| cluster.patroni(node)).chain(cluster.patronis());
-        let dynamic = patronis.find_map(|patroni| patroni.dynamic.as_ref());
+        let primary = only_primary(cluster, &nodes);
+        let dynamic = dynamic_configuration(cluster, primary.as_deref());
         let mut setup = cluster.inventory.setup();
         if let Some(dynamic) = dynamic {
             setup = setup.configured(dynamic);
         }
         setup.store = cluster.patronis().find_map(|patroni| patroni.store.kind).or(setup.store);
 
-        let (mut nosync, mut upstream) = (BTreeSet::new(), BTreeMap::new());
-        for node in &nodes {
-            let Some(tags) = cluster.member(node).find_map(|member| member.tags.clone()) else { continue };
-            let tags = Value::from(tags);
-            setup.tag(node, &tags);
-            if PatroniSetup::is_nosync(&tags) {
-                nosync.insert(node.clone());
-            }
-            let source = word(&tags["replicatefrom"]);
-            if source != *node && nodes.contains(&source) {
-                upstream.insert(node.clone(), source);
-            }
-        }
-
-        let value = |key: &str| dynamic.and_then(|dynamic| dynamic.get(key)).unwrap_or(&Value::Null);
-        let ports: Vec<u16> = word(&value("standby_cluster")["port"])
-            .split(',')
-            .filter_map(|port| port.trim().parse().ok())
-            .collect();
-        let hosts = dynamic.and_then(replayed_hosts).unwrap_or_default().into_iter().enumerate();
-        let sources = hosts
-            .map(|(place, host)| Endpoint::new(host, *ports.get(place).or(ports.first()).unwrap_or(&5432)));
-        Self {
-            has_quorum_commit: word(value("synchronous_mode")).eq_ignore_ascii_case("quorum"),
-            synchronous_node_count: word(value("synchronous_node_count")).parse().unwrap_or(1).max(1),
-            maximum_lag: word(value("maximum_lag_on_failover")).parse().unwrap_or(USUAL_MAXIMUM_LAG),
-            sources: sources.collect(),
+        let mut settings = Self {
+            has_quorum_commit: word(setting(dynamic, "synchronous_mode")).eq_ignore_ascii_case("quorum"),
+            synchronous_node_count: word(setting(dynamic, "synchronous_node_count"))
+                .parse()
+                .unwrap_or(1)
+                .max(1),
+            maximum_lag: word(setting(dynamic, "maximum_lag_on_failover"))
+                .parse()
+                .unwrap_or(USUAL_MAXIMUM_LAG),
+            sources: dynamic.map(replayed_servers).unwrap_or_default(),
             setup,
             nodes,
             primary,
-            nosync,
-            upstream,
+            nosync: BTreeSet::new(),
+            upstream: BTreeMap::new(),
+        };
+        settings.add_tags(cluster);
+        settings
+    }
+
+    /// Adds the tags that Patroni shows for each node. `replicatefrom` counts only if it names another node with data.
+    fn add_tags(&mut self, cluster: &KnownCluster) {
+        for node in &self.nodes {
+            let Some(tags) = cluster.member(node).find_map(|member| member.tags.clone()) else { continue };
+            let tags = Value::from(tags);
+            self.setup.tag(node, &tags);
+            if PatroniSetup::is_nosync(&tags) {
+                self.nosync.insert(node.clone());
+            }
+            let source = word(&tags["replicatefrom"]);
+            if source != *node && self.nodes.contains(&source) {
+                self.upstream.insert(node.clone(), source);
+            }
         }
     }
 
@@ -113,6 +106,44 @@ impl Settings {
         };
         self.nodes.iter().map(String::as_str).filter(is_able).collect()
     }
+}
+
+/// Returns the node that Patroni or PostgreSQL calls the primary, if there is exactly one.
+fn only_primary(cluster: &KnownCluster, nodes: &[String]) -> Option<String> {
+    let mut primaries = nodes.iter().filter(|node| {
+        cluster.member(node).any(|member| member.is_leader)
+            || cluster.postgres(node).is_some_and(|postgres| postgres.is_primary)
+    });
+    match (primaries.next(), primaries.next()) {
+        (Some(only), None) => Some(only.clone()),
+        _ => None,
+    }
+}
+
+/// Returns the dynamic configuration as the primary has it, or else as the first node has it that could read it.
+fn dynamic_configuration<'c>(
+    cluster: &'c KnownCluster,
+    primary: Option<&str>,
+) -> Option<&'c Map<String, Value>> {
+    let of_primary = primary.and_then(|primary| cluster.patroni(primary));
+    of_primary.into_iter().chain(cluster.patronis()).find_map(|patroni| patroni.dynamic.as_ref())
+}
+
+/// Returns a value of the dynamic configuration, or `null` if it is unknown.
+fn setting<'d>(dynamic: Option<&'d Map<String, Value>>, key: &str) -> &'d Value {
+    dynamic.and_then(|dynamic| dynamic.get(key)).unwrap_or(&Value::Null)
+}
+
+/// Returns the servers that a standby cluster replays. `port` has a port for each host. A host without one gets the first port, or 5432.
+fn replayed_servers(dynamic: &Map<String, Value>) -> Vec<Endpoint> {
+    let ports = word(&setting(Some(dynamic), "standby_cluster")["port"]);
+    let ports: Vec<u16> = ports.split(',').filter_map(|port| port.trim().parse().ok()).collect();
+    let mut servers = Vec::new();
+    for (index, host) in replayed_hosts(dynamic).unwrap_or_default().into_iter().enumerate() {
+        let port = ports.get(index).or(ports.first()).unwrap_or(&5432);
+        servers.push(Endpoint::new(host, *port));
+    }
+    servers
 }
 
 /// People write numbers in quotes, and Patroni accepts them.

@@ -83,50 +83,61 @@ fn etcd_of_inventory(cluster: &KnownCluster) -> Vec<Endpoint> {
     all
 }
 
+/// Returns the connections from each member to each other one.
 fn of_peers(cluster: &KnownCluster, kind: Store, members: &[StoreMember]) -> Vec<Need> {
-    let machine_of = |member: &StoreMember| {
-        let endpoint = member.for_peers.iter().find(|endpoint| !endpoint.is_local())?;
-        Some(cluster.name_of(endpoint, ""))
-    };
     let mut all = Vec::new();
-    for one in members {
-        for other in members.iter().filter(|other| *other != one) {
-            let Some((from, to)) = machine_of(one).zip(machine_of(other)) else { continue };
-            // Each member of ZooKeeper and of Raft has a list of its own.
-            let own_list = cluster
-                .facts(&from)
-                .map(|facts| facts.store_members.as_slice())
-                .filter(|list| !list.is_empty())
-                .unwrap_or(members);
-            let same_machine = || own_list.iter().find(|member| machine_of(member).as_ref() == Some(&to));
-            let Some(other) = own_list.iter().find(|member| *member == other).or_else(same_machine) else {
-                all.push(Need::untried(
-                    &from,
-                    &to,
-                    other.for_peers[0].port,
-                    Purpose::StorePeer,
-                    Finding::NotAmongPeers,
-                ));
-                continue;
-            };
-            let need = |endpoint: &Endpoint, purpose, handshake| {
-                Need::new(&from, &to, endpoint.clone(), purpose, handshake)
-            };
-            for endpoint in other.for_peers.iter().filter(|endpoint| !endpoint.is_local()) {
-                all.push(if kind.is_etcd() {
-                    need(endpoint, Purpose::StorePeer, get("/version", Credentials::EtcdPeer))
-                        .opened_by(Server::Etcd, None)
-                } else {
-                    need(endpoint, Purpose::StorePeer, Handshake::Nothing)
-                });
+    for member in members {
+        let Some(from) = machine_of(cluster, member) else { continue };
+        // Each member of ZooKeeper and of Raft has a list of its own.
+        let list = match cluster.facts(&from) {
+            Some(facts) if !facts.store_members.is_empty() => &facts.store_members,
+            _ => members,
+        };
+        for peer in members.iter().filter(|peer| *peer != member) {
+            let Some(to) = machine_of(cluster, peer) else { continue };
+            if let Some(listed) = as_listed(cluster, list, peer, &to) {
+                all.extend(to_peer(&from, &to, kind, listed));
+            } else {
+                let port = peer.for_peers[0].port;
+                all.push(Need::untried(&from, &to, port, Purpose::StorePeer, Finding::NotAmongPeers));
             }
-            all.extend(
-                other
-                    .as_leader
-                    .iter()
-                    .map(|endpoint| need(endpoint, Purpose::StoreLeader, Handshake::Nothing)),
-            );
         }
+    }
+    all
+}
+
+/// Returns the name of a member's machine. Returns `None` if the member has only local endpoints for its peers.
+fn machine_of(cluster: &KnownCluster, member: &StoreMember) -> Option<String> {
+    let endpoint = member.for_peers.iter().find(|endpoint| !endpoint.is_local())?;
+    Some(cluster.name_of(endpoint, ""))
+}
+
+/// Returns a peer's entry in another member's list: an equal one, or else the first one on the peer's machine.
+fn as_listed<'l>(
+    cluster: &KnownCluster,
+    list: &'l [StoreMember],
+    peer: &StoreMember,
+    machine: &str,
+) -> Option<&'l StoreMember> {
+    if let Some(equal) = list.iter().find(|listed| *listed == peer) {
+        return Some(equal);
+    }
+    list.iter().find(|listed| machine_of(cluster, listed).as_deref() == Some(machine))
+}
+
+/// Returns the connections to one peer: to its endpoints for peers, and then to the one that it has as the leader.
+fn to_peer(from: &str, to: &str, kind: Store, peer: &StoreMember) -> Vec<Need> {
+    let mut all = Vec::new();
+    for endpoint in peer.for_peers.iter().filter(|endpoint| !endpoint.is_local()) {
+        all.push(if kind.is_etcd() {
+            let handshake = get("/version", Credentials::EtcdPeer);
+            Need::new(from, to, endpoint.clone(), Purpose::StorePeer, handshake).opened_by(Server::Etcd, None)
+        } else {
+            Need::new(from, to, endpoint.clone(), Purpose::StorePeer, Handshake::Nothing)
+        });
+    }
+    if let Some(endpoint) = &peer.as_leader {
+        all.push(Need::new(from, to, endpoint.clone(), Purpose::StoreLeader, Handshake::Nothing));
     }
     all
 }

@@ -8,6 +8,19 @@ use netsplit_model::{
     cluster::{Inventory, Node},
 };
 
+/// A node and its pgbouncer.
+struct Pooler<'a> {
+    node: &'a Node,
+    pgbouncer: &'a FoundPgbouncer,
+}
+
+impl<'a> Pooler<'a> {
+    fn on(node: &'a Node, found: &'a [FoundPgbouncer]) -> Option<Self> {
+        let pgbouncer = found.iter().find(|pgbouncer| pgbouncer.node == node.name)?;
+        Some(Self { node, pgbouncer })
+    }
+}
+
 /// Returns the path in words, and a note with the table `[client]` for it. Returns `None` if there is neither a virtual address nor a
 /// pgbouncer.
 pub(super) fn path_through(
@@ -15,30 +28,15 @@ pub(super) fn path_through(
     found: &[FoundPgbouncer],
     cluster: &Inventory,
 ) -> Option<(String, String)> {
-    let nodes: Vec<(&Node, &FoundPgbouncer)> = cluster
-        .nodes
-        .iter()
-        .filter_map(|node| Some((node, found.iter().find(|one| one.node == node.name)?)))
-        .collect();
-    let names = listed(nodes.iter().map(|(node, _)| &node.name), ", ");
-    let address = virtual_address.map(|address| format!("the virtual address {address}"));
-    let pgbouncer = nodes.first().map(|_| format!("pgbouncer on {names}"));
-    let path = address.into_iter().chain(pgbouncer).reduce(|one, other| format!("{one} and {other}"))?;
-    // Other names need quotes.
-    let is_word = |name: &&String| name.chars().all(|one| one.is_alphanumeric() || "_-.".contains(one));
-    let databases = nodes.iter().flat_map(|(_, pgbouncer)| &pgbouncer.databases).filter(is_word);
-    // Applications most often have a database of their own.
-    let database = databases.min_by_key(|name| (*name == "postgres", *name));
-    let database = database.map(|name| format!(" dbname={name}")).unwrap_or_default();
-    let connect = if let Some(address) = virtual_address {
-        let port =
-            nodes.first().map_or(cluster.nodes.first()?.postgres_port, |(_, pgbouncer)| pgbouncer.port);
-        format!("host={address} port={port}{database}")
-    } else {
-        let hosts = listed(nodes.iter().map(|(node, _)| node.address), ",");
-        let ports = listed(nodes.iter().map(|(_, pgbouncer)| pgbouncer.port), ",");
-        format!("host={hosts} port={ports}{database} target_session_attrs=read-write")
+    let poolers: Vec<_> = cluster.nodes.iter().filter_map(|node| Pooler::on(node, found)).collect();
+    let names = listed(poolers.iter().map(|pooler| &pooler.node.name), ", ");
+    let path = match virtual_address {
+        None if poolers.is_empty() => return None,
+        None => format!("pgbouncer on {names}"),
+        Some(address) if poolers.is_empty() => format!("the virtual address {address}"),
+        Some(address) => format!("the virtual address {address} and pgbouncer on {names}"),
     };
+    let connect = connection_string(virtual_address, &poolers, cluster)?;
     let note = format!(
         "netsplit's client writes as an application does that knows every node. netsplit also found {path}. If your applications use it, \
          remove the `#` before the next two lines. `from` says where your applications run.\n\
@@ -47,6 +45,35 @@ pub(super) fn path_through(
          from = \"ssh:HOST\""
     );
     Some((path, note))
+}
+
+/// Returns a connection string to the virtual address, or else to all pgbouncers.
+fn connection_string(
+    virtual_address: Option<IpAddr>,
+    poolers: &[Pooler<'_>],
+    cluster: &Inventory,
+) -> Option<String> {
+    let database = likely_database(poolers).map(|name| format!(" dbname={name}")).unwrap_or_default();
+    if let Some(address) = virtual_address {
+        let port = match poolers.first() {
+            Some(pooler) => pooler.pgbouncer.port,
+            None => cluster.nodes.first()?.postgres_port,
+        };
+        return Some(format!("host={address} port={port}{database}"));
+    }
+    let hosts = listed(poolers.iter().map(|pooler| pooler.node.address), ",");
+    let ports = listed(poolers.iter().map(|pooler| pooler.pgbouncer.port), ",");
+    Some(format!("host={hosts} port={ports}{database} target_session_attrs=read-write"))
+}
+
+/// Returns the first database by name. `postgres` comes last, because applications most often have a database of their own.
+fn likely_database<'a>(poolers: &[Pooler<'a>]) -> Option<&'a String> {
+    let databases = poolers.iter().flat_map(|pooler| &pooler.pgbouncer.databases);
+    databases.filter(|name| !needs_quotes(name)).min_by_key(|name| (*name == "postgres", *name))
+}
+
+fn needs_quotes(name: &str) -> bool {
+    !name.chars().all(|character| character.is_alphanumeric() || "_-.".contains(character))
 }
 
 #[cfg(test)]

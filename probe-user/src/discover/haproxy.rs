@@ -1,6 +1,9 @@
 //! Chooses the sections of `HAProxy` through which clients reach the cluster.
 
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    net::{IpAddr, SocketAddr},
+    path::Path,
+};
 
 use super::{Notify, places::is_same_machine, search::DiscoveredCluster};
 use crate::words::listed;
@@ -35,79 +38,142 @@ impl DiscoveredCluster {
         notify: Notify<'_>,
     ) -> miette::Result<()> {
         let Some(cluster) = &mut self.cluster else { return Ok(()) };
-        let mut all: Vec<(Node, &FoundHaproxy, HaproxyEndpoints)> = Vec::new();
-        let (mut fitting, mut said, mut unused) = (Vec::new(), Vec::new(), Vec::new());
-        for found in &self.haproxies {
-            let FoundHaproxy { machine, file, config } = found;
-            let known = cluster.machines().into_iter().find(|known| is_same_machine(known, machine));
-            let machine = known.unwrap_or(machine).clone();
-            let routes = config.routes(&cluster.nodes, preferred);
-            match config.endpoints_by(&routes, &cluster.nodes, machine.address) {
-                Some(_) if all.iter().any(|(known, ..)| *known == machine) => {}
-                Some(endpoints) => {
-                    if all.is_empty() {
-                        said = choices(&routes);
-                        fitting = routes.iter().map(|route| route.section.name.clone()).collect();
-                    }
-                    all.push((machine, found, endpoints));
-                }
-                None => unused.push((machine, file, config.why_no_primary(&cluster.nodes))),
+        let haproxies = Haproxies::sort(&self.haproxies, cluster, preferred);
+        haproxies.check_sections(preferred)?;
+        self.unknown.extend(haproxies.unknown_ports(cluster));
+        let Some(first) = haproxies.used.first() else { return Ok(()) };
+
+        for choice in &haproxies.choices {
+            notify(&format!("HAProxy on {}: {choice}", first.machine.name));
+        }
+        self.notes.push(("[haproxy]".to_owned(), haproxies.note(first, self.virtual_address)));
+
+        let machines: Vec<Node> = haproxies.used.iter().map(|haproxy| haproxy.machine.clone()).collect();
+        // If every node has `HAProxy`, the node that watches the cluster has it, too.
+        let is_everywhere = cluster.nodes.iter().all(|node| machines.contains(node));
+        // Only this machine reaches a loopback address.
+        let is_inside = first.endpoints.primary.ip().is_loopback() && !is_everywhere;
+        let from = if is_inside { Some(first.machine.transport.clone()) } else { None };
+        cluster.client = Some(Client { connect: haproxies.connection_string(), from });
+        let on = if is_everywhere { Vec::new() } else { machines };
+        cluster.haproxy = Some(HaproxyEndpoints { on, ..first.endpoints.clone() });
+        Ok(())
+    }
+}
+
+/// The `HAProxy`s that were found, by whether they lead to the cluster's primary.
+#[derive(Default)]
+struct Haproxies<'f> {
+    /// The first one on each machine that leads to the primary.
+    used: Vec<UsedHaproxy<'f>>,
+    /// Those that do not lead to the primary.
+    unused: Vec<UnusedHaproxy<'f>>,
+    /// The sections that lead to the primary or to replicas, in the first used one.
+    sections: Vec<String>,
+    /// What netsplit has chosen among these sections, in words.
+    choices: Vec<String>,
+}
+
+struct UsedHaproxy<'f> {
+    /// The machine, as the inventory has it if it is there.
+    machine: Node,
+    file: &'f Path,
+    endpoints: HaproxyEndpoints,
+}
+
+struct UnusedHaproxy<'f> {
+    machine: Node,
+    found: &'f FoundHaproxy,
+}
+
+impl<'f> Haproxies<'f> {
+    fn sort(all: &'f [FoundHaproxy], cluster: &Inventory, preferred: &[String]) -> Self {
+        let mut sorted = Self::default();
+        for found in all {
+            let known = cluster.machines().into_iter().find(|known| is_same_machine(known, &found.machine));
+            let machine = known.unwrap_or(&found.machine).clone();
+            let routes = found.config.routes(&cluster.nodes, preferred);
+            let Some(endpoints) = found.config.endpoints_by(&routes, &cluster.nodes, machine.address) else {
+                sorted.unused.push(UnusedHaproxy { machine, found });
+                continue;
+            };
+            if sorted.used.is_empty() {
+                sorted.choices = choices(&routes);
+                sorted.sections = routes.iter().map(|route| route.section.name.clone()).collect();
+            }
+            if !sorted.has_used_on(&machine) {
+                sorted.used.push(UsedHaproxy { machine, file: found.file.as_ref(), endpoints });
             }
         }
-        if let Some(name) = preferred.iter().find(|name| !fitting.contains(name)) {
-            let help = if fitting.is_empty() {
-                "name the host of HAProxy as a target; without `--haproxy`, netsplit says why it takes no section".to_owned()
-            } else {
-                format!("these sections do: {}", fitting.join(", "))
-            };
-            miette::bail!(
-                help = help,
-                "HAProxy has no section `{name}` that leads to the primary or to replicas of this cluster"
-            );
-        }
-        // A machine may have another `HAProxy` for another cluster.
-        for (machine, file, why) in
-            unused.into_iter().filter(|(machine, ..)| all.iter().all(|(used, ..)| used != machine))
-        {
-            self.unknown.push(format!(
+        sorted
+    }
+
+    fn has_used_on(&self, machine: &Node) -> bool {
+        self.used.iter().any(|haproxy| haproxy.machine == *machine)
+    }
+
+    /// Fails if the operator has named a section that does not lead to the cluster.
+    fn check_sections(&self, preferred: &[String]) -> miette::Result<()> {
+        let Some(name) = preferred.iter().find(|name| !self.sections.contains(name)) else { return Ok(()) };
+        let help = if self.sections.is_empty() {
+            "name the host of HAProxy as a target; without `--haproxy`, netsplit says why it takes no section"
+                .to_owned()
+        } else {
+            format!("these sections do: {}", self.sections.join(", "))
+        };
+        miette::bail!(
+            help = help,
+            "HAProxy has no section `{name}` that leads to the primary or to replicas of this cluster"
+        );
+    }
+
+    /// Says for each unused `HAProxy` why netsplit has found no port for the primary.
+    fn unknown_ports(&self, cluster: &Inventory) -> Vec<String> {
+        let mut unknown = Vec::new();
+        for UnusedHaproxy { machine, found } in &self.unused {
+            // A machine may have another `HAProxy` for another cluster.
+            if self.has_used_on(machine) {
+                continue;
+            }
+            let why = found.config.why_no_primary(&cluster.nodes);
+            unknown.push(format!(
                 "which port of the HAProxy on {} leads to the primary ({}): {why}; if your applications use this HAProxy, add [haproxy] to \
                  the inventory",
                 machine.name,
-                file.display()
+                found.file.display()
             ));
         }
-        let machines: Vec<Node> = all.iter().map(|(machine, ..)| machine.clone()).collect();
-        let mut entries: Vec<SocketAddr> = all.iter().map(|(.., endpoints)| endpoints.primary).collect();
-        // All machines have the same virtual address.
-        entries.dedup();
-        let Some((first, FoundHaproxy { file, .. }, endpoints)) = all.into_iter().next() else {
-            return Ok(());
-        };
-        let names: Vec<_> = machines.iter().map(|machine| machine.name.as_str()).collect();
-        let mut note = format!("HAProxy, as {} on {} describes it.", file.display(), names.join(", "));
-        if machines.len() > 1 && endpoints.primary.ip() == first.address {
-            let other = self
-                .virtual_address
-                .map_or_else(|| "a virtual one".to_owned(), |address| address.to_string());
+        unknown
+    }
+
+    /// Returns the inventory's comment on `[haproxy]`. That table describes `first`.
+    fn note(&self, first: &UsedHaproxy<'_>, virtual_address: Option<IpAddr>) -> String {
+        let names = listed(self.used.iter().map(|haproxy| &haproxy.machine.name), ", ");
+        let mut note = format!("HAProxy, as {} on {names} describes it.", first.file.display());
+        if self.used.len() > 1 && first.endpoints.primary.ip() == first.machine.address {
+            let other = match virtual_address {
+                Some(address) => address.to_string(),
+                None => "a virtual one".to_owned(),
+            };
             note = format!(
                 "{note} If your applications use another address, such as {other}, correct `primary`, `replica` and `connect`."
             );
         }
-        for line in said {
-            notify(&format!("HAProxy on {}: {line}", first.name));
-            note = format!("{note}\nIn HAProxy, {line}.");
+        for choice in &self.choices {
+            note = format!("{note}\nIn HAProxy, {choice}.");
         }
-        self.notes.push(("[haproxy]".to_owned(), note));
-        // If every node has `HAProxy`, the node that watches the cluster has it, too.
-        let is_everywhere = cluster.nodes.iter().all(|node| machines.contains(node));
+        note
+    }
+
+    /// Returns a connection string with the primary's port of each used `HAProxy`.
+    fn connection_string(&self) -> String {
+        let mut entries: Vec<SocketAddr> =
+            self.used.iter().map(|haproxy| haproxy.endpoints.primary).collect();
+        // All machines have the same virtual address.
+        entries.dedup();
         let hosts = listed(entries.iter().map(SocketAddr::ip), ",");
-        let connect = format!("host={hosts} port={}", listed(entries.iter().map(SocketAddr::port), ","));
-        // Only this machine reaches a loopback address.
-        let is_inside = endpoints.primary.ip().is_loopback() && !is_everywhere;
-        cluster.client = Some(Client { connect, from: is_inside.then_some(first.transport) });
-        let on = if is_everywhere { Vec::new() } else { machines };
-        cluster.haproxy = Some(HaproxyEndpoints { on, ..endpoints });
-        Ok(())
+        let ports = listed(entries.iter().map(SocketAddr::port), ",");
+        format!("host={hosts} port={ports}")
     }
 }
 

@@ -175,51 +175,59 @@ impl DiscoveredCluster {
         if let Some((_, host)) = self.running.iter().find(|(patroni, _)| patroni.name == node.name) {
             candidates.insert(0, host.clone());
         }
-        let choice = self
-            .cluster
-            .as_ref()
-            .map(|cluster| PatroniChoice::in_cluster(cluster, &node.name))
-            .unwrap_or_default();
-        let (mut why, mut patience) = ("no target leads there".to_owned(), GUESS);
-        let found = candidates.iter().find_map(|target| {
-            context.notify(&format!("asking {target}, which may be {}", node.name));
-            match context
-                .hosts
-                .guessed(target, &mut patience)
-                .and_then(|agent| discover_chosen(&*agent, target, &choice))
-            {
-                Ok(seen) if seen.cluster.nodes.first().is_some_and(|own| own.name == node.name) => Some(seen),
-                Ok(seen) => {
-                    if seen.cluster.nodes.is_empty() {
-                        why = match &seen.patronis[..] {
-                            [] => "Patroni does not run there".to_owned(),
-                            others => {
-                                format!("its Patroni does not run there, only {}", listed(others, " and "))
-                            }
-                        };
-                    }
-                    None
-                }
+        if let Err(why) = self.ask_candidates(&node.name, &candidates, context) {
+            self.note_unasked(node.name, candidates.first().unwrap_or(&first.transport), &why);
+        }
+    }
+
+    /// Asks one target after the other until the node with this name answers, and adds its answer. Fails with the last reason that a
+    /// target has given.
+    fn ask_candidates(
+        &mut self,
+        name: &str,
+        candidates: &[Target],
+        context: &Context<'_>,
+    ) -> Result<(), String> {
+        let choice = match &self.cluster {
+            Some(cluster) => PatroniChoice::in_cluster(cluster, name),
+            None => PatroniChoice::default(),
+        };
+        let mut why = "no target leads there".to_owned();
+        let mut patience = GUESS;
+        for target in candidates {
+            context.notify(&format!("asking {target}, which may be {name}"));
+            let agent = context.hosts.guessed(target, &mut patience);
+            let seen = match agent.and_then(|agent| discover_chosen(&*agent, target, &choice)) {
+                Ok(seen) => seen,
                 Err(refused) => {
                     why = in_a_line(&refused);
-                    None
+                    continue;
+                }
+            };
+            match seen.cluster.nodes.first() {
+                Some(node) if node.name == name => return self.add(seen).map_err(|_| why),
+                Some(_) => {}
+                None if seen.patronis.is_empty() => "Patroni does not run there".clone_into(&mut why),
+                None => {
+                    why = format!("its Patroni does not run there, only {}", listed(&seen.patronis, " and "))
                 }
             }
-        });
-        let added = found.is_some_and(|seen| self.add(seen).is_ok());
-        if !added {
-            let transport = candidates.first().cloned().unwrap_or_else(|| first.transport.clone());
-            let nodes = self.cluster.iter_mut().flat_map(|cluster| &mut cluster.nodes);
-            for own in nodes.filter(|own| own.name == node.name) {
-                own.transport = transport.clone();
-            }
-            self.unknown
-                .push(format!("what only {} itself can say, such as its `socket_dir`: {why}", node.name));
-            let comment = format!(
-                "netsplit could not ask this node ({why}). Run `netsplit discover` again with all nodes as targets and `--force`."
-            );
-            self.notes.push((node.name, comment));
         }
+        Err(why)
+    }
+
+    /// Gives a node that netsplit could not ask its most likely target, and says in the inventory that the node was not asked.
+    fn note_unasked(&mut self, name: String, transport: &Target, why: &str) {
+        if let Some(cluster) = &mut self.cluster {
+            for node in cluster.nodes.iter_mut().filter(|node| node.name == name) {
+                node.transport = transport.clone();
+            }
+        }
+        self.unknown.push(format!("what only {name} itself can say, such as its `socket_dir`: {why}"));
+        let comment = format!(
+            "netsplit could not ask this node ({why}). Run `netsplit discover` again with all nodes as targets and `--force`."
+        );
+        self.notes.push((name, comment));
     }
 
     /// Looks for the nodes that Patroni did not list. It no longer lists a node that has been down for longer than the ttl.
@@ -332,81 +340,4 @@ impl DiscoveredCluster {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use netsplit_model::cluster::{EtcdEndpoints, PatroniSetup, Timings};
-
-    /// Returns the answer of an agent whose node describes the cluster like this.
-    fn seen(cluster: Inventory, refusal: Option<&str>) -> Discovered {
-        Discovered { refusal: refusal.map(str::to_owned), ..Discovered::of(cluster) }
-    }
-
-    #[test]
-    fn what_the_nodes_share_comes_from_a_rest_api_that_answers() {
-        let node = |last| Node::new(&format!("db{last}"), Target::Local, [10, 0, 0, last].into());
-        let inside = |last| Node { data_dir: Some("/data".into()), ..node(last) };
-        let why = "https://10.0.0.3:8008/patroni: wrong certificate";
-        let refusing = || {
-            let etcd = EtcdEndpoints {
-                on: vec![node(1), node(2)],
-                ..EtcdEndpoints::at(vec!["https://10.0.0.1:2379".to_owned()])
-            };
-            seen(Inventory { etcd, ..Inventory::new("main", Timings::DEFAULT, vec![inside(3)]) }, Some(why))
-        };
-        let shared = Inventory {
-            patroni: PatroniSetup {
-                version: Some("4.1.5".to_owned()),
-                failsafe: Some(true),
-                ..PatroniSetup::default()
-            },
-            ..Inventory::new("main", Timings::FAST, vec![inside(1), node(2), node(3)])
-        };
-        let answering = || seen(shared.clone(), None);
-        for both in [[refusing(), answering()], [answering(), refusing()]] {
-            let mut found = DiscoveredCluster::default();
-            for one in both {
-                found.add(one).expect("one cluster");
-            }
-            found.describe_refusals();
-            assert_eq!((&found.unknown[..], &found.notes[..]), (&[why.to_owned()][..], &[][..]));
-            let nodes = vec![inside(1), node(2), inside(3)];
-            assert_eq!(found.cluster, Some(Inventory { nodes, ..shared.clone() }));
-        }
-
-        let mut found = DiscoveredCluster::default();
-        found.add(refusing()).expect("one cluster");
-        found.describe_refusals();
-        assert!(found.unknown.len() == 1 && found.unknown[0].contains(why), "{:?}", found.unknown);
-        let text = found.cluster.expect("a cluster").written("x", &found.notes).expect("TOML");
-        let assumed = text.contains("# These timings are assumed") && text.contains(why);
-        assert!(text.contains("`local`"), "it is unknown, too: {text}");
-        assert!(assumed && !text.contains("# Patroni's dynamic configuration"), "{text}");
-    }
-
-    #[test]
-    fn a_loopback_address_stays_only_if_no_member_knows_another() {
-        let seen = |nodes: [(&str, [u8; 4]); 2]| {
-            let nodes = nodes.map(|(name, address)| Node::new(name, Target::Local, address.into()));
-            seen(Inventory::new("main", Timings::DEFAULT, nodes.to_vec()), None)
-        };
-        for (one, other, expected) in [
-            (
-                [("db1", [127, 0, 1, 1]), ("db2", [10, 0, 0, 2])],
-                [("db2", [127, 0, 1, 1]), ("db1", [10, 0, 0, 1])],
-                ["10.0.0.1", "10.0.0.2"],
-            ),
-            (
-                [("db1", [127, 0, 0, 1]), ("db2", [127, 0, 0, 2])],
-                [("db2", [127, 0, 0, 2]), ("db1", [127, 0, 0, 1])],
-                ["127.0.0.1", "127.0.0.2"],
-            ),
-        ] {
-            let mut found = DiscoveredCluster::default();
-            for nodes in [one, other] {
-                found.add(seen(nodes)).expect("one cluster");
-            }
-            let nodes = found.cluster.expect("a cluster").nodes;
-            assert_eq!(nodes.iter().map(|node| node.address.to_string()).collect::<Vec<_>>(), expected);
-        }
-    }
-}
+mod tests;

@@ -9,6 +9,7 @@ use crate::{
 };
 use netsplit_lab::{Options, Setting, Settings};
 use netsplit_model::{
+    agent::Survey,
     cluster::{
         HaproxyChecks, Timings,
         lab_setting::{self, ETCD, NAMES, NODE_NAMES, NODES, POSTGRES, ROUND_TRIP, ROUTE, SITE, STORE_NAMES},
@@ -54,37 +55,51 @@ pub(super) fn twin(seen: Seen) -> Twin {
     Twin { options, of: seen.cluster, section: seen.proxy.map(|it| it.section), lacks }
 }
 
+/// Returns Patroni's timings, and its other settings as `KEY=VALUE`.
 fn of_patroni(seen: &Seen, lacks: &mut Vec<String>) -> (Timings, Vec<String>) {
-    let surveys = || seen.surveys.iter().flatten();
-    // A lab's default differs from Patroni's.
-    let mut all = BTreeMap::from([("postgresql.use_pg_rewind".to_owned(), "false".to_owned())]);
-    all.extend(surveys().rev().flat_map(|it| it.settings.clone()));
-    // Any node can become the primary.
-    if let Some(weak) = surveys().filter_map(|it| it.settings.get(COMMIT)).find(|it| !commit_waits(it)) {
-        all.insert(COMMIT.to_owned(), weak.clone());
-    }
-    let differing: Vec<_> = all
-        .iter()
-        .filter(|(key, value)| surveys().any(|it| it.settings.get(*key) != Some(*value)))
-        .filter(|(key, _)| surveys().any(|it| it.settings.contains_key(*key)))
-        .map(|(key, _)| key)
-        .collect();
+    let surveys: Vec<&Survey> = seen.surveys.iter().flatten().collect();
+    let mut settings = merged_settings(&surveys);
+    let differing: Vec<_> = settings.keys().filter(|key| differs_between_nodes(key, &surveys)).collect();
     if !differing.is_empty() {
         lacks.push(format!("the nodes' differences in {}", listed(differing, ", ")));
     }
-    let withheld: BTreeSet<_> = surveys()
-        .flat_map(|it| &it.withheld)
-        .map(|key| key.trim_start_matches("postgresql.parameters."))
-        .collect();
+    let withheld = withheld_settings(&surveys);
     if !withheld.is_empty() {
         lacks.push(format!("the settings {}", listed(withheld, ", ")));
     }
-    let written = Timings::DEFAULT.configured(&Configured::new(all.clone()).typed());
-    all.retain(|key, _| !["ttl", "loop_wait", "retry_timeout"].contains(&key.as_str()));
-    (
-        written.as_used_by(seen.cluster.setup().version.as_deref()),
-        all.iter().map(|(key, value)| format!("{key}={value}")).collect(),
-    )
+    let written = Timings::DEFAULT.configured(&Configured::new(settings.clone()).typed());
+    let timings = written.as_used_by(seen.cluster.setup().version.as_deref());
+    for timing in ["ttl", "loop_wait", "retry_timeout"] {
+        settings.remove(timing);
+    }
+    (timings, settings.iter().map(|(key, value)| format!("{key}={value}")).collect())
+}
+
+/// Returns the settings of all nodes. Where they differ, the first node that has the setting wins.
+fn merged_settings(surveys: &[&Survey]) -> BTreeMap<String, String> {
+    // A lab's default differs from Patroni's.
+    let mut settings = BTreeMap::from([("postgresql.use_pg_rewind".to_owned(), "false".to_owned())]);
+    for survey in surveys.iter().rev() {
+        settings.extend(survey.settings.clone());
+    }
+    // Any node can become the primary, so a commit that does not wait wins over the first node's.
+    let mut commit_modes = surveys.iter().filter_map(|survey| survey.settings.get(COMMIT));
+    if let Some(weak) = commit_modes.find(|mode| !commit_waits(mode)) {
+        settings.insert(COMMIT.to_owned(), weak.clone());
+    }
+    settings
+}
+
+/// Returns whether two nodes have different values for a setting, or only some nodes have it.
+fn differs_between_nodes(key: &str, surveys: &[&Survey]) -> bool {
+    let values: BTreeSet<Option<&String>> = surveys.iter().map(|survey| survey.settings.get(key)).collect();
+    values.len() > 1
+}
+
+/// Returns the names of the settings whose values a node has not told.
+fn withheld_settings<'s>(surveys: &[&'s Survey]) -> BTreeSet<&'s str> {
+    let keys = surveys.iter().flat_map(|survey| &survey.withheld);
+    keys.map(|key| key.trim_start_matches("postgresql.parameters.")).collect()
 }
 
 fn machines(Seen { cluster, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String> {

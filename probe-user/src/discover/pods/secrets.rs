@@ -7,39 +7,66 @@ pub(super) type Secret = (String, Option<String>);
 
 /// Returns the Secrets to try for a pod. `object` reads an object by its kind and its name, and returns `null` if the user may not.
 pub(super) fn secrets_of(pod: &Value, object: impl Fn(&str, &str) -> Value) -> Vec<Secret> {
-    let label = |key: &str| pod["metadata"]["labels"][key].as_str();
-    if let Some(name) = label("cnpg.io/cluster") {
-        let cluster = object("clusters.postgresql.cnpg.io", name);
-        let ways = ["recovery", "pg_basebackup", "initdb"].map(|way| &cluster["spec"]["bootstrap"][way]);
-        let secret = ways.iter().find_map(|way| text(&way["secret"]["name"]));
-        return vec![(
-            secret.unwrap_or_else(|| format!("{name}-app")),
-            ways.iter().find_map(|way| text(&way["database"])),
-        )];
+    let labels = &pod["metadata"]["labels"];
+    if let Some(name) = labels["cnpg.io/cluster"].as_str() {
+        return vec![cloudnative_pg_secret(name, &object("clusters.postgresql.cnpg.io", name))];
     }
-    // Percona's operator has the labels and the objects of Crunchy's. Without `users`, the only one is named after the cluster.
-    if let Some(name) = label("postgres-operator.crunchydata.com/cluster") {
-        let cluster = object("postgresclusters.postgres-operator.crunchydata.com", name);
-        let named = entries(&cluster["spec"]["users"]).filter(|user| user["databases"][0].is_string());
-        let named = named.filter_map(|user| {
-            text(&user["secretName"]).or_else(|| Some(format!("{name}-pguser-{}", user["name"].as_str()?)))
-        });
-        return named.chain([format!("{name}-pguser-{name}")]).map(|secret| (secret, None)).collect();
+    // Percona's operator has the labels and the objects of Crunchy's.
+    if let Some(name) = labels["postgres-operator.crunchydata.com/cluster"].as_str() {
+        return crunchy_secrets(name, &object("postgresclusters.postgres-operator.crunchydata.com", name));
     }
-    let Some(name) = label("cluster-name") else { return Vec::new() };
-    // Zalando's operator names all Secrets by one template, which begins with the user by default.
+    if let Some(name) = labels["cluster-name"].as_str() {
+        return zalando_secrets(name, &object("postgresqls.acid.zalan.do", name), pod);
+    }
+    Vec::new()
+}
+
+/// Returns the Secret that the cluster's `bootstrap` names, or else `CLUSTER-app`.
+fn cloudnative_pg_secret(cluster_name: &str, cluster: &Value) -> Secret {
+    let methods = ["recovery", "pg_basebackup", "initdb"].map(|method| &cluster["spec"]["bootstrap"][method]);
+    let secret = methods.iter().find_map(|method| text(&method["secret"]["name"]));
+    let database = methods.iter().find_map(|method| text(&method["database"]));
+    (secret.unwrap_or_else(|| format!("{cluster_name}-app")), database)
+}
+
+/// Returns the Secret of each user that has a database, and then that of the default user.
+fn crunchy_secrets(cluster_name: &str, cluster: &Value) -> Vec<Secret> {
+    let mut secrets = Vec::new();
+    for user in entries(&cluster["spec"]["users"]).filter(|user| user["databases"][0].is_string()) {
+        if let Some(secret) = text(&user["secretName"]) {
+            secrets.push((secret, None));
+        } else if let Some(user_name) = user["name"].as_str() {
+            secrets.push((format!("{cluster_name}-pguser-{user_name}"), None));
+        }
+    }
+    // Without `users`, the only user is named after the cluster.
+    secrets.push((format!("{cluster_name}-pguser-{cluster_name}"), None));
+    secrets
+}
+
+/// Returns the Secret of each database's owner, and then that of the superuser.
+fn zalando_secrets(cluster_name: &str, cluster: &Value, pod: &Value) -> Vec<Secret> {
+    let of_superuser = superuser_secret(pod)
+        .unwrap_or_else(|| format!("postgres.{cluster_name}.credentials.postgresql.acid.zalan.do"));
+    let mut secrets = Vec::new();
+    // The operator names all Secrets by one template, which begins with the user by default.
+    if let Some((_, after_user)) = of_superuser.split_once('.')
+        && let Some(owners) = cluster["spec"]["databases"].as_object()
+    {
+        for (database, owner) in owners {
+            let Some(owner) = owner.as_str() else { continue };
+            secrets.push((format!("{}.{after_user}", owner.replace('_', "-")), Some(database.clone())));
+        }
+    }
+    secrets.push((of_superuser, None));
+    secrets
+}
+
+/// Returns the Secret from which a pod of Zalando's operator gets the superuser's password.
+fn superuser_secret(pod: &Value) -> Option<String> {
     let mut variables = entries(&pod["spec"]["containers"]).flat_map(|container| entries(&container["env"]));
-    let password = variables.find(|variable| variable["name"] == "PGPASSWORD_SUPERUSER");
-    let of_superuser = password.and_then(|it| text(&it["valueFrom"]["secretKeyRef"]["name"]));
-    let of_superuser =
-        of_superuser.unwrap_or_else(|| format!("postgres.{name}.credentials.postgresql.acid.zalan.do"));
-    let cluster = object("postgresqls.acid.zalan.do", name);
-    let owners =
-        cluster["spec"]["databases"].as_object().into_iter().flatten().filter_map(|(database, owner)| {
-            let rest = of_superuser.split_once('.')?.1;
-            Some((format!("{}.{rest}", owner.as_str()?.replace('_', "-")), Some(database.clone())))
-        });
-    owners.chain([(of_superuser.clone(), None)]).collect()
+    let password = variables.find(|variable| variable["name"] == "PGPASSWORD_SUPERUSER")?;
+    text(&password["valueFrom"]["secretKeyRef"]["name"])
 }
 
 fn text(value: &Value) -> Option<String> {

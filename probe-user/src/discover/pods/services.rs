@@ -90,6 +90,11 @@ impl Service {
             .any(|(key, value)| *value == pod.metadata.name || key.ends_with("/pod-index"))
     }
 
+    /// Returns whether the Service leads to the endpoints with this name, which another program writes.
+    fn uses_endpoints(&self, name: &str) -> bool {
+        self.spec.selector.is_empty() && self.metadata.name == name
+    }
+
     fn has_in_selector(&self, label: &str) -> bool {
         self.spec.selector.iter().any(|(key, value)| label.split_once('=') == Some((key, value)))
     }
@@ -136,20 +141,25 @@ impl Routes<'_> {
 
     /// Returns the routes to the primary, the best one first. `of_patroni` is the name of the endpoints that Patroni may write.
     pub(super) fn to_primary(&self, label: Option<&str>, of_patroni: Option<&str>) -> Vec<Route> {
-        let by_label = |service: &Service| {
-            let used = label.filter(|label| service.has_in_selector(label));
-            let key = used.and_then(|label| label.split('=').next());
-            key.is_some_and(|key| self.nodes.iter().any(|(pod, _)| service.selects_but_for(pod, key)))
-        };
-        let by_pods = |service: &Service| {
-            self.primary.is_some_and(|pod| self.leads_to(service, pod))
-                && !self.standbys().any(|pod| self.leads_to(service, pod))
-        };
-        let by_name = |service: &Service| {
-            service.spec.selector.is_empty() && Some(&*service.metadata.name) == of_patroni
-        };
-        let certain = self.routes(|service| by_label(service) || by_name(service));
-        if certain.is_empty() { self.routes(by_pods) } else { certain }
+        let certain = self.routes(|service| {
+            label.is_some_and(|label| self.selects_by_label(service, label))
+                || of_patroni.is_some_and(|endpoints| service.uses_endpoints(endpoints))
+        });
+        if !certain.is_empty() {
+            return certain;
+        }
+        self.routes(|service| self.leads_only_to_primary(service))
+    }
+
+    /// Returns whether a Service selects by a label, and would select one of the nodes if that node had the label.
+    fn selects_by_label(&self, service: &Service, label: &str) -> bool {
+        let Some((key, _)) = label.split_once('=') else { return false };
+        service.has_in_selector(label) && self.nodes.iter().any(|(pod, _)| service.selects_but_for(pod, key))
+    }
+
+    fn leads_only_to_primary(&self, service: &Service) -> bool {
+        self.primary.is_some_and(|pod| self.leads_to(service, pod))
+            && !self.standbys().any(|pod| self.leads_to(service, pod))
     }
 
     /// Returns the routes to the standbys, the best one first.

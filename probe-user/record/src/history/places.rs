@@ -9,8 +9,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Site,
     events::{
-        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, NeededPath, Reverted, StepEffect, StepEffects,
-        StepMark, WriteOutcome,
+        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, NeededPath, Reverted, StepEffect,
+        StepEffects, StepMark, WriteOutcome,
     },
     system::Word,
 };

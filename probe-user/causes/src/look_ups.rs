@@ -73,8 +73,9 @@ impl Run<'_> {
             // An older record has no such events.
             return recorded.error.as_deref().is_some_and(ClientWrite::is_failed_look_up);
         }
-        for (event, look_up) in look_ups.iter().rev() {
-            if event.boot_ns <= write.end && look_up.client == name && look_up.session == write.session {
+        let earlier = look_ups.partition_point(|(event, _)| event.boot_ns <= write.end);
+        for (_, look_up) in look_ups[..earlier].iter().rev() {
+            if look_up.client == name && look_up.session == write.session {
                 return look_up.fails;
             }
         }

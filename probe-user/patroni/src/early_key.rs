@@ -126,7 +126,7 @@ impl<'r> EndedKey<'r> {
         near_the_end.any(|line| line.text == "Leader key released" || line.text.contains("removed leader "))
     }
 
-    /// Returns what the holder logged from its last renewal on, and within [`MARGIN`] of the key's end.
+    /// Returns what the holder logged from its last renewal until [`MARGIN`] after the key's end. It includes at least [`MARGIN`] before that end.
     fn holders_log(self, run: &Run<'r>) -> impl Iterator<Item = LogLine<'r>> {
         let gone = self.gone.boot_ns;
         let time = self.renewed.min(earlier(gone, MARGIN))..=later(gone, MARGIN);

@@ -55,7 +55,7 @@ pub fn zero(events: &[Event]) -> Option<Zero> {
     if let Some(zero) = fixed_zero(events) {
         return Some(zero);
     }
-    // Only netsplit's own probes can have been hit.
+    // No other traffic was certainly hit, so a hit of netsplit's own probes counts.
     if let Some(at) = events.iter().flat_map(hits).filter_map(|hit| hit.first).min() {
         return Some(Zero { at, from: ZeroFrom::Hit });
     }

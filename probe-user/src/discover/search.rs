@@ -205,11 +205,13 @@ impl DiscoveredCluster {
                 }
             };
             match seen.cluster.nodes.first() {
+                // A node of another cluster counts as not found.
                 Some(node) if node.name == name => return self.add(seen).map_err(|_| why),
                 Some(_) => {}
                 None if seen.patronis.is_empty() => "Patroni does not run there".clone_into(&mut why),
                 None => {
-                    why = format!("its Patroni does not run there, only {}", listed(&seen.patronis, " and "))
+                    let others = listed(&seen.patronis, " and ");
+                    why = format!("its Patroni does not run there, only {others}");
                 }
             }
         }

@@ -1,7 +1,7 @@
 //! `netsplit tune`: looks for the smallest change of settings that meets a goal.
 //!
 //! `model` proposes settings, `faults` writes the scenarios and reads their runs, and `search` decides what to measure next. Each
-//! measurement is an ordinary comparison. `answer` and `page` say what was found. All of that is pure; `cli/tune.rs` runs it.
+//! measurement is an ordinary comparison. `answer`, `row` and `page` say what was found. All of that is pure; `cli/tune.rs` runs it.
 
 pub(crate) mod answer;
 pub(crate) mod election;

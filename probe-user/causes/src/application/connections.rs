@@ -94,7 +94,7 @@ fn connections_at<'r>(
 }
 
 impl Connection<'_> {
-    /// Returns whether it cannot carry a write that the application needs it for. `all` are the application's connections.
+    /// Returns whether it keeps the application from writing. `all` are the application's connections.
     fn is_stuck(&self, run: &Run<'_>, all: &[Self]) -> bool {
         if !is_established(self.socket) {
             return true;

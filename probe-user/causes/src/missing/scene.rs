@@ -13,7 +13,9 @@ use crate::{Run, look_ups::FailedLookUp, phases::TO_NOTICE};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Server,
-    events::{EtcdEndpoints, EtcdState, Event, HostRuns, Inside, NodeRole, PoolerState, PortState, Watched},
+    events::{
+        EtcdState, Event, FailedEndpoints, HostRuns, Inside, NodeRole, PoolerState, PortState, Watched,
+    },
 };
 use netsplit_record::{ClientHistory, View};
 
@@ -30,8 +32,8 @@ pub(super) struct Scene<'s> {
     pub(super) view: View,
     /// The state of each pgbouncer that has ever answered, by node.
     pub(super) poolers: BTreeMap<String, PoolerState>,
-    /// The endpoints of etcd that netsplit asks. An older record does not say.
-    pub(super) etcd_endpoints: Option<&'s EtcdEndpoints>,
+    /// All events about the number of etcd's endpoints. An older record has none.
+    recorded_endpoints: Vec<(&'s Event, &'s FailedEndpoints)>,
     /// The number of endpoints of etcd that failed last.
     pub(super) endpoints: usize,
     /// The node that leads, or else the last one that did.
@@ -50,7 +52,7 @@ impl<'s> Scene<'s> {
             at,
             view: View::default(),
             poolers: BTreeMap::new(),
-            etcd_endpoints: run.all::<EtcdEndpoints>().next().map(|(_, endpoints)| endpoints),
+            recorded_endpoints: run.all().collect(),
             endpoints: 0,
             leader: None,
             has_been_primary: false,
@@ -59,10 +61,11 @@ impl<'s> Scene<'s> {
 
     pub(super) fn take(&mut self, event: &Event) {
         self.view.take(event);
-        if let Some(endpoints) =
-            event.after::<EtcdState>().and_then(|state| state.failed_endpoints(self.etcd_endpoints))
-        {
-            self.endpoints = endpoints;
+        if let Some(state) = event.after::<EtcdState>() {
+            let recorded =
+                self.recorded_endpoints.iter().rfind(|(earlier, _)| earlier.boot_ns <= event.boot_ns);
+            let failed = state.failed_endpoints(recorded.map(|(_, endpoints)| *endpoints));
+            self.endpoints = failed.unwrap_or(self.endpoints);
         }
         if let (Some(node), Some(pooler)) = (&event.node, event.after::<PoolerState>())
             && (pooler.waiting.is_some() || self.poolers.contains_key(node))

@@ -1,11 +1,11 @@
 //! Decodes the facts that an older record holds only as text. **Invariant: no other code reads netsplit's own words in an event.**
 //!
 //! The released types of these events cannot gain a field. So a new record has each fact in an event of its own, beside the words:
-//! [`StepEffects`](super::StepEffects), [`EtcdEndpoints`], [`NameLookUp`](super::NameLookUp), and the `paths` of
+//! [`StepEffects`](super::StepEffects), [`FailedEndpoints`], [`NameLookUp`](super::NameLookUp), and the `paths` of
 //! [`CutLinks`](super::CutLinks). The words that this file matches are those of older records, and must not change here.
 
 use super::{
-    Change, ClientWrite, CutLink, EtcdEndpoints, EtcdState, Event, LeaderUnseen, LogUnread, NOT_READ_BACK,
+    Change, ClientWrite, CutLink, EtcdState, Event, FailedEndpoints, LeaderUnseen, LogUnread, NOT_READ_BACK,
     Observation, OfKind, RowsUnread, StepEffect, StepMark, Trouble, UNREAD_LOG, UNSEEN_LEADER,
 };
 
@@ -52,7 +52,7 @@ impl ClientWrite {
 impl EtcdState {
     /// Returns how many endpoints were tried, if none answered. Without `recorded`, it counts the errors, each of which begins with its URL.
     #[doc(hidden)]
-    pub fn failed_endpoints(&self, recorded: Option<&EtcdEndpoints>) -> Option<usize> {
+    pub fn failed_endpoints(&self, recorded: Option<&FailedEndpoints>) -> Option<usize> {
         let Self::Unreachable(errors) = self else { return None };
         Some(match recorded {
             Some(endpoints) => endpoints.count,

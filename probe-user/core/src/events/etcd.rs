@@ -76,14 +76,14 @@ impl Payload for EtcdTerm {
     }
 }
 
-/// The endpoints of etcd that netsplit asks. etcd is unreachable if all of them have failed.
+/// The endpoints of etcd that netsplit has asked: those of the inventory, and those of further members.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-pub struct EtcdEndpoints {
+pub struct FailedEndpoints {
     /// Their number.
     pub count: usize,
 }
 
-impl Payload for EtcdEndpoints {}
+impl Payload for FailedEndpoints {}
 
 /// The `election-timeout` of a member of etcd.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

@@ -47,9 +47,9 @@ pub use client::{
 };
 pub use cut::{Applied, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
-#[doc(hidden)]
-pub use etcd::{EtcdEndpoints, EtcdTerm, EtcdTimeout};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
+#[doc(hidden)]
+pub use etcd::{EtcdTerm, EtcdTimeout, FailedEndpoints};
 pub use event::{Event, EventSink};
 pub use fault::{EndedBy, FaultEnded, LastingFault};
 pub use gap::{Checkpoint, Gap, GapCause, OrphanedActions, SeenAgain, Watched};
@@ -278,10 +278,10 @@ kinds! {
     /// What each step of the scenario does. There is one such event, before the first step.
     #[doc(hidden)]
     StepEffects(StepEffects),
-    /// The endpoints of etcd that netsplit asks. There is one such event before the first step, if the inventory names any.
+    /// The endpoints of etcd that have all failed. The event comes just before etcd is unreachable, if their number is new.
     #[doc(hidden)]
-    EtcdEndpoints(EtcdEndpoints),
-    /// A client's writes begin to fail at the look-up of its host, or no longer do. The event comes just before the first such write.
+    FailedEndpoints(FailedEndpoints),
+    /// Whether a client of PostgreSQL fails at the look-up of its host. The event comes just before its first write, and before each that differs.
     #[doc(hidden)]
     NameLookUp(NameLookUp),
 }

@@ -128,7 +128,7 @@ impl PrefixWalk {
     }
 }
 
-/// Returns an address of the class that starts at `first` and ends before `next`.
+/// Returns an address of the class that starts at `first` and ends before `next`. For the last class, `next` is its last address.
 fn example_address(first: u128, next: u128) -> Ipv6Addr {
     // No packet has the unspecified address, so the second one is taken if the class has more.
     let is_unspecified = Ipv6Addr::from(first).to_canonical().is_unspecified();

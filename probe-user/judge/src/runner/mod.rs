@@ -62,7 +62,7 @@ use netsplit_model::{
     causes::{Failure, full_disk, in_a_line},
     clock::{BootInstant, sleep},
     cluster::{Inventory, InventoryError, Observer},
-    events::{Configured, EtcdEndpoints, Event, EventSink, Hosts, MadeFrom, StepEffects, StepMark, Trouble},
+    events::{Configured, Event, EventSink, Hosts, MadeFrom, StepEffects, StepMark, Trouble},
     policy::Roles,
 };
 use netsplit_record::{in_order, outdated_cuts};
@@ -233,7 +233,7 @@ fn record<E>(
     let environment = environment::environment(scenario, cluster.inventory, facts.unwrap_or_default());
     sink.send(event(environment));
     sink.send(event(Hosts { hosts: inventory.hosts(&sites) }));
-    for event in what_is_planned(prepared, inventory) {
+    for event in what_is_planned(prepared) {
         sink.send(event);
     }
     if let Some(configured) = configured {
@@ -276,14 +276,10 @@ fn record<E>(
     Ok(recorder)
 }
 
-/// Returns the events that say what the judge has to know of the scenario and the inventory.
-fn what_is_planned(prepared: &PreparedScenario, inventory: &Inventory) -> Vec<Event> {
+/// Returns the events that say what the judge has to know of the scenario.
+fn what_is_planned(prepared: &PreparedScenario) -> Vec<Event> {
     let steps = prepared.scenario().steps.iter().map(Step::effect).collect();
     let mut events = vec![event(StepEffects { steps })];
-    let count = inventory.etcd_urls().len();
-    if count > 0 {
-        events.push(event(EtcdEndpoints { count }));
-    }
     if let Some(file) = prepared.made_from() {
         events.push(event(MadeFrom { file: file.to_owned() }));
     }

@@ -70,9 +70,10 @@ impl Keeper {
         let has_renewed = last_renewal.is_some() && renewed_until > end_of_the_last_round(run, leader);
         let has_stopped_early = later(renewed_until, ELECTION) < last_lease_began(run, leader);
         let is_by_election = StoreElection::find(run).is_some_and(|election| election.explains_all());
-        if is_by_election && !has_renewed {
-            None
-        } else if !is_by_election && (!has_renewed || has_stopped_early) {
+        if !has_renewed {
+            return if is_by_election { None } else { Some(Self::Store) };
+        }
+        if has_stopped_early && !is_by_election {
             Some(Self::Store)
         } else if leader.key_gone.is_some() {
             Some(Self::PatroniUntil(renewed_until))

@@ -60,7 +60,7 @@ struct SilentStandbys<'r> {
     given_up: Option<GivenUp<'r>>,
     /// The line in which Patroni assigns synchronous standbys at the end of the wait.
     reassignment: Option<LogLine<'r>>,
-    /// Whether the operator sets `synchronous_standby_names`, and no standby's stream ended with the wait.
+    /// Whether the operator sets `synchronous_standby_names`, and `given_up` shows no stream that ended.
     is_fixed_by_hand: bool,
 }
 

@@ -20,7 +20,7 @@ struct LonePrimary<'r> {
     writes: Unreplicated<'r>,
     /// The event from which on it had no synchronous standby, if it had one before.
     given_up: Option<&'r Event>,
-    /// Whether failsafe mode kept it writable without the DCS while a write waited for a standby.
+    /// Whether failsafe mode kept it writable without the DCS while an acknowledged write had reached no standby.
     is_kept_by_failsafe: bool,
 }
 

@@ -99,15 +99,16 @@ impl<'h> Waits<'h> {
 
         let needed_revert = ending.is_another_cut_short || self.has_revert_in_longest();
         let end = ending.end;
-        let most = hidden.and_then(|hidden| hidden.at_most).unwrap_or(self.longest.time.length());
-        let at_most = Some(milliseconds(most.as_secs_f64()));
+        let upper_bound = hidden.and_then(|hidden| hidden.at_most).unwrap_or(self.longest.time.length());
+        let at_most = Some(milliseconds(upper_bound.as_secs_f64()));
         if let Some(HiddenOutage { gap, .. }) = hidden
-            && most >= WRITE_PAUSE
+            && upper_bound >= WRITE_PAUSE
         {
-            let why = OutageBasis::LongGap { at_most_s: most.as_secs_f64(), gap };
+            let why = OutageBasis::LongGap { at_most_s: upper_bound.as_secs_f64(), gap };
             // An outage that a gap hides may have lasted until the revert, too.
-            let at_most = if needed_revert || self.has_long_gap_at_a_revert() { None } else { at_most };
-            return Longest { figure: Figure::at_least(seconds, why), at_most, end };
+            let is_unbounded = needed_revert || self.has_long_gap_at_a_revert();
+            let figure = Figure::at_least(seconds, why);
+            return Longest { figure, at_most: if is_unbounded { None } else { at_most }, end };
         }
         if needed_revert && let Some(cause) = &end {
             let figure = Figure::at_least(seconds, OutageBasis::CutShort { end: cause });

@@ -44,7 +44,7 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
     if let Some(gap) = observed.gap_of_an_unknown_role(&view) {
         return Health::Unseen(gap.clone());
     }
-    if let Some(health) = observed.unless_serving(&view) {
+    if let Some(health) = observed.health_if_not_serving(&view) {
         return health;
     }
     let work = Work::of(&observed.so_far, &observed.coverage, nodes, from, now);
@@ -120,19 +120,19 @@ impl<'r> Observed<'r> {
     }
 
     /// Returns the health of a cluster that is not seen to serve now. Returns `None` if its view lacks nothing, and no write is missing.
-    fn unless_serving(&self, view: &View) -> Option<Health> {
+    fn health_if_not_serving(&self, view: &View) -> Option<Health> {
         let mut lacks = view.lacking(self.nodes);
         if let Some(gap) = self.client_gap() {
             if lacks_only_answers(view, self.nodes) {
                 return Some(Health::Unseen(gap.clone()));
             }
             // A client that does not work shows nothing of the cluster, so the missing writes are no lack.
-            if writing(&self.so_far).is_none() {
-                return Some(if lacks.is_empty() {
-                    Health::Unseen(gap.clone())
-                } else {
-                    Health::Lacks(in_words(&lacks))
-                });
+            let is_client_silent = writing(&self.so_far).is_none();
+            if is_client_silent && lacks.is_empty() {
+                return Some(Health::Unseen(gap.clone()));
+            }
+            if is_client_silent {
+                return Some(Health::Lacks(in_words(&lacks)));
             }
         }
         if let Some(no_fresh_write) = lack_of_writes(&self.so_far, view.kind) {

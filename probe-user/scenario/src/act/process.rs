@@ -135,10 +135,6 @@ impl ClusterAction for ToAllServers {
         format!("{} all servers{place}", self.verb)
     }
 
-    fn effect(&self, _: bool) -> StepEffect {
-        if self.verb == "stop" { StepEffect::Stop } else { StepEffect::Other }
-    }
-
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {
         Ok(self.operations(context)?.remove(0))
     }

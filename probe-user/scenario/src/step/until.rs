@@ -187,16 +187,29 @@ fn writes_back(events: &[&Event], metrics: &Metrics, nodes: &[&str], timings: Ti
         // That was the first outage, and another one may have begun.
         return writing(events).is_some();
     }
-    let is_calm = !has_cut_in_force(events) && view.healthy(nodes);
-    let patience = match (uninterrupted(events, metrics), is_calm) {
-        (true, false) if metrics.new_leader_s.is_none() => time_to_fail_over(events, timings),
-        (true, _) => UNDISTURBED,
-        (false, true) => time_to_fail_over(events, timings).max(UNDISTURBED),
-        // A load balancer can end the sessions at any time while a fault lasts.
-        (false, false) => return false,
-    };
+    let Some(patience) = patience_for_an_outage(events, metrics, &view, nodes, timings) else { return false };
     let goes_on = metrics.writes_stopped_s.is_none() && view.holder().is_some() && view.writable().len() < 2;
     goes_on && writing(events).is_some() && time_in_step(events).is_some_and(|waited| waited >= patience)
+}
+
+/// Returns how long the step waits for an outage that has not come. Returns `None` if one can still come at any time.
+fn patience_for_an_outage(
+    events: &[&Event],
+    metrics: &Metrics,
+    view: &View,
+    nodes: &[&str],
+    timings: Timings,
+) -> Option<Duration> {
+    let is_calm = !has_cut_in_force(events) && view.healthy(nodes);
+    if uninterrupted(events, metrics) {
+        let may_fail_over = !is_calm && metrics.new_leader_s.is_none();
+        return Some(if may_fail_over { time_to_fail_over(events, timings) } else { UNDISTURBED });
+    }
+    if is_calm {
+        return Some(time_to_fail_over(events, timings).max(UNDISTURBED));
+    }
+    // A load balancer can end the sessions at any time while a fault lasts.
+    None
 }
 
 fn has_cut_in_force(events: &[&Event]) -> bool {

@@ -85,7 +85,6 @@ fn each_step_has_its_effect_and_an_older_record_has_it_in_words() {
         ("revert = true", StepEffect::RevertAll),
         ("revert = 'cut'", StepEffect::RevertOne),
         ("stop = 'patroni', node = 'pg1'", StepEffect::Stop),
-        ("stop = '*', node = 'pg1'", StepEffect::Stop),
         ("pause = '*', node = 'pg1'", StepEffect::Other),
         ("kill = 'etcd', node = 'pg1'", StepEffect::Kill),
         ("kill = 'etcd', node = 'pg1', signal = 'KILL'", StepEffect::Kill),

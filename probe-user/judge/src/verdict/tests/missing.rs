@@ -5,7 +5,7 @@ use netsplit_model::{
     clients::Session,
     cluster::{Server, Target},
     events::{
-        ClientWrite, EndedBy, EtcdEndpoints, EtcdState, EventKind, FaultEnded, Host, HostRuns, Hosts,
+        ClientWrite, EndedBy, EtcdState, EventKind, FailedEndpoints, FaultEnded, Host, HostRuns, Hosts,
         LastingFault, NameLookUp, PoolerState, Source, WriteOutcome,
     },
 };
@@ -48,7 +48,7 @@ fn a_takeover_needs_a_majority_then_a_standby_then_its_patroni() {
     let words = "The 3 members of etcd had no majority: pg1 and pg2 were off.";
     assert!(said(&story).contains(words) && !said(&story).contains("No standby was up"), "{}", said(&story));
     // With more endpoints than known members, netsplit cannot count the majority.
-    let story = story.tell(-10.0, "", Source::Scenario, EtcdEndpoints { count: 5 });
+    let story = story.tell(0.99, "", Source::Etcd, FailedEndpoints { count: 5 });
     assert!(!said(&story).contains("no majority"), "{}", said(&story));
 }
 

@@ -18,7 +18,9 @@ use super::{
 use crate::access::Access;
 use netsplit_model::{
     cluster::Inventory,
-    events::{EtcdState, LeaderKey, MemberKey, MemberList, Source, SynchronousStandbys, Trouble},
+    events::{
+        EtcdState, FailedEndpoints, LeaderKey, MemberKey, MemberList, Source, SynchronousStandbys, Trouble,
+    },
 };
 use netsplit_observe::{Reporter, Subject};
 
@@ -41,6 +43,7 @@ pub(crate) struct Keys {
     list: Subject<MemberList>,
     synchronous: Subject<SynchronousStandbys>,
     reachable: Subject<EtcdState>,
+    failed_endpoints: Subject<FailedEndpoints>,
     trouble: Subject<Trouble>,
     reporter: Reporter,
 }
@@ -65,6 +68,7 @@ impl Keys {
             list: reporter.subject(None, Source::Etcd),
             synchronous: reporter.optional(None, Source::Etcd),
             reachable: reporter.subject(None, Source::Etcd),
+            failed_endpoints: reporter.optional(None, Source::Etcd),
             trouble: reporter.trouble(None, Source::Etcd),
             reporter: reporter.clone(),
         }
@@ -83,6 +87,7 @@ impl Keys {
             }
             place = (place + 1) % self.gateways.len();
             if silent.len() >= self.gateways.len() {
+                self.failed_endpoints.saw(FailedEndpoints { count: silent.len() });
                 self.reachable.saw(EtcdState::Unreachable(silent.join("; ")));
                 silent.clear();
                 // An etcd that never answered is a mistake in the inventory, which Patroni must not hide.
@@ -320,7 +325,8 @@ mod tests {
             while reported.last().is_none_or(|last| !until(last)) {
                 let events = events
                     .try_iter()
-                    .filter(|event: &Event| event.after::<MemberList>().is_none() && event.node.is_none());
+                    .filter(|event: &Event| event.after::<MemberList>().is_none() && event.node.is_none())
+                    .filter(|event| event.after::<FailedEndpoints>().is_none());
                 reported.extend(events.map(|event| match event.after() {
                     Some(Some(LeaderKey { holder })) => holder.clone(),
                     _ => event.trouble().unwrap_or_else(|| json!(event)["after"].to_string()),

@@ -56,8 +56,8 @@ pub(super) struct Writer {
     pub(super) acknowledged: Option<BTreeSet<u64>>,
     /// Where the last write lies in the WAL, if it was acknowledged.
     last_write: Option<LastWrite>,
-    /// Whether the last write failed at the look-up of the host.
-    lacks_address: bool,
+    /// Whether the last write failed at the look-up of the host. `None` before the first.
+    lacks_address: Option<bool>,
 }
 
 impl Writer {
@@ -77,7 +77,7 @@ impl Writer {
             waits_for_its_node: false,
             acknowledged: None,
             last_write: None,
-            lacks_address: false,
+            lacks_address: None,
         }
     }
 
@@ -260,10 +260,9 @@ impl Writer {
         node
     }
 
-    /// Sends an event if the writes begin to fail at the look-up of the host, or no longer do.
+    /// Sends an event if the result of the look-up has changed. The first write sends one, too: an earlier agent may have run this client.
     fn record_look_up(&mut self, fails: bool) {
-        if fails != self.lacks_address {
-            self.lacks_address = fails;
+        if self.lacks_address.replace(fails) != Some(fails) {
             let (client, session) = (self.operations.client().to_owned(), self.operations.session());
             self.operations.reporter().send(None, Source::Client, NameLookUp { client, session, fails });
         }

@@ -17,12 +17,14 @@ mod attempt;
 mod clients;
 mod cluster;
 mod commands;
+mod connector;
 mod cuts;
 mod environment;
 mod grounds;
 mod kept;
 mod live;
 mod moves;
+mod preamble;
 mod reading;
 mod recording;
 mod rehearsal;
@@ -45,6 +47,7 @@ pub use actions::{needs_rehearsal, rehearse};
 use attempt::{Attempt, EarlyEnd, event};
 pub(crate) use clients::order as order_of_clients;
 pub use cluster::{Cluster, Connect, Cutting};
+use connector::{Connector, place_observer};
 use live::Unheard;
 pub use live::{RunListener, RunNotice};
 pub(crate) use moves::resolve_by;
@@ -58,15 +61,13 @@ use crate::{
     verdict::RunResult,
 };
 use netsplit_model::{
-    agent::{Agent, HostFacts, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
-    causes::{Failure, full_disk, in_a_line},
-    clock::{BootInstant, sleep},
-    cluster::{Inventory, InventoryError, Observer},
-    events::{Configured, Event, EventSink, Hosts, MadeFrom, StepEffects, StepMark, Trouble},
-    policy::Roles,
+    causes::{Failure, full_disk},
+    clock::BootInstant,
+    cluster::{Inventory, InventoryError},
+    events::{Event, StepMark, Trouble},
 };
 use netsplit_record::{in_order, outdated_cuts};
-use netsplit_scenario::{Briefing, PreparedScenario, Step};
+use netsplit_scenario::PreparedScenario;
 
 /// How long a run waits.
 #[derive(Clone, Copy)]
@@ -199,66 +200,89 @@ fn record<E>(
     stop: &(dyn Fn() -> bool + Sync),
     progress: &mut dyn RunListener,
 ) -> Result<Recorder, E> {
-    let scenario = prepared.scenario();
     let until = BootInstant::now() + waits.for_health(cluster.inventory);
-    let mut connector = Connector { until, pause: waits.pause, stop, progress, said: String::new() };
-    let locate = || cluster.connect.locate(cluster.inventory);
-    let located = locate().or_else(|_| connector.retry(locate));
-    let cluster = &Cluster { inventory: located.as_ref().unwrap_or(cluster.inventory), ..*cluster };
-    let placed = located.as_ref().ok().and_then(|_| place_observer(prepared, cluster, &mut connector));
-    let inventory = &placed.as_ref().unwrap_or(cluster.inventory).with_clients(&scenario.clients);
-    let cluster = &Cluster { inventory, ..*cluster };
+    let mut connector = Connector::new(until, waits.pause, stop, progress);
+    let located = connector.locate(cluster);
+    let inventory = inventory_of_run(prepared, cluster, located.as_ref().ok(), &mut connector);
+    let cluster = &Cluster { inventory: &inventory, ..*cluster };
+
+    // From here on, an error goes into the record and becomes the verdict.
     let recorder = begin(cluster.inventory)?;
     let sink = recorder.sink();
     if let Some(recording) = cluster.connect.recording() {
         sink.send(event(recording));
     }
-    let agent = located.as_ref().map_err(Clone::clone).and_then(|_| connector.connect(cluster, &sink));
-    let facts = agent.as_ref().ok().and_then(|agent| agent.call(Request::Describe, TO_THE_END).ok());
-    let sites = cluster.connect.sites();
-    let mut unmet = prepared.unmet(inventory);
-    unmet
-        .extend(prepared.mistakes_with_sites(inventory, &sites).iter().map(|it| format!("{it}; {}", it.fix)));
-    let asked = agent.as_ref().ok().filter(|_| !inventory.timings.is_none());
-    let configured = asked.and_then(|agent| agent.call::<Configured>(Request::Settings, stop).ok());
-    let (in_force, differences) =
-        configured.as_ref().map(|it| netsplit_patroni::in_force(inventory, it)).unzip();
-    if let Some(all) = differences.filter(|all| !all.is_empty()) {
-        tracing::warn!(
-            "the inventory differs from the settings in force, by which this run is judged: {}",
-            all.join("; ")
-        );
-    }
-    let cluster = &Cluster { inventory: in_force.as_ref().unwrap_or(inventory), ..*cluster };
-    let environment = environment::environment(scenario, cluster.inventory, facts.unwrap_or_default());
-    sink.send(event(environment));
-    sink.send(event(Hosts { hosts: inventory.hosts(&sites) }));
-    for event in what_is_planned(prepared) {
-        sink.send(event);
-    }
-    if let Some(configured) = configured {
-        sink.send(event(configured));
-    }
+    let agent = located.and_then(|_| connector.connect(cluster, &sink));
+    let unmet = unmet_needs(prepared, cluster);
+    let in_force = preamble::write(prepared, cluster, agent.as_deref().ok(), stop, &sink);
+    let cluster = &Cluster { inventory: &in_force, ..*cluster };
 
-    let outcome = agent.map_err(EarlyEnd::from).and_then(|agent| {
-        // Nothing is done to a cluster that the record would not show.
-        let stop = || stop() || recorder.has_failed();
-        let mut attempt = Attempt::new(prepared, cluster, &recorder, &*agent, &stop, progress, waits);
-        if cluster.connect.recording().is_some() {
-            return attempt.record();
+    let outcome = match agent {
+        Ok(agent) => {
+            // Nothing is done to a cluster that the record would not show.
+            let stop = || stop() || recorder.has_failed();
+            let mut attempt = Attempt::new(prepared, cluster, &recorder, &*agent, &stop, progress, waits);
+            if cluster.connect.recording().is_some() {
+                attempt.record()
+            } else {
+                run_and_revert(attempt, until, &unmet)
+            }
         }
-        let outcome = if unmet.is_empty() {
-            attempt.go(until)
-        } else {
-            Err(EarlyEnd::Failed(format!(
-                "the cluster is not the one that the scenario needs: {}",
-                unmet.join("; ")
-            )))
-        };
-        let ended = attempt.end(outcome.is_ok());
-        outcome.and(ended)
-    });
-    for gap in recorder.read(|events| sides::gaps(cluster.inventory, events)) {
+        Err(refused) => Err(EarlyEnd::from(refused)),
+    };
+    end_record(&recorder, prepared, cluster.inventory, outcome);
+    Ok(recorder)
+}
+
+/// Returns the inventory with the current addresses, an observer, and the scenario's clients.
+///
+/// `located` is `None` if the current addresses are unknown. Then only the clients are added.
+fn inventory_of_run(
+    prepared: &PreparedScenario,
+    cluster: &Cluster<'_>,
+    located: Option<&Inventory>,
+    connector: &mut Connector<'_>,
+) -> Inventory {
+    let clients = &prepared.scenario().clients;
+    let Some(located) = located else { return cluster.inventory.with_clients(clients) };
+    let with_observer = place_observer(prepared, &Cluster { inventory: located, ..*cluster }, connector);
+    with_observer.as_ref().unwrap_or(located).with_clients(clients)
+}
+
+/// Returns what the scenario needs and the cluster lacks, in words.
+fn unmet_needs(prepared: &PreparedScenario, cluster: &Cluster<'_>) -> Vec<String> {
+    let mut unmet = prepared.unmet(cluster.inventory);
+    for mistake in prepared.mistakes_with_sites(cluster.inventory, &cluster.connect.sites()) {
+        unmet.push(format!("{mistake}; {}", mistake.fix));
+    }
+    unmet
+}
+
+/// Runs the steps, unless a need of the scenario is unmet. Then reverts the faults in any case. Returns the first error.
+///
+/// The cluster has time to become healthy until `until`.
+fn run_and_revert(mut attempt: Attempt<'_>, until: BootInstant, unmet: &[String]) -> Result<(), EarlyEnd> {
+    let outcome = if unmet.is_empty() {
+        attempt.go(until)
+    } else {
+        Err(EarlyEnd::Failed(format!(
+            "the cluster is not the one that the scenario needs: {}",
+            unmet.join("; ")
+        )))
+    };
+    let ended = attempt.end(outcome.is_ok());
+    outcome.and(ended)
+}
+
+/// Writes the last events of a record: its gaps, its outdated cuts, and the mark that says how the run has ended.
+fn end_record(
+    recorder: &Recorder,
+    prepared: &PreparedScenario,
+    inventory: &Inventory,
+    outcome: Result<(), EarlyEnd>,
+) {
+    let sink = recorder.sink();
+    for gap in recorder.read(|events| sides::gaps(inventory, events)) {
         sink.send(gap);
     }
     for outdated in recorder.read(|events| outdated_cuts(&in_order(events))) {
@@ -269,98 +293,11 @@ fn record<E>(
     } else {
         outcome.err().map(|end| end.to_string())
     };
-    let index = scenario.steps.len();
-    let what = StepMark::END_OF_RUN.to_owned();
-    let mark = StepMark { index, what, phase: "end".to_owned(), error, ..StepMark::default() };
-    sink.send(event(mark));
-    Ok(recorder)
-}
-
-/// Returns the events that say what the judge has to know of the scenario.
-fn what_is_planned(prepared: &PreparedScenario) -> Vec<Event> {
-    let steps = prepared.scenario().steps.iter().map(Step::effect).collect();
-    let mut events = vec![event(StepEffects { steps })];
-    if let Some(file) = prepared.made_from() {
-        events.push(event(MadeFrom { file: file.to_owned() }));
-    }
-    events
-}
-
-/// Connects to the hosts of a cluster. After an earlier run, a host may still boot, or no node may lead. So this waits until the moment by
-/// which the cluster must be healthy.
-struct Connector<'run> {
-    until: BootInstant,
-    pause: Duration,
-    stop: &'run StopCheck<'run>,
-    progress: &'run mut dyn RunListener,
-    /// What the operator was told last.
-    said: String,
-}
-
-impl Connector<'_> {
-    fn connect<'c>(
-        &mut self,
-        cluster: &Cluster<'c>,
-        events: &EventSink,
-    ) -> Result<Box<dyn Agent + 'c>, Refused> {
-        self.retry(|| cluster.connect.connect(cluster.inventory, events.clone()))
-    }
-
-    /// Calls `attempt` again while it fails because of a host.
-    fn retry<T>(&mut self, attempt: impl Fn() -> Result<T, Refused>) -> Result<T, Refused> {
-        loop {
-            if (self.stop)() {
-                return Err(Refused::of(RefusalReason::Interrupted, "interrupted".to_owned()));
-            }
-            match attempt() {
-                Err(refused)
-                    if refused.reason == RefusalReason::Host
-                        && self.waits(format!("waiting until all hosts answer: {}", in_a_line(&refused))) => {
-                }
-                outcome => return outcome,
-            }
-        }
-    }
-
-    /// Says what the run waits for, and pauses. Returns whether there is time for another attempt.
-    fn waits(&mut self, what: String) -> bool {
-        if BootInstant::now() >= self.until {
-            return false;
-        }
-        if self.said != what {
-            self.progress.notice(RunNotice::Waiting(&what));
-            self.said = what;
-        }
-        sleep(self.pause);
-        true
-    }
-}
-
-/// Chooses where the outside view is taken from, if the inventory leaves it open: a node that the scenario does not touch.
-fn place_observer(
-    prepared: &PreparedScenario,
-    cluster: &Cluster<'_>,
-    connector: &mut Connector<'_>,
-) -> Option<Inventory> {
-    if cluster.inventory.observer.is_some() {
-        return None;
-    }
-    // If the cluster cannot be asked, the run itself reports that.
-    let agent = connector.connect(cluster, &EventSink::discard()).ok()?;
-    let roles =
-        || Some(agent.call::<Roles>(Request::Roles, TO_THE_END).ok()?.with_sites(cluster.connect.sites()));
-    let mut now = roles()?;
-    // Before a node leads, it is unknown which nodes the scenario touches.
-    while now.leader.is_none()
-        && cluster.inventory.why_no_roles().is_none()
-        && !(connector.stop)()
-        && connector.waits("waiting for a leader".to_owned())
-    {
-        now = roles()?;
-    }
-    let facts: HostFacts = agent.call(Request::Describe, TO_THE_END).ok()?;
-    let briefing = Briefing::of(prepared, cluster.inventory, &now);
-    let sorted = sides::best_last(prepared, cluster.inventory, &now, &briefing.nodes(false));
-    let transport = briefing.observer_host(&sorted, &facts.hosts)?.clone();
-    Some(Inventory { observer: Some(Observer { transport }), ..cluster.inventory.clone() })
+    sink.send(event(StepMark {
+        index: prepared.scenario().steps.len(),
+        what: StepMark::END_OF_RUN.to_owned(),
+        phase: "end".to_owned(),
+        error,
+        ..StepMark::default()
+    }));
 }

@@ -1,0 +1,66 @@
+//! The first events of a record. They describe the cluster and the scenario to the judge.
+
+use super::{attempt::event, cluster::Cluster, environment::environment};
+use netsplit_model::{
+    agent::{Agent, HostFacts, Request, StopCheck, TO_THE_END},
+    cluster::Inventory,
+    events::{Configured, Event, EventSink, Hosts, MadeFrom, StepEffects},
+};
+use netsplit_scenario::{PreparedScenario, Step};
+
+/// Asks the cluster for its versions and settings, and writes the first events. Returns the inventory with the settings in force.
+///
+/// Without an agent, or without its answers, the events say only what the inventory says.
+pub(super) fn write(
+    prepared: &PreparedScenario,
+    cluster: &Cluster<'_>,
+    agent: Option<&dyn Agent>,
+    stop: &StopCheck<'_>,
+    sink: &EventSink,
+) -> Inventory {
+    let inventory = cluster.inventory;
+    let mut facts = HostFacts::default();
+    let mut configured = None;
+    if let Some(agent) = agent {
+        facts = agent.call(Request::Describe, TO_THE_END).unwrap_or_default();
+        if !inventory.timings.is_none() {
+            configured = agent.call::<Configured>(Request::Settings, stop).ok();
+        }
+    }
+    let in_force = match &configured {
+        Some(configured) => with_settings_in_force(inventory, configured),
+        None => inventory.clone(),
+    };
+
+    sink.send(event(environment(prepared.scenario(), &in_force, facts)));
+    sink.send(event(Hosts { hosts: inventory.hosts(&cluster.connect.sites()) }));
+    for event in what_is_planned(prepared, inventory) {
+        sink.send(event);
+    }
+    if let Some(configured) = configured {
+        sink.send(event(configured));
+    }
+    in_force
+}
+
+/// Returns the inventory with the settings that the cluster has now. Warns if they differ from the written ones.
+fn with_settings_in_force(written: &Inventory, configured: &Configured) -> Inventory {
+    let (in_force, differences) = netsplit_patroni::in_force(written, configured);
+    if !differences.is_empty() {
+        tracing::warn!(
+            "the inventory differs from the settings in force, by which this run is judged: {}",
+            differences.join("; ")
+        );
+    }
+    in_force
+}
+
+/// Returns the events that say what the judge has to know of the scenario and the inventory.
+fn what_is_planned(prepared: &PreparedScenario, inventory: &Inventory) -> Vec<Event> {
+    let steps = prepared.scenario().steps.iter().map(Step::effect).collect();
+    let mut events = vec![event(StepEffects { steps })];
+    if let Some(file) = prepared.made_from() {
+        events.push(event(MadeFrom { file: file.to_owned() }));
+    }
+    events
+}

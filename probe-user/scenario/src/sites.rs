@@ -1,6 +1,6 @@
 //! Steps that name a site.
 
-use crate::{ActionStep, Impossible, Needs, PreparedScenario, StepContext, mistakes::step_in_words};
+use crate::{ActionStep, Impossible, Needs, PreparedScenario, Step, StepContext, mistakes::step_in_words};
 use netsplit_model::{
     cluster::{Inventory, Sites},
     policy::{Policy, Role},
@@ -38,14 +38,31 @@ impl PreparedScenario {
     /// Returns the steps that name a site, and that can never be done with these sites.
     #[doc(hidden)]
     pub fn mistakes_with_sites(&self, cluster: &Inventory, sites: &Sites) -> Vec<Impossible> {
-        let mistake = |(number, step, policy): (usize, &crate::Step, Option<&Policy>)| {
-            let mut roles = step.roles().into_iter().chain(policy.into_iter().flat_map(Policy::roles));
-            let (why, fix) = roles.find_map(|role| role.missing_site(cluster, sites)).or_else(|| {
-                let why = policy.filter(|it| it.names_a_site())?.impossible_with_sites(cluster, sites)?;
-                why.split_once("; ").map(|(why, fix)| (why.to_owned(), fix.to_owned()))
-            })?;
-            Some(Impossible { why: format!("{}: {why}", step_in_words(number, step)), fix })
-        };
-        self.steps_for(Some(cluster)).filter_map(mistake).collect()
+        let mut mistakes = Vec::new();
+        for (number, step, policy) in self.steps_for(Some(cluster)) {
+            if let Some(Impossible { why, fix }) = mistake_with_sites(step, policy, cluster, sites) {
+                mistakes.push(Impossible { why: format!("{}: {why}", step_in_words(number, step)), fix });
+            }
+        }
+        mistakes
     }
+}
+
+/// Returns the first site that a step names and the cluster lacks, or else why the step's policy never fits these sites.
+fn mistake_with_sites(
+    step: &Step,
+    policy: Option<&Policy>,
+    cluster: &Inventory,
+    sites: &Sites,
+) -> Option<Impossible> {
+    let mut roles = step.roles().into_iter().chain(policy.into_iter().flat_map(Policy::roles));
+    if let Some((why, fix)) = roles.find_map(|role| role.missing_site(cluster, sites)) {
+        return Some(Impossible { why, fix });
+    }
+    let policy = policy?;
+    if !policy.names_a_site() {
+        return None;
+    }
+    let error = policy.error_with_any_leader(cluster, sites)?;
+    Some(Impossible { why: error.why(), fix: error.fix() })
 }

@@ -159,8 +159,22 @@ pub fn value<'s>(settings: impl IntoIterator<Item = &'s String>, key: &str) -> O
     settings.into_iter().filter_map(|setting| setting.strip_prefix(key)?.strip_prefix('=')).last()
 }
 
+/// Why a setting is refused, and the fix.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+#[error("{why}: {fix}")]
+pub struct SettingError {
+    pub why: String,
+    pub fix: String,
+}
+
 /// Checks the form of a setting, and the value of one of the lab's own. The error names the fix.
 pub fn check(setting: &str) -> Result<(), String> {
+    validate(setting).map_err(|error| error.to_string())
+}
+
+/// Does the same, and returns the reason and the fix apart.
+pub(crate) fn validate(setting: &str) -> Result<(), SettingError> {
     let parts = setting.split_once('=');
     let parts = parts.filter(|(key, value)| !value.is_empty() && key.split('.').all(|part| !part.is_empty()));
     let checked = match parts {
@@ -168,7 +182,7 @@ pub fn check(setting: &str) -> Result<(), String> {
         Some((key, value)) if is_own(key) => check_own(key, value),
         Some(_) => Ok(()),
     };
-    checked.map_err(|fix| format!("`{setting}` is no setting: {fix}"))
+    checked.map_err(|fix| SettingError { why: format!("`{setting}` is no setting"), fix })
 }
 
 fn check_own(key: &str, value: &str) -> Result<(), String> {

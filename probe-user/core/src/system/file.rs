@@ -13,7 +13,10 @@ use super::{ServerSpec, System, Word, check::Report};
 use crate::{
     accept::Accept,
     clients::DeclaredClient,
-    cluster::{Inventory, Node, Target, Timings},
+    cluster::{
+        Inventory, Node, Target, Timings,
+        lab_setting::{self, SettingError},
+    },
     secrets::KNOWN,
 };
 use netsplit_text::document::{self, LoadError, Rejected, did_you_mean, list_of};
@@ -150,8 +153,14 @@ impl SystemFile {
 impl System {
     /// Gives a variable of `env` another value. The setting is `NAME=VALUE`. The error names the fix.
     pub fn set(&mut self, setting: &str) -> Result<(), String> {
-        if crate::cluster::lab_setting::is_of_sites(setting) {
-            return crate::cluster::lab_setting::check(setting);
+        self.apply_setting(setting).map_err(|error| error.to_string())
+    }
+
+    /// Does the same, and returns the reason and the fix apart.
+    #[doc(hidden)]
+    pub fn apply_setting(&mut self, setting: &str) -> Result<(), SettingError> {
+        if lab_setting::is_of_sites(setting) {
+            return lab_setting::validate(setting);
         }
         let (name, value) = setting.split_once('=').unwrap_or((setting, ""));
         if let Some(known) = self.env.get_mut(name) {
@@ -164,6 +173,6 @@ impl System {
             0 => "add it to `env` in [system], and use it in a command".to_owned(),
             _ => format!("write {}", list_of(names(), "or")),
         });
-        Err(format!("the system has no variable `{name}`: {fix}"))
+        Err(SettingError { why: format!("the system has no variable `{name}`"), fix })
     }
 }

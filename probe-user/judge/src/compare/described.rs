@@ -23,10 +23,7 @@ pub(super) fn check(factor: &Factor, cluster: &Inventory) -> Result<(), VariantE
             "`--system FILE` makes a lab for each value",
         ));
     };
-    system.set(name).map_err(|mistake| {
-        let (why, fix) = mistake.split_once(": ").unwrap_or((&mistake, ""));
-        VariantError::nowhere(key, why, fix)
-    })
+    system.apply_setting(name).map_err(|error| VariantError::nowhere(key, &error.why, &error.fix))
 }
 
 /// Says what can be varied on this cluster.

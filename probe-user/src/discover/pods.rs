@@ -208,12 +208,14 @@ impl PodSearch {
 
     /// Gives each node its pod, and says which pods and members are left out.
     pub(super) fn complete(&self, found: &mut DiscoveredCluster, notify: Notify<'_>) {
-        let Some(cluster) = &mut found.cluster else { return };
+        let Some(mut cluster) = found.cluster.take() else { return };
+        // `members` are those that Patroni lists, and that have not answered themselves.
         let (mut nodes, mut members): (Vec<_>, Vec<_>) =
             std::mem::take(&mut cluster.nodes).into_iter().partition(|node| found.asked.contains(&node.name));
+        let first = self.first().map(|(_, first)| first);
         let mut missing = Vec::new();
         for (pod, answer) in &self.answers {
-            let (target, name) = (target_of(pod), &pod.metadata.name);
+            let target = target_of(pod);
             if let Some(node) = nodes.iter_mut().find(|node| node.transport == target)
                 && let Ok(seen) = answer
             {
@@ -221,50 +223,79 @@ impl PodSearch {
                 *node = seen.cluster.nodes.first().unwrap_or(node).clone();
                 continue;
             }
-            let member =
-                members.iter().position(|member| is_pod_of(member, pod)).map(|at| members.remove(at));
-            let first = self.first().map(|(_, first)| first);
+            let member = take_member_in(pod, &mut members);
             let (why, is_foreign) = why_no_node(answer, first);
-            if member.is_none() && (is_foreign || !self.nodes().any(|(node, _)| is_alike(node, pod))) {
+            if member.is_none() && (is_foreign || !self.is_like_a_node(pod)) {
                 notify(&format!("leaving out {target}: {why}"));
-                continue;
-            }
-            let Some(address) = address_of(pod) else {
+            } else if let Some(node) = assumed_node(pod, member.as_ref(), nodes.first()) {
+                note_assumed_node(found, &node.name, &why);
+                nodes.push(node);
+            } else {
                 missing.push(format!("the node in {target}, which has no address ({why})"));
-                continue;
-            };
-            let model = member.as_ref().or(nodes.first());
-            let mut node = Node::new(member.as_ref().map_or(name, |member| &member.name), target, address);
-            if let Some(model) = model {
-                (node.postgres_port, node.rest_port) = (model.postgres_port, model.rest_port);
             }
-            found
-                .unknown
-                .push(format!("what only {} itself can say, such as its `socket_dir`: {why}", node.name));
-            let comment = format!(
-                "netsplit could not ask this node ({why}). Run `netsplit discover` again with `--force` when it is up."
-            );
-            found.notes.push((node.name.clone(), comment));
-            nodes.push(node);
         }
-        missing.extend(
-            members
-                .iter()
-                .map(|member| format!("the pod of the member {} at {}", member.name, member.address)),
-        );
-        let peers = self.unasked().filter(|pod| self.replicates_with(pod));
-        missing.extend(peers.map(|pod| {
-            format!("whether {} is a node: it replicates with one, and is not selected", target_of(pod))
-        }));
+        missing.extend(self.not_asked_in_words(&members));
         for what in missing {
-            let unknown =
-                format!("{what}. The inventory lacks it: name it, too, when it is up, and add `--force`");
-            found.notes.push(("[[node]]".to_owned(), format!("Not found out: {unknown}.")));
-            found.unknown.push(unknown);
+            note_missing(found, &what);
         }
-        nodes.sort_by(|one, other| one.name.cmp(&other.name));
+        nodes.sort_by(|left, right| left.name.cmp(&right.name));
         cluster.nodes = nodes;
+        found.cluster = Some(cluster);
     }
+
+    fn is_like_a_node(&self, pod: &PodObject) -> bool {
+        self.nodes().any(|(node, _)| is_alike(node, pod))
+    }
+
+    /// Describes the members whose pod was not found, and then the pods that were not asked although they replicate with a node.
+    fn not_asked_in_words(&self, members_without_pod: &[Node]) -> Vec<String> {
+        let mut missing = Vec::new();
+        for member in members_without_pod {
+            missing.push(format!("the pod of the member {} at {}", member.name, member.address));
+        }
+        for pod in self.unasked().filter(|pod| self.replicates_with(pod)) {
+            missing.push(format!(
+                "whether {} is a node: it replicates with one, and is not selected",
+                target_of(pod)
+            ));
+        }
+        missing
+    }
+}
+
+/// Removes the member that runs in a pod from the list, and returns it.
+fn take_member_in(pod: &PodObject, members: &mut Vec<Node>) -> Option<Node> {
+    let index = members.iter().position(|member| is_pod_of(member, pod))?;
+    Some(members.remove(index))
+}
+
+/// Makes the node of a pod that has not described itself. Returns `None` if the pod has no address.
+///
+/// The node gets the name and the ports of Patroni's member. Without a member, it gets the pod's name and the ports of another node.
+fn assumed_node(pod: &PodObject, member: Option<&Node>, other_node: Option<&Node>) -> Option<Node> {
+    let name = member.map_or(&pod.metadata.name, |member| &member.name);
+    let mut node = Node::new(name, target_of(pod), address_of(pod)?);
+    if let Some(model) = member.or(other_node) {
+        node.postgres_port = model.postgres_port;
+        node.rest_port = model.rest_port;
+    }
+    Some(node)
+}
+
+/// Tells the operator, also in the inventory, that a node could not be asked.
+fn note_assumed_node(found: &mut DiscoveredCluster, name: &str, why: &str) {
+    found.unknown.push(format!("what only {name} itself can say, such as its `socket_dir`: {why}"));
+    let comment = format!(
+        "netsplit could not ask this node ({why}). Run `netsplit discover` again with `--force` when it is up."
+    );
+    found.notes.push((name.to_owned(), comment));
+}
+
+/// Tells the operator, also in the inventory, that the inventory may lack a node.
+fn note_missing(found: &mut DiscoveredCluster, what: &str) {
+    let unknown = format!("{what}. The inventory lacks it: name it, too, when it is up, and add `--force`");
+    found.notes.push(("[[node]]".to_owned(), format!("Not found out: {unknown}.")));
+    found.unknown.push(unknown);
 }
 
 /// Returns whether a member that Patroni lists runs in a pod. Its name need not be the pod's.

@@ -24,8 +24,8 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     cluster::{
-        HaproxyChecks, Inventory, InventoryFile, Node, Server, Sites, Target, endpoint_address,
-        lab_setting::NODE_NAMES,
+        HaproxyChecks, HaproxyConfig, Inventory, InventoryFile, Node, Server, Sites, Target,
+        endpoint_address, lab_setting::NODE_NAMES,
     },
     endpoint::HttpEndpoint,
 };
@@ -101,68 +101,98 @@ pub(crate) fn read(
     unreached: &[(Target, Refused)],
 ) -> miette::Result<Twin> {
     let Original { file, mut cluster, sites } = original;
-    let mut unread = Vec::new();
     let found =
         at_once(&cluster.nodes, |node| discover_chosen(agent, &node.transport, &PatroniChoice::of(node)));
     let found: Vec<Discovered> = found.into_iter().flatten().collect();
-    let mut live = found.iter().map(|it| &it.cluster).filter(|it| it.patroni.version.is_some());
-    if let Some(first) = live.next() {
-        let own = |it: &Inventory| (it.patroni.version.clone(), it.patroni.local, it.patroni.watchdog);
-        if live.any(|other| own(other) != own(first)) {
-            unread.push(format!(
-                "the nodes' differences in version, watchdog or local connection: all are like {}",
-                first.nodes[0].name
-            ));
-        }
-        let unnamed = first.nodes.iter().filter(|it| cluster.node(&it.name).is_none());
-        unread.extend(unnamed.map(|it| format!("the member {}, which the inventory lacks", it.name)));
-        cluster.patroni = first.patroni.clone();
-        // Patroni can know only a proxy, or one of the members.
-        if first.etcd.endpoints.len() >= cluster.etcd.endpoints.len() {
-            cluster.etcd.endpoints.clone_from(&first.etcd.endpoints);
-        }
-    } else {
-        unread.push(
-            "Patroni's own configuration: version, watchdog and local connection are those of the inventory"
-                .to_owned(),
-        );
-    }
-    // A package's example names an address that no machine holds.
-    let is_held = |address: &IpAddr| found.iter().any(|node| node.addresses.contains(address));
-    let configured = found.iter().filter_map(|node| node.virtual_address).find(is_held);
-    cluster.virtual_address = cluster.virtual_address.or(configured);
-    let servers = servers(&cluster);
+    let mut unread = adopt_live_setup(&mut cluster, &found);
+    cluster.virtual_address = cluster.virtual_address.or(held_virtual_address(&found));
+
+    let surveyor = Surveyor { agent, unreached, servers: servers(&cluster) };
     // One node after the other, so that they do not slow each other's round trips.
-    let survey = |node: &Node| match unreached.iter().find(|(host, _)| *host == node.transport) {
-        Some((_, why)) => Err(in_a_line(why)),
-        None => agent
-            .call::<Survey>(Request::Survey { node: node.name.clone(), servers: servers.clone() }, TO_THE_END)
-            .map_err(|why| in_a_line(&why.by_name(&node.name))),
-    };
-    let answers: Vec<_> = cluster.nodes.iter().map(survey).collect();
-    let silent: Vec<_> = answers.iter().filter_map(|it| it.as_ref().err()).collect();
-    if silent.len() == answers.len() {
+    let answers: Vec<_> = cluster.nodes.iter().map(|node| surveyor.ask(node)).collect();
+    let refusals: Vec<_> = answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
+    if refusals.len() == answers.len() {
+        let why = format!("no node tells its settings:\n{}", listed(refusals, "\n"));
         let help = format!("`netsplit doctor --cluster {}` says what is missing", file.display());
-        return Err(HostCannot::new(
-            format!("no node tells its settings:\n{}", listed(silent, "\n")),
-            Some(help),
-        )
-        .into());
+        return Err(HostCannot::new(why, Some(help)).into());
     }
-    unread.extend(silent.iter().map(|why| format!("the own settings of {why}")));
+    for why in refusals {
+        unread.push(format!("the own settings of {why}"));
+    }
     let mut surveys: Vec<_> = answers.into_iter().map(Result::ok).collect();
-    let members = read_members(&cluster, &mut surveys, |machine| survey(machine).ok());
-    let pgbouncer_port = found.iter().find_map(|it| Some(it.pgbouncer.as_ref()?.port));
+    let members = read_members(&cluster, &mut surveys, |machine| surveyor.ask(machine).ok());
+
     Ok(copy::twin(Seen {
         proxy: proxy(agent, &cluster, &found),
         cluster,
         sites,
         surveys,
         members,
-        pgbouncer_port,
+        pgbouncer_port: found.iter().find_map(|node| Some(node.pgbouncer.as_ref()?.port)),
         is_installed: |major| postgres_bin_of(major).is_some(),
         unread,
     }))
+}
+
+/// Copies Patroni's setup and etcd's endpoints from the first node that knows Patroni's version. Returns what the twin lacks, in words.
+fn adopt_live_setup(cluster: &mut Inventory, found: &[Discovered]) -> Vec<String> {
+    let mut live = found.iter().map(|node| &node.cluster).filter(|seen| seen.patroni.version.is_some());
+    let Some(first) = live.next() else {
+        return vec![
+            "Patroni's own configuration: version, watchdog and local connection are those of the inventory"
+                .to_owned(),
+        ];
+    };
+    let mut unread = Vec::new();
+    if live.any(|other| !has_same_local_setup(first, other)) {
+        unread.push(format!(
+            "the nodes' differences in version, watchdog or local connection: all are like {}",
+            first.nodes[0].name
+        ));
+    }
+    for member in &first.nodes {
+        if cluster.node(&member.name).is_none() {
+            unread.push(format!("the member {}, which the inventory lacks", member.name));
+        }
+    }
+    cluster.patroni = first.patroni.clone();
+    // Patroni can know only a proxy, or one of the members.
+    if first.etcd.endpoints.len() >= cluster.etcd.endpoints.len() {
+        cluster.etcd.endpoints.clone_from(&first.etcd.endpoints);
+    }
+    unread
+}
+
+/// Returns whether two nodes agree in what each Patroni has for itself.
+fn has_same_local_setup(first: &Inventory, other: &Inventory) -> bool {
+    let (first, other) = (&first.patroni, &other.patroni);
+    first.version == other.version && first.local == other.local && first.watchdog == other.watchdog
+}
+
+/// Returns the first configured virtual address that a node holds. A package's example names an address that no machine holds.
+fn held_virtual_address(found: &[Discovered]) -> Option<IpAddr> {
+    let mut configured = found.iter().filter_map(|node| node.virtual_address);
+    configured.find(|address| found.iter().any(|node| node.addresses.contains(address)))
+}
+
+/// What is needed to ask a machine for its [`Survey`].
+struct Surveyor<'a> {
+    agent: &'a dyn Agent,
+    /// The hosts that the agent lacks, and why.
+    unreached: &'a [(Target, Refused)],
+    /// The servers to which each machine measures its round trips.
+    servers: Vec<SocketAddr>,
+}
+
+impl Surveyor<'_> {
+    /// Returns the machine's survey, or why there is none, in one line.
+    fn ask(&self, machine: &Node) -> Result<Survey, String> {
+        if let Some((_, why)) = self.unreached.iter().find(|(host, _)| *host == machine.transport) {
+            return Err(in_a_line(why));
+        }
+        let request = Request::Survey { node: machine.name.clone(), servers: self.servers.clone() };
+        self.agent.call::<Survey>(request, TO_THE_END).map_err(|why| in_a_line(&why.by_name(&machine.name)))
+    }
 }
 
 /// Takes the timeouts of etcd's members out of the nodes' surveys, and asks the members' other machines.
@@ -186,24 +216,50 @@ fn read_members(
     cluster.etcd_urls().iter().map(member).collect()
 }
 
+/// Reads the first `HAProxy` that has a route to the primary. Returns `None` if the inventory has no `[haproxy]`.
 fn proxy(agent: &dyn Agent, cluster: &Inventory, of_nodes: &[Discovered]) -> Option<Proxy> {
-    let preferred = Vec::from_iter(cluster.haproxy.as_ref()?.proxies.get("primary").cloned());
-    let hosts = of_nodes.iter().filter_map(|it| Some((&it.addresses, &it.cluster.nodes.first()?.name)));
-    let held: Vec<_> = hosts.flat_map(|(all, node)| all.iter().map(|it| (*it, node.clone()))).collect();
-    let mut all = discover(agent, cluster.haproxy_seen_from()).ok()?.haproxies;
-    all.iter_mut().find_map(|found| {
-        found.config.readdress(|address| known_as(address, &held, cluster));
-        let route =
-            found.config.routes(&cluster.nodes, &preferred).into_iter().find(|it| it.role == "primary")?;
-        let (section, checks) = route.checks();
-        let frontends = found.config.sections.iter().filter(|it| it.backends.contains(&route.section.name));
-        let mut on_the_way = vec!["global", section, &route.section.name];
-        on_the_way.extend(frontends.map(|it| it.name.as_str()));
-        // The agent lists them as `SECTION: WHAT`.
-        let mut uncopied = found.config.unread.clone();
-        uncopied.retain(|entry| entry.split_once(": ").is_some_and(|(name, _)| on_the_way.contains(&name)));
-        Some(Proxy { section: section.to_owned(), checks, is_pooled: route.is_pooled(), uncopied })
-    })
+    let preferred_section = cluster.haproxy.as_ref()?.proxies.get("primary").cloned();
+    let held = addresses_of_nodes(of_nodes);
+    for mut haproxy in discover(agent, cluster.haproxy_seen_from()).ok()?.haproxies {
+        haproxy.config.readdress(|address| known_as(address, &held, cluster));
+        let routes = haproxy.config.routes(&cluster.nodes, preferred_section.as_slice());
+        if let Some(route) = routes.iter().find(|route| route.role == "primary") {
+            let (section, checks) = route.checks();
+            let uncopied = uncopied(&haproxy.config, section, &route.section.name);
+            return Some(Proxy {
+                section: section.to_owned(),
+                checks,
+                is_pooled: route.is_pooled(),
+                uncopied,
+            });
+        }
+    }
+    None
+}
+
+/// Returns all addresses of the nodes' hosts, each with the node's name.
+fn addresses_of_nodes(of_nodes: &[Discovered]) -> Vec<(IpAddr, String)> {
+    let mut held = Vec::new();
+    for host in of_nodes {
+        let Some(node) = host.cluster.nodes.first() else { continue };
+        held.extend(host.addresses.iter().map(|address| (*address, node.name.clone())));
+    }
+    held
+}
+
+/// Returns what the agent has not read in the sections on the way to the primary: `global`, the section with the checks, the
+/// backend, and its frontends.
+fn uncopied(config: &HaproxyConfig, with_checks: &str, backend: &str) -> Vec<String> {
+    let mut on_the_way = vec!["global", with_checks, backend];
+    for section in &config.sections {
+        if section.backends.iter().any(|name| name == backend) {
+            on_the_way.push(&section.name);
+        }
+    }
+    // The agent lists them as `SECTION: WHAT`.
+    let mut uncopied = config.unread.clone();
+    uncopied.retain(|entry| entry.split_once(": ").is_some_and(|(name, _)| on_the_way.contains(&name)));
+    uncopied
 }
 
 /// Returns PostgreSQL on each node, and then the members of etcd that are on no node.

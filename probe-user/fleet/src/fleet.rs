@@ -72,36 +72,52 @@ impl Fleet {
     /// Makes one agent of these members. The inventory says which node is on which host.
     pub fn new(mut members: Vec<FleetMember>, cluster: Option<&Inventory>, events: EventSink) -> Self {
         for member in &mut members {
-            let is_there = |machine: &Node| match &member.host {
-                Some(host) => machine.transport == *host,
-                None => machine.transport.is_here(),
-            };
-            member.has_machines = cluster.is_none_or(|cluster| cluster.machines().into_iter().any(is_there));
+            member.has_machines = cluster.is_none_or(|cluster| has_a_machine(member, cluster));
         }
-        let machines = cluster.iter().flat_map(|cluster| cluster.machines());
-        let written = cluster.filter(|cluster| cluster.why_no_client().is_none());
         let members = Arc::new(FleetMembers(members));
-        let in_pods = cluster.filter(|cluster| !cluster.pods().is_empty()).map(|cluster| {
-            let (seen, events) = SeenAddresses::of(cluster, events.clone());
-            (Announcer::start(cluster, &seen, &members), (cluster.clone(), events))
-        });
-        let (announcer, in_pods) = in_pods.unzip();
-        Self {
+        let mut announcer = None;
+        let mut in_pods = None;
+        if let Some(cluster) = cluster
+            && !cluster.pods().is_empty()
+        {
+            let (seen, pod_events) = SeenAddresses::of(cluster, events.clone());
+            announcer = Some(Announcer::start(cluster, &seen, &members));
+            in_pods = Some((cluster.clone(), pod_events));
+        }
+        let mut fleet = Self {
             _announcer: announcer,
             in_pods,
             logs: Mutex::default(),
-            observer: cluster.map_or(Target::Local, |cluster| cluster.observed_from().clone()),
-            client: written.map(|cluster| cluster.written_from().clone()),
-            machines: machines.map(|machine| (machine.name.clone(), machine.transport.clone())).collect(),
-            patronis: cluster.iter().flat_map(|cluster| cluster.names()).map(str::to_owned).collect(),
-            has_role_command: cluster.and_then(|cluster| cluster.system.as_ref()?.role.as_ref()).is_some(),
-            has_groups: cluster.is_some_and(|cluster| !cluster.groups().is_empty()),
+            observer: Target::Local,
+            client: None,
+            machines: BTreeMap::new(),
+            patronis: Vec::new(),
+            has_role_command: false,
+            has_groups: false,
             api_watch: Mutex::default(),
             cuts: Cuts::new(Arc::clone(&members), events),
             maintenance: Mutex::default(),
             scripts: Mutex::default(),
             members,
+        };
+        if let Some(cluster) = cluster {
+            fleet.read_inventory(cluster);
         }
+        fleet
+    }
+
+    /// Notes the facts of the inventory that decide which host gets a request.
+    fn read_inventory(&mut self, cluster: &Inventory) {
+        self.observer = cluster.observed_from().clone();
+        if cluster.why_no_client().is_none() {
+            self.client = Some(cluster.written_from().clone());
+        }
+        for machine in cluster.machines() {
+            self.machines.insert(machine.name.clone(), machine.transport.clone());
+        }
+        self.patronis = cluster.names().into_iter().map(str::to_owned).collect();
+        self.has_role_command = cluster.system.as_ref().is_some_and(|system| system.role.is_some());
+        self.has_groups = !cluster.groups().is_empty();
     }
 
     fn describe(&self) -> Result<HostFacts, Refused> {
@@ -527,6 +543,14 @@ impl Agent for Fleet {
             }
         }
     }
+}
+
+/// Returns whether a machine of the cluster is on the member's host.
+fn has_a_machine(member: &FleetMember, cluster: &Inventory) -> bool {
+    cluster.machines().into_iter().any(|machine: &Node| match &member.host {
+        Some(host) => machine.transport == *host,
+        None => machine.transport.is_here(),
+    })
 }
 
 /// Joins the results of the checks on all hosts.

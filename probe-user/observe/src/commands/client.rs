@@ -4,6 +4,7 @@
 //! node has only this node. A driver chooses its node itself.
 
 mod attempt;
+mod nodes;
 #[cfg(test)]
 mod tests;
 
@@ -24,13 +25,14 @@ use crate::{
 use attempt::Attempt;
 use netsplit_host::{Ended, NoResult, Shell, address_now, last_line};
 use netsplit_model::{
-    clients::{APP, ClientOrder, ClientPlan, DeclaredClient, Does, Patience, Route},
+    clients::{APP, ClientOrder, ClientPlan, Does, Patience, Route},
     clock::BootInstant,
     cluster::{Inventory, Node},
     events::{ClientReady, ClientWrite, NodeRole, Source, Trouble, Writable, WriteOutcome, WritesTo},
     lock,
     system::{RunNumber, System},
 };
+use nodes::{Connection, usable_nodes};
 
 /// The pause after a failure.
 const BACK_OFF: Duration = Duration::from_millis(200);
@@ -99,49 +101,39 @@ impl CommandClient {
         let ClientOrder { plan, route: Route::Commands { node: only, connect, clients } } = order else {
             return None;
         };
-        let first_node =
-            connect.as_ref().and_then(|connect| connect.strip_prefix(DeclaredClient::FIRST_NODE));
-        let of_app = cluster.client.as_ref().map(|client| client.connect.clone());
-        let connect = if first_node.is_some() { &of_app } else { connect };
-        // An application on a node begins with that node.
-        let is_first = |node: &Node| first_node.map_or(node.transport == plan.from, |name| name == node.name);
-        let shell = |node: &Node| {
-            let shell = if only.is_some() {
-                Shell::on(cluster, node)
-            } else {
-                Shell::towards(cluster, node, &plan.from)
-            };
-            shell.of_client(run, &plan.name, connect.as_deref())
-        };
-        let nodes = cluster.nodes.iter().filter(|node| only.as_ref().is_none_or(|only| *only == node.name));
-        let nodes: Vec<_> = nodes.map(|node| (node.clone(), shell(node))).collect();
+        let is_beside = only.is_some();
+        let connection = Connection::of(connect.as_deref(), cluster);
+        let nodes = usable_nodes(cluster, plan, only.as_deref(), run, connection.value);
+        let system = cluster.system.clone()?;
+        let (_, first_shell) = nodes.first()?.clone();
+        let driver_shell = if is_beside { first_shell } else { first_shell.about_no_node() };
+        let place = clients.iter().position(|name| *name == plan.name)?;
+        // With `lookup`, the system says where to write.
+        let chooses_node = !is_beside && (system.lookup.is_none() || plan.does == Does::Read);
         let session = plan.sessions.first().copied().unwrap_or_default();
-        let (system, (_, first)) = (cluster.system.clone()?, nodes.first()?.clone());
+        let rows_before = restarts * ROWS_OF_AN_AGENT;
         Some(Self {
             plan: plan.clone(),
-            driver: Driver::of(&system, if only.is_some() { first } else { first.about_no_node() }),
+            driver: Driver::of(&system, driver_shell),
             starts_late: Cell::new(restarts > 0),
             has_crashed: Cell::new(false),
             awaits_its_node: Cell::new(false),
             is_idle: false,
             writes_to: reporter.optional(None, Source::Client),
-            choice: (only.is_none() && (system.lookup.is_none() || plan.does == Does::Read))
-                .then(|| Arc::clone(roles)),
+            choice: chooses_node.then(|| Arc::clone(roles)),
             is_resumed: restarts > 0,
             system,
             run,
-            clients: (clients.clone(), clients.iter().position(|name| *name == plan.name)?),
-            current: nodes.iter().position(|(node, _)| is_first(node)).unwrap_or_default(),
+            clients: (clients.clone(), place),
+            current: nodes
+                .iter()
+                .position(|(node, _)| connection.begins_with(node, plan))
+                .unwrap_or_default(),
             nodes,
-            roles: only.is_some().then(|| Arc::clone(roles)),
+            roles: is_beside.then(|| Arc::clone(roles)),
             writable: Writability::default(),
             has_written: false,
-            operations: Operations::new(
-                reporter,
-                &plan.name,
-                session,
-                Arc::new((restarts * ROWS_OF_AN_AGENT).into()),
-            ),
+            operations: Operations::new(reporter, &plan.name, session, Arc::new(rows_before.into())),
         })
     }
 

@@ -140,12 +140,15 @@ impl Grounds {
 
     /// Adds the grounds of another group. The worse one stays.
     pub(super) fn add(&mut self, group: Word, other: Self) {
-        let is_later =
-            other.healthy_after_s > self.healthy_after_s && other.recovery.holds == self.recovery.holds;
+        let late_by_s = self.late_by_s_with(&other);
+        // Of two grounds that hold equally, the one stays whose words explain the merged fields.
+        let is_fault_later = other.fault.holds == self.fault.holds && late_by_s > self.late_by_s;
+        let is_healthy_later = other.recovery.holds == self.recovery.holds
+            && (other.ended_unhealthy, other.healthy_after_s) > (self.ended_unhealthy, self.healthy_after_s);
         let pairs = [
             (&mut self.baseline, other.baseline, false),
-            (&mut self.fault, other.fault, false),
-            (&mut self.recovery, other.recovery, is_later),
+            (&mut self.fault, other.fault, is_fault_later),
+            (&mut self.recovery, other.recovery, is_healthy_later),
         ];
         for (own, Ground { holds, said }, is_worse) in pairs {
             if holds > own.holds || is_worse {
@@ -155,6 +158,8 @@ impl Grounds {
                 };
             }
         }
+        self.late_by_s = late_by_s;
+        self.ended_unhealthy |= other.ended_unhealthy;
         self.healthy_after_s =
             self.healthy_after_s.zip(other.healthy_after_s).map(|(own, other)| own.max(other));
         for mut gap in other.gaps {
@@ -165,5 +170,14 @@ impl Grounds {
         }
         self.gaps.sort_by(|one, other| one.from_s.total_cmp(&other.from_s));
         self.coverage = coverage::of(&self.gaps);
+    }
+
+    /// Returns the longer delay of two groups. If a fault does not hold, its own delay counts, because that says whether a delay is the reason.
+    fn late_by_s_with(&self, other: &Self) -> Option<f64> {
+        match (self.fault.holds, other.fault.holds) {
+            (Accepted::No, _) => self.late_by_s,
+            (_, Accepted::No) => other.late_by_s,
+            _ => self.late_by_s.into_iter().chain(other.late_by_s).reduce(f64::max),
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! Tests the grounds on made-up records.
 
+use super::{Ground, Grounds};
 use crate::verdict::{RunResult, RunVerdict};
 use netsplit_model::cluster::Server;
 use netsplit_model::cut::{CutStatus, HookKind, HookStatus};
@@ -270,5 +271,47 @@ fn only_the_scenario_and_the_cluster_may_end_the_fault_of_an_action() {
         );
         let result = RunResult::of("r", &scenario, &story.rows(30.5, &[]).over(31.0, 3, error).events);
         assert_eq!(result.verdict, verdict, "{ended:?}: {:?}", result.reason);
+    }
+}
+
+fn merged(mut first: Grounds, second: Grounds) -> Grounds {
+    first.add("two".parse().expect("a word"), second);
+    first
+}
+
+#[test]
+fn the_delay_of_a_fault_counts_in_every_group() {
+    use Accepted::{No, Unknown, Yes};
+    let grounds = |(holds, late_by_s), words| Grounds {
+        fault: Ground::new(holds, words),
+        late_by_s,
+        ..Grounds::default()
+    };
+    for (first, second, late_by_s, words) in [
+        ((Yes, None), (Yes, Some(3.0)), Some(3.0), "second"),
+        ((Yes, Some(4.0)), (Yes, Some(3.0)), Some(4.0), "first"),
+        ((Yes, Some(4.0)), (Unknown, None), Some(4.0), "in the group two, second"),
+        ((Yes, None), (No, Some(0.5)), Some(0.5), "in the group two, second"),
+        // The delay is not the reason why these faults do not hold.
+        ((Yes, Some(4.0)), (No, None), None, "in the group two, second"),
+        ((No, None), (Yes, Some(4.0)), None, "first"),
+    ] {
+        let both = merged(grounds(first, "first"), grounds(second, "second"));
+        assert_eq!((both.late_by_s, both.fault.said.as_str()), (late_by_s, words), "{first:?} {second:?}");
+    }
+}
+
+#[test]
+fn a_run_ends_unhealthy_if_any_group_does() {
+    let unhealthy = || Grounds {
+        recovery: Ground::new(Accepted::Unknown, "not healthy yet"),
+        ended_unhealthy: true,
+        ..Grounds::default()
+    };
+    for (both, words) in [
+        (merged(Grounds::default(), unhealthy()), "in the group two, not healthy yet"),
+        (merged(unhealthy(), Grounds::default()), "not healthy yet"),
+    ] {
+        assert_eq!((both.ended_unhealthy, both.recovery.said.as_str()), (true, words));
     }
 }

@@ -98,11 +98,18 @@ impl<'s> Schedule<'s> {
         end
     }
 
-    /// Returns whether there is a cut that no revert follows.
+    /// Returns whether there is a cut that no step reverts.
     fn leaves_a_cut(&self) -> bool {
-        let last_cut = self.steps.iter().rposition(|step| matches!(step.kind, StepKind::Apply(_)));
-        let last_revert = self.steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(_)));
-        last_cut > last_revert
+        let mut in_force = Vec::new();
+        for step in &self.steps {
+            match &step.kind {
+                StepKind::Apply(apply) => in_force.push(&apply.name),
+                StepKind::Revert(Some(name)) => in_force.retain(|cut| *cut != name),
+                StepKind::Revert(None) => in_force.clear(),
+                StepKind::Wait(_) | StepKind::Until(_) | StepKind::Act(_) => {}
+            }
+        }
+        !in_force.is_empty()
     }
 
     /// Returns when a time span that counts from `origin` ends at the latest.
@@ -142,6 +149,17 @@ wait = '2 * ttl'
 [[step]]
 revert = true
 ";
+    const TWO_CUTS: &str = "[[step]]
+as = 'a'
+rule = [{ node = 'pg1', action = 'drop' }]
+[[step]]
+as = 'b'
+rule = [{ node = 'pg2', action = 'drop' }]
+[[step]]
+wait = '60s'
+[[step]]
+revert = 'a'
+";
     const STOP: &str = "[[step]]
 stop = 'patroni'
 as = 'stop'
@@ -168,6 +186,9 @@ timeout = '30s'
             ([CUT, ""], "that = 'new-leader'\nwithin = '90s'", 60),
             // The cut stays in force until the expectation is decided.
             ([&CUT.replace("revert = true", "wait = '1s'"), ""], "that = 'new-leader'\nwithin = '90s'", 90),
+            // A revert with a name leaves the other cut in force.
+            ([TWO_CUTS, ""], "that = 'new-leader'\nwithin = '90s'", 90),
+            ([TWO_CUTS, "[[step]]\nrevert = 'b'\n"], "that = 'new-leader'\nwithin = '90s'", 60),
         ] {
             let text = format!("title = 'x'\n{}[[expect]]\n{expected}\n", steps.concat());
             let scenario = Scenario::parse("s.toml", "s", &text).expect("a good scenario");

@@ -7,6 +7,7 @@ use netsplit_model::{
     clients::{Session, client_in_words},
     cluster::lab_setting,
     events::{Event, PortState},
+    libpq::Settings,
 };
 
 pub(crate) fn no_connect_timeout(run: &Run<'_>) -> Option<Cause> {
@@ -25,8 +26,9 @@ struct SilentHost<'r> {
 impl<'r> SilentHost<'r> {
     fn find(run: &Run<'r>) -> Option<Self> {
         let hang = Hang::find(run, Session::New)?;
-        let route = &hang.client.plan.as_ref()?.route;
-        if !lists_several_hosts(route) || has_a_connect_timeout(route) {
+        // A route can also be words, such as the remark that stands for a connection string with a password.
+        let route = Settings::parse(&hang.client.plan.as_ref()?.route).ok()?;
+        if !lists_several_hosts(&route) || has_a_connect_timeout(&route) {
             return None;
         }
         let (timed_out, _) = run.all::<PortState>().find(|(event, state)| {
@@ -38,18 +40,14 @@ impl<'r> SilentHost<'r> {
     }
 }
 
-/// Recognises `host=a,b`, `hostaddr=a,b` and `postgresql://a,b/db`.
-fn lists_several_hosts(route: &str) -> bool {
-    route
-        .split_whitespace()
-        .any(|word| (word.starts_with("host") || word.contains("://")) && word.contains(','))
+fn lists_several_hosts(route: &Settings) -> bool {
+    ["host", "hostaddr"].iter().filter_map(|name| route.get(name)).any(|list| list.contains(','))
 }
 
-fn has_a_connect_timeout(route: &str) -> bool {
-    // To libpq, 0 is no limit.
-    route
-        .split([' ', '?', '&'])
-        .any(|word| word.starts_with("connect_timeout") && word != "connect_timeout=0")
+fn has_a_connect_timeout(route: &Settings) -> bool {
+    let Some(seconds) = route.get("connect_timeout") else { return false };
+    // To libpq, 0 and less are no limit.
+    seconds.trim().parse::<i32>().is_ok_and(|seconds| seconds > 0)
 }
 
 fn describe(host: &SilentHost<'_>, run: &Run<'_>) -> Cause {

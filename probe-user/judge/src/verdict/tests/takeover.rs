@@ -386,8 +386,26 @@ fn connect_timeout_needs_another_host_in_the_list() {
         let story = Story::failover().other_write(NEW_CONNECTIONS, "", 50.0, 49.0, "failed");
         advice(&routed(story, NEW_CONNECTIONS, route, Patience::NEVER), "no-connect-timeout")
     };
-    assert_eq!(advised("host=a,b").unwrap(), "connect_timeout=2");
-    assert_eq!(["host=a", "host=a,b connect_timeout=3"].map(advised), [None, None]);
+    for route in [
+        "host=a,b",
+        "host = a,b",
+        "hostaddr='10.0.0.1,10.0.0.2'",
+        "host=a,b connect_timeout = 0",
+        "host=a,b connect_timeout='0'",
+        "host=a,b connect_timeout=-1",
+        "postgresql://a,b/db?connect_timeout=0",
+    ] {
+        assert_eq!(advised(route).as_deref(), Some("connect_timeout=2"), "{route}");
+    }
+    for route in [
+        "host=a",
+        "host=a,b connect_timeout=3",
+        "host = a,b connect_timeout = 3",
+        "postgresql://a/db?application_name=b,c",
+        "(not kept, because it contains a password)",
+    ] {
+        assert_eq!(advised(route), None, "{route}");
+    }
 }
 
 #[test]

@@ -29,7 +29,7 @@ pub(crate) fn advice(run: &Run<'_>, varied: &Varied<'_>, with: &[String], effect
         }
         _ => String::new(),
     };
-    (from != to).then(|| Advice {
+    (!is_same_value(from, to)).then(|| Advice {
         setting: format!("{key}={to}"),
         effect: format!("{effect}{of_operator}{of_store}"),
         command: fits_a_lab(run).then(|| {
@@ -39,6 +39,23 @@ pub(crate) fn advice(run: &Run<'_>, varied: &Varied<'_>, with: &[String], effect
             command_line(&words)
         }),
     })
+}
+
+/// Returns whether two values mean the same, such as `on` and `true`.
+fn is_same_value(one: &str, other: &str) -> bool {
+    match (as_flag(one), as_flag(other)) {
+        (Some(one), Some(other)) => one == other,
+        _ => one == other,
+    }
+}
+
+/// Reads a value as Patroni's `parse_bool` does. Returns `None` if it is no word for on or off.
+pub(crate) fn as_flag(value: &str) -> Option<bool> {
+    match value.to_lowercase().as_str() {
+        "true" | "on" | "yes" | "1" => Some(true),
+        "false" | "off" | "no" | "0" => Some(false),
+        _ => None,
+    }
 }
 
 /// Returns the command that repeats the run on a lab, and lets the leader crash before the last fault ends.

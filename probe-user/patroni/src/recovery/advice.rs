@@ -1,6 +1,7 @@
 //! Chooses what would have brought a node back.
 
 use super::{AbsentNode, FailedRewind, Rewind};
+use crate::command::as_flag;
 use netsplit_causes::{ClosedPaths, Run, fatal::Fatal};
 
 pub(super) const SLOTS: &str = "postgresql.use_slots";
@@ -45,7 +46,11 @@ fn remedy_for_error<'r>(run: &Run<'_>, error: Fatal<'r>) -> Option<Remedy<'r>> {
     if !error.words.contains("has already been removed") {
         return None;
     }
-    if run.setting(SLOTS) == Some("false") { Some(Remedy::UseSlots) } else { Some(Remedy::KeepMoreWal) }
+    if run.setting(SLOTS).and_then(as_flag) == Some(false) {
+        Some(Remedy::UseSlots)
+    } else {
+        Some(Remedy::KeepMoreWal)
+    }
 }
 
 fn local_address_in(error: &str) -> Option<&str> {

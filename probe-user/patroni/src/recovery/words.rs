@@ -68,7 +68,7 @@ pub(super) fn advise(remedy: Remedy<'_>, run: &Run<'_>) -> Option<Advice> {
     }
 }
 
-/// Returns `None` if the setting is `true` already.
+/// Returns `None` if the setting is on already.
 fn advise_to_turn_on(key: &str, effect: &str, run: &Run<'_>) -> Option<Advice> {
     command::advice(run, &Varied { key, from: run.setting(key).unwrap_or("false"), to: "true" }, &[], effect)
 }

@@ -304,6 +304,20 @@ fn a_leader_can_come_back_without_its_own_writes() {
 }
 
 #[test]
+fn a_setting_that_is_on_is_not_advised_in_another_spelling() {
+    let follows = "no action. I am (pg1), a secondary, and following a leader (pg2)";
+    let turn_on = "postgresql.use_pg_rewind=true";
+    for (value, advised) in
+        [("true", ""), ("on", ""), ("Yes", ""), ("1", ""), ("false", turn_on), ("0", turn_on)]
+    {
+        let configured = Configured::new([("postgresql.use_pg_rewind".to_owned(), value.to_owned())].into());
+        let story =
+            Story::failover().tell(-9.5, "", Source::Scenario, configured).log(45.0, "pg1", "INFO", follows);
+        assert_eq!(advice(&story, "not-rewound").as_deref(), Some(advised), "{value}");
+    }
+}
+
+#[test]
 fn an_old_primary_that_stays_on_its_timeline_cannot_rejoin() {
     let follows = "no action. I am (pg1), a secondary, and following a leader (pg2)";
     let story = Story::failover().log(45.0, "pg1", "INFO", follows);

@@ -4,7 +4,7 @@ use super::{attempt::event, cluster::Cluster, environment::environment};
 use netsplit_model::{
     agent::{Agent, HostFacts, Request, StopCheck, TO_THE_END},
     cluster::Inventory,
-    events::{Configured, Event, EventSink, Hosts, MadeFrom, StepEffects},
+    events::{Configured, EventSink, Hosts, MadeFrom, StepEffects},
 };
 use netsplit_scenario::{PreparedScenario, Step};
 
@@ -34,8 +34,10 @@ pub(super) fn write(
 
     sink.send(event(environment(prepared.scenario(), &in_force, facts)));
     sink.send(event(Hosts { hosts: inventory.hosts(&cluster.connect.sites()) }));
-    for event in what_is_planned(prepared, inventory) {
-        sink.send(event);
+    let steps = prepared.scenario().steps.iter().map(Step::effect).collect();
+    sink.send(event(StepEffects { steps }));
+    if let Some(file) = prepared.made_from() {
+        sink.send(event(MadeFrom { file: file.to_owned() }));
     }
     if let Some(configured) = configured {
         sink.send(event(configured));
@@ -53,14 +55,4 @@ fn with_settings_in_force(written: &Inventory, configured: &Configured) -> Inven
         );
     }
     in_force
-}
-
-/// Returns the events that say what the judge has to know of the scenario and the inventory.
-fn what_is_planned(prepared: &PreparedScenario, inventory: &Inventory) -> Vec<Event> {
-    let steps = prepared.scenario().steps.iter().map(Step::effect).collect();
-    let mut events = vec![event(StepEffects { steps })];
-    if let Some(file) = prepared.made_from() {
-        events.push(event(MadeFrom { file: file.to_owned() }));
-    }
-    events
 }

@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeSet, net::IpAddr};
 
-use super::{Inventory, Node, Server, Target, endpoint_address, lab_setting, node::Machine};
+use super::{Inventory, Node, Server, Target, endpoint_address, endpoint_port, lab_setting, node::Machine};
 
 impl Inventory {
     /// Returns the nodes, then the other machines that the inventory names. A machine with several servers comes once.
@@ -34,7 +34,7 @@ impl Inventory {
             });
         let is_free = |port: &u16| {
             !self.patroni.store_ports.contains(port)
-                && self.etcd.endpoints.iter().all(|endpoint| !endpoint.ends_with(&format!(":{port}")))
+                && self.etcd.endpoints.iter().all(|endpoint| endpoint_port(endpoint) != Some(*port))
                 && self.nodes.iter().all(|node| !node.ports().contains(port))
         };
         named.filter(is_free).chain([22]).collect()

@@ -36,6 +36,7 @@ pub use patroni::{
 pub use protected::{Protected, ProtectedError};
 #[doc(hidden)]
 pub use site::{InventoryFile, Site, SiteMistake, SiteTables, Sites};
+pub(crate) use target::endpoint_port;
 pub use target::{SshHost, Target, TargetError, endpoint_address};
 
 /// What is known of a cluster's settings. It decides which steps and expectations are for the cluster (`when`).

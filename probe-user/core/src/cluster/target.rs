@@ -198,6 +198,11 @@ pub fn endpoint_address(endpoint: &str) -> Option<IpAddr> {
     HttpEndpoint::parse(endpoint).address()
 }
 
+/// Returns the port that an endpoint names, such as 2390 for `http://a:2390/v3`.
+pub(crate) fn endpoint_port(endpoint: &str) -> Option<u16> {
+    HttpEndpoint::parse(endpoint).port?.parse().ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

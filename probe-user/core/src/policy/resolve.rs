@@ -36,7 +36,7 @@ use std::{
 };
 
 use super::{NodePlan, Plan, PlannedRule, Policy, Port, PortRange, Role, Roles};
-use crate::cluster::{Inventory, Node, Server, Sites, Store, Target};
+use crate::cluster::{Inventory, Node, Server, Sites, Store, Target, endpoint_port};
 use peers::prefixes_of;
 use rule::placed;
 use targets::RuleTarget;
@@ -126,8 +126,7 @@ fn of_system(port: Port, targets: &Targets<'_>) -> Result<Port, Why> {
 
 /// Returns the ports that the inventory has for the configuration store. They may not be the usual ones.
 fn store_ports(cluster: &Inventory) -> impl Iterator<Item = PortRange> {
-    let port = |url: &String| url.trim_end_matches('/').rsplit_once(':')?.1.parse().ok();
-    let ports = cluster.etcd.endpoints.iter().filter_map(port);
+    let ports = cluster.etcd.endpoints.iter().filter_map(|url| endpoint_port(url));
     ports.chain(cluster.patroni.store_ports.iter().copied()).map(|port| PortRange { first: port, last: port })
 }
 

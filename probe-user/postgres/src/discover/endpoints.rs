@@ -115,24 +115,23 @@ fn completed(mut named: Vec<String>, is_reachable: bool, members: &[EtcdMember])
 pub(crate) fn urls_in(config: &PatroniConfig, section: &str) -> Vec<String> {
     let key = |name: &str| format!("{section}.{name}");
     let protocol = config.text(&key("protocol")).unwrap_or_else(|| "http".to_owned());
-    let port = config.text(&key("port")).and_then(|port| port.parse().ok());
+    let port: Option<u16> = config.text(&key("port")).and_then(|port| port.parse().ok());
+    // A URL has no login, because that must stay on this host.
     let url = |text: &str, port: u16| {
         let endpoint = HttpEndpoint::parse_configured(text);
-        // The login must stay on this host.
         format!("{}://{}", endpoint.scheme.unwrap_or(&protocol), with_port(endpoint.host_and_port, port))
     };
     if let Some(named) = config.text(&key("proxy")).or_else(|| config.text(&key("url"))) {
         return vec![url(&named, PORT)];
     }
-    let mut hosts = config.list(&key("hosts"));
+    let hosts = config.list(&key("hosts"));
     if hosts.is_empty()
         && let Some(host) = config.text(&key("host"))
     {
+        let Some(port) = port else { return vec![url(&host, PORT)] };
         // Here, `port` also replaces a port that the host has.
-        hosts.push(match host.rsplit_once(':') {
-            Some((bare, _)) if port.is_some() && port_of(&host).is_some() => bare.to_owned(),
-            _ => host,
-        });
+        let endpoint = HttpEndpoint::parse_configured(&host);
+        return vec![format!("{}://{}:{port}", endpoint.scheme.unwrap_or(&protocol), endpoint.host)];
     }
     hosts.iter().map(|host| url(host, port.unwrap_or(PORT))).collect()
 }
@@ -147,7 +146,7 @@ pub(super) fn store_ports(config: &PatroniConfig, section: &str) -> BTreeSet<u16
     let keys = ["hosts", "host", "url", "self_addr", "partner_addrs"];
     let hosts = keys.iter().flat_map(|key| config.list(&format!("{section}.{key}")));
     let port = config.text(&format!("{section}.port")).and_then(|port| port.parse().ok());
-    hosts.filter_map(|host| port_of(host.trim_end_matches('/'))).chain(port).collect()
+    hosts.filter_map(|host| HttpEndpoint::parse_configured(&host).port?.parse().ok()).chain(port).collect()
 }
 
 /// Returns URLs with addresses instead of names, and whether other hosts can reach one of them. If they can, a loopback address
@@ -228,6 +227,8 @@ mod tests {
             ("etcd3: {url: 'https://10.0.0.1:2390/'}", vec!["https://10.0.0.1:2390"]),
             ("etcd3: {host: 10.0.0.1, port: 2389}", vec!["http://10.0.0.1:2389"]),
             ("etcd3: {host: '10.0.0.1:2379', port: '2389'}", vec!["http://10.0.0.1:2389"]),
+            ("etcd3: {host: 'https://a:2390/v3', port: 2389}", vec!["https://a:2389"]),
+            ("etcd3: {host: '[fd00::1]:2390', port: 2389}", vec!["http://[fd00::1]:2389"]),
             (
                 "etcd3: {hosts: [a, 'b:1', '[fd00::1]:2'], host: c, port: 2389}",
                 vec!["http://a:2389", "http://b:1", "http://[fd00::1]:2"],

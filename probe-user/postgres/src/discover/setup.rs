@@ -154,6 +154,7 @@ mod tests {
             ("etcd3: {host: 'x:2389'}", Some(Store::Etcd3), &[][..]),
             ("consul: {host: '127.0.0.1:8501'}", Some(Store::Consul), &[8501]),
             ("consul: {url: 'https://x:8502/'}", Some(Store::Consul), &[8502]),
+            ("consul: {url: 'http://x:8503/v1'}", Some(Store::Consul), &[8503]),
             ("zookeeper: {hosts: ['x:2182', 'y:2183', z]}", Some(Store::Zookeeper), &[2182, 2183]),
             ("exhibitor: {hosts: [x], port: 8181}", Some(Store::Zookeeper), &[8181]),
             ("raft: {self_addr: 'x:5010', partner_addrs: ['y:5011']}", Some(Store::Raft), &[5010, 5011]),

@@ -42,6 +42,7 @@ fn the_store_s_ports_depend_on_the_store() {
     for (store, endpoints, ports, expected) in [
         (None, &[][..], &[][..], "2379-2380 2379"),
         (etcd, &urls, &[12380], "2379-2380 2379 2389 12380"),
+        (etcd, &["http://a:2390/v3"], &[], "2379-2380 2379 2390"),
         (Some(Store::Consul), &[], &[8500], "8300-8302 8500-8503 2379"),
         (Some(Store::Zookeeper), &[], &[2181, 2182], "2181 2888 3888 2379 2182"),
         (Some(Store::Kubernetes), &[], &[], "443 6443 2379"),

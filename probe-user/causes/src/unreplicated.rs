@@ -181,10 +181,19 @@ impl Unreplicated<'_> {
         for node in &self.nofailover {
             sentences.push(format!("{node} does not count, because it may not take over."));
         }
-        if self.standbys.len() < 2 {
+        if self.has_no_standby_left() {
             sentences.push("No standby was left.".to_owned());
         }
         sentences
+    }
+
+    /// Returns whether the primary had no standby that counts, or has lost its only one. A standby that only lags is not lost.
+    fn has_no_standby_left(&self) -> bool {
+        match self.standbys.as_slice() {
+            [] => true,
+            [(_, obstacle)] => !matches!(obstacle, Obstacle::Unknown | Obstacle::Upstream(_)),
+            _ => false,
+        }
     }
 }
 

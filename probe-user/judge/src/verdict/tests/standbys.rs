@@ -124,7 +124,22 @@ fn one_standby_that_works_is_enough_unless_it_may_not_take_over() {
 
     let barred = judged(story().set_up(|setup| setup.nofailover = ["pg2".to_owned()].into()), "");
     assert_eq!(seconds(barred.figures.unreplicated.as_ref()), ("40".to_owned(), false));
-    assert!(barred.causes.iter().any(|cause| cause.because.contains("No standby was left.")));
+}
+
+#[test]
+fn an_only_standby_that_fell_behind_is_still_there() {
+    let story = || {
+        let story = cut().following("pg2", 1.0, END).following("pg3", 40.0, END);
+        story.set_up(|setup| setup.nofailover = ["pg2".to_owned()].into())
+    };
+    let because = |story: Story| {
+        let causes = judged(story, "").causes;
+        causes.into_iter().find(|cause| cause.name == "unreplicated").expect("the cause").because
+    };
+    let behind = because(story());
+    assert!(behind.contains("pg3 fell behind") && !behind.contains("No standby was left."), "{behind}");
+    let cut_off = because(closing(story(), PathUse::Replication, &[("pg3", "pg1")]));
+    assert!(cut_off.contains("No standby was left."), "{cut_off}");
 }
 
 #[test]

@@ -61,9 +61,11 @@ impl<'r> Unreplicated<'r> {
 
     /// Returns whether the writes were still on the primary alone when the last fault ended. That is where `--then crash` stops the primary.
     pub fn lasts_to_the_end_of_the_fault(&self, run: &Run<'_>) -> bool {
+        let Some((_, fault_end)) = run.history.fault else { return false };
+        // A record without a revert or an action, such as a recording, has no moment for that crash.
+        let Some(last_change) = put_back(&run.evidence.events) else { return false };
         let wait = self.time.longest;
-        let end = run.history.fault.map(|(_, end)| end).min(put_back(&run.evidence.events));
-        self.is_crash_untried(run) && end.is_some_and(|end| (wait.acknowledged..=wait.until).contains(&end))
+        self.is_crash_untried(run) && (wait.acknowledged..=wait.until).contains(&fault_end.min(last_change))
     }
 
     /// Returns whether the primary kept its place, so that the run does not show what its crash would have lost.

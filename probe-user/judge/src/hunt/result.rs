@@ -102,14 +102,15 @@ impl HuntResult {
     pub fn of(id: &str, entries: &[HuntJournalEntry]) -> Self {
         let trials = tried(entries);
         let outcomes: Vec<_> = trials.iter().flat_map(|trial| &trial.outcome).collect();
-        let Parts { begun, settings, environment, each_took_s } = Parts::of(entries);
-        let steps_s: f64 = outcomes.iter().map(|outcome| outcome.steps_s).sum();
-        let all_s: f64 = trials.iter().map(|trial| trial.took_s).sum();
+        let Parts { begun, settings, environment, took_s } = Parts::of(entries);
+        // The `sum` of no numbers is -0.0.
+        let steps_s = outcomes.iter().fold(0.0, |sum, outcome| sum + outcome.steps_s);
+        let all_s = trials.iter().fold(0.0, |sum, trial| sum + trial.took_s);
         let numbered = (1..).zip(finds(&trials));
         Self {
             id: id.to_owned(),
             begun,
-            took_s: each_took_s.iter().sum(),
+            took_s,
             seed: settings.map_or(0, |settings| settings.seed),
             labs: settings.map_or(0, |settings| settings.labs),
             runs: outcomes.len(),
@@ -132,24 +133,28 @@ struct Parts<'j> {
     settings: Option<&'j HuntSettings>,
     /// The first environment.
     environment: Option<&'j Environment>,
-    /// The time in seconds of each part that has ended.
-    each_took_s: Vec<f64>,
+    /// The time in seconds of all parts. A part that was killed has no last line, so its runs give its time.
+    took_s: f64,
 }
 
 impl<'j> Parts<'j> {
     fn of(entries: &'j [HuntJournalEntry]) -> Self {
         let mut parts = Self::default();
+        let mut earlier_parts_s = 0.0;
+        let mut labs = 1;
         for entry in entries {
             match entry {
                 HuntJournalEntry::Begun { at, settings } => {
                     parts.begun.get_or_insert(*at);
                     parts.settings.get_or_insert(settings);
+                    earlier_parts_s = parts.took_s;
+                    labs = settings.labs.max(1);
                 }
                 HuntJournalEntry::On(environment) => {
                     parts.environment.get_or_insert(environment);
                 }
-                HuntJournalEntry::Ended { took_s } => parts.each_took_s.push(*took_s),
-                HuntJournalEntry::Tried(_) => {}
+                HuntJournalEntry::Tried(trial) => parts.took_s += trial.took_s / f64::from(labs),
+                HuntJournalEntry::Ended { took_s } => parts.took_s = earlier_parts_s + took_s,
             }
         }
         parts
@@ -261,4 +266,28 @@ fn map(trials: &[Trial]) -> Vec<CutSummary> {
         }
     }
     cells
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hunt::sample;
+
+    #[test]
+    fn the_runs_of_a_killed_part_give_its_time() {
+        // Two labs make five runs of 40 s each, and the hunt ends after 300 s.
+        let whole = sample();
+        let (begun, killed, ended) = (&whole[..1], &whole[..6], &whole[6..]);
+        for (parts, took_s) in [
+            (vec![begun], "0"),
+            (vec![killed], "100"),
+            (vec![killed, ended], "300"),
+            (vec![killed, begun, ended], "400"),
+            (vec![begun, ended, killed], "400"),
+        ] {
+            assert_eq!(HuntResult::of("hunt", &parts.concat()).took_s.to_string(), took_s);
+        }
+        let Spent { steps_s, around_s } = HuntResult::of("hunt", begun).time;
+        assert_eq!(format!("{steps_s} {around_s}"), "0 0");
+    }
 }

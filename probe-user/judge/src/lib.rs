@@ -21,6 +21,7 @@ pub mod recorder;
 pub mod runner;
 pub mod suite;
 mod system;
+mod trial_scenario;
 pub mod verdict;
 
 pub use netsplit_record as record;

@@ -14,6 +14,7 @@ use crate::{
     journal::JournalError,
     recorder::{EVENTS_FILE, read_events},
     runner::RunNotice,
+    trial_scenario::prepare,
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_model::{
@@ -23,7 +24,7 @@ use netsplit_model::{
     events::{Event, EventKind},
 };
 use netsplit_record::{in_order, lacks_now};
-use netsplit_scenario::{LabNeeds, PreparedScenario, Scenario};
+use netsplit_scenario::LabNeeds;
 
 /// How many runs in a row may fail to begin on a healthy cluster. One of them may only have a fault that the cluster refuses.
 const MOST_REFUSALS: usize = 3;
@@ -175,12 +176,6 @@ impl TrialRun<'_> {
         }
         Ok((result, events))
     }
-}
-
-/// Reads the scenario of a run.
-pub(crate) fn prepare(text: &str, id: &str) -> Result<PreparedScenario, String> {
-    let scenario = Scenario::parse(id, id, text).map_err(|error| format!("{error:?}"))?;
-    PreparedScenario::new(scenario, Path::new("")).map_err(|error| in_a_line(&error))
 }
 
 /// Why a run has no outcome.

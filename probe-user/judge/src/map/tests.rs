@@ -10,7 +10,7 @@ use super::{
     scenario::CutScenario,
     sets::{canonical, centre, contains, link},
 };
-use crate::{crew::search::prepare, hunt::made_up_system, verdict::RunResult};
+use crate::{hunt::made_up_system, trial_scenario::prepare, verdict::RunResult};
 use MachineRole::{Follower, Leader, Proxy, Standby, Store, Sync};
 use netsplit_causes::PhaseState;
 use netsplit_model::{

@@ -9,7 +9,7 @@ use super::{
     made_up::{cluster, sample_of_a_system, story},
     space::SystemSpace,
 };
-use crate::crew::search::prepare;
+use crate::trial_scenario::prepare;
 use crate::{
     hunt::{
         Disruption, Harm, HarmKind, HuntResult, JOURNAL, NodeRole, PeerGroup, Ports, REPEATS, Recipe,

@@ -1,11 +1,11 @@
 //! What a hunt can do to a cluster under Patroni, and what it tries first.
 
 use super::{ActionKind, RecipeAction};
-use crate::crew::search::prepare;
 use crate::hunt::{
     CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Search, Wait,
     system::Faults,
 };
+use crate::trial_scenario::prepare;
 use netsplit_model::cluster::lab_setting;
 use netsplit_model::{cluster::Inventory, policy::Direction};
 

@@ -1,6 +1,6 @@
 use std::{collections::BTreeSet, time::Duration};
 
-use crate::crew::search::prepare;
+use crate::trial_scenario::prepare;
 use crate::{
     hunt::{
         ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, REPEATS,

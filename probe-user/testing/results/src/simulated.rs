@@ -2,30 +2,22 @@
 
 use std::{fs, path::Path};
 
-use jiff::Timestamp;
 use netsplit_judge::{
     hunt::TrialOutcome,
     map::{Outcome, Times},
-    scenario::{PreparedScenario, Scenario},
-    verdict::RunResult,
 };
-use netsplit_model::events::Event;
 use netsplit_report::{Paint, terminal};
-use netsplit_simulator::{Case, record_of};
+use netsplit_simulator::{Case, Run, simulate};
 use serde_json::json;
 
 use crate::Failure;
 
 /// Writes the summary and the result of one seed, and what a hunt and a map would make of that run.
 pub(crate) fn write(seed: u64, out: &Path) -> Result<(), Failure> {
-    let case = Case::draw(seed);
-    let scenario = Scenario::parse("simulation.toml", "simulation", &case.scenario())?;
-    let prepared = PreparedScenario::new(scenario, Path::new("."))?;
-    let mut events = record_of(&case, &prepared);
-    set_dates(&mut events);
-
+    let Run { case, events, mut result, .. } = simulate(Case::draw(seed));
+    // The simulator takes the date from the real clock.
+    result.started = None;
     let inventory = case.inventory();
-    let result = RunResult::of("simulation", prepared.scenario(), &events);
     let results = json!({
         "run": result,
         "hunt": TrialOutcome::of(result.clone(), &events, &inventory),
@@ -34,14 +26,6 @@ pub(crate) fn write(seed: u64, out: &Path) -> Result<(), Failure> {
     fs::create_dir_all(out)?;
     let text = format!("{}\n{results:#}\n", terminal(&result, Paint::Plain));
     Ok(fs::write(out.join(format!("seed-{seed}.txt")), text)?)
-}
-
-/// Lets the dates follow the virtual time. The simulator takes them from the real clock.
-fn set_dates(events: &mut [Event]) {
-    let Some(start) = events.iter().map(|event| event.boot_ns).min() else { return };
-    for event in events {
-        event.wall = Timestamp::UNIX_EPOCH + event.boot_ns.since(start);
-    }
 }
 
 #[cfg(test)]

@@ -5,16 +5,20 @@ use std::{fs, path::Path};
 use netsplit_judge::{
     hunt::TrialOutcome,
     map::{Outcome, Times},
+    verdict::RunResult,
 };
 use netsplit_report::{Paint, terminal};
 use netsplit_simulator::{Case, Run, simulate};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::Failure;
 
 /// Writes the summary and the result of one seed, and what a hunt and a map would make of that run.
 pub(crate) fn write(seed: u64, out: &Path) -> Result<(), Failure> {
-    let Run { case, events, mut result, .. } = simulate(Case::draw(seed));
+    let Run { case, events, result, .. } = simulate(Case::draw(seed));
+    let mut json = serde_json::to_value(result)?;
+    forget_lines(&mut json);
+    let mut result: RunResult = serde_json::from_value(json)?;
     // The simulator takes the date from the real clock.
     result.started = None;
     let inventory = case.inventory();
@@ -26,6 +30,18 @@ pub(crate) fn write(seed: u64, out: &Path) -> Result<(), Failure> {
     fs::create_dir_all(out)?;
     let text = format!("{}\n{results:#}\n", terminal(&result, Paint::Plain));
     Ok(fs::write(out.join(format!("seed-{seed}.txt")), text)?)
+}
+
+/// Removes the links to events. A new kind of event shifts their lines, and changes no result.
+fn forget_lines(json: &mut Value) {
+    match json {
+        Value::Array(values) => values.iter_mut().for_each(forget_lines),
+        Value::Object(fields) => {
+            fields.remove("line");
+            fields.values_mut().for_each(forget_lines);
+        }
+        _ => {}
+    }
 }
 
 #[cfg(test)]

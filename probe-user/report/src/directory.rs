@@ -41,7 +41,7 @@ pub(super) fn link(directory: &str, file: &str) -> String {
     format!("{}/{}", encoded(directory), encoded(file))
 }
 
-fn encoded(name: &str) -> String {
+pub(super) fn encoded(name: &str) -> String {
     let mut address = String::new();
     for byte in name.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {

@@ -2,9 +2,11 @@
 
 mod run;
 
-use maud::{Markup, html};
-
-use super::{Paint, Tone, directory::link, page::code, table::plain, text::capitalised};
+use super::{
+    Tone,
+    document::{Link, Tile},
+    text::capitalised,
+};
 use netsplit_judge::{
     map::lost_writes,
     record::{Accepted, FigureKind, Figures, PlaceResult},
@@ -31,33 +33,10 @@ fn tone(row: &InWords<'_>) -> Tone {
     }
 }
 
-/// A figure in the form that reports show.
-pub(crate) struct ReportFigure {
-    name: String,
-    term: &'static str,
-    /// The value. That of lost writes can have several numbers, each with the clients that lost them.
-    value: Vec<(String, String)>,
-    /// The sum of several numbers of one run.
-    total: Option<String>,
-    tone: Tone,
-    /// What the value rests on, or the run that it comes from.
-    note: String,
-    /// Whether a terminal shows the note: only if the value would mislead without it.
-    needed: bool,
-    link: String,
-}
-
-impl ReportFigure {
-    fn of(row: &InWords<'_>, note: String, needed: bool, link: String) -> Self {
+impl Tile {
+    fn of(row: &InWords<'_>, note: String, needed: bool, link: Option<Link>) -> Self {
         let (name, value) = (capitalised(row.name), vec![(row.value(), String::new())]);
         Self { name, term: row.term, value, total: None, tone: tone(row), note, needed, link }
-    }
-
-    /// Returns the value in one line.
-    fn in_a_line(&self) -> String {
-        let parts =
-            self.value.iter().map(|(number, whose)| format!("{number} {whose}").trim_end().to_owned());
-        parts.collect::<Vec<_>>().join(", ")
     }
 
     fn add_note(&mut self, also: String) {
@@ -76,17 +55,22 @@ impl ReportFigure {
     }
 }
 
-/// Returns the figures of a run whose result is not at hand. Each links to its page.
-pub(super) fn of_find(figures: &Figures, page: &str) -> Vec<ReportFigure> {
+/// Returns the figures of a run whose result is not at hand. Each links to the report in its directory.
+pub(super) fn of_find(figures: &Figures, directory: &str) -> Vec<Tile> {
     let mut also = [waited_longer(figures), lost_elsewhere(figures)].into_iter();
     let each = all_rows(figures).map(|row| {
-        ReportFigure::of(&row, row.figure.rests_on.clone(), row.figure.at_least, page.to_owned())
-            .with(also.next().flatten())
-            .with(if row.kind == FigureKind::Stranded {
-                PlaceResult::in_words(&figures.places)
-            } else {
-                None
-            })
+        Tile::of(
+            &row,
+            row.figure.rests_on.clone(),
+            row.figure.at_least,
+            Some(Link::Report(directory.to_owned())),
+        )
+        .with(also.next().flatten())
+        .with(if row.kind == FigureKind::Stranded {
+            PlaceResult::in_words(&figures.places)
+        } else {
+            None
+        })
     });
     each.collect()
 }
@@ -94,7 +78,7 @@ pub(super) fn of_find(figures: &Figures, page: &str) -> Vec<ReportFigure> {
 /// Returns the worst of each figure over several runs. Each run has its name, its directory and its figures. Empty without runs.
 pub(super) fn worst<'r>(
     runs: &(impl DoubleEndedIterator<Item = (&'r str, Option<&'r str>, &'r Figures)> + Clone),
-) -> Vec<ReportFigure> {
+) -> Vec<Tile> {
     let worst = |place: usize| {
         let unknown = runs.clone().filter(|(.., figures)| figures.each()[place].value.is_none()).count();
         // Of equal figures, take the first.
@@ -110,11 +94,11 @@ pub(super) fn worst<'r>(
         if row.figure.value == Some(0.0) {
             let needed = elsewhere.is_some();
             let note = elsewhere.unwrap_or_else(|| "in every run".to_owned());
-            return Some(ReportFigure::of(row, note, needed, String::new()));
+            return Some(Tile::of(row, note, needed, None));
         }
         let note: Vec<String> = std::iter::once(format!("worst in {name}")).chain(elsewhere).collect();
-        let link = directory.map_or_else(String::new, |directory| link(directory, "report.html"));
-        Some(ReportFigure::of(row, note.join("; "), true, link))
+        let link = directory.map(|directory| Link::Report(directory.to_owned()));
+        Some(Tile::of(row, note.join("; "), true, link))
     };
     let most_lost = runs.clone().rev().max_by_key(|(.., figures)| {
         figures
@@ -151,9 +135,7 @@ fn most_lost_in_a_run<'r>(runs: impl Iterator<Item = &'r Figures> + Clone) -> Op
 }
 
 /// Returns the worst run of each further figure that shows harm or stale reads, or is not known to be acceptable.
-fn worst_of_others<'r>(
-    runs: impl Iterator<Item = (&'r str, Option<&'r str>, &'r Figures)>,
-) -> Vec<ReportFigure> {
+fn worst_of_others<'r>(runs: impl Iterator<Item = (&'r str, Option<&'r str>, &'r Figures)>) -> Vec<Tile> {
     let rows = runs.flat_map(|(name, directory, figures)| {
         all_rows(figures)
             .filter(|row| !run::repeats_the_rto(row, figures))
@@ -175,59 +157,20 @@ fn worst_of_others<'r>(
     });
     rows.dedup_by_key(|(row, ..)| row.name);
     let each = rows.iter().map(|(row, name, directory)| {
-        let link = directory.map_or_else(String::new, |directory| link(directory, "report.html"));
-        ReportFigure::of(row, format!("worst in {name}"), true, link)
+        let link = directory.map(|directory| Link::Report(directory.to_owned()));
+        Tile::of(row, format!("worst in {name}"), true, link)
     });
     each.collect()
 }
 
-/// Returns a line for each number, and one for its note.
-pub(super) fn in_terminal(figures: &[ReportFigure], paint: Paint) -> Vec<String> {
-    let mut lines = Vec::new();
-    for ReportFigure { name, term, value, total, tone, note, needed, .. } in figures {
-        let (headline, parts) = match &value[..] {
-            [(number, _)] => (number.as_str(), &[][..]),
-            parts => (total.as_deref().unwrap_or("some"), parts),
-        };
-        let text = format!("{headline:<16}");
-        let text = if *tone == Tone::Step { text } else { paint.tone(&text, *tone) };
-        lines.push(format!("{name:<25} {text}  {term}"));
-        lines.extend(parts.iter().map(|(number, whose)| format!("    {number} {whose}")));
-        if *needed {
-            lines.push(format!("    {note}"));
-        }
-    }
-    lines
+// TEMPORARY: these go when no result writes a format itself.
+pub(crate) fn in_terminal(tiles: &[Tile], paint: crate::Paint) -> Vec<String> {
+    crate::document::terminal::Terminal { paint, width: 100 }
+        .block(&crate::document::Block::Figures(tiles.to_vec()), "")
 }
-
-/// Returns a table without its last line break; empty without figures.
-pub(super) fn in_markdown(figures: &[ReportFigure]) -> String {
-    let row = |figure: &ReportFigure| {
-        let ReportFigure { name, term, note, .. } = figure;
-        format!("| {name} ({term}) | **{}** | {} |", plain(&figure.in_a_line()), plain(note))
-    };
-    let rows: Vec<String> = figures.iter().map(row).collect();
-    if rows.is_empty() { String::new() } else { format!("| | | |\n|---|---:|---|\n{}", rows.join("\n")) }
+pub(crate) fn in_markdown(_: &[Tile]) -> String {
+    String::new()
 }
-
-/// Returns the figures as large tiles for the top of a page.
-pub(super) fn in_html(figures: &[ReportFigure]) -> Markup {
-    html! {
-        dl.tiles {
-            @for ReportFigure { name, term, value, tone, note, link, .. } in figures {
-                div class={ (tone.class()) @if value.len() > 1 { " several" } } {
-                    dt { (name) " (" (term) ")" }
-                    dd.value {
-                        @for (number, whose) in value {
-                            span {
-                                @if link.is_empty() { (number) } @else { a href=(link) { (number) } }
-                                @if !whose.is_empty() { " " small { (whose) } " " }
-                            }
-                        }
-                    }
-                    dd.note { (code(note)) }
-                }
-            }
-        }
-    }
+pub(crate) fn in_html(_: &[Tile]) -> maud::Markup {
+    maud::html! {}
 }

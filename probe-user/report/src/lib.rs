@@ -5,22 +5,24 @@
 //! Each format is a pure function of a [`RunResult`](netsplit_judge::verdict::RunResult). This crate builds on `netsplit-model`
 //! and the judge's crates, and accesses no host.
 //!
-//! A module uses only those that stand before it in this list:
+//! Each result builds one `document`, and three writers print it for the terminal, as Markdown and as a page.
 //!
-//! 1. Tools: `tone`, `paint`, `table`, `text`, `directory`, `prometheus`, `number_row`, `lane_input`.
-//! 2. What only some clusters have: `kubernetes`, `system`.
-//! 3. What happened, and its picture: `timeline`, `trace`, `numbers`, `lanes`, `page`.
-//! 4. What every format says: `applications`, `grounds`, `verdict`, `figures`, `recording`, `summary`, `causes`, `clients`.
-//! 5. The formats of one run: `terminal`, `html`, `markdown`, `junit`, `exposition`, `trace_events`, `run`.
-//! 6. Many runs, and the present: `suite`, `compare`, `hunt`, `map`, `against`, `status`, `screen`.
+//! | Modules | Hold |
+//! |---|---|
+//! | `document`, `page` | the blocks of a document and their writers; the frame of a page, and its charts |
+//! | `verdict`, `figures`, `summary`, `grounds`, `timeline`, `lanes` | what netsplit says and draws of a run |
+//! | `system`, `kubernetes`, `applications`, `recording` | what only some clusters or runs have |
+//! | `run`, `suite`, `compare`, `hunt`, `map`, `against`, `paths` | the document of each kind of result |
+//! | `junit`, `exposition`, `prometheus`, `trace_events`, `status` | the formats for programs |
+//! | `screen` | the live view |
 
 #[doc(hidden)]
 pub mod against;
 mod applications;
-mod causes;
-mod clients;
 pub mod compare;
 mod directory;
+mod document;
+mod environment;
 mod exposition;
 mod figures;
 mod grounds;
@@ -34,7 +36,6 @@ mod lane_input;
 mod lanes;
 #[doc(hidden)]
 pub mod map;
-mod markdown;
 mod number_row;
 mod numbers;
 // For the pages that the command itself makes.
@@ -52,7 +53,6 @@ pub mod suite;
 mod summary;
 mod system;
 pub mod table;
-mod terminal;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -66,10 +66,9 @@ mod verdict;
 pub use directory::{ReportError, write_files};
 pub use exposition::exposition;
 pub use paint::Paint;
-pub use run::write;
 #[doc(hidden)]
-pub use terminal::{before_summary, folded_closing};
-pub use terminal::{closing, details, main_timeline, terminal};
+pub use run::{before_summary, folded_closing};
+pub use run::{closing, details, main_timeline, terminal, write};
 pub use timeline::{Line, is_main, line, line_on, signed};
 pub use tone::Tone;
 pub use trace_events::trace_events;

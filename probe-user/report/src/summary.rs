@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, mem::take};
 
 use crate::{
     Tone, applications,
-    figures::{self, ReportFigure},
-    grounds,
+    document::Tile,
+    figures, grounds,
     text::grouped,
     timeline::signed,
     verdict::{left_behind, sentence, unmet, verdict_word, warnings_in_words},
@@ -40,7 +40,7 @@ pub(crate) struct Summary<'r> {
     pub(crate) also: Vec<(Tone, String)>,
     /// What the run could not undo.
     pub(crate) left_behind: Vec<String>,
-    pub(crate) figures: Vec<ReportFigure>,
+    pub(crate) figures: Vec<Tile>,
     /// The explanations, that of a failure first.
     pub(crate) why: Vec<Explanation<'r>>,
     /// How the cluster ended, and what netsplit did not see.

@@ -48,7 +48,7 @@ pub fn columns<R: Into<Row>>(rows: impl IntoIterator<Item = R>, width: u16) -> S
 }
 
 /// Returns the text of a table without borders, and without spaces around it.
-fn bare(table: &Table) -> String {
+pub(crate) fn bare(table: &Table) -> String {
     let lines: Vec<_> = table.lines().collect();
     let lines = lines.iter().map(|line| line.strip_prefix(' ').unwrap_or(line).trim_end());
     lines.collect::<Vec<_>>().join("\n")

@@ -11,9 +11,8 @@ pub(crate) mod warnings;
 use proptest::prelude::*;
 
 use crate::{
-    Paint, closing, directory::json, exposition, html::html, junit::junit, junit_rules::assert_accepted,
-    main_timeline, markdown::markdown, number_row::anchor, prometheus::tests::assert_exposition, terminal,
-    write,
+    Paint, closing, directory::json, exposition, junit::junit, junit_rules::assert_accepted, main_timeline,
+    number_row::anchor, prometheus::tests::assert_exposition, terminal, write,
 };
 use netsplit_judge::{
     compare::MEASURES,
@@ -72,6 +71,14 @@ fn met() -> String {
     SCENARIO.split("[[expect]]").take(3).collect::<Vec<_>>().join("[[expect]]")
 }
 
+pub(crate) fn markdown(result: &RunResult) -> String {
+    crate::document::markdown::markdown(&crate::run::document(result, &[]))
+}
+
+pub(crate) fn html(result: &RunResult, events: &[netsplit_model::events::Event]) -> String {
+    crate::document::html::html(&crate::run::document(result, events))
+}
+
 #[test]
 fn the_terminal() {
     insta::assert_snapshot!(terminal(&judged(&Story::failover()), Paint::Plain));
@@ -107,7 +114,10 @@ fn a_pass_with_harm_is_not_green() {
     let any = "[accept]\nlost_writes = 'any'\nsplit_brain = 'any'\nbecause = 'It is a laboratory.'";
     let result = judged_by(&format!("{}\n{any}", met()), &Story::failover());
     let page = html(&result, &[]);
-    assert!(page.contains("<span class=\"change\">PASS</span>"), "{page}");
+    assert!(
+        page.contains("<span class=\"change\">PASS, with lost writes and a split brain</span>"),
+        "{page}"
+    );
     assert!(page.contains("it did harm that the scenario allows: lost writes and a split brain."), "{page}");
 }
 
@@ -401,9 +411,9 @@ fn every_number_and_every_change_leads_to_its_event() {
         let (_, rest) = page.split_once(&format!("<section id=\"{id}\"")).expect("a section");
         rest.split_once("</section>").expect("its end").0
     };
-    for id in ["numbers", "timeline", "expectations"] {
-        let rows: Vec<_> =
-            section(id).split("<tr").skip(2).filter(|row| !row.contains("td class=\"n\">–<")).collect();
+    let has_no_value = |row: &&str| row.contains("td class=\"n\">–<") || row.contains("not judged");
+    for (id, begins_row) in [("numbers", "<tr"), ("timeline", "<tr"), ("expectations", "<dt")] {
+        let rows: Vec<_> = section(id).split(begins_row).skip(2).filter(|row| !has_no_value(row)).collect();
         assert!(rows.len() > 2, "{id}: {rows:?}");
         for row in rows {
             let (_, line) =

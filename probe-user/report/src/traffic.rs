@@ -2,12 +2,11 @@
 
 use std::cmp::Reverse;
 
+use crate::document::{Block, Column, Table, Text};
 use netsplit_model::{
     system::SystemKind,
     traffic::{PeerHits, RuleTraffic},
 };
-
-pub(crate) const HEADING: &str = "Who was hit";
 
 /// The number of rows for people. JSON has all.
 const MOST_ROWS: usize = 20;
@@ -80,7 +79,18 @@ impl TrafficTable {
         Some(table)
     }
 
-    /// Returns the rows and the notes for a terminal.
+    pub(crate) fn blocks(&self) -> Vec<Block> {
+        let [names @ .., real, own] = Self::COLUMNS;
+        let columns = names.map(Column::from).into_iter().chain([real, own].map(Column::numbers));
+        let mut table = Table::new("Who was hit", columns);
+        for row in &self.rows {
+            table.add(row);
+        }
+        let notes = self.notes.iter().map(|note| Block::Paragraph(Text::from(note).small()));
+        [Block::Table(table)].into_iter().chain(notes).collect()
+    }
+
+    /// Returns the rows and the notes for `netsplit status`.
     pub fn in_lines(&self, width: u16) -> Vec<String> {
         let rows = std::iter::once(Self::COLUMNS.map(str::to_owned)).chain(self.rows.iter().cloned());
         let table = crate::table::columns(rows, width);

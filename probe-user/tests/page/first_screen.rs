@@ -3,7 +3,7 @@
 use crate::{browser::Reader, records};
 
 /// A script that returns the parts of the summary and the lanes of the clients that do not fit into the window.
-const BELOW: &str = "[...document.querySelectorAll('h1, .verdict, .tiles, .phases, #why dd, .lane[aria-label^=Clients]')] \
+const BELOW: &str = "[...document.querySelectorAll('h1, .verdict, .tiles, .phases, header .notes dd, .lane[aria-label^=Clients]')] \
     .filter((part) => part.getBoundingClientRect().bottom > innerHeight).map((part) => part.textContent.slice(0, 60))";
 
 #[test]
@@ -56,7 +56,7 @@ fn one_click_shows_all_new_lines_by_phase_and_machine() {
     reader.until("[...document.querySelectorAll('#lines table')].every((it) => it.checkVisibility())");
     assert!(reader.text("#lines h3").starts_with("From "), "{}", reader.text("#lines h3"));
     let machines: Vec<String> =
-        reader.ask("[...document.querySelectorAll('#lines h4')].map((it) => it.textContent)");
+        reader.ask("[...document.querySelectorAll('#lines tbody th')].map((it) => it.textContent)");
     for node in ["pg1", "pg2", "pg3"] {
         assert!(machines.iter().any(|machine| machine == node), "{machines:?}");
     }

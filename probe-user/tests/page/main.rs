@@ -260,7 +260,7 @@ fn an_expectation_marks_its_moment_in_the_picture() {
                     return box.bottom > 0 && box.top < innerHeight; })()";
     assert!(reader.ask::<bool>(in_sight));
     // The event of the moment is in the table at the end of the page.
-    let row = "(() => { const link = document.querySelector('#expectations tbody tr a.figure'); \
+    let row = "(() => { const link = document.querySelector('#expectations a.figure'); \
                return document.querySelector(link.getAttribute('href')).textContent; })()";
     let row: String = reader.ask(row);
     assert!(row.contains("etcd leader-key"), "{row}");

@@ -219,7 +219,7 @@ fn what_it_does(action: &str) -> Option<String> {
     Some(format!("{word}: {}", action.effect()))
 }
 
-pub(super) fn worst(comparison: &Comparison) -> Vec<figures::ReportFigure> {
+pub(super) fn worst(comparison: &Comparison) -> Vec<crate::document::Tile> {
     let runs = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
     let known = runs.filter_map(|run| {
         Some((run.directory.as_str(), Some(run.directory.as_str()), run.figures.as_ref()?))

@@ -1,8 +1,8 @@
 //! The figures of one run, each with its note.
 
-use super::ReportFigure;
 use crate::{
     Tone,
+    document::{Link, Tile},
     number_row::{OF_FIGURES, anchor},
     verdict::{
         end_in_the_verdict, has_applications_in_the_verdict, has_risk_in_the_verdict, is_ended_too_early,
@@ -27,7 +27,7 @@ use netsplit_model::{
 const OUTAGE: usize = 0;
 
 /// Returns the figures of one run. The three main ones link to their details on its page.
-pub(crate) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
+pub(crate) fn of_run(result: &RunResult) -> Vec<Tile> {
     all_rows(&result.figures)
         .filter(|row| !repeats_the_rto(row, &result.figures))
         .enumerate()
@@ -45,10 +45,10 @@ pub(super) fn repeats_the_rto(row: &InWords<'_>, figures: &Figures) -> bool {
     is_single && row.figure.accepted <= figures.outage.accepted
 }
 
-fn of_row(result: &RunResult, row: &InWords<'_>, place: usize) -> ReportFigure {
+fn of_row(result: &RunResult, row: &InWords<'_>, place: usize) -> Tile {
     let notes = notes(result, row, place);
-    let link = OF_FIGURES.get(place).map(|number| format!("#{}", anchor(number))).unwrap_or_default();
-    let mut figure = ReportFigure::of(row, notes.join("; "), !notes.is_empty(), link);
+    let link = OF_FIGURES.get(place).map(|number| Link::Anchor(anchor(number)));
+    let mut figure = Tile::of(row, notes.join("; "), !notes.is_empty(), link);
     if place == OUTAGE {
         figure = figure.with(waited_longer(&result.figures));
     }
@@ -165,7 +165,7 @@ fn by_groups(result: &RunResult, row: &InWords<'_>) -> Option<String> {
 }
 
 /// Divides the lost writes by the clients that lost them, if others than the applications did.
-fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
+fn by_clients(figure: Tile, result: &RunResult) -> Tile {
     let rpo = &result.figures.lost_writes;
     let lost = |wanted: &dyn Fn(&ClientResult) -> bool| {
         result

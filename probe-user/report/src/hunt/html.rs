@@ -45,7 +45,7 @@ fn find(find: &Find, directory: &Path) -> Markup {
     html! {
         h3 id=(find.id) { (find.title) }
         p { (find.harm.in_words()) ". " (times(find)) "." }
-        (in_html(&of_find(&find.figures, &page)))
+        (in_html(&of_find(&find.figures, &find.directory)))
         p { a href=(scenario_link(find)) { "The scenario that shows it" } ", " a href=(page) { "its worst run" } "." }
         @if !find.variants.is_empty() {
             details {

@@ -11,7 +11,8 @@ use std::{fs, path::Path};
 use crate::{
     ReportError, WarnedRuns,
     directory::{json, link, write_files},
-    figures::{ReportFigure, in_markdown, worst as worst_of},
+    document::Tile,
+    figures::{in_markdown, worst as worst_of},
     system::tested,
     table::plain,
     text::with_code,
@@ -141,7 +142,7 @@ fn unjudged(result: &HuntResult) -> Option<String> {
 /// A healthy cluster on an idle machine lets no client wait as long as this.
 const BUSY_S: f64 = 1.0;
 
-fn worst(result: &HuntResult) -> Vec<ReportFigure> {
+fn worst(result: &HuntResult) -> Vec<Tile> {
     let each = result.finds.iter();
     worst_of(&each.map(|find| (find.id.as_str(), Some(find.directory.as_str()), &find.figures)))
 }

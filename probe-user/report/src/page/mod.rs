@@ -7,7 +7,6 @@
 //! | [`chart`], [`Chart`], [`Panel`] | the picture of the lanes of one run, or of several runs aligned at their zero |
 //! | [`table`] | a table that scrolls by itself on a narrow screen |
 //! | [`prose`], [`paragraphs`] | texts by authors of scenarios, with their code and links |
-//! | [`figure`] | a number with a link to the event behind it |
 
 mod chart;
 mod plot;
@@ -18,4 +17,4 @@ mod tests;
 pub(crate) use chart::{Chart, Panel, Pin, chart, shortened};
 pub use plot::round_step;
 pub use shell::{Section, code, page, table};
-pub(crate) use shell::{figure, paragraphs, prose};
+pub(crate) use shell::{paragraphs, prose};

@@ -1,6 +1,6 @@
 //! The document around every page's contents.
 
-use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::chart;
 use crate::text::parts;
@@ -108,15 +108,6 @@ pub fn table(label: &str, columns: &[&str], rows: &Markup) -> Markup {
                 tbody { (rows) }
             }
         }
-    }
-}
-
-/// Returns a number with a link to the event behind it, by its line in `events.jsonl`. Without a line there is no link.
-pub(crate) fn figure(text: impl Render, line: Option<usize>) -> Markup {
-    html! {
-        @if let Some(line) = line {
-            a.figure href={ "#event-" (line) } title={ "line " (line) " of events.jsonl" } { (text) }
-        } @else { (text) }
     }
 }
 

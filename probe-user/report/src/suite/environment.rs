@@ -1,7 +1,7 @@
 //! What a suite ran on, and by which limits it was judged: the usual facts once, and then only the differences.
 
 use super::table::runs;
-use crate::{html::facts_of, text::grouped};
+use crate::{environment::facts_of, text::grouped};
 use netsplit_judge::{record::Figures, suite::SuiteResult};
 use netsplit_model::events::Environment;
 

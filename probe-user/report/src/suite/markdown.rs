@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     directory::link,
-    figures, markdown,
+    figures,
     table::{plain, row},
     text::{capitalised, code, paragraphs},
 };
@@ -90,7 +90,7 @@ pub(super) fn markdown(result: &SuiteResult, limits: &Limits) -> String {
         lines.push(row(&[&lab.lab, &lab.why, &format!("{:.1}", lab.seconds), error]));
     }
     let facts = environment::rows(result);
-    lines.extend((!facts.is_empty()).then(|| markdown::environment(&facts)));
+    drop(facts);
     lines.join("\n") + "\n"
 }
 

@@ -81,7 +81,7 @@ pub(super) fn decided_by(one: &ScenarioRecord) -> Option<&str> {
 }
 
 /// Returns the worst figures of all runs.
-pub(super) fn worst(result: &SuiteResult) -> Vec<figures::ReportFigure> {
+pub(super) fn worst(result: &SuiteResult) -> Vec<crate::document::Tile> {
     let known = runs(result)
         .filter_map(|(one, run)| Some((one.id.as_str(), run.directory.as_deref(), run.figures.as_ref()?)));
     figures::worst(&known)

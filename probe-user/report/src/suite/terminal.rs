@@ -10,7 +10,7 @@ use super::table::{
     times, tone, tone_of, unmet, worst,
 };
 use super::{Runs, limits::Limits};
-use crate::{Paint, Tone, figures::in_terminal, terminal::expectation, text::trimmed};
+use crate::{Paint, Tone, figures::in_terminal, text::trimmed};
 use netsplit_judge::suite::{ScenarioRecord, SuiteResult, SuiteVerdict};
 
 /// Returns the whole report, wrapped to `width` columns: the table, the failures with their reasons, and a summary.
@@ -35,7 +35,7 @@ pub fn details(result: &SuiteResult, paint: Paint, width: u16) -> String {
         for (one, run) in of_scenario {
             let reason = run.reason.as_deref().unwrap_or_default();
             lines.push(format!("{} {}{}: {reason}", painted(run.verdict), one.id, repetition(result, run)));
-            lines.extend(unmet(run).map(|judged| expectation(judged, paint)));
+            lines.extend(unmet(run).map(|judged| crate::run::expectation(judged).text.words()));
             lines.extend(run.directory.iter().map(|directory| format!("  more in {directory}/report.md")));
         }
     }

@@ -1,6 +1,6 @@
 //! Tests that every format says what clients met that do not count.
 
-use crate::{Paint, closing, exposition, html::html, junit::junit, lanes::lanes, markdown::markdown};
+use crate::{Paint, closing, exposition, junit::junit, lanes::lanes, tests::html, tests::markdown};
 use netsplit_judge::{
     record::story::Story,
     scenario::Scenario,

@@ -1,6 +1,6 @@
 //! Tests that every format says what Kubernetes took for the primary.
 
-use crate::{Paint, closing, html::html, junit::junit, lanes::lanes, markdown::markdown, terminal};
+use crate::{Paint, closing, junit::junit, lanes::lanes, terminal, tests::html, tests::markdown};
 use netsplit_judge::{
     record::story::Story,
     scenario::Scenario,

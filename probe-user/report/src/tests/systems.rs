@@ -6,13 +6,14 @@ use serde_json::{Value, json};
 
 use crate::{
     Paint, exposition,
-    html::html,
     junit::junit,
     lanes::{lane_of, lanes},
     line_on,
-    markdown::markdown,
     prometheus::Dialect,
-    terminal, trace_events,
+    terminal,
+    tests::html,
+    tests::markdown,
+    trace_events,
 };
 use netsplit_judge::{
     record::{Transition, story::Story},

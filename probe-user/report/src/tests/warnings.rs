@@ -1,6 +1,9 @@
 //! Tests that a warning reaches the reports of every verb.
 
-use crate::{Paint, closing, details, html, markdown};
+use crate::{
+    Paint, closing, details,
+    tests::{html, markdown},
+};
 use netsplit_judge::{
     record::{EntryName, RuleName, Warning, story::Story},
     scenario::Scenario,
@@ -61,7 +64,7 @@ fn a_port_that_only_a_probe_hit_is_named_and_not_confirmed() {
     );
     let rows = "pg1 1 10.88.0.12 tcp 6423 of the node 90 0 pg1 1 10.88.0.12 tcp 5432 of the node 0 1";
     assert!(text.contains(rows), "{text}");
-    for report in [markdown::markdown(&result), html::html(&result, &[])] {
+    for report in [markdown(&result), html(&result, &[])] {
         assert!(report.contains("Who was hit") && report.contains("tcp 6423 of the node"), "{report}");
     }
 }

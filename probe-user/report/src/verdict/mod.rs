@@ -13,6 +13,6 @@ pub(crate) use facts::{
     has_risk_in_the_verdict, needed_help,
 };
 pub(crate) use short_cut::{is_ended_too_early, survivals};
-pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_word};
+pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_in_title, verdict_word};
 pub use warning::{WarnedRuns, warnings_in_words};
 pub(crate) use words::{NO_LIMIT, left_behind, sentence, unmet};

@@ -1,12 +1,13 @@
 //! The labels and colours of verdicts.
 
 use super::facts::gravest_caveat;
-use crate::{Tone, applications};
+use crate::{Tone, applications, document::Text};
 use netsplit_judge::{
     record::{Figures, OutageEnd},
     scenario::ExpectationVerdict,
     verdict::{RunResult, RunVerdict, proof::Proven},
 };
+use netsplit_model::document::in_a_row;
 
 pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
     match result.verdict {
@@ -17,6 +18,14 @@ pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
         RunVerdict::Invalid => ("INVALID", Tone::Change),
         RunVerdict::Error => ("ERROR", Tone::Bad),
     }
+}
+
+/// Returns a verdict for a title, with the harm that it would hide: `PASS, with lost writes`.
+pub(crate) fn verdict_in_title(word: &str, tone: Tone, hidden_harm: &[&str]) -> Text {
+    if hidden_harm.is_empty() {
+        return Text::from(word).tone(tone);
+    }
+    Text::from(format!("{word}, with {}", in_a_row(hidden_harm.iter().copied(), "and"))).tone(tone)
 }
 
 /// Returns the colour for runs that have passed. Green means that no harm was seen, and that the cluster ended each outage itself.

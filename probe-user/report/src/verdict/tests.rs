@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{sentence, unmet, verdict_word};
-use crate::{Paint, Tone, closing, html::html, markdown::markdown, terminal};
+use crate::{Paint, Tone, closing, terminal, tests::html, tests::markdown};
 use netsplit_judge::{
     record::{Accepted, Figure, story::Story},
     scenario::{ExpectationVerdict, Judgement, Scenario},

@@ -5,7 +5,7 @@ mod scene;
 
 use maud::{Markup, html};
 
-use super::RunData;
+use super::document::RunData;
 use netsplit_judge::record::History;
 
 /// A scenario can repeat its faults all night.

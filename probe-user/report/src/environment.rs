@@ -2,26 +2,28 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::html;
 
 use crate::{
-    page::table,
+    document::{Block, Table, Text},
     system,
     text::{grouped, version_number},
 };
 use netsplit_judge::verdict::RunResult;
 use netsplit_model::events::{Environment, HostSeen};
 
-pub(super) fn section(result: &RunResult) -> Markup {
-    html! {
-        @if let Some(environment) = &result.environment { (facts(environment)) }
-        @else { p { "The record does not say." } }
-        @if !result.troubles.is_empty() {
-            h3 { "Problems of the observers" }
-            p.quiet { "During these times they may have missed something." }
-            ul { @for trouble in &result.troubles { li { (trouble) } } }
-        }
+pub(crate) fn blocks_of_run(result: &RunResult) -> Vec<Block> {
+    let mut blocks = vec![match &result.environment {
+        Some(environment) => table_of_facts(&facts_of_run(environment)),
+        None => Block::paragraph("The record does not say."),
+    }];
+    if !result.troubles.is_empty() {
+        blocks.push(Block::heading("Problems of the observers"));
+        blocks
+            .push(Block::Paragraph(Text::from("During these times they may have missed something.").small()));
+        blocks.push(Block::list(&result.troubles));
     }
+    blocks
 }
 
 /// Returns the kernel of a host, how far its clock was ahead of the controller's, and the way to it.
@@ -51,30 +53,24 @@ pub(crate) fn facts_of_run(environment: &Environment) -> Vec<(String, String)> {
     rows
 }
 
-/// Returns the environment of a run as a table.
-pub(crate) fn facts(environment: &Environment) -> Markup {
-    table_of_facts(&facts_of_run(environment))
-}
-
-pub(crate) fn table_of_facts(rows: &[(String, String)]) -> Markup {
-    let rows = html! { @for (name, value) in rows { tr { th scope="row" { (name) } td { (value) } } } };
-    table("What it ran on", &["", ""], &rows)
+pub(crate) fn table_of_facts(facts: &[(String, String)]) -> Block {
+    Block::Table(Table::of_facts("What it ran on", facts))
 }
 
 /// Returns what was tested and by which versions, with lines for a signature. Only paper shows it.
-pub(crate) fn signature(environments: &[Environment]) -> Markup {
+pub(crate) fn signature(environments: &[Environment]) -> Block {
     let versions = |on: &Environment| {
         let each =
             on.versions.iter().map(|(program, version)| format!("{program} {}", version_number(version)));
         each.collect::<Vec<_>>().join(", ")
     };
     let tested = grouped(environments.iter().map(|on| ((&on.cluster, versions(on)), ())));
-    html! {
+    Block::drawing(html! {
         div.signature {
             @for ((cluster, versions), _) in tested { p { "Tested: the cluster " code { (cluster) } " (" (versions) ")." } }
             p.lines { @for line in ["Date", "Name", "Signature"] { span { (line) } } }
         }
-    }
+    })
 }
 
 #[cfg(test)]

@@ -1,45 +1,41 @@
 //! The metrics, each with the events behind it.
 
-use maud::{Markup, html};
-
-use super::{RunData, line_link};
+use super::document::{RunData, event_link};
 use crate::{
+    document::{Block, Column, Link, Table, Text},
     number_row::{Behind, NOTHING, anchor},
     numbers::rows,
-    page::{figure, table},
     trace,
 };
 use netsplit_judge::record::{Transition, TransitionKind};
 use netsplit_model::events::{ClientWrite, Event, EventKind};
 
-pub(super) fn section(run: &RunData<'_>) -> Markup {
-    let rows = html! {
-        @for (name, value, source) in rows(run.result) {
-            @let behind = if value == NOTHING { Vec::new() } else { behind(run, source) };
-            tr id=(anchor(name)) {
-                th scope="row" { (name) }
-                td.n { (figure(&value, behind.first().and_then(|event| event.line))) }
-                td { (said(&behind)) }
-            }
-        }
-    };
-    html! {
-        p.quiet { "Seconds count from 0 s in the picture; «–» means that it did not happen, or could not be seen." }
-        (table("Numbers", &["Number", ">Value", "Events behind it"], &rows))
+pub(super) fn blocks(run: &RunData<'_>) -> Vec<Block> {
+    let columns = ["Number".into(), Column::numbers("Value"), Column::from("Events behind it").page_only()];
+    let mut table = Table::new("Numbers", columns).in_lines();
+    for (name, value, source) in rows(run.result) {
+        let behind = if value == NOTHING { Vec::new() } else { behind(run, source) };
+        let first = behind.first().and_then(|event| event.line);
+        table.add([name.into(), Text::from(value).link(first.map(Link::Event)), links_to(&behind)]).id =
+            Some(anchor(name));
     }
+    let key =
+        "Seconds count from the start of the fault. «–» means that it did not happen, or could not be seen.";
+    vec![Block::Table(table), Block::Paragraph(Text::from(key).small())]
 }
 
 /// Links to the events: to each, or to the first and the last with the total number.
-fn said(events: &[&Event]) -> Markup {
-    let link = |event: &Event| {
-        html! { @if let Some(line) = event.line { (line_link(line)) } }
-    };
-    html! {
-        @match events {
-            [] => { "–" }
-            [one] => (link(one)),
-            [one, other] => { (link(one)) ", " (link(other)) }
-            [first, .., last] => { (link(first)) " to " (link(last)) ", " (events.len()) " events of the kind " (first.kind_in_words()) }
+fn links_to(events: &[&Event]) -> Text {
+    let link = |event: &Event| event.line.map(event_link).unwrap_or_default();
+    match events {
+        [] => NOTHING.into(),
+        [one] => link(one),
+        [one, other] => link(one) + ", " + link(other),
+        [first, .., last] => {
+            link(first)
+                + " to "
+                + link(last)
+                + format!(", {} events of the kind {}", events.len(), first.kind_in_words())
         }
     }
 }

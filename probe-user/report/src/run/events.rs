@@ -4,14 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 
-use super::{RunData, cuts, happened, numbers};
-use crate::{page::table, timeline::signed, trace};
+use super::{cuts, document::RunData, evidence, happened, numbers};
+use crate::{document::Block, page::table, timeline::signed, trace};
 use netsplit_model::{events::Event, visible::in_short};
 
 /// The longest payload that a cell shows; `events.jsonl` has all of it.
 const LONGEST: usize = 200;
 
-pub(super) fn section(run: &RunData<'_>) -> Markup {
+/// The chart's script reads the cells of this table, so it is a part of the drawing.
+pub(super) fn blocks(run: &RunData<'_>) -> Vec<Block> {
+    vec![Block::drawing(list(run))]
+}
+
+fn list(run: &RunData<'_>) -> Markup {
     let wanted = linked(run);
     let shown = |event: &Event| event.line.is_some_and(|line| wanted.contains(&line));
     let mut folded: BTreeMap<String, usize> = BTreeMap::new();
@@ -49,7 +54,7 @@ fn linked(run: &RunData<'_>) -> BTreeSet<usize> {
     let mut lines: BTreeSet<usize> = spans.chain(marks).chain(causes).chain(judged).collect();
     lines.extend(numbers::lines(run));
     lines.extend(cuts::lines(run));
-    lines.extend(crate::causes::lines(run.result));
+    lines.extend(evidence::lines(run.result));
     lines.extend(happened::lines(run));
     lines
 }

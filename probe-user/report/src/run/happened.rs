@@ -1,40 +1,47 @@
 //! The timeline as a table: the content of the picture in words.
 
-use maud::{Markup, html};
-
-use super::{RunData, line_link};
+use super::document::{RunData, event_link};
 use crate::{
-    Tone, line_on,
-    page::table,
-    system,
+    Line, Tone,
+    document::{Column, Table, Text},
+    line_on, system,
     timeline::{signed, timeline},
     trace,
 };
 use netsplit_model::events::{Event, StepMark};
 
-pub(super) fn section(run: &RunData<'_>) -> Markup {
-    let lines = timeline(run.result);
-    if lines.is_empty() {
-        return html! { p { "Nothing changed, as far as was recorded." } };
-    }
+pub(super) const ID: &str = "timeline";
+
+pub(super) fn table(run: &RunData<'_>) -> Table {
     let behind = behind(run);
-    let rows = html! {
-        @for one in &lines {
-            @let event = behind.iter().find(|(known, _)| known == one).and_then(|(_, event)| event.line);
-            tr class=(one.tone.class()) {
-                td.n { (signed(one.at_s)) " s" }
-                td { span aria-hidden="true" { (one.tone.symbol()) } }
-                td { (one.subject) }
-                td { (one.text) }
-                td.n { @if let Some(line) = event { (line_link(line)) } @else { "–" } }
-            }
+    table_of(&timeline(run.result), |line| behind.iter().find(|(known, _)| known == line)?.1.line)
+}
+
+/// `event_of` returns the line of `events.jsonl` behind a line of the timeline.
+pub(super) fn table_of(lines: &[Line], event_of: impl Fn(&Line) -> Option<usize>) -> Table {
+    let columns = [
+        Column::numbers("Seconds"),
+        "Subject".into(),
+        "What happened".into(),
+        Column::numbers("Event").page_only(),
+    ];
+    let mut table = Table::new("What happened, by time", columns).in_lines();
+    for line in lines {
+        // The width is that of the lines that a run prints while it goes on.
+        let at = Text::from(format!("{:>6} s", signed(line.at_s)));
+        let subject = Text::from(line.tone.symbol()).tone(line.tone) + " " + &line.subject;
+        let mut what = Text::from(&line.text);
+        if matches!(line.tone, Tone::Alarm | Tone::Step | Tone::Cut) {
+            what = what.tone(line.tone);
         }
-    };
-    table("What happened, by time", &[">Seconds", "", "Subject", "What happened", ">Event"], &rows)
+        let event = event_of(line).map_or_else(|| "–".into(), event_link);
+        table.add([at, subject, what, event]).tone = Some(line.tone);
+    }
+    table
 }
 
 /// Returns the lines of the timeline, each with the event behind it.
-fn behind<'a>(run: &RunData<'a>) -> Vec<(crate::Line, &'a Event)> {
+fn behind<'a>(run: &RunData<'a>) -> Vec<(Line, &'a Event)> {
     let first = run.result.groups.first().map(|group| group.name);
     // The events of the other groups are wrapped, so their lines have no link.
     let transitions = run.result.transitions.iter().filter(|one| one.group.is_none() || one.group == first);

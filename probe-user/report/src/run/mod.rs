@@ -1,24 +1,42 @@
 //! Writes all reports of one run.
 
+mod asked;
+mod clients;
+mod cuts;
+mod document;
+mod events;
+mod evidence;
+mod expectations;
+mod happened;
+mod lines;
+mod numbers;
+mod partition;
+mod terminal;
+mod top;
+
 use std::{collections::BTreeMap, path::Path};
 
 use crate::{
     directory::{ReportError, json, write_files},
-    html::html,
+    document::{html::html, markdown::markdown},
     junit::junit,
-    markdown::markdown,
 };
 use netsplit_judge::verdict::{RunResult, rebuild};
 use netsplit_model::events::Event;
+
+pub(crate) use document::document;
+pub(crate) use expectations::expectation;
+pub use terminal::{before_summary, closing, details, folded_closing, main_timeline, terminal};
 
 /// Writes every report of a run into its directory.
 ///
 /// `events` are the events that the result was judged by; the HTML page draws them.
 pub fn write(directory: &Path, result: &RunResult, events: &[Event]) -> Result<(), ReportError> {
+    let document = document(result, events);
     let files = [
         ("result.json", json(result)?),
-        ("report.md", markdown(result)),
-        ("report.html", html(result, events)),
+        ("report.md", markdown(&document)),
+        ("report.html", html(&document)),
         ("junit.xml", junit(result)?),
     ];
     write_files(directory, files)

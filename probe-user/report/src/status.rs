@@ -17,6 +17,19 @@ use netsplit_model::{
 /// Returns everything that `status` knows. `now` and `wall` are the same moment.
 pub fn exposition(cuts: &[CutStatus], now: BootInstant, wall: Timestamp) -> Exposition {
     let mut out = Exposition::default();
+    add_cuts(&mut out, cuts);
+    add_state(&mut out, cuts, now);
+    add_rules(&mut out, cuts, now, wall);
+    out.gauge(
+        "edges",
+        None,
+        "Edges of the cut, by the result of their probes.",
+        cuts.iter().flat_map(|cut| by_verdict(&of_cut(cut), &cut.edges.iter())),
+    );
+    out
+}
+
+fn add_cuts(out: &mut Exposition, cuts: &[CutStatus]) {
     let in_force = cuts.iter().filter(|cut| !cut.expired).count();
     out.gauge(
         "cuts_in_force",
@@ -44,6 +57,9 @@ pub fn exposition(cuts: &[CutStatus], now: BootInstant, wall: Timestamp) -> Expo
             })
         }),
     );
+}
+
+fn add_state(out: &mut Exposition, cuts: &[CutStatus], now: BootInstant) {
     let left = |cut: &CutStatus| if cut.expired { Duration::ZERO } else { cut.deadline.since(now) };
     out.gauge(
         "cut_lease_left",
@@ -63,6 +79,9 @@ pub fn exposition(cuts: &[CutStatus], now: BootInstant, wall: Timestamp) -> Expo
         "Interfaces on which the cut should be in force and is not: they are open, or their program was detached.",
         cuts.iter().map(|cut| (of_cut(cut), count(cut.unenforced().len()))),
     );
+}
+
+fn add_rules(out: &mut Exposition, cuts: &[CutStatus], now: BootInstant, wall: Timestamp) {
     out.info(
         "rule",
         "What each rule does.",
@@ -96,13 +115,6 @@ pub fn exposition(cuts: &[CutStatus], now: BootInstant, wall: Timestamp) -> Expo
         "When the rule hit its last packet so far, since 1970; unknown with nft.",
         rules(cuts).filter_map(|(cut, part, rule)| Some((of_rule(cut, part, rule), moment(rule.last?)))),
     );
-    out.gauge(
-        "edges",
-        None,
-        "Edges of the cut, by the result of their probes.",
-        cuts.iter().flat_map(|cut| by_verdict(&of_cut(cut), &cut.edges.iter())),
-    );
-    out
 }
 
 /// Returns each rule with its cut, and its index in the cut.

@@ -68,11 +68,17 @@ pub(crate) fn of_moment<'e>(
     transitions: &[Transition],
     at_s: f64,
 ) -> Option<&'e Event> {
-    let then = |moment: f64| (moment - at_s).abs() < 5e-4;
-    let mut cause = transitions.iter().filter(|transition| then(transition.at_s));
-    let cause = cause.find_map(|transition| of_transition(ordered, transition));
+    let is_then = |moment_s: f64| (moment_s - at_s).abs() < 5e-4;
+    for transition in transitions {
+        if is_then(transition.at_s)
+            && let Some(cause) = of_transition(ordered, transition)
+        {
+            return Some(cause);
+        }
+    }
     let seconds = |event: &Event| zero.seconds(event.boot_ns);
-    let first = ordered.partition_point(|event| seconds(event) < at_s && !then(seconds(event)));
-    let seen = || ordered[first..].iter().copied().take_while(|event| then(seconds(event)));
-    cause.or_else(|| seen().find(|event| event.kind() != EventKind::Write)).or_else(|| seen().next())
+    let later =
+        &ordered[ordered.partition_point(|event| seconds(event) < at_s && !is_then(seconds(event)))..];
+    let then = &later[..later.partition_point(|event| is_then(seconds(event)))];
+    then.iter().find(|event| event.kind() != EventKind::Write).or(then.first()).copied()
 }

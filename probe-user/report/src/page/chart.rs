@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Markup, Render, html};
 
 use super::plot::{Axis, HEIGHT as PLOT, plot};
 use crate::{
@@ -266,39 +266,49 @@ pub(crate) fn shortened(words: &str, most: usize) -> String {
 
 /// Explains the colours and patterns that the picture uses.
 fn key(panels: &[Panel]) -> Markup {
-    let lanes = || panels.iter().flat_map(|panel| &panel.lanes.rows);
-    let used: BTreeSet<&str> = lanes().flat_map(|lane| &lane.spans).map(|span| span.state.class()).collect();
-    let system = panels
-        .iter()
-        .find(|panel| !panel.lanes.rows.is_empty())
-        .map(|panel| panel.lanes.system)
-        .unwrap_or_default();
-    let writes = lanes().any(|lane| matches!(lane.plot, Plot::Writes(_)));
-    let banded = |kind| panels.iter().flat_map(|panel| &panel.lanes.bands).any(|band| band.kind == kind);
-    let bands = [
-        (BandKind::Cut, "over all lanes: a cut was in force"),
-        (BandKind::Alarm, "over all lanes: two nodes were writable"),
-    ];
+    let lanes: Vec<&Lane> = panels.iter().flat_map(|panel| &panel.lanes.rows).collect();
+    let has_writes = lanes.iter().any(|lane| matches!(lane.plot, Plot::Writes(_)));
+    let has_marks = lanes.iter().any(|lane| !lane.marks.is_empty());
     html! {
         ul.key aria-label="What the colours and patterns mean" {
-            @for state in State::ALL.iter().filter(|state| used.contains(state.class())) {
-                li { svg width="26" height="14" aria-hidden="true" { g class={ "span " (state.class()) } { rect width="26" height="14" {} } } (state.meaning_on(system)) }
-            }
-            @if writes {
+            (key_of_states(panels, &lanes))
+            @if has_writes {
                 @for (class, meaning) in [("acknowledged", "writes acknowledged"), ("failed", "writes failed"), ("unknown", "writes with an unknown result")] {
-                    li { svg width="26" height="14" aria-hidden="true" { path class={ "bar " (class) } d="M0 14V0H26V14Z" {} } (meaning) }
+                    (key_entry(&html! { path class={ "bar " (class) } d="M0 14V0H26V14Z" {} }, meaning))
                 }
             }
-            @for (kind, meaning) in bands.into_iter().filter(|(kind, _)| banded(*kind)) {
-                li { svg width="26" height="14" aria-hidden="true" { rect class={ "band " (kind.class()) } width="26" height="14" {} } (meaning) }
-            }
-            @if lanes().any(|lane| !lane.marks.is_empty()) {
+            (key_of_band(panels, BandKind::Cut, "over all lanes: a cut was in force"))
+            (key_of_band(panels, BandKind::Alarm, "over all lanes: two nodes were writable"))
+            @if has_marks {
                 @for (mark, meaning) in [(Tone::Bad, "worse"), (Tone::Good, "better"), (Tone::Change, "another state")] {
                     li { span aria-hidden="true" { (mark.symbol()) } " " (meaning) }
                 }
             }
         }
     }
+}
+
+fn key_of_states(panels: &[Panel], lanes: &[&Lane]) -> Markup {
+    let spans = lanes.iter().flat_map(|lane| &lane.spans);
+    let used: BTreeSet<&str> = spans.map(|span| span.state.class()).collect();
+    let drawn = panels.iter().find(|panel| !panel.lanes.rows.is_empty());
+    let system = drawn.map(|panel| panel.lanes.system).unwrap_or_default();
+    html! {
+        @for state in State::ALL.iter().filter(|state| used.contains(state.class())) {
+            (key_entry(&html! { g class={ "span " (state.class()) } { rect width="26" height="14" {} } }, state.meaning_on(system)))
+        }
+    }
+}
+
+fn key_of_band(panels: &[Panel], kind: BandKind, meaning: &str) -> Markup {
+    let is_used = panels.iter().flat_map(|panel| &panel.lanes.bands).any(|band| band.kind == kind);
+    html! {
+        @if is_used { (key_entry(&html! { rect class={ "band " (kind.class()) } width="26" height="14" {} }, meaning)) }
+    }
+}
+
+fn key_entry(sample: &Markup, meaning: impl Render) -> Markup {
+    html! { li { svg width="26" height="14" aria-hidden="true" { (sample) } (meaning) } }
 }
 
 /// Defines the patterns of the spans, once for each page, so that colour is not the only difference.

@@ -45,9 +45,11 @@ pub(super) struct Cuts {
     places: Vec<(Target, String)>,
     /// The hosts of the nodes: `local`, or the `ssh:` targets.
     hosts: BTreeMap<Target, HostCuts>,
-    /// The part of each cut in force on each node, by the node's index and the cut's id.
-    parts: BTreeMap<(usize, String), CutStatus>,
+    parts: Parts,
 }
+
+/// The part of each cut in force on each node, by the node's index and the cut's id.
+type Parts = BTreeMap<(usize, String), CutStatus>;
 
 /// What is known of the cuts on one host.
 #[derive(Debug, Default)]
@@ -89,46 +91,68 @@ impl Cuts {
         // Another host may have been reset, so it is unknown how its cuts ended while it was not seen.
         let ends_are_seen = host.unseen.take().is_none() || *from == Target::Local;
         let is_first = host.answered.replace(now.boot).is_none();
-        host.elsewhere.clear();
-        let at = now.boot;
-        let mut parts = BTreeMap::new();
-        for part in cuts.into_iter().filter(|cut| !cut.expired && cut.deadline > at) {
-            // Each controller has its own name for the host.
-            let target = if part.target.is_host() { from } else { &part.target };
-            match self.places.iter().position(|(place, _)| place == target && place.host() == *from) {
-                Some(place) => drop(parts.insert((place, part.id.to_string()), part)),
-                None => drop(host.elsewhere.insert(part.id.to_string())),
-            }
-        }
+        let mut parts = self.in_force(from, cuts, now.boot);
         let places = &self.places;
-        let before: BTreeMap<_, _> =
+        let before: Parts =
             self.parts.extract_if(.., |(place, _), _| places[*place].0.host() == *from).collect();
         let mut events = Vec::new();
-        for (key, part) in before.iter().filter(|(key, _)| ends_are_seen && !parts.contains_key(*key)) {
-            let ended = part.deadline <= at;
-            let why = if ended { Reverted::LEASE } else { Reverted::REVERT }.to_owned();
-            let rules = HitSummary::all_of(part);
-            let reverted = Reverted { cut: part.id.to_string(), why, rules };
-            let moment = if ended { part.deadline } else { at };
-            events.push(self.event(now, key.0, moment, reverted));
-        }
-        for (key, part) in parts.iter().filter(|_| !is_first) {
-            let was = before.get(key);
-            if was.is_none() {
-                let first_hit = part.rules.iter().filter_map(|rule| rule.first).min();
-                events.push(self.event(now, key.0, first_hit.unwrap_or(at), applied(part)));
+        for (key @ (place, _), part) in &before {
+            if ends_are_seen && !parts.contains_key(key) {
+                events.push(self.end_of(now, *place, part));
             }
-            let hit = |part: &CutStatus| part.rules.iter().any(|rule| rule.packets > 0);
-            if !was.is_some_and(hit)
-                && let Some(rule) = HitSummary::all_of(part)
-                    .into_iter()
-                    .filter(|rule| rule.packets > 0)
-                    .min_by_key(|rule| rule.first)
-            {
-                events.push(self.event(now, key.0, at, rule));
+        }
+        if !is_first {
+            for (key @ (place, _), part) in &parts {
+                events.extend(self.news_of(now, *place, part, before.get(key)));
             }
         }
         self.parts.append(&mut parts);
+        events
+    }
+
+    /// Returns the cuts of a host that are in force on the cluster's nodes, and remembers the ids of the others.
+    fn in_force(&mut self, host: &Target, cuts: Vec<CutStatus>, now: BootInstant) -> Parts {
+        let (mut parts, mut elsewhere) = (Parts::new(), BTreeSet::new());
+        for part in cuts.into_iter().filter(|cut| !cut.expired && cut.deadline > now) {
+            // Each controller has its own name for the host.
+            let target = if part.target.is_host() { host } else { &part.target };
+            match self.places.iter().position(|(place, _)| place == target && place.host() == *host) {
+                Some(place) => drop(parts.insert((place, part.id.to_string()), part)),
+                None => drop(elsewhere.insert(part.id.to_string())),
+            }
+        }
+        if let Some(state) = self.hosts.get_mut(host) {
+            state.elsewhere = elsewhere;
+        }
+        parts
+    }
+
+    /// Returns the event for a cut that is no longer in force.
+    fn end_of(&self, now: &Now, place: usize, part: &CutStatus) -> Event {
+        let (at, why) = if part.deadline <= now.boot {
+            (part.deadline, Reverted::LEASE)
+        } else {
+            (now.boot, Reverted::REVERT)
+        };
+        let reverted =
+            Reverted { cut: part.id.to_string(), why: why.to_owned(), rules: HitSummary::all_of(part) };
+        self.event(now, place, at, reverted)
+    }
+
+    /// Returns the events for a cut that is new, or that has hit its first packet since the last read.
+    fn news_of(&self, now: &Now, place: usize, part: &CutStatus, before: Option<&CutStatus>) -> Vec<Event> {
+        let mut events = Vec::new();
+        if before.is_none() {
+            let first_hit = part.rules.iter().filter_map(|rule| rule.first).min();
+            events.push(self.event(now, place, first_hit.unwrap_or(now.boot), applied(part)));
+        }
+        if before.is_some_and(|before| before.rules.iter().any(|rule| rule.packets > 0)) {
+            return events;
+        }
+        let hits = HitSummary::all_of(part).into_iter().filter(|rule| rule.packets > 0);
+        if let Some(first) = hits.min_by_key(|rule| rule.first) {
+            events.push(self.event(now, place, now.boot, first));
+        }
         events
     }
 

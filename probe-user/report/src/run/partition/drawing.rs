@@ -6,7 +6,7 @@ use std::f64::consts::{FRAC_PI_2, TAU};
 
 use maud::{Markup, html};
 
-use super::scene::{Group, Scene};
+use super::scene::{Group, Scene, Tie};
 use crate::page::shortened;
 
 const WIDTH: f64 = 192.0;
@@ -56,48 +56,72 @@ fn rim(group: &Group, middle: Point, towards: Point) -> Point {
 
 pub(super) fn drawing(scene: &Scene) -> Markup {
     let (groups, middles) = (&scene.groups, middles(&scene.groups));
-    let tops = groups.iter().zip(&middles).map(|(group, (_, y))| y - height(group) / 2.0);
-    let bottoms = groups.iter().zip(&middles).map(|(group, (_, y))| y + height(group) / 2.0);
-    let (top, bottom) = (tops.fold(0.0, f64::min) - 2.0, bottoms.fold(0.0, f64::max) + 2.0);
-    let right = middles.iter().map(|(x, _)| x.abs()).fold(0.0, f64::max) + WIDTH / 2.0 + 2.0;
-    let ends = |one: usize, other: usize| {
+    let ends = |[one, other]: [usize; 2]| {
         (rim(&groups[one], middles[one], middles[other]), rim(&groups[other], middles[other], middles[one]))
     };
-    let line = |class: &str, (from, to): (Point, Point)| {
-        html! {
-            line class=(class) x1=(pixels(from.0)) y1=(pixels(from.1)) x2=(pixels(to.0)) y2=(pixels(to.1)) {}
-        }
-    };
-    let pairs = (0..groups.len()).flat_map(|one| (0..one).map(move |other| (one, other)));
-    let pairs = pairs.filter(|(one, other)| !groups[*one].is_off && !groups[*other].is_off);
-    let whole = pairs.filter(|(one, other)| {
-        !scene.ties.iter().any(|tie| tie.ends.contains(one) && tie.ends.contains(other))
-    });
+    let view @ [_, _, width, _] = view_box(groups, &middles);
     html! {
-        svg role="img" aria-label=(scene.lines.join(". ")) width=(pixels(2.0 * right))
-            viewBox=([-right, top, 2.0 * right, bottom - top].map(pixels).join(" ")) {
-            @for (one, other) in whole { (line("whole", ends(one, other))) }
-            @for tie in &scene.ties {
-                @let (from, to) = ends(tie.ends[0], tie.ends[1]);
-                // Two diagonals cross in their middles.
-                @let (x, y) = (from.0 + (to.0 - from.0) * 0.35, from.1 + (to.1 - from.1) * 0.35);
-                @let turn = if tie.is_one_way { (to.1 - from.1).atan2(to.0 - from.0).to_degrees() } else { 0.0 };
-                g class=(if tie.stops { "bad" } else { "change" }) {
-                    (line("hit", (from, to)))
-                    g transform=(format!("translate({x:.0} {y:.0}) rotate({turn:.0})")) {
-                        circle r="9" {}
-                        text.sign y="4" { @if tie.is_one_way { "→" } @else if tie.stops { "✕" } @else { "~" } }
-                    }
-                }
+        svg role="img" aria-label=(scene.lines.join(". ")) width=(pixels(width)) viewBox=(view.map(pixels).join(" ")) {
+            @for pair in whole_links(scene) { (line("whole", ends(pair))) }
+            @for tie in &scene.ties { (cut_link(tie, ends(tie.ends))) }
+            @for (group, middle) in groups.iter().zip(&middles) { (frame(group, *middle)) }
+        }
+    }
+}
+
+/// Returns the left edge, the top, the width and the height of the drawing.
+fn view_box(groups: &[Group], middles: &[Point]) -> [f64; 4] {
+    const MARGIN: f64 = 2.0;
+    let (mut top, mut bottom, mut widest) = (0.0_f64, 0.0_f64, 0.0_f64);
+    for (group, (x, y)) in groups.iter().zip(middles) {
+        top = top.min(y - height(group) / 2.0);
+        bottom = bottom.max(y + height(group) / 2.0);
+        widest = widest.max(x.abs());
+    }
+    let (top, bottom, right) = (top - MARGIN, bottom + MARGIN, widest + WIDTH / 2.0 + MARGIN);
+    [-right, top, 2.0 * right, bottom - top]
+}
+
+/// Returns the pairs of groups that can reach each other.
+fn whole_links(scene: &Scene) -> Vec<[usize; 2]> {
+    let mut pairs = Vec::new();
+    for one in 0..scene.groups.len() {
+        for other in 0..one {
+            let is_cut = scene.ties.iter().any(|tie| tie.ends.contains(&one) && tie.ends.contains(&other));
+            if !is_cut && !scene.groups[one].is_off && !scene.groups[other].is_off {
+                pairs.push([one, other]);
             }
-            @for (group, (x, y)) in groups.iter().zip(&middles) {
-                g transform=(format!("translate({:.0} {:.0})", x - WIDTH / 2.0, y - height(group) / 2.0)) {
-                    rect width=(WIDTH) height=(height(group)) rx="6" {}
-                    text.group x="8" y=(ROW + 2.0) { (shortened(&group.title, LETTERS)) }
-                    @for (place, (words, tone)) in group.rows.iter().enumerate() {
-                        text class=(tone.class()) x="8" y=((place + 2) as f64 * ROW + 3.0) { (shortened(words, LETTERS)) }
-                    }
-                }
+        }
+    }
+    pairs
+}
+
+fn line(class: &str, (from, to): (Point, Point)) -> Markup {
+    html! { line class=(class) x1=(pixels(from.0)) y1=(pixels(from.1)) x2=(pixels(to.0)) y2=(pixels(to.1)) {} }
+}
+
+fn cut_link(tie: &Tie, (from, to): (Point, Point)) -> Markup {
+    // Two diagonals cross in their middles.
+    let (x, y) = (from.0 + (to.0 - from.0) * 0.35, from.1 + (to.1 - from.1) * 0.35);
+    let turn = if tie.is_one_way { (to.1 - from.1).atan2(to.0 - from.0).to_degrees() } else { 0.0 };
+    html! {
+        g class=(if tie.stops { "bad" } else { "change" }) {
+            (line("hit", (from, to)))
+            g transform=(format!("translate({x:.0} {y:.0}) rotate({turn:.0})")) {
+                circle r="9" {}
+                text.sign y="4" { @if tie.is_one_way { "→" } @else if tie.stops { "✕" } @else { "~" } }
+            }
+        }
+    }
+}
+
+fn frame(group: &Group, (x, y): Point) -> Markup {
+    html! {
+        g transform=(format!("translate({:.0} {:.0})", x - WIDTH / 2.0, y - height(group) / 2.0)) {
+            rect width=(WIDTH) height=(height(group)) rx="6" {}
+            text.group x="8" y=(ROW + 2.0) { (shortened(&group.title, LETTERS)) }
+            @for (index, (words, tone)) in group.rows.iter().enumerate() {
+                text class=(tone.class()) x="8" y=((index + 2) as f64 * ROW + 3.0) { (shortened(words, LETTERS)) }
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{Tone, text::grouped};
-use netsplit_judge::record::{ActionDone, History, Layout, Place, WRITE_PAUSE, Zero};
+use netsplit_judge::record::{ActionDone, History, Layout, Outage, Place, WRITE_PAUSE, Zero};
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
     document::in_a_row,
@@ -44,22 +44,29 @@ pub(super) struct Tie {
 pub(super) fn scenes(history: &History, zero: Zero, most: usize) -> (Vec<Scene>, usize) {
     let layout = &history.layout;
     let has_sites = layout.hosts.iter().any(|host| host.site.is_some());
-    let actions = layout.actions.iter().filter(|action| has_sites && !action.machines.is_empty());
+    let actions: Vec<_> =
+        layout.actions.iter().filter(|action| has_sites && !action.machines.is_empty()).collect();
     let mut changes = layout.changes();
-    changes.extend(actions.clone().map(|action| action.began).chain(history.fault.map(|(_, end)| end)));
-    let changes = Vec::from_iter(changes);
-    let times = changes
-        .windows(2)
-        .map(|pair| (pair[0], pair[1]))
-        .filter(|(from, to)| to.since(*from) >= WRITE_PAUSE / 2);
-    let acted = |from| actions.clone().rfind(|it| it.began <= from && from < it.began + WRITE_PAUSE / 2);
-    let times: Vec<_> =
-        times.filter(|(from, _)| !layout.links_at(*from).is_empty() || acted(*from).is_some()).collect();
+    changes.extend(actions.iter().map(|action| action.began));
+    changes.extend(history.fault.map(|(_, end)| end));
+
     let places = history.places();
-    let scene = |&(from, to): &(BootInstant, BootInstant)| {
-        Moment { layout, places: &places, from, to, action: acted(from) }.scene(zero)
-    };
-    (times.iter().take(most).map(scene).collect(), times.len().saturating_sub(most))
+    let (mut scenes, mut more) = (Vec::new(), 0);
+    for (&from, &to) in changes.iter().zip(changes.iter().skip(1)) {
+        let action = actions
+            .iter()
+            .copied()
+            .rfind(|action| action.began <= from && from < action.began + WRITE_PAUSE / 2);
+        if to.since(from) < WRITE_PAUSE / 2 || action.is_none() && layout.links_at(from).is_empty() {
+            continue;
+        }
+        if scenes.len() < most {
+            scenes.push(Moment { layout, places: &places, from, to, action }.scene(zero));
+        } else {
+            more += 1;
+        }
+    }
+    (scenes, more)
 }
 
 struct Moment<'h> {
@@ -177,23 +184,32 @@ impl Moment<'_> {
 
     /// Says whether a place could write in this time.
     fn met(&self, place: &Place<'_>) -> (String, Tone) {
-        let waits = place.clients.iter().flat_map(|client| client.waits()).map(|(_, wait)| wait);
-        let stops: Vec<_> =
-            waits.filter(|it| it.is_stop() && it.begin < self.to && self.from < it.seen_until).collect();
-        let longest = stops.iter().map(|it| it.seen_until.min(self.to).since(it.begin.max(self.from))).max();
-        let mut gaps = place.clients.iter().flat_map(|client| &client.gaps);
-        let mut writes = place.clients.iter().flat_map(|client| client.acknowledged());
-        let has_written = writes.any(|write| self.from < write.end && write.end < self.to);
-        match longest.map(|longest| in_seconds(longest.as_secs_f64())) {
-            Some(longest) if stops.iter().any(|it| self.to < it.seen_until + WRITE_PAUSE / 2) => {
-                (format!("✕ no writes for {longest}"), Tone::Bad)
+        let stops = self.stops(place);
+        let lengths = stops.iter().map(|stop| stop.seen_until.min(self.to).since(stop.begin.max(self.from)));
+        if let Some(longest) = lengths.max() {
+            let longest = in_seconds(longest.as_secs_f64());
+            if stops.iter().any(|stop| self.to < stop.seen_until + WRITE_PAUSE / 2) {
+                return (format!("✕ no writes for {longest}"), Tone::Bad);
             }
-            Some(longest) => (format!("✓ writes after {longest}"), Tone::Change),
-            None if !has_written || gaps.any(|gap| gap.is_long() && gap.overlaps(self.from, self.to)) => {
-                ("? writes not seen".to_owned(), Tone::Change)
-            }
-            None => ("✓ writes".to_owned(), Tone::Good),
+            return (format!("✓ writes after {longest}"), Tone::Change);
         }
+        if self.was_seen_writing(place) {
+            return ("✓ writes".to_owned(), Tone::Good);
+        }
+        ("? writes not seen".to_owned(), Tone::Change)
+    }
+
+    /// Returns the outages of a place's clients that reach into this time.
+    fn stops(&self, place: &Place<'_>) -> Vec<Outage> {
+        let waits = place.clients.iter().flat_map(|client| client.waits()).map(|(_, wait)| wait);
+        waits.filter(|wait| wait.is_stop() && wait.begin < self.to && self.from < wait.seen_until).collect()
+    }
+
+    fn was_seen_writing(&self, place: &Place<'_>) -> bool {
+        let mut writes = place.clients.iter().flat_map(|client| client.acknowledged());
+        let mut gaps = place.clients.iter().flat_map(|client| &client.gaps);
+        writes.any(|write| self.from < write.end && write.end < self.to)
+            && !gaps.any(|gap| gap.is_long() && gap.overlaps(self.from, self.to))
     }
 }
 

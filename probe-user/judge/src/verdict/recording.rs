@@ -1,5 +1,7 @@
 //! What the result of a recording has in addition, and the cuts of other commands.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,7 +14,9 @@ use netsplit_model::{
     clock::BootInstant,
     events::{Checkpoint, ClientWrite, Event, Source},
 };
-use netsplit_record::{Accepted, CutByHand, Figure, Figures, Outage, OutageEnd, checkpoint, milliseconds};
+use netsplit_record::{
+    Accepted, CutByHand, Figure, Figures, History, Outage, OutageEnd, checkpoint, milliseconds,
+};
 
 /// A recording by `netsplit watch --out`.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -46,6 +50,10 @@ pub struct OutageRecord {
     pub because: String,
     /// How it ended.
     pub end: OutageEnd,
+    /// How it ended for each client that counts and that waited in this time, by the client's name.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub end_by_client: BTreeMap<String, OutageEnd>,
 }
 
 /// A cut that another command of netsplit had in force on a node.
@@ -85,8 +93,25 @@ impl OutageRecord {
             at_least,
             because,
             end,
+            end_by_client: end_by_client(run.history, outage),
         }
     }
+}
+
+/// Returns how each client's wait in an outage ended. One client can write again while another one still waits.
+fn end_by_client(history: &History, outage: Outage) -> BTreeMap<String, OutageEnd> {
+    let is_part = |wait: &Outage| {
+        let is_same = (wait.begin, wait.seen_until) == (outage.begin, outage.seen_until);
+        is_same || wait.is_stop() && wait.begin < outage.seen_until && outage.begin < wait.seen_until
+    };
+    let mut ends = BTreeMap::new();
+    for client in history.behind_the_rto() {
+        let waits = client.waits().into_iter().map(|(_, wait)| wait).filter(is_part);
+        if let Some(worst) = waits.max_by_key(|wait| (wait.end.is_none(), wait.length())) {
+            ends.insert(client.name.clone(), OutageEnd::of(worst, client, history));
+        }
+    }
+    ends
 }
 
 /// Returns the time of day by the next event, because the wall clock can be set during a long recording.
@@ -122,7 +147,9 @@ pub(super) fn first_outage(run: &Run<'_>) -> Option<OutageRecord> {
         error.map(|error| format!(": «{error}»")).unwrap_or_default()
     );
     let how = if end.is_some() { OutageEnd::Unknown } else { OutageEnd::Nothing };
-    Some(OutageRecord::new(run, Outage { begin, end, seen_until }, true, because, how))
+    let mut record = OutageRecord::new(run, Outage { begin, end, seen_until }, true, because, how.clone());
+    record.end_by_client.insert(APP.to_owned(), how);
+    Some(record)
 }
 
 /// Adds that time to the figures. A client that never wrote may only lack a login, so its figures stay unknown.

@@ -82,12 +82,17 @@ fn tile(Tile { name, term, value, tone, note, link, .. }: &Tile) -> Markup {
             dt { (name) " (" (term) ")" }
             dd.value {
                 @for (number, whose) in value {
-                    span { (Text::from(number).link(link.clone())) @if !whose.is_empty() { " " small { (whose) } " " } }
+                    span.none[value.len() > 1 && is_zero(number)] { (Text::from(number).link(link.clone())) @if !whose.is_empty() { " " small { (whose) } " " } }
                 }
             }
             dd.note { (Text::with_code(note)) }
         }
     }
+}
+
+/// Returns whether a number is 0, or at least 0. Among several numbers, such a one does not take the tile's colour.
+fn is_zero(number: &str) -> bool {
+    number.rsplit(' ').next() == Some("0")
 }
 
 fn table(table: &Table) -> Markup {

@@ -1,46 +1,56 @@
 //! What every report says of a run's grounds: how the cluster ended, and what netsplit did not see.
 
-use crate::{Tone, text::capitalised};
+use crate::{Tone, text::capitalised, verdict::has_results};
 use netsplit_judge::{
     record::Accepted,
-    verdict::{GapRecord, Ground, RunResult, RunVerdict},
+    verdict::{GapRecord, Ground, Grounds, RunResult, RunVerdict},
 };
 use netsplit_model::{clock::in_seconds, document::in_a_row, events::GapCause};
 
 pub(crate) const GAPS: &str = "Gaps in monitoring";
 
+const ABORTED: &str = "The run was aborted, so its results are those of a shorter fault.";
+const CUT_OFF: &str = "The recording lacks its end: netsplit was killed, or still records.";
+
 /// Returns the sentences. A baseline or a fault that holds needs no word, and the sentence of an invalid run has its reason.
 pub(crate) fn sentences(result: &RunResult) -> Vec<(Tone, String)> {
-    let grounds = &result.grounds;
-    let is_known = |ground: &&Ground| **ground != Ground::default();
-    let fault = Some(&grounds.fault).filter(|fault| {
-        (fault.holds != Accepted::Yes || grounds.late_by_s.is_some()) && result.verdict != RunVerdict::Invalid
-    });
-    let (fault, recovery) = (fault.filter(is_known), Some(&grounds.recovery).filter(is_known));
-    let sentence = |ground: &Ground| {
-        let tone = match ground.holds {
-            Accepted::Yes if *ground != grounds.fault => Tone::Good,
-            Accepted::Yes | Accepted::Unknown => Tone::Change,
-            Accepted::No => Tone::Bad,
-        };
-        (tone, format!("{}.", capitalised(&ground.said)))
+    let Grounds { baseline, fault, recovery, late_by_s, .. } = &result.grounds;
+    let mut sentences = Vec::new();
+    if result.aborted && has_results(result) {
+        sentences.push((Tone::Change, ABORTED.to_owned()));
+    }
+    if let Some(recording) = &result.recording {
+        if recording.cut_off {
+            sentences.push((Tone::Change, CUT_OFF.to_owned()));
+        }
+        if baseline.holds != Accepted::Yes {
+            sentences.extend(in_words(baseline, Tone::Good));
+        }
+    }
+    if (fault.holds != Accepted::Yes || late_by_s.is_some()) && result.verdict != RunVerdict::Invalid {
+        sentences.extend(in_words(fault, Tone::Change));
+    }
+    // The time of a recovery is a result. But the user always has to know of a cluster that is not healthy.
+    if has_results(result) || recovery.holds != Accepted::Yes {
+        sentences.extend(in_words(recovery, Tone::Good));
+    }
+    if let Some(gaps) = gaps_in_short(result) {
+        sentences.push((Tone::Change, gaps));
+    }
+    sentences
+}
+
+/// Returns `None` if nothing is known of it.
+fn in_words(ground: &Ground, if_it_holds: Tone) -> Option<(Tone, String)> {
+    if *ground == Ground::default() {
+        return None;
+    }
+    let tone = match ground.holds {
+        Accepted::Yes => if_it_holds,
+        Accepted::Unknown => Tone::Change,
+        Accepted::No => Tone::Bad,
     };
-    let gaps = gaps_in_short(result).map(|sentence| (Tone::Change, sentence));
-    let aborted = result.aborted.then(|| {
-        (Tone::Change, "The run was aborted, so its results are those of a shorter fault.".to_owned())
-    });
-    let baseline = Some(&grounds.baseline).filter(|baseline| {
-        result.recording.is_some() && baseline.holds != Accepted::Yes && is_known(baseline)
-    });
-    let cut_off = result.recording.as_ref().is_some_and(|recording| recording.cut_off).then(|| {
-        (Tone::Change, "The recording lacks its end: netsplit was killed, or still records.".to_owned())
-    });
-    aborted
-        .into_iter()
-        .chain(cut_off)
-        .chain(baseline.into_iter().chain(fault).chain(recovery).map(sentence))
-        .chain(gaps)
-        .collect()
+    Some((tone, format!("{}.", capitalised(&ground.said))))
 }
 
 /// Names only the longest gap. An overloaded machine makes dozens.

@@ -1,10 +1,13 @@
 //! The lines of a summary that have a time of day: the outages of a recording, and the cuts of other commands.
 
+use std::slice;
+
 use jiff::{SignedDuration, Timestamp, tz::Offset};
 
 use crate::{
     text::{capitalised, grouped},
     timeline::timeline_of,
+    verdict::{end_for_clients, end_in_the_verdict},
 };
 use netsplit_judge::{
     record::{OutageEnd, Transition, TransitionKind},
@@ -18,8 +21,11 @@ pub(crate) fn lines(result: &RunResult, has_phases: bool) -> Vec<(String, String
     let mut lines: Vec<_> = cuts.iter().map(|(_, parts)| (parts[0].began, cut_in_words(parts))).collect();
     match result.recording.as_ref().map_or(&[][..], |recording| &recording.outages) {
         // Its phases and the verdict say the rest.
-        [only] if has_phases => lines.push((only.began, length_in_words(only))),
-        all => lines.extend(all.iter().map(|outage| (outage.began, outage_in_words(outage)))),
+        [only] if has_phases => {
+            let sentences = [vec![length_in_words(only)], ends(result, only, end_in_the_verdict(result))];
+            lines.push((only.began, sentences.concat().join(" ")));
+        }
+        all => lines.extend(all.iter().map(|outage| (outage.began, outage_in_words(result, outage)))),
     }
     if let Some(recording) = result.recording.as_ref().filter(|recording| !recording.writes) {
         for line in
@@ -68,11 +74,22 @@ fn length_in_words(outage: &OutageRecord) -> String {
     format!("No writes for {}{}.", if outage.at_least { "at least " } else { "" }, in_seconds(outage.seconds))
 }
 
-fn outage_in_words(outage: &OutageRecord) -> String {
-    let end = match &outage.end {
-        OutageEnd::Nothing => " It had not ended when the recording did.".to_owned(),
-        end if end.needed_help() => format!(" {}.", capitalised(&end.to_string())),
-        _ => String::new(),
-    };
-    format!("{} {}{end}", length_in_words(outage), outage.because)
+fn outage_in_words(result: &RunResult, outage: &OutageRecord) -> String {
+    let mut sentences = vec![length_in_words(outage), outage.because.clone()];
+    if outage.end_by_client.is_empty() && outage.end.needed_help() {
+        sentences.push(capitalised(&format!("{}.", outage.end)));
+    }
+    sentences.extend(ends(result, outage, None));
+    sentences.join(" ")
+}
+
+/// Says for which clients an outage did not end, or ended only with help. It leaves out the end that a reader already `knows`.
+fn ends(result: &RunResult, outage: &OutageRecord, knows: Option<&OutageEnd>) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for (end, _) in grouped(outage.end_by_client.iter().map(|(client, end)| (end, client))) {
+        if end.needed_help() && Some(end) != knows {
+            sentences.extend(end_for_clients(result, slice::from_ref(outage), end));
+        }
+    }
+    sentences
 }

@@ -1,5 +1,6 @@
 //! Finds why a run has its verdict.
 
+use super::validity::grave_harms;
 use netsplit_judge::{
     record::{Accepted, FigureKind, Figures, OutageEnd, WRITE_PAUSE},
     scenario::{ExpectationVerdict, Judgement},
@@ -32,6 +33,8 @@ pub(super) enum Finding<'r> {
     },
     Invalid {
         reason: Option<&'r str>,
+        /// Whether the run has shown wrong data or a split brain all the same.
+        has_harm: bool,
     },
     /// A recording lacks its end, and nothing else.
     CutOff,
@@ -97,7 +100,9 @@ impl<'r> Finding<'r> {
                 Some(first) => Self::Fail { first },
                 None => Self::FailWithoutExpectation { reason },
             },
-            RunVerdict::Invalid => Self::Invalid { reason },
+            RunVerdict::Invalid => {
+                Self::Invalid { reason, has_harm: !grave_harms(&result.figures).is_empty() }
+            }
             RunVerdict::Error if result.interrupted => Self::Interrupted,
             RunVerdict::Error => Self::Error { reason },
         }

@@ -1,18 +1,24 @@
 //! The verdicts of a run, of its expectations and of its edges. `facts` decides what to say, and `words` says it.
 
+mod clients;
+#[cfg(test)]
+mod consistency_tests;
 mod facts;
 mod short_cut;
 mod signs;
 #[cfg(test)]
 mod tests;
+mod validity;
 mod warning;
 mod words;
 
+pub(crate) use clients::{client_by_name, end_for_clients};
 pub(crate) use facts::{
     end_in_the_verdict, end_with_help, has_applications_in_the_verdict, has_open_outage,
     has_risk_in_the_verdict, needed_help,
 };
 pub(crate) use short_cut::{is_ended_too_early, survivals};
 pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_in_title, verdict_word};
+pub(crate) use validity::{grave_harms, harm_without_results, has_results, has_results_in_a_suite};
 pub use warning::{WarnedRuns, warnings_in_words};
 pub(crate) use words::{NO_LIMIT, left_behind, sentence, unmet};

@@ -11,6 +11,8 @@ use netsplit_model::document::in_a_row;
 
 pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
     match result.verdict {
+        // A run that does not wait for the recovery can pass while the cluster is not healthy.
+        RunVerdict::Pass if result.grounds.ended_unhealthy => ("PASS", Tone::Change),
         RunVerdict::Pass => ("PASS", tone_of_pass([&result.figures])),
         RunVerdict::Unknown => ("UNKNOWN", Tone::Change),
         RunVerdict::NotAcceptable => ("NOT ACCEPTABLE", Tone::Bad),

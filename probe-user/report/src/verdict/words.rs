@@ -3,13 +3,14 @@
 use std::fmt;
 
 use super::{
+    clients::end_for_clients,
     facts::{Caveat, Finding, end_in_the_verdict, has_applications_in_the_verdict, needed_help, other_unmet},
     short_cut::{hint, is_ended_too_early, seen_and_untried, survival},
     signs::expectation_sign,
 };
 use crate::{Tone, applications, text::capitalised};
 use netsplit_judge::{
-    record::Accepted,
+    record::{Accepted, OutageEnd},
     scenario::{ExpectationVerdict, Judgement},
     verdict::{Criterion, RunResult, RunVerdict},
 };
@@ -31,12 +32,7 @@ pub(crate) fn sentence(result: &RunResult) -> String {
 fn finding(result: &RunResult) -> String {
     let mut sentences = Vec::new();
     if let Some(end) = end_in_the_verdict(result) {
-        let which = if result.figures.outages.as_ref().is_some_and(|count| count.value > Some(1.0)) {
-            "in one outage, "
-        } else {
-            ""
-        };
-        sentences.push(capitalised(&format!("{which}{end}.")));
+        sentences.push(end_in_words(result, end));
     }
     if has_applications_in_the_verdict(result) {
         sentences.extend(applications::sentences(&result.figures));
@@ -50,6 +46,18 @@ fn finding(result: &RunResult) -> String {
     };
     sentences.insert(place, Finding::of(result).to_string());
     sentences.join(" ")
+}
+
+fn end_in_words(result: &RunResult, end: &OutageEnd) -> String {
+    if let Some(recording) = &result.recording
+        && let Some(sentence) = end_for_clients(result, &recording.outages, end)
+    {
+        return sentence;
+    }
+    if result.figures.outages.as_ref().is_some_and(|count| count.value > Some(1.0)) {
+        return format!("In one outage, {end}.");
+    }
+    capitalised(&format!("{end}."))
 }
 
 /// Returns a line for each change that the run could not undo, with the command that undoes it.
@@ -101,7 +109,10 @@ impl fmt::Display for Finding<'_> {
             Self::FailWithoutExpectation { reason } => {
                 write!(f, "The run is {}.", reason.unwrap_or(NO_REASON))
             }
-            Self::Invalid { reason } => {
+            Self::Invalid { reason, has_harm: true } => {
+                write!(f, "The test is not valid: {}.", reason.unwrap_or(NO_REASON))
+            }
+            Self::Invalid { reason, has_harm: false } => {
                 write!(f, "The run shows nothing about the cluster: {}.", reason.unwrap_or(NO_REASON))
             }
             Self::CutOff => f.write_str("What was recorded breaks no limit."),

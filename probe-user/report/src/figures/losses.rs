@@ -1,0 +1,118 @@
+//! Divides the lost writes by the clients that lost them.
+
+use std::collections::BTreeSet;
+
+use super::others;
+use crate::document::Tile;
+use netsplit_judge::{
+    causes::Loss,
+    map::lost_writes,
+    record::{ClientResult, Figures},
+    verdict::{
+        RunResult,
+        figures::{InWords, lost_elsewhere},
+    },
+};
+use netsplit_model::{clients::client_in_words, document::in_a_row};
+
+const HOW_TO_COUNT: &str =
+    "the verdict counts only the applications' writes, unless you set `lost_writes_anywhere` in [accept]";
+
+/// Adds the writes that other clients than the applications lost in one run. The total is that of the worst of `runs`.
+pub(super) fn add_other_clients(tile: &mut Tile, figures: &Figures, runs: &[&Figures], total_is: &str) {
+    let bound = if runs.iter().any(|run| run.lost_writes.is_open()) { "≥ " } else { "" };
+    let total = runs.iter().copied().map(lost_writes).fold(0.0, f64::max);
+    tile.total = Some(format!("{bound}{total} {total_is}"));
+    "from applications".clone_into(&mut tile.value[0].1);
+    tile.value.push((others::lost_writes(figures).to_string(), "from other clients".to_owned()));
+    tile.warn();
+}
+
+/// Says which clients lost those writes. Returns `None` if there are none.
+pub(super) fn of_other_clients(figures: &Figures) -> Option<String> {
+    if others::lost_writes(figures) == 0 { None } else { lost_elsewhere(figures) }
+}
+
+/// Divides the RPO of a run by its clients, if others than the applications lost writes. Returns a further tile if only rows that
+/// clients had read are gone.
+pub(super) fn by_clients(tile: &mut Tile, row: &InWords<'_>, result: &RunResult) -> Option<Tile> {
+    let shares = shares(result);
+    let vanished = vanished_rows_in_words(result);
+    if shares.len() == 1 {
+        return tile.add_others(row, others::of_vanished_rows(&result.figures, vanished?));
+    }
+    tile.value = shares;
+    tile.total = Some(format!("{} in all", number(result, &result.clients)));
+    tile.warn();
+    if let Some(vanished) = vanished {
+        tile.add_note(vanished);
+    }
+    if others::lost_writes(&result.figures) > 0 {
+        tile.add_note(HOW_TO_COUNT.to_owned());
+    }
+    None
+}
+
+/// Returns the number of the applications, and that of each other kind of client that lost writes.
+fn shares(result: &RunResult) -> Vec<(String, String)> {
+    let (beside, on_routes): (Vec<_>, Vec<_>) = result.clients.iter().partition(|client| client.beside);
+    let (counted, uncounted): (Vec<_>, Vec<_>) = on_routes.into_iter().partition(|client| client.counts);
+    // A probe does not show what an application has lost.
+    let applications = if result.figures.applications.is_empty() {
+        "from applications"
+    } else {
+        "from test clients that connect as applications do"
+    };
+    let mut shares = vec![(number(result, counted), applications.to_owned())];
+    let names: Vec<_> = losers(&uncounted).map(|client| client_in_words(&client.name)).collect();
+    if !names.is_empty() {
+        shares.push((number(result, uncounted), format!("from {}", in_a_row(names, "and"))));
+    }
+    let nodes: BTreeSet<_> = losers(&beside).filter_map(|client| client.machine.as_deref()).collect();
+    if let Some(first) = nodes.first() {
+        let old = if nodes.len() == 1 && is_old_primary(first, result) { ", the old primary" } else { "" };
+        let whose = format!("from a client on {} itself{old}", in_a_row(nodes, "and"));
+        shares.push((number(result, beside), whose));
+    }
+    shares
+}
+
+fn losers<'r>(clients: &[&'r ClientResult]) -> impl Iterator<Item = &'r ClientResult> {
+    clients.iter().copied().filter(|client| client.lost_writes > Some(0))
+}
+
+/// Returns `None` if the rows of none of these clients were read back.
+fn sum<'r>(clients: impl IntoIterator<Item = &'r ClientResult>) -> Option<u64> {
+    clients.into_iter().filter_map(|client| client.lost_writes).reduce(u64::saturating_add)
+}
+
+fn number<'r>(result: &RunResult, clients: impl IntoIterator<Item = &'r ClientResult>) -> String {
+    match sum(clients) {
+        None => "unknown".to_owned(),
+        Some(lost) if result.figures.lost_writes.at_least => format!("≥ {lost}"),
+        Some(lost) => lost.to_string(),
+    }
+}
+
+/// Returns whether a node has led, and another one took over without its writes.
+fn is_old_primary(node: &str, result: &RunResult) -> bool {
+    let is_replaced =
+        |loss: &Loss| loss.node.as_deref() == Some(node) && loss.led_without.iter().any(|next| next != node);
+    // A standby that is promoted by hand has never led.
+    let has_led = result.recording.is_none()
+        || result
+            .transitions
+            .iter()
+            .any(|change| change.what.ends_a_leadership() && change.from.as_deref() == Some(node));
+    has_led && result.losses.iter().any(is_replaced)
+}
+
+fn vanished_rows_in_words(result: &RunResult) -> Option<String> {
+    if others::vanished_rows(&result.figures) == 0 {
+        return None;
+    }
+    if sum(&result.clients) == Some(0) && !result.figures.lost_writes.at_least {
+        return Some("clients had read rows that were never acknowledged, and that are gone".to_owned());
+    }
+    Some("clients had read rows that are gone".to_owned())
+}

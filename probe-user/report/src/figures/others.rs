@@ -1,0 +1,66 @@
+//! What clients met that the RTO and the RPO leave out.
+
+use super::is_zero;
+use crate::{Tone, document::Tile};
+use netsplit_judge::{
+    record::{FigureKind, Figures, WRITE_PAUSE},
+    verdict::figures::{InWords, lost_elsewhere, waited_longer},
+};
+use netsplit_model::clock::in_seconds;
+
+/// Returns the longest wait that the RTO leaves out, in seconds.
+pub(super) fn longest_wait(figures: &Figures) -> f64 {
+    figures.uncounted.iter().filter_map(|client| client.outage).fold(0.0, f64::max)
+}
+
+/// Returns the number of lost writes that the RPO leaves out.
+pub(super) fn lost_writes(figures: &Figures) -> u64 {
+    figures.uncounted.iter().map(|client| client.lost_writes).sum()
+}
+
+/// Returns the number of rows that clients had read, and that are gone.
+pub(super) fn vanished_rows(figures: &Figures) -> u64 {
+    figures.uncounted.iter().map(|client| client.seen_then_lost).sum()
+}
+
+/// Returns what this figure leaves out, as a tile of its own.
+pub(super) fn met(kind: FigureKind, figures: &Figures) -> Option<Tile> {
+    match kind {
+        FigureKind::Outage => {
+            let is_bound = figures.uncounted.iter().any(|met| met.outage.is_some() && met.outage_at_least);
+            let at_least = if is_bound { "at least " } else { "" };
+            let wait = format!("{at_least}{}", in_seconds(longest_wait(figures)));
+            Some(amber("Other clients waited", "not in the RTO", wait, waited_longer(figures)?))
+        }
+        // The RPO's own tile has room for lost writes.
+        FigureKind::LostWrites if lost_writes(figures) == 0 => {
+            Some(of_vanished_rows(figures, lost_elsewhere(figures)?))
+        }
+        _ => None,
+    }
+}
+
+pub(super) fn of_vanished_rows(figures: &Figures, note: String) -> Tile {
+    amber("Rows read and then lost", "not in the RPO", vanished_rows(figures).to_string(), note)
+}
+
+fn amber(name: &str, term: &'static str, number: String, note: String) -> Tile {
+    let (name, value) = (name.to_owned(), vec![(number, String::new())]);
+    Tile { name, term, value, total: None, tone: Tone::Change, note, needed: true, link: None }
+}
+
+impl Tile {
+    /// Adds what other clients met as a warning. If the figure itself shows no harm, it gets none, and `others` is returned as a
+    /// further tile.
+    pub(super) fn add_others(&mut self, row: &InWords<'_>, others: Self) -> Option<Self> {
+        let is_short_pause = row.kind == FigureKind::Outage
+            && row.figure.value.is_some_and(|seconds| seconds < WRITE_PAUSE.as_secs_f64());
+        if is_zero(row) || is_short_pause {
+            self.remove_green();
+            return Some(others);
+        }
+        self.add_note(others.note);
+        self.warn();
+        None
+    }
+}

@@ -22,6 +22,8 @@ pub(crate) enum Layout {
     Ruled,
     /// One line for each row, without headings.
     Lines,
+    /// Without headings, and directly below the block before it. Cells wrap.
+    List,
 }
 
 impl Table {
@@ -45,6 +47,10 @@ impl Table {
 
     pub(crate) fn in_lines(self) -> Self {
         Self { layout: Layout::Lines, ..self }
+    }
+
+    pub(crate) fn listed(self) -> Self {
+        Self { layout: Layout::List, ..self }
     }
 
     /// Adds a row. The caller can then give it an id or a tone.

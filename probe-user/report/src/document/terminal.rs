@@ -31,7 +31,11 @@ impl Terminal {
     pub(crate) fn summary(self, blocks: &[Block]) -> String {
         let mut lines = Vec::new();
         for block in blocks.iter().filter(|block| !block.is_empty()) {
-            if matches!(block, Block::Verdict(_) | Block::Heading(_) | Block::Figures(_) | Block::Table(_)) {
+            let stands_apart = match block {
+                Block::Table(table) => table.layout != Layout::List,
+                _ => matches!(block, Block::Verdict(_) | Block::Heading(_) | Block::Figures(_)),
+            };
+            if stands_apart {
                 lines.push(String::new());
             }
             lines.extend(self.block(block, ""));
@@ -128,11 +132,14 @@ impl Terminal {
     fn table(self, table: &Table, indent: &str) -> Vec<String> {
         let preset = match table.layout {
             Layout::Lines => return self.table_in_lines(table, indent),
-            Layout::Columns => presets::NOTHING,
+            Layout::Columns | Layout::List => presets::NOTHING,
             Layout::Ruled => presets::UTF8_HORIZONTAL_ONLY,
         };
         let mut drawn = comfy_table::Table::new();
-        drawn.load_preset(preset).set_header(table.columns_in_text().map(|column| visible(&column.name)));
+        drawn.load_preset(preset);
+        if table.layout != Layout::List {
+            drawn.set_header(table.columns_in_text().map(|column| visible(&column.name)));
+        }
         match self.paint {
             Paint::Colors => drawn.enforce_styling(),
             Paint::Plain => drawn.force_no_tty(),

@@ -145,7 +145,7 @@ fn a_field_of_the_lab_is_varied_by_labs_that_differ_in_it() {
         table.lines().any(|line| line.split_whitespace().eq(["scenario", "local=tcp", "local=socket"])),
         "{table}"
     );
-    assert!(table.lines().any(|line| line.starts_with(" moment ")), "{table}");
+    assert!(table.lines().any(|line| line.trim_start().starts_with("moment ")), "{table}");
     assert_eq!(bench.name.labs(), [], "labs stay");
 }
 

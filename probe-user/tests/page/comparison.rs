@@ -5,12 +5,19 @@ use std::{fs, path::Path};
 use crate::{browser::Reader, records};
 
 #[test]
-fn a_comparison_begins_with_answers_in_sentences() {
+fn a_comparison_begins_with_its_main_rows_and_then_answers_in_sentences() {
     let made = records::comparison();
     let reader = Reader::of(&made.page());
-    let said = reader.text(".verdict");
-    for answer in ["Another node led after", "never with reset", "hung for", "Significant differences"] {
-        assert!(said.contains(answer), "{answer}: {said}");
+    for (part, answer) in [
+        (".verdict", "Significant differences"),
+        ("header table", "new leader"),
+        ("header table", "an open session hung"),
+        ("#differs", "Another node led after"),
+        ("#differs", "never with reset"),
+        ("#differs", "hung for"),
+    ] {
+        let text = reader.text(part);
+        assert!(text.contains(answer), "{answer}: {text}");
     }
 }
 

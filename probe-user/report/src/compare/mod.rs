@@ -1,23 +1,26 @@
-//! The report of a comparison, in every format.
+//! The report of a comparison. `document` builds it; `strip` and `overlay` are its drawings.
 
 mod csv;
-mod html;
-mod markdown;
+mod document;
+mod overlay;
 mod overview;
 mod short;
+mod strip;
+mod summary;
 mod table;
-mod terminal;
 #[cfg(test)]
 mod tests;
 
 use std::path::Path;
 
 use csv::summary_csv;
-use html::{Pictures, essence, html};
+use document::document;
+use overlay::{Pictures, essence};
 
 use crate::{
-    ReportError,
+    Paint, ReportError,
     directory::{json, write_files},
+    document::{Text, html::html, markdown::markdown as as_markdown, terminal::Terminal},
     lanes::lanes,
     run::rebuild_runs,
 };
@@ -28,11 +31,31 @@ use netsplit_judge::{
 };
 
 pub use csv::runs_csv;
-pub use markdown::markdown;
 pub use table::each;
+
+pub fn markdown(comparison: &Comparison) -> String {
+    as_markdown(&document(comparison, &Pictures::new()))
+}
+
+/// Returns the details and the summary. Tables are at most `width` columns wide.
+pub fn terminal(comparison: &Comparison, paint: Paint, width: u16) -> String {
+    let (terminal, document) = (Terminal { paint, width }, document(comparison, &Pictures::new()));
+    let (details, summary) = (terminal.sections(&document.sections), terminal.summary(&document.summary));
+    format!("{}\n{details}\n{}", first_line(comparison, terminal), summary.trim_start_matches('\n'))
+}
+
+/// Returns only the summary, which has the main rows of each table.
 #[doc(hidden)]
-pub use terminal::closing;
-pub use terminal::terminal;
+pub fn closing(comparison: &Comparison, paint: Paint, width: u16) -> String {
+    let (terminal, document) = (Terminal { paint, width }, document(comparison, &Pictures::new()));
+    format!("{}\n{}", first_line(comparison, terminal), terminal.summary(&document.summary))
+}
+
+fn first_line(Comparison { scenario, title, .. }: &Comparison, terminal: Terminal) -> String {
+    let line =
+        if title == scenario { format!("A comparison of {title}") } else { format!("{scenario}  {title}") };
+    terminal.line("", &Text::from(line))
+}
 
 /// Writes every report of a comparison into its directory, which also has the run directories.
 pub fn write(directory: &Path, comparison: &Comparison) -> Result<(), ReportError> {
@@ -40,10 +63,11 @@ pub fn write(directory: &Path, comparison: &Comparison) -> Result<(), ReportErro
 }
 
 fn write_all(directory: &Path, comparison: &Comparison, pictures: &Pictures) -> Result<(), ReportError> {
+    let document = document(comparison, pictures);
     let files = [
         ("result.json", json(comparison)?),
-        ("report.md", markdown(comparison)),
-        ("report.html", html(comparison, pictures)),
+        ("report.md", as_markdown(&document)),
+        ("report.html", html(&document)),
         ("runs.csv", runs_csv(comparison)?),
         ("summary.csv", summary_csv(comparison)?),
     ];
@@ -52,7 +76,7 @@ fn write_all(directory: &Path, comparison: &Comparison, pictures: &Pictures) -> 
 
 /// Returns the lanes of the runs that count, if their records can be read.
 fn pictures(directory: &Path, comparison: &Comparison) -> Pictures {
-    let runs = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
+    let runs = comparison.cells.iter().flat_map(table::counted_runs);
     let picture = |run: &Run| {
         let events = read_events(&directory.join(&run.directory).join(EVENTS_FILE)).ok()?;
         Some((run.directory.clone(), essence(lanes(&events))))

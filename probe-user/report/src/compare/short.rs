@@ -1,7 +1,8 @@
-//! Answers the most common questions about a comparison in sentences, before any table.
+//! Answers the most common questions about a comparison in sentences.
 
-use super::table::{Section, bound, figures_behind, lacks_an_outage, median, readings};
+use super::table::{MedianTable, bound, counted_figures, figures_behind, lacks_an_outage, median, readings};
 use crate::{
+    document::Text,
     text::{capitalised, grouped},
     verdict::survivals,
 };
@@ -9,6 +10,7 @@ use netsplit_judge::{
     compare::{Combination, Reading, Spread, Strength, Unit},
     record::{Figure, WRITE_PAUSE},
 };
+use netsplit_model::document::in_a_row;
 
 /// A question, with the measure that answers it.
 struct Question {
@@ -68,23 +70,22 @@ const QUESTIONS: &[Question] = &[
     },
 ];
 
-/// Summarises a table in a few sentences.
-pub(super) fn short(section: &Section<'_>) -> String {
-    let answers: Vec<_> = QUESTIONS.iter().filter_map(|question| answer(question, section)).collect();
-    let sentences = [survival(section), differences(section), in_a_sentence(&answers)];
-    sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
+/// Says whether the leader survived, and how many measures differ.
+pub(super) fn conclusions(table: &MedianTable<'_>) -> Vec<Text> {
+    [survival(table), differences(table)].iter().flatten().map(|line| Text::with_code(line)).collect()
+}
+
+/// Answers all questions in one sentence.
+pub(super) fn answers(table: &MedianTable<'_>) -> String {
+    in_a_sentence(QUESTIONS.iter(), table)
 }
 
 /// Answers `--survive` for each level.
-pub(super) fn survival(section: &Section<'_>) -> Option<String> {
-    let of_levels = section.cells.iter().filter_map(|cell| {
-        let runs = cell.runs.iter().filter_map(|run| run.figures.as_ref());
-        Some((survivals(runs)?, cell.level()))
-    });
-    let same = grouped(of_levels);
-    let words: Vec<_> =
-        same.iter().map(|(how_often, levels)| format!("{how_often} with {}", and(levels))).collect();
-    (!words.is_empty()).then(|| format!("The leader survived the cut {}.", words.join(", ")))
+fn survival(table: &MedianTable<'_>) -> Option<String> {
+    let of_levels =
+        table.cells.iter().filter_map(|cell| Some((survivals(counted_figures(cell))?, cell.level())));
+    let words = by_level(of_levels);
+    (!words.is_empty()).then(|| format!("The leader survived the cut {words}."))
 }
 
 /// Returns whether a measure answers one of the questions.
@@ -93,30 +94,27 @@ pub(super) fn is_main(measure: &str) -> bool {
 }
 
 /// Answers only the questions that have no row in the table.
-pub(super) fn beside_the_table(section: &Section<'_>) -> Option<String> {
-    let open = QUESTIONS
-        .iter()
-        .filter(|question| section.rows.iter().all(|row| row.measure.name != question.measure));
-    in_a_sentence(&open.filter_map(|question| answer(question, section)).collect::<Vec<_>>())
+pub(super) fn beside_the_table(table: &MedianTable<'_>) -> String {
+    in_a_sentence(QUESTIONS.iter().filter(|question| table.row(question.measure).is_none()), table)
 }
 
-fn in_a_sentence(answers: &[String]) -> Option<String> {
-    (!answers.is_empty()).then(|| capitalised(&answers.join("; ")) + ".")
+/// Returns an empty text if no question has an answer.
+fn in_a_sentence<'q>(questions: impl Iterator<Item = &'q Question>, table: &MedianTable<'_>) -> String {
+    let answers: Vec<_> = questions.filter_map(|question| answer(question, table)).collect();
+    if answers.is_empty() { String::new() } else { capitalised(&answers.join("; ")) + "." }
 }
 
-fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
+fn answer<'s>(question: &Question, table: &MedianTable<'s>) -> Option<String> {
     let spread = |cell: &&'s Combination| Some((*cell, cell.spreads.get(question.measure)?));
-    let spreads: Vec<_> = section.cells.iter().filter_map(spread).collect();
-    let row = section.rows.iter().find(|row| row.measure.name == question.measure);
-    let has_row = |name: &str| section.rows.iter().any(|row| row.measure.name == name);
-    match row {
+    let spreads: Vec<_> = table.cells.iter().filter_map(spread).collect();
+    match table.row(question.measure) {
         _ if spreads.is_empty() => None,
         _ if question.measure == "application_outage"
-            && section.cells.iter().any(|cell| lacks_an_outage(cell)) =>
+            && table.cells.iter().any(|cell| lacks_an_outage(cell)) =>
         {
             Some("the application's outage is unknown in some runs".to_owned())
         }
-        _ if question.measure == "writes_stopped" && has_row("cluster_outage") => None,
+        _ if question.measure == "writes_stopped" && table.row("cluster_outage").is_some() => None,
         Some(row) if spreads.iter().any(|(_, spread)| spread.happened > 0) => {
             Some(format!("{} {}", question.words, figures(&spreads, question.measure, row.measure.unit)))
         }
@@ -128,41 +126,47 @@ fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
         }
         _ if question.none.is_empty() => None,
         // Clients on the nodes can lose writes, too. "None was lost" would hide them.
-        _ if question.measure == "writes_lost" && has_row("lost_anywhere") => {
-            let seen = if is_open_in_a_run(question, section) { ", as far as it was seen" } else { "" };
+        _ if question.measure == "writes_lost" && table.row("lost_anywhere").is_some() => {
+            let seen = if is_open_in_a_run(question, table) { ", as far as it was seen" } else { "" };
             Some(format!("the applications lost no write{seen}"))
         }
-        _ if is_open_in_a_run(question, section) => Some(format!("{}, as far as it was seen", question.none)),
+        _ if is_open_in_a_run(question, table) => Some(format!("{}, as far as it was seen", question.none)),
         _ => Some(question.none.to_owned()),
     }
 }
 
 /// Returns whether the figure behind a question is unknown, or only a bound, in a run that counts.
-fn is_open_in_a_run(question: &Question, section: &Section<'_>) -> bool {
-    section.cells.iter().any(|cell| {
+fn is_open_in_a_run(question: &Question, table: &MedianTable<'_>) -> bool {
+    table.cells.iter().any(|cell| {
         figures_behind(cell, question.measure).any(Figure::is_open)
             || question.measure == "lost_anywhere"
-                && readings(cell, question.measure).any(|it| *it == Reading::Nothing)
+                && readings(cell, question.measure).any(|reading| *reading == Reading::Nothing)
     })
 }
 
-/// Lists the medians by level, and groups levels with the same text: `21.8 s with drop and reject, never with reset`.
 fn figures(spreads: &[(&Combination, &Spread)], measure: &str, unit: Unit) -> String {
-    let same =
-        grouped(spreads.iter().map(|(cell, spread)| {
+    by_level(
+        spreads.iter().map(|(cell, spread)| {
             (format!("{}{}", bound(cell, measure), median(spread, unit)), cell.level())
-        }));
-    let words = same.iter().map(|(median, levels)| format!("{median} with {}", and(levels)));
+        }),
+    )
+}
+
+/// Lists values with their levels, and groups levels with the same value: `21.8 s with drop and reject, never with reset`.
+fn by_level<'l>(values: impl Iterator<Item = (String, &'l str)>) -> String {
+    let words = grouped(values)
+        .into_iter()
+        .map(|(value, levels)| format!("{value} with {}", in_a_row(levels, "and")));
     words.collect::<Vec<_>>().join(", ")
 }
 
 /// Describes in how many of the table's rows each pair of levels differs.
-pub(super) fn differences(section: &Section<'_>) -> Option<String> {
-    let has = |strength| section.differences.iter().any(|one| one.strength == strength);
+fn differences(table: &MedianTable<'_>) -> Option<String> {
+    let has = |strength| table.differences.iter().any(|one| one.strength == strength);
     if has(Strength::TooFew) && !has(Strength::Larger) {
         return Some("Too few runs to tell a difference from noise: raise `--repeat`.".to_owned());
     }
-    let pairs = grouped(section.differences.iter().map(|one| ((&one.one, &one.other), one.strength)));
+    let pairs = grouped(table.differences.iter().map(|one| ((&one.one, &one.other), one.strength)));
     let words = pairs.iter().map(|((level, other), strengths)| {
         match strengths.iter().filter(|strength| **strength == Strength::Larger).count() {
             0 if strengths.contains(&Strength::TooFew) => format!("too few runs for {level} and {other}"),
@@ -171,21 +175,13 @@ pub(super) fn differences(section: &Section<'_>) -> Option<String> {
         }
     });
     let words = words.reduce(|one, other| format!("{one}, {other}"))?;
-    Some(format!("Significant differences, in {} measurements: {words}.", section.rows.len()))
-}
-
-fn and(words: &[&str]) -> String {
-    match words {
-        [] => String::new(),
-        [only] => (*only).to_owned(),
-        [first @ .., last] => format!("{} and {last}", first.join(", ")),
-    }
+    Some(format!("Significant differences, in {} measurements: {words}.", table.rows.len()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compare::table::sections;
+    use crate::compare::table::median_tables;
     use netsplit_judge::compare::{Comparison, Named, sample};
 
     /// Returns the text for the first table of a comparison in which every run of a level has this reading.
@@ -205,9 +201,7 @@ mod tests {
             let spread = reading.counted().and_then(|number| Spread::of(&[number; 5]));
             cell.spreads.extend(spread.map(|spread| (measure.to_owned(), spread)));
         }
-        let said = short(&sections(&comparison)[0]);
-        let first = differences(&sections(&comparison)[0]).unwrap_or_default();
-        said.strip_prefix(&first).unwrap().trim().trim_end_matches('.').to_owned()
+        answers(&median_tables(&comparison)[0]).trim_end_matches('.').to_owned()
     }
 
     #[test]
@@ -224,7 +218,7 @@ mod tests {
     fn questions_are_answered_by_medians_or_by_what_did_not_happen() {
         use Reading::{Nothing, Number};
         let never = Reading::NEVER;
-        for (measure, readings, said) in [
+        for (measure, readings, expected) in [
             (
                 "new_leader",
                 [Number(21.8), Number(21.8), never],
@@ -245,14 +239,14 @@ mod tests {
                 "Writes reached no standby for 52.0 s with drop, 30.0 s with reject and reset",
             ),
         ] {
-            assert_eq!(sentence(measure, &readings), said, "{measure}");
+            assert_eq!(sentence(measure, &readings), expected, "{measure}");
         }
     }
 
     #[test]
     fn each_level_says_how_often_the_leader_survived() {
         let mut comparison = sample();
-        assert_eq!(survival(&sections(&comparison)[0]), None);
+        assert_eq!(survival(&median_tables(&comparison)[0]), None);
         for cell in &mut comparison.cells {
             let survives = cell.level() != "reset";
             for run in &mut cell.runs {
@@ -260,8 +254,11 @@ mod tests {
             }
         }
         assert_eq!(
-            survival(&sections(&comparison)[0]).unwrap(),
+            survival(&median_tables(&comparison)[0]).unwrap(),
             "The leader survived the cut in 5 of 5 runs with drop and reject, in 0 of 5 runs with reset."
         );
+        comparison.cells[0].runs[0].counts = false;
+        let without_invalid_run = survival(&median_tables(&comparison)[0]).unwrap();
+        assert!(without_invalid_run.contains("in 4 of 4 runs with drop,"), "{without_invalid_run}");
     }
 }

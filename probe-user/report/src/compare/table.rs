@@ -1,16 +1,17 @@
 //! The tables of a comparison: the first factor's levels are the columns, and each setting of the other factors has its own
 //! table.
 
-use std::collections::BTreeSet;
-
-use crate::{Paint, figures, suite::tone, system::meanings, text::grouped};
-use netsplit_judge::compare::{
-    Combination, Comparison, Difference, Given, Named, Reading, Spread, Strength, Unit,
+use crate::{
+    document::{Block, Cell, Table, Text},
+    text::grouped,
 };
-use netsplit_judge::{record::Figure, suite::SuiteVerdict};
-use netsplit_model::{clock::in_seconds, policy::Action};
+use netsplit_judge::{
+    compare::{Combination, Comparison, Difference, Given, Named, Reading, Run, Spread, Strength, Unit},
+    record::{Figure, Figures},
+};
+use netsplit_model::clock::in_seconds;
 
-pub(super) struct Section<'c> {
+pub(super) struct MedianTable<'c> {
     /// The key of the first factor.
     pub(super) factor: &'c str,
     /// The levels of the other factors in words; empty if there are none.
@@ -35,22 +36,59 @@ pub(super) struct Row<'c> {
     pub(super) larger: bool,
 }
 
-impl Section<'_> {
-    pub(super) fn columns(&self) -> Vec<&str> {
-        let levels = self.cells.iter().map(|cell| cell.level());
-        [self.factor].into_iter().chain(levels).chain(["differs"]).collect()
+impl MedianTable<'_> {
+    /// Makes a table of these rows. `label` describes it for screen readers.
+    pub(super) fn block<'r>(&self, label: &str, rows: impl IntoIterator<Item = &'r Row<'r>>) -> Block {
+        let mut columns = vec![self.factor];
+        columns.extend(self.cells.iter().map(|cell| cell.level()));
+        columns.push("differs");
+        let mut table = Table::new(&self.label(label), columns);
+        for row in rows {
+            let differs = Text::from(&row.differs);
+            let mut cells = vec![Cell::from(&row.measure.title)];
+            cells.extend(row.cells.iter().map(|value| Cell { class: "nowrap", ..value.into() }));
+            cells.push(if row.larger { differs.strong() } else { differs.small() }.into());
+            table.add(cells);
+        }
+        Block::Table(table)
+    }
+
+    pub(super) fn row(&self, measure: &str) -> Option<&Row<'_>> {
+        self.rows.iter().find(|row| row.measure.name == measure)
+    }
+
+    /// Adds the levels of the other factors to the name of a table or a picture.
+    pub(super) fn label(&self, name: &str) -> String {
+        if self.heading.is_empty() { name.to_owned() } else { format!("{name}, with {}", self.heading) }
     }
 }
 
-pub(super) fn sections(comparison: &Comparison) -> Vec<Section<'_>> {
-    let Some(first) = comparison.factors.first() else { return Vec::new() };
+impl<'c> Row<'c> {
+    fn of(measure: &'c Named, cells: &[&Combination], differences: &[&Difference]) -> Self {
+        let value = |cell: &&Combination| match cell.spreads.get(&measure.name) {
+            Some(values) => format!("{}{}", bound(cell, &measure.name), spread(values, measure.unit)),
+            None => "–".to_owned(),
+        };
+        Self {
+            measure,
+            cells: cells.iter().map(value).collect(),
+            differs: differs(differences),
+            larger: differences.iter().any(|one| one.strength == Strength::Larger),
+        }
+    }
+}
+
+pub(super) fn median_tables(comparison: &Comparison) -> Vec<MedianTable<'_>> {
+    let Some((first, others)) = comparison.factors.split_first() else { return Vec::new() };
     let by_others = comparison.cells.iter().map(|cell| (cell.levels.get(1..).unwrap_or_default(), cell));
-    let given = |others: &[String]| -> Vec<Given> {
-        let set = comparison.factors.iter().skip(1).zip(others);
-        set.map(|(factor, level)| Given { key: factor.key.clone(), level: level.clone() }).collect()
-    };
-    let tables = grouped(by_others).into_iter();
-    tables.map(|(others, cells)| table(comparison, &first.key, &given(others), cells)).collect()
+    let mut tables = Vec::new();
+    for (levels, cells) in grouped(by_others) {
+        let settings = others.iter().zip(levels);
+        let given: Vec<_> =
+            settings.map(|(factor, level)| Given { key: factor.key.clone(), level: level.clone() }).collect();
+        tables.push(table(comparison, &first.key, &given, cells));
+    }
+    tables
 }
 
 fn table<'c>(
@@ -58,42 +96,52 @@ fn table<'c>(
     factor: &'c str,
     given: &[Given],
     cells: Vec<&'c Combination>,
-) -> Section<'c> {
-    let (mut rows, mut all, mut quiet) = (Vec::new(), Vec::new(), Vec::new());
+) -> MedianTable<'c> {
+    let (mut rows, mut differences, mut quiet) = (Vec::new(), Vec::new(), Vec::new());
     for measure in &comparison.measures {
         if cells.iter().all(|cell| is_quiet(cell, &measure.name)) {
-            let mut values = cells.iter().flat_map(|cell| readings(cell, &measure.name)).peekable();
-            let is_zero =
-                values.peek().is_some() && values.all(|reading| matches!(reading, Reading::Number(_)));
-            let label =
-                if is_zero { "Zero in all runs" } else { "No value in some or all runs, and else zero" };
-            quiet.push((label, measure.title.as_str()));
+            quiet.push((why_quiet(&cells, &measure.name), measure.title.as_str()));
             continue;
         }
-        let differences = comparison.differences.iter();
-        let differences: Vec<_> = differences
+        let of_row: Vec<_> = comparison
+            .differences
+            .iter()
             .filter(|one| one.measure == measure.name && one.factor == factor && one.given == given)
             .collect();
-        let words = |cell: &&Combination| {
-            cell.spreads.get(&measure.name).map_or_else(
-                || "–".to_owned(),
-                |one| format!("{}{}", bound(cell, &measure.name), spread(one, measure.unit)),
-            )
-        };
-        rows.push(Row {
-            measure,
-            cells: cells.iter().map(words).collect(),
-            differs: differs(&differences),
-            larger: differences.iter().any(|one| one.strength == Strength::Larger),
-        });
-        all.extend(differences);
+        rows.push(Row::of(measure, &cells, &of_row));
+        differences.extend(of_row);
     }
     let heading = given.iter().map(|one| format!("{} {}", one.key, one.level)).collect::<Vec<_>>().join(", ");
     let quiet = grouped(quiet)
         .into_iter()
         .map(|(label, titles)| format!("{label}: {}.", titles.join(", ")))
         .collect();
-    Section { factor, heading, cells, rows, differences: all, quiet }
+    MedianTable { factor, heading, cells, rows, differences, quiet }
+}
+
+/// Says why a measure has no row.
+fn why_quiet(cells: &[&Combination], measure: &str) -> &'static str {
+    let values: Vec<_> = cells.iter().flat_map(|cell| readings(cell, measure)).collect();
+    if values.is_empty() || values.contains(&&Reading::Nothing) {
+        "No value in some or all runs, and else zero"
+    } else if cells.iter().flat_map(|cell| figures_behind(cell, measure)).any(Figure::is_open) {
+        "Zero as far as it was seen"
+    } else {
+        "Zero in all runs"
+    }
+}
+
+pub(super) fn all_runs(comparison: &Comparison) -> impl Iterator<Item = &Run> {
+    comparison.cells.iter().flat_map(|cell| &cell.runs)
+}
+
+/// Returns the runs that count. Reports take no result from the others.
+pub(super) fn counted_runs(cell: &Combination) -> impl Iterator<Item = &Run> {
+    cell.runs.iter().filter(|run| run.counts)
+}
+
+pub(super) fn counted_figures(cell: &Combination) -> impl Iterator<Item = &Figures> {
+    counted_runs(cell).filter_map(|run| run.figures.as_ref())
 }
 
 /// Returns whether a measure is zero or unknown in all runs of a cell.
@@ -110,8 +158,7 @@ pub(super) fn figures_behind<'c>(
     cell: &'c Combination,
     measure: &'c str,
 ) -> impl Iterator<Item = &'c Figure> {
-    let all = cell.runs.iter().filter(|run| run.counts).filter_map(|run| run.figures.as_ref());
-    all.filter_map(move |figures| match measure {
+    counted_figures(cell).filter_map(move |figures| match measure {
         "writes_stopped" => Some(figures.outage_of_the_cluster()),
         "stranded" => figures.stranded.as_ref(),
         "unreplicated" => figures.unreplicated.as_ref(),
@@ -129,7 +176,7 @@ pub(super) fn bound(cell: &Combination, measure: &str) -> &'static str {
 
 /// Returns a measure's readings in the runs that count.
 pub(super) fn readings<'c>(cell: &'c Combination, measure: &'c str) -> impl Iterator<Item = &'c Reading> {
-    cell.runs.iter().filter(|run| run.counts).filter_map(move |run| run.readings.get(measure))
+    counted_runs(cell).filter_map(move |run| run.readings.get(measure))
 }
 
 /// Returns whether a run that counts has no time for the outage of its applications.
@@ -154,123 +201,6 @@ fn differs(differences: &[&Difference]) -> String {
     } else {
         "within the noise".to_owned()
     }
-}
-
-/// Explains the comparison, and how to read its tables.
-pub(super) fn introduction(comparison: &Comparison) -> Vec<String> {
-    let varied =
-        comparison.factors.iter().map(|factor| format!("{} ({})", factor.key, factor.levels.join(", ")));
-    let mut lines = vec![format!(
-        "Varied: {}. {} combinations, {}, in random order (seed {}), on {}.",
-        varied.collect::<Vec<_>>().join(" × "),
-        comparison.cells.len(),
-        each(comparison.repeat),
-        comparison.seed,
-        if comparison.labs == 1 {
-            "one cluster".to_owned()
-        } else {
-            format!("{} labs side by side", comparison.labs)
-        },
-    )];
-    let actions = comparison.factors.iter().filter(|factor| factor.key == "action");
-    lines.extend(actions.flat_map(|factor| &factor.levels).filter_map(|level| what_it_does(level)));
-    lines.extend(warnings(comparison));
-    lines
-}
-
-/// Says where the runs were not as planned.
-pub(super) fn warnings(comparison: &Comparison) -> Vec<String> {
-    let mut lines = Vec::from_iter(timings_in_force(comparison));
-    let (counted, made) = comparison.counted();
-    let planned = comparison.cells.len() * comparison.repeat as usize;
-    if made < planned {
-        lines.push(format!("{made} of {planned} runs were made."));
-    }
-    if counted < made {
-        lines.push(format!(
-            "{} of {made} runs are left out: their cut hit nothing or let traffic through, or the run was not completed.",
-            made - counted
-        ));
-    }
-    if comparison.cells.iter().any(lacks_an_outage) {
-        lines.push("Some runs have only a lower bound for an application's outage, or no result. Its row leaves them out.".to_owned());
-    }
-    if let Some(stopped) = &comparison.stopped {
-        lines.push(format!("Some runs are missing: {stopped}."));
-    }
-    if comparison.interrupted {
-        lines.push("It was interrupted.".to_owned());
-    }
-    lines
-}
-
-/// Names the timings if they differ. Patroni can have changed some that were not varied.
-fn timings_in_force(comparison: &Comparison) -> Option<String> {
-    let all = comparison.environments.iter().map(|on| on.timings);
-    let all: BTreeSet<_> =
-        all.map(|it| format!("{}/{}/{}", it.ttl, it.loop_wait, it.retry_timeout)).collect();
-    (all.len() > 1)
-        .then(|| format!("In force as ttl/loop_wait/retry_timeout: {}.", Vec::from_iter(all).join(", ")))
-}
-
-/// Describes the effect of an action, after its word.
-fn what_it_does(action: &str) -> Option<String> {
-    let (word, action) = Action::WORDS.iter().find(|(word, _)| *word == action)?;
-    Some(format!("{word}: {}", action.effect()))
-}
-
-pub(super) fn worst(comparison: &Comparison) -> Vec<crate::document::Tile> {
-    let runs = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
-    let known = runs.filter_map(|run| {
-        Some((run.directory.as_str(), Some(run.directory.as_str()), run.figures.as_ref()?))
-    });
-    figures::worst(&known)
-}
-
-/// Explains how to read the numbers.
-pub(super) fn legend(comparison: &Comparison) -> String {
-    format!(
-        "Each number is the median of its runs, with the lowest and the highest value if \
-        they differ; “2 of 5” says in how many runs it happened. Seconds count from the first packet that the cut hit; “never” did not happen \
-        during the run, and ranks as later than any time. {}Reported differences have \
-        p < 0.05: Mann–Whitney U, two-sided, after Holm for the pairs of levels in a row. Rows are not corrected for each other, so \
-        one in twenty may differ by chance. “Within the noise” means no proven difference; “alike” means the same in all runs.",
-        meanings(comparison.environments.first())
-    )
-}
-
-/// Counts the runs of each verdict but PASS, and gives the reason of the first one.
-pub(super) fn not_passed(comparison: &Comparison, paint: Paint) -> Vec<String> {
-    let runs = || comparison.cells.iter().flat_map(|cell| &cell.runs);
-    let unusual = runs().filter_map(|run| {
-        Some((
-            run.verdict.map_or(SuiteVerdict::Error, SuiteVerdict::of_run),
-            (&run.directory, run.reason.as_ref()?),
-        ))
-    });
-    let line = |(verdict, same): (SuiteVerdict, Vec<(&String, &String)>)| {
-        let (word, (name, reason)) = (paint.tone(&verdict.to_string(), tone(verdict)), same[0]);
-        format!("{word}  in {} of {} runs. In {name}: {reason}", same.len(), runs().count())
-    };
-    grouped(unusual).into_iter().map(line).collect()
-}
-
-/// Returns a line about the runs that count, and have a warning.
-pub(super) fn warned(comparison: &Comparison) -> Option<String> {
-    let runs = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
-    let figures = runs.filter_map(|run| Some((run.directory.clone(), run.figures.as_ref()?)));
-    Some(crate::WarnedRuns::among(figures)?.with_next_step())
-}
-
-/// Lists the runs that did not go as their scenario expects, or that do not count: one line each.
-pub(super) fn exceptions(comparison: &Comparison) -> Vec<String> {
-    let runs = comparison.cells.iter().flat_map(|cell| &cell.runs);
-    let lines = runs.filter_map(|run| {
-        let reason = run.reason.as_deref()?;
-        let counts = if run.counts { "" } else { " (left out)" };
-        Some(format!("{}{counts}: {reason}", run.directory))
-    });
-    lines.collect()
 }
 
 pub(super) fn number(number: f64, unit: Unit) -> String {
@@ -319,14 +249,6 @@ mod tests {
 
     fn of(numbers: &[f64], unit: Unit) -> String {
         Spread::of(numbers).map(|one| spread(&one, unit)).unwrap_or_default()
-    }
-
-    #[test]
-    fn each_action_is_described_under_its_name() {
-        for (word, _) in Action::WORDS {
-            let text = what_it_does(word);
-            assert_eq!(text.as_deref().and_then(|text| text.split(':').next()), Some(*word));
-        }
     }
 
     #[test]

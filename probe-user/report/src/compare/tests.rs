@@ -2,19 +2,30 @@
 
 use super::{
     csv::{runs_csv, summary_csv},
-    html::{Pictures, html},
-    markdown, terminal, write,
+    document::document,
+    markdown,
+    overlay::Pictures,
+    terminal, write,
 };
 use crate::tests::warnings::{TYPO, typo};
 use crate::{Paint, directory::json, lanes::lanes};
 use netsplit_judge::{
-    compare::{Comparison, sample, sample_of_a_system},
+    compare::{Comparison, Factor, Reading, sample, sample_of_a_system},
     record::story::Story,
+    verdict::RunVerdict,
 };
 
 /// Returns the sample without its start time, which would change the snapshots.
 fn comparison() -> Comparison {
     Comparison { begun: None, ..sample() }
+}
+
+fn html(comparison: &Comparison, pictures: &Pictures) -> String {
+    crate::document::html::html(&document(comparison, pictures))
+}
+
+fn every_format(comparison: &Comparison) -> [String; 3] {
+    [terminal(comparison, Paint::Plain, 200), markdown(comparison), html(comparison, &Pictures::new())]
 }
 
 #[test]
@@ -32,10 +43,9 @@ fn the_summary_shows_a_lower_bound_and_an_unknown_run() {
     let mut comparison = comparison();
     let run = &mut comparison.cells[0].runs[0];
     run.figures.as_mut().unwrap().outage.at_least = true;
-    (run.verdict, run.reason) =
-        (Some(netsplit_judge::verdict::RunVerdict::Unknown), Some("too short".to_owned()));
+    (run.verdict, run.reason) = (Some(RunVerdict::Unknown), Some("too short".to_owned()));
     for report in [markdown(&comparison), html(&comparison, &Pictures::new())] {
-        assert!(report.contains("UNKNOWN  in 1 of 30 runs"), "{report}");
+        assert!(report.contains("UNKNOWN") && report.contains("  in 1 of 30 runs"), "{report}");
     }
     let text = super::closing(&comparison, Paint::Plain, 120);
     assert!(
@@ -60,6 +70,53 @@ fn a_warning_of_a_run_is_in_every_format() {
     }
     assert_eq!(read("runs.csv").matches(TYPO).count(), 2);
     assert_eq!(read("result.json").matches("unused-entries").count(), 2);
+}
+
+#[test]
+fn a_folder_has_one_table_with_the_harm_of_each_scenario() {
+    let mut comparison = comparison();
+    Factor::SCENARIO.clone_into(&mut comparison.factors[1].key);
+    for given in comparison.differences.iter_mut().flat_map(|difference| &mut difference.given) {
+        Factor::SCENARIO.clone_into(&mut given.key);
+    }
+    let harmful = &mut comparison.cells[0].runs;
+    harmful[0].verdict = Some(RunVerdict::NotAcceptable);
+    harmful[0].readings.insert("lost_anywhere".to_owned(), Reading::Number(9.0));
+    let figures = harmful[0].figures.as_mut().unwrap();
+    (figures.lost_writes.value, figures.split_brain.value) = (Some(3.0), Some(4.0));
+    (figures.outage.at_least, figures.split_brain.at_least) = (true, true);
+    harmful[1].counts = false;
+    harmful[1].figures.as_mut().unwrap().lost_writes.value = Some(777.0);
+    comparison.cells[1].runs[0].figures.as_mut().unwrap().lost_writes.value = None;
+    for run in &mut comparison.cells[2].runs {
+        run.counts = false;
+    }
+    insta::assert_snapshot!(super::closing(&comparison, Paint::Plain, 120));
+    for report in every_format(&comparison) {
+        assert!(report.contains("no valid run") && report.contains("Significant differences"), "{report}");
+        assert!(!report.contains("777"), "{report}");
+    }
+}
+
+#[test]
+fn no_run_is_a_bare_pass_if_it_lost_writes_or_does_not_count() {
+    let mut comparison = comparison();
+    let runs = &mut comparison.cells[0].runs;
+    runs[0].figures.as_mut().unwrap().lost_writes.value = Some(3.0);
+    runs[1].counts = false;
+    for report in every_format(&comparison) {
+        assert!(report.contains("PASS, with lost writes") && report.contains("PASS, left out"), "{report}");
+    }
+    assert!(html(&comparison, &Pictures::new()).contains("class=\"change\">PASS, left out"));
+}
+
+#[test]
+fn a_lower_bound_of_zero_is_not_called_zero_in_all_runs() {
+    let mut comparison = comparison();
+    comparison.cells[0].runs[0].figures.as_mut().unwrap().split_brain.at_least = true;
+    for report in every_format(&comparison) {
+        assert!(report.contains("Zero as far as it was seen: two writable primaries."), "{report}");
+    }
 }
 
 #[test]

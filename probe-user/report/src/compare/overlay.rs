@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maud::{Markup, html};
-
-use super::super::table::Section;
+use super::table::{MedianTable, counted_runs};
 use crate::{
     directory::link,
+    document::Block,
     lanes::{CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Plot, WRITABLE},
     page::{Chart, Panel, chart},
 };
@@ -14,39 +13,39 @@ use netsplit_judge::compare::{Combination, Run};
 use netsplit_model::events::{LeaderKey, NodeRole, OpenSession, Payload};
 
 /// The lanes of the runs, by directory, without runs whose record cannot be read.
-pub(in crate::compare) type Pictures = BTreeMap<String, Lanes>;
+pub(super) type Pictures = BTreeMap<String, Lanes>;
 
-pub(super) fn section(tables: &[Section<'_>], pictures: &Pictures) -> Markup {
-    html! {
-        @for (index, one) in tables.iter().enumerate() {
-            @let words = &one.heading;
-            @if !words.is_empty() { h3 { (words) } }
-            @let panels = panels(one, pictures);
-            @let label = if words.is_empty() { "The runs by time".to_owned() } else { format!("The runs by time, with {words}") };
-            (chart(&Chart {
-                id: &format!("time-{index}"),
-                label: &label,
-                zero: "Second 0 of each run is the first packet that its cut hit.",
-                panels: &panels,
-            }))
+pub(super) fn blocks(tables: &[MedianTable<'_>], pictures: &Pictures) -> Vec<Block> {
+    let mut blocks = Vec::new();
+    for (index, table) in tables.iter().enumerate() {
+        let panels: Vec<_> = table.cells.iter().flat_map(|cell| panels(cell, pictures)).collect();
+        if panels.is_empty() {
+            continue;
         }
+        blocks.push(Block::heading(&table.heading));
+        blocks.push(Block::drawing(chart(&Chart {
+            id: &format!("time-{index}"),
+            label: &table.label("The runs by time"),
+            zero: "Second 0 of each run is the first packet that its cut hit.",
+            panels: &panels,
+        })));
     }
+    blocks
 }
 
-/// Makes one panel for each run. The first panel of a level has the level as its title.
-fn panels(section: &Section<'_>, pictures: &Pictures) -> Vec<Panel> {
-    let of_cell = |cell: &Combination| {
-        let runs = cell.runs.iter().filter(|run| run.counts && pictures.contains_key(&run.directory));
-        let level = cell.level();
-        let panel = |(index, run): (usize, &Run)| Panel {
-            title: (index == 0).then(|| level.to_owned()),
-            lanes: pictures.get(&run.directory).map(|lanes| named(lanes, level, run)).unwrap_or_default(),
+/// Makes one panel for each run. The first panel has the level as its title.
+fn panels(cell: &Combination, pictures: &Pictures) -> Vec<Panel> {
+    let mut panels = Vec::new();
+    for run in counted_runs(cell) {
+        let Some(lanes) = pictures.get(&run.directory) else { continue };
+        panels.push(Panel {
+            title: panels.is_empty().then(|| cell.level().to_owned()),
+            lanes: named(lanes, cell.level(), run),
             events_in: link(&run.directory, "report.html"),
             ..Panel::default()
-        };
-        runs.enumerate().map(panel).collect::<Vec<_>>()
-    };
-    section.cells.iter().flat_map(|cell| of_cell(cell)).collect()
+        });
+    }
+    panels
 }
 
 /// Returns the lanes with the run's name as their group.
@@ -60,7 +59,7 @@ fn named(lanes: &Lanes, level: &str, run: &Run) -> Lanes {
 
 /// Keeps the lanes that are compared between runs: the leader or the roles, writes without their bars, and the open sessions
 /// with the nodes that were cut.
-pub(in crate::compare) fn essence(lanes: Lanes) -> Lanes {
+pub(super) fn essence(lanes: Lanes) -> Lanes {
     let cuts = lanes.rows.iter().filter(|lane| lane.group == DONE);
     let cut: BTreeSet<String> =
         cuts.filter_map(|lane| lane.name.strip_prefix(CUT_OF)).map(str::to_owned).collect();

@@ -2,9 +2,10 @@
 
 use maud::{Markup, html};
 
-use super::super::table::{Section, number, readings};
+use super::table::{MedianTable, counted_runs, number, readings};
 use crate::{
     directory::link,
+    document::Block,
     number_row::anchor,
     page::{round_step, shortened},
 };
@@ -18,29 +19,33 @@ const NEVER: f64 = 396.0;
 const TOP: f64 = 6.0;
 const STRIP: f64 = 24.0;
 
-pub(super) fn section(tables: &[Section<'_>]) -> Markup {
-    html! {
-        p { "Each dot is a run, and links to this number in its report. The tall line is the median. Under " i { "never" }
-            " are the runs in which it did not happen." }
-        @for one in tables {
-            @if !one.heading.is_empty() { h3 { (one.heading) } }
-            div.strips {
-                @for row in &one.rows { (figure(one, row.measure)) }
-            }
-        }
+const KEY: &str = "Each dot is a run, and links to this number in its report. The tall line is the median. Under “never” are the runs \
+    in which it did not happen.";
+
+pub(super) fn blocks(tables: &[MedianTable<'_>]) -> Vec<Block> {
+    let mut blocks = Vec::new();
+    for table in tables.iter().filter(|table| !table.rows.is_empty()) {
+        blocks.push(Block::heading(&table.heading));
+        blocks.push(Block::drawing(
+            html! { div.strips { @for row in &table.rows { (figure(table, row.measure)) } } },
+        ));
     }
+    if !blocks.is_empty() {
+        blocks.insert(0, Block::paragraph(KEY));
+    }
+    blocks
 }
 
-fn figure(section: &Section<'_>, measure: &Named) -> Markup {
-    let readings = || section.cells.iter().flat_map(|cell| readings(cell, &measure.name));
+fn figure(table: &MedianTable<'_>, measure: &Named) -> Markup {
+    let readings = || table.cells.iter().flat_map(|cell| readings(cell, &measure.name));
     let numbers =
         readings().filter_map(|one| if let Reading::Number(number) = one { Some(*number) } else { None });
     let most = numbers.fold(0.0, f64::max);
     let scale = Scale::up_to(most, measure.unit);
     #[expect(clippy::cast_precision_loss, reason = "a handful of levels")]
-    let bottom = TOP + STRIP * section.cells.len() as f64;
+    let bottom = TOP + STRIP * table.cells.len() as f64;
     let never = readings().any(|reading| matches!(reading, Reading::Never(_)));
-    let label = format!("{} by {}", measure.title, section.factor);
+    let label = format!("{} by {}", measure.title, table.factor);
     html! {
         figure.strip {
             figcaption { (measure.title) }
@@ -56,7 +61,7 @@ fn figure(section: &Section<'_>, measure: &Named) -> Markup {
                         text x=(NEVER) y=(bottom + 15.0) text-anchor="middle" { "never" }
                     }
                 }
-                @for (index, cell) in section.cells.iter().enumerate() { (strip(cell, measure, &scale, index)) }
+                @for (index, cell) in table.cells.iter().enumerate() { (strip(cell, measure, &scale, index)) }
             }
         }
     }
@@ -76,7 +81,7 @@ fn strip(cell: &Combination, measure: &Named, scale: &Scale, index: usize) -> Ma
             @if let Some(x) = median {
                 line.median x1=(format!("{x:.1}")) x2=(format!("{x:.1}")) y1=(y - 10.0) y2=(y + 10.0) aria-hidden="true" {}
             }
-            @for run in cell.runs.iter().filter(|run| run.counts) {
+            @for run in counted_runs(cell) {
                 @let at = match run.readings.get(&measure.name) {
                     Some(Reading::Number(reading)) => Some((scale.x(*reading), number(*reading, measure.unit))),
                     Some(Reading::Never(_)) => Some((NEVER, "never".to_owned())),

@@ -1,6 +1,10 @@
 //! The changes between two results, in words.
 
-use crate::text::grouped;
+use crate::{
+    Paint, Tone,
+    document::{Block, Document, Note, Text, Verdict, terminal::Terminal},
+    text::grouped,
+};
 use netsplit_judge::{
     against::{Change, Changes, Check, Difference, Measure, Noise, RowChanges, Trend},
     record::{Accepted, Figure, FigureUnit},
@@ -8,29 +12,63 @@ use netsplit_judge::{
 };
 
 /// Returns the answer, the changes of each scenario, the versions and settings that differ, and the margins.
-pub fn terminal(changes: &Changes) -> String {
-    let mut rows: Vec<_> = changes.rows.iter().filter(|row| !row.changes.is_empty()).collect();
-    rows.sort_by_key(|row| !row.has(Trend::Worse));
-    let mut parts = vec![answer(changes)];
-    for row in rows {
-        parts.push([row.scenario.clone()].into_iter().chain(row.changes.iter().map(line)).collect());
-    }
-    parts.extend([settings(changes), margins(changes)]);
-    parts.retain(|lines| !lines.is_empty());
-    parts.iter().map(|lines| lines.join("\n") + "\n").collect::<Vec<_>>().join("\n")
+pub fn terminal(changes: &Changes, paint: Paint) -> String {
+    let text = Terminal { paint, width: u16::MAX }.summary(&document(changes).summary);
+    text.trim_start_matches('\n').to_owned()
 }
 
-fn settings(changes: &Changes) -> Vec<String> {
-    if changes.settings.is_empty() {
-        return vec!["The records show no change of a version or a setting.".to_owned()];
+fn document(changes: &Changes) -> Document {
+    let mut rows: Vec<_> = changes.rows.iter().filter(|row| !row.changes.is_empty()).collect();
+    rows.sort_by_key(|row| !row.has(Trend::Worse));
+    let mut summary = vec![Block::Verdict(answer(changes))];
+    for row in rows {
+        summary.push(Block::heading(&row.scenario));
+        summary.push(Block::Notes(row.changes.iter().map(note).collect()));
     }
-    let mut lines = vec!["Versions and settings".to_owned()];
-    for setting in &changes.settings {
+    summary.extend([Block::heading("Versions and settings"), settings(changes)]);
+    summary.extend(margins(changes));
+    Document { summary, ..Document::default() }
+}
+
+fn answer(changes: &Changes) -> Verdict {
+    let Changes { new, old, rows, .. } = changes;
+    let without_results = rows.iter().filter(|row| row.noise.is_none());
+    let not_passed = rows.iter().filter(|row| row.verdict != SuiteVerdict::Pass && !row.has(Trend::Worse));
+    let caveats =
+        [named("No results to compare", without_results), named("Not worse, but not passed", not_passed)];
+    let also: Vec<_> = caveats.into_iter().flatten().collect();
+    let (word, tone) = if changes.worse {
+        ("WORSE", Tone::Bad)
+    } else {
+        ("NOT WORSE", Tone::Good.with_warning(!also.is_empty()))
+    };
+    let extent = match &changes.ended_early {
+        Some(reason) if changes.worse => format!(". The suite ended early: {reason}"),
+        None if changes.worse && rows.len() != 1 => {
+            let worse = rows.iter().filter(|row| row.has(Trend::Worse)).count();
+            format!(" in {worse} of {} scenarios.", rows.len())
+        }
+        _ => ".".to_owned(),
+    };
+    let sentence = Text::from(new) + " is " + Text::from(word).tone(tone) + " than " + old + extent;
+    Verdict { word: String::new(), tone, sentence, also }
+}
+
+/// Names these scenarios with their verdicts, if there are any.
+fn named<'r>(label: &str, rows: impl Iterator<Item = &'r RowChanges>) -> Option<Text> {
+    let names: Vec<_> = rows.map(|row| format!("{} ({})", row.scenario, row.verdict)).collect();
+    if names.is_empty() { None } else { Some(format!("{label}: {}.", names.join(", ")).into()) }
+}
+
+fn settings(changes: &Changes) -> Block {
+    if changes.settings.is_empty() {
+        return Block::list(["The records show no change of a version or a setting."]);
+    }
+    Block::list(changes.settings.iter().map(|setting| {
         let [old, new] =
             [&setting.old, &setting.new].map(|value| value.as_deref().unwrap_or("not in the record"));
-        lines.push(format!("  {}: {old} → {new}{}", setting.name, scope(&setting.scenarios, changes)));
-    }
-    lines
+        format!("{}: {old} → {new}{}", setting.name, scope(&setting.scenarios, changes))
+    }))
 }
 
 /// Names the scenarios that a line is about, unless it is about all.
@@ -42,13 +80,13 @@ fn scope(scenarios: &[String], changes: &Changes) -> String {
     }
 }
 
-fn line(change: &Change) -> String {
+fn note(change: &Change) -> Note {
     let trend = match change.trend {
-        Trend::Worse => "WORSE",
-        Trend::Better => "better",
-        Trend::Noise => "noise",
-        Trend::Changed => "changed",
-        Trend::Same => "same",
+        Trend::Worse => Text::from("WORSE").tone(Tone::Bad),
+        Trend::Better => Text::from("better").tone(Tone::Good),
+        Trend::Noise => "noise".into(),
+        Trend::Changed => "changed".into(),
+        Trend::Same => "same".into(),
     };
     let aside = |text: Option<&str>| text.map(|text| format!(" ({text})")).unwrap_or_default();
     let words = match &change.difference {
@@ -74,7 +112,7 @@ fn line(change: &Change) -> String {
             format!("LOOSENED limit for \"{}\": {} → {new}", name(measure), number(measure, *old))
         }
     };
-    format!("  {trend:<8} {words}")
+    Note::new(trend, Text::with_code(&words))
 }
 
 fn figure(measure: &Measure, old: Option<&Figure>, new: Option<&Figure>, margin: f64) -> String {
@@ -140,43 +178,70 @@ fn holds(outcome: Option<Accepted>) -> &'static str {
     }
 }
 
-fn margins(changes: &Changes) -> Vec<String> {
-    let times = |noise: Noise| {
-        let Noise { cluster_s, proxy_s, client_s, .. } = noise;
-        format!(
-            "{:.1} s = {cluster_s:.1} s for the cluster's loop + {proxy_s:.1} s for a proxy's checks + {client_s:.1} s for the clients' timeout",
-            noise.seconds()
-        )
+fn margins(changes: &Changes) -> Vec<Block> {
+    let Some(most_writes) =
+        changes.rows.iter().filter_map(|row| row.noise).map(Noise::writes).reduce(f64::max)
+    else {
+        return Vec::new();
     };
-    let each = changes.rows.iter().filter_map(|row| Some((times(row.noise?), row.scenario.clone())));
+    let each = changes.rows.iter().filter_map(|row| Some((sum_of_periods(row.noise?), row.scenario.clone())));
     let mut lines = Vec::new();
     for (margin, scenarios) in grouped(each) {
         lines.push(format!("Margin for noise{}: {margin}.", scope(&scenarios, changes)));
     }
-    if let Some(most) = changes.rows.iter().filter_map(|row| row.noise).map(Noise::writes).reduce(f64::max) {
-        lines.push(format!("A known loss may vary by the writes of that time: up to {most:.0}."));
-    }
-    lines
+    lines.push(format!("A known loss may vary by the writes of that time: up to {most_writes:.0}."));
+    vec![Block::heading("Noise"), Block::list(lines)]
 }
 
-fn answer(changes: &Changes) -> Vec<String> {
-    let mut lines = Vec::new();
-    let mut list = |heading: &str, is_meant: fn(&RowChanges) -> bool| {
-        let meant = changes.rows.iter().filter(|row| is_meant(row));
-        let names: Vec<_> = meant.map(|row| format!("{} ({})", row.scenario, row.verdict)).collect();
-        if !names.is_empty() {
-            lines.push(format!("{heading}: {}.", names.join(", ")));
+fn sum_of_periods(noise: Noise) -> String {
+    let Noise { cluster_s, proxy_s, client_s, .. } = noise;
+    format!(
+        "{:.1} s = {cluster_s:.1} s for the cluster's loop + {proxy_s:.1} s for a proxy's checks + {client_s:.1} s for the clients' timeout",
+        noise.seconds()
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_judge::against::SettingChange;
+
+    fn row(scenario: &str, verdict: SuiteVerdict, changes: Vec<Change>) -> RowChanges {
+        let noise = Noise { cluster_s: 10.0, proxy_s: 3.0, client_s: 2.0, writes_per_second: 10.0 };
+        RowChanges { scenario: scenario.to_owned(), verdict, noise: Some(noise), changes }
+    }
+
+    fn changes(rows: Vec<RowChanges>) -> Changes {
+        let worse = rows.iter().any(|row| row.has(Trend::Worse));
+        let (new, old) = ("tonight".to_owned(), "signed".to_owned());
+        Changes { new, old, worse, ended_early: None, settings: Vec::new(), rows }
+    }
+
+    #[test]
+    fn the_answer_comes_first_and_then_what_is_worse() {
+        let edited = Change { trend: Trend::Changed, difference: Difference::ScenarioFile };
+        let (old, new) = (Some(Accepted::Yes), Some(Accepted::No));
+        let difference = Difference::Check { check: Check::Recovers, old, new, observed: None };
+        let mut changes = changes(vec![
+            row("edited", SuiteVerdict::Pass, vec![edited]),
+            row("broken", SuiteVerdict::Fail, vec![Change { trend: Trend::Worse, difference }]),
+        ]);
+        let (old, new) = (Some("30".to_owned()), Some("60".to_owned()));
+        changes.settings.push(SettingChange {
+            name: "ttl".to_owned(),
+            old,
+            new,
+            scenarios: vec!["broken".to_owned()],
+        });
+        insta::assert_snapshot!(terminal(&changes, Paint::Plain));
+    }
+
+    #[test]
+    fn not_worse_is_green_only_if_all_scenarios_pass() {
+        for (verdict, tone) in [(SuiteVerdict::Pass, Tone::Good), (SuiteVerdict::Fail, Tone::Change)] {
+            let text = terminal(&changes(vec![row("cut", verdict, Vec::new())]), Paint::Colors);
+            let answer = format!("tonight is {} than signed.\n", Paint::Colors.tone("NOT WORSE", tone));
+            assert!(text.starts_with(&answer), "{text}");
         }
-    };
-    list("No results to compare", |row| row.noise.is_none());
-    list("Not worse, but not passed", |row| row.verdict != SuiteVerdict::Pass && !row.has(Trend::Worse));
-    let worse = changes.rows.iter().filter(|row| row.has(Trend::Worse)).count();
-    let verdict = match (&changes.ended_early, changes.rows.len()) {
-        _ if !changes.worse => format!("NOT WORSE than {}.", changes.old),
-        (Some(reason), _) => format!("WORSE than {}. The suite ended early: {reason}", changes.old),
-        (None, 1) => format!("WORSE than {}.", changes.old),
-        (None, all) => format!("WORSE than {} in {worse} of {all} scenarios.", changes.old),
-    };
-    lines.insert(0, format!("{} is {verdict}", changes.new));
-    lines
+    }
 }

@@ -111,7 +111,7 @@ fn against_earlier(new: &Path, old: &Path, format: Format) -> miette::Result<Exi
         }
     };
     let found = changes(&Side::read(new)?, &Side::read(old)?)?;
-    format.print_wrapped(&found, |_| against::terminal(&found))?;
+    format.print_wrapped(&found, |paint| against::terminal(&found, paint))?;
     Ok(if found.worse { ExitCode::ExpectationFailed } else { ExitCode::Success })
 }
 

@@ -23,9 +23,9 @@ fn only_a_new_finding_fails_a_nightly_job() {
     let further = run_that_expects(&["leader-unchanged", "writes-continue"]);
     let empty = tempfile::tempdir().unwrap();
     for (new, old, code, words) in [
-        (&known, &good, 1, "WORSE    verdict: "),
+        (&known, &good, 1, "WORSE         verdict: "),
         (&known_again, &known, 0, "Not worse, but not passed: "),
-        (&further, &known, 1, "WORSE    expectation my-writes-continue was met: not checked → no"),
+        (&further, &known, 1, "WORSE         expectation my-writes-continue was met: not checked → no"),
         (&good, &known, 0, "NOT WORSE than "),
         (&good, &empty, 2, ""),
     ] {

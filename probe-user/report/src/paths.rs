@@ -1,12 +1,15 @@
 //! The result of `netsplit paths`, for a terminal and for Prometheus.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 
 use crate::{
     Paint, Tone,
+    document::{Block, Document, Section, Table, Text, Verdict, terminal::Terminal},
     exposition::count,
     prometheus::{Exposition, Labels},
-    table::columns,
 };
 use netsplit_paths::{Cause, PathResult, PathState, PathsResult, WarningKind, takeover_in_words};
 
@@ -18,33 +21,57 @@ const MOST_FINDINGS: usize = 6;
 
 /// With `is_whole`, the text lists every path.
 pub fn terminal(result: &PathsResult, is_whole: bool, width: u16, paint: Paint) -> String {
-    let mut parts = Vec::new();
-    if !result.warnings.is_empty() {
-        let rows = result.warnings.iter().map(|warning| ["Warning:", &warning.text]);
-        parts.push(paint.tone(&columns(rows, width), Tone::Bad));
+    let terminal = Terminal { paint, width };
+    let document = document(result, if is_whole { usize::MAX } else { MOST_FINDINGS }, width);
+    let details = if is_whole { terminal.sections(&document.sections) } else { String::new() };
+    (details + &terminal.summary(&document.summary)).trim_start_matches('\n').to_owned()
+}
+
+/// The summary has at most `most_findings` of each kind, and a matrix that fits `width`.
+fn document(result: &PathsResult, most_findings: usize, width: u16) -> Document {
+    let mut warnings = Table::new("Warnings", ["", ""]).in_lines();
+    for warning in &result.warnings {
+        warnings.add(["Warning:", &warning.text].map(|words| Text::from(words).tone(Tone::Bad)));
     }
+    let mut summary = vec![Block::Table(warnings)];
     let (closed, unknown, all) = (result.closed(), result.unknown(), result.paths.len());
     for (paths, word, tone) in [(&closed, "closed", Tone::Bad), (&unknown, "unknown", Tone::Change)] {
         if !paths.is_empty() {
-            let heading = paint.tone(&format!("{}.", share(paths.len(), all, word)), tone);
-            parts.push(format!("{heading}\n{}", findings(result, paths, is_whole, width)));
+            summary.push(answer(Text::from(share(paths.len(), all, word) + ".").tone(tone), tone));
+            summary.extend(findings(result, paths, most_findings));
         }
     }
     if closed.is_empty() && unknown.is_empty() {
-        parts.push(paint.tone(&format!("All {all} paths are open."), Tone::Good));
+        let tone = Tone::Good.with_warning(!result.warnings.is_empty());
+        summary.push(answer(Text::from(format!("All {all} paths are open.")).tone(tone), tone));
     }
     if let Some(able) = &result.could_take_over {
-        parts.push(columns([[takeover_in_words(able)]], width));
+        summary.push(answer(takeover_in_words(able).into(), Tone::Step));
     }
-    parts.extend(matrix(result, width));
-    if is_whole {
-        let row = |path: &PathResult| [name(path), state(path), path.needed_for.clone()];
-        parts.push(columns(result.paths.iter().map(row), width));
+    summary.extend(matrix_within(result, width));
+    summary.push(not_checked(result));
+    let sections = vec![Section::new("paths", "All paths", vec![all_paths(result)])];
+    Document { summary, sections, ..Document::default() }
+}
+
+fn answer(sentence: Text, tone: Tone) -> Block {
+    Block::Verdict(Verdict { word: String::new(), tone, sentence, also: Vec::new() })
+}
+
+fn not_checked(result: &PathsResult) -> Block {
+    let mut table = Table::new("Not checked", ["", ""]).in_lines();
+    for (index, what) in result.not_checked.iter().enumerate() {
+        table.add([if index == 0 { "Not checked:" } else { "" }, what]);
     }
-    if !result.not_checked.is_empty() {
-        parts.push(columns([["Not checked:", &result.not_checked.join("\n")]], width));
+    Block::Table(table)
+}
+
+fn all_paths(result: &PathsResult) -> Block {
+    let mut table = Table::new("All paths", ["path", "state", "needed for"]);
+    for path in &result.paths {
+        table.add([name(path), state(path), path.needed_for.clone()]);
     }
-    parts.join("\n\n") + "\n"
+    Block::Table(table)
 }
 
 /// Returns the result in one line, for `netsplit doctor`.
@@ -87,37 +114,41 @@ fn distinct<T: PartialEq>(values: impl Iterator<Item = T>) -> Vec<T> {
 }
 
 /// Returns the matrix, with as much in each cell as the width allows.
-fn matrix(result: &PathsResult, width: u16) -> Option<String> {
+fn matrix_within(result: &PathsResult, width: u16) -> Option<Block> {
     let sources = distinct(result.paths.iter().map(|path| &path.from));
-    let mut servers = distinct(result.paths.iter().map(|path| &path.to));
-    servers.sort_by_key(|server| sources.iter().position(|source| source == server).unwrap_or(usize::MAX));
     if sources.len() > MOST_MACHINES {
         return None;
     }
-    let draw = |has_ports: bool| {
-        let heading = |server: &&String| {
-            if result.primary.as_ref() == Some(*server) {
-                format!("{server} (primary)")
-            } else {
-                (*server).clone()
-            }
-        };
-        let mut rows: Vec<Vec<String>> =
-            vec![["from ╲ to".to_owned()].into_iter().chain(servers.iter().map(heading)).collect()];
-        for from in &sources {
-            let cells = servers.iter().map(|to| {
-                let paths: Vec<_> =
-                    result.paths.iter().filter(|path| path.from == **from && path.to == **to).collect();
-                cell(&paths, has_ports)
-            });
-            rows.push([(*from).clone()].into_iter().chain(cells).collect());
+    let unlimited = Terminal { paint: Paint::Plain, width: u16::MAX };
+    for has_ports in [true, false] {
+        let matrix = Block::Table(matrix(result, &sources, has_ports));
+        // A table needs a spare column on each side, or its cells wrap.
+        if unlimited.block(&matrix, "").iter().all(|line| line.chars().count() + 2 <= width.into()) {
+            return Some(matrix);
         }
-        columns(rows, u16::MAX)
-    };
-    [true, false]
-        .into_iter()
-        .map(draw)
-        .find(|text| text.lines().all(|line| line.chars().count() <= width.into()))
+    }
+    None
+}
+
+fn matrix(result: &PathsResult, sources: &[&String], has_ports: bool) -> Table {
+    let mut servers = distinct(result.paths.iter().map(|path| &path.to));
+    servers.sort_by_key(|server| sources.iter().position(|source| source == server).unwrap_or(usize::MAX));
+    let mut columns = vec!["from ╲ to".to_owned()];
+    for &server in &servers {
+        let is_primary = result.primary.as_ref() == Some(server);
+        columns.push(if is_primary { format!("{server} (primary)") } else { server.clone() });
+    }
+    let mut table = Table::new("Who can reach whom", columns.iter().map(String::as_str));
+    for &from in sources {
+        let mut row = vec![from.clone()];
+        for &to in &servers {
+            let paths: Vec<_> =
+                result.paths.iter().filter(|path| path.from == *from && path.to == *to).collect();
+            row.push(cell(&paths, has_ports));
+        }
+        table.add(row);
+    }
+    table
 }
 
 fn cell(paths: &[&PathResult], has_ports: bool) -> String {
@@ -139,7 +170,26 @@ fn cell(paths: &[&PathResult], has_ports: bool) -> String {
 }
 
 /// Lists the paths. What several have in common stands once, below them.
-fn findings(result: &PathsResult, paths: &[&PathResult], is_whole: bool, width: u16) -> String {
+fn findings(result: &PathsResult, paths: &[&PathResult], most: usize) -> Vec<Block> {
+    let groups = most_important(result, paths, most);
+    let mut table = Table::new("Findings", ["", ""]).listed();
+    for row in groups.iter().flat_map(|group| rows_of(result, group)) {
+        table.add(row);
+    }
+    let mut blocks = vec![Block::Table(table)];
+    let left_out = paths.len() - groups.iter().map(Vec::len).sum::<usize>();
+    if left_out > 0 {
+        blocks.push(Block::Paragraph(Text::code("-v") + format!(" shows {left_out} more.")));
+    }
+    blocks
+}
+
+/// Chooses as many paths as there is `room` for, and groups those with the same observation and fix.
+fn most_important<'p>(
+    result: &PathsResult,
+    paths: &[&'p PathResult],
+    mut room: usize,
+) -> Vec<Vec<&'p PathResult>> {
     let mut paths = paths.to_vec();
     paths.sort_by_key(|path| path.purpose);
     let is_alike = |one: &PathResult, other: &PathResult| (&one.seen, &one.fix) == (&other.seen, &other.fix);
@@ -150,8 +200,7 @@ fn findings(result: &PathsResult, paths: &[&PathResult], is_whole: bool, width: 
         .collect();
     shown.sort_by_key(|(place, path)| (!result.hurts_now(path), *place));
     let mut groups: Vec<Vec<&PathResult>> = Vec::new();
-    let mut room = if is_whole { usize::MAX } else { MOST_FINDINGS };
-    for (_, path) in shown {
+    for (_, &path) in shown {
         match groups.iter_mut().find(|group| is_alike(group[0], path)) {
             Some(group) if path.state == PathState::Unknown => {
                 group.push(path);
@@ -163,14 +212,7 @@ fn findings(result: &PathsResult, paths: &[&PathResult], is_whole: bool, width: 
         }
         room -= 1;
     }
-    let left_out = paths.len() - groups.iter().map(Vec::len).sum::<usize>();
-    let rows = groups.iter().flat_map(|group| rows_of(result, group));
-    let mut lines: Vec<_> =
-        columns(rows, width.saturating_sub(2)).lines().map(|line| format!("  {line}")).collect();
-    if left_out > 0 {
-        lines.push(format!("  `-v` shows {left_out} more."));
-    }
-    lines.join("\n")
+    groups
 }
 
 fn rows_of(result: &PathsResult, alike: &[&PathResult]) -> Vec<[String; 2]> {
@@ -229,85 +271,4 @@ pub fn exposition(result: &PathsResult) -> Exposition {
         result.could_take_over.iter().map(|able| (vec![cluster()], count(able.len()))),
     );
     out
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::prometheus::tests::assert_exposition;
-
-    fn result(nodes: usize, state_of: fn(usize, usize) -> PathState) -> PathsResult {
-        let path = |(from, to)| {
-            let state = state_of(from, to);
-            PathResult {
-                from: format!("db{from}"),
-                to: format!("db{to}"),
-                port: 5432,
-                state,
-                needed_for: "replication".to_owned(),
-                cause: None,
-                seen: Some(format!("db{from} met {}", state.word())),
-                cost: state.is_closed().then(|| format!("If db{to} takes over, db{from} cannot stream.")),
-                fix: Some("mend it".to_owned()),
-                purpose: netsplit_paths::Purpose::Replication,
-            }
-        };
-        let pairs = (1..=nodes).flat_map(|from| (1..=nodes).map(move |to| (from, to)));
-        PathsResult {
-            schema: "",
-            cluster: "a \"b\"".to_owned(),
-            primary: Some("db1".to_owned()),
-            paths: pairs.filter(|(from, to)| from != to).map(path).collect(),
-            could_take_over: None,
-            warnings: Vec::new(),
-            not_checked: vec!["the hosts of your applications".to_owned()],
-        }
-    }
-
-    #[test]
-    fn each_format_has_the_closed_and_the_unknown_paths() {
-        let mut result = result(3, |from, to| match (from, to) {
-            (2, 3) => PathState::TimedOut,
-            (3, _) => PathState::Unknown,
-            _ => PathState::Open,
-        });
-        result.could_take_over = Some(vec!["db3".to_owned()]);
-        result.warnings =
-            vec![netsplit_paths::Warning::new(WarningKind::Lag, "db2 does not stream.".to_owned())];
-        let formats = [
-            terminal(&result, false, 80, Paint::Plain),
-            in_a_line(&result),
-            assert_exposition(|| exposition(&result)),
-        ];
-        insta::assert_snapshot!(formats.join("\n"));
-    }
-
-    #[test]
-    fn an_outage_of_today_comes_first() {
-        let mut result = result(7, |_, _| PathState::TimedOut);
-        for path in &mut result.paths {
-            path.purpose = netsplit_paths::Purpose::ProxyWrites;
-        }
-        let text = terminal(&result, false, 80, Paint::Plain);
-        assert!(
-            text.lines().nth(1).is_some_and(|line| line.contains("→ db1:") && line.contains("NOW: ")),
-            "{text}"
-        );
-    }
-
-    #[test]
-    fn a_large_cluster_fits_a_screen() {
-        for nodes in [7, 30] {
-            let result = result(nodes, |_, _| PathState::TimedOut);
-            let text = terminal(&result, false, 80, Paint::Plain);
-            assert!(
-                text.lines().count() <= 25 && text.lines().all(|line| line.chars().count() <= 80),
-                "{text}"
-            );
-            assert_eq!(
-                terminal(&result, true, 80, Paint::Plain).matches("cannot stream").count(),
-                result.paths.len()
-            );
-        }
-    }
 }

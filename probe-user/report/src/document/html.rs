@@ -165,6 +165,7 @@ fn linked(words: &Markup, to: &Link) -> Markup {
         @match to {
             Link::Report(directory) => a href=(link(directory, "report.html")) { (words) },
             Link::File(name) => a href=(encoded(name)) { (words) },
+            Link::InFolder { folder, file } => a href=(link(folder, file)) { (words) },
             Link::Web(address) => a href=(address) { (words) },
             Link::Anchor(id) => a href={ "#" (id) } { (words) },
             Link::Event(line) => a.figure href={ "#event-" (line) } title={ "line " (line) " of events.jsonl" } { (words) },

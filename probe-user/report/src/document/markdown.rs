@@ -126,6 +126,7 @@ fn address(to: &Link) -> Option<String> {
     match to {
         Link::Report(directory) => Some(link(directory, "report.md")),
         Link::File(name) => Some(encoded(name)),
+        Link::InFolder { folder, file } => Some(link(folder, file)),
         Link::Web(address) => Some(address.replace('(', "%28").replace('<', "%3C").replace('\\', "%5C")),
         Link::Anchor(_) | Link::Event(_) | Link::Pin(_) => None,
     }

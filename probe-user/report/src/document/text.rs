@@ -43,6 +43,8 @@ pub(crate) enum Link {
     Report(String),
     /// A file beside the report.
     File(String),
+    /// A file in a folder beside the report.
+    InFolder { folder: &'static str, file: String },
     /// A page of the web, by `http` or `https`.
     Web(String),
     /// An id on the same page.

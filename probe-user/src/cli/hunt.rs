@@ -21,7 +21,7 @@ use netsplit_judge::{
     verdict::figures::in_a_line,
 };
 use netsplit_model::{cluster::Inventory, cut::BackendChoice};
-use netsplit_report::hunt::{closing, terminal, write};
+use netsplit_report::hunt::{closing, details, warned, write};
 
 /// Search for the combinations of faults that hurt most.
 ///
@@ -121,9 +121,13 @@ pub(super) fn show(
     verbose: bool,
 ) -> miette::Result<ExitCode> {
     format.print_wrapped(result, |paint| {
-        if verbose { terminal(result, paint, width()) } else { closing(result, paint) }
+        let summary = closing(result, directory, paint, width());
+        if verbose { details(result, paint, width()) + &summary } else { summary }
     })?;
-    if let Some(line) = netsplit_report::hunt::warned(directory) {
+    // The JSON has only the runs of the findings.
+    if format == Format::Json
+        && let Some(line) = warned(directory)
+    {
         super::output::say(&line);
     }
     say_reports(directory, &["report.html", "report.md", "result.json", "finds"]);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::document::{Block, Table};
 use netsplit_judge::hunt::{CutAction, CutSummary, DIRECTIONS, HuntResult};
 use netsplit_model::policy::Direction;
 
@@ -12,15 +13,22 @@ fn columns(result: &HuntResult) -> impl Iterator<Item = (CutAction, &'static str
     usual.chain(flaps.then_some((CutAction::Flap, "Flap")))
 }
 
-pub(super) fn headings(result: &HuntResult) -> Vec<&'static str> {
-    ["Ports", "Direction"].into_iter().chain(columns(result).map(|(_, heading)| heading)).collect()
+pub(super) fn blocks(result: &HuntResult) -> Vec<Block> {
+    if result.map.is_empty() {
+        return Vec::new();
+    }
+    let headings = ["Ports", "Direction"].into_iter().chain(columns(result).map(|(_, heading)| heading));
+    let mut table = Table::new("Cuts that were tried", headings).ruled();
+    for row in rows(result) {
+        table.add(row);
+    }
+    let legend =
+        "Each field has the runs that did harm, of all runs with such a cut, and their worst result.";
+    vec![Block::paragraph(legend), Block::Table(table)]
 }
 
-pub(super) const LEGEND: &str =
-    "Each field has the runs that did harm, of all runs with such a cut, and their worst result.";
-
 /// Returns the rows that have a cut that was tried.
-pub(super) fn rows(result: &HuntResult) -> Vec<Vec<String>> {
+fn rows(result: &HuntResult) -> Vec<Vec<String>> {
     let mut rows = Vec::new();
     for ports in result.map.iter().map(|cell| cell.cut.ports).collect::<BTreeSet<_>>() {
         for way in DIRECTIONS {

@@ -1,7 +1,9 @@
 //! Tests every format with a hand-written hunt.
 
-use super::{html::html, markdown, terminal, write};
-use crate::{Paint, directory::json};
+use std::path::Path;
+
+use super::{closing, document, terminal, write};
+use crate::{Paint, directory::json, document::html::html};
 use netsplit_judge::{
     hunt::{HuntResult, sample, sample_of_a_system},
     scenario::Scenario,
@@ -11,6 +13,11 @@ fn hunt() -> HuntResult {
     HuntResult::of("19700101T000000Z-hunt", &sample())
 }
 
+fn markdown(hunt: &HuntResult) -> String {
+    let empty = tempfile::tempdir().expect("a folder");
+    crate::document::markdown::markdown(&document(hunt, empty.path()))
+}
+
 #[test]
 fn the_terminal() {
     insta::assert_snapshot!(terminal(&hunt(), Paint::Plain, 120));
@@ -18,7 +25,7 @@ fn the_terminal() {
 
 #[test]
 fn the_markdown() {
-    insta::assert_snapshot!(markdown(&hunt(), None));
+    insta::assert_snapshot!(markdown(&hunt()));
 }
 
 #[test]
@@ -44,16 +51,46 @@ fn a_warning_of_any_run_is_named() {
     outcome.unwrap().figures.warnings.push(crate::tests::warnings::typo());
     let journal: Vec<_> = entries.iter().map(|entry| serde_json::to_string(entry).unwrap() + "\n").collect();
     std::fs::write(folder.path().join("hunt.jsonl"), journal.concat()).unwrap();
-    super::rebuild(folder.path()).unwrap();
-    for name in ["report.html", "report.md"] {
-        let report = std::fs::read_to_string(folder.path().join(name)).unwrap();
-        assert!(report.contains("WARNING  in 1 of") && report.contains("may have tested nothing"), "{name}");
+    let hunt = super::rebuild(folder.path()).unwrap();
+    let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap();
+    for report in [read("report.html"), read("report.md"), closing(&hunt, folder.path(), Paint::Plain, 120)] {
+        assert!(
+            report.contains("WARNING  in 1 of") && report.contains("may have tested nothing"),
+            "{report}"
+        );
     }
 }
 
 #[test]
+fn a_finding_shows_the_warning_of_its_worst_run_without_the_journal() {
+    let mut hunt = hunt();
+    hunt.finds[0].figures.warnings.push(crate::tests::warnings::typo());
+    assert!(terminal(&hunt, Paint::Plain, 120).contains("may have tested nothing"));
+}
+
+#[test]
+fn every_format_has_the_limits_of_a_hunt_without_findings() {
+    let mut hunt = hunt();
+    hunt.finds.clear();
+    hunt.pause_s = Some(2.0);
+    let page = html(&document(&hunt, Path::new("nowhere")));
+    for report in [terminal(&hunt, Paint::Plain, 120), markdown(&hunt), page] {
+        assert!(report.contains("says nothing about the faults") && report.contains("too busy"), "{report}");
+    }
+}
+
+#[test]
+fn only_several_findings_have_a_worst_one() {
+    let mut hunt = hunt();
+    assert!(!markdown(&hunt).contains("worst in"));
+    hunt.finds = vec![hunt.finds[0].clone(); 5];
+    let report = markdown(&hunt);
+    assert!(report.contains("worst in 01-split-brain") && report.contains("Also found: "), "{report}");
+}
+
+#[test]
 fn text_stays_text() {
-    crate::tests::text::assert_stays_text(&hunt(), |hunt| markdown(hunt, None));
+    crate::tests::text::assert_stays_text(&hunt(), markdown);
 }
 
 #[test]
@@ -66,7 +103,7 @@ fn the_name_of_a_find_is_encoded_in_its_link() {
     let mut hunt = hunt();
     "a b#c".clone_into(&mut hunt.finds[0].id);
     let folder = tempfile::tempdir().expect("a folder");
-    for report in [markdown(&hunt, None), html(&hunt, folder.path())] {
+    for report in [markdown(&hunt), html(&document(&hunt, folder.path()))] {
         assert!(report.contains("finds/a%20b%23c.toml"), "{report}");
     }
 }

@@ -31,7 +31,7 @@ use netsplit_judge::{
 };
 use netsplit_lab::setup::priority::Raised;
 use netsplit_model::cut::BackendChoice;
-use netsplit_report::map::{listing, run_in_words, terminal, write};
+use netsplit_report::map::{details, listing, run_in_words, terminal, write};
 
 /// The labs that one processor carries: if netsplit watches them by commands, and if it does not.
 const BUSY_LABS: u32 = 2;
@@ -116,7 +116,7 @@ impl From<TierName> for Tier {
     }
 }
 
-pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
     let processors = u32::try_from(thread::available_parallelism().map_or(1, NonZero::get)).unwrap_or(1);
@@ -168,7 +168,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let result = map::run(&settings, &directory, &mut pools, &stop, &mut progress).map_err(failed)?;
     write(&directory, &result)?;
     drop(progress);
-    let mut code = show(&result, &directory, args.format)?;
+    let mut code = show(&result, &directory, args.format, verbose)?;
     let required =
         result.tiers.iter().filter(|tier| tier.is_named || tier.is_wanted && tier.tier != Tier::All);
     let mut required = required.map(|tier| tier.tier);
@@ -193,8 +193,16 @@ fn failed(error: MapError) -> miette::Report {
     }
 }
 
-pub(super) fn show(result: &MapResult, directory: &Path, format: Format) -> miette::Result<ExitCode> {
-    format.print_wrapped(result, |paint| terminal(result, paint, width()))?;
+pub(super) fn show(
+    result: &MapResult,
+    directory: &Path,
+    format: Format,
+    verbose: bool,
+) -> miette::Result<ExitCode> {
+    format.print_wrapped(result, |paint| {
+        let summary = terminal(result, paint, width());
+        if verbose { details(result, paint, width()) + &summary } else { summary }
+    })?;
     say_reports(directory, &["report.html", "report.md", "result.json", "cuts"]);
     Ok(if result.cuts.iter().any(CutResult::is_a_find) {
         ExitCode::ExpectationFailed

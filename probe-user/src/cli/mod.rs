@@ -145,7 +145,7 @@ impl Cli {
             Verb::Run(args) => run::run(&args, self.verbose),
             Verb::Compare(args) => compare::run(&args, self.verbose > 0),
             Verb::Tune(args) => tune::run(&args, self.verbose > 0),
-            Verb::Map(args) => map::run(&args),
+            Verb::Map(args) => map::run(&args, self.verbose > 0),
             Verb::Hunt(args) => hunt::run(&args, self.verbose > 0),
             Verb::Watch(args) => watch::run(&args, self.verbose > 0),
             Verb::Report(args) => report::run(&args),

@@ -93,7 +93,7 @@ pub(super) fn run(Args { run: directory, against, format }: &Args) -> miette::Re
         hunt::show(&netsplit_report::hunt::rebuild(directory)?, directory, format, verbose)
     } else if has(MAP) {
         let format = table_or_json(directory, "a map", *format)?;
-        map::show(&netsplit_report::map::rebuild(directory)?, directory, format)
+        map::show(&netsplit_report::map::rebuild(directory)?, directory, format, verbose)
     } else {
         of_run(directory, *format)
     }

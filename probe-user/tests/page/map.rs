@@ -24,9 +24,9 @@ fn the_drawing_has_a_readable_label_for_each_flow() {
         assert_eq!(count(".pill"), count("#flows tbody tr"), "{nodes} nodes");
         assert_eq!(reader.ask::<Vec<String>>(COVERED), [""; 0], "{nodes} nodes");
         assert!(reader.text(".overview svg").contains(&format!("{} × standby", nodes - 1)));
-        let bottom: f64 =
-            reader.ask("document.querySelector('.overview svg').getBoundingClientRect().bottom");
-        assert!(bottom < 800.0, "the drawing of {nodes} nodes ends at {bottom}");
+        let height: f64 =
+            reader.ask("document.querySelector('.overview svg').getBoundingClientRect().height");
+        assert!(height < 700.0, "the drawing of {nodes} nodes is {height} pixels high");
     }
 }
 
@@ -44,10 +44,13 @@ fn harm_has_a_sign_and_words_and_leads_to_its_run() {
     for words in ["leader → leader:5432 (lo)", "the actions differ", "TWO PRIMARIES", "no harm now"] {
         assert!(row.contains(words), "{words}: {row}");
     }
-    let card = reader.text("#smallest .card");
-    assert!(card.contains("leader ✂ ") && card.contains("synchronous_mode=true"), "{card}");
-    let links: Vec<String> = reader
-        .ask("[...document.querySelectorAll('#smallest .card a')].map((it) => it.getAttribute('href'))");
+    let findings = reader.text("header .notes");
+    assert!(findings.contains("leader ✂ ") && findings.contains("synchronous_mode=true"), "{findings}");
+    let bottom: f64 =
+        reader.ask("document.querySelector('header .notes').getBoundingClientRect().bottom + scrollY");
+    assert!(bottom < 720.0, "the findings end at {bottom}");
+    let links: Vec<String> =
+        reader.ask("[...document.querySelectorAll('#now a')].map((link) => link.getAttribute('href'))");
     assert!(
         links[0].ends_with("/report.html") && made.page().with_file_name(&links[1]).is_file(),
         "{links:?}"

@@ -1,16 +1,11 @@
 //! Sorts the cuts of a map by what they do now, and at the next failover.
 
-use super::{
-    cell::{self, Grade},
-    summary::counted,
-};
+use super::{cell, grade::Grade, outcome::of_run, summary::counted};
 use netsplit_judge::{
     hunt::CutAction,
     map::{CutResult, LeaderLoss, MapResult, MapTrial},
 };
 
-pub(super) const HURTS_NOW: &str = "Hurts now";
-pub(super) const HURTS_LATER: &str = "Hurts at the next failover";
 pub(super) const SAFE: &str = "Safe now and at a failover";
 pub(super) const OPEN: &str = "Survived, but the next failover is unknown";
 
@@ -18,7 +13,7 @@ pub(super) const HIDDEN: &str = "hidden: the cluster's own status showed nothing
 pub(super) const PATHS: &str = "`netsplit paths --cluster inventory.toml` finds such closed ports on your real cluster, without a fault.";
 
 pub(super) struct Classes<'r> {
-    pub(super) hurt_now: usize,
+    hurt_now: usize,
     /// Each has its runs of the tier `failovers`. Hidden ones come first, and then the smallest.
     pub(super) latent: Vec<CutResult>,
     pub(super) safe: Vec<&'r CutResult>,
@@ -48,26 +43,26 @@ impl<'r> Classes<'r> {
         }
     }
 
-    /// Returns each class that has cuts, with their number in words.
-    pub(super) fn sizes(&self) -> Vec<(Grade, &'static str, String)> {
-        let hidden = self.latent.iter().filter(|cut| is_hidden(cut)).count();
-        let part = |count: usize, words: &str| {
-            if count == 0 { String::new() } else { format!(", {count} of them {words}") }
+    /// Returns the name of a grade's class with its size, such as `Hurts now: 6 cuts`. `None` if the class has no cuts.
+    pub(super) fn headline(&self, grade: Grade) -> Option<String> {
+        let (name, count) = match grade {
+            Grade::Damage | Grade::Outage => ("Hurts now", self.hurt_now),
+            Grade::Latent => ("Hurts at the next failover", self.latent.len()),
+            Grade::Safe => (SAFE, self.safe.len()),
+            Grade::Failover => ("Survived by a failover", self.failed_over),
+            Grade::Survived => (OPEN, self.open.len() + self.variants),
+            Grade::Unknown => return None,
         };
-        let all = [
-            (Grade::Outage, HURTS_NOW, self.hurt_now, String::new()),
-            (Grade::Latent, HURTS_LATER, self.latent.len(), part(hidden, "hidden")),
-            (Grade::Safe, SAFE, self.safe.len(), String::new()),
-            (Grade::Failover, "Survived by a failover", self.failed_over, String::new()),
-            (
-                Grade::Survived,
-                OPEN,
-                self.open.len() + self.variants,
-                part(self.variants, "by reject or reset"),
-            ),
-        ];
-        let some = all.into_iter().filter(|(_, _, count, _)| *count > 0);
-        some.map(|(grade, name, count, part)| (grade, name, counted(count, "cut") + &part)).collect()
+        if count == 0 {
+            return None;
+        }
+        let hidden = self.latent.iter().filter(|cut| is_hidden(cut)).count();
+        let part = match grade {
+            Grade::Latent if hidden > 0 => format!(", {hidden} of them hidden"),
+            Grade::Survived if self.variants > 0 => format!(", {} of them by reject or reset", self.variants),
+            _ => String::new(),
+        };
+        Some(format!("{name}: {}{part}", counted(count, "cut")))
     }
 }
 
@@ -87,6 +82,6 @@ pub(super) fn usual_failover(result: &MapResult) -> Option<String> {
     };
     let loss =
         if result.leader_loss == Some(LeaderLoss::Isolation) { "is isolated" } else { "loses its power" };
-    let seen = cell::of_run(usual.or_else(|| runs.iter().max_by_key(harms))?);
+    let seen = of_run(usual.or_else(|| runs.iter().max_by_key(harms))?);
     Some(format!("When the leader {loss} without a cut: {seen}.{meaning}"))
 }

@@ -2,26 +2,33 @@
 
 mod cell;
 mod classes;
+mod document;
 mod drawing;
-mod html;
+mod findings;
+mod grade;
+mod listing;
+mod outcome;
 mod summary;
+mod tables;
 #[cfg(test)]
 mod tests;
-mod text;
+mod top;
 
 use std::{fs, path::Path};
 
 use crate::{
-    ReportError,
+    Paint, ReportError,
     directory::{json, write_files},
+    document::{Link, Text, html::html, markdown::markdown, terminal::Terminal},
 };
 use netsplit_judge::{
     map::{CutResult, MapResult, read_journal},
     verdict::name,
 };
 
-pub use cell::of_run as run_in_words;
-pub use text::{listing, terminal};
+use document::document;
+pub use listing::listing;
+pub use outcome::of_run as run_in_words;
 
 /// The folder with the scenario of each cut.
 const CUTS: &str = "cuts";
@@ -32,10 +39,11 @@ pub fn write(directory: &Path, result: &MapResult) -> Result<(), ReportError> {
     fs::create_dir_all(&path).map_err(|source| ReportError::Write { path: path.clone(), source })?;
     let failovers: Vec<_> = result.cuts.iter().filter_map(CutResult::at_next_failover).collect();
     write_files(&path, result.cuts.iter().chain(&failovers).filter_map(scenario))?;
+    let document = document(result);
     let files = [
         ("result.json", json(result)?),
-        ("report.md", text::markdown(result)),
-        ("report.html", html::html(result)),
+        ("report.md", markdown(&document)),
+        ("report.html", html(&document)),
     ];
     write_files(directory, files)
 }
@@ -47,8 +55,30 @@ pub fn rebuild(directory: &Path) -> Result<MapResult, ReportError> {
     Ok(result)
 }
 
+/// Returns the title and the summary for a terminal.
+pub fn terminal(result: &MapResult, paint: Paint, width: u16) -> String {
+    let (document, terminal) = (document(result), Terminal { paint, width });
+    let title = terminal.line("", &Text::join([document.title, document.subtitle], ": ").strong());
+    format!("{title}\n{}", terminal.summary(&document.summary))
+}
+
+/// Returns what `-v` prints before the summary. Its tables are at most `width` columns wide.
+pub fn details(result: &MapResult, paint: Paint, width: u16) -> String {
+    Terminal { paint, width }.sections(&document(result).sections) + "\n"
+}
+
 /// Returns the name and the text of the file that repeats a cut's worst run.
 fn scenario(cut: &CutResult) -> Option<(String, String)> {
     let (run, _) = cut.worst_run()?;
-    Some((format!("{}.toml", cut.id), run.scenario.clone()?))
+    Some((scenario_file(cut), run.scenario.clone()?))
+}
+
+fn scenario_file(cut: &CutResult) -> String {
+    format!("{}.toml", cut.id)
+}
+
+/// Names the scenario of a cut, and links to it.
+fn scenario_link(cut: &CutResult) -> Text {
+    let file = scenario_file(cut);
+    Text::from(format!("{CUTS}/{file}")).link(Link::InFolder { folder: CUTS, file })
 }

@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use super::{
-    cell::{self, Grade},
-    classes,
-};
+use super::{cell, classes, grade::Grade};
 use crate::{WarnedRuns, system::tested};
 use netsplit_judge::{
     crew::about,
@@ -24,6 +21,10 @@ pub(super) struct FlowRow<'r> {
 impl FlowRow<'_> {
     pub(super) fn actions_differ(&self) -> bool {
         !self.can_turn && cell::actions_differ(&self.cuts)
+    }
+
+    pub(super) fn grade(&self) -> Grade {
+        Grade::worst(&self.cuts)
     }
 
     pub(super) fn title(&self) -> &str {
@@ -45,7 +46,7 @@ pub(super) fn flows(result: &MapResult) -> Vec<FlowRow<'_>> {
             rows.push(FlowRow { flow, cuts: vec![cut], only_in_a_failover, can_turn });
         }
     }
-    rows.sort_by_key(|row| cell::worst(&row.cuts));
+    rows.sort_by_key(FlowRow::grade);
     rows
 }
 
@@ -78,12 +79,16 @@ fn all_runs(result: &MapResult) -> impl Iterator<Item = &MapTrial> {
     result.cuts.iter().flat_map(|cut| &cut.runs).chain(of_failovers).chain(&result.failovers_without_cut)
 }
 
-/// Says how much work the map was, and how long a cut lasted.
+/// Says how much work the map was.
 pub(super) fn effort(result: &MapResult) -> String {
-    let runs = all_runs(result).count();
-    let held = result.cuts.iter().flat_map(|cut| &cut.runs).map(|run| run.times.hold_s).min();
-    let held = held.map(|seconds| format!(" Each cut lasted {seconds} s or more.")).unwrap_or_default();
-    format!("{} in {:.0} min, {} at a time.{held}", counted(runs, "run"), result.took_s / 60.0, result.labs)
+    let runs = counted(all_runs(result).count(), "run");
+    format!("{runs} in {:.0} min, {} at a time", result.took_s / 60.0, result.labs)
+}
+
+/// Says how long the shortest cut lasted.
+pub(super) fn hold(result: &MapResult) -> Option<String> {
+    let seconds = result.cuts.iter().flat_map(|cut| &cut.runs).map(|run| run.times.hold_s).min()?;
+    Some(format!("Each cut lasted {seconds} s or more."))
 }
 
 pub(super) fn heading(tier: Tier) -> &'static str {
@@ -175,7 +180,8 @@ pub(super) fn scope(result: &MapResult) -> Vec<String> {
     if result.machines.0.iter().any(|machine| machine.role == MachineRole::Store) {
         lines[1] += " The store is the DCS.";
     }
-    let ports: BTreeSet<_> = result.flows.iter().filter(|it| it.can_turn).map(|it| it.flow.port).collect();
+    let ports: BTreeSet<_> =
+        result.flows.iter().filter(|seen| seen.can_turn).map(|seen| seen.flow.port).collect();
     for port in ports {
         lines.push(format!(
             "Roles do not decide who connects to port {port}. Another leader can have other flows."
@@ -189,15 +195,6 @@ pub(super) fn scope(result: &MapResult) -> Vec<String> {
         );
     }
     lines
-}
-
-pub(super) const IDLE: &str = "idle: the cluster sent nothing there under the cut.";
-
-pub(super) fn has_idle(result: &MapResult) -> bool {
-    result
-        .cuts
-        .iter()
-        .any(|cut| cut.is_survived() && cut.worst_run().is_some_and(|(_, outcome)| outcome.is_idle))
 }
 
 pub(super) fn counted(count: usize, word: &str) -> String {

@@ -1,7 +1,7 @@
 //! Tests every format with a part of a real map.
 
-use super::{cell, html::html, listing, terminal, text::markdown, write};
-use crate::Paint;
+use super::{cell, details, document, grade::Grade, listing, terminal, write};
+use crate::{Paint, Tone};
 use netsplit_judge::{
     map::{CutResult, MapHarm, MapJournalEntry, MapResult},
     scenario::Scenario,
@@ -14,6 +14,71 @@ fn journal() -> Vec<MapJournalEntry> {
 
 fn map() -> MapResult {
     MapResult::of("map", &journal())
+}
+
+fn map_with_failovers() -> MapResult {
+    let lines = include_str!("../../../tests/host/old_records/map-with-failovers/map.jsonl").lines();
+    let entries: Vec<MapJournalEntry> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
+    MapResult::of("map", &entries)
+}
+
+fn markdown(map: &MapResult) -> String {
+    crate::document::markdown::markdown(&document(map))
+}
+
+fn html(map: &MapResult) -> String {
+    crate::document::html::html(&document(map))
+}
+
+fn every_format(map: &MapResult) -> [String; 3] {
+    [details(map, Paint::Plain, 200) + &terminal(map, Paint::Plain, 200), markdown(map), html(map)]
+}
+
+#[test]
+fn the_details_on_a_terminal() {
+    insta::assert_snapshot!(details(&map_with_failovers(), Paint::Plain, 120));
+}
+
+#[test]
+fn the_summary_proposes_each_change_once() {
+    let mut map = map();
+    let advice =
+        map.cuts.iter().find(|cut| cut.id == "links-25").unwrap().worst_run().unwrap().1.advice.clone();
+    for outcome in map.cuts.iter_mut().flat_map(|cut| &mut cut.runs).flat_map(|run| &mut run.outcome) {
+        outcome.advice.clone_from(&advice);
+    }
+    let text = terminal(&map, Paint::Plain, 100);
+    assert_eq!(text.matches("Change: `synchronous_mode=true` makes").count(), 1, "{text}");
+}
+
+#[test]
+fn no_sign_contradicts_the_timeline() {
+    for grade in Grade::EACH {
+        assert!(![Tone::Good.symbol(), Tone::Change.symbol()].contains(&grade.sign()), "{grade:?}");
+    }
+    for report in every_format(&map()) {
+        assert!(report.contains("▼ no writes until the cut ends") && !report.contains('▲'), "{report}");
+    }
+}
+
+#[test]
+fn every_format_says_that_a_map_is_not_complete_and_why_a_cut_is_unknown() {
+    for report in every_format(&map()) {
+        assert!(report.contains("It is NOT complete") && report.contains("stalled"), "{report}");
+    }
+}
+
+#[test]
+fn unknown_lost_writes_are_no_negative_zero() {
+    let mut map = map();
+    for outcome in map.cuts.iter_mut().flat_map(|cut| &mut cut.runs).flat_map(|run| &mut run.outcome) {
+        outcome.figures.lost_writes.value = None;
+        outcome.figures.uncounted.clear();
+    }
+    let [in_terminal, in_markdown, _] = every_format(&map);
+    for report in [in_terminal, in_markdown] {
+        assert!(!report.contains("-0 ") && !report.contains("0 WRITES LOST"), "{report}");
+    }
 }
 
 #[test]
@@ -136,9 +201,7 @@ fn a_map_without_a_reader_says_what_it_has_not_seen() {
 
 #[test]
 fn a_stored_map_has_its_three_classes_with_the_hidden_cuts_first() {
-    let lines = include_str!("../../../tests/host/old_records/map-with-failovers/map.jsonl").lines();
-    let entries: Vec<MapJournalEntry> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
-    let (folder, map) = (tempfile::tempdir().unwrap(), MapResult::of("map", &entries));
+    let (folder, map) = (tempfile::tempdir().unwrap(), map_with_failovers());
     insta::assert_snapshot!("three_classes", terminal(&map, Paint::Plain, 120));
     let page = html(&map);
     assert_eq!(page.matches("td class=\"safe\"").count(), 2, "one cut, now and at the next failover");

@@ -107,3 +107,13 @@ fn the_name_of_a_find_is_encoded_in_its_link() {
         assert!(report.contains("finds/a%20b%23c.toml"), "{report}");
     }
 }
+
+#[test]
+fn writes_that_only_other_clients_lost_are_no_figure_of_zero() {
+    let stored = include_str!("../../../tests/host/old_records/hunt/result.json");
+    let text = terminal(&serde_json::from_str(stored).unwrap(), Paint::Plain, 120);
+    assert!(
+        text.contains("Acknowledged writes lost  157 ") && text.contains("157 from other clients"),
+        "{text}"
+    );
+}

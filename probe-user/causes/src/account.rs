@@ -1,8 +1,8 @@
 //! Puts the phases, the losses and the causes of a run together.
 
 use crate::{
-    Cause, Explained, Loss, Phase, Run, Subject, kubernetes, losses, missing::Obstacles, news::News, phases,
-    read_outage, recovery,
+    Cause, Explained, Loss, Phase, Run, Subject, further_outages, kubernetes, losses, missing::Obstacles,
+    news::News, phases, read_outage, recovery,
 };
 
 /// All that explains a run.
@@ -18,17 +18,36 @@ pub struct Account {
 impl Account {
     /// The first of the `failures` of which something is known is explained first.
     pub fn of(run: &Run<'_>, system: &dyn Explained, failures: &[Subject]) -> Self {
-        let causes = find_causes(run, system);
         let obstacles = Obstacles::of(run);
-        let phases = phases::in_words(run, system, &obstacles);
-        let mut account = Self { phases, causes, ..Self::default() };
-        account.add_causes_to_their_phases();
-        account.add_advice_on_closed_paths(run, &obstacles);
+        let mut account = Self::of_the_outage(run, system, &obstacles);
         account.add_new_lines(run, &obstacles, failures);
         account.add_losses(run, system);
+        further_outages::add_to(&mut account, run, system);
         account.explained_first = failures.iter().copied().find(|subject| account.explains(*subject));
         account.sort_causes();
         account
+    }
+
+    /// Returns the causes, and the phases with their causes and their advice.
+    pub(crate) fn of_the_outage(run: &Run<'_>, system: &dyn Explained, obstacles: &Obstacles) -> Self {
+        let causes = find_causes(run, system);
+        let phases = phases::in_words(run, system, obstacles);
+        let mut account = Self { phases, causes, ..Self::default() };
+        account.add_causes_to_their_phases();
+        account.add_root_causes(run, system);
+        account.add_advice_on_closed_paths(run, obstacles);
+        account
+    }
+
+    /// Puts each root cause, and its advice, before all else in its phase.
+    fn add_root_causes(&mut self, run: &Run<'_>, system: &dyn Explained) {
+        for cause in system.root_causes().iter().filter_map(|find| find(run)) {
+            if let Some(phase) = cause.part.and_then(|part| self.phases.get_mut(part)) {
+                phase.because = format!("{} {}", cause.because, phase.because);
+                phase.changes.splice(..0, cause.change.clone());
+            }
+            self.causes.push(cause);
+        }
     }
 
     fn add_causes_to_their_phases(&mut self) {

@@ -6,17 +6,43 @@ use crate::{Advice, Run};
 use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
-    events::{LogEntry, NeededPath, PathUse},
+    events::{CutLink, LogEntry, NeededPath, PathUse},
     policy::Action,
 };
 use netsplit_record::{
-    View,
+    LinksCut, View,
     patroni::{Decision, Demotion, decision},
 };
 
 /// Paths that are closed at one moment, or severely hindered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ClosedPaths(Vec<NeededPath>);
+pub struct ClosedPaths(Vec<ClosedPath>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct ClosedPath {
+    path: NeededPath,
+    /// Whether its cut hits all traffic between its ends, as a pulled cable does. A user has no port to open then.
+    is_severed: bool,
+}
+
+/// Returns whether a cut hits all traffic between the ends of a path.
+fn severs(cut: &LinksCut, path: &NeededPath) -> bool {
+    // Only a firewall tells new connections from open ones.
+    if path.spares_open {
+        return false;
+    }
+    let ends = [&path.from, &path.to];
+    let joins_the_ends = |from: &String, to: &String| ends == [from, to] || ends == [to, from];
+    // A link also counts as fully cut if a rule spares a few ports.
+    if cut.paths.iter().any(|other| joins_the_ends(&other.from, &other.to) && !other.is_hit()) {
+        return false;
+    }
+    // A path within one machine has no link of its own.
+    let carries_the_path = |link: &CutLink| {
+        joins_the_ends(&link.from, &link.to) || path.from == path.to && ends.contains(&&link.from)
+    };
+    cut.links.iter().any(|link| link.traffic.is_none() && carries_the_path(link))
+}
 
 impl Run<'_> {
     /// Returns the paths with this use that are closed at a moment.
@@ -33,7 +59,9 @@ impl Run<'_> {
                 PathUse::Store | PathUse::StorePeer | PathUse::OwnPostgres | PathUse::Peer => false,
             };
             let own = cut.paths.iter().filter(|path| path.used_for == used_for && path.is_hit());
-            closed.extend(own.filter(|path| is_new || !path.spares_open).cloned());
+            for path in own.filter(|path| is_new || !path.spares_open) {
+                closed.push(ClosedPath { path: path.clone(), is_severed: severs(cut, path) });
+            }
         }
         ClosedPaths(closed)
     }
@@ -81,7 +109,7 @@ impl Run<'_> {
     }
 
     /// Returns the closed paths without which a standby would have reached a quorum, if the store has none. It leaves out the member on
-    /// the old leader, unless that is needed.
+    /// the old leader, unless that is needed. Returns `None` if open ports would not bring the quorum back.
     #[doc(hidden)]
     pub fn closed_within_the_store(
         &self,
@@ -91,7 +119,8 @@ impl Run<'_> {
     ) -> Option<ClosedPaths> {
         let (mut up, count) = self.store_members(at);
         let of_peers = self.closed(PathUse::StorePeer, at);
-        if 2 * up.len() <= count
+        let severed = of_peers.clone().severed();
+        if with_majority(&up, count, |one, other| severed.separates(one, other)).is_empty()
             || !with_majority(&up, count, |one, other| of_peers.separates(one, other)).is_empty()
         {
             return None;
@@ -145,7 +174,28 @@ impl ClosedPaths {
     }
 
     pub(crate) fn only(mut self, is_kept: impl Fn(&NeededPath) -> bool) -> Self {
-        self.0.retain(is_kept);
+        self.0.retain(|closed| is_kept(&closed.path));
+        self
+    }
+
+    fn paths(&self) -> impl Iterator<Item = &NeededPath> {
+        self.0.iter().map(|closed| &closed.path)
+    }
+
+    /// Keeps the paths between machines whose whole traffic is cut.
+    pub(crate) fn severed(mut self) -> Self {
+        self.0.retain(|closed| closed.is_severed);
+        self
+    }
+
+    /// Returns whether all traffic is cut between the ends of one of them.
+    pub fn is_one_severed(&self) -> bool {
+        self.0.iter().any(|closed| closed.is_severed)
+    }
+
+    /// Keeps the paths that a rule on some ports has closed, as a firewall can by mistake.
+    pub(crate) fn by_port_rules(mut self) -> Self {
+        self.0.retain(|closed| !closed.is_severed);
         self
     }
 
@@ -157,7 +207,7 @@ impl ClosedPaths {
 
     /// Returns whether they only have a delay or a throttle, as the path to a distant site has.
     pub fn are_only_slow(&self) -> bool {
-        self.0.iter().all(|path| matches!(path.hindered_by, Some(Action::Delay | Action::Throttle)))
+        self.paths().all(|path| matches!(path.hindered_by, Some(Action::Delay | Action::Throttle)))
     }
 
     /// Returns `None` if no path is closed.
@@ -166,7 +216,7 @@ impl ClosedPaths {
     }
 
     pub fn has(&self, from: &str, to: &str) -> bool {
-        self.0.iter().any(|path| path.from == from && path.to == to)
+        self.paths().any(|path| path.from == from && path.to == to)
     }
 
     /// Returns whether a path between two machines is closed, in either direction.
@@ -174,17 +224,39 @@ impl ClosedPaths {
         self.has(one, other) || self.has(other, one)
     }
 
+    /// Returns the machines that these paths separate from all others of a group. The paths must lie within that group.
+    pub(crate) fn isolated(&self, group_size: usize) -> Vec<&str> {
+        self.ends().into_iter().filter(|machine| self.peers_lost_by(machine) + 1 == group_size).collect()
+    }
+
+    /// Returns the most machines of such a group that one of them still reaches, itself included.
+    pub(crate) fn largest_side(&self, group_size: usize) -> usize {
+        let ends = self.ends();
+        if ends.len() < group_size {
+            return group_size;
+        }
+        group_size - ends.iter().map(|machine| self.peers_lost_by(machine)).min().unwrap_or_default()
+    }
+
+    fn peers_lost_by(&self, machine: &str) -> usize {
+        self.ends().into_iter().filter(|other| *other != machine && self.separates(machine, other)).count()
+    }
+
+    fn ends(&self) -> BTreeSet<&str> {
+        self.paths().flat_map(|path| [path.from.as_str(), path.to.as_str()]).collect()
+    }
+
     pub(crate) fn sources(&self) -> BTreeSet<&str> {
-        self.0.iter().map(|path| path.from.as_str()).collect()
+        self.paths().map(|path| path.from.as_str()).collect()
     }
 
     pub(crate) fn port_numbers(&self) -> BTreeSet<u16> {
-        self.0.iter().map(|path| path.port).collect()
+        self.paths().map(|path| path.port).collect()
     }
 
     /// Names the machines that have the ports.
     pub fn servers(&self) -> String {
-        in_a_row(self.0.iter().map(|path| path.to.as_str()).collect::<BTreeSet<_>>(), "and")
+        in_a_row(self.paths().map(|path| path.to.as_str()).collect::<BTreeSet<_>>(), "and")
     }
 
     /// Returns words such as `pg2 and pg3 need`.
@@ -213,18 +285,23 @@ impl ClosedPaths {
             (_, Some(Action::Throttle)) => "throttles",
             _ => "hinders",
         };
-        let verbs = Vec::from_iter(self.0.iter().map(verb).collect::<BTreeSet<_>>());
-        let at_times = if self.0.iter().all(|path| path.flaps) { " at times" } else { "" };
+        let verbs = Vec::from_iter(self.paths().map(verb).collect::<BTreeSet<_>>());
+        let at_times = if self.paths().all(|path| path.flaps) { " at times" } else { "" };
         format!("on {}, which the cut {}{at_times}", self.ports(), in_a_row(verbs, "or"))
     }
 
     /// Returns whether each of them lets some packets pass. Such a path is a reason only if no other one is known.
     pub fn are_partial(&self) -> bool {
-        !self.0.is_empty() && self.0.iter().all(is_partial)
+        !self.0.is_empty() && self.paths().all(is_partial)
     }
 
-    /// Returns the advice that stands in the place of a setting which would give up safety.
-    pub fn advice(&self) -> Advice {
+    /// Returns the advice that stands in the place of a setting which would give up safety. It names only the paths that a firewall could
+    /// have closed, and is `None` without such a path.
+    pub fn advice(&self) -> Option<Advice> {
+        Some(self.clone().by_port_rules().some()?.advise_to_open())
+    }
+
+    fn advise_to_open(&self) -> Advice {
         let ports = self.port_numbers();
         let ends = ports.iter().map(|port| {
             let own = self.clone().only(|path| path.port == *port);
@@ -236,7 +313,7 @@ impl ClosedPaths {
             };
             if ports.len() == 1 { ends } else { format!("{ends} ({port})") }
         });
-        let (verb, hint) = if self.0.iter().any(is_partial) {
+        let (verb, hint) = if self.paths().any(is_partial) {
             ("repair the path to", "")
         } else {
             ("open", " `netsplit paths` finds such a closed port before a failover needs it.")

@@ -4,6 +4,7 @@ use netsplit_model::clock::BootInstant;
 use netsplit_record::{Group, View, in_order};
 
 /// The nodes that have led a group, each with the moment at which it began.
+#[derive(Clone)]
 pub(crate) struct Leaders(Vec<(BootInstant, String)>);
 
 impl Leaders {

@@ -12,6 +12,7 @@ mod account;
 mod application;
 mod closed;
 pub mod fatal;
+mod further_outages;
 mod groups;
 mod kubernetes;
 mod look_ups;
@@ -64,6 +65,12 @@ pub type Finder = fn(&Run<'_>) -> Option<Cause>;
 pub trait Explained {
     /// Returns its causes, in the order of the sentences in a phase.
     fn causes(&self) -> &'static [Finder];
+
+    /// Returns the causes that set the others off. Their sentences stand at the beginning of their phases.
+    #[doc(hidden)]
+    fn root_causes(&self) -> &'static [Finder] {
+        &[]
+    }
 
     /// Returns why these writes were lost, if it knows more than the node that acknowledged them.
     fn lost(&self, _run: &Run<'_>, _lost: &Lost<'_>) -> Option<Cause> {

@@ -25,8 +25,8 @@ pub struct ExplainedOutage {
     pub end: OutageEnd,
 }
 
-/// Returns the outages in order. Of clients that waited at the same time, the one with the longest wait counts.
-pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage> {
+/// Returns the waits that are outages, the longest first. Of clients that waited at the same time, the one with the longest wait counts.
+pub(crate) fn distinct_waits<'r>(run: &Run<'r>) -> Vec<Wait<'r>> {
     let mut waits = Vec::new();
     for client in run.history.behind_the_rto() {
         for (session, outage) in client.waits() {
@@ -38,12 +38,20 @@ pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage
         }
     }
     waits.sort_by_key(|wait| Reverse(wait.outage.length()));
-    let waits_of_app = run.history.client(APP).map(ClientHistory::waits);
-    let mut all = Vec::<ExplainedOutage>::new();
-    for wait @ Wait { client, outage, .. } in waits {
-        if all.iter().any(|longer| overlap(longer.outage, outage)) {
-            continue;
+    let mut distinct = Vec::<Wait<'r>>::new();
+    for wait in waits {
+        if !distinct.iter().any(|longer| overlap(longer.outage, wait.outage)) {
+            distinct.push(wait);
         }
+    }
+    distinct
+}
+
+/// Returns the outages in order.
+pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage> {
+    let waits_of_app = run.history.client(APP).map(ClientHistory::waits);
+    let mut all = Vec::new();
+    for wait @ Wait { client, outage, .. } in distinct_waits(run) {
         let mut because = if all.len() < MOST_DIVIDED && !outage.length().is_zero() {
             by_phases(&run.about(wait), system)
         } else if let Some(error) = run.usual_error(client, outage.begin, outage.seen_until) {
@@ -63,14 +71,9 @@ pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage
                 ),
             );
         }
-        let near = Duration::from_secs(1);
-        let has_gap = client
-            .gaps
-            .iter()
-            .any(|gap| gap.is_long() && gap.overlaps(outage.begin - near, outage.seen_until + near));
         all.push(ExplainedOutage {
             outage,
-            has_gap,
+            has_gap: has_gap(wait),
             because,
             end: OutageEnd::of(outage, client, run.history),
         });
@@ -79,7 +82,13 @@ pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage
     all
 }
 
-fn overlap(one: Outage, other: Outage) -> bool {
+/// Returns whether a gap of the client can hide a part of its wait.
+pub(crate) fn has_gap(Wait { client, outage, .. }: Wait<'_>) -> bool {
+    let near = Duration::from_secs(1);
+    client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(outage.begin - near, outage.seen_until + near))
+}
+
+pub(crate) fn overlap(one: Outage, other: Outage) -> bool {
     one.begin < other.seen_until && other.begin < one.seen_until
 }
 

@@ -139,7 +139,7 @@ impl ReadOutage<'_> {
     /// Returns the advice to open the closed paths, if they were an obstacle.
     fn advice(&self) -> Option<Advice> {
         self.obstacles.iter().find_map(|obstacle| match obstacle {
-            Obstacle::ClosedPaths(paths) => Some(paths.advice()),
+            Obstacle::ClosedPaths(paths) => paths.advice(),
             _ => None,
         })
     }

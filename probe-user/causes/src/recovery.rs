@@ -70,7 +70,7 @@ impl NotBack<'_> {
         let Self { node, is_up, lines } = self;
         let state = if is_up { "was not ready" } else { "did not serve" };
         let what = format!("{node} {state} when the run ended.");
-        let because = "netsplit knows no cause.".to_owned();
+        let because = "Its new messages may show why.".to_owned();
         let shows = format!("{node} has a new kind of line");
         let events = vec![Witness { line: lines[0].line, at_s: lines[0].at_s, shows }];
         Cause { evidence: lines, ..Cause::new("not-back", Subject::Recovery, what, because, events) }

@@ -103,7 +103,7 @@ impl<'r> Run<'r> {
             absences: self.absences.clone(),
             wait: Some(wait),
             phases: Vec::new(),
-            leaders_of_groups: Vec::new(),
+            leaders_of_groups: self.leaders_of_groups.clone(),
             ..*self
         };
         Self { phases: divide(&run, wait), ..run }

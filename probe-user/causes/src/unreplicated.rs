@@ -126,7 +126,7 @@ fn upstream_standby(run: &Run<'_>, standby: &str, at: BootInstant) -> Option<Str
 impl Unreplicated<'_> {
     /// Returns the advice to open the closed paths, if there are any.
     pub fn open_the_path(&self, run: &Run<'_>) -> Option<Advice> {
-        Some(self.closed_paths(run).some()?.advice())
+        self.closed_paths(run).advice()
     }
 
     /// Returns the cause in words, without advice.

@@ -11,11 +11,13 @@ mod candidates;
 mod closed;
 mod command;
 mod demotion;
+mod deposed;
 mod early_key;
 mod election;
 mod facts;
 mod in_force;
 mod leader_key;
+mod maintenance;
 mod old_primary;
 mod recovery;
 mod replication;
@@ -48,6 +50,10 @@ impl Explained for Patroni {
         &CAUSES
     }
 
+    fn root_causes(&self) -> &'static [Finder] {
+        &[deposed::by_a_returning_member]
+    }
+
     fn lost(&self, run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
         replication::lost(run, lost)
     }
@@ -58,10 +64,11 @@ impl Explained for Patroni {
     }
 }
 
-const CAUSES: [Finder; 17] = [
+const CAUSES: [Finder; 18] = [
     replication::wait_for_a_standby,
     demotion::without_the_store,
     early_key::vanished,
+    maintenance::kept_the_primary,
     election::key_was_kept,
     election::key_had_to_expire,
     store_election::restarted_the_lease,

@@ -1,11 +1,13 @@
 //! The first thing that was missing in a long phase, for a write or for a takeover.
 //!
 //! [`scene`] says what is missing at one moment, [`timeline`] asks it throughout the outage, and [`obstacles`] chooses for each phase.
+//! A DCS without a majority is the root of the other things, so [`quorum`] says it first.
 
 mod absence;
 mod majority;
 mod obstacles;
 mod paths;
+mod quorum;
 mod scene;
 mod timeline;
 mod words;
@@ -17,6 +19,7 @@ use absence::How;
 pub(crate) use absence::{Absence, Away, absences};
 use netsplit_model::cluster::Server;
 pub(crate) use obstacles::Obstacles;
+pub(crate) use quorum::LostQuorum;
 
 /// What a write or a takeover needs, and did not have.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,6 +101,10 @@ impl Missing {
     /// Returns whether the lines of a late takeover say it for each standby.
     fn is_about_standbys(&self) -> bool {
         matches!(self, Self::Standby(_) | Self::Manager(_) | Self::Path(Wanted::ToTheStore, _))
+    }
+
+    fn is_the_quorum(&self) -> bool {
+        matches!(self, Self::Majority { of: Voters::Store, .. })
     }
 
     fn is_the_leader(&self) -> bool {

@@ -31,7 +31,7 @@ impl Obstacle {
 }
 
 /// The obstacles of each phase of a run.
-pub(crate) struct Obstacles(Vec<Vec<Obstacle>>);
+pub(crate) struct Obstacles(pub(super) Vec<Vec<Obstacle>>);
 
 impl Obstacles {
     pub(crate) fn of(run: &Run<'_>) -> Self {
@@ -76,10 +76,10 @@ impl Obstacles {
         other_lines.any(|(_, obstacles)| obstacles.iter().any(|obstacle| obstacle.missing == *missing))
     }
 
-    /// Returns the sentences for each phase.
-    pub(crate) fn in_words(&self, run: &Run<'_>) -> impl Iterator<Item = Vec<String>> {
-        let phases = run.phases.iter().zip(&self.0);
-        phases.map(|(phase, own)| own.iter().map(|obstacle| words::sentence(run, obstacle, phase)).collect())
+    /// Returns the sentences for a phase, except for that about the majority of the DCS.
+    pub(crate) fn in_words(&self, run: &Run<'_>, place: usize) -> Vec<String> {
+        let others = self.0[place].iter().filter(|obstacle| !obstacle.missing.is_the_quorum());
+        others.map(|obstacle| words::sentence(run, obstacle, &run.phases[place])).collect()
     }
 
     /// Returns the advice for a phase in which only a closed path kept HAProxy from a working leader.
@@ -92,7 +92,7 @@ impl Obstacles {
         // An isolated leader loses this path, too. A failover then ends the outage.
         let is_lasting =
             *wanted == Wanted::ByTheProxy && !commits_wait && phase.length() > run.history.layout.failover;
-        (*wanted == Wanted::ForChecks || is_lasting).then(|| paths.advice())
+        if *wanted == Wanted::ForChecks || is_lasting { paths.advice() } else { None }
     }
 
     /// Returns whether a complaint that a machine began at this moment follows from an obstacle. Without a majority, each member finds its

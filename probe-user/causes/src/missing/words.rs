@@ -30,7 +30,7 @@ pub(super) fn sentence(run: &Run<'_>, obstacle: &Obstacle, phase: &Stretch) -> S
     format!("{}{time}.", clause(&obstacle.missing))
 }
 
-fn clause(missing: &Missing) -> String {
+pub(super) fn clause(missing: &Missing) -> String {
     match missing {
         Missing::Proxy(away) => format!("Clients had no proxy: {}", list(away)),
         Missing::EnabledServer { leader, status } => format!("HAProxy had {leader} in the state {status}"),
@@ -63,15 +63,14 @@ fn clause(missing: &Missing) -> String {
                 Voters::Nodes => "nodes",
                 Voters::LeadersOfGroups => "leaders of groups",
             };
-            let reason = match (closed.is_some(), away.is_empty()) {
-                (false, _) => list(away),
-                (true, true) => "the cut kept them apart".to_owned(),
-                (true, false) => format!("{}, and the cut kept the others apart", list(away)),
+            let reason = match closed {
+                None => list(away),
+                Some(closed) if away.is_empty() => kept_apart("them", closed, *count),
+                Some(closed) => {
+                    format!("{}, and {}", list(away), kept_apart("the others", closed, count - away.len()))
+                }
             };
-            let ports = closed.clone().and_then(ClosedPaths::some).map(|paths| {
-                format!(" on {}{}", paths.ports(), if paths.are_partial() { " at times" } else { "" })
-            });
-            format!("The {count} {voters} had no majority: {reason}{}", ports.unwrap_or_default())
+            format!("The {count} {voters} had no majority: {reason}")
         }
         Missing::Path(wanted, paths) => format!("{} {}", need(*wanted, paths), paths.on_ports()),
         Missing::Address { address, holders, away } if away.is_empty() => holders_in_words(*address, holders),
@@ -93,6 +92,21 @@ fn clause(missing: &Missing) -> String {
         }
         Missing::OtherLeaders(away) => format!("Another group had lost its leader: {}", list(away)),
         Missing::Leader(away) => list([away]),
+    }
+}
+
+/// Says how a cut divided the voters that were up. It names ports only if a rule was about them.
+fn kept_apart(whom: &str, closed: &ClosedPaths, up: usize) -> String {
+    if let Some(paths) = closed.clone().by_port_rules().some() {
+        let at_times = if paths.are_partial() { " at times" } else { "" };
+        return format!("the cut kept {whom} apart on {}{at_times}", paths.ports());
+    }
+    let at_times = if closed.are_partial() { " at times" } else { "" };
+    let isolated = closed.isolated(up);
+    if isolated.is_empty() || isolated.len() == up {
+        format!("the cut kept {whom} apart{at_times}")
+    } else {
+        format!("the cut isolated {}{at_times}", in_a_row(isolated, "and"))
     }
 }
 

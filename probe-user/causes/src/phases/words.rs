@@ -6,7 +6,7 @@ use super::{Phase, PhaseState, Stretch, TO_NOTICE, Wait, state::By};
 use crate::{
     Explained, Run,
     fatal::quoted,
-    missing::Obstacles,
+    missing::{LostQuorum, Obstacles},
     shutdown::{held_by_clients, held_by_sessions, still_stopping},
 };
 use netsplit_model::{
@@ -23,22 +23,25 @@ pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained, obstacles: &Obstac
     // Counted from the outage's beginning, the rounded lengths add up to its rounded length.
     let seconds = |at: BootInstant| milliseconds(begin_s + milliseconds(at.seconds_after(begin)));
     let mut said = BTreeMap::new();
-    let phase = |(stretch, missing): (&Stretch, Vec<String>)| {
-        let mut sentences = vec![sentence(run, system, stretch)];
+    let quorum = LostQuorum::find(run, obstacles);
+    let mut phases = Vec::new();
+    for (place, stretch) in run.phases.iter().enumerate() {
+        let mut sentences = quorum.as_ref().map_or_else(Vec::new, |quorum| quorum.sentences(run, place));
+        sentences.push(sentence(run, system, stretch));
         if let Some((who, words)) = quotation(run, wait, stretch)
             && run.is_long(stretch)
             && *said.entry(words.clone()).or_insert(stretch.seen.state) == stretch.seen.state
         {
             sentences.push(format!("{who} {words}."));
         }
-        sentences.extend(missing);
+        sentences.extend(obstacles.in_words(run, place));
         if is_by_failsafe(run, stretch) {
             sentences.push(
                 "The primary had lost the DCS, but `failsafe_mode` kept it, so no standby took over."
                     .to_owned(),
             );
         }
-        Phase {
+        phases.push(Phase {
             from_s: seconds(stretch.from),
             to_s: seconds(stretch.to),
             state: stretch.seen.state,
@@ -47,9 +50,12 @@ pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained, obstacles: &Obstac
             changes: Vec::new(),
             evidence: Vec::new(),
             lines: Vec::new(),
-        }
-    };
-    run.phases.iter().zip(obstacles.in_words(run)).map(phase).collect()
+        });
+    }
+    if let Some(quorum) = quorum {
+        phases[quorum.first_phase].changes.extend(quorum.advice(run));
+    }
+    phases
 }
 
 fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String {

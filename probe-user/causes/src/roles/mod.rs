@@ -34,7 +34,7 @@ fn takeovers<'r>(run: &Run<'r>, from: BootInstant, to: BootInstant) -> impl Iter
 }
 
 /// Returns the event at a moment as a witness.
-fn witness_at(run: &Run<'_>, at: BootInstant, shows: impl Into<String>) -> Witness {
+pub(crate) fn witness_at(run: &Run<'_>, at: BootInstant, shows: impl Into<String>) -> Witness {
     let line = run.evidence.events.iter().find(|event| event.boot_ns >= at).and_then(|event| event.line);
     Witness { line, at_s: run.zero.seconds(at), shows: shows.into() }
 }

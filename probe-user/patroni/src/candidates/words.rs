@@ -30,7 +30,7 @@ pub(super) fn describe(late: &LateTakeover<'_>, run: &Run<'_>) -> Cause {
 
 pub(super) fn advise(remedy: Remedy<'_>, run: &Run<'_>) -> Option<Advice> {
     match remedy {
-        Remedy::OpenPaths(paths) => Some(paths.advice()),
+        Remedy::OpenPaths(paths) => paths.advice(),
         Remedy::AllowMoreLag => advise_more_lag(run),
     }
 }
@@ -83,7 +83,7 @@ impl Unmet {
                 format!("With quorum commit, {node} had too few votes without {}.", in_a_row(voters, "and"))
             }
             Self::Logged(why) => format!("Patroni did not promote {node}: {}.", why.in_words()),
-            Self::Unknown => format!("netsplit does not know what kept {node} from taking over."),
+            Self::Unknown => format!("netsplit saw no obstacle on {node} itself."),
         }
     }
 }

@@ -62,7 +62,8 @@ impl DemotionWithoutDcs<'_> {
             && !self.is_a_member_away
             && (is_store_closed || !paths.are_partial())
         {
-            return Some(Remedy::OpenPaths(paths));
+            // Failsafe mode needs each member, so it is of no use to open only some of the paths.
+            return if paths.is_one_severed() { None } else { Some(Remedy::OpenPaths(paths)) };
         }
         wait_longer(run, self.at)
     }

@@ -37,7 +37,7 @@ pub(super) fn describe(
 pub(super) fn advise(remedy: Remedy<'_>, run: &Run<'_>) -> Option<Advice> {
     match remedy {
         Remedy::Failsafe { is_each_standby_cut_off } => advise_failsafe(is_each_standby_cut_off, run),
-        Remedy::OpenPaths(paths) => Some(paths.advice()),
+        Remedy::OpenPaths(paths) => paths.advice(),
         Remedy::WaitLonger { retry_timeout, ttl } => advise_to_wait_longer(retry_timeout, ttl, run),
         Remedy::NoTimeoutHelps => None,
     }

@@ -154,7 +154,7 @@ fn describe(refused: &RefusedPromotion<'_>, run: &Run<'_>) -> Cause {
 
 fn advise(remedy: &Remedy, run: &Run<'_>) -> Option<Advice> {
     match remedy {
-        Remedy::OpenPaths(paths) => Some(paths.advice()),
+        Remedy::OpenPaths(paths) => paths.advice(),
         Remedy::AllowMoreLag => advise_more_lag(run),
     }
 }

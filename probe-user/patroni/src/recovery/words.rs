@@ -43,7 +43,7 @@ pub(super) fn describe(absent: &AbsentNode<'_>, run: &Run<'_>) -> Cause {
 
 pub(super) fn advise(remedy: Remedy<'_>, run: &Run<'_>) -> Option<Advice> {
     match remedy {
-        Remedy::OpenPaths(paths) => Some(paths.advice()),
+        Remedy::OpenPaths(paths) => paths.advice(),
         Remedy::CopyAfterFailedRewind => {
             let effect = "lets Patroni delete the node's data and copy the new primary. Writes that only this node has are then gone for ever.";
             advise_to_turn_on("postgresql.remove_data_directory_on_rewind_failure", effect, run)

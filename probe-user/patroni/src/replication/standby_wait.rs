@@ -268,7 +268,7 @@ impl SilentStandbys<'_> {
 
 fn advise(remedy: &Remedy, run: &Run<'_>) -> Option<Advice> {
     match remedy {
-        Remedy::OpenPaths(paths) => Some(paths.advice()),
+        Remedy::OpenPaths(paths) => paths.advice(),
         Remedy::LeaveStrictMode => {
             let effect = "lets the primary commit alone when it has no standby. Those writes are lost if it fails, too.";
             let varied = Varied { key: "synchronous_mode_strict", from: "true", to: "false" };

@@ -5,7 +5,7 @@
 mod terms;
 mod words;
 
-pub(crate) use terms::false_renewals_until;
+pub(crate) use terms::{Term, false_renewals_until, terms_until};
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use netsplit_model::{
     events::{LogEntry, Watched},
 };
 use netsplit_record::patroni::renews_the_key;
-use terms::{Term, Timeout, terms_until, timeout};
+use terms::{Timeout, timeout};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1);
 

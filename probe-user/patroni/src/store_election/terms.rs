@@ -11,10 +11,10 @@ use netsplit_model::{
 
 /// A term of etcd, with the first event that shows it.
 #[derive(Clone, Copy)]
-pub(super) struct Term<'r> {
-    pub(super) event: &'r Event,
-    number: u64,
-    pub(super) leader: Option<&'r str>,
+pub(crate) struct Term<'r> {
+    pub(crate) event: &'r Event,
+    pub(crate) number: u64,
+    pub(crate) leader: Option<&'r str>,
 }
 
 /// The `election-timeout` of one member.
@@ -41,7 +41,7 @@ pub(crate) fn false_renewals_until(run: &Run<'_>, node: &str, lost: BootInstant)
 }
 
 /// Returns each term once. An agent that replaces another one reports the current term again.
-pub(super) fn terms_until<'r>(run: &Run<'r>, end: BootInstant) -> Vec<Term<'r>> {
+pub(crate) fn terms_until<'r>(run: &Run<'r>, end: BootInstant) -> Vec<Term<'r>> {
     let mut terms: Vec<_> = run
         .all::<EtcdTerm>()
         .filter(|(event, _)| event.boot_ns < end)

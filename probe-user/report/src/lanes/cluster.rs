@@ -1,5 +1,7 @@
 //! The state of the whole cluster: its leader, the writable nodes, and the holders of a virtual address.
 
+use std::ptr;
+
 use super::{Band, BandKind, CLIENTS, CLUSTER, Lane, Record, track::Tracks};
 use crate::{kubernetes, system};
 use netsplit_judge::record::{AddressHolders, View, two_holders, two_primaries};
@@ -14,8 +16,12 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
     let mut view = View::default();
     let mut holders = AddressHolders::default();
     let mut tracks = Tracks::new(record, CLUSTER);
+    let mut elections = system::store_elections(record.events).into_iter().peekable();
     for event in record.events {
         view.take(event);
+        if let Some(election) = elections.next_if(|election| ptr::eq(election.event, *event)) {
+            tracks.derive(event, election.state(&view));
+        }
         if event.node.is_none() {
             tracks.take(event);
         }

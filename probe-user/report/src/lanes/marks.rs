@@ -5,7 +5,13 @@ use super::{
     cluster::{ADDRESS, LEADER, WRITABLE},
     writes::WRITES,
 };
-use crate::{kubernetes, lane_input::MarkPlace, line_on, system, trace};
+use crate::{
+    Tone, kubernetes,
+    lane_input::MarkPlace,
+    line_on,
+    system::{self, StoreElection},
+    trace,
+};
 use netsplit_judge::record::{Transition, TransitionKind};
 use netsplit_model::{
     events::{NodeRole, Payload, Writable},
@@ -37,6 +43,19 @@ pub(super) fn place(lanes: &mut [Lane], record: &Record<'_>, transitions: &[Tran
             line: event.and_then(|event| event.line),
         });
     }
+}
+
+/// Marks each election on the lane of the DCS.
+pub(super) fn place_elections(lanes: &mut [Lane], record: &Record<'_>) {
+    let Some(lane) = lanes.iter_mut().find(|lane| lane.group == CLUSTER && lane.name == StoreElection::LANE)
+    else {
+        return;
+    };
+    for election in system::store_elections(record.events) {
+        let (event, words) = (election.event, election.in_words());
+        lane.marks.push(Mark { at_s: record.at(event), tone: Tone::Change, words, line: event.line });
+    }
+    lane.marks.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
 }
 
 /// Returns the group and the name of the lane for a change.

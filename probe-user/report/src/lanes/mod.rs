@@ -115,6 +115,7 @@ fn of_group(events: &[Event]) -> Lanes {
     bands.extend(scenario::bands(&record));
     bands.extend(cluster::bands(&record));
     marks::place(&mut rows, &record, &transitions(events));
+    marks::place_elections(&mut rows, &record);
     Lanes { rows, bands, from_s, to_s, system }
 }
 

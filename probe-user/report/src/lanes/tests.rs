@@ -5,8 +5,8 @@ use std::fmt::Write;
 use super::{BandKind, CLIENTS, CLUSTER, DONE, Lane, Lanes, Plot, lanes};
 use netsplit_judge::record::story::{Story, boot};
 use netsplit_model::events::{
-    EndedBy, EtcdState, FaultEnded, LastingFault, OpenSession, PortState, RestState, Source, State, StepMark,
-    SynchronousStandbys,
+    EndedBy, EtcdState, EtcdTerm, FaultEnded, LastingFault, OpenSession, PortState, RestState, Source, State,
+    StepMark, SynchronousStandbys,
 };
 
 /// Describes a picture in words, with everything that the drawing shows.
@@ -142,6 +142,19 @@ fn each_state_has_its_words_on_a_lane() {
     ] {
         assert_eq!(spans(&story, group, name).join(", "), expected, "{group}, {name}");
     }
+}
+
+#[test]
+fn the_lane_of_etcd_shows_each_election() {
+    let mut story = Story::default().tell(0.0, "", Source::Etcd, EtcdState::Reachable).writing(0.0, 8.0);
+    for (at, term, leader) in [(0.5, 2, "pg1"), (2.0, 2, "pg1"), (4.0, 9, "pg3")] {
+        story = story.tell(at, "", Source::Etcd, EtcdTerm { term, leader: Some(leader.to_owned()) });
+    }
+    let lane = lanes(&story.events).rows.into_iter().find(|lane| lane.name == "etcd (DCS)").expect("a lane");
+    let states: Vec<_> = lane.spans.iter().map(|span| span.words.as_str()).collect();
+    assert_eq!(states, ["reachable", "reachable, pg3 elected in term 9"]);
+    let marks: Vec<_> = lane.marks.iter().map(|mark| mark.words.as_str()).collect();
+    assert_eq!(marks, ["etcd elects pg3: term 9, was 2"]);
 }
 
 #[test]

@@ -7,6 +7,8 @@ mod described;
 mod patroni;
 mod postgres;
 
+pub(crate) use patroni::lanes::{StoreElection, store_elections};
+
 use crate::{
     Tone,
     lane_input::{DerivedState, MarkPlace},

@@ -6,7 +6,7 @@ use super::{Ground, Timetable, catch_up};
 use netsplit_model::{
     accept::TimeLimit,
     clock::{BootInstant, in_seconds},
-    events::{Checkpoint, Environment, EventKind, NodeRole},
+    events::{Checkpoint, Environment, EventKind, NodeRole, StepMark},
 };
 use netsplit_record::{
     Accepted, Health, RESOLUTION, WorkInWords, app, checkpoint, health, milliseconds, put_back,
@@ -73,9 +73,26 @@ impl Origins {
                 of_recovery: end_of_steps,
             });
         }
-        let put_back = Origin { at, name: "the faults were removed" };
+        // Maintenance mode can end long after the faults, so the cluster's state then says nothing about their removal.
+        let name = if ends_maintenance(&table, evidence, at) {
+            "maintenance mode ended"
+        } else {
+            "the faults were removed"
+        };
+        let put_back = Origin { at, name };
         Some(Self { of_limit: put_back, of_recovery: put_back })
     }
+}
+
+/// Returns whether a step or the clean-up switched maintenance mode off at this moment.
+fn ends_maintenance(table: &Timetable<'_>, evidence: &Evidence<'_>, at: BootInstant) -> bool {
+    let Some(last_switch) = table.steps.iter().rfind(|step| step.maintenance().is_some()) else {
+        return false;
+    };
+    if last_switch.maintenance() == Some(false) {
+        return last_switch.end == at;
+    }
+    evidence.events.iter().any(|event| event.boot_ns == at && event.after().is_some_and(StepMark::is_undo))
 }
 
 /// Judges whether the cluster became healthy after the faults.

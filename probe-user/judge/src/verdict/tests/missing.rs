@@ -47,6 +47,8 @@ fn a_takeover_needs_a_majority_then_a_standby_then_its_patroni() {
     let story = story.tell(1.0, "", Source::Etcd, EtcdState::Unreachable("no answer".to_owned()));
     let words = "The 3 members of etcd had no majority: pg1 and pg2 were off.";
     assert!(said(&story).contains(words) && !said(&story).contains("No standby was up"), "{}", said(&story));
+    assert!(said(&story).starts_with(words), "{}", said(&story));
+    assert_eq!(result(&story).phases[0].changes[0].setting, "run etcd apart from the nodes");
     // With more endpoints than known members, netsplit cannot count the majority.
     let story = story.tell(0.99, "", Source::Etcd, FailedEndpoints { count: 5 });
     assert!(!said(&story).contains("no majority"), "{}", said(&story));

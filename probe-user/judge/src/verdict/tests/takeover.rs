@@ -13,7 +13,7 @@ use netsplit_model::{
     clients::{APP, NEW_CONNECTIONS, Patience},
     cluster::{Server, Target, Timings},
     events::{
-        Acted, Configured, CutLinks, EndedBy, EtcdState, FaultEnded, Host, HostRuns, Hosts, LastingFault,
+        Acted, Configured, CutLink, CutLinks, EndedBy, EtcdState, FaultEnded, Host, HostRuns, Hosts, LastingFault,
         NeededPath, NodeRole, Observation, PathUse, Reverted, ShutdownWait, Source, Standbys, StepMark,
         Stopping, Streaming, SynchronousStandbys, Writable,
     },
@@ -74,7 +74,7 @@ pub(super) fn said(story: &Story) -> String {
 #[test]
 fn each_standby_has_the_first_condition_that_it_failed() {
     let mut story = without_leader();
-    let unknown = |node| format!("netsplit does not know what kept {node} from taking over.");
+    let unknown = |node| format!("netsplit saw no obstacle on {node} itself.");
     assert_eq!(lines(&story), ["pg2", "pg3"].map(unknown));
     story = story.log(20.5, "pg2", "INFO", "My wal position exceeds maximum replication lag");
     assert_eq!(lines(&story)[0], "pg2 lacked more WAL than `maximum_lag_on_failover` allows.");
@@ -220,7 +220,7 @@ fn a_standby_that_cannot_follow_is_named() {
 #[test]
 fn the_names_of_synchronous_standbys_have_no_case() {
     assert!(
-        lines(&synchronous(without_leader(), -9.0, &["PG3"], 0))[1].starts_with("netsplit does not know")
+        lines(&synchronous(without_leader(), -9.0, &["PG3"], 0))[1].starts_with("netsplit saw no obstacle")
     );
 }
 
@@ -265,6 +265,30 @@ fn a_closed_port_between_the_members_of_etcd_is_to_be_opened() {
         "{change:?}"
     );
     assert_eq!(advice(&off(story, "pg3"), "not-promoted").unwrap(), "");
+}
+
+/// Lets each cut hit all traffic between the ends of its closed paths.
+fn severing(mut story: Story) -> Story {
+    for event in &mut story.events {
+        if let Observation::CutLinks(cut) = &mut event.observation {
+            for path in cut.after.paths.iter().flatten().filter(|path| path.is_hit()) {
+                let (from, to) = (path.from.clone(), path.to.clone());
+                cut.after.links.push(CutLink { from, to, action: Action::Drop, traffic: None, partly: false });
+            }
+        }
+    }
+    story
+}
+
+#[test]
+fn a_cut_of_all_traffic_has_no_port_to_open() {
+    let lag = without_leader().log(20.5, "pg2", "INFO", "My wal position exceeds maximum replication lag");
+    let lag = severing(closing(lag, Replication, &[("pg2", "pg1")]));
+    assert_eq!(advice(&lag, "lag").unwrap(), "");
+    let story = with_etcd(off(stopped(), "pg1").write(60.0, 2.0, "failed"));
+    let story = severing(closing(story, StorePeer, &[("pg2", "pg3")]));
+    assert_eq!(advice(&story, "not-promoted").unwrap(), "");
+    assert!(!said(&story).contains("2380"), "{}", said(&story));
 }
 
 #[test]
@@ -508,7 +532,7 @@ fn hindering(story: Story) -> Story {
 #[test]
 fn heavy_loss_on_the_way_to_the_store_is_a_reason_only_if_the_member_key_is_gone() {
     let story = hindering(closing(without_leader(), Store, &[("pg2", "dcs")]));
-    assert!(lines(&story)[0].starts_with("netsplit does not know"));
+    assert!(lines(&story)[0].starts_with("netsplit saw no obstacle"));
     assert_eq!(
         lines(&story.member(15.0, "pg2", None))[0],
         "pg2 needs the DCS on port 2379, which the cut drops in part."

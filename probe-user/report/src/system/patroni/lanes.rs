@@ -1,8 +1,8 @@
-//! The lane of a node's role in the DCS.
+//! The lane of a node's role in the DCS, and the elections on the lane of etcd.
 
 use crate::lane_input::DerivedState;
 use netsplit_judge::record::View;
-use netsplit_model::events::{Event, EventKind, LaneState, State};
+use netsplit_model::events::{EtcdState, EtcdTerm, Event, EventKind, LaneState, Payload, State};
 
 pub(super) const ROLE: &str = "Role in the DCS";
 
@@ -30,4 +30,48 @@ fn role_of(view: &View, node: &str) -> Option<LaneState> {
         (Some(Some(key)), false) => LaneState::new(State::Odd, format!("{}, {}", key.role, key.state)),
         (None, false) => return None,
     })
+}
+
+/// etcd has elected a leader. The record does not say how long that took.
+pub(crate) struct StoreElection<'e> {
+    /// The first event with the new term.
+    pub(crate) event: &'e Event,
+    before: &'e EtcdTerm,
+    after: &'e EtcdTerm,
+}
+
+/// Returns the elections in order. An agent that replaces another one reports the current term again, which is no election.
+pub(crate) fn store_elections<'e>(ordered: &[&'e Event]) -> Vec<StoreElection<'e>> {
+    let mut elections = Vec::new();
+    let mut last_term = None;
+    for &event in ordered {
+        let Some(after) = event.after::<EtcdTerm>() else { continue };
+        if let Some(before) = last_term.replace(after)
+            && after.term > before.term
+        {
+            elections.push(StoreElection { event, before, after });
+        }
+    }
+    elections
+}
+
+impl StoreElection<'_> {
+    pub(crate) const LANE: &'static str = EtcdState::LANE.expect("etcd has a lane");
+
+    /// Returns the state of etcd's lane from the election on. It is `None` while etcd does not answer.
+    pub(crate) fn state(&self, view: &View) -> Option<DerivedState> {
+        if view.etcd != Some(true) {
+            return None;
+        }
+        let words = format!("reachable, {} elected in term {}", self.leader(), self.after.term);
+        Some(DerivedState::new(EventKind::EtcdReachable, Self::LANE, LaneState::new(State::Well, words)))
+    }
+
+    pub(crate) fn in_words(&self) -> String {
+        format!("etcd elects {}: term {}, was {}", self.leader(), self.after.term, self.before.term)
+    }
+
+    fn leader(&self) -> &str {
+        self.after.leader.as_deref().unwrap_or("a leader")
+    }
 }

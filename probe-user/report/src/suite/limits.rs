@@ -1,18 +1,8 @@
 //! The limits of a suite, and the rows that have others.
 
-use std::{fs, path::Path};
-
-use super::{Runs, table::runs};
-use netsplit_judge::{
-    record::FigureKind,
-    scenario::Scenario,
-    suite::{ScenarioRecord, SuiteResult},
-    verdict::{INVENTORY, SCENARIO},
-};
-use netsplit_model::{
-    accept::{ANY, Accept, Limit},
-    cluster::InventoryFile,
-};
+use super::run::Run;
+use netsplit_judge::{record::FigureKind, suite::ScenarioRecord};
+use netsplit_model::accept::{ANY, Accept, Limit};
 
 fn in_words(limit: &Limit, most: f64) -> String {
     if most.is_finite() {
@@ -33,49 +23,36 @@ struct RowLimits {
     usual_recovery_s: f64,
 }
 
+impl RowLimits {
+    /// A record alone does not say which file set a limit. So without its scenario, all limits of a row count as its own.
+    fn of(run: &Run<'_>) -> Option<Self> {
+        let environment = run.result?.environment.as_ref()?;
+        let own = run.scenario.as_ref().map(|scenario| &scenario.accept).or(environment.accept.as_ref())?;
+        let recovery = Accept::default().recovery(environment.failover());
+        Some(Self {
+            scenario: run.row.id.clone(),
+            in_force: own.or(environment.accept.as_ref().unwrap_or(own)),
+            own: own.clone(),
+            of_inventory: run.limits_of_inventory.clone(),
+            usual_recovery_s: recovery.map_or(ANY, |time| time.as_secs_f64()),
+        })
+    }
+}
+
 /// The limits of all rows.
-#[derive(Default)]
 pub(super) struct Limits {
     rows: Vec<RowLimits>,
 }
 
 /// What a row accepts beyond the limits of its suite.
-#[derive(PartialEq)]
 pub(super) struct Loosening<'l> {
     pub limits: Vec<String>,
     pub because: Option<&'l str>,
 }
 
 impl Limits {
-    /// Reads the files that the runs have kept in the suite's directory. A record alone does not say which file set a limit.
-    pub(super) fn read(directory: &Path, result: &SuiteResult, results: &Runs) -> Self {
-        Self::from_files(result, results, |run, file| fs::read_to_string(directory.join(run).join(file)).ok())
-    }
-
-    /// Does the same with `kept`, which returns the text of a run's file. Without its scenario, all limits of a row count as its own.
-    pub(super) fn from_files(
-        result: &SuiteResult,
-        results: &Runs,
-        kept: impl Fn(&str, &str) -> Option<String>,
-    ) -> Self {
-        let rows = runs(result).filter_map(|(row, run)| {
-            let name = run.directory.as_deref()?;
-            let environment = results.get(name)?.environment.as_ref()?;
-            let scenario =
-                kept(name, SCENARIO).and_then(|text| Scenario::parse(SCENARIO, &row.id, &text).ok());
-            let inventory =
-                kept(name, INVENTORY).and_then(|text| InventoryFile::parse(&text, INVENTORY).ok());
-            let own = scenario.map(|scenario| scenario.accept).or_else(|| environment.accept.clone())?;
-            let recovery = Accept::default().recovery(environment.failover());
-            Some(RowLimits {
-                scenario: row.id.clone(),
-                in_force: own.or(environment.accept.as_ref().unwrap_or(&own)),
-                own,
-                of_inventory: inventory.map(|file| file.inventory.accept).unwrap_or_default(),
-                usual_recovery_s: recovery.map_or(ANY, |time| time.as_secs_f64()),
-            })
-        });
-        Self { rows: rows.collect() }
+    pub(super) fn of(runs: &[Run<'_>]) -> Self {
+        Self { rows: runs.iter().filter_map(RowLimits::of).collect() }
     }
 
     /// Returns the limit that a row inherits. If every row sets its own, only that of the inventory is known.

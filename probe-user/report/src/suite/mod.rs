@@ -2,24 +2,28 @@
 //!
 //! As for a single run, everything can be rebuilt from records: those of the runs, and the suite's journal.
 
-mod cover;
+mod details;
+mod document;
 mod environment;
 mod exposition;
-mod html;
+mod findings;
 mod junit;
 mod limits;
-mod markdown;
-mod sentence;
+mod observation;
+mod run;
+mod strips;
 mod table;
 mod terminal;
 #[cfg(test)]
 mod tests;
+mod top;
 
 use std::{collections::BTreeMap, path::Path};
 
 use crate::{
     ReportError,
     directory::{json, write_files},
+    document::{html::html, markdown::markdown},
     run::rebuild_runs,
 };
 use netsplit_judge::{
@@ -29,9 +33,9 @@ use netsplit_judge::{
 
 pub use exposition::exposition;
 pub use table::{run_tone, tone};
-pub use terminal::terminal;
 #[doc(hidden)]
-pub use terminal::{closing, details};
+pub use terminal::closing;
+pub use terminal::terminal;
 
 /// The results of the runs, by directory.
 type Runs = BTreeMap<String, RunResult>;
@@ -42,11 +46,11 @@ pub fn write(
     result: &SuiteResult,
     runs: &BTreeMap<String, RunResult>,
 ) -> Result<(), ReportError> {
-    let limits = limits::Limits::read(directory, result, runs);
+    let document = document::Suite::read(directory, result, runs).document();
     let files = [
         ("result.json", json(result)?),
-        ("report.md", markdown::markdown(result, &limits)),
-        ("report.html", html::html(result, &limits)),
+        ("report.md", markdown(&document)),
+        ("report.html", html(&document)),
         ("junit.xml", junit::junit(result, runs)?),
     ];
     write_files(directory, files)

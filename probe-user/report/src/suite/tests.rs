@@ -1,20 +1,28 @@
 //! Tests every format with a hand-written suite.
 
+mod findings;
+mod observations;
 mod signed;
 
 use std::{collections::BTreeMap, fs};
 
 use jiff::Timestamp;
 
-use super::{exposition, junit::junit, limits::Limits, terminal, write};
-use crate::{Paint, directory::json, junit_rules::assert_accepted, prometheus::tests::assert_exposition};
+use super::{Runs, document::Suite, exposition, junit::junit, terminal, write};
+use crate::{
+    Paint,
+    directory::json,
+    document::{self, Document, terminal::Terminal},
+    junit_rules::assert_accepted,
+    prometheus::tests::assert_exposition,
+};
 use netsplit_judge::{
     hunt::made_up_system,
     record::story::Story,
     scenario::{Row, Scenario},
     suite::{
-        Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry, SuiteResult, SuiteVerdict, TimeSplit,
-        judge,
+        LeftOut, Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry, SuiteResult, SuiteVerdict,
+        TimeSplit, judge,
     },
     verdict::{DeviationRecord, RunResult},
 };
@@ -42,17 +50,33 @@ that = "new-leader"
 within = "ttl + 2 * loop_wait + 5s"
 "#;
 
-/// Returns the limits of a suite in which only the runs of `interrupted` have kept their scenarios.
-fn limits(result: &SuiteResult) -> Limits {
-    Limits::from_files(result, &interrupted().1, |_, _| Some(CUT.to_owned()))
+/// Returns the document of a suite whose runs have kept the scenario `CUT`.
+fn document(result: &SuiteResult, runs: &Runs) -> Document {
+    Suite::new(result, runs, |_, _| Some(CUT.to_owned())).document()
 }
 
 fn html(result: &SuiteResult) -> String {
-    super::html::html(result, &limits(result))
+    document::html::html(&document(result, &interrupted().1))
 }
 
 fn markdown(result: &SuiteResult) -> String {
-    super::markdown::markdown(result, &limits(result))
+    document::markdown::markdown(&document(result, &interrupted().1))
+}
+
+fn summary(result: &SuiteResult, runs: &Runs) -> String {
+    terminal::print(&document(result, runs), Terminal { paint: Paint::Plain, width: 120 }, false)
+}
+
+/// Returns a complete suite of these runs.
+fn suite(results: Vec<RunResult>, left_out: Vec<LeftOut>) -> (SuiteResult, BTreeMap<String, RunResult>) {
+    let scenarios = results.iter().map(|run| outline(&run.id, "1", "Isolate", "It works.")).collect();
+    let sections = vec![SectionOutline { title: None, scenarios }];
+    let suite = Outline { repeat: 1, labs: 1, sections, left_out, ..Outline::default() };
+    let mut entries = vec![SuiteJournalEntry::Begun { at: jiff::Timestamp::UNIX_EPOCH, suite }];
+    entries.extend(results.iter().map(|run| ran(&run.id, 1, Some(&run.id), None)));
+    entries.push(SuiteJournalEntry::Ended { took_s: 240.0, interrupted: false, stopped: None });
+    let runs = results.into_iter().map(|run| (run.id.clone(), run)).collect();
+    (SuiteResult::of("x", &entries, &runs), runs)
 }
 
 fn run(id: &str, expectations: &str, story: &Story) -> RunResult {
@@ -167,8 +191,8 @@ fn result() -> (SuiteResult, BTreeMap<String, RunResult>) {
 
 #[test]
 fn the_summary() {
-    let (result, _) = result();
-    insta::assert_snapshot!(terminal::summary(&result, &limits(&result), Paint::Plain));
+    let (result, runs) = result();
+    insta::assert_snapshot!(summary(&result, &runs));
 }
 
 #[test]
@@ -201,7 +225,10 @@ fn a_table_fits_its_terminal() {
     let (result, _) = result();
     for width in [80, 100, 200] {
         let wide = terminal(&result, Paint::Plain, width);
-        let rows = wide.lines().filter(|line| line.starts_with(['│', '┌', '╞', '└']));
+        let rows = wide
+            .lines()
+            .skip_while(|line| *line != "Primary")
+            .take_while(|line| *line != "What did not pass");
         assert!(rows.clone().count() > 10);
         assert!(rows.map(|row| row.chars().count()).all(|columns| columns <= usize::from(width)), "{wide}");
     }
@@ -265,7 +292,7 @@ fn the_page_is_self_contained_and_escapes_text() {
     assert!(!addresses.contains("http://") && !addresses.contains("https://"));
     for part in [
         "primary-1/report.html",
-        "document claims",
+        "The procedure:",
         "not healthy after 60 s",
         "Patroni 3.0.2",
         "NOT RUN",
@@ -379,7 +406,8 @@ fn the_parts_of_the_time_add_up() {
 
 #[test]
 fn text_stays_text() {
-    let (result, _) = result();
-    let limits = limits(&result);
-    crate::tests::text::assert_stays_text(&result, |changed| super::markdown::markdown(changed, &limits));
+    let (result, runs) = result();
+    crate::tests::text::assert_stays_text(&result, |changed| {
+        document::markdown::markdown(&document(changed, &runs))
+    });
 }

@@ -53,10 +53,7 @@ pub(in crate::cli) fn show_suite(
     format: Format,
     verbose: bool,
 ) -> miette::Result<()> {
-    format.print_wrapped(result, |paint| {
-        let details = if verbose { suite::details(result, paint, width()) } else { String::new() };
-        details + &suite::closing(directory, result, runs, paint)
-    })?;
+    format.print_wrapped(result, |paint| suite::closing(directory, result, runs, paint, width(), verbose))?;
     name_reports(directory);
     Ok(())
 }

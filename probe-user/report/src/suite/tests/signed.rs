@@ -2,14 +2,12 @@
 
 use netsplit_judge::record::{RuleName, Warning};
 
-use std::collections::BTreeMap;
-
-use super::{Limits, exposition, html, interrupted, junit, markdown, outline, ran, run, terminal};
+use super::{Suite, exposition, html, interrupted, junit, markdown, run, suite, terminal};
 use crate::{Paint, closing, directory::json, prometheus::tests::assert_exposition};
 use netsplit_judge::{
     record::story::Story,
     scenario::Scenario,
-    suite::{LeftOut, Outline, SectionOutline, SuiteJournalEntry, SuiteResult},
+    suite::{LeftOut, SuiteResult},
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_model::{
@@ -17,18 +15,6 @@ use netsplit_model::{
     cluster::LocalConnection,
     events::{ClockOffset, HostSeen},
 };
-
-/// Returns a complete suite of these runs.
-fn suite(results: Vec<RunResult>, left_out: Vec<LeftOut>) -> (SuiteResult, BTreeMap<String, RunResult>) {
-    let scenarios = results.iter().map(|run| outline(&run.id, "1", "Isolate", "It works.")).collect();
-    let sections = vec![SectionOutline { title: None, scenarios }];
-    let suite = Outline { repeat: 1, labs: 1, sections, left_out, ..Outline::default() };
-    let mut entries = vec![SuiteJournalEntry::Begun { at: jiff::Timestamp::UNIX_EPOCH, suite }];
-    entries.extend(results.iter().map(|run| ran(&run.id, 1, Some(&run.id), None)));
-    entries.push(SuiteJournalEntry::Ended { took_s: 240.0, interrupted: false, stopped: None });
-    let runs = results.into_iter().map(|run| (run.id.clone(), run)).collect();
-    (SuiteResult::of("x", &entries, &runs), runs)
-}
 
 fn for_people(result: &SuiteResult) -> [String; 3] {
     [terminal(result, Paint::Plain, 150), markdown(result), html(result)]
@@ -43,16 +29,15 @@ fn the_top_has_the_facts_and_each_row_that_did_not_pass() {
         "2026-09-21 14:13 UTC",
         "patroni 4.1.5",
         "split brain at most 0 s",
-        "observed: 1 of 83 lost",
         "Patroni 3.0.2 is not installed",
         "late-1",
-        "Scenarios that loosen a limit",
-        "a split brain, lost writes",
+        "Loosened:",
+        "2 rows lost acknowledged writes",
     ] {
         assert!(top.contains(part), "{part}: {top}");
     }
-    assert!(rest.contains("<summary>Clients could not write for 25.0 s"), "{rest}");
-    assert!(rest.contains("(quoted, not run): </b><q>iptables"), "{rest}");
+    assert!(rest.contains("<summary>pg2 took over after 22 s"), "{rest}");
+    assert!(rest.contains("(not run):</strong> “iptables"), "{rest}");
 }
 
 #[test]
@@ -71,7 +56,8 @@ fn a_rule_without_real_traffic_is_named_although_another_one_hit() {
     crate::suite::write(folder.path(), &result, &runs).unwrap();
     let [page, text] =
         ["report.html", "report.md"].map(|name| std::fs::read_to_string(folder.path().join(name)).unwrap());
-    for report in [of_run, page, text, crate::suite::closing(folder.path(), &result, &runs, Paint::Plain)] {
+    let shown = crate::suite::closing(folder.path(), &result, &runs, Paint::Plain, 120, false);
+    for report in [of_run, page, text, shown] {
         assert!(report.contains("Rule 2, «drop tcp to 2379» on pg1, may have tested nothing"), "{report}");
     }
 }
@@ -82,16 +68,17 @@ fn no_pass_on_a_page_is_green_with_an_unused_rule() {
     let story = cut.writing(-8.0, 5.0).reverted(4.0, "pg1").rows(5.5, &[]).over(6.0, 1, None);
     let scenario = Scenario::parse("s", "s", "title = 't'\nexpect = []\n[[step]]\napply = 'a.toml'").unwrap();
     let mut passed = RunResult::of("half", &scenario, &story.events);
-    for (green, has_warning) in [(4, false), (0, true)] {
+    for (is_green, has_warning) in [(true, false), (false, true)] {
         if has_warning {
             passed.figures.warnings.push(crate::tests::warnings::typo());
         }
         let (result, _) = suite(vec![passed.clone()], Vec::new());
-        let page = crate::suite::html::html(&result, &Limits::default());
-        let classes = ["<span class=\"good", "verdict brief good", "<td class=\"good", "nowrap good"];
-        assert_eq!(classes.iter().filter(|class| page.contains(*class)).count(), green, "{result:?}");
-        let text = crate::suite::markdown::markdown(&result, &Limits::default());
-        for words in ["The test may be incomplete.", "1 passed with a warning"] {
+        let page = html(&result);
+        for class in ["<span class=\"good", "verdict brief good"] {
+            assert_eq!(page.contains(class), is_green, "{class}");
+        }
+        let text = markdown(&result);
+        for words in ["The test may be incomplete.", "may have tested nothing"] {
             assert_eq!([&page, &text].map(|report| report.contains(words)), [has_warning; 2], "{words}");
         }
         let headline = if has_warning {
@@ -139,7 +126,7 @@ fn a_row_loosens_what_it_would_inherit_whatever_most_rows_do() {
         result
     });
     let (result, runs) = suite(results.into(), Vec::new());
-    let limits = Limits::from_files(&result, &runs, |id, _| Some(text(id)));
+    let limits = Suite::new(&result, &runs, |id, _| Some(text(id))).limits;
     let words = limits.in_words().expect("records");
     assert!(words.starts_with("outage (RTO) at most 35 s (stricter in strict), "), "{words}");
     let loosened: Vec<_> = result.scenarios.iter().map(|row| limits.loosened_by(row)).collect();
@@ -176,10 +163,14 @@ fn a_row_that_contradicts_the_procedure_says_so_beside_its_verdict() {
     // The second scenario has the same deviation, but its run failed and has not shown it.
     let differs: Vec<_> = result.scenarios.iter().map(|one| one.differs).collect();
     assert_eq!(differs, [true, false, false, false]);
-    assert!(markdown(&result).contains("[PASS<br>DIFFERS]"));
-    assert!(html(&result).contains("PASS</a><br><strong class=\"change\">DIFFERS</strong>"));
+    assert!(markdown(&result).contains("<br>**DIFFERS**"));
+    let page = html(&result);
+    let unfolded = page.split("<summary>").nth(1).and_then(|rest| rest.split_once("</summary>")).unwrap().0;
+    for part in ["pg2 took over after 22 s", "“No failover at all.”", "a new leader after the ttl"] {
+        assert!(unfolded.contains(part), "{part}: {unfolded}");
+    }
     let shown = terminal(&result, Paint::Plain, 150);
-    assert!(shown.contains("┆ DIFFERS") && shown.contains("1 is marked DIFFERS"), "{shown}");
+    assert!(shown.contains("DIFFERS") && shown.contains("1 row differed from the procedure"), "{shown}");
 }
 
 #[test]
@@ -199,18 +190,19 @@ fn an_outage_until_the_revert_is_not_called_acceptable_without_a_limit() {
     for (limit, expected) in [
         (
             "10s",
-            "The cluster did not end the outage within the limit of 10.0 s: writes came back only after the cut was reverted.",
+            "the cluster did not end the outage within the limit of 10.0 s: writes came back only after the cut was reverted.",
         ),
         (
             "60s",
-            "The limit of 60.0 s for the outage was not decided: writes came back only after the cut was reverted; \
+            "the limit of 60.0 s for the outage was not decided: writes came back only after the cut was reverted; \
              make the cut longer, or put the step `{ until = \"limits-decided\", within = \"60s\" }` before the revert.",
         ),
     ] {
         let scenario = Scenario::parse("s.toml", "a", &format!("accept.outage = '{limit}'\n{text}"));
         let result = RunResult::of("a", &scenario.expect("a good scenario"), &story.events);
-        let sentence = crate::suite::sentence::sentence(&suite(vec![result], Vec::new()).0.scenarios[0]);
-        assert_eq!(sentence, expected);
+        let report = markdown(&suite(vec![result], Vec::new()).0);
+        assert!(report.contains(&format!("Reason: {expected}")), "{report}");
+        assert!(report.contains("1 row had an outage that the cluster did not end by itself"), "{report}");
     }
 }
 
@@ -228,7 +220,7 @@ fn the_environment_stands_once_with_its_settings_and_its_differences() {
     let (result, _) = suite((1..).zip(["a", "b", "c", "d"]).map(on_hosts).collect(), Vec::new());
     assert_eq!(result.environments.len(), 2);
     let page = html(&result);
-    for once in ["<dt>Cluster", "6.1.0-test", "Linux 6.1.7", "Unix socket", "failsafe_mode: off"] {
+    for once in ["Cluster main", "6.1.0-test", "Linux 6.1.7", "Unix socket", "failsafe_mode: off"] {
         assert_eq!(page.matches(once).count(), 1, "{once}: {page}");
     }
     let text = markdown(&result).replace('\\', "");

@@ -1,0 +1,112 @@
+//! Tests the findings at the top of a suite.
+
+use super::{document, run, suite, summary};
+use netsplit_judge::{
+    causes::{Advice, Cause, Subject},
+    record::{Accepted, story::Story},
+    scenario::Scenario,
+    verdict::{RunResult, RunVerdict},
+};
+
+fn quiet(id: &str) -> RunResult {
+    let cut = Story::healthy().step(-0.1, 0, "apply", "begin").applied(0.0, "pg1").hit(1.0, "pg1", 0.0, 9);
+    let story = cut.writing(-8.0, 5.0).reverted(4.0, "pg1").rows(5.5, &[]).over(6.0, 1, None);
+    let scenario = Scenario::parse("s", id, "title = 't'\nexpect = []\n[[step]]\napply = 'a.toml'").unwrap();
+    RunResult::of(id, &scenario, &story.events)
+}
+
+/// Returns a run that passed with a split brain of this length and cause.
+fn split_brain(id: &str, seconds: f64, cause: &str) -> RunResult {
+    let mut result = quiet(id);
+    result.figures.split_brain.value = Some(seconds);
+    let advice = Advice {
+        setting: "watchdog.mode=required".to_owned(),
+        effect: "resets it.".to_owned(),
+        command: None,
+    };
+    let cause =
+        Cause::new(cause, Subject::SplitBrain, String::new(), format!("It hung in {id}."), Vec::new());
+    result.causes.push(cause.advising(Some(advice)));
+    result
+}
+
+fn summary_of(results: Vec<RunResult>) -> String {
+    let (result, runs) = suite(results, Vec::new());
+    summary(&result, &runs)
+}
+
+#[test]
+fn rows_with_the_same_harm_and_cause_are_one_finding() {
+    let shown = summary_of(vec![
+        split_brain("cut-1", 12.0, "no-watchdog"),
+        split_brain("other", 5.0, "a-new-cause"),
+        split_brain("cut-2", 33.0, "no-watchdog"),
+    ]);
+    insta::assert_snapshot!(shown.lines().take(8).collect::<Vec<_>>().join("\n").trim(), @r"
+    Findings
+      -  2 rows had two writable primaries, for up to 33.0 s, because no watchdog stopped the old primary. See cut-1, -2.
+         Change: `watchdog.mode=required` resets it.
+      -  1 row had two writable primaries, for 5.0 s. It hung in other. See other.
+         Change: `watchdog.mode=required`, as above.
+
+    PASS, with a split brain  3 of 3 scenarios passed.
+    ");
+}
+
+#[test]
+fn harm_in_a_row_that_passed_is_in_the_title_and_the_worst_comes_first() {
+    let (result, runs) = suite(vec![run("a", "", &Story::failover())], Vec::new());
+    assert!(document(&result, &runs).title.words().ends_with(": PASS, with lost writes and a split brain"));
+    let shown = summary(&result, &runs);
+    let parts = [
+        "lost acknowledged writes",
+        "two writable primaries",
+        "had an outage",
+        "1 of 1 scenarios",
+        "Limits:",
+    ];
+    let places = parts.map(|part| shown.find(part).expect(part));
+    assert!(places.is_sorted(), "{shown}");
+}
+
+#[test]
+fn a_suite_without_findings_says_so() {
+    assert!(summary_of(vec![quiet("a")]).starts_with("\nFindings\nNone: no row had an outage"));
+}
+
+#[test]
+fn an_unknown_figure_is_not_taken_for_no_harm() {
+    let mut result = quiet("a");
+    result.figures.lost_writes.value = None;
+    assert!(summary_of(vec![result]).contains("1 row passed with a result that is unknown. a: RPO: "));
+}
+
+#[test]
+fn each_row_that_did_not_pass_is_in_a_finding() {
+    use RunVerdict::{Error, Fail, Invalid, NotAcceptable, Unknown};
+    for verdict in [Unknown, NotAcceptable, Fail, Invalid, Error] {
+        let mut result = quiet("a");
+        (result.verdict, result.reason) = (verdict, Some("a reason".to_owned()));
+        let shown = summary_of(vec![result]);
+        assert!(shown.starts_with("\nFindings\n  -  1 row ") && shown.contains("): a reason."), "{shown}");
+    }
+}
+
+#[test]
+fn a_cluster_that_did_not_recover_comes_before_a_split_brain() {
+    let mut result = split_brain("a", 3.0, "no-watchdog");
+    result.grounds.recovery.holds = Accepted::No;
+    assert!(
+        summary_of(vec![result]).starts_with("\nFindings\n  -  1 row left a cluster that did not recover")
+    );
+}
+
+#[test]
+fn an_invalid_run_shows_no_outage_but_its_damage() {
+    let mut result = run("a", "", &Story::failover());
+    result.verdict = RunVerdict::Invalid;
+    let (result, runs) = suite(vec![result], Vec::new());
+    let page = crate::document::html::html(&document(&result, &runs));
+    assert!(!page.contains("25.0 s") && !page.contains("took over after"), "{page}");
+    assert!(page.contains("1 row had two writable primaries"), "{page}");
+}

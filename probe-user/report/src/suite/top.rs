@@ -1,0 +1,179 @@
+//! The top of a suite's report: all that a person has to know before signing it. The findings come first.
+
+use super::{
+    document::Suite,
+    findings::{Finding, hidden_harm, items, names},
+    table::{tone, tone_of},
+};
+use crate::{
+    Tone, applications,
+    document::{Block, Text, Tile, Verdict},
+    environment::signature,
+    figures,
+    text::{grouped, version_number},
+    verdict::{survivals, verdict_in_title, warnings_in_words},
+};
+use netsplit_judge::{
+    record::FigureKind,
+    suite::{SuiteResult, SuiteVerdict},
+    verdict::figures::waited_longer,
+};
+
+/// Returns the suite's verdict, with the harm that PASS would hide.
+pub(super) fn verdict(suite: &Suite<'_>, findings: &[Finding<'_>]) -> Text {
+    let verdict = suite.result.verdict;
+    let harm = if verdict == SuiteVerdict::Pass { hidden_harm(findings) } else { Vec::new() };
+    verdict_in_title(&verdict.to_string(), tone_of_suite(suite), &harm)
+}
+
+fn tone_of_suite(suite: &Suite<'_>) -> Tone {
+    let mut rows = suite.result.scenarios.iter();
+    let has_warning =
+        rows.any(|row| tone_of(row) != Tone::Good || row.differs || suite.limits.loosened_by(row).is_some());
+    tone(suite.result.verdict).with_warning(has_warning)
+}
+
+/// Says what was tested, and when.
+pub(super) fn subtitle(result: &SuiteResult) -> Text {
+    let mut facts = Vec::new();
+    for environment in &result.environments {
+        let lab = if environment.lab.is_some() { ", a lab that netsplit made" } else { "" };
+        facts.push(format!("Cluster {} ({}){lab}", environment.cluster, environment.nodes.join(", ")));
+    }
+    facts.extend(result.begun.map(|begun| begun.strftime("%Y-%m-%d %H:%M UTC").to_string()));
+    let mut versions = Vec::new();
+    for (program, texts) in grouped(result.environments.iter().flat_map(|environment| &environment.versions))
+    {
+        let numbers = distinct(texts.into_iter().map(|text| version_number(text)));
+        versions.push(format!("{program} {}", numbers.join(" and ")));
+    }
+    facts.push(versions.join(", "));
+    Text::join(distinct(facts), " · ")
+}
+
+fn distinct<T: PartialEq>(values: impl IntoIterator<Item = T>) -> Vec<T> {
+    grouped(values.into_iter().map(|value| (value, ()))).into_iter().map(|(value, _)| value).collect()
+}
+
+pub(super) fn blocks(suite: &Suite<'_>, findings: &[Finding<'_>], verdict: &Text) -> Vec<Block> {
+    let mut blocks = vec![Block::heading("Findings"), Block::List(items(findings))];
+    if findings.is_empty() && !suite.runs.is_empty() {
+        blocks.push(Block::paragraph("None: no row had an outage, lost writes or a split brain."));
+    }
+    let (word, tone, sentence) = (verdict.words(), tone_of_suite(suite), counts(suite.result).into());
+    blocks.push(Block::Verdict(Verdict { word, tone, sentence, also: beside_the_verdict(suite) }));
+    blocks.push(Block::Figures(main_tiles(suite)));
+    blocks.extend(caveats(suite).into_iter().map(Block::Paragraph));
+    // The subtitle says what was tested.
+    blocks.push(signature(&[]));
+    blocks
+}
+
+/// Counts the rows by their verdicts.
+fn counts(result: &SuiteResult) -> String {
+    let totals = &result.totals;
+    let mut line = format!("{} of {} scenarios passed", totals.passed, totals.scenarios);
+    for (count, word) in [
+        (totals.not_acceptable, "not acceptable"),
+        (totals.unknown, "unknown"),
+        (totals.failed, "failed"),
+        (totals.invalid, "invalid"),
+        (totals.error, "could not be run or judged"),
+        (totals.interrupted, "interrupted"),
+        (totals.not_run, "not run"),
+    ] {
+        if count > 0 {
+            line = format!("{line}, {count} {word}");
+        }
+    }
+    let unselected = result.left_out.iter().filter(|row| row.is_unselected()).count();
+    for (count, words) in
+        [(result.left_out.len() - unselected, "left out and not tested"), (unselected, "not selected")]
+    {
+        if count > 0 {
+            line = format!("{line}; {count} more {} {words}", if count == 1 { "was" } else { "were" });
+        }
+    }
+    line + "."
+}
+
+fn beside_the_verdict(suite: &Suite<'_>) -> Vec<Text> {
+    let SuiteResult { totals, repeat, reason, .. } = suite.result;
+    let mut lines = Vec::new();
+    if *repeat > 1 {
+        lines.push(format!(
+            "{} of {} runs passed, each scenario to be run {repeat} times.",
+            totals.runs_passed, totals.runs
+        ));
+    }
+    if let Some(how_often) = survivals(suite.runs.iter().filter_map(|run| run.figures.as_ref())) {
+        lines.push(format!("The leader survived the cut {how_often}."));
+    }
+    // The finding of the rows that were not run has the reason.
+    if let Some(reason) = reason
+        && totals.not_run == 0
+    {
+        lines.push(format!("The suite ended early: {reason}."));
+    }
+    lines.iter().map(|line| Text::with_code(line)).collect()
+}
+
+/// Returns the worst of each figure. RTO, RPO and split brain come first.
+pub(super) fn tiles(suite: &Suite<'_>) -> Vec<Tile> {
+    let runs = suite.runs.iter();
+    figures::worst(&runs.filter_map(|run| {
+        Some((run.row.id.as_str(), run.record.directory.as_deref(), run.figures.as_ref()?))
+    }))
+}
+
+/// The findings name the rows. So a terminal needs a note only for what a figure leaves out.
+fn main_tiles(suite: &Suite<'_>) -> Vec<Tile> {
+    let mut tiles = tiles(suite);
+    tiles.truncate(FigureKind::MAIN.len());
+    for (index, tile) in tiles.iter_mut().enumerate() {
+        tile.needed = suite.runs.iter().flat_map(|run| &run.figures).any(|figures| {
+            let is_outage = FigureKind::MAIN[index] == FigureKind::Outage;
+            figures.each()[index].value.is_none() || is_outage && waited_longer(figures).is_some()
+        });
+    }
+    tiles
+}
+
+/// Returns the limits, the rows that loosen them, the warnings, and the rows that were left out.
+fn caveats(suite: &Suite<'_>) -> Vec<Text> {
+    let label = |label: &str| Text::from(label).strong() + " ";
+    let mut lines = Vec::new();
+    if let Some(limits) = suite.limits.in_words() {
+        lines.push(label("Limits:") + limits + ".");
+    }
+    let mut loosened = Vec::new();
+    for row in &suite.result.scenarios {
+        loosened.extend(suite.limits.loosened_by(row).map(|loosening| (loosening.limits.join(", "), row)));
+    }
+    let loosened =
+        grouped(loosened).into_iter().map(|(limits, rows)| Text::from(limits) + " in " + names(rows));
+    let loosened = Text::join(loosened, "; ");
+    if !loosened.is_empty() {
+        lines.push(label("Loosened:") + loosened + ".");
+    }
+    let mut warnings = Vec::new();
+    for run in &suite.runs {
+        let Some(figures) = &run.figures else { continue };
+        let remarks = applications::remarks(figures).into_iter().map(|(_, remark)| remark);
+        warnings.extend(
+            warnings_in_words(&figures.warnings).into_iter().chain(remarks).map(|warning| (warning, run.row)),
+        );
+    }
+    for (warning, rows) in grouped(warnings) {
+        lines.push(
+            label("Warning").tone(Tone::Change) + "in " + names(rows) + ": " + Text::with_code(&warning),
+        );
+    }
+    let unfit = suite.result.left_out.iter().filter(|row| !row.is_unselected());
+    for (reason, ids) in grouped(unfit.map(|row| (&row.reason, row.id.as_str()))) {
+        lines.push(
+            label("Left out:").tone(Tone::Change) + ids.join(", ") + " (" + Text::with_code(reason) + ").",
+        );
+    }
+    lines
+}

@@ -100,15 +100,3 @@ pub(super) fn of_find(figures: &Figures, directory: &str) -> Vec<Tile> {
     tiles.extend(further);
     tiles
 }
-
-// TEMPORARY: these go when no result writes a format itself.
-pub(crate) fn in_terminal(tiles: &[Tile], paint: crate::Paint) -> Vec<String> {
-    crate::document::terminal::Terminal { paint, width: 100 }
-        .block(&crate::document::Block::Figures(tiles.to_vec()), "")
-}
-pub(crate) fn in_markdown(_: &[Tile]) -> String {
-    String::new()
-}
-pub(crate) fn in_html(_: &[Tile]) -> maud::Markup {
-    maud::html! {}
-}

@@ -26,7 +26,6 @@ mod environment;
 mod exposition;
 mod figures;
 mod grounds;
-mod html;
 pub mod hunt;
 mod junit;
 #[cfg(test)]

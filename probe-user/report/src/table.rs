@@ -54,28 +54,6 @@ pub(crate) fn bare(table: &Table) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Escapes Markdown's special characters, and keeps the text on one line, so that it stays in its table cell.
-pub(crate) fn plain(text: &str) -> String {
-    let mut plain = String::with_capacity(text.len());
-    let is_entity = |rest: &str| rest.split_once(';').is_some_and(|(name, _)| !name.contains(' '));
-    for (at, c) in text.char_indices() {
-        match c {
-            '\n' | '\r' => plain.push(' '),
-            // Not every reader of Markdown takes a backslash before these two.
-            '<' => plain.push_str("&lt;"),
-            '&' if is_entity(&text[at..]) => plain.push_str("&amp;"),
-            '|' | '*' | '`' | '\\' | '[' | ']' => plain.extend(['\\', c]),
-            _ => plain.push(c),
-        }
-    }
-    plain
-}
-
-/// Returns a row of a Markdown table, with its cells escaped.
-pub(crate) fn row(cells: &[&str]) -> String {
-    format!("| {} |", cells.iter().copied().map(plain).collect::<Vec<_>>().join(" | "))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,7 +1,5 @@
 //! Helpers for the text of all formats.
 
-use crate::table::plain;
-
 /// Joins lines for a terminal, without the spaces at their ends.
 pub(crate) fn trimmed(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     lines.into_iter().map(|line| line.as_ref().trim_end().to_owned() + "\n").collect()
@@ -22,34 +20,6 @@ pub(crate) fn grouped<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) 
         }
     }
     groups
-}
-
-/// Splits a text at its backticks, and says of each part whether it is code.
-pub(crate) fn parts(text: &str) -> impl Iterator<Item = (bool, &str)> {
-    [false, true].into_iter().cycle().zip(text.split('`'))
-}
-
-/// Escapes a text for Markdown, and keeps its code.
-pub(crate) fn with_code(text: &str) -> String {
-    let part = |(is_code, part): (bool, &str)| {
-        if is_code && !part.is_empty() {
-            format!("`{}`", part.replace(['\n', '\r'], " "))
-        } else {
-            plain(part)
-        }
-    };
-    parts(text).map(part).collect()
-}
-
-/// Escapes a description for Markdown, and keeps its paragraphs and its code.
-pub(crate) fn paragraphs(text: &str) -> String {
-    let each = text.split("\n\n").map(str::trim).filter(|paragraph| !paragraph.is_empty());
-    each.map(|paragraph| with_code(paragraph) + "\n").collect::<Vec<_>>().join("\n")
-}
-
-/// Returns a name as code in Markdown.
-pub(crate) fn code(name: &str) -> String {
-    format!("`{}`", name.replace(['`', '\n', '\r'], " "))
 }
 
 /// Returns `3.4.23` for `etcd Version: 3.4.23`, and the whole text if it has no such number.

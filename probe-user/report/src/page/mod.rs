@@ -6,7 +6,6 @@
 //! | [`page`], [`Section`] | the document: title, header, contents, sections, style and script |
 //! | [`chart`], [`Chart`], [`Panel`] | the picture of the lanes of one run, or of several runs aligned at their zero |
 //! | [`table`] | a table that scrolls by itself on a narrow screen |
-//! | [`prose`], [`paragraphs`] | texts by authors of scenarios, with their code and links |
 
 mod chart;
 mod plot;
@@ -17,4 +16,3 @@ mod tests;
 pub(crate) use chart::{Chart, Panel, Pin, chart, shortened};
 pub use plot::round_step;
 pub use shell::{Section, code, page, table};
-pub(crate) use shell::{paragraphs, prose};

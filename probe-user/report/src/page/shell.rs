@@ -1,9 +1,9 @@
 //! The document around every page's contents.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 
 use super::chart;
-use crate::text::parts;
+use crate::document::Text;
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("script.js");
@@ -113,69 +113,5 @@ pub fn table(label: &str, columns: &[&str], rows: &Markup) -> Markup {
 
 /// Converts `code`, and leaves all other text unchanged. It is for texts that can quote a server.
 pub fn code(text: &str) -> Markup {
-    html! { @for (is_code, part) in parts(text) { @if is_code { code { (part) } } @else { (part) } } }
-}
-
-/// Converts `code` and [links](https://example.org) as in Markdown, and leaves all other text unchanged.
-pub(crate) fn prose(mut text: &str) -> Markup {
-    let mut parts = Vec::new();
-    while let Some((at, (part, rest))) =
-        text.match_indices(['`', '[', '<']).find_map(|(at, _)| Some((at, code_or_link(&text[at..])?)))
-    {
-        parts.push(html! { (text[..at]) (part) });
-        text = rest;
-    }
-    html! { @for part in parts { (part) } (text) }
-}
-
-/// Does the same for several paragraphs, which empty lines separate.
-pub(crate) fn paragraphs(text: &str) -> Markup {
-    html! { @for paragraph in text.split("\n\n").filter(|text| !text.trim().is_empty()) { p { (prose(paragraph)) } } }
-}
-
-/// Returns the code or link that the text begins with, and the rest of the text.
-fn code_or_link(text: &str) -> Option<(Markup, &str)> {
-    // Accept only links to web pages, because a link can also be a script.
-    let is_page = |to: &str| {
-        (to.starts_with("https://") || to.starts_with("http://")) && !to.contains(char::is_whitespace)
-    };
-    if let Some(rest) = text.strip_prefix('`') {
-        let (code, rest) = rest.split_once('`').filter(|(code, _)| !code.is_empty())?;
-        return Some((html! { code { (code) } }, rest));
-    }
-    if let Some(rest) = text.strip_prefix('<') {
-        let (to, rest) = rest.split_once('>').filter(|(to, _)| is_page(to))?;
-        return Some((html! { a href=(to) { (to) } }, rest));
-    }
-    let (label, rest) = text.strip_prefix('[')?.split_once("](")?;
-    let (to, rest) = rest.split_once(')').filter(|(to, _)| is_page(to) && !label.contains(['[', ']']))?;
-    Some((html! { a href=(to) { (label) } }, rest))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn code_and_links_are_shown_as_such() {
-        for (text, shown) in [
-            ("see `patronictl list`.", "see <code>patronictl list</code>."),
-            ("`a`` <b>`", "<code>a</code><code> &lt;b&gt;</code>"),
-            (
-                "[#3647](https://x.org/3647), or <http://x.org>",
-                "<a href=\"https://x.org/3647\">#3647</a>, or <a href=\"http://x.org\">http://x.org</a>",
-            ),
-            ("a ` b, [c], d[0](e) <f>", "a ` b, [c], d[0](e) &lt;f&gt;"),
-            ("[x](javascript:alert(1))", "[x](javascript:alert(1))"),
-            ("größe – `ü`", "größe – <code>ü</code>"),
-            ("", ""),
-        ] {
-            assert_eq!(prose(text).into_string(), shown, "{text}");
-        }
-    }
-
-    #[test]
-    fn empty_lines_separate_paragraphs() {
-        assert_eq!(paragraphs("a\nb\n\n\n`c`").into_string(), "<p>a\nb</p><p>\n<code>c</code></p>");
-    }
+    Text::with_code(text).render()
 }

@@ -6,6 +6,7 @@ use crate::{
     grounds,
     text::capitalised,
     timeline::together,
+    verdict::has_results,
 };
 use netsplit_judge::verdict::{RunResult, deviations, figures::all_rows};
 
@@ -18,7 +19,7 @@ pub(super) fn blocks(result: &RunResult) -> Vec<Block> {
         blocks.push(Block::Paragraph(Text::prose(&sentence).tone(Tone::Change)));
     }
     blocks.extend(together(result).into_iter().map(Block::paragraph));
-    if result.has_begun() {
+    if has_results(result) {
         let bases = all_rows(&result.figures)
             .map(|row| format!("{}: {}.", capitalised(row.name), row.figure.basis().seen));
         blocks.push(Block::list(bases.map(|sentence| Text::with_code(&sentence))));

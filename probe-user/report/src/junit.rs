@@ -8,7 +8,10 @@ use std::{collections::BTreeSet, time::Duration};
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::{Paint, ReportError, closing, verdict::left_behind};
+use super::{
+    Paint, ReportError, closing,
+    verdict::{has_results, left_behind},
+};
 use netsplit_judge::{
     record::Accepted,
     scenario::ExpectationVerdict,
@@ -78,11 +81,17 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
     for row in all_rows(&result.figures) {
         let also = lost_elsewhere(&result.figures).filter(|_| row.is_about_lost_writes());
         let also = also.map(|lost| format!("; {lost}")).unwrap_or_default();
-        let said = format!("{}: {}{also}", row.value(), row.figure.rests_on);
+        let said = if has_results(result) || row.figure.accepted == Accepted::No {
+            format!("{}: {}{also}", row.value(), row.figure.rests_on)
+        } else {
+            "The run has no results.".to_owned()
+        };
         let status = match row.figure.accepted {
             Accepted::No => non_success(NonSuccessKind::Failure, &row.reason()),
             Accepted::Unknown => non_success(NonSuccessKind::Error, &row.reason()),
-            Accepted::Yes if row.figure.value.is_none() => explained(TestCaseStatus::skipped(), &said),
+            Accepted::Yes if row.figure.value.is_none() || !has_results(result) => {
+                explained(TestCaseStatus::skipped(), &said)
+            }
             Accepted::Yes => TestCaseStatus::success(),
         };
         let mut case = case(name, &format!("{} ({})", row.kind.row().name, row.term), status, None);

@@ -1,7 +1,7 @@
 //! A run of a suite, with all that is known of it.
 
 use super::Runs;
-use crate::document::Link;
+use crate::{document::Link, verdict::has_results_in_a_suite};
 use netsplit_judge::{
     record::{Accepted, FigureKind, Figures, Severity},
     scenario::{ExpectationVerdict, Judgement, Scenario},
@@ -70,10 +70,10 @@ impl<'r> Run<'r> {
     }
 }
 
-/// The figures of an invalid run count as unknown. But a fault that was not as written is no excuse for wrong data or a split brain.
+/// The figures of a run without results count as unknown. But a fault that was not as written is no excuse for wrong data or a split brain.
 fn figures_to_show(record: &RunRecord) -> Option<Figures> {
     let mut figures = record.figures.clone()?;
-    if record.verdict != SuiteVerdict::Invalid {
+    if has_results_in_a_suite(record) {
         return Some(figures);
     }
     for kind in FigureKind::ALL {

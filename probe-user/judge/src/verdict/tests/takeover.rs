@@ -13,9 +13,9 @@ use netsplit_model::{
     clients::{APP, NEW_CONNECTIONS, Patience},
     cluster::{Server, Target, Timings},
     events::{
-        Acted, Configured, CutLink, CutLinks, EndedBy, EtcdState, FaultEnded, Host, HostRuns, Hosts, LastingFault,
-        NeededPath, NodeRole, Observation, PathUse, Reverted, ShutdownWait, Source, Standbys, StepMark,
-        Stopping, Streaming, SynchronousStandbys, Writable,
+        Acted, Configured, CutLink, CutLinks, EndedBy, EtcdState, FaultEnded, Host, HostRuns, Hosts,
+        LastingFault, NeededPath, NodeRole, Observation, PathUse, Reverted, ShutdownWait, Source, Standbys,
+        StepMark, Stopping, Streaming, SynchronousStandbys, Writable,
     },
     policy::Action,
 };
@@ -273,7 +273,13 @@ fn severing(mut story: Story) -> Story {
         if let Observation::CutLinks(cut) = &mut event.observation {
             for path in cut.after.paths.iter().flatten().filter(|path| path.is_hit()) {
                 let (from, to) = (path.from.clone(), path.to.clone());
-                cut.after.links.push(CutLink { from, to, action: Action::Drop, traffic: None, partly: false });
+                cut.after.links.push(CutLink {
+                    from,
+                    to,
+                    action: Action::Drop,
+                    traffic: None,
+                    partly: false,
+                });
             }
         }
     }

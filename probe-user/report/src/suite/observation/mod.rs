@@ -4,7 +4,7 @@ mod request;
 mod words;
 
 use super::run::Run;
-use crate::system::kind_of;
+use crate::{system::kind_of, verdict::has_results_in_a_suite};
 use netsplit_judge::{
     record::{Accepted, Figures, Metrics, Transition, TransitionKind as Kind, WRITE_PAUSE},
     scenario::{Check, ExpectationVerdict, Scenario},
@@ -89,7 +89,7 @@ const RETURNING: [Kind; 7] = [
 /// Returns one sentence of what the cluster did. `None` if the run shows nothing about it.
 pub(super) fn observation(run: &Run<'_>) -> Option<String> {
     let figures = run.figures.as_ref()?;
-    if run.is_invalid() {
+    if !has_results_in_a_suite(run.record) {
         return None;
     }
     let mut facts = match run.result {

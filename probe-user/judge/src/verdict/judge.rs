@@ -15,7 +15,7 @@ use super::{
 use netsplit_causes::Account;
 use netsplit_model::events::Event;
 use netsplit_record::{CutByHand, OutageEnd};
-use netsplit_scenario::{Scenario, StepKind};
+use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario, StepKind};
 
 impl RunResult {
     /// Judges a record. `id` is the run's own name. Pure: the same record always gives the same result.
@@ -23,9 +23,12 @@ impl RunResult {
         // What did netsplit do? It ran steps, and applied and proved cuts.
         let run = RecordedRun::read(scenario, events);
         // What did the cluster do, and why? That gives the expectations, figures, grounds and causes.
-        let findings = Findings::of(&run);
+        let mut findings = Findings::of(&run);
         // Which verdict follows from both?
         let decision = Decision::of(&run, &findings);
+        if asks_for_survival(&run) {
+            findings.figures.survived = survived(&findings.expectations, decision.verdict);
+        }
         assemble(id, run, findings, decision)
     }
 }
@@ -34,10 +37,7 @@ impl RunResult {
 fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decision) -> RunResult {
     let scenario = run.scenario;
     let Account { phases, losses, causes, explained_first } = findings.account;
-    let mut figures = findings.figures;
-    if run.made_from.is_some() && !findings.expectations.is_empty() {
-        figures.survived = survived(scenario, decision.verdict);
-    }
+    let figures = findings.figures;
     RunResult {
         schema: SCHEMA,
         id: id.to_owned(),
@@ -83,16 +83,26 @@ fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decisi
     }
 }
 
-/// Returns the answer to `--survive`. No other scenario that netsplit makes of a file has expectations without an action.
-fn survived(scenario: &Scenario, verdict: RunVerdict) -> Option<bool> {
-    if scenario.steps.iter().any(|step| matches!(step.kind, StepKind::Act(_))) {
+/// Returns whether `--survive` made the scenario. No other scenario that netsplit makes of a file has expectations without an action.
+fn asks_for_survival(run: &RecordedRun<'_>) -> bool {
+    let has_action = run.scenario.steps.iter().any(|step| matches!(step.kind, StepKind::Act(_)));
+    run.made_from.is_some() && !run.scenario.expectations.is_empty() && !has_action
+}
+
+/// Returns the answer to `--survive`, or `None` if it was not seen. A limit on the outage says nothing about the leader.
+fn survived(expectations: &[Judgement], verdict: RunVerdict) -> Option<bool> {
+    if matches!(verdict, RunVerdict::Invalid | RunVerdict::Error) {
         return None;
     }
-    match verdict {
-        RunVerdict::Fail => Some(false),
-        RunVerdict::Pass | RunVerdict::Unknown | RunVerdict::NotAcceptable => Some(true),
-        RunVerdict::Invalid | RunVerdict::Error => None,
+    let mut answer = Some(true);
+    for judgement in expectations.iter().filter(|judgement| !judgement.limits_a_figure) {
+        match judgement.verdict {
+            ExpectationVerdict::Fail => return Some(false),
+            ExpectationVerdict::Error => answer = None,
+            ExpectationVerdict::Pass => {}
+        }
     }
+    answer
 }
 
 /// Returns `None` for the run of a scenario.
@@ -109,4 +119,20 @@ fn recording_result(run: &RecordedRun<'_>, outages: Vec<OutageRecord>) -> Option
 
 fn indices_that_hit_only_observers(rules: &[RuleLine]) -> Vec<usize> {
     (0..rules.len()).filter(|index| rules[*index].has_hit_only_observers()).collect()
+}
+
+#[test]
+fn only_the_expectations_of_the_leader_answer_whether_it_survived() {
+    use ExpectationVerdict::{Error, Fail, Pass};
+    let judged = |verdict| Judgement::new(String::new(), verdict, String::new(), String::new());
+    for (of_leader, of_outage, verdict, answer) in [
+        (Pass, Fail, RunVerdict::Fail, Some(true)),
+        (Fail, Pass, RunVerdict::Fail, Some(false)),
+        (Error, Pass, RunVerdict::NotAcceptable, None),
+        (Pass, Pass, RunVerdict::Invalid, None),
+    ] {
+        let mut expectations = [judged(of_leader), judged(of_outage)];
+        expectations[1].limits_a_figure = true;
+        assert_eq!(survived(&expectations, verdict), answer, "{of_leader:?}, {of_outage:?}");
+    }
 }

@@ -313,7 +313,7 @@ impl DiscoveredCluster {
             }
         }
         for seen in nodes {
-            // It is a node of this cluster.
+            // This cannot fail: `enter` returns only nodes of this cluster.
             let _ = self.add(seen);
         }
     }

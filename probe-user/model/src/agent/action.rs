@@ -142,7 +142,8 @@ pub struct PatroniRequest {
     pub members: Vec<String>,
     /// The arguments of `patronictl`, complete enough that it asks no questions.
     pub arguments: Vec<String>,
-    /// The change that the request must cause. The agent waits for it.
+    /// The change that the request must cause. The agent waits for it only after a maintenance request by REST, or if patronictl
+    /// went through the DCS.
     pub change: Option<PatroniChange>,
     /// The status that is expected; `None` for what Patroni documents as success.
     pub status: Option<u16>,

@@ -24,7 +24,7 @@ const GRACE: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Registers that maintenance mode is switched off at the end of the run, unless it is on already.
-pub(super) fn ends_with_the_run(nodes: &[&Node], context: &ActionContext<'_>) -> Result<(), ActError> {
+pub(super) fn switch_off_at_end_of_run(nodes: &[&Node], context: &ActionContext<'_>) -> Result<(), ActError> {
     if rest::run_until_stopped(context, is_on(&Access::of(context.cluster), nodes, ANSWER_TIMEOUT))?
         != Some(true)
     {
@@ -36,7 +36,7 @@ pub(super) fn ends_with_the_run(nodes: &[&Node], context: &ActionContext<'_>) ->
 }
 
 /// Waits until every member that answers has noticed the change, and names those that have not.
-pub(super) fn noticed(
+pub(super) fn wait_until_noticed(
     access: &Access,
     nodes: &[&Node],
     on: bool,
@@ -189,7 +189,7 @@ mod tests {
                 stop: &|| false,
                 until_end: &until_end,
             };
-            ends_with_the_run(&[&cluster.nodes[0]], &context).expect("Patroni answers");
+            switch_off_at_end_of_run(&[&cluster.nodes[0]], &context).expect("Patroni answers");
             paused.store(true, Ordering::Relaxed);
             let PutBack { done, failed, .. } = until_end.undo();
             assert_eq!((done.is_empty(), failed), (was_on, Vec::new()), "{done:?}");

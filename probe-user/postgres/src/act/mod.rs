@@ -37,7 +37,7 @@ fn ask(request: &PatroniRequest, context: &ActionContext<'_>) -> Result<ActionOu
         _ => None,
     };
     if maintenance == Some(true) {
-        maintenance::ends_with_the_run(&nodes, context)?;
+        maintenance::switch_off_at_end_of_run(&nodes, context)?;
     }
     let access = Access::of(context.cluster);
     let answer = match request.via {
@@ -59,7 +59,7 @@ fn ask(request: &PatroniRequest, context: &ActionContext<'_>) -> Result<ActionOu
     };
     let said = match maintenance {
         Some(on) if request.via == Via::Rest && answer.status == Some(200) => {
-            maintenance::noticed(&access, &nodes, on, context)?
+            maintenance::wait_until_noticed(&access, &nodes, on, context)?
         }
         _ => in_words(request.via, &answer),
     };

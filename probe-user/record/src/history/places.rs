@@ -114,6 +114,7 @@ impl Layout {
         let Some(Hosts { hosts }) = ordered.iter().find_map(|event| event.after()) else { return layout };
         layout.hosts.clone_from(hosts);
         let effects = crate::marks::step_effects(ordered);
+        let end_of_record = ordered.last().map(|event| event.boot_ns).unwrap_or_default();
         let (mut view, mut step_began) = (View::default(), None);
         let kind = environment.map(Environment::kind).unwrap_or_default();
         for (index, event) in ordered.iter().enumerate() {
@@ -121,7 +122,7 @@ impl Layout {
                 layout.cuts.push(LinksCut {
                     // Packets are hit before the hosts have said so.
                     from: step_began.unwrap_or(event.boot_ns),
-                    to: end_of_cut(cut, &ordered[index..]).unwrap_or(event.boot_ns),
+                    to: last_revert(cut, &ordered[index..]).unwrap_or(end_of_record),
                     links: links.clone(),
                     paths: paths.clone().unwrap_or_else(|| old_paths::of_links(links, hosts, kind)),
                 });
@@ -200,10 +201,10 @@ impl Layout {
     }
 }
 
-/// Returns when the last host reported the end of a cut. A cut that no host has reverted ends with the record.
-fn end_of_cut(cut: &str, later: &[&Event]) -> Option<BootInstant> {
+/// Returns when the last host reverted a cut.
+fn last_revert(cut: &str, later: &[&Event]) -> Option<BootInstant> {
     let revert = later.iter().rfind(|event| event.after::<Reverted>().is_some_and(|end| end.cut == cut));
-    Some(revert.or(later.last())?.boot_ns)
+    Some(revert?.boot_ns)
 }
 
 /// The traffic that is stopped between two hosts, in one direction at least.

@@ -84,7 +84,7 @@ impl Program {
     }
 
     /// Returns when it ended, and its exit code.
-    pub(super) fn end(&self) -> Option<(Instant, i32)> {
+    pub(super) fn ended(&self) -> Option<(Instant, i32)> {
         self.end.get()
     }
 

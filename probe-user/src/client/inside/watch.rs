@@ -39,6 +39,7 @@ pub(super) async fn run(relay: &Relay, command: Command, network: &Network) -> R
         let cut = cut.insert(Cut::prepare(job, action, &[]).await?);
         if job.fault.as_ref().is_some_and(Fault::is_there_from_the_start) {
             cut.enforce().await?;
+            // The first reading of the counters is slow, so it happens before the command starts.
             cut.packets_hit()?;
             relay.stage.send_replace(Stage::InForce);
         }
@@ -49,7 +50,7 @@ pub(super) async fn run(relay: &Relay, command: Command, network: &Network) -> R
         Some((beginning, fault)) => watch.under_fault(beginning, fault, cut).await?,
         None => None,
     };
-    let (end, exit_code) = program.end().unzip();
+    let (end, exit_code) = program.ended().unzip();
     let took = end.unwrap_or_else(Instant::now) - started;
     // The relay may not have seen all of a quick command yet.
     sleep(GLANCE).await;
@@ -62,7 +63,9 @@ pub(super) async fn run(relay: &Relay, command: Command, network: &Network) -> R
         under_fault.repeat = find_repeat(relay);
     }
     let mut traffic = relay.traffic.borrow_mut();
-    traffic.error.take().map_or(Ok(()), Err).map_err(Trouble::cannot("relay a connection"))?;
+    if let Some(error) = traffic.error.take() {
+        return Err(Trouble::cannot("relay a connection")(error));
+    }
     // A service has very many turns.
     if job.fault.is_none() || !job.is_service {
         seen.turns = traffic.turns.to_cut();
@@ -100,7 +103,7 @@ impl Watch<'_> {
     /// Sleeps, and returns whether the command still runs before the deadline.
     async fn goes_on(&self, pause: Duration, deadline: Instant) -> bool {
         sleep(pause.min(deadline.saturating_duration_since(Instant::now()))).await;
-        self.program.end().is_none() && Instant::now() < deadline
+        self.program.ended().is_none() && Instant::now() < deadline
     }
 
     async fn until_moment(&self, mut cut: Option<&mut Cut>) -> Result<Option<Beginning>, Trouble> {
@@ -112,7 +115,7 @@ impl Watch<'_> {
             if relay.traffic.borrow().turns.connections == 0 {
                 return Ok(None);
             }
-            if self.program.end().is_none() {
+            if self.program.ended().is_none() {
                 relay.arm().await;
             }
             deadline += job.within;
@@ -227,7 +230,7 @@ impl Watch<'_> {
                 deadline
             }
         };
-        while self.program.end().is_none() && Instant::now() < end(waits) {
+        while self.program.ended().is_none() && Instant::now() < end(waits) {
             self.goes_on(pause, end(waits)).await;
             self.look(waits, Instant::now());
         }

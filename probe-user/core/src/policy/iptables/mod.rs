@@ -117,13 +117,15 @@ fn rule(packets: Exception, target: Target, close_sockets: bool) -> Rule {
     narrowing.forwarded = Some(Forwarded::SPARED);
     let (protocol, flows) = (protocol.unwrap_or(Protocol::Any), flows.unwrap_or(Flows::All));
     // iptables sees `lo` as any other interface. `loopback` would also claim that one of the peers is the node itself.
-    let is_family = |peer: &Peer| matches!(peer, Peer::Prefix(prefix) if prefix.prefix_len() == 0);
-    let loopback = if interfaces.is_empty() { peers.iter().all(is_family) } else { interfaces == ["lo"] };
+    let is_any_address = |peer: &Peer| matches!(peer, Peer::Prefix(prefix) if prefix.prefix_len() == 0);
+    let loopback =
+        if interfaces.is_empty() { peers.iter().all(is_any_address) } else { interfaces == ["lo"] };
     if interfaces.is_empty() && !loopback {
         interfaces.push(EVERY_INTERFACE.to_owned());
     }
     let (action, reject_with) = target.action();
     let has_connections = matches!(protocol, Protocol::Tcp | Protocol::Any) && flows != Flows::New;
+    let hits_every_match = narrowing.is_open();
     let terms = Terms {
         origin: 0,
         direction: direction.unwrap_or(Direction::Both),
@@ -133,7 +135,7 @@ fn rule(packets: Exception, target: Target, close_sockets: bool) -> Rule {
         peers,
         addresses,
         flows,
-        close_sockets: close_sockets && has_connections && narrowing.is_open(),
+        close_sockets: close_sockets && has_connections && hits_every_match,
         narrowing,
         except,
         action,

@@ -130,12 +130,12 @@ impl<'a> Targets<'a> {
         {
             return Ok(vec![machine]);
         }
-        let by_leader = match role {
+        let needs_current_leader = match role {
             Role::Leader | Role::Replica => true,
             Role::AnyReplica | Role::OtherReplica | Role::NthReplica(_) => roles.old_leader.is_none(),
             _ => false,
         };
-        if by_leader {
+        if needs_current_leader {
             let leader = roles.leader.as_ref().ok_or_else(|| Why::NoLeader { role: role.clone() })?;
             if cluster.node(leader).is_none() {
                 return Err(Why::ForeignLeader { leader: leader.clone() });
@@ -149,8 +149,10 @@ impl<'a> Targets<'a> {
         } else {
             nodes.retain(|node| names.contains(&node.name.as_str()));
         }
+        if !nodes.is_empty() {
+            return Ok(nodes);
+        }
         match role {
-            _ if !nodes.is_empty() => Ok(nodes),
             Role::Name(name) => Err(Why::UnknownNode {
                 name: name.clone(),
                 known: cluster.machines().into_iter().map(|node| node.name.clone()).collect(),

@@ -122,25 +122,12 @@ fn addresses(rule: &PlannedRule, hook: Hook, place: &Place) -> Vec<(Option<&'sta
 
 fn after_peers(rule: &PlannedRule, hook: Hook) -> String {
     // This names every term, so that a new one does not compile until nft has a clause for it, or `Capabilities`
-    // refuses it.
+    // refuses it. `Capabilities` has such a check for the conditions of `Narrowing`.
     let PlannedRule {
         ports,
         peer_ports,
         flows,
-        narrowing:
-            Narrowing {
-                tcp_flags,
-                probability,
-                nth,
-                longer_than: _,
-                shorter_than: _,
-                flap: _,
-                from_packet: _,
-                from_byte: _,
-                above_rate: _,
-                seed: _,
-                ..
-            },
+        narrowing: Narrowing { tcp_flags, probability, nth, .. },
         // The hooks, the verdict and the first part of the clause depend on these.
         direction: _,
         action: _,

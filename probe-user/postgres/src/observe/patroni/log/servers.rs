@@ -35,7 +35,7 @@ impl ServerLogs {
     pub fn follow(cluster: &Inventory, events: EventSink) -> Self {
         let here = cluster.nodes.iter().filter(|node| is_here(&node.transport));
         let mut logs: Vec<_> =
-            here.flat_map(|node| of_node(cluster, node, &events)).chain(of_store(cluster)).collect();
+            here.flat_map(|node| logs_of_node(cluster, node, &events)).chain(of_store(cluster)).collect();
         let (runs, ended) = mpsc::channel();
         let thread = thread::spawn(move || {
             loop {
@@ -90,12 +90,13 @@ struct ServerLog {
     complaints: Vec<String>,
 }
 
-fn of_node(cluster: &Inventory, node: &Node, events: &EventSink) -> Vec<ServerLog> {
+/// Returns the logs of a node, and reports those of `[system]` that are missing.
+fn logs_of_node(cluster: &Inventory, node: &Node, events: &EventSink) -> Vec<ServerLog> {
     let (target, mut logs) = (&node.transport, Vec::new());
     let log = |server: &str, source| ServerLog::new(&node.name, server, source);
     let in_dir = |file: &Path| node.dir.clone().unwrap_or_default().join(file);
     if let Some(folder) = &node.data_dir {
-        // A server that starts later names its file then.
+        // The path is empty until a server that starts later names its file.
         let path = current_file(target, folder).or_else(|| redirected_output(cluster, node));
         let mut source = LogSource::file(
             target,

@@ -37,10 +37,11 @@ fn answer(changes: &Changes) -> Verdict {
     let caveats =
         [named("No results to compare", without_results), named("Not worse, but not passed", not_passed)];
     let also: Vec<_> = caveats.into_iter().flatten().collect();
+    let is_loosened = rows.iter().flat_map(|row| &row.changes).any(loosens_a_limit);
     let (word, tone) = if changes.worse {
         ("WORSE", Tone::Bad)
     } else {
-        ("NOT WORSE", Tone::Good.with_warning(!also.is_empty()))
+        ("NOT WORSE", Tone::Good.with_warning(!also.is_empty() || is_loosened))
     };
     let extent = match &changes.ended_early {
         Some(reason) if changes.worse => format!(". The suite ended early: {reason}"),
@@ -52,6 +53,10 @@ fn answer(changes: &Changes) -> Verdict {
     };
     let sentence = Text::from(new) + " is " + Text::from(word).tone(tone) + " than " + old + extent;
     Verdict { word: String::new(), tone, sentence, also }
+}
+
+fn loosens_a_limit(change: &Change) -> bool {
+    matches!(change.difference, Difference::LoosenedLimit { .. })
 }
 
 /// Names these scenarios with their verdicts, if there are any.
@@ -85,6 +90,7 @@ fn note(change: &Change) -> Note {
         Trend::Worse => Text::from("WORSE").tone(Tone::Bad),
         Trend::Better => Text::from("better").tone(Tone::Good),
         Trend::Noise => "noise".into(),
+        Trend::Changed if loosens_a_limit(change) => Text::from("changed").tone(Tone::Change),
         Trend::Changed => "changed".into(),
         Trend::Same => "same".into(),
     };

@@ -11,7 +11,8 @@ use crate::{
     figures, grounds,
     timeline::signed,
     verdict::{
-        harm_without_results, has_results, left_behind, sentence, unmet, verdict_word, warnings_in_words,
+        grave_harms, harm_without_results, has_results, left_behind, sentence, unmet, verdict_word,
+        warnings_in_words,
     },
 };
 use netsplit_judge::{
@@ -163,7 +164,6 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
         Subject::Client,
     ];
     subjects.sort_by_key(|subject| Some(*subject) != result.explained_first);
-    let has_results = has_results(result);
     let is_long = result.phases.iter().map(length).sum::<f64>() >= SHORTEST_S;
     let mut by_time = Explanation { bar: &[], name: "", notes: Vec::new() };
     for (label, text) in crate::recording::lines(result, is_long) {
@@ -171,14 +171,22 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
     }
     let mut explanations = vec![by_time];
     for subject in subjects {
-        // Why the cluster is not healthy is no result of the test.
-        if has_results || subject == Subject::Recovery && result.grounds.recovery.holds != Accepted::Yes {
+        if has_results(result) || is_explained_without_results(result, subject) {
             let bar = if subject == Subject::Outage && is_long { &result.phases[..] } else { &[] };
             explanations.push(explain(result, subject, bar));
         }
     }
     explanations.retain(|explanation| !explanation.notes.is_empty());
     explanations
+}
+
+/// Wrong data, a split brain and a cluster that is not healthy need their reasons, even if the test shows nothing else.
+fn is_explained_without_results(result: &RunResult, subject: Subject) -> bool {
+    match subject {
+        Subject::LostWrites | Subject::SplitBrain => !grave_harms(&result.figures).is_empty(),
+        Subject::Recovery => result.grounds.recovery.holds != Accepted::Yes,
+        _ => false,
+    }
 }
 
 fn explain<'r>(result: &'r RunResult, subject: Subject, bar: &'r [Phase]) -> Explanation<'r> {

@@ -15,15 +15,16 @@ use records::Made;
 /// Returns every kind of page, and the end of its heading.
 fn all() -> Vec<(&'static str, Made, &'static str)> {
     vec![
-        ("failover", records::failover(), "PASS"),
+        ("failover", records::failover(), "PASS, with a split brain"),
         ("failed", records::failed(), "FAIL"),
         ("broken", records::broken(), "ERROR"),
         ("empty", records::empty(), "ERROR"),
         ("invalid", records::invalid(), "INVALID"),
-        ("idle", records::idle(), "PASS"),
+        ("idle", records::idle(), "PASS, with a split brain"),
         ("long", records::long(), "FAIL"),
         ("suite", records::suite(), "FAIL"),
         ("comparison", records::comparison(), "A comparison: moment"),
+        ("hunt", records::hunt(), ""),
         ("map", records::map(3), "Patroni 4.1.5"),
         ("large map", records::map(7), "Patroni 4.1.5"),
     ]
@@ -322,8 +323,12 @@ fn a_suite_leads_to_the_pages_of_its_runs() {
         let file = link.strip_prefix("file://").unwrap();
         assert!(std::path::Path::new(file).is_file(), "{link}");
     }
-    assert!(reader.ask::<bool>("document.querySelector('.cover').getBoundingClientRect().bottom < 720"));
+    assert!(
+        reader.ask::<bool>("document.querySelector('header .tiles').getBoundingClientRect().bottom < 720")
+    );
     assert!(!reader.ask::<bool>("document.querySelector('.rows details p').checkVisibility()"));
     reader.click("#runs tbody a");
-    reader.until("document.querySelector('h1')?.textContent === 'primary-isolation-7: PASS'");
+    reader.until(
+        "document.querySelector('h1')?.textContent === 'primary-isolation-7: PASS, with a split brain'",
+    );
 }

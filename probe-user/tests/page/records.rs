@@ -227,3 +227,10 @@ pub(crate) fn map(nodes: usize) -> Made {
     netsplit_report::map::rebuild(folder.path()).unwrap();
     Made { folder }
 }
+
+pub(crate) fn hunt() -> Made {
+    let folder = tempfile::tempdir().unwrap();
+    let result = serde_json::from_str(include_str!("../host/old_records/hunt/result.json")).unwrap();
+    netsplit_report::hunt::write(folder.path(), &result).unwrap();
+    Made { folder }
+}

@@ -6,11 +6,7 @@ use super::{
     Block, Cell, Column, Document, Link, OnPage, Table, Text, Tile,
     text::{Emphasis, Font, Span},
 };
-use crate::{
-    Tone,
-    directory::{encoded, link},
-    page,
-};
+use crate::{Tone, directory::link, page};
 
 pub(crate) fn html(document: &Document) -> String {
     let header = html! {
@@ -164,7 +160,6 @@ fn linked(words: &Markup, to: &Link) -> Markup {
     html! {
         @match to {
             Link::Report(directory) => a href=(link(directory, "report.html")) { (words) },
-            Link::File(name) => a href=(encoded(name)) { (words) },
             Link::InFolder { folder, file } => a href=(link(folder, file)) { (words) },
             Link::Web(address) => a href=(address) { (words) },
             Link::Anchor(id) => a href={ "#" (id) } { (words) },

@@ -4,7 +4,7 @@ use super::{
     Block, Document, Link, Table, Text, Tile,
     text::{Emphasis, Font, Span},
 };
-use crate::directory::{encoded, link};
+use crate::directory::link;
 
 pub(crate) fn markdown(document: &Document) -> String {
     let mut parts = vec![format!("# {}", inline(&document.title)), paragraph(&document.subtitle)];
@@ -40,7 +40,7 @@ fn blocks(blocks: &[Block], level: &str) -> Vec<String> {
             Block::Figures(tiles) => {
                 parts.push(format!("| | | |\n|---|---:|---|\n{}", lines(tiles.iter().map(tile))));
             }
-            Block::Drawing(_) => {}
+            Block::Drawing(drawing) => parts.push(paragraph(&drawing.in_markdown)),
         }
     }
     parts
@@ -86,7 +86,7 @@ fn paragraph(text: &Text) -> String {
     let (number, rest) = line.split_at(digits);
     let begins_block = if number.is_empty() {
         let is_signed_number = rest.starts_with(['-', '+']) && rest[1..].starts_with(char::is_numeric);
-        rest.starts_with(['#', '>', '-', '+', '_', '~', '=']) && !is_signed_number
+        rest.starts_with(['#', '>', '-', '+', '=']) && !is_signed_number
     } else {
         rest.starts_with(". ") || rest.starts_with(") ") || rest == "." || rest == ")"
     };
@@ -125,9 +125,10 @@ fn strong(words: &str) -> String {
 fn address(to: &Link) -> Option<String> {
     match to {
         Link::Report(directory) => Some(link(directory, "report.md")),
-        Link::File(name) => Some(encoded(name)),
         Link::InFolder { folder, file } => Some(link(folder, file)),
-        Link::Web(address) => Some(address.replace('(', "%28").replace('<', "%3C").replace('\\', "%5C")),
+        Link::Web(address) => {
+            Some(address.replace('(', "%28").replace(')', "%29").replace('<', "%3C").replace('\\', "%5C"))
+        }
         Link::Anchor(_) | Link::Event(_) | Link::Pin(_) => None,
     }
 }
@@ -141,6 +142,9 @@ fn escaped(spans: &[Span]) -> String {
 fn plain(words: &str) -> String {
     let mut plain = String::with_capacity(words.len());
     let is_entity = |rest: &str| rest.split_once(';').is_some_and(|(name, _)| !name.contains(' '));
+    let is_within_a_word = |at: usize| {
+        words[..at].ends_with(char::is_alphanumeric) && words[at + 1..].starts_with(char::is_alphanumeric)
+    };
     for (at, character) in words.char_indices() {
         match character {
             '\n' => plain.push_str("<br>"),
@@ -148,7 +152,9 @@ fn plain(words: &str) -> String {
             // Not every reader of Markdown takes a backslash before these two.
             '<' => plain.push_str("&lt;"),
             '&' if is_entity(&words[at..]) => plain.push_str("&amp;"),
-            '*' | '`' | '\\' | '[' | ']' => plain.extend(['\\', character]),
+            // Within a word, such as `loop_wait`, it begins no emphasis.
+            '_' if is_within_a_word(at) => plain.push('_'),
+            '*' | '_' | '~' | '`' | '\\' | '[' | ']' => plain.extend(['\\', character]),
             _ => plain.push(character),
         }
     }

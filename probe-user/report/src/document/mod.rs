@@ -112,7 +112,7 @@ impl Block {
 
     /// Makes a drawing that only the page shows.
     pub(crate) fn drawing(on_page: Markup) -> Self {
-        Self::Drawing(Drawing { on_page, in_terminal: Vec::new() })
+        Self::Drawing(Drawing { on_page, in_terminal: Vec::new(), in_markdown: Text::default() })
     }
 
     fn is_empty(&self) -> bool {
@@ -192,9 +192,11 @@ pub(crate) struct Tile {
     pub link: Option<Link>,
 }
 
-/// A chart or another picture. Markdown has none.
+/// A chart or another picture.
 pub(crate) struct Drawing {
     pub on_page: Markup,
     /// Its lines on a terminal, if it has any there.
     pub in_terminal: Vec<Text>,
+    /// The words that stand in its place in Markdown. They can be empty.
+    pub in_markdown: Text,
 }

@@ -5,13 +5,14 @@ use pulldown_cmark::{Event, Options, Parser, Tag};
 use super::{html::html, markdown::markdown, terminal::Terminal, *};
 use crate::Paint;
 
-const HOSTILE: [&str; 18] = [
+const HOSTILE: [&str; 19] = [
     "<script>alert(1)</script>",
     "\" onclick=\"alert(1)",
     "[a](javascript:alert(1))",
     "![a](javascript:x)",
     "a | b \\| c",
     "**bold** *em*",
+    "dcs/__init__.py _em_ ~~gone~~",
     "`a` `` ``` <img src=x>",
     "# heading",
     "> quote",
@@ -58,7 +59,11 @@ fn with_everywhere(words: &str, text: fn(&str) -> Text) -> (Document, usize) {
 
 fn with_a_tile(words: &str) -> Document {
     let value = vec![(words.to_owned(), words.to_owned()); 2];
-    let (name, note, link) = (words.to_owned(), words.to_owned(), Some(Link::File(words.to_owned())));
+    let (name, note, link) = (
+        words.to_owned(),
+        words.to_owned(),
+        Some(Link::InFolder { folder: "finds", file: words.to_owned() }),
+    );
     let tile = Tile { name, term: "RTO", value, total: None, tone: Tone::Bad, note, needed: true, link };
     Document { title: "a".into(), summary: vec![Block::Figures(vec![tile])], ..Document::default() }
 }
@@ -69,7 +74,7 @@ const KINDS: [fn(&str) -> Text; 3] = [|words| words.into(), Text::code, Text::co
 /// Returns the elements of Markdown, and all its words.
 fn parsed(markdown: &str) -> (Vec<String>, String) {
     let (mut elements, mut words) = (Vec::new(), String::new());
-    for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
+    for event in Parser::new_ext(markdown, Options::ENABLE_TABLES | Options::ENABLE_STRIKETHROUGH) {
         match event {
             Event::Text(text) | Event::Code(text) => words += &text,
             Event::InlineHtml(tag) if &*tag == "<br>" => words.push('\n'),

@@ -41,8 +41,6 @@ pub(super) enum Emphasis {
 pub(crate) enum Link {
     /// The report in this directory, in the reader's format.
     Report(String),
-    /// A file beside the report.
-    File(String),
     /// A file in a folder beside the report.
     InFolder { folder: &'static str, file: String },
     /// A page of the web, by `http` or `https`.

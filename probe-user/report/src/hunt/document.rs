@@ -6,7 +6,7 @@ use super::{FINDS, counted, file, map, top};
 use crate::{
     Tone,
     directory::link,
-    document::{Block, Document, Link, OnPage, Section, Text},
+    document::{Block, Document, Link, Section, Text},
     environment::{facts_of_run, table_of_facts},
     figures,
     lanes::lanes,
@@ -43,12 +43,11 @@ pub(super) fn sections(result: &HuntResult, directory: Option<&Path>) -> Vec<Sec
     }
     let facts = result.environment.as_ref().map(facts_of_run).unwrap_or_default();
     vec![
-        Section::new("worst", "The worst results of all findings", worst(result))
-            .on_page(OnPage::WithoutHeading),
+        Section::new("worst", "The worst results of all findings", worst(result)),
         Section::new("finds", "Findings, the worst first", finds),
         Section::new("map", "Cuts that were tried", map::blocks(result)),
         Section::new("time", "How the time was spent", time_spent(result)),
-        Section::new("environment", "What it ran on", vec![table_of_facts(&facts)]).on_page(OnPage::Folded),
+        Section::new("environment", "What it ran on", vec![table_of_facts(&facts)]),
     ]
 }
 

@@ -3,7 +3,7 @@
 use super::{
     cell,
     grade::Grade,
-    outcome::{of_run, remarks},
+    outcome::remarks,
     scenario_link,
     summary::{self, FlowRow},
 };
@@ -94,7 +94,9 @@ fn result_cell(cut: &CutResult) -> Cell {
             parts.push(scenario_link(cut));
             (Text::from(cell::of_cut(cut)).link(report(worst)), Text::join(parts, " · "))
         }
-        (None, Some(last)) => (Text::with_code(&of_run(last)).link(report(last)), Text::default()),
+        (None, Some(last)) => {
+            (Text::from("unknown").link(report(last)), Text::with_code(last.doubt().unwrap_or_default()))
+        }
         (None, None) => (cell::of_cut(cut).into(), Text::default()),
     };
     let grade = Grade::of(cut);

@@ -18,8 +18,7 @@ use crate::{
 use netsplit_judge::map::{CutResult, MapResult};
 
 /// With these limits, the summary fits one screen.
-const MOST_FLOWS: usize = 4;
-const MOST_PARTITIONS: usize = 4;
+const MOST_HARMFUL: usize = 8;
 const MOST_LATENT: usize = 6;
 
 /// The settings that the summary has proposed so far. It proposes each one only once.
@@ -60,9 +59,9 @@ pub(super) fn blocks(result: &MapResult, classes: &Classes<'_>) -> Vec<Block> {
 
 fn harm_now(result: &MapResult, changes: &mut NamedChanges) -> Vec<Block> {
     let (flows, partitions) = (Finding::flows(result), Finding::partitions(result));
-    let mut shown: Vec<_> =
-        flows.iter().take(MOST_FLOWS).chain(partitions.iter().take(MOST_PARTITIONS)).collect();
+    let mut shown: Vec<_> = flows.iter().chain(&partitions).collect();
     shown.sort_by_key(|finding| finding.grade());
+    shown.truncate(MOST_HARMFUL);
     let mut blocks = vec![Block::Notes(shown.iter().map(|finding| note(finding, changes)).collect())];
     blocks.extend(left_out(flows.len() + partitions.len() - shown.len(), "now"));
     let tried = summary::tried_partitions(result);

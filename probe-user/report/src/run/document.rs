@@ -8,6 +8,7 @@ use crate::{
     page::{Chart, Panel, Pin, chart},
     summary::Summary,
     trace,
+    verdict::has_results,
 };
 use netsplit_judge::{
     record::{Zero, ZeroFrom, in_order, zero},
@@ -20,8 +21,8 @@ pub(crate) fn document(result: &RunResult, events: &[Event]) -> Document {
     let ordered = in_order(events);
     let run = RunData { result, ordered: &ordered, zero: zero(events), lanes: lanes(events) };
     let mut sections = pictures(&run);
-    sections
-        .push(Section::new("expectations", "Expectations", expectations::blocks(&run)).on_page(OnPage::Open));
+    let on_page = if has_results(result) { OnPage::Open } else { OnPage::Folded };
+    sections.push(Section::new("expectations", "Expectations", expectations::blocks(&run)).on_page(on_page));
     let asked =
         Section::new("run", "What was asked, and how the results were measured", asked::blocks(result));
     sections.push(asked.on_page(OnPage::Open));
@@ -30,7 +31,7 @@ pub(crate) fn document(result: &RunResult, events: &[Event]) -> Document {
         Section::new("evidence", "Evidence", evidence::blocks(result)),
         Section::new(lines::ID, "Lines that were new in the outage", lines::blocks(&result.phases))
             .page_only(),
-        Section::new(happened::ID, "What happened, by time", vec![Block::Table(happened::table(&run))]),
+        Section::new(happened::ID, "What happened, by time", happened::blocks(&run)),
         Section::new("numbers", "Numbers", numbers::blocks(&run)),
         Section::new("cuts", "Cuts, and what proves them", cuts::blocks(&run)),
         Section::new("environment", "What it ran on", environment::blocks_of_run(result)),
@@ -96,16 +97,21 @@ fn chart_of(run: &RunData<'_>) -> Block {
     Block::drawing(chart(&Chart {
         id: "chart",
         label: "The cluster over time; the tables below show the same",
-        zero: match run.result.metrics.zero {
-            Some(ZeroFrom::Hit) => "0 s is the first packet that the cut hit.",
-            Some(ZeroFrom::Applied) => "0 s is when the cut came into force; it hit no packet.",
-            Some(ZeroFrom::Action) if !run.result.cuts.is_empty() => {
-                "0 s is when an action began under a cut that had hit nothing yet."
-            }
-            Some(ZeroFrom::Action) => "0 s is when the first action on the cluster began.",
-            Some(ZeroFrom::Start) if !run.result.steps.is_empty() => "0 s is when the first step began.",
-            Some(ZeroFrom::Start) | None => "0 s is the first event.",
-        },
+        zero: zero_in_words(run.result),
         panels: &[panel],
     }))
+}
+
+/// Says from which moment the seconds count.
+pub(super) fn zero_in_words(result: &RunResult) -> &'static str {
+    match result.metrics.zero {
+        Some(ZeroFrom::Hit) => "0 s is the first packet that the cut hit.",
+        Some(ZeroFrom::Applied) => "0 s is when the cut came into force; it hit no packet.",
+        Some(ZeroFrom::Action) if !result.cuts.is_empty() => {
+            "0 s is when an action began under a cut that had hit nothing yet."
+        }
+        Some(ZeroFrom::Action) => "0 s is when the first action on the cluster began.",
+        Some(ZeroFrom::Start) if !result.steps.is_empty() => "0 s is when the first step began.",
+        Some(ZeroFrom::Start) | None => "0 s is the first event.",
+    }
 }

@@ -4,7 +4,7 @@ use super::document::{RunData, event_link, pin};
 use crate::{
     document::{Block, Link, Note, Text},
     timeline::signed,
-    verdict::expectation_sign,
+    verdict::{expectation_sign, has_results},
 };
 use netsplit_judge::scenario::{ExpectationVerdict, Judgement};
 
@@ -19,7 +19,13 @@ pub(super) fn blocks(run: &RunData<'_>) -> Vec<Block> {
         }
         notes.push(note);
     }
-    vec![Block::Notes(notes)]
+    if notes.is_empty() || has_results(run.result) {
+        return vec![Block::Notes(notes)];
+    }
+    vec![
+        Block::paragraph("The run has no results, so these say nothing about the cluster."),
+        Block::Notes(notes),
+    ]
 }
 
 /// Returns whether an expectation was met, what it was, and what netsplit observed.

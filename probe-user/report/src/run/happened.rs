@@ -3,7 +3,7 @@
 use super::document::{RunData, event_link};
 use crate::{
     Line, Tone,
-    document::{Column, Table, Text},
+    document::{Block, Column, Table, Text},
     line_on, system,
     timeline::{signed, timeline},
     trace,
@@ -12,9 +12,12 @@ use netsplit_model::events::{Event, StepMark};
 
 pub(super) const ID: &str = "timeline";
 
-pub(super) fn table(run: &RunData<'_>) -> Table {
-    let behind = behind(run);
-    table_of(&timeline(run.result), |line| behind.iter().find(|(known, _)| known == line)?.1.line)
+pub(super) fn blocks(run: &RunData<'_>) -> Vec<Block> {
+    let (lines, behind) = (timeline(run.result), behind(run));
+    if lines.is_empty() && run.result.has_begun() {
+        return vec![Block::paragraph("Nothing changed, as far as was recorded.")];
+    }
+    vec![Block::Table(table_of(&lines, |line| behind.iter().find(|(known, _)| known == line)?.1.line))]
 }
 
 /// `event_of` returns the line of `events.jsonl` behind a line of the timeline.

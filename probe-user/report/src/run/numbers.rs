@@ -1,6 +1,6 @@
 //! The metrics, each with the events behind it.
 
-use super::document::{RunData, event_link};
+use super::document::{RunData, event_link, zero_in_words};
 use crate::{
     document::{Block, Column, Link, Table, Text},
     number_row::{Behind, NOTHING, anchor},
@@ -20,7 +20,7 @@ pub(super) fn blocks(run: &RunData<'_>) -> Vec<Block> {
             Some(anchor(name));
     }
     let key =
-        "Seconds count from the start of the fault. «–» means that it did not happen, or could not be seen.";
+        format!("{} «–» means that it did not happen, or could not be seen.", zero_in_words(run.result));
     vec![Block::Table(table), Block::Paragraph(Text::from(key).small())]
 }
 

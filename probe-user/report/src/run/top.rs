@@ -49,7 +49,8 @@ pub(super) fn blocks(summary: &Summary<'_>) -> Vec<Block> {
     for explanation in &summary.why {
         if !explanation.bar.is_empty() {
             let (on_page, in_terminal) = (bar_on_page(explanation), vec![bar_in_terminal(explanation)]);
-            blocks.push(Block::Drawing(Drawing { on_page, in_terminal }));
+            let in_markdown = format!("{} had these phases:", explanation.name).into();
+            blocks.push(Block::Drawing(Drawing { on_page, in_terminal, in_markdown }));
         }
         blocks.push(Block::Notes(explanation.notes.iter().map(|one| note(one, explanation)).collect()));
     }

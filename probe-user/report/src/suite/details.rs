@@ -135,10 +135,10 @@ fn time_spent(suite: &Suite<'_>) -> String {
     }
     words = format!("{words}, netsplit's own {:.1} s ({:.1} %).", time.own_s, time.own_percent);
     let healings = suite.runs.iter().flat_map(|run| &run.record.healing).chain(healing);
-    let healing_s: f64 = healings.map(|healing| healing.seconds).sum();
-    if healing_s > 0.0 {
+    let between_s: f64 = healings.map(|healing| healing.seconds).sum();
+    if between_s > 0.0 {
         words = format!(
-            "{words} {healing_s:.1} s of the waiting were for the cluster to come back between scenarios."
+            "{words} {between_s:.1} s of the waiting were for the cluster to come back between scenarios."
         );
     }
     words

@@ -132,9 +132,9 @@ fn what_happened(suite: &Suite<'_>, row: &ScenarioRecord, figures: &[&Figures]) 
     let mut folded = Vec::new();
     let claim = row.document.iter().map(|claim| labelled("The procedure:", quoted(claim)));
     if row.differs || row.verdict == SuiteVerdict::Fail {
-        lines.extend(claim)
+        lines.extend(claim);
     } else {
-        folded.extend(claim)
+        folded.extend(claim);
     }
     if let Some(result) = run.result
         && row.differs

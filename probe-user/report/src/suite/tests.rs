@@ -72,7 +72,7 @@ fn suite(results: Vec<RunResult>, left_out: Vec<LeftOut>) -> (SuiteResult, BTree
     let scenarios = results.iter().map(|run| outline(&run.id, "1", "Isolate", "It works.")).collect();
     let sections = vec![SectionOutline { title: None, scenarios }];
     let suite = Outline { repeat: 1, labs: 1, sections, left_out, ..Outline::default() };
-    let mut entries = vec![SuiteJournalEntry::Begun { at: jiff::Timestamp::UNIX_EPOCH, suite }];
+    let mut entries = vec![SuiteJournalEntry::Begun { at: Timestamp::UNIX_EPOCH, suite }];
     entries.extend(results.iter().map(|run| ran(&run.id, 1, Some(&run.id), None)));
     entries.push(SuiteJournalEntry::Ended { took_s: 240.0, interrupted: false, stopped: None });
     let runs = results.into_iter().map(|run| (run.id.clone(), run)).collect();

@@ -122,12 +122,13 @@ fn sentences(finding: &Finding<'_>) -> Text {
     let headline = format!("{rows} {}", predicate(finding.kind, count == 1));
     let headline = Text::from(headline).strong().tone(if is_bad { Tone::Bad } else { Tone::Change });
     let mut rest = amount(finding).map(|amount| format!(", {amount}")).unwrap_or_default();
-    rest += &match (finding.cause.and_then(cause_in_short), finding.worst().why.cause) {
+    let why = match (finding.cause.and_then(cause_in_short), finding.worst().why.cause) {
         (Some(cause), _) => format!(", because {cause}."),
         (None, Some(cause)) if count > 1 => format!(". In {}: {}", finding.worst().row.id, cause.because),
         (None, Some(cause)) => format!(". {}", cause.because),
         (None, None) => ".".to_owned(),
     };
+    rest += &why;
     if let Some(limit) = finding.broken_limit().and_then(|row| row.limit()) {
         rest = format!("{rest} The limit is {limit}.");
     }

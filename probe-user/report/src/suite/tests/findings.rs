@@ -106,7 +106,7 @@ fn an_invalid_run_shows_no_outage_but_its_damage() {
     let mut result = run("a", "", &Story::failover());
     result.verdict = RunVerdict::Invalid;
     let (result, runs) = suite(vec![result], Vec::new());
-    let page = crate::document::html::html(&document(&result, &runs));
+    let page = document::html::html(&document(&result, &runs));
     assert!(!page.contains("25.0 s") && !page.contains("took over after"), "{page}");
     assert!(page.contains("1 row had two writable primaries"), "{page}");
 }

@@ -1,9 +1,8 @@
 //! The document around every page's contents.
 
-use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::chart;
-use crate::document::Text;
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("script.js");
@@ -113,5 +112,6 @@ pub fn table(label: &str, columns: &[&str], rows: &Markup) -> Markup {
 
 /// Converts `code`, and leaves all other text unchanged. It is for texts that can quote a server.
 pub fn code(text: &str) -> Markup {
-    Text::with_code(text).render()
+    let parts = [false, true].into_iter().cycle().zip(text.split('`'));
+    html! { @for (is_code, part) in parts { @if is_code { code { (part) } } @else { (part) } } }
 }

@@ -270,7 +270,7 @@ impl<'r> Timeline<'r> {
         let stayed = self.leader_stayed();
         let back = departure.and_then(|departure| self.return_of(&departure.subject, departure));
         // After an outage, a reader first asks whether there was a failover.
-        let order = if self.result.phases.is_empty() { [back, stayed] } else { [stayed, back] };
+        let order = if kept_writing(&self.result.figures) { [back, stayed] } else { [stayed, back] };
         facts.extend(order.into_iter().flatten());
         facts
     }

@@ -67,7 +67,7 @@ fn a_leader_that_nobody_replaces() {
     let lost = cut("pg1").leader(9.0, None);
     assert_eq!(observed(CUT, lost), "pg1 stopped leading after 9 s, and no node was seen to take over.");
     let back = cut("pg1")
-        .log(5.0, "pg1", "INFO", "Demoting self (offline)")
+        .log(5.0, "pg1", "INFO", "demoting self because DCS is not accessible and I was a leader")
         .leader(9.0, None)
         .leader(23.0, Some("pg1"));
     assert_eq!(

@@ -106,6 +106,8 @@ struct Draft {
     uncopied: Uncopied,
     /// The addresses that only another proxy can use, because they need the PROXY protocol.
     behind_a_proxy: Vec<String>,
+    /// Whether a rule of the check has sent its request.
+    has_sent_check: bool,
 }
 
 struct Reader<'r> {
@@ -173,7 +175,8 @@ impl Reader<'_> {
         if let (Some(name), None) = (name, found) {
             self.config.unread.push(format!("`defaults {name}`, which a section names with `from`"));
         }
-        self.draft = found.cloned().unwrap_or_default();
+        // The section's own rules for the check replace those of `defaults`.
+        self.draft = Draft { has_sent_check: false, ..found.cloned().unwrap_or_default() };
     }
 
     fn read_global(&mut self, words: &[&str]) {
@@ -198,7 +201,7 @@ impl Reader<'_> {
     }
 
     fn read_proxy(&mut self, words: &[&str]) {
-        let Draft { section, server, acls, uncopied, behind_a_proxy } = &mut self.draft;
+        let Draft { section, server, acls, uncopied, behind_a_proxy, has_sent_check } = &mut self.draft;
         uncopied.read(words);
         match *words {
             // libpq does not begin with TLS.
@@ -242,6 +245,12 @@ impl Reader<'_> {
                 };
                 section.add_switch(Switch { backend: backend.to_owned(), condition });
             }
+            ["http-check" | "tcp-check", "send", ..] => {
+                section.read(words);
+                *has_sent_check = section.check.is_some();
+            }
+            // After the request, a connection of the check tries another server of the node.
+            ["http-check" | "tcp-check", "connect", ..] if *has_sent_check => {}
             _ => section.read(words),
         }
     }
@@ -329,11 +338,7 @@ impl HaproxySection {
             ["http-check", "send", ref terms @ ..] => {
                 self.check = after("uri", terms).map(str::to_owned).or(self.check.take());
             }
-            ["http-check", "connect", ref terms @ ..] => {
-                self.check_port = after("port", terms).and_then(|port| port.parse().ok());
-            }
-            // A later connection of the check tries another server of the node.
-            ["tcp-check", "connect", ref terms @ ..] if self.check.is_none() || self.check_port.is_none() => {
+            ["http-check" | "tcp-check", "connect", ref terms @ ..] => {
                 self.check_port = after("port", terms).and_then(|port| port.parse().ok());
             }
             ["tcp-check", "send", request, ..] => {

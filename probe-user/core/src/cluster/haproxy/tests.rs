@@ -285,6 +285,11 @@ fn the_shapes_of_a_configuration() {
         (rw("bind *:5432\nserver db1 10.0.0.1 check port 8008"), "5432 rw"),
         (rw("bind *:5000\nhttp-check connect port 8008\nserver db1 10.0.0.1:6432 check"), "5000 rw"),
         (
+            rw("bind *:5000\nhttp-check connect port 8008\nhttp-check send uri /primary\n\
+                http-check connect port 5432\nserver db1 10.0.0.1:6432 check"),
+            "5000 rw",
+        ),
+        (
             rw(&format!(
                 ".if !defined(VIP) || streq(\"$PORT\",1)\n.if 1\nbind *:1\n.endif\n.elif defined(PG)\nbind *:5000\n\
                  .else\nbind 10.0.0.9:2\n.endif\n{server}"

@@ -175,6 +175,7 @@ impl NodeView {
         }
     }
 
+    /// Reports the counters that have changed: at most once in `PACE`, unless this is the `last` look.
     fn look(&mut self, sink: &EventSink, last: bool) {
         let CounterValues { sums, examples } = match self.meter.read() {
             Ok(reading) => reading,

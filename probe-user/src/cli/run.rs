@@ -53,7 +53,7 @@ use netsplit_report::{Paint, before_summary, details, main_timeline, suite::writ
 pub(super) use briefing::DryRun;
 use briefing::{dry_run, refuse_unmet};
 pub(super) use cluster::RunClusterArgs;
-pub(super) use dependents::spare;
+pub(super) use dependents::refuse_harm_to_dependents;
 pub(super) use policy::{PolicyArgs, PolicyFile};
 pub(super) use progress::ProgressOutput;
 pub(super) use reserve::reserve;

@@ -9,7 +9,8 @@ use netsplit_model::cluster::lab_setting;
 /// Returns the options for a lab that differs from this one only in its needs. Its name says how it differs.
 pub(crate) fn like(options: &Options, needs: &LabNeeds) -> Options {
     let mut like = options.clone();
-    let mut short = Vec::new();
+    let mut name_parts = Vec::new();
+    let mut timings = options.timings;
     // The other needs change what a layout brings.
     if let Some(layout) = lab_setting::value(&needs.set, lab_setting::LAYOUT) {
         let dynamic = format!("{}={layout}", lab_setting::LAYOUT).parse().into_iter().collect();
@@ -17,26 +18,26 @@ pub(crate) fn like(options: &Options, needs: &LabNeeds) -> Options {
     }
     if let Some(local) = needs.local {
         like.local = local;
-        short.push(local.to_string());
+        name_parts.push(local.to_string());
     }
     if let Some(patroni) = &needs.patroni {
         like.patroni.clone_from(patroni);
-        short.push(patroni.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), ""));
+        name_parts.push(patroni.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), ""));
     }
     if let Some(watchdog) = needs.watchdog {
         like.watchdog = watchdog;
-        short.push(if watchdog { "watchdog" } else { "plain" }.to_owned());
+        name_parts.push(if watchdog { "watchdog" } else { "plain" }.to_owned());
     }
     if let Some(members) = needs.etcd_members {
         set_etcd(&mut like, members);
-        short.push(format!("etcd{members}"));
+        name_parts.push(format!("etcd{members}"));
     }
     if !needs.set.is_empty() {
         // The scenario's reader has checked them.
         let others = needs.set.iter().filter(|setting| lab_setting::key(setting) != lab_setting::LAYOUT);
         let dynamic = others.filter_map(|setting| setting.parse().ok()).collect();
         let more = Settings { dynamic, tags: Vec::new() };
-        like.timings = more.timings(like.timings);
+        timings = more.timings(timings);
         // A scenario that says how many nodes each site has replaces the lab's machines.
         if lab_setting::value(&needs.set, lab_setting::SITES).is_some_and(|sizes| sizes.contains('+')) {
             like.settings.dynamic.retain(|it| {
@@ -49,22 +50,21 @@ pub(crate) fn like(options: &Options, needs: &LabNeeds) -> Options {
         }
         let mut hasher = DefaultHasher::new();
         needs.set.hash(&mut hasher);
-        short.push(format!("{:06x}", hasher.finish() >> 40));
+        name_parts.push(format!("{:06x}", hasher.finish() >> 40));
     }
     for (letter, wanted, is) in [
-        ("t", needs.ttl, &mut like.timings.ttl),
-        ("l", needs.loop_wait, &mut like.timings.loop_wait),
-        ("r", needs.retry_timeout, &mut like.timings.retry_timeout),
+        ("t", needs.ttl, &mut timings.ttl),
+        ("l", needs.loop_wait, &mut timings.loop_wait),
+        ("r", needs.retry_timeout, &mut timings.retry_timeout),
     ] {
         if let Some(wanted) = wanted {
             *is = wanted;
-            short.push(format!("{letter}{wanted}"));
+            name_parts.push(format!("{letter}{wanted}"));
         }
     }
-    let timings = std::mem::replace(&mut like.timings, options.timings);
     like.set_timings(timings);
-    if !short.is_empty() {
-        like.name = options.name.with(&short.join("-"));
+    if !name_parts.is_empty() {
+        like.name = options.name.with(&name_parts.join("-"));
     }
     like
 }

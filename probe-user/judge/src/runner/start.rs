@@ -150,10 +150,12 @@ impl Attempt<'_> {
         )
     }
 
-    /// Starts the clients that join `app`, and waits until each of them works.
+    /// Starts the clients that join `app`, and waits until each of them works. Fails if one of `[[clients]]` does not work. Any other
+    /// is only reported.
     pub(super) fn start_clients(&mut self) -> Result<(), EarlyEnd> {
         let roles = roles_now(self.live.events(), &mut None);
         let all = self.inventory.clients_of_run(&roles).map_err(EarlyEnd::Failed)?;
+        // Without `app`, no client can join it.
         let Some(order) = clients::order(&all, self.live.events()) else { return Ok(()) };
         for client in all {
             self.sink.send(event(client.plan));
@@ -176,9 +178,8 @@ impl Attempt<'_> {
             by_group(self.live.events()).iter().flat_map(|group| idle(&group.events)).collect();
         missing.sort_unstable();
         missing.dedup();
-        if self.cuts.cluster.connect.recording().is_none()
-            && let Some(why) = clients::refusal(&missing, self.inventory, self.live.events())
-        {
+        let only_records = self.cuts.cluster.connect.recording().is_some();
+        if !only_records && let Some(why) = clients::refusal(&missing, self.inventory, self.live.events()) {
             return Err(EarlyEnd::Failed(why));
         }
         for name in missing {

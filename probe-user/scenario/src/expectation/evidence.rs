@@ -34,7 +34,7 @@ pub struct Evidence<'run> {
     /// When that revert began.
     revert_began: Option<BootInstant>,
     pub end: BootInstant,
-    /// The last known state of everything before the first cut came into force.
+    /// The last known state of everything before the first cut or action.
     pub start: View,
     /// The last known state of everything at the end.
     pub last: View,

@@ -11,7 +11,7 @@ use netsplit_model::{
 use netsplit_record::{FLAP, View};
 
 impl NodeCondition {
-    /// Returns whether the condition is true of the node; `None` if it is not seen. `start` is the view at the run's zero.
+    /// Returns whether the condition is true of the node; `None` if it is not seen. `start` is the view before the first cut or action.
     fn sees(&self, start: &View, view: &View, node: &str) -> Option<bool> {
         Some(match &self.state {
             ExpectedState::Server { proxy, up } => {

@@ -8,7 +8,7 @@ use miette::miette;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::dependents::{spare, spare_in};
+use super::dependents::{refuse_harm_by_scenarios, refuse_harm_to_dependents};
 use crate::{
     agents::{HostConnector, reachable, refused, roles_of, this_machine},
     cli::{
@@ -195,7 +195,7 @@ pub(super) fn dry_run<'p>(
         this_machine()
     };
     if writes {
-        spare(cluster, &*agent)?;
+        refuse_harm_to_dependents(cluster, &*agent)?;
     }
     rehearse_all(&scenarios, cluster, cutting, &roles, &*agent)?;
     let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles).with(&connector.applications, cluster);
@@ -210,7 +210,7 @@ fn rehearse_all(
     roles: &Roles,
     agent: &dyn Agent,
 ) -> miette::Result<()> {
-    spare_in(scenarios, cluster)?;
+    refuse_harm_by_scenarios(scenarios, cluster)?;
     scenarios.iter().try_for_each(|prepared| {
         if let Some(warning) = observer_warning(prepared, cluster, roles) {
             say(&format!("Warning: in `{}`, {warning}.", prepared.scenario().id));

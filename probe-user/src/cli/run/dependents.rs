@@ -11,16 +11,22 @@ use netsplit_model::{
     cluster::Inventory,
 };
 
-/// Does that for the inventory's clients, and warns of what a failover would break. `agent` is connected to the cluster.
-pub(in crate::cli) fn spare(cluster: &Inventory, agent: &dyn Agent) -> miette::Result<()> {
+/// Fails if the inventory's clients would disturb a dependent, and warns of what a failover would break. `agent` is connected to the cluster.
+pub(in crate::cli) fn refuse_harm_to_dependents(
+    cluster: &Inventory,
+    agent: &dyn Agent,
+) -> miette::Result<()> {
     for warning in warnings(cluster, agent)? {
         say(&format!("warning: {}", with_fix(&warning)));
     }
     Ok(())
 }
 
-/// Does that for the clients of scenarios that have a route of their own.
-pub(super) fn spare_in(scenarios: &[&PreparedScenario], cluster: &Inventory) -> miette::Result<()> {
+/// Does the same for the clients of scenarios that have a route of their own.
+pub(super) fn refuse_harm_by_scenarios(
+    scenarios: &[&PreparedScenario],
+    cluster: &Inventory,
+) -> miette::Result<()> {
     let mut lists: Vec<_> = scenarios.iter().map(|it| &it.scenario().clients).collect();
     lists.retain(|clients| clients.iter().any(|it| it.connect.is_some()));
     lists.dedup();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{briefing::span, dependents::spare, inspect::inspect};
+use super::{briefing::span, dependents::refuse_harm_to_dependents, inspect::inspect};
 use crate::{
     agents::{is_in, reachable},
     cli::{doctor::unreachable, output::say, revert::revert_command},
@@ -58,7 +58,7 @@ pub(in crate::cli) fn reserve(
     }
     let stop = labs[0].stop;
     undo_scripts_in_lab(cluster, stop)?;
-    spare(cluster, &*agent)?;
+    refuse_harm_to_dependents(cluster, &*agent)?;
     let Some(cluster) = labs[0].given.as_mut().filter(|_| !is_lab) else { return Ok(None) };
     inspect(cluster, &*agent, needs_client, stop)?;
     Ok(Some(agent))

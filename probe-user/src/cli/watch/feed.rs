@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     agents::{agent_here, check_whereabouts, namespace_of, reachable, this_machine},
-    cli::{cluster::partly_located, output::say, run::spare},
+    cli::{cluster::partly_located, output::say, run::refuse_harm_to_dependents},
     error::HostCannot,
 };
 use netsplit_fleet::kubernetes::{ApiWatch, PodLogs, SeenAddresses};
@@ -64,7 +64,8 @@ impl Feed {
     pub(super) fn begin(file: PathBuf, writes: bool) -> miette::Result<Self> {
         let inventory = watched(Inventory::load(&file)?, writes)?;
         if writes {
-            spare(&inventory, &*reachable(&inventory).0)?;
+            let (agent, _unreachable) = reachable(&inventory);
+            refuse_harm_to_dependents(&inventory, &*agent)?;
         }
         let (sender, events) = mpsc::channel();
         let (addresses, sink) = SeenAddresses::of(&inventory, EventSink::new(sender));

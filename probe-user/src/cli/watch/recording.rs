@@ -22,7 +22,7 @@ use crate::{
     cli::{
         ExitCode,
         output::{say, say_painted},
-        run::{exit_code, name_reports, print_closing, spare},
+        run::{exit_code, name_reports, print_closing, refuse_harm_to_dependents},
     },
     pool::write_reports,
 };
@@ -119,7 +119,7 @@ fn prepared(mut inventory: Inventory, writes: bool) -> miette::Result<Inventory>
         say(&format!("not seen from inside until it answers: {}", in_a_line(&why)));
     }
     if writes {
-        spare(&inventory, &*agent)?;
+        refuse_harm_to_dependents(&inventory, &*agent)?;
     }
     Ok(inventory)
 }

@@ -388,8 +388,8 @@ fn set(
         ("--dport" | "--sport", _) => packets.peer_ports = values::ports(value)?,
         ("--syn", _) => packets.flows = Some(Flows::New),
         ("--tcp-flags", _) => match values::tcp_flags(value, &given.values[1])? {
-            // iptables-save writes `--syn` in this way.
-            TcpFlags { mask, value: SYN } if mask | FIN | RST == FIN | SYN | RST | ACK => {
+            // This is SYN without ACK. iptables-save writes `--syn` in this way, and also examines FIN and RST.
+            TcpFlags { mask, value: SYN } if mask & !(FIN | RST) == SYN | ACK => {
                 packets.flows = Some(Flows::New);
             }
             flags => packets.narrowing.tcp_flags = Some(flags),

@@ -87,7 +87,7 @@ fn lock_if_possible() -> Option<Lock> {
 }
 
 /// Ends the cuts in scope in the calling thread's namespace. Removes the tables, too, unless other hosts have cuts
-/// there.
+/// there. Tables that cannot be read are removed with the cuts of all hosts.
 fn clear_here(scope: RevertScope) -> Result<Cleared, NftError> {
     let is_others = |record: &NftCutRecord| !scope.includes(record.host);
     let seen = table::read().unwrap_or_default();

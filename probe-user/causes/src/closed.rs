@@ -45,6 +45,21 @@ fn severs(cut: &LinksCut, path: &NeededPath) -> bool {
 }
 
 impl Run<'_> {
+    /// Returns whether a cut hits all traffic between a machine and each other one at a moment.
+    #[doc(hidden)]
+    pub fn is_isolated(&self, machine: &str, at: BootInstant) -> bool {
+        let layout = &self.history.layout;
+        let mut lost = BTreeSet::new();
+        for link in layout.links_at(at).into_iter().filter(|link| link.traffic.is_none() && !link.partly) {
+            if link.from == machine {
+                lost.insert(link.to.as_str());
+            } else if link.to == machine {
+                lost.insert(link.from.as_str());
+            }
+        }
+        !lost.is_empty() && layout.hosts.iter().all(|host| host.name == machine || lost.contains(&*host.name))
+    }
+
     /// Returns the paths with this use that are closed at a moment.
     #[doc(hidden)]
     pub fn closed(&self, used_for: PathUse, at: BootInstant) -> ClosedPaths {

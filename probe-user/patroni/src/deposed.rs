@@ -3,12 +3,16 @@
 //! Without pre-vote, a member that is cut off starts one election after another, and each raises its term. When it is back, the leader sees
 //! the higher term and steps down. etcd then answers no request until it has elected again.
 
-use crate::store_election::{Term, terms_until};
+use crate::{
+    log,
+    store_election::{Term, terms_until},
+};
 use netsplit_causes::{Advice, Cause, Run, Subject, earlier, later};
 use netsplit_model::{
     clock::BootInstant,
     events::{Event, FaultEnded, LastingFault, PathUse, ServerLine},
 };
+use netsplit_record::patroni::{Decision, Demotion};
 
 /// The seconds within which the members connect again after a fault. TCP can wait that long before it sends again.
 const TO_RECONNECT: u64 = 30;
@@ -29,6 +33,8 @@ struct Deposition<'r> {
     after: Term<'r>,
     /// The line in which the member, still cut off, started an election with a term above the leader's.
     candidacy: &'r Event,
+    /// The primary that then took its leader key for lost. A demotion for lack of the DCS is a cause of its own.
+    demoted: Option<&'r str>,
 }
 
 /// The moment at which a machine could reach the other members again.
@@ -55,12 +61,19 @@ impl<'r> Deposition<'r> {
                 let is_just_back = member.at <= later(outage.begin, 1)
                     && (member.at..later(member.at, TO_RECONNECT)).contains(&elected);
                 if is_just_back && let Some(candidacy) = member.candidacy_above(run, before.number) {
-                    return Some(Self { member, before, after, candidacy });
+                    let demoted = demoted_without_key(run, member.at, later(outage.seen_until, TO_NOTICE));
+                    return Some(Self { member, before, after, candidacy, demoted });
                 }
             }
         }
         None
     }
+}
+
+fn demoted_without_key<'r>(run: &Run<'r>, from: BootInstant, to: BootInstant) -> Option<&'r str> {
+    let leader = run.view(from).holder()?.to_owned();
+    let mut lines = log(run).filter(|line| line.node == leader && (from..=to).contains(&line.at()));
+    Some(lines.find(|line| line.decision() == Some(Decision::Demoted(Demotion::KeyLost)))?.node)
 }
 
 /// Returns the ends of the times in which a machine had a link down, or a cut closed its paths to other members.
@@ -97,12 +110,15 @@ fn term_of_candidacy(line: &str) -> Option<u64> {
 }
 
 fn describe(deposition: &Deposition<'_>, run: &Run<'_>) -> Cause {
-    let Deposition { member: Return { machine, at, .. }, before, after, candidacy } = *deposition;
+    let Deposition { member: Return { machine, at, .. }, before, after, candidacy, demoted } = *deposition;
     let leader = before.leader.map_or_else(String::new, |leader| format!(" {leader}"));
     let what = format!("The member of etcd on {machine} deposed etcd's leader{leader}.");
+    let demotion = demoted.map_or_else(String::new, |node| {
+        format!(" Patroni then demoted {node}, because it did not see its leader key.")
+    });
     let because = format!(
         "{machine} came back at {:+.1} s, and its member of etcd deposed etcd's leader{leader} with a higher term. \
-        netsplit saw a leader of etcd again at {:+.1} s.",
+        netsplit saw a leader of etcd again at {:+.1} s.{demotion}",
         run.zero.seconds(at),
         run.zero.seconds(after.event.boot_ns)
     );

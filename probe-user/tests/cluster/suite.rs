@@ -148,14 +148,16 @@ fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
     assert!(time.waiting_s > 5.0 && time.labs_s > 2.0, "{time:?}");
 
     assert!(
-        table.starts_with("\nFAIL  2 of 3 scenarios passed") && table.contains("FAIL fails: "),
+        table.starts_with("\nFindings\n")
+            && table.contains("\nFAIL  2 of 3 scenarios passed")
+            && table.contains("fails (FAIL): "),
         "{table}"
     );
     let whole = netsplit_report::suite::terminal(&suite, netsplit_report::Paint::Plain, 200);
     for said in ["First", "Nothing happens.", "writes continue:"] {
         assert!(whole.contains(said), "{said}\n{whole}");
     }
-    assert!(table.contains("Left out: long, late (not selected by `--only`)"), "{table}");
+    assert!(table.contains("2 more were not selected"), "{table}");
     for said in ["PASS quiet", "PASS stopped", "FAIL fails", "healthy again after"] {
         assert!(talk.contains(said), "{said}\n{talk}");
     }

@@ -76,10 +76,19 @@ impl Obstacles {
         other_lines.any(|(_, obstacles)| obstacles.iter().any(|obstacle| obstacle.missing == *missing))
     }
 
-    /// Returns the sentences for a phase, except for that about the majority of the DCS.
+    /// Returns the sentences for a phase that say how its leader was lost. They stand before what followed from that.
+    pub(crate) fn of_the_leader_in_words(&self, run: &Run<'_>, place: usize) -> Vec<String> {
+        self.sentences(run, place, Missing::is_the_leader)
+    }
+
+    /// Returns its other sentences, except for that about the majority of the DCS.
     pub(crate) fn in_words(&self, run: &Run<'_>, place: usize) -> Vec<String> {
-        let others = self.0[place].iter().filter(|obstacle| !obstacle.missing.is_the_quorum());
-        others.map(|obstacle| words::sentence(run, obstacle, &run.phases[place])).collect()
+        self.sentences(run, place, |missing| !missing.is_the_quorum() && !missing.is_the_leader())
+    }
+
+    fn sentences(&self, run: &Run<'_>, place: usize, is_meant: fn(&Missing) -> bool) -> Vec<String> {
+        let meant = self.0[place].iter().filter(|obstacle| is_meant(&obstacle.missing));
+        meant.map(|obstacle| words::sentence(run, obstacle, &run.phases[place])).collect()
     }
 
     /// Returns the advice for a phase in which only a closed path kept HAProxy from a working leader.

@@ -27,6 +27,7 @@ pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained, obstacles: &Obstac
     let mut phases = Vec::new();
     for (place, stretch) in run.phases.iter().enumerate() {
         let mut sentences = quorum.as_ref().map_or_else(Vec::new, |quorum| quorum.sentences(run, place));
+        sentences.extend(obstacles.of_the_leader_in_words(run, place));
         sentences.push(sentence(run, system, stretch));
         if let Some((who, words)) = quotation(run, wait, stretch)
             && run.is_long(stretch)

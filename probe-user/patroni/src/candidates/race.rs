@@ -185,6 +185,8 @@ impl<'r> Race<'r> {
             Err(Unmet::StoreCut(paths))
         } else if !self.sees(Watched::Outside) {
             Ok(())
+        } else if self.view.etcd == Some(false) && self.run.is_isolated(node, self.at) {
+            Err(Unmet::Away(format!("The cut had isolated {node}")))
         } else if self.view.etcd == Some(false) {
             Err(Unmet::StoreDown(self.run.closed_within_the_store(node, self.old_leader, self.at)))
         } else if self.view.members.get(node) == Some(&None) {

@@ -167,6 +167,7 @@ fn an_author_can_write_code_and_links_to_web_pages() {
             "<a href=\"https://x.org/3647\">#3647</a>, or <a href=\"http://x.org\">http://x.org</a>",
         ),
         ("a ` b, [c], d[0](e) <f>", "a ` b, [c], d[0](e) &lt;f&gt;"),
+        ("**Warning**: 2 * 3", "<strong>Warning</strong>: 2 * 3"),
         ("[x](javascript:alert(1))", "[x](javascript:alert(1))"),
         ("größe – `ü`", "größe – <code>ü</code>"),
         ("", ""),

@@ -99,17 +99,17 @@ impl Text {
         Self::parse(sentence, &['`'])
     }
 
-    /// Also takes `[links](https://example.org)` and `<https://example.org>` as in Markdown. It is for the texts of a scenario's author.
+    /// Also takes `**bold**`, `[links](https://example.org)` and `<https://example.org>` as in Markdown. It is for the texts of a scenario's author.
     pub(crate) fn prose(sentence: &str) -> Self {
-        Self::parse(sentence, &['`', '[', '<'])
+        Self::parse(sentence, &['`', '[', '<', '*'])
     }
 
     fn parse(mut rest: &str, first_marks: &[char]) -> Self {
         let mut text = Self::default();
         while let Some(at) = rest.find(first_marks) {
             let (before, marked) = rest.split_at(at);
-            // A mark that begins no code and no link is an ordinary character.
-            let (part, after) = code_or_link(marked).unwrap_or_else(|| (marked[..1].into(), &marked[1..]));
+            // A mark that begins no such part is an ordinary character.
+            let (part, after) = marked_part(marked).unwrap_or_else(|| (marked[..1].into(), &marked[1..]));
             text = text + before + part;
             rest = after;
         }
@@ -175,8 +175,12 @@ impl Text {
     }
 }
 
-/// Returns the code or the link that the text begins with, and the rest of the text.
-fn code_or_link(text: &str) -> Option<(Text, &str)> {
+/// Returns the code, the bold words or the link that the text begins with, and the rest of the text.
+fn marked_part(text: &str) -> Option<(Text, &str)> {
+    if let Some(rest) = text.strip_prefix("**") {
+        let (words, rest) = rest.split_once("**")?;
+        return Some((Text::with_code(words).strong(), rest));
+    }
     if let Some(rest) = text.strip_prefix('`') {
         let (code, rest) = rest.split_once('`')?;
         return if code.is_empty() { None } else { Some((Text::code(code), rest)) };

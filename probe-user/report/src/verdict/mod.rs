@@ -1,8 +1,6 @@
 //! The verdicts of a run, of its expectations and of its edges. `facts` decides what to say, and `words` says it.
 
 mod clients;
-#[cfg(test)]
-mod consistency_tests;
 mod facts;
 mod short_cut;
 mod signs;

@@ -1,5 +1,7 @@
 //! Tests each sentence of a verdict.
 
+mod consistency;
+
 use serde_json::json;
 
 use super::{sentence, unmet, verdict_word};

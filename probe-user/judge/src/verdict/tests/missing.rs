@@ -37,7 +37,7 @@ fn a_takeover_needs_a_majority_then_a_standby_then_its_patroni() {
     let hosts = Hosts { hosts: ["pg1", "pg2", "pg3"].map(host).into() };
     let story = leader_off().tell(-10.0, "", Source::Scenario, hosts);
     let story = away(story, "pg2", LastingFault::Power);
-    assert!(said(&story).contains("was down. pg1 was off."), "{}", said(&story));
+    assert!(said(&story).starts_with("pg1 was off. The database on"), "{}", said(&story));
     let story = away(story, "pg3", LastingFault::Pause(Server::Patroni));
     assert!(said(&story).contains("Patroni on pg3 was paused"), "{}", said(&story));
     let story = away(story, "pg3", LastingFault::Stop(Server::Postgres));

@@ -295,6 +295,9 @@ fn a_cut_of_all_traffic_has_no_port_to_open() {
     let story = severing(closing(story, StorePeer, &[("pg2", "pg3")]));
     assert_eq!(advice(&story, "not-promoted").unwrap(), "");
     assert!(!said(&story).contains("2380"), "{}", said(&story));
+    let story = with_etcd(off(stopped(), "pg1").write(60.0, 2.0, "failed"));
+    let story = severing(closing(story, StorePeer, &[("pg2", "pg1"), ("pg2", "pg3")]));
+    assert_eq!(lines(&story), ["The cut had isolated pg2.", "pg3 was up, but the DCS did not answer."]);
 }
 
 #[test]

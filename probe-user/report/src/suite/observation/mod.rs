@@ -35,6 +35,8 @@ enum What<'r> {
     ApplicationMoved,
     Demoted,
     LostTheLead,
+    /// The old primary was still writable after the takeover.
+    StayedWritable,
     NoneTookOver,
     KeptByFailsafe,
     RewindFailed,
@@ -223,6 +225,7 @@ impl<'r> Timeline<'r> {
             return vec![loss, sequel];
         };
         let mut facts = vec![self.fact_of_leader(What::TookOver, takeover)];
+        facts.extend(old.and_then(|old| self.stayed_writable(old)));
         facts.extend(self.next_takeover(takeover, old));
         facts.extend(self.first(Kind::RewindFailed).map(|failure| self.fact(What::RewindFailed, failure)));
         if let Some(demotion) = demotion
@@ -247,6 +250,12 @@ impl<'r> Timeline<'r> {
         facts
     }
 
+    fn stayed_writable(&self, old: &'r str) -> Option<Fact<'r>> {
+        let nodes = self.first(Kind::TwoPrimariesBegin)?.to.as_deref()?;
+        let is_among_them = nodes.split([' ', ',']).any(|node| node == old);
+        is_among_them.then(|| Fact::timeless(What::StayedWritable, Some(old)))
+    }
+
     fn next_takeover(&self, takeover: &Transition, old: Option<&str>) -> Option<Fact<'r>> {
         let next = self.after(takeover).find(|change| change.elects_another_than(takeover.to.as_deref()))?;
         let what = if next.to.as_deref() == old { What::LedAgain } else { What::TookOver };
@@ -262,7 +271,10 @@ impl<'r> Timeline<'r> {
             self.interventions.iter().any(|step| Request::of(step).is_some_and(Request::stops_a_node));
         if let Some(restart) = self.restart() {
             facts.push(self.fact(What::Restarted, restart));
-        } else if let Some(departure) = departure
+            facts.extend(self.leader_stayed());
+            return facts;
+        }
+        if let Some(departure) = departure
             && !is_requested
         {
             facts.push(self.fact(What::Left(departure), departure));

@@ -12,10 +12,10 @@ pub(super) fn sentence(facts: &[Fact<'_>]) -> String {
     for (index, fact) in facts.iter().enumerate() {
         let is_same_node = index > 0 && fact.node.is_some() && fact.node == facts[index - 1].node;
         if index > 0 {
-            let is_calm = matches!(fact.what, What::KeptWriting | What::NoneTookOver);
+            let is_calm = matches!(fact.what, What::KeptWriting | What::NoneTookOver | What::StayedWritable);
             sentence += if is_calm { ", and " } else { "; " };
         }
-        let can_be_it = matches!(fact.what, What::Returned(_) | What::LedAgain);
+        let can_be_it = matches!(fact.what, What::Returned(_) | What::LedAgain | What::Stayed);
         sentence += &clause(fact.what, if is_same_node && can_be_it { Some("it") } else { fact.node });
         if let Some(when) = fact.when {
             sentence += &time(when, fact.what, &sentence);
@@ -40,6 +40,7 @@ fn clause(what: What<'_>, name: Option<&str>) -> String {
         What::ApplicationMoved => format!("the application moved to {node}"),
         What::Demoted => format!("{node} demoted itself"),
         What::LostTheLead => format!("{} stopped leading", name.unwrap_or("the leader")),
+        What::StayedWritable => format!("{node} was writable beside it"),
         What::NoneTookOver => "no node was seen to take over".to_owned(),
         What::KeptByFailsafe => format!("{node} stayed the primary by failsafe mode, which began"),
         What::RewindFailed => format!("`pg_rewind` failed on {node}"),

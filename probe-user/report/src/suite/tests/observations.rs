@@ -47,7 +47,7 @@ fn action(node: &str) -> Story {
 fn a_failover_has_its_node_and_its_time() {
     let (result, runs) = suite(vec![run("a", "", &Story::failover())], Vec::new());
     let sentence = |runs| observation(&Suite::new(&result, runs, |_, _| None).runs[0]).unwrap();
-    assert_eq!(sentence(&runs), "pg2 took over after 22 s; pg1 was back in HAProxy 7 s after the revert.");
+    assert_eq!(sentence(&runs), "pg2 took over after 22 s, and pg1 was writable beside it.");
     let none = Runs::new();
     assert_eq!(sentence(&none), "Another node took over after 22 s.");
 }

@@ -1,7 +1,9 @@
 //! Tests that the parts of a summary agree with its verdict.
 
-use super::{has_results, verdict_word};
-use crate::{Paint, Tone, closing};
+use crate::{
+    Paint, Tone, closing,
+    verdict::{has_results, verdict_word},
+};
 use netsplit_judge::{
     record::{OutageEnd, story::Story},
     scenario::Scenario,

@@ -11,7 +11,8 @@ use netsplit_model::{
     policy::{Direction, Role},
 };
 
-/// The keys of a rule for all ports except 22. The operator and netsplit itself come by SSH.
+/// The keys of a rule for all ports except 22. The operator and netsplit itself come by SSH. `resolve` also spares the
+/// inventory's other ports of SSH in such a rule.
 pub(super) const ALL_BUT_SSH: &str =
     "\n# All but SSH.\nports = [\"1-21\", \"23-65535\"]\npeer_ports = [\"1-21\", \"23-65535\"]";
 

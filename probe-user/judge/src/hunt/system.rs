@@ -94,7 +94,7 @@ pub(super) fn named(system: Option<&SystemFacts>) -> String {
         .map_or_else(|| "a system without a name".to_owned(), |name| format!("the system `{name}`"))
 }
 
-/// The destination ports of the packets. `all` means all ports except 22 (SSH).
+/// The destination ports of the packets. `all` means all ports except those of SSH.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ports {

@@ -11,6 +11,8 @@ use crate::{
     },
 };
 
+const SSH: u16 = 22;
+
 /// A rule on one of its targets.
 pub(super) struct OnTarget<'a> {
     pub(super) rule: &'a Rule,
@@ -36,6 +38,36 @@ impl OnTarget<'_> {
             all.extend((!ports.is_empty()).then(|| Exception { protocol, ports, ..own.clone() }));
         }
         Ok(Exceptions(all))
+    }
+
+    /// Lets a rule that spares TCP port 22 also spare the other ports that the inventory names for SSH. A rule spares it by an exception,
+    /// or, as in a hunt's scenario, by listing all other ports for both ends.
+    pub(super) fn add_other_ssh_ports(&self, exceptions: &mut Exceptions) {
+        let Some(cluster) = self.targets.cluster else { return };
+        let as_port = |port| Port::Range(PortRange { first: port, last: port });
+        let others: Vec<_> =
+            cluster.ssh_ports().into_iter().filter(|port| *port != SSH).map(as_port).collect();
+        for exception in &mut exceptions.0 {
+            if !matches!(exception.protocol, None | Some(Protocol::Tcp | Protocol::Any)) {
+                continue;
+            }
+            for ports in [&mut exception.ports, &mut exception.peer_ports] {
+                if ports.contains(&as_port(SSH)) {
+                    let missing: Vec<_> =
+                        others.iter().filter(|port| !ports.contains(port)).copied().collect();
+                    ports.extend(missing);
+                }
+            }
+        }
+        let all_but_ssh =
+            [(1, SSH - 1), (SSH + 1, u16::MAX)].map(|(first, last)| Port::Range(PortRange { first, last }));
+        if !others.is_empty()
+            && self.rule.terms.ports == all_but_ssh
+            && self.rule.terms.peer_ports == all_but_ssh
+        {
+            exceptions.0.push(Exception { ports: others.clone(), ..Exception::default() });
+            exceptions.0.push(Exception { peer_ports: others, ..Exception::default() });
+        }
     }
 
     /// Returns more exceptions for the inventory's `protect`. `ADDRESS:22` protects connections from the address and to it, but

@@ -76,6 +76,7 @@ fn plan(on_target: &OnTarget<'_>, peers: Vec<IpNet>, with_rule: &[&Node]) -> Res
     }
     planned.narrowing.named_peers = roles.named_peers(&rule.terms, &target.target, targets);
     planned.except = on_target.with_probed_ports()?;
+    on_target.add_other_ssh_ports(&mut planned.except);
     planned.except.0.extend(on_target.ways_back()?);
     Ok(planned)
 }

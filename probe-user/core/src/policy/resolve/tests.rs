@@ -58,6 +58,27 @@ fn the_store_s_ports_depend_on_the_store() {
     }
 }
 
+#[test]
+fn an_exception_of_port_22_spares_each_port_of_ssh() {
+    let mut cluster = cluster();
+    cluster.nodes[0].transport = "ssh:db2:2200".parse().expect("a target");
+    for (keys, expected) in [
+        (
+            "ports = ['1-21', '23-65535']\npeer_ports = ['1-21', '23-65535']",
+            "1-21,23-2199,2201-65535,1-21,23-2199,2201-65535",
+        ),
+        ("except = { ports = [22] }", "1-21,23-2199,2201-65535"),
+        ("except = { protocol = 'tcp', peer_ports = [22, 2200] }", "1-21,23-2199,2201-65535"),
+        ("except = { ports = [23] }", "1-22,24-65535"),
+    ] {
+        let text = format!("[[rule]]\nnode = 'pg1'\naction = 'drop'\n{keys}");
+        let plan = plan_of(&policy(&text), Some(&cluster)).expect("a plan");
+        let rule = &plan.nodes[0].rules[0];
+        let ports = rule.ports.iter().chain(&rule.peer_ports).map(ToString::to_string);
+        assert_eq!(ports.collect::<Vec<_>>().join(","), expected, "{keys}");
+    }
+}
+
 /// Returns `node: peers` for each rule of the plan, `*` for everyone.
 fn outline(plan: &Plan) -> Vec<String> {
     let line = |node: &NodePlan, rule: &PlannedRule| {

@@ -138,7 +138,12 @@ impl Tried {
             );
         }
         if !self.has_failed() {
-            if !self.has_long_answer {
+            if self.has_answer_in_one_tls_record {
+                lines.push(
+                    "the middle of an answer under TLS, which can reach the program in one piece: try one of more than 20 kB"
+                        .to_owned(),
+                );
+            } else if !self.has_long_answer {
                 lines.push("the middle of an answer, because each was short".to_owned());
             }
             if self.is_service {

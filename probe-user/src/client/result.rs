@@ -8,6 +8,7 @@ use super::{
     cases::Plan,
     job::{Job, Moment, Seen},
     servers::Wanted,
+    turns::Turn,
     untried::{self, Untried},
 };
 
@@ -41,6 +42,8 @@ pub(crate) struct Tried {
     pub(super) has_too_many_turns: bool,
     /// The servers that the command tried to reach in vain.
     pub(super) wanted: Wanted,
+    /// Whether a long answer can be one record of TLS, so that no case showed what the program does in its middle.
+    pub(super) has_answer_in_one_tls_record: bool,
     #[serde(skip)]
     pub(super) has_long_answer: bool,
     /// The number of further cases whose turn did not come again.
@@ -67,7 +70,8 @@ impl Tried {
             untried_requests: baseline.other_requests.clone(),
             has_too_many_turns: false,
             wanted: baseline.wanted.clone(),
-            has_long_answer: baseline.turns.iter().any(|turn| turn.has(Moment::Read)),
+            has_long_answer: baseline.turns.iter().any(Turn::can_be_cut_inside),
+            has_answer_in_one_tls_record: baseline.turns.iter().any(Turn::may_be_one_record),
         };
         tried.add(job, baseline, cases);
         tried

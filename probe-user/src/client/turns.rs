@@ -20,6 +20,9 @@ const KEPT: usize = 4096;
 /// A longer answer needs several packets on Ethernet.
 const ONE_PACKET: usize = 1448;
 
+/// From this length on, the moment `read` comes after the first record of TLS, which has up to 16 KiB.
+const MORE_THAN_A_RECORD: usize = 20_000;
+
 /// After this silence, a server sends something new, and not the rest of what it wrote.
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -35,6 +38,8 @@ pub(super) struct Turn {
     pub(super) head: Option<usize>,
     pub(super) middle: Option<usize>,
     pub(super) is_tls_handshake: bool,
+    /// The number of bytes of an answer under TLS.
+    pub(super) answer_under_tls: Option<usize>,
     /// Whether it only ends the connection, as `QUIT` does.
     pub(super) is_goodbye: bool,
     /// These describe its first [`Request`]. A login has none.
@@ -70,6 +75,17 @@ pub(super) enum Answer {
 }
 
 impl Turn {
+    /// Returns whether a cut can begin after the program has got a part of the answer.
+    pub(super) fn can_be_cut_inside(&self) -> bool {
+        self.has(Moment::Read) && !self.is_tls_handshake && !self.may_be_one_record()
+    }
+
+    /// Returns whether its long answer can be one record of TLS. A program gets nothing of a record before its end.
+    pub(super) fn may_be_one_record(&self) -> bool {
+        let is_short = self.answer_under_tls.is_some_and(|length| length < MORE_THAN_A_RECORD);
+        self.has(Moment::Read) && !self.is_tls_handshake && is_short
+    }
+
     pub(super) fn has(&self, moment: Moment) -> bool {
         match moment {
             Moment::Done | Moment::Read if self.is_goodbye => false,
@@ -166,6 +182,7 @@ impl Exchange {
             middle: self.middle(),
             is_goodbye: self.is_goodbye,
             is_tls_handshake: tls::is_handshake(&self.bytes),
+            answer_under_tls: tls::is_tls(&self.bytes).then(|| self.received()),
             name: if self.is_goodbye && tls::is_tls(&self.bytes) {
                 Some("a goodbye under TLS".to_owned())
             } else {
@@ -318,6 +335,28 @@ mod tests {
         ];
         for (pieces, middle) in rows {
             assert_eq!(Exchange { pieces: pieces.to_vec(), ..Exchange::default() }.middle(), middle);
+        }
+    }
+
+    #[test]
+    fn a_cut_reaches_the_inside_of_an_answer_under_tls_only_behind_its_first_record() {
+        for (request, length, is_inside, may_be_one_record) in [
+            (b"GET".to_vec(), 6000, true, false),
+            (record(DATA, 40), 6000, false, true),
+            (record(DATA, 40), 30_000, true, false),
+            (record(DATA, 40), 100, false, false),
+            (record(tls::HANDSHAKE, 40), 6000, false, false),
+        ] {
+            let mut turns = Turns::default();
+            turns.open(None);
+            turns.sent(0, &request);
+            turns.received(0, &vec![0; length], true, Instant::now());
+            let turn = &turns.to_cut()[0];
+            assert_eq!(
+                (turn.can_be_cut_inside(), turn.may_be_one_record()),
+                (is_inside, may_be_one_record),
+                "{length}"
+            );
         }
     }
 

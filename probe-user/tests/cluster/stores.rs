@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use netsplit_judge::verdict::RunVerdict;
+use netsplit_judge::{scenario::ExpectationVerdict, verdict::RunVerdict};
 use netsplit_model::{
     cluster::{Inventory, Store},
     events::{Event, LeaderKey, LogEntry},
@@ -132,4 +132,9 @@ fn the_old_copy_of_an_isolated_member_of_raft_hides_no_failover() {
     let run = cluster.run(&write(&cluster.path(""), "renewed", scenario), "renewed");
     second_try::if_spoiled(&run, RunVerdict::Pass);
     assert_eq!(run.verdict, RunVerdict::Pass, "{:?}", run.reason);
+
+    let scenario = "title = 'No quorum'\nexpect = [{ that = 'leader-unchanged', for = '2 * ttl + 5s' }]\n\
+        step = [{ rule = [{ node = '*', ports = [2222], action = 'drop' }] }, { wait = '2 * ttl + 10s' }]";
+    let run = cluster.run(&write(&cluster.path(""), "no-quorum", scenario), "no-quorum");
+    assert_eq!(run.expectations[0].verdict, ExpectationVerdict::Error, "{:?}", run.expectations);
 }

@@ -43,6 +43,8 @@ pub(super) struct Patronis {
     keep_copies: bool,
     /// With Kubernetes, each node lets the leader key expire by its own clock, also one that only misses the renewals.
     expire_keys: bool,
+    /// With Raft, the time within which the key of a leader that does not work must go. Without a quorum, it stays in each copy.
+    raft_expiry: Option<Duration>,
 }
 
 impl Patronis {
@@ -52,6 +54,8 @@ impl Patronis {
             apis: inventory.nodes.iter().map(|node| access.rest(node)).collect(),
             keep_copies: !matches!(inventory.patroni.store, Some(Store::Consul | Store::Zookeeper)),
             expire_keys: inventory.patroni.store == Some(Store::Kubernetes),
+            raft_expiry: (inventory.patroni.store == Some(Store::Raft))
+                .then(|| Duration::from_secs(inventory.timings.ttl + inventory.timings.loop_wait)),
         }
     }
 
@@ -94,6 +98,13 @@ impl Patronis {
         };
         let path = if view.members[name].role == "leader" { "/primary" } else { "/standby-leader" };
         matches!(get_within(SILENCE, api, path).await, Ok((200, _)))
+    }
+
+    /// Returns whether Raft seems to have no quorum: no copy has changed for longer than a key lasts, and their leader does not work as one.
+    async fn has_frozen_copies(&self, view: &ClusterView, heard: &[Heard]) -> bool {
+        let Some(expiry) = self.raft_expiry else { return false };
+        let are_unchanged = heard.iter().all(|node| node.changed.elapsed() > expiry);
+        are_unchanged && leader_of(view).is_some() && !self.is_confirmed(view).await
     }
 
     /// Returns the cluster as it is now, or why that is unknown.
@@ -229,6 +240,10 @@ impl Answers {
                             continue;
                         }
                     }
+                    if patronis.has_frozen_copies(&view, &heard).await {
+                        has_old_answers = true;
+                        continue;
+                    }
                     heard[place].names_a_leader = leader_of(&view).is_some();
                     let contradicts =
                         |other: &Heard| other.names_a_leader && other.answered.elapsed() < 2 * PAUSE;
@@ -354,6 +369,29 @@ mod tests {
             cluster.patroni.store = store;
             let view = Patronis::new(&cluster, &Access::default()).view().await;
             assert_eq!(view.is_ok(), counts, "{store:?}, {primary}: {view:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn copies_of_raft_that_outlast_their_leader_do_not_say_who_leads() {
+        for (store, primary, unchanged_s, is_frozen) in [
+            (Store::Raft, "503 Service Unavailable", 3, true),
+            (Store::Raft, "503 Service Unavailable", 0, false),
+            (Store::Raft, "200 OK", 3, false),
+            (Store::Consul, "503 Service Unavailable", 3, false),
+        ] {
+            let at = fakes::patroni(move |_| (primary, String::new()));
+            let node = Node { rest_port: at.port(), ..Node::new("pg1", Target::Local, at.ip()) };
+            let mut cluster =
+                Inventory::new("main", Timings { ttl: 1, loop_wait: 1, retry_timeout: 1 }, vec![node]);
+            cluster.patroni.store = Some(store);
+            let view =
+                cluster_view(br#"{"members": [{"name": "pg1", "role": "leader", "state": "running"}]}"#)
+                    .unwrap();
+            let changed = Instant::now() - Duration::from_secs(unchanged_s);
+            let heard = [Heard { body: Vec::new(), answered: Instant::now(), changed, names_a_leader: true }];
+            let patronis = Patronis::new(&cluster, &Access::default());
+            assert_eq!(patronis.has_frozen_copies(&view, &heard).await, is_frozen, "{store:?}, {primary}");
         }
     }
 

@@ -19,6 +19,9 @@ const API_SERVER: &str = "@dcs";
 /// The index of a machine in a [`Layout`], from 0.
 pub(super) type MachineIndex = usize;
 
+/// Begins the tag of a node from which a standby of a cascade replicates.
+const UPSTREAM_OF: &str = "upstream of ";
+
 /// The machines of a cluster at one moment. Interchangeable ones stand side by side.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -136,7 +139,7 @@ impl Layout {
             }
             own.extend(tags_of_shards(name, roles));
             let behind = tags.iter().filter(|(_, tags)| tags.get("replicatefrom") == Some(name));
-            own.extend(behind.map(|(standby, _)| format!("upstream of {standby}")));
+            own.extend(behind.map(|(standby, _)| format!("{UPSTREAM_OF}{standby}")));
             for (key, value) in tags.get(name).into_iter().flatten().filter(|(_, value)| *value != "false") {
                 own.push(if value == "true" { key.clone() } else { format!("{key}={value}") });
             }
@@ -156,6 +159,25 @@ impl Layout {
             machine.tags.extend(tags.get(&machine.name).into_iter().flatten().cloned());
         }
         self.0.sort();
+        self
+    }
+
+    /// Returns whether it has a cascade, and does not tell its upstream from other nodes. Only stored maps have such a layout.
+    #[doc(hidden)]
+    pub fn lacks_upstreams(&self) -> bool {
+        let has_tag =
+            |start| self.0.iter().flat_map(|machine| &machine.tags).any(|tag| tag.starts_with(start));
+        has_tag("replicatefrom=") && !has_tag(UPSTREAM_OF)
+    }
+
+    /// Leaves out what the layout of a stored map does not know, so that such a map can go on.
+    pub(super) fn as_known_to(mut self, stored: &Self) -> Self {
+        if stored.lacks_upstreams() {
+            for machine in &mut self.0 {
+                machine.tags.retain(|tag| !tag.starts_with(UPSTREAM_OF));
+            }
+            self.0.sort();
+        }
         self
     }
 

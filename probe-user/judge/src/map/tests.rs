@@ -468,6 +468,14 @@ fn the_standbys_of_a_cascade_are_not_interchangeable() {
         [1, 2, 3].map(|place| layout.label(place)),
         ["standby", "standby (replicatefrom=db3)", "standby (upstream of db4)"]
     );
+
+    // A stored map can lack the tag of the upstream.
+    let mut stored = layout.clone();
+    stored.0[3].tags.clear();
+    stored.0.sort();
+    assert!(stored.lacks_upstreams() && !layout.lacks_upstreams() && !layout.is_like(&stored));
+    assert_eq!(layout.clone().as_known_to(&stored), stored);
+    assert_eq!(layout.clone().as_known_to(&layout), layout);
 }
 
 #[test]

@@ -177,6 +177,9 @@ pub(super) fn scope(result: &MapResult) -> Vec<String> {
             .to_owned(),
         "A cut hits one machine of its kind.".to_owned(),
     ];
+    if result.machines.lacks_upstreams() {
+        lines.push("This map takes the upstream of a cascade for an ordinary node, so its cuts can be missing. A new map has them.".to_owned());
+    }
     if result.machines.0.iter().any(|machine| machine.role == MachineRole::Store) {
         lines[1] += " The store is the DCS.";
     }

@@ -1,6 +1,9 @@
 //! Cuts on single pods, as an independent client meets them.
 
-use std::time::{Duration, Instant};
+use std::{
+    thread,
+    time::{Duration, Instant},
+};
 
 use netsplit_model::cluster::Inventory;
 use serde_json::json;
@@ -25,6 +28,7 @@ pub(super) fn check(node: &Node) {
     }
     assert_eq!(pods.ephemeral_containers("one").split(' ').count(), 2, "one container for each backend");
     each_pod_is_a_node_of_a_system(&pods);
+    a_peer_with_a_new_address_makes_a_cut_invalid(&pods);
     a_command_gets_the_variables_of_its_container(&pods);
 }
 
@@ -58,6 +62,29 @@ fn each_pod_is_a_node_of_a_system(pods: &Namespace<'_>) {
     let nodes: Vec<_> =
         cluster.nodes.iter().map(|it| [it.transport.to_string(), it.address.to_string()]).collect();
     assert_eq!(nodes, ["one", "two"].map(|pod| [pods.target(pod), pods.address(pod)]));
+    std::fs::write(pods.folder.join("store.toml"), found).unwrap();
+}
+
+/// The command waits while the test replaces the peer's pod.
+fn a_peer_with_a_new_address_makes_a_cut_invalid(pods: &Namespace<'_>) {
+    let write = |name: &str, text: &str| std::fs::write(pods.folder.join(name), text).unwrap();
+    write("peer.toml", "rule = [{ node = 'one', peers = ['two'], action = 'drop' }]");
+    write("wait.sh", "touch began; until [ -e replaced ]; do sleep 0.2; done");
+    let applied = thread::scope(|scope| {
+        let apply =
+            scope.spawn(|| pods.netsplit("apply peer.toml --cluster store.toml --for 4m -- sh wait.sh"));
+        poll_until("the command runs", Duration::from_mins(2), || {
+            pods.folder.join("began").exists() || apply.is_finished()
+        });
+        let old_address = pods.address("two");
+        pods.admin("delete pod two");
+        pods.server("two", &json!({}));
+        pods.admin("label pod two app=store");
+        write("replaced", "");
+        assert_ne!(pods.address("two"), old_address);
+        apply.join().unwrap()
+    });
+    assert!(applied.code == Some(4) && applied.err.contains("a peer has a new address"), "{applied:?}");
 }
 
 /// Drops the server's port on a pod, and returns the id of the cut.

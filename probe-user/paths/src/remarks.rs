@@ -13,7 +13,7 @@ use netsplit_model::{
     clients::Does,
     cluster::Store,
     document::in_a_row,
-    paths::{Outcome, ProxyChecks, Tried},
+    paths::{ClientTls, Outcome, ProxyChecks, Tried},
 };
 
 pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Vec<Warning> {
@@ -40,18 +40,21 @@ pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
 /// Names the logins of applications that no server has judged.
 pub(crate) fn logins_not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<String> {
     let mut all = Vec::new();
-    // With `--login`, each of those is an unknown path.
-    if cluster.completes_logins {
-        return all;
-    }
     for (host, clients) in &cluster.clients {
-        for (place, _) in clients.iter().enumerate().filter(|(_, client)| client.does == Does::Write) {
-            if let Some(Err(why)) = cluster.route(host, place).map(|route| &route.login) {
-                all.push(format!("the login of the client on {host}: {why}"));
+        for (place, client) in clients.iter().enumerate() {
+            let Some(Err(why)) = cluster.route(host, place).map(|route| &route.login) else { continue };
+            // With `--login`, the login of a writer is an unknown path.
+            match (client.does == Does::Write, cluster.completes_logins) {
+                (true, false) => all.push(format!("the login of the client on {host}: {why}")),
+                (false, true) => all.push(format!("the login of the reader on {host}: {why}")),
+                _ => {}
             }
         }
     }
     all.dedup();
+    if cluster.completes_logins {
+        return all;
+    }
     let is_pooler = |need: &Need| {
         need.carries != Carries::Nothing
             && (cluster.pooler_at(&need.to, need.port).is_some()
@@ -140,5 +143,15 @@ pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &
     if cluster.inventory.citus_group.is_some() {
         all.push("the connections to the other groups of Citus".to_owned());
     }
+    let mut poolers = cluster.all_facts().flat_map(|facts| &facts.poolers);
+    if poolers.any(|pooler| pooler.tls == Some(ClientTls::Required)) {
+        all.push("whether pgbouncer accepts PostgreSQL's certificate".to_owned());
+    }
+    all.push(if cluster.has_patroni() {
+        "Patroni's passwords, edits that it has not reloaded, and certificates without a named CA".to_owned()
+    } else {
+        "the system's own access lists, large packets, and resets where nothing listens yet".to_owned()
+    });
+    all.push("backups, WAL archives, callbacks, and the rules of a unit or of SELinux".to_owned());
     all
 }

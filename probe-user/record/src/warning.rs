@@ -41,6 +41,11 @@ pub enum Warning {
         /// The id of that cut.
         cut: String,
     },
+    /// A cut leaves a way open that its policy seems to close, or it also hits netsplit's own clients.
+    InexactCut {
+        /// The way, and what to write instead.
+        what: String,
+    },
 }
 
 /// A rule or a topology of a cut.

@@ -148,6 +148,7 @@ impl Tried {
             }
             if self.is_service {
                 lines.push("its start, and requests that it did not repeat before `--after`".to_owned());
+                lines.push("whether each worker goes on: netsplit sees connections, not threads".to_owned());
             }
         }
         lines

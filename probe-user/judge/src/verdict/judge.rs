@@ -5,6 +5,7 @@ use super::{
     decision::Decision,
     deviation,
     findings::Findings,
+    not_checked,
     recorded::RecordedRun,
     recording::{OutageRecord, wall_at},
     result::INTERRUPTED,
@@ -36,6 +37,7 @@ impl RunResult {
 /// Puts the parts into the released type.
 fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decision) -> RunResult {
     let scenario = run.scenario;
+    let not_checked = not_checked::of_run(&run, &findings);
     let Account { phases, losses, causes, explained_first } = findings.account;
     let figures = findings.figures;
     RunResult {
@@ -73,6 +75,7 @@ fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decisi
         because: run.accept.because.clone(),
         interrupted: run.error() == Some(INTERRUPTED),
         aborted: run.is_aborted,
+        not_checked,
         troubles: troubles::in_words(&run.ordered),
         other_cuts: CutByHand::all(&run.ordered).into_iter().map(Into::into).collect(),
         hit_only_observers: indices_that_hit_only_observers(&run.rules),

@@ -14,6 +14,7 @@ mod findings;
 mod grounds;
 mod interventions;
 mod judge;
+mod not_checked;
 mod probes;
 pub mod proof;
 mod reason;

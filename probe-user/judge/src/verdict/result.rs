@@ -116,6 +116,10 @@ pub struct RunResult {
     pub steps: Vec<StepRecord>,
     /// The problems that netsplit's observers had. During such a problem, they may have missed something.
     pub troubles: Vec<String>,
+    /// What the run has not checked, although a `pass` could be taken for that. Missing if there is nothing.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_checked: Vec<String>,
     /// The environment of the run, such as the kernel, the versions and Patroni's timings.
     pub environment: Option<Environment>,
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{recorded::RecordedRun, rules::RuleLine};
 use netsplit_model::{
-    events::{Applied, EdgeProbe, Event},
+    events::{Applied, EdgeProbe, Event, Source, Trouble},
     traffic::{CutUsage, EntryUse, RuleTraffic, SentProbe, WrittenCut, WrittenEntry, WrittenRule},
 };
 use netsplit_record::{CutByHand, EntryName, RuleName, Warning};
@@ -51,6 +51,11 @@ pub(super) fn of_run(run: &RecordedRun<'_>) -> Vec<Warning> {
         let name = if cuts.len() > 1 { Some(first_rule.name.as_str()) } else { None };
         warnings.extend(of_recorded_cut(run, &first_rule.cut, name));
     }
+    // The runner records its doubts about a cut as troubles of that source.
+    let of_cuts = run.ordered.iter().filter(|event| event.source == Source::Cut);
+    let doubts: BTreeSet<_> =
+        of_cuts.filter_map(|event| event.after::<Trouble>()).map(|doubt| &doubt.0).collect();
+    warnings.extend(doubts.into_iter().map(|what| Warning::InexactCut { what: what.clone() }));
     if run.recording.is_none() {
         let others: BTreeSet<_> = CutByHand::all(&run.ordered).into_iter().map(|other| other.id).collect();
         warnings.extend(others.into_iter().map(|cut| Warning::OtherCut { cut }));

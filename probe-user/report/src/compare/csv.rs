@@ -43,8 +43,14 @@ pub(super) fn summary_csv(comparison: &Comparison) -> Result<String, ReportError
     let factors = comparison.factors.iter().map(|factor| factor.key.as_str());
     let numbers =
         ["measure", "runs", "happened", "median", "lower_quartile", "upper_quartile", "least", "most"];
-    let mut rows = vec![factors.chain(numbers).map(str::to_owned).collect()];
+    let mut rows = vec![factors.chain(numbers).chain(["runs_with_warnings"]).map(str::to_owned).collect()];
     for cell in &comparison.cells {
+        let warned = cell
+            .runs
+            .iter()
+            .flat_map(|run| &run.figures)
+            .filter(|figures| !figures.warnings.is_empty())
+            .count();
         for measure in &comparison.measures {
             let Some(spread) = cell.spreads.get(&measure.name) else { continue };
             let late =
@@ -59,7 +65,7 @@ pub(super) fn summary_csv(comparison: &Comparison) -> Result<String, ReportError
                 late(spread.least),
                 late(spread.most),
             ];
-            rows.push(cell.levels.iter().cloned().chain(numbers).collect());
+            rows.push(cell.levels.iter().cloned().chain(numbers).chain([warned.to_string()]).collect());
         }
     }
     text(&rows).map_err(|source| ReportError::format("CSV", source))

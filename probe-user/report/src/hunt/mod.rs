@@ -16,7 +16,11 @@ use crate::{
 use document::{document, sections};
 use netsplit_judge::{
     hunt::{Find, HuntJournalEntry, HuntResult, read_journal},
-    verdict::name,
+    record::{FigureKind, Figures},
+    verdict::{
+        figures::{InWords, all_rows},
+        name,
+    },
 };
 
 /// The folder with the scenarios of the finds.
@@ -68,11 +72,33 @@ pub fn closing(result: &HuntResult, directory: &Path, paint: Paint, width: u16) 
 #[doc(hidden)]
 pub fn warned(directory: &Path) -> Option<String> {
     let entries = read_journal(directory).ok()?;
-    let runs = entries.iter().filter_map(|entry| match entry {
-        HuntJournalEntry::Tried(trial) => Some((trial.directory(), &trial.outcome.as_ref()?.figures)),
-        _ => None,
-    });
-    Some(WarnedRuns::among(runs)?.in_words())
+    let mut runs = Vec::new();
+    for entry in &entries {
+        if let HuntJournalEntry::Tried(trial) = entry
+            && let Some(outcome) = &trial.outcome
+        {
+            runs.push((trial.directory(), &outcome.figures));
+        }
+    }
+    let standbys = useless_standbys(&runs);
+    let warnings = WarnedRuns::among(runs).map(|warned| warned.in_words());
+    warnings.into_iter().chain(standbys).reduce(|first, second| format!("{first} {second}"))
+}
+
+/// Names the runs in which writes reached no standby, or reads had no answer. Without a limit, that is no finding.
+fn useless_standbys(runs: &[(String, &Figures)]) -> Option<String> {
+    let is_unjudged = |row: InWords<'_>| {
+        matches!(row.kind, FigureKind::Unreplicated | FigureKind::ReadOutage)
+            && row.shows_harm()
+            && row.figure.limit.is_none()
+    };
+    let harmed: Vec<_> = runs.iter().filter(|(_, figures)| all_rows(figures).any(is_unjudged)).collect();
+    let (directory, _) = harmed.first()?;
+    Some(format!(
+        "In {}, such as {directory}, writes reached no standby or reads had no answer. That is a finding only with \
+         `unreplicated` or `read_outage` in [accept].",
+        counted(harmed.len(), "run")
+    ))
 }
 
 fn counted(count: usize, word: &str) -> String {

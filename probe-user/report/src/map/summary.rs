@@ -176,7 +176,12 @@ pub(super) fn scope(result: &MapResult) -> Vec<String> {
         "A flow (→) is a TCP or UDP connection to one port. A link (✂) is all traffic between two machines."
             .to_owned(),
         "A cut hits one machine of its kind.".to_owned(),
+        "Rare connections and later harm can be missing.".to_owned(),
     ];
+    let has_shards = result.machines.0.iter().any(|machine| machine.role == MachineRole::ShardLeader);
+    if has_shards && result.leader_loss.is_some() {
+        lines.push("Only the first shard loses its leader.".to_owned());
+    }
     if result.machines.lacks_upstreams() {
         lines.push("This map takes the upstream of a cascade for an ordinary node, so its cuts can be missing. A new map has them.".to_owned());
     }

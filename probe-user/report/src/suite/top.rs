@@ -139,7 +139,7 @@ fn main_tiles(suite: &Suite<'_>) -> Vec<Tile> {
     tiles
 }
 
-/// Returns the limits, the rows that loosen them, the warnings, and the rows that were left out.
+/// Returns the limits, the rows that loosen them, the warnings, and what was not checked or left out.
 fn caveats(suite: &Suite<'_>) -> Vec<Text> {
     let label = |label: &str| Text::from(label).strong() + " ";
     let mut lines = Vec::new();
@@ -169,11 +169,29 @@ fn caveats(suite: &Suite<'_>) -> Vec<Text> {
             label("Warning").tone(Tone::Change) + "in " + names(rows) + ": " + Text::with_code(&warning),
         );
     }
+    lines.extend(not_checked(suite));
     let unfit = suite.result.left_out.iter().filter(|row| !row.is_unselected());
     for (reason, ids) in grouped(unfit.map(|row| (&row.reason, row.id.as_str()))) {
         lines.push(
             label("Left out:").tone(Tone::Change) + ids.join(", ") + " (" + Text::with_code(reason) + ").",
         );
+    }
+    lines
+}
+
+/// Says what the runs have not checked. It names the rows only if that is not true of all.
+fn not_checked(suite: &Suite<'_>) -> Vec<Text> {
+    let mut entries = Vec::new();
+    for run in &suite.runs {
+        let Some(result) = run.result else { continue };
+        let all = result.not_checked.iter().chain(&result.grounds.unchecked_in_recovery);
+        entries.extend(all.map(|entry| (entry, run.row)));
+    }
+    let mut lines = Vec::new();
+    for (entry, rows) in grouped(entries) {
+        let scope =
+            if rows.len() < suite.runs.len() { Text::from(" in ") + names(rows) } else { Text::default() };
+        lines.push(Text::from("Not checked").strong() + scope + ": " + Text::with_code(entry) + ".");
     }
     lines
 }

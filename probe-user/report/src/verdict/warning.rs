@@ -67,6 +67,7 @@ fn fact(warning: &Warning) -> String {
             entries_in_words(entries)
         ),
         Warning::OtherCut { cut } => format!("Another command had the cut {cut} in force during the run."),
+        Warning::InexactCut { what } => format!("The cut may differ from what you mean: {what}."),
     }
 }
 
@@ -77,6 +78,7 @@ fn next_step(warning: &Warning) -> &'static str {
         Warning::UnusedEntries { .. } => "Check them for a typo, or remove them.",
         Warning::UncountedEntries { .. } => "Give each such entry a rule of its own.",
         Warning::OtherCut { .. } => "Repeat the run without it.",
+        Warning::InexactCut { .. } => "`netsplit explain` shows the cut.",
     }
 }
 

@@ -128,16 +128,27 @@ fn throughout(
     match stay(evidence, condition, nodes, Extent { to, ..extent }) {
         Stay::NotSeen => not_seen(evidence, condition, nodes, expected, "was never seen"),
         Stay::SeenInPart => not_seen(evidence, condition, nodes, expected, "was not seen all the time"),
-        Stay::Whole if let Some(unknown) = evidence.hidden(&sources, &expected, extent.from, to) => unknown,
-        Stay::Whole if extent.to > evidence.end => Evaluation::too_early(evidence, expected, extent.to),
-        Stay::Whole => Evaluation::met(true, expected, "true the whole time").at(evidence.seconds(extent.to)),
+        Stay::Whole { .. } if let Some(unknown) = evidence.hidden(&sources, &expected, extent.from, to) => {
+            unknown
+        }
+        Stay::Whole { .. } if extent.to > evidence.end => {
+            Evaluation::too_early(evidence, expected, extent.to)
+        }
+        Stay::Whole { has_flickered } => {
+            let observed =
+                if has_flickered { "true, except for single failed probes" } else { "true the whole time" };
+            Evaluation::met(true, expected, observed).at(evidence.seconds(extent.to))
+        }
         Stay::Broken(Violation { since, shown }) => evidence.seen_at(false, expected, &shown, since),
     }
 }
 
 /// Whether a condition stayed true in a stretch of time.
 enum Stay {
-    Whole,
+    Whole {
+        /// Whether a probe failed for too short a time to count.
+        has_flickered: bool,
+    },
     Broken(Violation),
     /// It was not seen to be false, but was unknown for a part of the time.
     SeenInPart,
@@ -173,9 +184,9 @@ impl Visibility {
     }
 
     /// Returns the result for a condition without a violation.
-    fn without_violation(&self) -> Stay {
+    fn without_violation(&self, has_flickered: bool) -> Stay {
         match (self.was_known, self.has_gap) {
-            (true, false) => Stay::Whole,
+            (true, false) => Stay::Whole { has_flickered },
             (true, true) => Stay::SeenInPart,
             (false, _) => Stay::NotSeen,
         }
@@ -227,6 +238,7 @@ fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], ex
 
     let mut visibility = Visibility::default();
     let mut violation: Option<Violation> = None;
+    let mut has_flickered = false;
     let mut at = extent.from;
     loop {
         // The state at `at` holds until the next event.
@@ -248,8 +260,9 @@ fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], ex
         {
             return Stay::Broken(lasting);
         }
+        has_flickered |= violation.is_some();
 
-        let Some(next) = next else { return visibility.without_violation() };
+        let Some(next) = next else { return visibility.without_violation(has_flickered) };
         view.take(next);
         at = until;
     }

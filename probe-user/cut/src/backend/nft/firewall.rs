@@ -59,6 +59,11 @@ pub(in crate::backend) fn has_nat() -> bool {
     legacy_nat().next().is_some() || !netlink::nat_tables().is_ok_and(|tables| tables.is_empty())
 }
 
+/// Reads the kernel's list, in which the line of a service begins with its protocol, or with `FWM` for a mark.
+fn has_ipvs_service(list: &str) -> bool {
+    list.lines().any(|line| ["TCP ", "UDP ", "SCTP ", "FWM "].iter().any(|start| line.starts_with(start)))
+}
+
 /// Returns the translations of the namespace, or `None` if it has no table for them.
 pub(in crate::backend) fn read_nat() -> Option<Nat> {
     let mut tables = Vec::new();
@@ -84,6 +89,10 @@ pub(in crate::backend) fn read_nat() -> Option<Nat> {
                 .map(|it| String::from_utf8_lossy(&it.stdout).into_owned()),
         );
     }
+    // netsplit does not follow IPVS, so that counts as a table which it cannot read.
+    if std::fs::read_to_string("/proc/thread-self/net/ip_vs").is_ok_and(|list| has_ipvs_service(&list)) {
+        tables.push(None);
+    }
     if tables.is_empty() {
         return None;
     }
@@ -102,4 +111,11 @@ pub(super) fn forwards() -> bool {
     let mut values =
         settings.flatten().flatten().flat_map(|it| fs::read_to_string(it.path().join("forwarding")));
     values.any(|value| value.trim() != "0")
+}
+
+#[test]
+fn only_a_service_counts_as_ipvs() {
+    let head = "IP Virtual Server version 1.2.1 (size=4096)\nProt LocalAddress:Port Scheduler Flags\n";
+    assert!(!has_ipvs_service(head));
+    assert!(has_ipvs_service(&format!("{head}TCP  0A000064:1538 rr\n")));
 }

@@ -52,6 +52,10 @@ pub struct Grounds {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ended_unhealthy: bool,
+    /// What a recovery that holds leaves out. `recovery` has the same words. Missing if there is nothing.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unchecked_in_recovery: Vec<String>,
 }
 
 /// One thing that a run rests on.
@@ -128,6 +132,7 @@ impl Grounds {
         Self {
             late_by_s,
             ended_unhealthy: recovered.ended_unhealthy,
+            unchecked_in_recovery: recovered.unchecked,
             baseline: baseline::of(evidence, history, zero, error),
             fault,
             coverage: coverage::of(&gaps),
@@ -160,6 +165,7 @@ impl Grounds {
         }
         self.late_by_s = late_by_s;
         self.ended_unhealthy |= other.ended_unhealthy;
+        self.unchecked_in_recovery.extend(other.unchecked_in_recovery);
         self.healthy_after_s =
             self.healthy_after_s.zip(other.healthy_after_s).map(|(own, other)| own.max(other));
         for mut gap in other.gaps {

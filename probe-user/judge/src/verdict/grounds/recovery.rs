@@ -20,6 +20,7 @@ pub(super) struct Recovered {
     pub(super) limit_s: Option<f64>,
     /// Whether the run ended before its limit, and saw what the cluster still lacked.
     pub(super) ended_unhealthy: bool,
+    pub(super) unchecked: Vec<String>,
 }
 
 impl Recovered {
@@ -219,7 +220,9 @@ impl<'r> Recovery<'r> {
                 )
             }
             None if was_client_seen => {
-                Recovered::new(Accepted::Yes, [vec![words], self.work().unchecked].concat().join("; "))
+                let unchecked = self.work().unchecked;
+                let words = [vec![words], unchecked.clone()].concat().join("; ");
+                Recovered { unchecked, ..Recovered::new(Accepted::Yes, words) }
             }
             None => Recovered::new(Accepted::Unknown, words),
         };

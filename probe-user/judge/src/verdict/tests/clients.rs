@@ -4,11 +4,15 @@ use crate::verdict::{
     RunResult, RunVerdict,
     figures::{harms, lost_elsewhere},
 };
+use netsplit_model::cluster::Target;
 use netsplit_model::events::{
-    ClientRead, GapCause, HeldAddresses, NamedWrite, Observation, PortState, RowsTwice, Source, WalPosition,
-    Watched,
+    ClientRead, EndedBy, FaultEnded, GapCause, HeldAddresses, Host, HostRuns, Hosts, LastingFault,
+    NamedWrite, Observation, PortState, RowsTwice, Source, Trouble, WalPosition, Watched,
 };
-use netsplit_record::{Accepted, ClientResult, story::Story};
+use netsplit_record::{
+    Accepted, ClientResult, Warning,
+    story::{Story, boot},
+};
 use netsplit_scenario::{ExpectationVerdict, Scenario};
 
 fn judged(story: &Story, more: &str) -> RunResult {
@@ -218,4 +222,41 @@ fn a_record_without_a_list_of_sessions_names_the_clients_that_held_a_smart_shutd
     let said = because("the database system is shutting down");
     assert!(said.contains("waited for open sessions: beside-pg1 held it"), "{said}");
     assert!(!because("sorry, too many clients already").contains("shutdown"));
+}
+
+#[test]
+fn a_run_names_what_it_has_not_checked() {
+    let host = |name: &str, runs| Host {
+        name: name.to_owned(),
+        target: Target::Local,
+        runs,
+        with_etcd: false,
+        site: None,
+    };
+    let with = |hosts: &[Host]| cut().tell(-10.0, "", Source::Scenario, Hosts { hosts: hosts.to_vec() });
+    let nodes = ["pg1", "pg2", "pg3"].map(|name| host(name, HostRuns::Node));
+    let power = FaultEnded::new(LastingFault::Power, boot(0.0), EndedBy::Netsplit);
+    for (story, expected) in [
+        (with(&nodes), None),
+        (with(&[host("a", HostRuns::Etcd), host("b", HostRuns::Etcd)]), Some("each member of the DCS")),
+        (
+            with(&[host("a", HostRuns::Haproxy), host("b", HostRuns::Haproxy)]),
+            Some("each HAProxy but the first"),
+        ),
+        (with(&nodes).tell(9.0, "pg1", Source::Agent, power.clone()), Some("the disk cache of pg1")),
+        (with(&nodes).tell(9.0, "pg2", Source::Agent, power), None),
+        (cut().application(), Some("that its probe did not use")),
+    ] {
+        let all = judged(&story, "").not_checked;
+        assert_eq!(all.len(), usize::from(expected.is_some()), "{all:?}");
+        assert!(all.concat().contains(expected.unwrap_or_default()), "{all:?}");
+    }
+}
+
+#[test]
+fn a_way_that_a_cut_leaves_open_is_a_warning() {
+    let what = "pg2 also has the address fd00::2";
+    let story = cut().tell(0.1, "", Source::Cut, Trouble(what.to_owned()));
+    let story = story.tell(0.1, "", Source::Agent, Trouble("another problem".to_owned()));
+    assert_eq!(judged(&story, "").figures.warnings, [Warning::InexactCut { what: what.to_owned() }]);
 }

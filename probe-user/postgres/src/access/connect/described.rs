@@ -4,7 +4,7 @@ use std::fs;
 
 use super::{Operator, Own, client, read, ssl};
 use netsplit_model::{
-    libpq::{Parameters, SessionKind, SslMode},
+    libpq::{ChannelBinding, Parameters, SessionKind, SslMode},
     paths::{ClientLogin, ClientRoute, ClientTls, Endpoint, Password},
 };
 
@@ -48,6 +48,10 @@ fn tls(parameters: &Parameters) -> Result<ClientTls, String> {
     let operator = Operator::of_this_process();
     if ssl::own_certificate(&parameters.ssl, operator).is_some() {
         return Err("it shows a certificate, whose key stays on its host".to_owned());
+    }
+    let has_revocations = parameters.ssl.crl.is_some() || parameters.ssl.crl_folder.is_some();
+    if has_revocations || parameters.channel_binding == ChannelBinding::Require {
+        return Err("it needs `channel_binding` or `sslcrl`, which `paths` does not evaluate".to_owned());
     }
     if mode < SslMode::Require {
         return Ok(ClientTls::IfOffered);

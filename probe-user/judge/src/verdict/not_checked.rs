@@ -1,0 +1,140 @@
+//! What a run has not checked, although a reader could take its PASS for that. Each entry stands only in the runs to which it can apply.
+
+use super::{findings::Findings, recorded::RecordedRun};
+use netsplit_model::{
+    cluster::Target,
+    document::in_a_row,
+    events::{AppPlan, AppRounds, FaultEnded, Host, HostRuns, Hosts, LastingFault, NodeRole, PoolerState},
+    system::SystemKind,
+};
+use netsplit_record::{Accepted, View, WRITE_PAUSE};
+
+const PGBOUNCER_PORT: &str = "6432";
+
+/// Returns words that can follow "Not checked:".
+pub(super) fn of_run(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> {
+    let Some(environment) = run.environment else { return Vec::new() };
+    let mut all = Vec::new();
+    if run.recording.is_some() {
+        all.push("whether a fault is still in force, which can show only at the next failover".to_owned());
+    }
+    all.extend(unwatched_servers(run, findings));
+    all.extend(of_applications(run));
+    if environment.kind().profile().is_probed_by_writes {
+        all.extend(of_commands(run, findings));
+    } else {
+        all.extend(list_of_hosts(findings));
+    }
+    all.extend(disk_cache(run, findings));
+    all
+}
+
+fn hosts<'r>(run: &RecordedRun<'r>) -> &'r [Host] {
+    run.ordered.iter().find_map(|event| event.after::<Hosts>()).map_or(&[], |all| &all.hosts)
+}
+
+/// The cluster counts as healthy without these.
+fn unwatched_servers(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> {
+    let mut all = Vec::new();
+    let has_patroni = run.environment.is_some_and(|environment| environment.kind() == SystemKind::Patroni);
+    let members = hosts(run).iter().filter(|host| host.with_etcd || host.runs == HostRuns::Etcd).count();
+    if has_patroni && members > 1 {
+        all.push("whether each member of the DCS works, which `netsplit paths` tries".to_owned());
+    }
+    if hosts(run).iter().filter(|host| host.runs == HostRuns::Haproxy).count() > 1 {
+        all.push("the state of each HAProxy but the first".to_owned());
+    }
+    let uses_a_pooler =
+        findings.clients.iter().flat_map(|client| &client.route).any(|route| route.contains(PGBOUNCER_PORT));
+    if uses_a_pooler && run.ordered.iter().all(|event| event.after::<PoolerState>().is_none()) {
+        all.push("the poolers of the nodes; set `pgbouncer` in the inventory".to_owned());
+    }
+    all
+}
+
+fn of_applications(run: &RecordedRun<'_>) -> Vec<String> {
+    let mut all = Vec::new();
+    for plan in run.ordered.iter().filter_map(|event| event.after::<AppPlan>()) {
+        let name = &plan.application;
+        let mut rounds = run.ordered.iter().filter_map(|event| event.after::<AppRounds>());
+        all.push(if plan.probe.is_none() {
+            format!("whether {name} works again, because it has no probe")
+        } else if rounds.any(|round| round.application == *name) {
+            format!("a worker of {name} that stops without output, and a failure after the run")
+        } else {
+            format!("the connections and workers of {name} that its probe did not use, and a failure after the run")
+        });
+    }
+    all
+}
+
+/// netsplit's clients try the next host after every error, and ask each one for its role. libpq does neither behind a pooler or a proxy.
+fn list_of_hosts(findings: &Findings) -> Option<String> {
+    let figures = &findings.figures;
+    if figures.outage.value < Some(WRITE_PAUSE.as_secs_f64()) || !figures.applications.is_empty() {
+        return None;
+    }
+    let mut routes = findings.clients.iter().filter(|client| client.counts).flat_map(|client| &client.route);
+    routes.find(|route| route.contains(','))?;
+    Some(
+        "your driver, which can wait longer if its hosts are poolers or proxies; `--app` tests it".to_owned(),
+    )
+}
+
+/// A system of commands shows only what its commands say.
+fn of_commands(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> {
+    let mut all = Vec::new();
+    if findings.figures.split_brain.value == Some(0.0)
+        && let Some(node) = leader_without_an_answer(run)
+    {
+        all.push(format!("a split brain while `role` failed on {node}, if that command needs a majority"));
+    }
+    if let Some(diverged) = &findings.figures.diverged {
+        if diverged.at_least && diverged.accepted == Accepted::Yes {
+            all.push(format!("whether all nodes have the same data: {}", diverged.rests_on));
+        }
+        if run.accept.recovery.is_some() {
+            all.push(
+                "how long a node lagged before the end, which the time of recovery leaves out".to_owned(),
+            );
+        }
+    }
+    all
+}
+
+/// Returns a leader that counted as down in a run with only cuts, so that its server still ran.
+fn leader_without_an_answer<'r>(run: &RecordedRun<'r>) -> Option<&'r str> {
+    if run.rules.is_empty() || run.steps.iter().any(|step| step.action.is_some()) {
+        return None;
+    }
+    let mut leaders = Vec::new();
+    for event in &run.ordered {
+        match (event.after::<NodeRole>(), event.node.as_deref()) {
+            (Some(NodeRole::Leader), Some(node)) => leaders.push(node),
+            (Some(NodeRole::Down(_)), Some(node)) if leaders.contains(&node) => return Some(node),
+            _ => {}
+        }
+    }
+    None
+}
+
+/// A namespace or a container keeps its host's page cache. That matters if the node leads after its loss of power.
+fn disk_cache(run: &RecordedRun<'_>, findings: &Findings) -> Option<String> {
+    findings.figures.lost_writes.value?;
+    let last = View::after(run.ordered.iter().copied());
+    let mut nodes = Vec::new();
+    for event in &run.ordered {
+        if event.after::<FaultEnded>().is_some_and(|ended| ended.fault == LastingFault::Power)
+            && let Some(node) = event.node.as_deref()
+            && last.holder() == Some(node)
+            && hosts(run).iter().any(|host| host.name == node && !matches!(host.target, Target::Ssh(_)))
+            && !nodes.contains(&node)
+        {
+            nodes.push(node);
+        }
+    }
+    if nodes.is_empty() {
+        return None;
+    }
+    Some(format!("the loss of the disk cache of {}, which a real loss of power adds", in_a_row(nodes, "and")))
+}

@@ -46,6 +46,7 @@ pub mod paths;
 pub mod prometheus;
 mod recording;
 mod run;
+mod run_files;
 pub mod screen;
 pub mod status;
 pub mod suite;
@@ -67,7 +68,8 @@ pub use exposition::exposition;
 pub use paint::Paint;
 #[doc(hidden)]
 pub use run::{before_summary, folded_closing};
-pub use run::{closing, details, main_timeline, terminal, write};
+pub use run::{closing, details, main_timeline, terminal};
+pub use run_files::write;
 pub use timeline::{Line, is_main, line, line_on, signed};
 pub use tone::Tone;
 pub use trace_events::trace_events;

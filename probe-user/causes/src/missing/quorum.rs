@@ -75,6 +75,9 @@ impl LostQuorum<'_> {
         if self.closed.is_some_and(|closed| closed.clone().by_port_rules().some().is_some()) {
             return None;
         }
+        if self.has_lost_each_candidate(run) {
+            return None;
+        }
         if 2 * self.largest_side() == self.members {
             return Some(Remedy::OneMoreMember);
         }
@@ -84,6 +87,15 @@ impl LostQuorum<'_> {
         let is_a_node_left = lost.len() < nodes.len();
         let explains_the_loss = self.members - lost.len() < self.majority();
         (went_with_their_nodes && is_a_node_left && explains_the_loss).then_some(Remedy::OwnMachines)
+    }
+
+    /// Returns whether synchronous mode would have let none of the remaining nodes lead, even with a majority.
+    fn has_lost_each_candidate(&self, run: &Run<'_>) -> bool {
+        let before = run.view(run.phases[0].from);
+        let (synchronous, lost) = (before.synchronous(), self.lost_members());
+        let mut candidates = synchronous.iter().map(String::as_str).chain(before.holder());
+        let is_machine_lost = self.away.iter().all(|away| away.how.server().is_none());
+        !synchronous.is_empty() && is_machine_lost && candidates.all(|node| lost.contains(&node))
     }
 }
 

@@ -85,7 +85,7 @@ impl Aim<'_> {
         let not_ready = |error: Failure| Cause::NotReady.with(in_a_line(&*error));
         let mut has_switched = false;
         for attempt in 0..MOST_ALIGNMENTS {
-            let now = pool.layout().map_err(not_ready)?.with_tags(&self.survey.seen_tags).as_known_to(wanted);
+            let now = pool.layout().map_err(not_ready)?.with_tags(&self.survey.seen_tags).reduced_to(wanted);
             if now.is_like(wanted) {
                 return Ok(now);
             }

@@ -171,7 +171,7 @@ impl Layout {
     }
 
     /// Leaves out what the layout of a stored map does not know, so that such a map can go on.
-    pub(super) fn as_known_to(mut self, stored: &Self) -> Self {
+    pub(super) fn reduced_to(mut self, stored: &Self) -> Self {
         if stored.lacks_upstreams() {
             for machine in &mut self.0 {
                 machine.tags.retain(|tag| !tag.starts_with(UPSTREAM_OF));

@@ -474,8 +474,8 @@ fn the_standbys_of_a_cascade_are_not_interchangeable() {
     stored.0[3].tags.clear();
     stored.0.sort();
     assert!(stored.lacks_upstreams() && !layout.lacks_upstreams() && !layout.is_like(&stored));
-    assert_eq!(layout.clone().as_known_to(&stored), stored);
-    assert_eq!(layout.clone().as_known_to(&layout), layout);
+    assert_eq!(layout.clone().reduced_to(&stored), stored);
+    assert_eq!(layout.clone().reduced_to(&layout), layout);
 }
 
 #[test]

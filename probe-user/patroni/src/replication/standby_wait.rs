@@ -167,7 +167,10 @@ impl StandbyWait<'_> {
             Awaited::AnyStandby(_) => Some(self.remedy_in_strict_mode(run)),
             Awaited::Synchronous(silent) if silent.is_fixed_by_hand => None,
             Awaited::Synchronous(silent) => {
-                let timed_out = later(self.phase.from, SENDER_TIMEOUT);
+                // The stream went silent when commits first waited, which can be phases before this one.
+                let first_wait =
+                    run.phases.iter().find(|phase| phase.seen.state == PhaseState::WaitsForStandby);
+                let timed_out = later(first_wait.map_or(self.phase.from, |phase| phase.from), SENDER_TIMEOUT);
                 let helps = self.phase.to > later(timed_out, SLACK)
                     && can_choose_another(run, self.phase.primary, &silent.names, timed_out);
                 helps.then_some(Remedy::ShorterSenderTimeout)

@@ -22,7 +22,7 @@ use crate::{
     directory::{json, write_files},
     document::{Text, html::html, markdown::markdown as as_markdown, terminal::Terminal},
     lanes::lanes,
-    run::rebuild_runs,
+    run_files::rebuild_runs,
 };
 use netsplit_judge::{
     compare::{Comparison, ComparisonJournalEntry, Run, read_journal},

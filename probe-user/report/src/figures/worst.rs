@@ -102,7 +102,7 @@ fn of_main_figure(worst: &Sample<'_>, all: &[Sample<'_>]) -> Tile {
             _ => tile.add_note(format!("{doubt} in {count} runs")),
         }
     }
-    if all.iter().any(|sample| sample.row.figure.accepted == Accepted::Unknown) {
+    if unknown > 0 || all.iter().any(|sample| sample.row.figure.accepted == Accepted::Unknown) {
         tile.remove_green();
     }
     tile

@@ -1,4 +1,4 @@
-//! Writes all reports of one run.
+//! The document of one run, and its parts for a terminal.
 
 mod asked;
 mod clients;
@@ -14,52 +14,6 @@ mod partition;
 mod terminal;
 mod top;
 
-use std::{collections::BTreeMap, path::Path};
-
-use crate::{
-    directory::{ReportError, json, write_files},
-    document::{html::html, markdown::markdown},
-    junit::junit,
-};
-use netsplit_judge::verdict::{RunResult, rebuild};
-use netsplit_model::events::Event;
-
 pub(crate) use document::document;
 pub(crate) use expectations::expectation;
 pub use terminal::{before_summary, closing, details, folded_closing, main_timeline, terminal};
-
-/// Writes every report of a run into its directory.
-///
-/// `events` are the events that the result was judged by; the HTML page draws them.
-pub fn write(directory: &Path, result: &RunResult, events: &[Event]) -> Result<(), ReportError> {
-    let document = document(result, events);
-    let files = [
-        ("result.json", json(result)?),
-        ("report.md", markdown(&document)),
-        ("report.html", html(&document)),
-        ("junit.xml", junit(result)?),
-    ];
-    write_files(directory, files)
-}
-
-/// Judges each of these runs again, and rebuilds its reports. Returns the runs by directory, each once. `seen` receives the
-/// events of each run. Leaves out runs whose record cannot be read.
-pub(super) fn rebuild_runs<'n>(
-    directory: &Path,
-    names: impl IntoIterator<Item = &'n str>,
-    mut seen: impl FnMut(&str, &[Event]),
-) -> Result<BTreeMap<String, RunResult>, ReportError> {
-    let mut runs = BTreeMap::new();
-    for name in names {
-        if runs.contains_key(name) {
-            continue;
-        }
-        let place = directory.join(name);
-        if let Ok((result, events)) = rebuild(&place) {
-            write(&place, &result, &events)?;
-            seen(name, &events);
-            runs.insert(name.to_owned(), result);
-        }
-    }
-    Ok(runs)
-}

@@ -24,7 +24,7 @@ use crate::{
     ReportError,
     directory::{json, write_files},
     document::{html::html, markdown::markdown},
-    run::rebuild_runs,
+    run_files::rebuild_runs,
 };
 use netsplit_judge::{
     suite::{SuiteJournalEntry, SuiteResult, read_journal},

@@ -8,7 +8,7 @@ use netsplit_judge::{
     crew::{CrewListener, CrewNotice, Forecast, about},
     runner::RunNotice,
     suite::{Suite, judge},
-    verdict::figures::in_a_line,
+    verdict::{RunVerdict, figures::in_a_line},
 };
 use netsplit_model::{clock::BootInstant, cluster::Healed, system::SystemKind};
 use netsplit_report::{Paint, Tone, suite::run_tone, warnings_in_words};
@@ -128,7 +128,10 @@ impl CrewListener for SuiteProgress {
             }
             CrewNotice::Over { job, run, took, healed, left, .. } => {
                 let (verdict, reason) = judge(run.ok(), run.err(), healed.and_then(Result::err));
-                let figures = run.ok().map(|run| in_a_line(&run.figures));
+                let figures = run
+                    .ok()
+                    .filter(|run| run.verdict != RunVerdict::Invalid)
+                    .map(|run| in_a_line(&run.figures));
                 let warnings = warnings_in_words(run.iter().flat_map(|run| &run.figures.warnings));
                 let tone = run_tone(verdict, run.ok().map(|run| &run.figures));
                 let reason =

@@ -90,7 +90,7 @@ pub(in crate::backend) fn read_nat() -> Option<Nat> {
         );
     }
     // netsplit does not follow IPVS, so that counts as a table which it cannot read.
-    if std::fs::read_to_string("/proc/thread-self/net/ip_vs").is_ok_and(|list| has_ipvs_service(&list)) {
+    if fs::read_to_string("/proc/thread-self/net/ip_vs").is_ok_and(|list| has_ipvs_service(&list)) {
         tables.push(None);
     }
     if tables.is_empty() {

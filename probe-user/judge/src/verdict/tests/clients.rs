@@ -233,7 +233,9 @@ fn a_run_names_what_it_has_not_checked() {
         with_etcd: false,
         site: None,
     };
-    let with = |hosts: &[Host]| cut().tell(-10.0, "", Source::Scenario, Hosts { hosts: hosts.to_vec() });
+    let with = |hosts: &[Host]| {
+        cut().kept(60.5, |_, _| true).tell(-11.0, "", Source::Scenario, Hosts { hosts: hosts.to_vec() })
+    };
     let nodes = ["pg1", "pg2", "pg3"].map(|name| host(name, HostRuns::Node));
     let power = FaultEnded::new(LastingFault::Power, boot(0.0), EndedBy::Netsplit);
     for (story, expected) in [

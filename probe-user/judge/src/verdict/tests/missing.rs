@@ -49,6 +49,8 @@ fn a_takeover_needs_a_majority_then_a_standby_then_its_patroni() {
     assert!(said(&story).contains(words) && !said(&story).contains("No standby was up"), "{}", said(&story));
     assert!(said(&story).starts_with(words), "{}", said(&story));
     assert_eq!(result(&story).phases[0].changes[0].setting, "run etcd apart from the nodes");
+    let synchronous = story.clone().member(-5.0, "pg2", Some("sync_standby"));
+    assert_eq!(result(&synchronous).phases[0].changes, []);
     // With more endpoints than known members, netsplit cannot count the majority.
     let story = story.tell(0.99, "", Source::Etcd, FailedEndpoints { count: 5 });
     assert!(!said(&story).contains("no majority"), "{}", said(&story));

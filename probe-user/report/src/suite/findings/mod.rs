@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use super::run::Run;
 use crate::{text::grouped, verdict::end_with_help};
 use netsplit_judge::{
-    causes::{Advice, Cause, PhaseState, Subject},
+    causes::{Advice, PhaseState, Subject},
     map::lost_writes,
     record::{Accepted, FigureKind, Figures, HARMFUL_WAIT, OutageEnd, Severity, WRITE_PAUSE},
     suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
@@ -19,7 +19,7 @@ use netsplit_judge::{
     },
 };
 
-pub(super) use words::{hidden_harm, items, names};
+pub(super) use words::{hidden_harm, items, names, state_in_short};
 
 /// One kind of harm with one cause, and all runs that showed it.
 pub(super) struct Finding<'r> {
@@ -56,6 +56,8 @@ enum CauseId<'r> {
     Named(&'r str),
     /// The state during most of an outage, if netsplit knows no more.
     State(PhaseState),
+    /// The same, under a primary that kept its leader key.
+    KeptKey(PhaseState),
 }
 
 /// What one run adds to a finding.
@@ -74,7 +76,8 @@ struct Case<'r> {
 #[derive(Default)]
 struct Why<'r> {
     id: Option<CauseId<'r>>,
-    cause: Option<&'r Cause>,
+    /// The run's own words, for a cause that has no short ones.
+    because: Option<&'r str>,
     changes: Vec<&'r Advice>,
 }
 
@@ -173,10 +176,11 @@ impl<'r> Why<'r> {
         let causes = result.causes.iter().filter(|cause| cause.about == subject);
         let cause = causes.clone().next();
         let changes = causes.filter_map(|cause| cause.change.as_ref()).collect();
-        Self { id: cause.map(|cause| CauseId::Named(&cause.name)), cause, changes }
+        let because = cause.map(|cause| cause.because.as_str());
+        Self { id: cause.map(|cause| CauseId::Named(&cause.name)), because, changes }
     }
 
-    /// The longest phase decides.
+    /// The longest phase decides. If it has no cause with short words, an earlier phase can have the one from which it follows.
     fn of_outage(result: &'r RunResult) -> Self {
         let length = crate::summary::length;
         let phases = result.phases.iter().enumerate();
@@ -185,10 +189,26 @@ impl<'r> Why<'r> {
         else {
             return Self::default();
         };
-        let cause =
-            result.causes.iter().find(|cause| cause.about == Subject::Outage && cause.part == Some(index));
-        let id = cause.map_or(CauseId::State(phase.state), |cause| CauseId::Named(&cause.name));
-        Self { id: Some(id), cause, changes: phase.changes.iter().collect() }
+        let causes_in = |part| {
+            result
+                .causes
+                .iter()
+                .filter(move |cause| cause.about == Subject::Outage && cause.part == Some(part))
+        };
+        let mut candidates = causes_in(index).chain((0..index).flat_map(causes_in));
+        let telling = candidates.find(|cause| words::cause_in_short(CauseId::Named(&cause.name)).is_some());
+        let id = match telling.or_else(|| causes_in(index).next()) {
+            Some(cause) if cause.name == "leader-kept-key" => CauseId::KeptKey(phase.state),
+            Some(cause) => CauseId::Named(&cause.name),
+            None => CauseId::State(phase.state),
+        };
+        // A phase begins with its root cause.
+        let because = phase.because.split_inclusive(". ").next().map(str::trim_end);
+        Self {
+            id: Some(id),
+            because,
+            changes: result.phases.iter().flat_map(|phase| &phase.changes).collect(),
+        }
     }
 }
 
@@ -208,7 +228,8 @@ fn cases_of<'r>(run: &'r Run<'r>) -> Vec<Case<'r>> {
     };
     let is_judged = matches!(verdict, SuiteVerdict::NotAcceptable | SuiteVerdict::Fail);
     if verdict != SuiteVerdict::Pass && !(is_judged && cases.iter().any(explains_verdict)) {
-        cases.push(Case::told(Kind::NotPassed(Reverse(verdict)), run, run.reason()));
+        let reason = (verdict != SuiteVerdict::Interrupted).then(|| run.reason().to_owned());
+        cases.push(Case::new(Kind::NotPassed(Reverse(verdict)), run, None, reason));
     }
     if run.row.differs && verdict == run.row.verdict {
         let deviations = run.result.iter().flat_map(|result| &result.deviations);
@@ -226,7 +247,11 @@ fn cases_of_figures<'r>(run: &'r Run<'r>, figures: &'r Figures) -> Vec<Case<'r>>
         if row.kind == FigureKind::Outage {
             row.figure = figures.outage_of_the_cluster();
         }
-        if let Some(kind) = harm_in(&row, figures) {
+        if let Some(mut kind) = harm_in(&row, figures) {
+            // The cluster had no time to end an outage that the user has cut short.
+            if kind == Kind::LastingOutage && run.record.verdict == SuiteVerdict::Interrupted {
+                kind = Kind::Figure(FigureKind::Outage);
+            }
             cases.push(Case::new(kind, run, Some(row), None));
         } else if run.record.verdict == SuiteVerdict::Pass
             && FigureKind::MAIN.contains(&row.kind)

@@ -20,20 +20,31 @@ use netsplit_judge::{
 /// The number of details below one finding.
 const MOST_DETAILS: usize = 3;
 
+const KEPT_KEY: &str = "the primary kept the leader key, so there was no failover";
+
 /// Returns an item for each finding. What a setting does stands only below the first finding that advises it.
 pub(in crate::suite) fn items(findings: &[Finding<'_>]) -> Vec<Item> {
     let mut explained = Vec::new();
     let mut items = Vec::new();
     for finding in findings {
         let (named, mut below) = rows_and_details(finding);
-        let changes = finding.cases.iter().flat_map(|case| &case.why.changes);
-        for (setting, advice) in grouped(changes.map(|advice| (&advice.setting, *advice))) {
-            if explained.contains(&setting) {
-                below.push(Text::change(&format!("`{setting}`, as above.")));
+        let mut changes = Vec::new();
+        for case in &finding.cases {
+            changes.extend(case.why.changes.iter().map(|advice| (&advice.setting, (*advice, case))));
+        }
+        for (setting, advised) in grouped(changes) {
+            let is_explained = explained.contains(&setting);
+            let words = if is_explained { format!("`{setting}`, as above.") } else { proposed(advised[0].0) };
+            let cases: Vec<_> = advised.iter().map(|(_, case)| *case).collect();
+            let is_for_all =
+                finding.cases.iter().all(|case| cases.iter().any(|own| own.row.id == case.row.id));
+            let rows = if is_for_all {
+                Text::default()
             } else {
-                below.push(Text::change(&proposed(advice[0])));
-                explained.push(setting);
-            }
+                Text::from("That is for ") + names_of(&cases) + "."
+            };
+            below.push(Text::join([Text::change(&words), rows], " "));
+            explained.push(setting);
         }
         items.push(Item { text: Text::join([sentences(finding), named], " "), below });
     }
@@ -122,10 +133,10 @@ fn sentences(finding: &Finding<'_>) -> Text {
     let headline = format!("{rows} {}", predicate(finding.kind, count == 1));
     let headline = Text::from(headline).strong().tone(if is_bad { Tone::Bad } else { Tone::Change });
     let mut rest = amount(finding).map(|amount| format!(", {amount}")).unwrap_or_default();
-    let why = match (finding.cause.and_then(cause_in_short), finding.worst().why.cause) {
+    let why = match (finding.cause.and_then(cause_in_short), finding.worst().why.because) {
         (Some(cause), _) => format!(", because {cause}."),
-        (None, Some(cause)) if count > 1 => format!(". In {}: {}", finding.worst().row.id, cause.because),
-        (None, Some(cause)) => format!(". {}", cause.because),
+        (None, Some(because)) if count > 1 => format!(". In {}: {because}", finding.worst().row.id),
+        (None, Some(because)) => format!(". {because}"),
         (None, None) => ".".to_owned(),
     };
     rest += &why;
@@ -195,8 +206,8 @@ fn amount(finding: &Finding<'_>) -> Option<String> {
 }
 
 /// Returns a clause that is true of every run with this cause. Other causes keep the words of their run.
-fn cause_in_short(cause: CauseId<'_>) -> Option<&'static str> {
-    Some(match cause {
+pub(super) fn cause_in_short(cause: CauseId<'_>) -> Option<String> {
+    let words = match cause {
         CauseId::Named("no-watchdog") => "no watchdog stopped the old primary",
         CauseId::Named("asynchronous-replication") => "replication is asynchronous",
         CauseId::Named("local-commit") => "`synchronous_commit` does not wait for the standby",
@@ -204,19 +215,31 @@ fn cause_in_short(cause: CauseId<'_>) -> Option<&'static str> {
         CauseId::Named("old-leader-wrote") => "another node took over without them",
         CauseId::Named("leader-forgot") => "the leader came back without them",
         CauseId::Named("leader-key") => "standbys must wait until the leader key expires",
-        CauseId::Named("leader-kept-key") => "the primary kept the leader key, so there was no failover",
+        CauseId::Named("leader-kept-key") => KEPT_KEY,
         CauseId::Named("demoted-without-store") => "Patroni demotes a primary that cannot reach the DCS",
+        CauseId::Named("synchronous-standby") => "commits waited for a synchronous standby",
         CauseId::Named("lag") => "the standbys lagged too much to take over",
         CauseId::Named("rewind-failed") => "`pg_rewind` failed",
-        CauseId::State(PhaseState::NoLeader) => "no node was the leader",
-        CauseId::State(PhaseState::LeaderDown) => "the leader was down",
-        CauseId::State(PhaseState::LeaderReadOnly) => "the leader was read-only",
-        CauseId::State(PhaseState::LeaderUnreachable) => "clients could not reach the leader",
-        CauseId::State(PhaseState::LeaderStalled) => "the leader did not answer",
-        CauseId::State(PhaseState::WaitsForStandby) => "commits waited for a synchronous standby",
-        CauseId::State(PhaseState::NoRoute) => "the load balancer did not send clients to the leader",
-        CauseId::State(PhaseState::OldConnection) => "clients waited on their old connections",
-        CauseId::State(PhaseState::ClientSearches) => "clients were slow to find the leader",
+        CauseId::Named(_) | CauseId::State(_) => return None,
+        CauseId::KeptKey(state) if let Some(state) = state_in_short(state) => {
+            return Some(format!("{state}, and {KEPT_KEY}"));
+        }
+        CauseId::KeptKey(_) => KEPT_KEY,
+    };
+    Some(words.to_owned())
+}
+
+pub(in crate::suite) fn state_in_short(state: PhaseState) -> Option<&'static str> {
+    Some(match state {
+        PhaseState::NoLeader => "no node was the leader",
+        PhaseState::LeaderDown => "the leader was down",
+        PhaseState::LeaderReadOnly => "the leader was read-only",
+        PhaseState::LeaderUnreachable => "clients could not reach the leader",
+        PhaseState::LeaderStalled => "the leader did not answer",
+        PhaseState::WaitsForStandby => "commits waited for a synchronous standby",
+        PhaseState::NoRoute => "the load balancer did not send clients to the leader",
+        PhaseState::OldConnection => "clients waited on their old connections",
+        PhaseState::ClientSearches => "clients were slow to find the leader",
         _ => return None,
     })
 }

@@ -3,8 +3,8 @@
 mod request;
 mod words;
 
-use super::run::Run;
-use crate::{system::kind_of, verdict::has_results_in_a_suite};
+use super::{findings::state_in_short, run::Run};
+use crate::{summary::length, system::kind_of, verdict::has_results_in_a_suite};
 use netsplit_judge::{
     record::{Accepted, Figures, Metrics, Transition, TransitionKind as Kind, WRITE_PAUSE},
     scenario::{Check, ExpectationVerdict, Scenario},
@@ -55,6 +55,8 @@ enum What<'r> {
     Stayed,
     NoFailoverSeen,
     KeptWriting,
+    /// What kept clients from writing for most of an outage.
+    Waited(&'static str),
     NothingSeen,
 }
 
@@ -266,7 +268,10 @@ impl<'r> Timeline<'r> {
         let mut facts = Vec::new();
         facts.extend(self.first(Kind::FailsafeHolds).map(|change| self.fact(What::KeptByFailsafe, change)));
         facts.extend(self.first(Kind::MaintenanceBegins).map(|_| Fact::timeless(What::Maintenance, None)));
-        let departure = self.departure(|node| self.had_a_fault(node)).or_else(|| self.departure(|_| true));
+        let leader = self.result.phases.iter().find_map(|phase| phase.node.as_deref());
+        let departure = (self.departure(|node| self.had_a_fault(node) && Some(node) == leader))
+            .or_else(|| self.departure(|node| self.had_a_fault(node)))
+            .or_else(|| self.departure(|_| true));
         let is_requested =
             self.interventions.iter().any(|step| Request::of(step).is_some_and(Request::stops_a_node));
         if let Some(restart) = self.restart() {
@@ -279,12 +284,20 @@ impl<'r> Timeline<'r> {
         {
             facts.push(self.fact(What::Left(departure), departure));
         }
+        if facts.is_empty() && !kept_writing(&self.result.figures) {
+            facts.extend(self.longest_wait());
+        }
         let stayed = self.leader_stayed();
         let back = departure.and_then(|departure| self.return_of(&departure.subject, departure));
         // After an outage, a reader first asks whether there was a failover.
         let order = if kept_writing(&self.result.figures) { [back, stayed] } else { [stayed, back] };
         facts.extend(order.into_iter().flatten());
         facts
+    }
+
+    fn longest_wait(&self) -> Option<Fact<'r>> {
+        let phase = self.result.phases.iter().max_by(|one, other| length(one).total_cmp(&length(other)))?;
+        Some(Fact::timeless(What::Waited(state_in_short(phase.state)?), None))
     }
 
     fn had_a_fault(&self, node: &str) -> bool {

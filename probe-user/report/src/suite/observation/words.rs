@@ -54,6 +54,7 @@ fn clause(what: What<'_>, name: Option<&str>) -> String {
         What::Stayed if name.is_some() => format!("{node} stayed the leader"),
         What::Stayed => "the leader stayed the same".to_owned(),
         What::NoFailoverSeen => "netsplit saw no failover".to_owned(),
+        What::Waited(state) => state.to_owned(),
         What::KeptWriting => "clients kept writing".to_owned(),
         What::NothingSeen => "netsplit saw no change in the cluster".to_owned(),
     }

@@ -70,6 +70,30 @@ fn harm_in_a_row_that_passed_is_in_the_title_and_the_worst_comes_first() {
 }
 
 #[test]
+fn a_change_names_its_rows_unless_it_is_for_all() {
+    let mut without_advice = split_brain("cut-2", 33.0, "no-watchdog");
+    without_advice.causes[0].change = None;
+    let shown = summary_of(vec![split_brain("cut-1", 12.0, "no-watchdog"), without_advice]);
+    assert!(shown.contains("`watchdog.mode=required` resets it. That is for cut-1."), "{shown}");
+}
+
+#[test]
+fn an_outage_has_the_cause_of_an_earlier_phase_or_else_the_first_words_of_its_own() {
+    let mut result = run("a", "", &Story::failover());
+    result.causes.retain(|cause| cause.about != Subject::Outage);
+    result.phases.truncate(2);
+    (result.phases[0].to_s, result.phases[1].from_s) = (1.0, 1.0);
+    result.phases[1].because = "etcd had no majority. More follows.".to_owned();
+    let shown = summary_of(vec![result.clone()]);
+    assert!(shown.contains(" s. etcd had no majority. See a."), "{shown}");
+
+    let cause =
+        Cause::new("demoted-without-store", Subject::Outage, String::new(), String::new(), Vec::new());
+    result.causes.push(cause.in_part(Some(0)));
+    assert!(summary_of(vec![result]).contains("because Patroni demotes a primary that cannot reach the DCS"));
+}
+
+#[test]
 fn a_suite_without_findings_says_so() {
     assert!(summary_of(vec![quiet("a")]).starts_with("\nFindings\nNone: no row had an outage"));
 }

@@ -375,7 +375,11 @@ fn a_short_failure_of_a_probe_breaks_no_condition() {
     table(
         &story,
         &[
-            (r#"that = "rest"; node = "pg2"; answers = 200; throughout = true"#, Pass, "true the whole time"),
+            (
+                r#"that = "rest"; node = "pg2"; answers = 200; throughout = true"#,
+                Pass,
+                "true, except for single failed probes",
+            ),
             (
                 r#"that = "rest"; node = "pg3"; answers = 200; throughout = true"#,
                 Fail,

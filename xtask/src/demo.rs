@@ -1,25 +1,28 @@
 //! `cargo xtask demo`.
 
 use std::{
-    env,
+    collections::BTreeSet,
+    env, fs,
     panic::resume_unwind,
-    process::Stdio,
+    path::PathBuf,
     sync::mpsc::{self, RecvTimeoutError},
     thread,
     time::{Duration, Instant},
 };
 
+use serde_json::Value;
+
 use crate::{command, failure::Failure, install, needs::Group, netsplit, setup};
 
-/// Cut a real primary's PostgreSQL port, and watch the cluster fail over. The lab is always removed
-/// afterwards.
+/// Run the README's example: cut port 8008 of a real primary, and watch what the cluster does. The lab is always removed afterwards.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {}
 
-/// The name of the demo's own lab. Other labs are left alone.
-const LAB: &str = "demo";
+/// The arguments of the README's command.
+const EXAMPLE: [&str; 4] = ["run", "policies/cuts/primary-8008-drop.toml", "--lab", "fast"];
 
-const SCENARIO: &str = "policies/scenarios/primary-5432-drop.toml";
+/// netsplit's exit code for a run that is not acceptable.
+const NOT_ACCEPTABLE: u8 = 1;
 
 /// How often the demo says that the build goes on.
 const BEAT: Duration = Duration::from_secs(30);
@@ -39,12 +42,13 @@ pub(crate) fn run(_args: &Args) -> Result<(), Failure> {
     );
     prepare()?;
 
-    // An earlier demo may have been killed.
-    command::run_quietly(netsplit::call()?.args(["lab", "down", "--name", LAB]))?;
-    let shown = show();
-    say(4, "the cluster is removed", "a second", "netsplit lab down");
-    let down = command::tidy(netsplit::call()?.args(["lab", "down", "--name", LAB]));
-    shown.and(down)?;
+    let outage_s = show()?;
+    eprintln!(
+        "
+── The demo has worked.
+NOT ACCEPTABLE is netsplit's verdict on the cluster, and the harm that it has found: without port 8008 of the primary,
+there was no failover, and clients could not write for {outage_s:.1} s, until netsplit ended the cut."
+    );
     eprintln!("{}", next_steps(env::var_os("SUDO_USER").is_some()));
     Ok(())
 }
@@ -107,22 +111,76 @@ fn build() -> Result<(), Failure> {
     Ok(())
 }
 
-fn show() -> Result<(), Failure> {
-    say(
-        2,
-        "a PostgreSQL cluster under Patroni starts, in network namespaces",
-        "about ten seconds",
-        "netsplit lab up --timings fast",
-    );
-    command::run(
-        netsplit::call()?.args(["lab", "up", "--timings", "fast", "--name", LAB]).stdout(Stdio::null()),
-    )?;
-    let inventory = format!("/var/lib/netsplit/lab/{LAB}/inventory.toml");
-    say(3, "the primary's port 5432 is cut", "about two minutes", &format!("netsplit run {SCENARIO}"));
-    command::run(netsplit::call()?.args(["run", SCENARIO, "--cluster", &inventory]))
+/// Runs the example, and returns the seconds of its outage. Fails unless its result has that harm.
+fn show() -> Result<f64, Failure> {
+    let what = "a PostgreSQL cluster under Patroni starts in network namespaces, and the primary's port 8008 is cut";
+    say(2, what, "about a minute", &format!("netsplit {}", EXAMPLE.join(" ")));
+    let earlier = runs();
+    match command::run(netsplit::call()?.args(EXAMPLE)) {
+        Ok(()) | Err(Failure::Ended { code: NOT_ACCEPTABLE, .. }) => {}
+        Err(failure) => return Err(failure),
+    }
+    let Some(file) = runs().difference(&earlier).last().map(|run| run.join("result.json")) else {
+        return Err(Failure::Failed("the demo has failed: netsplit left no new directory in `runs`".to_owned()));
+    };
+    let text = fs::read_to_string(&file).map_err(Failure::io(format!("cannot read {}", file.display())))?;
+    let result = serde_json::from_str(&text).unwrap_or_default();
+    outage_without_failover(&result).ok_or_else(|| {
+        Failure::Failed(format!("the demo has failed: {} lacks the outage that the README shows", file.display()))
+    })
+}
+
+/// Returns the directories of the checkout's runs.
+fn runs() -> BTreeSet<PathBuf> {
+    let entries = fs::read_dir(crate::root().join("runs")).into_iter().flatten();
+    entries.flatten().map(|entry| entry.path()).collect()
+}
+
+/// Returns the length of an outage that is not acceptable, that no failover has ended, and that lasted until the revert.
+fn outage_without_failover(result: &Value) -> Option<f64> {
+    let outage = &result["figures"]["outage"];
+    let is_the_harm = result["verdict"] == "not-acceptable"
+        && outage["accepted"] == "no"
+        && result["figures"]["outage_end"]["by"] == "revert"
+        && result["metrics"]["new_leader_s"].is_null();
+    if is_the_harm { outage["value"].as_f64() } else { None }
 }
 
 /// Prints what comes next, how long it takes, and the command that does the same by hand.
 fn say(part: u8, what: &str, time: &str, by_hand: &str) {
-    eprintln!("\n── {part}/4  {what} ({time})\n        {by_hand}");
+    eprintln!("\n── {part}/2  {what} ({time})\n        {by_hand}");
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_readme_has_the_command_and_the_rule_of_the_demo() {
+        let read = |file| fs::read_to_string(crate::root().join(file)).unwrap();
+        let (readme, policy) = (read("README.md"), read(EXAMPLE[1]));
+        assert!(readme.contains(&format!("$ netsplit {}\n", EXAMPLE.join(" "))));
+        let shown = readme.split("```toml").nth(1).unwrap().split_once('\n').unwrap().1.split("```").next().unwrap();
+        let [shown, policy] = [shown, &policy].map(|text| text.parse::<toml::Table>().unwrap());
+        assert_eq!(shown["rule"], policy["rule"]);
+    }
+
+    #[test]
+    fn only_an_outage_that_the_revert_ended_is_the_harm_of_the_demo() {
+        let result = |verdict, by, new_leader_s: Option<f64>| {
+            let figures = json!({"outage": {"value": 30.0, "accepted": "no"}, "outage_end": {"by": by}});
+            json!({"verdict": verdict, "figures": figures, "metrics": {"new_leader_s": new_leader_s}})
+        };
+        assert_eq!(outage_without_failover(&result("not-acceptable", "revert", None)), Some(30.0));
+        for other in [
+            result("invalid", "revert", None),
+            result("not-acceptable", "cluster", None),
+            result("not-acceptable", "revert", Some(22.0)),
+            Value::Null,
+        ] {
+            assert_eq!(outage_without_failover(&other), None, "{other}");
+        }
+    }
 }

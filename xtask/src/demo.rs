@@ -113,7 +113,8 @@ fn build() -> Result<(), Failure> {
 
 /// Runs the example, and returns the seconds of its outage. Fails unless its result has that harm.
 fn show() -> Result<f64, Failure> {
-    let what = "a PostgreSQL cluster under Patroni starts in network namespaces, and the primary's port 8008 is cut";
+    let what =
+        "a PostgreSQL cluster under Patroni starts in network namespaces, and the primary's port 8008 is cut";
     say(2, what, "about a minute", &format!("netsplit {}", EXAMPLE.join(" ")));
     let earlier = runs();
     match command::run(netsplit::call()?.args(EXAMPLE)) {
@@ -121,12 +122,17 @@ fn show() -> Result<f64, Failure> {
         Err(failure) => return Err(failure),
     }
     let Some(file) = runs().difference(&earlier).last().map(|run| run.join("result.json")) else {
-        return Err(Failure::Failed("the demo has failed: netsplit left no new directory in `runs`".to_owned()));
+        return Err(Failure::Failed(
+            "the demo has failed: netsplit left no new directory in `runs`".to_owned(),
+        ));
     };
     let text = fs::read_to_string(&file).map_err(Failure::io(format!("cannot read {}", file.display())))?;
     let result = serde_json::from_str(&text).unwrap_or_default();
     outage_without_failover(&result).ok_or_else(|| {
-        Failure::Failed(format!("the demo has failed: {} lacks the outage that the README shows", file.display()))
+        Failure::Failed(format!(
+            "the demo has failed: {} lacks the outage that the README shows",
+            file.display()
+        ))
     })
 }
 
@@ -162,9 +168,13 @@ mod tests {
         let read = |file| fs::read_to_string(crate::root().join(file)).unwrap();
         let (readme, policy) = (read("README.md"), read(EXAMPLE[1]));
         assert!(readme.contains(&format!("$ netsplit {}\n", EXAMPLE.join(" "))));
-        let shown = readme.split("```toml").nth(1).unwrap().split_once('\n').unwrap().1.split("```").next().unwrap();
+        let shown =
+            readme.split("```toml").nth(1).unwrap().split_once('\n').unwrap().1.split("```").next().unwrap();
         let [shown, policy] = [shown, &policy].map(|text| text.parse::<toml::Table>().unwrap());
-        assert_eq!(shown["rule"], policy["rule"]);
+        // The README leaves out the keys that have their defaults.
+        for (key, value) in shown["rule"][0].as_table().unwrap() {
+            assert_eq!(&policy["rule"][0][key], value, "{key}");
+        }
     }
 
     #[test]

@@ -46,16 +46,18 @@ fn run(lab: &TestLab, policy: &Path, expected: RunVerdict) -> (RunResult, String
 }
 
 #[test]
-fn the_cut_of_the_readme_causes_no_failover_on_the_pooled_lab() {
+fn the_cuts_of_the_readme_cause_no_failover_on_the_pooled_lab() {
     let lab = lab_with("pooled", &["cluster.layout=pooled"]);
     assert_eq!(holders(&lab).len(), 1);
     assert_eq!(lab.name.sql("mon", "SELECT inet_client_addr() IS NULL"), "t", "pgbouncer uses the socket");
-    let (leader, folder) = (lab.leader(), tempfile::tempdir().unwrap());
-    let readme = include_str!("../../../README.md");
-    let cut = readme.split_once("```toml cut.toml").unwrap().1.split_once("```").unwrap().0;
-    let (result, report) = run(&lab, &write(folder.path(), "cut.toml", cut), RunVerdict::Pass);
+    let leader = lab.leader();
+    let (result, report) = run(&lab, &shipped("cuts/primary-5432-drop.toml"), RunVerdict::Pass);
     assert_eq!(lab.leader(), leader);
     assert!(result.figures.unreplicated.unwrap().value.unwrap() > 20.0, "{report}");
+
+    heal(&lab);
+    let (result, report) = run(&lab, &shipped("cuts/primary-8008-drop.toml"), RunVerdict::NotAcceptable);
+    assert!(result.figures.outage.at_least && lab.leader() == leader, "{report}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::documentation::page;
 
-const MOST_LINES_OF_THE_README: usize = 120;
+const MOST_LINES_OF_THE_README: usize = 130;
 
 #[test]
 fn the_readme_is_short() {

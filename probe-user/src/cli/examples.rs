@@ -17,8 +17,8 @@ pub(super) const FOLDER: &str = "policies";
 /// The files of the source's `policies`: the path of each below that folder, and its content. `build.rs` lists them.
 const SHIPPED: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/examples.rs"));
 
-/// The scenario of the demo.
-pub(super) const DEMO: &str = "scenarios/primary-5432-drop.toml";
+/// The policy of the demo.
+pub(super) const DEMO: &str = "cuts/primary-8008-drop.toml";
 
 /// Write the shipped policies and scenarios into a folder.
 ///

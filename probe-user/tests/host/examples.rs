@@ -20,7 +20,7 @@ fn the_examples_are_the_policies_of_the_source() {
     let here = tempfile::tempdir().unwrap();
     let (code, said) = run(here.path(), &["examples", "a b/new"]);
     assert_eq!(code, 0, "{said}");
-    assert!(said.contains("netsplit run 'a b/new/scenarios/primary-5432-drop.toml' --lab fast"), "{said}");
+    assert!(said.contains("netsplit run 'a b/new/cuts/primary-8008-drop.toml' --lab fast"), "{said}");
     let mut diff = Command::new("diff");
     diff.args(["--recursive", "--exclude=.*", "--exclude=*~"]);
     diff.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("../policies")).arg(here.path().join("a b/new"));

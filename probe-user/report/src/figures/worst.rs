@@ -8,7 +8,7 @@ use crate::{
     text::grouped,
 };
 use netsplit_judge::{
-    record::{Accepted, FigureKind, Figures},
+    record::{Accepted, FigureKind, Figures, WRITE_PAUSE},
     verdict::figures::{InWords, all_rows, rows},
 };
 
@@ -102,7 +102,10 @@ fn of_main_figure(worst: &Sample<'_>, all: &[Sample<'_>]) -> Tile {
             _ => tile.add_note(format!("{doubt} in {count} runs")),
         }
     }
-    if unknown > 0 || all.iter().any(|sample| sample.row.figure.accepted == Accepted::Unknown) {
+    let is_unjudged =
+        worst.row.figure.limit.is_none() && worst.row.figure.value >= Some(WRITE_PAUSE.as_secs_f64());
+    if is_unjudged || unknown > 0 || all.iter().any(|sample| sample.row.figure.accepted == Accepted::Unknown)
+    {
         tile.remove_green();
     }
     tile

@@ -268,10 +268,7 @@ impl<'r> Timeline<'r> {
         let mut facts = Vec::new();
         facts.extend(self.first(Kind::FailsafeHolds).map(|change| self.fact(What::KeptByFailsafe, change)));
         facts.extend(self.first(Kind::MaintenanceBegins).map(|_| Fact::timeless(What::Maintenance, None)));
-        let leader = self.result.phases.iter().find_map(|phase| phase.node.as_deref());
-        let departure = (self.departure(|node| self.had_a_fault(node) && Some(node) == leader))
-            .or_else(|| self.departure(|node| self.had_a_fault(node)))
-            .or_else(|| self.departure(|_| true));
+        let departure = self.most_telling_departure();
         let is_requested =
             self.interventions.iter().any(|step| Request::of(step).is_some_and(Request::stops_a_node));
         if let Some(restart) = self.restart() {
@@ -293,6 +290,14 @@ impl<'r> Timeline<'r> {
         let order = if kept_writing(&self.result.figures) { [back, stayed] } else { [stayed, back] };
         facts.extend(order.into_iter().flatten());
         facts
+    }
+
+    /// Prefers a leader that had a fault, and then any node that had one.
+    fn most_telling_departure(&self) -> Option<&'r Transition> {
+        let leader = self.result.phases.iter().find_map(|phase| phase.node.as_deref());
+        self.departure(|node| self.had_a_fault(node) && Some(node) == leader)
+            .or_else(|| self.departure(|node| self.had_a_fault(node)))
+            .or_else(|| self.departure(|_| true))
     }
 
     fn longest_wait(&self) -> Option<Fact<'r>> {

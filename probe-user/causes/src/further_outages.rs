@@ -3,11 +3,11 @@
 use crate::{
     Account, Advice, Cause, Explained, Run, Subject, lasted,
     missing::Obstacles,
-    outages::{distinct_waits, has_gap, overlap},
+    outages::{distinct_waits, has_gap},
     phases::Wait,
     roles::witness_at,
 };
-use netsplit_record::recording;
+use netsplit_record::{Outage, recording};
 
 const NAME: &str = "further-outage";
 
@@ -36,9 +36,15 @@ fn further_waits<'r>(run: &Run<'r>) -> Vec<Wait<'r>> {
         return Vec::new();
     }
     let stops = run.history.stops_of_the_cluster();
-    let mut waits = distinct_waits(run);
-    waits.retain(|wait| stops.contains(&wait.outage) && !overlap(wait.outage, longest.outage));
+    let mut waits = distinct_waits(run, lies_within);
+    waits.retain(|wait| stops.contains(&wait.outage) && !lies_within(longest.outage, wait.outage));
     waits
+}
+
+/// Returns whether more than half of an outage lies within a longer one. One client's next outage can begin just before another's ends.
+fn lies_within(longer: Outage, shorter: Outage) -> bool {
+    let (from, to) = (longer.begin.max(shorter.begin), longer.seen_until.min(shorter.seen_until));
+    from < to && 2 * to.since(from) > shorter.length()
 }
 
 /// An outage that is not the longest.

@@ -26,7 +26,8 @@ pub struct ExplainedOutage {
 }
 
 /// Returns the waits that are outages, the longest first. Of clients that waited at the same time, the one with the longest wait counts.
-pub(crate) fn distinct_waits<'r>(run: &Run<'r>) -> Vec<Wait<'r>> {
+/// `is_part_of` says whether the second outage belongs to the first, which is the longer one.
+pub(crate) fn distinct_waits<'r>(run: &Run<'r>, is_part_of: fn(Outage, Outage) -> bool) -> Vec<Wait<'r>> {
     let mut waits = Vec::new();
     for client in run.history.behind_the_rto() {
         for (session, outage) in client.waits() {
@@ -40,7 +41,7 @@ pub(crate) fn distinct_waits<'r>(run: &Run<'r>) -> Vec<Wait<'r>> {
     waits.sort_by_key(|wait| Reverse(wait.outage.length()));
     let mut distinct = Vec::<Wait<'r>>::new();
     for wait in waits {
-        if !distinct.iter().any(|longer| overlap(longer.outage, wait.outage)) {
+        if !distinct.iter().any(|longer| is_part_of(longer.outage, wait.outage)) {
             distinct.push(wait);
         }
     }
@@ -51,7 +52,7 @@ pub(crate) fn distinct_waits<'r>(run: &Run<'r>) -> Vec<Wait<'r>> {
 pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage> {
     let waits_of_app = run.history.client(APP).map(ClientHistory::waits);
     let mut all = Vec::new();
-    for wait @ Wait { client, outage, .. } in distinct_waits(run) {
+    for wait @ Wait { client, outage, .. } in distinct_waits(run, overlap) {
         let mut because = if all.len() < MOST_DIVIDED && !outage.length().is_zero() {
             by_phases(&run.about(wait), system)
         } else if let Some(error) = run.usual_error(client, outage.begin, outage.seen_until) {
@@ -88,7 +89,7 @@ pub(crate) fn has_gap(Wait { client, outage, .. }: Wait<'_>) -> bool {
     client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(outage.begin - near, outage.seen_until + near))
 }
 
-pub(crate) fn overlap(one: Outage, other: Outage) -> bool {
+fn overlap(one: Outage, other: Outage) -> bool {
     one.begin < other.seen_until && other.begin < one.seen_until
 }
 

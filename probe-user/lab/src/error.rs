@@ -29,8 +29,8 @@ pub enum LabError {
     SeveralUp(Vec<LabName>),
     /// The lab's state or some of its namespaces are missing, or it never became healthy.
     #[error(
-        "the lab `{0}` is incomplete: its start or its removal was interrupted, or this machine was \
-        restarted"
+        "the lab `{0}` is incomplete: it is still starting, its start or its removal was interrupted, or this \
+        machine was restarted"
     )]
     Remains(LabName),
     #[error("another run is using the lab `{0}`, and two runs would disturb each other")]
@@ -121,7 +121,10 @@ impl LabError {
                 `--cluster FILE` names the inventory of another cluster"
                 .to_owned(),
             Self::SeveralUp(_) => "say which one with `--name NAME`".to_owned(),
-            Self::Remains(name) => format!("remove what is left with `netsplit lab down{}`", flag(name)),
+            Self::Remains(name) => format!(
+                "unless a command is starting it, remove what is left with `netsplit lab down{}`",
+                flag(name)
+            ),
             Self::Occupied(_) => {
                 "wait until it ends, or give this run its own lab with `--lab fast`".to_owned()
             }

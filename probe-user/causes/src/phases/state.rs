@@ -6,7 +6,7 @@ use super::{PhaseState, Wait};
 use crate::{Run, kubernetes, run::synchronous};
 use netsplit_model::{
     clock::BootInstant,
-    events::{PathUse, PortState, Standbys, Watched, WriteOutcome},
+    events::{PathUse, PoolerState, PortState, Standbys, Watched, WriteOutcome},
 };
 use netsplit_record::{ClientHistory, View, WRITE_PAUSE, Write, sources_of_lead};
 
@@ -115,6 +115,10 @@ impl Moment<'_> {
         if let Some(state) = self.inside(leader) {
             return (state, By::Nothing);
         }
+        // A pooler can reach PostgreSQL by the Unix socket, so a closed port need not stop its clients.
+        if self.has_a_working_pooler(leader) && self.by_the_writes(leader) == PhaseState::WaitsForStandby {
+            return (PhaseState::WaitsForStandby, By::Nothing);
+        }
         match self.view.ports.get(leader).filter(|_| self.gap(&[Watched::Outside]).is_none()) {
             Some(PortState::Accepts) | None => {}
             Some(port @ PortState::Answers(_)) => return (PhaseState::Refused, By::Port(port.clone())),
@@ -127,6 +131,10 @@ impl Moment<'_> {
         let fails = |node: &&str| self.beside(node).is_some_and(|went| went != Went::Well);
         let is_everywhere = state == PhaseState::LeaderStalled && peers.len() > 1 && peers.iter().all(fails);
         (state, if is_everywhere { By::EveryPeer } else { By::Nothing })
+    }
+
+    fn has_a_working_pooler(&self, node: &str) -> bool {
+        self.run.last::<PoolerState>(node, self.at).is_some_and(|(_, pooler)| pooler.waiting.is_some())
     }
 
     /// Returns the evidence if the client's route does not lead to the leader.

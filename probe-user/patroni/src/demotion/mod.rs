@@ -96,8 +96,13 @@ impl<'r> DemotionWithoutDcs<'r> {
 
 /// Returns the first demotion for lack of the DCS in the outage that is the RTO, or else the first one of the run.
 fn demotion_line<'r>(run: &Run<'r>) -> Option<LogLine<'r>> {
-    let mut first = None;
+    let mut first: Option<LogLine<'r>> = None;
     for line in log(run).filter(|line| line.decision() == Some(Decision::Demoted(Demotion::NoStore))) {
+        // Patroni also logs the end of a demotion, which can come long after another node has taken over.
+        let is_replaced = run.view(line.at()).holder().is_some_and(|holder| holder != line.node);
+        if is_replaced && first.is_some_and(|first| first.node == line.node) {
+            continue;
+        }
         if let Some(outage) = run.outage()
             && outage.begin <= later(line.at(), SLACK)
             && line.at() <= outage.seen_until

@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test ends where it fails")]
 
+mod reasons;
+
 use std::{
     fs::{self, File},
     path::{Path, PathBuf},
@@ -48,16 +50,19 @@ fn why(summary: &str) -> String {
     summary.split("\n\n").find(|part| part.trim_start().starts_with("Why")).unwrap_or_default().to_owned()
 }
 
+fn judged(folder: &Path) -> (RunResult, Vec<Event>) {
+    let run = tempfile::tempdir().unwrap();
+    fs::copy(folder.join("scenario.toml"), run.path().join("scenario.toml")).unwrap();
+    let record = File::create(run.path().join("events.jsonl")).unwrap();
+    let unpacked =
+        Command::new("gzip").arg("-dc").arg(folder.join("events.jsonl.gz")).stdout(record).status();
+    assert!(unpacked.unwrap().success(), "{}", folder.display());
+    rebuild(run.path()).unwrap()
+}
+
 impl Incident {
     fn read(folder: &Path) -> Self {
-        let run = tempfile::tempdir().unwrap();
-        fs::copy(folder.join("scenario.toml"), run.path().join("scenario.toml")).unwrap();
-        let record = File::create(run.path().join("events.jsonl")).unwrap();
-        let unpacked =
-            Command::new("gzip").arg("-dc").arg(folder.join("events.jsonl.gz")).stdout(record).status();
-        assert!(unpacked.unwrap().success(), "{}", folder.display());
-        let (result, events) = rebuild(run.path()).unwrap();
-
+        let (result, events) = judged(folder);
         Self {
             name: folder.file_name().unwrap().to_string_lossy().into_owned(),
             truth: toml::from_str(&fs::read_to_string(folder.join("truth.toml")).unwrap()).unwrap(),

@@ -1,0 +1,67 @@
+//! Tests that each outage of a recorded run has its reason, and that the root cause comes first.
+
+use std::path::Path;
+
+use netsplit_report::{Paint, closing};
+
+/// Checks that a run's summary has some words in this order, and lacks others.
+fn check(name: &str, in_order: &[&str], absent: &[&str]) {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/incidents/reasons").join(name);
+    let summary = closing(&super::judged(&folder).0, Paint::Plain);
+    let mut rest = summary.as_str();
+    for words in in_order {
+        rest = rest.split_once(words).unwrap_or_else(|| panic!("{words}\n{summary}")).1;
+    }
+    for words in absent {
+        assert!(!summary.contains(words), "{words}\n{summary}");
+    }
+}
+
+#[test]
+fn a_member_of_etcd_that_comes_back_explains_the_second_outage() {
+    let in_order = [
+        "pg1 had a link down.",
+        "was still shutting down",
+        "Writes also stopped at +46.5 s",
+        "deposed etcd's leader pg2",
+        "Patroni then demoted pg2",
+        "Change: `pre-vote=true`",
+    ];
+    check("link-comes-back", &in_order, &[]);
+}
+
+#[test]
+fn unplugged_nodes_cost_the_majority_and_have_no_port_to_open() {
+    let in_order = [
+        "The 4 members of etcd had no majority",
+        "was still shutting down",
+        "The cut had isolated pg1.",
+        "Change: `run 5 members of etcd`",
+    ];
+    check("two-of-four-unplugged", &in_order, &["open port", "pg1 was up"]);
+}
+
+#[test]
+fn maintenance_mode_keeps_a_primary_without_its_key() {
+    let in_order = ["healthy when maintenance mode ended", "The leader key had been gone for 25.1 s"];
+    check("maintenance-without-etcd", &in_order, &["when the faults were removed"]);
+}
+
+#[test]
+fn behind_a_pooler_a_closed_port_5432_only_holds_up_the_commits() {
+    let in_order = ["waited for a synchronous standby", "Writes also stopped"];
+    check(
+        "pooled-synchronous-5432",
+        &in_order,
+        &["Connections to the leader pg2 timed out", "Change: `postgresql.parameters.wal_sender_timeout"],
+    );
+}
+
+#[test]
+fn the_last_line_of_a_long_demotion_is_no_further_one() {
+    check(
+        "pooled-one-way-crash",
+        &["had no majority", "Writes also stopped at +3.1 s"],
+        &["demoted itself at"],
+    );
+}

@@ -13,7 +13,7 @@ use super::{
     text::capitalised,
 };
 use netsplit_judge::{
-    record::{Accepted, FigureKind, Figures, PlaceResult},
+    record::{Accepted, FigureKind, Figures, PlaceResult, WRITE_PAUSE},
     verdict::figures::{InWords, all_rows},
 };
 
@@ -29,6 +29,11 @@ fn is_zero(row: &InWords<'_>) -> bool {
         Some(seconds) if row.kind == FigureKind::Outage => seconds < SHOWN_FROM_S,
         value => value == Some(0.0),
     }
+}
+
+/// Returns whether it is 2 s or more, and no limit says that this is acceptable.
+fn is_unjudged(row: &InWords<'_>) -> bool {
+    row.figure.limit.is_none() && row.figure.value >= Some(WRITE_PAUSE.as_secs_f64())
 }
 
 fn tone(row: &InWords<'_>) -> Tone {

@@ -205,6 +205,11 @@ pub(crate) fn length(phase: &Phase) -> f64 {
     phase.to_s - phase.from_s
 }
 
+/// Returns the longest phase of a run's outage, with its index.
+pub(crate) fn longest_phase(result: &RunResult) -> Option<(usize, &Phase)> {
+    result.phases.iter().enumerate().max_by(|(_, one), (_, other)| length(one).total_cmp(&length(other)))
+}
+
 /// Returns a new line with its place, time and count.
 pub(crate) fn cited(quote: &Quote) -> String {
     let on = if quote.nodes.is_empty() { String::new() } else { format!(" on {}", quote.nodes.join(", ")) };

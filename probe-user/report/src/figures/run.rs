@@ -1,6 +1,6 @@
 //! The figures of one run, each with its note.
 
-use super::{losses, others};
+use super::{is_unjudged, losses, others};
 use crate::{
     document::{Link, Tile},
     number_row::{OF_FIGURES, anchor},
@@ -106,8 +106,7 @@ fn verdict_explains_bound(result: &RunResult, row: &InWords<'_>) -> bool {
 
 /// Returns whether all is well. Nothing says that of an outage without a limit, or of a run that did harm.
 fn may_be_green(result: &RunResult, row: &InWords<'_>) -> bool {
-    let is_unjudged = row.figure.limit.is_none() && row.figure.value >= Some(WRITE_PAUSE.as_secs_f64());
-    !is_unjudged
+    !is_unjudged(row)
         && harms(&result.figures).is_empty()
         && !(row.kind == FigureKind::Outage && needed_help(&result.figures))
 }

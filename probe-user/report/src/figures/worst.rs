@@ -2,13 +2,13 @@
 
 use std::cmp::Ordering;
 
-use super::{is_zero, losses, others, run::repeats_the_rto};
+use super::{is_unjudged, is_zero, losses, others, run::repeats_the_rto};
 use crate::{
     document::{Link, Tile},
     text::grouped,
 };
 use netsplit_judge::{
-    record::{Accepted, FigureKind, Figures, WRITE_PAUSE},
+    record::{Accepted, FigureKind, Figures},
     verdict::figures::{InWords, all_rows, rows},
 };
 
@@ -102,9 +102,9 @@ fn of_main_figure(worst: &Sample<'_>, all: &[Sample<'_>]) -> Tile {
             _ => tile.add_note(format!("{doubt} in {count} runs")),
         }
     }
-    let is_unjudged =
-        worst.row.figure.limit.is_none() && worst.row.figure.value >= Some(WRITE_PAUSE.as_secs_f64());
-    if is_unjudged || unknown > 0 || all.iter().any(|sample| sample.row.figure.accepted == Accepted::Unknown)
+    if is_unjudged(&worst.row)
+        || unknown > 0
+        || all.iter().any(|sample| sample.row.figure.accepted == Accepted::Unknown)
     {
         tile.remove_green();
     }

@@ -1,9 +1,12 @@
 //! A run of a suite, with all that is known of it.
 
 use super::Runs;
-use crate::{document::Link, verdict::has_results_in_a_suite};
+use crate::{
+    document::Link,
+    verdict::{has_results_in_a_suite, is_grave},
+};
 use netsplit_judge::{
-    record::{Accepted, FigureKind, Figures, Severity},
+    record::{Accepted, FigureKind, Figures},
     scenario::{ExpectationVerdict, Judgement, Scenario},
     suite::{RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
     verdict::{INVENTORY, RunResult, SCENARIO},
@@ -77,8 +80,7 @@ fn figures_to_show(record: &RunRecord) -> Option<Figures> {
         return Some(figures);
     }
     for kind in FigureKind::ALL {
-        let is_grave = matches!(kind.row().severity, Severity::WrongData | Severity::SplitBrain);
-        if is_grave && kind.shows_harm(&figures) {
+        if is_grave(*kind) && kind.shows_harm(&figures) {
             continue;
         }
         if let Some(figure) = kind.get_mut(&mut figures) {

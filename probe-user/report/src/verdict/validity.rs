@@ -1,7 +1,7 @@
 //! Whether the numbers of a run are results, and the harm that counts even if they are not.
 
 use netsplit_judge::{
-    record::{Accepted, Figures, Metrics, Severity, ZeroFrom},
+    record::{Accepted, FigureKind, Figures, Metrics, Severity, ZeroFrom},
     suite::{RunRecord, SuiteVerdict},
     verdict::{RunResult, RunVerdict, figures::all_rows},
 };
@@ -39,14 +39,18 @@ fn is_cut_short(result: &RunResult) -> bool {
     result.interrupted || result.steps.iter().any(|step| step.error.is_some() || step.to_s.is_none())
 }
 
+/// Returns whether a figure is about wrong data or a split brain.
+pub(crate) fn is_grave(kind: FigureKind) -> bool {
+    matches!(kind.row().severity, Severity::WrongData | Severity::SplitBrain)
+}
+
 /// Names the wrong data and the split brains of a run. A fault that was not as written is no excuse for those.
 pub(crate) fn grave_harms(figures: &Figures) -> Vec<&'static str> {
     let has_lost_elsewhere = figures.uncounted.iter().any(|client| client.lost_writes > 0);
     let has_vanished_rows = figures.uncounted.iter().any(|client| client.seen_then_lost > 0);
     let mut harms = Vec::new();
     for row in all_rows(figures) {
-        let is_grave = matches!(row.kind.row().severity, Severity::WrongData | Severity::SplitBrain);
-        if is_grave && (row.shows_harm() || row.is_about_lost_writes() && has_lost_elsewhere) {
+        if is_grave(row.kind) && (row.shows_harm() || row.is_about_lost_writes() && has_lost_elsewhere) {
             harms.extend(row.kind.row().harm);
         } else if row.is_about_lost_writes() && has_vanished_rows {
             harms.push("rows that were read and then vanished");

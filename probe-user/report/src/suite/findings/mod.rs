@@ -7,7 +7,7 @@ mod words;
 use std::cmp::Reverse;
 
 use super::run::Run;
-use crate::{text::grouped, verdict::end_with_help};
+use crate::{summary::longest_phase, text::grouped, verdict::end_with_help};
 use netsplit_judge::{
     causes::{Advice, PhaseState, Subject},
     map::lost_writes,
@@ -182,13 +182,7 @@ impl<'r> Why<'r> {
 
     /// The longest phase decides. If it has no cause with short words, an earlier phase can have the one from which it follows.
     fn of_outage(result: &'r RunResult) -> Self {
-        let length = crate::summary::length;
-        let phases = result.phases.iter().enumerate();
-        let Some((index, phase)) =
-            phases.max_by(|(_, one), (_, other)| length(one).total_cmp(&length(other)))
-        else {
-            return Self::default();
-        };
+        let Some((index, phase)) = longest_phase(result) else { return Self::default() };
         let causes_in = |part| {
             result
                 .causes

@@ -4,7 +4,7 @@ mod request;
 mod words;
 
 use super::{findings::state_in_short, run::Run};
-use crate::{summary::length, system::kind_of, verdict::has_results_in_a_suite};
+use crate::{summary::longest_phase, system::kind_of, verdict::has_results_in_a_suite};
 use netsplit_judge::{
     record::{Accepted, Figures, Metrics, Transition, TransitionKind as Kind, WRITE_PAUSE},
     scenario::{Check, ExpectationVerdict, Scenario},
@@ -301,7 +301,7 @@ impl<'r> Timeline<'r> {
     }
 
     fn longest_wait(&self) -> Option<Fact<'r>> {
-        let phase = self.result.phases.iter().max_by(|one, other| length(one).total_cmp(&length(other)))?;
+        let (_, phase) = longest_phase(self.result)?;
         Some(Fact::timeless(What::Waited(state_in_short(phase.state)?), None))
     }
 

@@ -12,7 +12,7 @@ use crate::{inspect::inspect, observe::Watch, system::observed};
 use netsplit_act::{self as act, UntilEnd};
 use netsplit_cut::{
     HitCount, OtherCuts,
-    backend::{RevertScope, why_nft},
+    backend::{RevertScope, warn_of_doubts, why_nft},
     cut::{self, CutError, Ready},
     examine::examine,
     explain,
@@ -30,7 +30,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Inventory,
     cut::{CutId, CutRehearsal, CutStatus},
-    events::{Event, EventSink, OrphanedActions, Reverted, Source},
+    events::{Event, EventSink, OrphanedActions, Reverted, Source, Trouble},
     lock,
     policy::Lookup,
     proof::PlannedEdge,
@@ -50,6 +50,8 @@ pub struct Local {
     own_cuts: Mutex<BTreeMap<CutId, OwnCut>>,
     /// The ids of all cuts that it has made or taken over.
     own_ids: Arc<Mutex<BTreeSet<CutId>>>,
+    /// The doubts about its cuts that the record has.
+    doubts: Mutex<BTreeSet<String>>,
     other_cuts: Mutex<Option<OtherCuts>>,
     until_end: UntilEnd,
     watch: Mutex<Option<Watch>>,
@@ -75,6 +77,7 @@ impl Local {
             ready: Mutex::default(),
             own_cuts: Mutex::default(),
             own_ids: Arc::default(),
+            doubts: Mutex::default(),
             other_cuts: Mutex::default(),
             watch: Mutex::default(),
             expected: Mutex::default(),
@@ -160,16 +163,27 @@ impl Local {
     }
 
     /// Starts to send the cut's hits and probes as events.
-    fn follow(&self, cut: CutId, edges: Vec<PlannedEdge>) -> Result<(), Refused> {
+    fn follow(&self, cut: &CutId, edges: Vec<PlannedEdge>) -> Result<(), Refused> {
         lock(&self.own_ids).insert(cut.clone());
         let mut own_cuts = lock(&self.own_cuts);
         // Registered before anything can fail, so that the cut is reverted in any case.
         let entry = own_cuts.entry(cut.clone()).or_insert_with(|| OwnCut::new(cut.clone()));
-        let counting = HitCount::start(&cut, self.events.clone())?;
+        let counting = HitCount::start(cut, self.events.clone())?;
         let prover = (!edges.is_empty())
-            .then(|| Prover::start(Arc::new(ThisMachine), cut, edges, self.events.clone()));
+            .then(|| Prover::start(Arc::new(ThisMachine), cut.clone(), edges, self.events.clone()));
         entry.observers = Some((prover, counting));
+        drop(own_cuts);
+        self.record_doubts(&cut::parts_of(cut).unwrap_or_default());
         Ok(())
+    }
+
+    /// Records each way in which this host's network can now lead packets around a cut, unless the record has it.
+    fn record_doubts(&self, parts: &[CutStatus]) {
+        for doubt in parts.iter().flat_map(warn_of_doubts) {
+            if lock(&self.doubts).insert(doubt.clone()) {
+                self.events.send(Event::now(None, Source::Cut, None, Trouble(doubt)));
+            }
+        }
     }
 
     fn revert(&self, id: &CutId) -> Result<Vec<CutStatus>, Refused> {
@@ -193,6 +207,10 @@ impl Local {
         // the end of a lease, because an event from here would count as late.
         for last in ended.iter().filter(|last| !last.expired) {
             self.events.send(Event::now(Some(&last.node), Source::Cut, None, Reverted::of(last)));
+        }
+        // NAT or a firewall can have begun during the cut.
+        if lock(&self.own_ids).contains(id) {
+            self.record_doubts(&ended);
         }
         Ok(Answer::Parts(ended))
     }
@@ -343,7 +361,7 @@ impl Local {
             Request::Arm { cut, at } => self.arm(cut, at)?,
             Request::Commit(id) => return self.commit(&id),
             Request::Abandon(id) => drop(lock(&self.ready).remove(&id)),
-            Request::Follow { cut, edges } => self.follow(cut, edges)?,
+            Request::Follow { cut, edges } => self.follow(&cut, edges)?,
             Request::Prove { cut, edges } => {
                 cut::remember(&cut, &probe_edges(&ThisMachine, &cut, &edges))?;
                 return Ok(Answer::Parts(cut::parts_of(&cut)?));

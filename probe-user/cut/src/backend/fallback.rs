@@ -6,6 +6,7 @@
 use super::{
     Capabilities, CutError, Enforcer, Nft,
     datapath::{DatapathError, Ebpf},
+    doubts::warn_of_node,
     nat::NodeWithNat,
     why_nft,
 };
@@ -26,12 +27,12 @@ pub(crate) fn with_enforcer<T>(
     // Only netfilter knows the socket of a packet that arrives.
     let needs_socket =
         rules().any(|rule| rule.narrowing.process.is_some() && rule.direction != Direction::Out);
-    let with_nat: Vec<_> = nodes.iter().filter_map(NodeWithNat::read).collect();
+    let with_nat: Vec<_> = nodes.iter().map(NodeWithNat::read).collect();
     let mut attempt = |backend: Backend| {
         let by_nft = backend == Backend::Nft;
         let done = attempt(if by_nft { &Nft } else { &Ebpf })?;
-        for node in &with_nat {
-            node.warn(by_nft);
+        for (node, nat) in nodes.iter().zip(&with_nat) {
+            warn_of_node(node, nat.as_ref(), by_nft);
         }
         Ok::<_, CutError>(done)
     };
@@ -41,7 +42,7 @@ pub(crate) fn with_enforcer<T>(
     if choice != BackendChoice::Auto {
         return attempt(Backend::Tc);
     }
-    if with_nat.iter().any(NodeWithNat::needs_nft)
+    if with_nat.iter().flatten().any(NodeWithNat::needs_nft)
         && rules().all(|rule| Capabilities::of(Backend::Nft).check(rule).is_ok())
     {
         match attempt(Backend::Nft) {

@@ -9,6 +9,7 @@ mod capabilities;
 mod cgroups;
 mod choice;
 pub mod datapath;
+mod doubts;
 mod enforcer;
 mod error;
 mod fallback;
@@ -28,6 +29,8 @@ mod whose;
 pub(crate) use cable::with_routers_spared;
 pub use capabilities::Capabilities;
 pub use choice::{Attachment, Enforcement, choose, holds_on, one_mode_each};
+#[doc(hidden)]
+pub use doubts::warn_of_doubts;
 pub use enforcer::{
     BackendOptions, Cleared, CounterSum, CounterValues, CutNamespace, ENFORCERS, Enforcer, Held, Meter,
     NamespaceLock, PreparedNode, Stamp, enforcer, why_nft,

@@ -51,7 +51,7 @@ pub(super) fn of_run(run: &RecordedRun<'_>) -> Vec<Warning> {
         let name = if cuts.len() > 1 { Some(first_rule.name.as_str()) } else { None };
         warnings.extend(of_recorded_cut(run, &first_rule.cut, name));
     }
-    // The runner records its doubts about a cut as troubles of that source.
+    // The runner and the agents record their doubts about a cut as troubles of that source.
     let of_cuts = run.ordered.iter().filter(|event| event.source == Source::Cut);
     let doubts: BTreeSet<_> =
         of_cuts.filter_map(|event| event.after::<Trouble>()).map(|doubt| &doubt.0).collect();

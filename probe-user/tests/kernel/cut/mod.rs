@@ -9,6 +9,7 @@ mod close;
 mod command_line;
 mod composition;
 mod delay;
+mod doubts;
 mod during;
 mod examples;
 mod firewalls;

@@ -1,4 +1,4 @@
-//! Says which backend suits a node with NAT, and warns of what its rules miss.
+//! Says which backend suits a node with NAT, and what its rules miss.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,6 @@ use super::{
 use crate::backend::{
     links::addresses,
     nft::{drops_input, read_nat},
-    warnings::warn_once,
 };
 use netsplit_host::within;
 use netsplit_model::policy::{NodePlan, PlannedRule};
@@ -56,10 +55,12 @@ impl<'a> NodeWithNat<'a> {
         }
     }
 
-    pub(in crate::backend) fn warn(&self, by_nft: bool) {
+    /// Returns a sentence for each way in which NAT makes a rule differ from what it says.
+    pub(in crate::backend) fn doubts(&self, by_nft: bool) -> Vec<String> {
+        let mut doubts = Vec::new();
         for rule in &self.node.rules {
-            let warn =
-                |what: &str| warn_once(&format!("on {}, rule {} {what}", self.node.node, rule.origin + 1));
+            let mut warn =
+                |what: &str| doubts.push(format!("on {}, rule {} {what}", self.node.node, rule.origin + 1));
             if !by_nft && let Some(difference) = self.differs_by_ebpf(rule) {
                 warn(&format!("{difference}; `--backend nft` is exact, for the rules that it can enforce"));
             }
@@ -100,6 +101,7 @@ impl<'a> NodeWithNat<'a> {
                 );
             }
         }
+        doubts
     }
 }
 

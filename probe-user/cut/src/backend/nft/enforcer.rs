@@ -13,7 +13,7 @@ use super::{
     reload::{self, is_reloaded},
     removal, script,
     status::{CounterMeter, cuts_of, interrupted},
-    surroundings::{Surroundings, warn_of_unanswered},
+    surroundings::Surroundings,
     table::{self, families, inside},
     traffic,
 };
@@ -289,7 +289,6 @@ impl NamespaceLock for Lock {
         let place = known.records.iter().map(|record| record.place + 1).max().unwrap_or(0);
         let layout = known.records.first().map_or_else(Layout::expected, |earlier| earlier.layout);
         let needs_sockets = node.rules.iter().any(|rule| process::receiving_user(rule).is_some());
-        warn_of_unanswered(node, &links);
         Ok(Box::new(PreparedTable {
             interrupted: interrupted(&known).map_err(&at)?,
             surroundings: Surroundings::read(&node.rules, &links).map_err(|error| at(error.into()))?,

@@ -50,13 +50,45 @@ fn legacy_tables(family: &str) -> String {
     fs::read_to_string(format!("/proc/thread-self/net/{family}_tables_names")).unwrap_or_default()
 }
 
-fn legacy_nat() -> impl Iterator<Item = &'static str> {
-    ["ip", "ip6"].into_iter().filter(|family| legacy_tables(family).lines().any(|table| table == "nat"))
+/// Returns the families in which iptables-legacy has this table.
+fn legacy_families(table: &str) -> impl Iterator<Item = &'static str> {
+    ["ip", "ip6"].into_iter().filter(move |family| legacy_tables(family).lines().any(|name| name == table))
+}
+
+fn legacy_rules(family: &str, table: &str) -> Option<String> {
+    let mut save = Command::new(format!("{family}tables-legacy-save"));
+    let output = save.args(["-t", table]).env("PATH", search_path()).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Returns whether a rule of another program sets the priority of packets.
+pub(super) fn sets_priority() -> bool {
+    let mut rulesets = Vec::new();
+    for family in legacy_families("mangle") {
+        rulesets.extend(legacy_rules(family, "mangle"));
+    }
+    if netlink::foreign_tables().is_ok_and(|tables| !tables.is_empty()) {
+        rulesets.extend(nft("list its rules", &["-t", "list", "ruleset"], "").ok());
+    }
+    rulesets.iter().any(|ruleset| has_foreign_priority(ruleset))
+}
+
+/// Reads the text of `nft list ruleset` or of `iptables-save`.
+fn has_foreign_priority(ruleset: &str) -> bool {
+    let mut is_own_table = false;
+    for line in ruleset.lines() {
+        if line.starts_with("table ") {
+            is_own_table = line.split(' ').nth(2) == Some(TABLE);
+        } else if !is_own_table && (line.contains("meta priority set") || line.contains("CLASSIFY")) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns whether the namespace has a table for NAT, or may have one.
 pub(in crate::backend) fn has_nat() -> bool {
-    legacy_nat().next().is_some() || !netlink::nat_tables().is_ok_and(|tables| tables.is_empty())
+    legacy_families("nat").next().is_some() || !netlink::nat_tables().is_ok_and(|tables| tables.is_empty())
 }
 
 /// Reads the kernel's list, in which the line of a service begins with its protocol, or with `FWM` for a mark.
@@ -80,14 +112,8 @@ pub(in crate::backend) fn read_nat() -> Option<Nat> {
             None
         });
     }
-    for family in legacy_nat() {
-        let mut save = Command::new(format!("{family}tables-legacy-save"));
-        let output = save.args(["-t", "nat"]).env("PATH", search_path()).output().ok();
-        tables.push(
-            output
-                .filter(|it| it.status.success())
-                .map(|it| String::from_utf8_lossy(&it.stdout).into_owned()),
-        );
+    for family in legacy_families("nat") {
+        tables.push(legacy_rules(family, "nat"));
     }
     // netsplit does not follow IPVS, so that counts as a table which it cannot read.
     if fs::read_to_string("/proc/thread-self/net/ip_vs").is_ok_and(|list| has_ipvs_service(&list)) {
@@ -118,4 +144,13 @@ fn only_a_service_counts_as_ipvs() {
     let head = "IP Virtual Server version 1.2.1 (size=4096)\nProt LocalAddress:Port Scheduler Flags\n";
     assert!(!has_ipvs_service(head));
     assert!(has_ipvs_service(&format!("{head}TCP  0A000064:1538 rr\n")));
+}
+
+#[test]
+fn only_a_foreign_rule_counts_as_setting_the_priority() {
+    let table =
+        |name: &str| format!("table inet {name} {{\n\tchain out {{\n\t\tmeta priority set 1:10\n\t}}\n}}\n");
+    assert!(!has_foreign_priority(&table(TABLE)));
+    assert!(has_foreign_priority(&(table(TABLE) + &table("shaping"))));
+    assert!(has_foreign_priority("*mangle\n-A POSTROUTING -j CLASSIFY --set-class 0001:0010\n"));
 }

@@ -15,6 +15,7 @@
 
 mod batch;
 mod clause;
+mod doubts;
 mod enforcer;
 mod error;
 mod firewall;
@@ -39,6 +40,7 @@ mod table;
 mod traffic;
 pub(super) mod untracked;
 
+pub(super) use doubts::doubts;
 pub use enforcer::Nft;
 pub use error::NftError;
 pub(super) use firewall::{drops_input, has_nat, read_nat};

@@ -5,16 +5,15 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    firewall::{filters_output, forwards, has_nat},
-    hook::{Hook, is_of_sockets},
+    firewall::{filters_output, has_nat},
+    hook::Hook,
     netlink::has_flowtable,
 };
 use crate::backend::{
     InterfaceError,
     links::{Branch, Links, addresses, needs_once},
-    warnings::warn_once,
 };
-use netsplit_model::policy::{Direction, NodePlan, PlannedRule};
+use netsplit_model::policy::PlannedRule;
 
 /// The journal keeps only what the shared chains depend on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,29 +51,6 @@ impl Surroundings {
             branches: if needs_once(rules.iter()) { links.branches() } else { Vec::new() },
             addresses: if is_tracked || reserves_input { named_addresses(links)? } else { Vec::new() },
         })
-    }
-}
-
-/// Warns of each rule that should answer the packets which the node only passes on, where netfilter cannot.
-pub(super) fn warn_of_unanswered(node: &NodePlan, links: &Links) {
-    let answers_others = |rule: &&PlannedRule| {
-        rule.action.answers() && !is_of_sockets(rule) && rule.narrowing.process.is_none()
-    };
-    // A container forwards by default, and has only `lo` and one other interface.
-    let is_router = || links.iter().filter(|link| link.is_up).count() > 2 && forwards();
-    for rule in node.rules.iter().filter(answers_others) {
-        let what = if rule.direction != Direction::In && (links.has_switch() || is_router()) {
-            "lets forwarded packets leave, such as those of containers"
-        } else if links.has_switch() {
-            "may drop the frames that a bridge forwards without an answer"
-        } else {
-            continue;
-        };
-        warn_once(&format!(
-            "on {}, rule {} {what}, because nft enforces it; `--backend tc` answers them",
-            node.node,
-            rule.origin + 1
-        ));
     }
 }
 

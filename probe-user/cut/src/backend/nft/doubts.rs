@@ -1,0 +1,62 @@
+//! What nft cannot enforce exactly on a host.
+
+use super::{
+    firewall::{forwards, sets_priority},
+    hook::{Hook, is_of_sockets},
+};
+use crate::backend::links::Links;
+use netsplit_host::within;
+use netsplit_model::policy::{Direction, NodePlan, PlannedRule};
+
+/// Returns a sentence for each rule that nft enforces otherwise than it says. A node that cannot be read has none.
+pub(in crate::backend) fn doubts(node: &NodePlan) -> Vec<String> {
+    within(&node.target, || [unanswered(node), undropped(node)].concat()).unwrap_or_default()
+}
+
+/// Names each rule that should answer the packets which the node only passes on, where netfilter cannot.
+fn unanswered(node: &NodePlan) -> Vec<String> {
+    let answers_others = |rule: &&PlannedRule| {
+        rule.action.answers() && !is_of_sockets(rule) && rule.narrowing.process.is_none()
+    };
+    let rules: Vec<_> = node.rules.iter().filter(answers_others).collect();
+    if rules.is_empty() {
+        return Vec::new();
+    }
+    let Ok(links) = Links::read() else { return Vec::new() };
+    // A container forwards by default, and has only `lo` and one other interface.
+    let is_router = links.iter().filter(|link| link.is_up).count() > 2 && forwards();
+    let mut all = Vec::new();
+    for rule in rules {
+        let what = if rule.direction != Direction::In && (links.has_switch() || is_router) {
+            "lets forwarded packets leave, such as those of containers"
+        } else if links.has_switch() {
+            "may drop the frames that a bridge forwards without an answer"
+        } else {
+            continue;
+        };
+        all.push(format!(
+            "on {}, rule {} {what}, because nft enforces it; `--backend tc` answers them",
+            node.node,
+            rule.origin + 1
+        ));
+    }
+    all
+}
+
+/// Names each rule that drops departures, if a firewall may change their priority. The egress hook knows them only by that.
+fn undropped(node: &NodePlan) -> Vec<String> {
+    let rules: Vec<_> = node.rules.iter().filter(|rule| Hook::of(rule).contains(&Hook::Leaving)).collect();
+    if rules.is_empty() || !sets_priority() {
+        return Vec::new();
+    }
+    let mut all = Vec::new();
+    for rule in rules {
+        all.push(format!(
+            "on {}, rule {} may let packets leave whose priority the firewall sets, as by CLASSIFY, because nft enforces it; \
+             `--backend tc` drops them",
+            node.node,
+            rule.origin + 1
+        ));
+    }
+    all
+}

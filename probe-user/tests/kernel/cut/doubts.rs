@@ -1,0 +1,54 @@
+//! Tests that the record names the rules of other programs that lead packets around a cut.
+
+use netsplit_agent::Local;
+use netsplit_judge::recorder::Recorder;
+use netsplit_model::{
+    agent::{Agent, Request, TO_THE_END},
+    cut::CutId,
+    events::{Event, Trouble},
+};
+
+use crate::{cut::firewalls::load, harness::Pair};
+
+const REDIRECT: &str = "table ip forwarding {
+    chain pre { type nat hook prerouting priority -100; tcp dport 15432 redirect to 5432; }
+}";
+
+const CLASSIFY: &str = "table inet shaping {
+    chain post { type filter hook postrouting priority -150; meta priority set 0x10010; }
+}";
+
+/// Returns the record's doubts about a cut. `meanwhile` runs while it is in force.
+fn doubts(pair: &Pair, rule: &str, meanwhile: impl FnOnce()) -> Vec<String> {
+    let folder = tempfile::tempdir().unwrap();
+    let recorder = Recorder::create(&folder.path().join("run")).unwrap();
+    let agent = Local::without_cluster(recorder.sink());
+    let cut: CutId = pair.apply(rule).id().parse().unwrap();
+    agent.ask(Request::Follow { cut: cut.clone(), edges: Vec::new() }, TO_THE_END).unwrap();
+    meanwhile();
+    agent.ask(Request::Revert(cut), TO_THE_END).unwrap();
+    drop(agent);
+    let events = recorder.finish().unwrap();
+    events.iter().filter_map(Event::after::<Trouble>).map(|doubt| doubt.0.clone()).collect()
+}
+
+#[test]
+fn nat_is_recorded_once_even_if_it_begins_during_the_cut() {
+    let (pair, rule) = (Pair::new(), "--ports 5432 --action drop");
+    assert_eq!(doubts(&pair, rule, || ()), [""; 0]);
+    let begun_late = doubts(&pair, rule, || load(&pair, REDIRECT));
+    assert!(begun_late.len() == 1 && begun_late[0].contains("15432"), "{begun_late:?}");
+    assert_eq!(doubts(&pair, rule, || ()), begun_late);
+}
+
+#[test]
+fn a_firewall_that_sets_the_priority_is_recorded_only_under_nft() {
+    let pair = Pair::new();
+    let by = |backend| {
+        doubts(&pair, &format!("--direction out --peer-ports 5432 --action drop --backend {backend}"), || ())
+    };
+    assert_eq!(by("nft"), [""; 0]);
+    load(&pair, CLASSIFY);
+    assert!(by("nft").concat().contains("CLASSIFY"));
+    assert_eq!(by("tc"), [""; 0]);
+}

@@ -4,13 +4,11 @@ use std::collections::BTreeSet;
 
 use netsplit_model::{
     at_once,
-    cluster::{Inventory, Node, Target},
+    cluster::{Inventory, Node, SSH_PORT, Target},
     document::nearest,
     events::PathUse,
     policy::{Found, Lookup, Peer, Policy, Port, PortRange, Protocol, Role, Terms},
 };
-
-const SSH: u16 = 22;
 
 /// A port or a range that a policy has as a number.
 #[derive(Debug)]
@@ -135,7 +133,7 @@ fn in_words(number: &Number, used: &UsedPorts, has_cluster: bool) -> Option<Stri
     }
     let in_use: Vec<_> = used.ports.iter().map(ToString::to_string).collect();
     match nearest(&range.to_string(), in_use.iter().map(String::as_str)) {
-        _ if *is_exception && range.first == SSH => None,
+        _ if *is_exception && range.first == SSH_PORT => None,
         Some(similar) => Some(format!("{sentence}; did you mean {similar}, which is in use?")),
         None if *is_exception => None,
         None => Some(format!("{sentence}; check it for a typo.")),

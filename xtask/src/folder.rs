@@ -1,4 +1,4 @@
-//! Folders below `target` that a command fills anew.
+//! Gives a command an empty folder for its output.
 
 use std::{fs, io, path::Path};
 

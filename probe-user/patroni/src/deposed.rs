@@ -5,7 +5,7 @@
 
 use crate::{
     log,
-    store_election::{Term, terms_until},
+    store_election::{TO_NOTICE, Term, terms_until},
 };
 use netsplit_causes::{Advice, Cause, Run, Subject, earlier, later};
 use netsplit_model::{
@@ -16,9 +16,6 @@ use netsplit_record::patroni::{Decision, Demotion};
 
 /// The seconds within which the members connect again after a fault. TCP can wait that long before it sends again.
 const TO_RECONNECT: u64 = 30;
-
-/// The seconds by which netsplit can see an election too late.
-const TO_NOTICE: u64 = 3;
 
 pub(crate) fn by_a_returning_member(run: &Run<'_>) -> Option<Cause> {
     let deposition = Deposition::find(run)?;

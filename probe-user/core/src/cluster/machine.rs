@@ -4,6 +4,10 @@ use std::{borrow::Cow, collections::BTreeSet, net::IpAddr};
 
 use super::{Inventory, Node, Server, Target, endpoint_address, endpoint_port, lab_setting, node::Machine};
 
+/// The usual port of SSH.
+#[doc(hidden)]
+pub const SSH_PORT: u16 = 22;
+
 impl Inventory {
     /// Returns the nodes, then the other machines that the inventory names. A machine with several servers comes once.
     pub fn machines(&self) -> Vec<&Node> {
@@ -37,7 +41,7 @@ impl Inventory {
                 && self.etcd.endpoints.iter().all(|endpoint| endpoint_port(endpoint) != Some(*port))
                 && self.nodes.iter().all(|node| !node.ports().contains(port))
         };
-        named.filter(is_free).chain([22]).collect()
+        named.filter(is_free).chain([SSH_PORT]).collect()
     }
 
     /// Returns the other nodes on a machine's host.

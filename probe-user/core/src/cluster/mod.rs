@@ -25,6 +25,8 @@ pub use haproxy::{BackendServer, HaproxyBackend, ServerTrait};
 pub use haproxy::{HaproxyChecks, HaproxyConfig, HaproxyRoute, HaproxySection, HaproxyServer};
 pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
 pub use kubernetes::{Kubernetes, Pod};
+#[doc(hidden)]
+pub use machine::SSH_PORT;
 pub use misplaced::Misplaced;
 pub use node::{LogLocation, Node, Server};
 pub use patroni::{

@@ -14,14 +14,11 @@ use ipnet::{IpNet, Ipv6Net};
 use probe_ebpf::abi::{Carries, MAX_CLASSES, RuleMask, Way, situation};
 
 use super::{PacketContext, PacketQuery, Tables, compile::mapped};
-use crate::policy::LOOPBACK;
+use crate::{cluster::SSH_PORT, policy::LOOPBACK};
 
 /// The ports of clients: on Linux from 32768 on (`ip(7)`, `ip_local_port_range`), elsewhere from 49152 on (RFC 6335 6). If
 /// clients could have any port, a cut of 5432 would also hit connections from 5432 to a protected 22.
 const CLIENTS: RangeInclusive<u16> = 32_768..=u16::MAX;
-
-/// The port of SSH, which uses only TCP.
-const SSH: u16 = 22;
 
 /// Every packet between a node and these addresses, either way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -214,7 +211,7 @@ struct AddressClass {
 
 /// Returns UDP, if the traffic of this port has it.
 fn udp_of(port: Option<u16>) -> Option<Carries> {
-    (port != Some(SSH)).then_some(Carries::Udp)
+    (port != Some(SSH_PORT)).then_some(Carries::Udp)
 }
 
 fn ends(prefix: &Ipv6Net) -> (u128, u128) {

@@ -27,7 +27,7 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1);
 const LEAST_COST: Duration = Duration::from_secs(1);
 
 /// The seconds by which netsplit can see an election, or the end of a key, too late.
-const TO_NOTICE: u64 = 3;
+pub(crate) const TO_NOTICE: u64 = 3;
 
 /// etcd elected a leader, which started the lease of the leader key again.
 pub(crate) fn restarted_the_lease(run: &Run<'_>) -> Option<Cause> {

@@ -73,7 +73,7 @@ struct Timeline<'h> {
     place: &'h Place<'h>,
     /// The times in which it could not write because of the fault itself.
     excused: Spans,
-    /// The times in which it wrote, without the excused ones. A place behind the cut can go on writing to an old leader. That strands nobody.
+    /// The times in which it wrote, without the excused ones: its writes to an isolated old leader do not show that the cluster works.
     writing: Spans,
 }
 

@@ -4,14 +4,12 @@ use ipnet::IpNet;
 
 use super::{RuleTarget, Targets, Why, port_numbers, prefixes_of};
 use crate::{
-    cluster::Node,
+    cluster::{Node, SSH_PORT},
     policy::{
         Peer, Port, PortRange, Protocol, Role, Roles, Rule, Terms,
         except::{Exception, Exceptions, Names},
     },
 };
-
-const SSH: u16 = 22;
 
 /// A rule on one of its targets.
 pub(super) struct OnTarget<'a> {
@@ -46,21 +44,21 @@ impl OnTarget<'_> {
         let Some(cluster) = self.targets.cluster else { return };
         let as_port = |port| Port::Range(PortRange { first: port, last: port });
         let others: Vec<_> =
-            cluster.ssh_ports().into_iter().filter(|port| *port != SSH).map(as_port).collect();
+            cluster.ssh_ports().into_iter().filter(|port| *port != SSH_PORT).map(as_port).collect();
         for exception in &mut exceptions.0 {
             if !matches!(exception.protocol, None | Some(Protocol::Tcp | Protocol::Any)) {
                 continue;
             }
             for ports in [&mut exception.ports, &mut exception.peer_ports] {
-                if ports.contains(&as_port(SSH)) {
+                if ports.contains(&as_port(SSH_PORT)) {
                     let missing: Vec<_> =
                         others.iter().filter(|port| !ports.contains(port)).copied().collect();
                     ports.extend(missing);
                 }
             }
         }
-        let all_but_ssh =
-            [(1, SSH - 1), (SSH + 1, u16::MAX)].map(|(first, last)| Port::Range(PortRange { first, last }));
+        let all_but_ssh = [(1, SSH_PORT - 1), (SSH_PORT + 1, u16::MAX)]
+            .map(|(first, last)| Port::Range(PortRange { first, last }));
         if !others.is_empty()
             && self.rule.terms.ports == all_but_ssh
             && self.rule.terms.peer_ports == all_but_ssh

@@ -19,4 +19,5 @@ mod paths;
 mod pool;
 mod tune;
 mod twin;
+mod typos;
 mod words;

@@ -7,6 +7,7 @@ use crate::{
     agents::{agent_on, check_whereabouts, look_up_in_passing, refused},
     cli::{output::say, planned::in_force},
     listening::unused_ports,
+    typos::likely_typos,
 };
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
@@ -73,8 +74,8 @@ impl<'a> PlannedCut<'a> {
         survey
     }
 
-    /// Makes the checks of a dry run. Fails if the cut would end the SSH session or touch a protected address, and warns of ports that are not in
-    /// use.
+    /// Makes the checks of a dry run. Fails if the cut would end the SSH session or touch a protected address, and warns of likely
+    /// typos.
     pub(super) fn rehearse(&self, agent: &dyn Agent) -> miette::Result<()> {
         let rehearsal = CutRehearsal {
             plan: self.plan.clone(),
@@ -83,11 +84,11 @@ impl<'a> PlannedCut<'a> {
             protect: self.args.protect.all(self.cluster.as_ref())?,
         };
         agent.rehearse_cut(&rehearsal).map_err(|error| self.args.policy.refused(error))?;
-        self.warn_of_unused_ports(agent);
+        self.warn_of_typos(agent);
         Ok(())
     }
 
-    fn warn_of_unused_ports(&self, agent: &dyn Agent) {
+    fn warn_of_typos(&self, agent: &dyn Agent) {
         let targets = self.targets();
         let ask = |on: &Target, lookup: &Lookup| {
             if !targets.contains(&on) {
@@ -97,7 +98,11 @@ impl<'a> PlannedCut<'a> {
                 .call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END)
                 .map_err(|refused| refused.said)
         };
-        for sentence in unused_ports(self.policy, self.cluster.as_ref(), &targets, &ask) {
+        let mut sentences = unused_ports(self.policy, self.cluster.as_ref(), &targets, &ask);
+        if let Some(cluster) = &self.cluster {
+            sentences.extend(likely_typos(self.policy, cluster));
+        }
+        for sentence in sentences {
             say(&format!("Warning: {sentence}"));
         }
     }

@@ -17,6 +17,7 @@ use crate::{
         output::{Format, say, width},
     },
     listening::unused_ports,
+    typos::likely_typos,
     words::listed,
 };
 use netsplit_judge::{
@@ -221,7 +222,8 @@ fn rehearse_all(
                 .map_err(|refused| refused.said)
         };
         for policy in prepared.policies_on(cluster) {
-            for sentence in unused_ports(policy, Some(cluster), &[], &ask) {
+            let unused = unused_ports(policy, Some(cluster), &[], &ask);
+            for sentence in unused.into_iter().chain(likely_typos(policy, cluster)) {
                 say(&format!("Warning: in `{}`, {sentence}", prepared.scenario().id));
             }
         }

@@ -34,7 +34,7 @@ pub(crate) fn not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<String>
     let mut all = BTreeSet::new();
     for address in virtual_addresses(cluster, needs) {
         all.insert(format!(
-            "whether {address} moves when its holder fails, and the next holder serves clients there"
+            "whether {address} moves when its holder fails, as by VRRP, and the next holder serves clients there"
         ));
     }
     // Kubernetes itself changes a Service.

@@ -148,7 +148,7 @@ pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &
         all.push("whether pgbouncer accepts PostgreSQL's certificate".to_owned());
     }
     all.push(if cluster.has_patroni() {
-        "Patroni's passwords, edits that it has not reloaded, and certificates without a named CA".to_owned()
+        "Patroni's passwords, `peer` and `ident`, edits that it has not reloaded, and certificates without a named CA".to_owned()
     } else {
         "the system's own access lists, large packets, and resets where nothing listens yet".to_owned()
     });

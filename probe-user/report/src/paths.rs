@@ -84,7 +84,10 @@ pub fn in_a_line(result: &PathsResult) -> String {
             parts.push(format!("{}{lead} {}", share(paths.len(), all, word), name(first)));
         }
     }
-    if parts.is_empty() { format!("all {all} paths are open") } else { parts.join("; ") }
+    if parts.is_empty() {
+        return format!("all {all} paths are open; `netsplit paths` names what it has not checked");
+    }
+    parts.join("; ")
 }
 
 fn share(some: usize, all: usize, word: &str) -> String {

@@ -4,7 +4,10 @@ use super::{findings::Findings, recorded::RecordedRun};
 use netsplit_model::{
     cluster::Target,
     document::in_a_row,
-    events::{AppPlan, AppRounds, FaultEnded, Host, HostRuns, Hosts, LastingFault, NodeRole, PoolerState},
+    events::{
+        AppPlan, AppRounds, FaultEnded, Host, HostRuns, Hosts, LastingFault, NodeRole, PoolerState,
+        ServerState,
+    },
     system::SystemKind,
 };
 use netsplit_record::{Accepted, View, WRITE_PAUSE};
@@ -17,6 +20,13 @@ pub(super) fn of_run(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> 
     let mut all = Vec::new();
     if run.recording.is_some() {
         all.push("whether a fault is still in force, which can show only at the next failover".to_owned());
+    }
+    // A lab's network has only what netsplit has put there.
+    if environment.lab.is_none() && !run.rules.is_empty() {
+        all.push(
+            "a way around the cut by NAT in eBPF or on another host, or by a short-lived firewall rule"
+                .to_owned(),
+        );
     }
     all.extend(unwatched_servers(run, findings));
     all.extend(of_applications(run));
@@ -44,12 +54,21 @@ fn unwatched_servers(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> 
     if hosts(run).iter().filter(|host| host.runs == HostRuns::Haproxy).count() > 1 {
         all.push("the state of each HAProxy but the first".to_owned());
     }
-    let uses_a_pooler =
-        findings.clients.iter().flat_map(|client| &client.route).any(|route| route.contains(PGBOUNCER_PORT));
-    if uses_a_pooler && run.ordered.iter().all(|event| event.after::<PoolerState>().is_none()) {
-        all.push("the poolers of the nodes; set `pgbouncer` in the inventory".to_owned());
-    }
+    all.extend(unwatched_poolers(run, findings).map(str::to_owned));
     all
+}
+
+fn unwatched_poolers(run: &RecordedRun<'_>, findings: &Findings) -> Option<&'static str> {
+    if run.ordered.iter().any(|event| event.after::<PoolerState>().is_some()) {
+        return None;
+    }
+    let mut routes = findings.clients.iter().flat_map(|client| &client.route);
+    if routes.any(|route| route.contains(PGBOUNCER_PORT)) {
+        return Some("the poolers of the nodes; set `pgbouncer` in the inventory");
+    }
+    let has_haproxy = run.ordered.iter().any(|event| event.after::<ServerState>().is_some());
+    (has_haproxy && run.environment?.lab.is_none())
+        .then_some("poolers behind HAProxy; if the nodes have any, set `pgbouncer` in the inventory")
 }
 
 fn of_applications(run: &RecordedRun<'_>) -> Vec<String> {
@@ -92,6 +111,11 @@ fn of_commands(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> {
     if let Some(diverged) = &findings.figures.diverged {
         if diverged.at_least && diverged.accepted == Accepted::Yes {
             all.push(format!("whether all nodes have the same data: {}", diverged.rests_on));
+        }
+        if diverged.value == Some(0.0) {
+            all.push(
+                "whether `read` asks only its own node; if not, nodes that differ look the same".to_owned(),
+            );
         }
         if run.accept.recovery.is_some() {
             all.push(

@@ -26,6 +26,7 @@ use netsplit_judge::{
     },
     verdict::{DeviationRecord, RunResult},
 };
+use netsplit_model::cluster::LabFacts;
 
 const CUT: &str = r#"
 title = "PostgreSQL's port on the primary is dropped"
@@ -410,4 +411,20 @@ fn text_stays_text() {
     crate::tests::text::assert_stays_text(&result, |changed| {
         document::markdown::markdown(&document(changed, &runs))
     });
+}
+
+#[test]
+fn a_suite_on_labs_names_what_a_scenario_has_chosen_itself() {
+    let (mut result, runs) = suite(vec![run("old", "", &Story::healthy())], Vec::new());
+    let printed = |result: &SuiteResult| {
+        let kept = |_: &str, _: &str| Some(format!("{CUT}[lab]\npatroni = '3.0.2'\nhaproxy = true"));
+        document::markdown::markdown(&Suite::new(result, &runs, kept).document())
+    };
+    assert!(!printed(&result).contains("Chosen by"));
+    result.environments[0].lab = Some(LabFacts::of_system("lab".to_owned(), Vec::new()));
+    assert!(
+        printed(&result).contains("**Chosen by the scenario:** patroni=3.0.2 in "),
+        "{}",
+        printed(&result)
+    );
 }

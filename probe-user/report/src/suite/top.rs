@@ -15,6 +15,7 @@ use crate::{
 };
 use netsplit_judge::{
     record::FigureKind,
+    scenario::LabNeeds,
     suite::{SuiteResult, SuiteVerdict},
     verdict::figures::waited_longer,
 };
@@ -169,6 +170,7 @@ fn caveats(suite: &Suite<'_>) -> Vec<Text> {
             label("Warning").tone(Tone::Change) + "in " + names(rows) + ": " + Text::with_code(&warning),
         );
     }
+    lines.extend(chosen_labs(suite));
     lines.extend(not_checked(suite));
     let unfit = suite.result.left_out.iter().filter(|row| !row.is_unselected());
     for (reason, ids) in grouped(unfit.map(|row| (&row.reason, row.id.as_str()))) {
@@ -177,6 +179,38 @@ fn caveats(suite: &Suite<'_>) -> Vec<Text> {
         );
     }
     lines
+}
+
+/// Names the rows whose `[lab]` has chosen what the command's options choose for the other rows.
+fn chosen_labs(suite: &Suite<'_>) -> Option<Text> {
+    let mut chosen = Vec::new();
+    for run in &suite.runs {
+        let environment = run.record.environment.and_then(|index| suite.result.environments.get(index));
+        if let Some(scenario) = &run.scenario
+            && environment.is_some_and(|environment| environment.lab.is_some())
+        {
+            chosen.extend(choices(&scenario.lab).into_iter().map(|choice| (choice, run.row)));
+        }
+    }
+    let chosen = grouped(chosen).into_iter().map(|(choice, rows)| Text::from(choice) + " in " + names(rows));
+    let chosen = Text::join(chosen, "; ");
+    (!chosen.is_empty()).then(|| Text::from("Chosen by the scenario:").strong() + " " + chosen + ".")
+}
+
+fn choices(needs: &LabNeeds) -> Vec<String> {
+    let mut all = needs.set.clone();
+    all.extend(needs.patroni.as_ref().map(|version| format!("patroni={version}")));
+    all.extend(needs.local.map(|local| format!("local={local}")));
+    all.extend(needs.watchdog.map(|watchdog| format!("watchdog={watchdog}")));
+    for (key, number) in [
+        ("etcd_members", needs.etcd_members.map(u64::from)),
+        ("ttl", needs.ttl),
+        ("loop_wait", needs.loop_wait),
+        ("retry_timeout", needs.retry_timeout),
+    ] {
+        all.extend(number.map(|number| format!("{key}={number}")));
+    }
+    all
 }
 
 /// Says what the runs have not checked. It names the rows only if that is not true of all.

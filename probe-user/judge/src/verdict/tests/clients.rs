@@ -4,10 +4,10 @@ use crate::verdict::{
     RunResult, RunVerdict,
     figures::{harms, lost_elsewhere},
 };
-use netsplit_model::cluster::Target;
+use netsplit_model::cluster::{LabFacts, Target};
 use netsplit_model::events::{
-    ClientRead, EndedBy, FaultEnded, GapCause, HeldAddresses, Host, HostRuns, Hosts, LastingFault,
-    NamedWrite, Observation, PortState, RowsTwice, Source, Trouble, WalPosition, Watched,
+    ClientRead, EndedBy, Environment, Event, FaultEnded, GapCause, HeldAddresses, Host, HostRuns, Hosts,
+    LastingFault, NamedWrite, Observation, PortState, RowsTwice, Source, Trouble, WalPosition, Watched,
 };
 use netsplit_record::{
     Accepted, ClientResult, Warning,
@@ -249,10 +249,28 @@ fn a_run_names_what_it_has_not_checked() {
         (with(&nodes).tell(9.0, "pg2", Source::Agent, power), None),
         (cut().application(), Some("that its probe did not use")),
     ] {
-        let all = judged(&story, "").not_checked;
+        let all = judged(&on_a_lab(story), "").not_checked;
         assert_eq!(all.len(), usize::from(expected.is_some()), "{all:?}");
         assert!(all.concat().contains(expected.unwrap_or_default()), "{all:?}");
     }
+}
+
+fn on_a_lab(mut story: Story) -> Story {
+    for event in &mut story.events {
+        if let Some(environment) = event.after::<Environment>() {
+            let lab = Some(LabFacts::of_system("lab".to_owned(), Vec::new()));
+            let changed = Environment { lab, ..environment.clone() };
+            *event = Event::now(None, Source::Scenario, None, changed).seen_at(event.boot_ns);
+        }
+    }
+    story
+}
+
+#[test]
+fn a_run_on_another_cluster_than_a_lab_names_what_netsplit_cannot_know_of_it() {
+    let all = judged(&cut(), "").not_checked;
+    assert_eq!(all.len(), 2, "{all:?}");
+    assert!(all[0].contains("NAT in eBPF") && all[1].starts_with("poolers behind HAProxy"), "{all:?}");
 }
 
 #[test]

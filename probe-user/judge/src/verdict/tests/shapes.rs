@@ -87,6 +87,7 @@ fn a_node_has_diverged_if_it_has_a_hole_or_more_than_the_leader() {
         (&all, unread(NodeRows::LeftOut), (0.0, Accepted::Yes), "pg2 was not compared"),
     ] {
         let result = judged(read(story.clone(), of_leader.clone(), &of_others));
+        assert_eq!(result.not_checked.concat().contains("`read` asks only its own node"), expected.0 < 1.0);
         let figure = result.figures.diverged.expect("a figure");
         assert_eq!((figure.value, figure.accepted), (Some(expected.0), expected.1), "{figure:?}");
         assert!(figure.rests_on.contains(words), "{figure:?}");

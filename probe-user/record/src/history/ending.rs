@@ -70,6 +70,15 @@ impl OutageEnd {
             return Self::Unknown;
         }
         let mut earlier = history.interventions_until_the_end(outage, end);
+        // An outage that was first seen after a gap can have begun in it.
+        let may_have_begun_before = |at: BootInstant| {
+            long_gaps
+                .iter()
+                .any(|gap| gap.overlaps(outage.begin - RESOLUTION, end) && gap.since < at + RESOLUTION)
+        };
+        if history.clean_up.is_some_and(|at| at < end && !outage.lasts_at(at) && may_have_begun_before(at)) {
+            return Self::Unknown;
+        }
         let Some(last) = earlier.pop() else { return Self::without_help(outage, history) };
         // A gap hides whether writes were back before the last intervention.
         if seen_until < last.at {
@@ -80,11 +89,7 @@ impl OutageEnd {
             earlier.retain(|intervention| since < intervention.at);
             return last.end.or_any_of(earlier);
         }
-        // The outage was first seen after the last intervention. In a gap, it can have begun before that.
-        let is_beginning_hidden = long_gaps
-            .iter()
-            .any(|gap| gap.overlaps(outage.begin - RESOLUTION, end) && gap.since < last.at + RESOLUTION);
-        if is_beginning_hidden { Self::Unknown } else { Self::without_help(outage, history) }
+        if may_have_begun_before(last.at) { Self::Unknown } else { Self::without_help(outage, history) }
     }
 
     /// Returns the end of an outage in which netsplit did nothing. Who made another fault can also have ended it, unseen.

@@ -6,10 +6,10 @@ use super::{Ground, Timetable, catch_up};
 use netsplit_model::{
     accept::TimeLimit,
     clock::{BootInstant, in_seconds},
-    events::{Checkpoint, Environment, EventKind, NodeRole, StepMark},
+    events::{Checkpoint, Environment, EventKind, NodeRole, StepMark, Watched},
 };
 use netsplit_record::{
-    Accepted, Health, RESOLUTION, WorkInWords, app, checkpoint, health, milliseconds, put_back,
+    Accepted, Health, RESOLUTION, View, WorkInWords, app, checkpoint, health, milliseconds, put_back,
 };
 use netsplit_scenario::{Evidence, Scenario};
 
@@ -181,15 +181,32 @@ impl<'r> Recovery<'r> {
         if matches!(at_the_end, Health::Unseen(_) | Health::Unsettled)
             && let Some(seen_healthy) = checkpoint(events, Checkpoint::Healthy)
             && let earlier @ Health::Since { .. } = health(events, &self.nodes, self.start.at, seen_healthy)
+            && !self.has_seen_node_fail()
         {
             return earlier;
         }
         at_the_end
     }
 
-    /// Judges a cluster that looked healthy, if a node turned out to be down or behind while the rows were read back.
+    /// Returns whether a node that was still seen at the end did not serve then. A gap elsewhere does not hide that.
+    fn has_seen_node_fail(&self) -> bool {
+        let view =
+            View::after(self.evidence.events.iter().copied().take_while(|event| event.boot_ns <= self.end));
+        for &node in &self.nodes {
+            let sources = [Watched::State(node.to_owned()), Watched::Role(node.to_owned())];
+            let is_hidden = self.evidence.coverage.gaps(&sources).any(|gap| gap.end() >= self.end);
+            let has_role = !matches!(view.roles.of(node), Some(NodeRole::Unknown(_)));
+            if !is_hidden && has_role && !view.serves(node) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Judges a cluster that looked healthy, if a node went down after that, or was behind when the rows were read back.
     fn judge_reading_back(&self) -> Option<Recovered> {
-        if let Some(node) = went_down(self.evidence, self.end) {
+        let seen_healthy = checkpoint(&self.evidence.events, Checkpoint::Healthy).unwrap_or(self.end);
+        if let Some(node) = went_down(self.evidence, seen_healthy) {
             let words = format!("the cluster had become healthy, but {node} was down when the run ended");
             return Some(Recovered::new(Accepted::No, words));
         }
@@ -279,7 +296,7 @@ fn unsettled_in_words(when: &str, pending: &[String]) -> String {
     format!("the cluster had not shown that it works when the run ended, {when}: {}", pending.join("; "))
 }
 
-/// Returns a node whose server went down after this moment, while the rows were read back.
+/// Returns a node whose server went down after this moment, and was not seen to come back.
 fn went_down<'e>(evidence: &'e Evidence<'_>, after: BootInstant) -> Option<&'e str> {
     let later = evidence
         .events

@@ -18,7 +18,8 @@ use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
     events::{
-        Checkpoint, Environment, Event, EventKind, NamedWrite, Observation, Reverted, RowsUnread, Watched,
+        Checkpoint, Environment, Event, EventKind, GapCause, NamedWrite, Observation, Reverted, RowsUnread,
+        Watched,
     },
     system::SystemFacts,
 };
@@ -80,8 +81,19 @@ impl History {
         let read = ordered.iter().rfind(|event| event.kind() == EventKind::RowsKept).map(|it| it.boot_ns);
         match self.last_takeover.filter(|at| *at > last.end) {
             Some(takeover) => read.is_some_and(|read| read < takeover),
-            None => end.since(last.end) >= WRITE_PAUSE + extra.unwrap_or_default(),
+            None => {
+                end.since(last.end) >= WRITE_PAUSE + extra.unwrap_or_default() || self.may_still_elect(end)
+            }
         }
+    }
+
+    /// Returns whether `app` was behind a cut so shortly before this moment that the other side can still be electing. Its writes to the
+    /// old leader do not show that.
+    fn may_still_elect(&self, moment: BootInstant) -> bool {
+        let mut gaps = self.client(APP).into_iter().flat_map(|app| &app.gaps);
+        self.last_takeover.is_none()
+            && gaps
+                .any(|gap| gap.cause == GapCause::NoAnswer && moment.since(gap.end()) < self.layout.failover)
     }
 
     fn entry(&mut self, name: &str) -> &mut ClientHistory {

@@ -88,7 +88,10 @@ fn rare_coincidences_cause_no_contradiction() {
 
 #[test]
 fn coincidences_at_the_revert_cause_no_contradiction() {
-    let rare: [(&str, &[u64]); 6] = [
+    let rare: [(&str, &[u64]); 9] = [
+        ("a node goes down again while another one is not seen", &[2269, 7686, 10_242]),
+        ("the other side still elects when the clients behind the cut end", &[13_986]),
+        ("the clean-up begins while the client is not seen", &[13_231]),
         ("all places pause for about two seconds", &[2571, 3386, 3675]),
         ("the clients end with their first write", &[2202, 2918]),
         ("a split brain ends just before the clients", &[3852]),

@@ -4,6 +4,7 @@
 //!
 //! It knows neither scenarios nor reports.
 
+mod doubts;
 mod inspect;
 mod local;
 pub mod observe;

@@ -8,11 +8,11 @@ use std::{
 };
 
 use crate::system::discover_for;
-use crate::{inspect::inspect, observe::Watch, system::observed};
+use crate::{doubts::doubts, inspect::inspect, observe::Watch, system::observed};
 use netsplit_act::{self as act, UntilEnd};
 use netsplit_cut::{
     HitCount, OtherCuts,
-    backend::{RevertScope, warn_of_doubts, why_nft},
+    backend::{RevertScope, why_nft},
     cut::{self, CutError, Ready},
     examine::examine,
     explain,
@@ -179,7 +179,7 @@ impl Local {
 
     /// Records each way in which this host's network can now lead packets around a cut, unless the record has it.
     fn record_doubts(&self, parts: &[CutStatus]) {
-        for doubt in parts.iter().flat_map(warn_of_doubts) {
+        for doubt in doubts(parts, self.cluster.as_ref()) {
             if lock(&self.doubts).insert(doubt.clone()) {
                 self.events.send(Event::now(None, Source::Cut, None, Trouble(doubt)));
             }

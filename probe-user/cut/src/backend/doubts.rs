@@ -1,7 +1,9 @@
 //! The ways in which a host's network can lead packets around a cut.
 
 use super::{nat::NodeWithNat, nft, warnings::warn_once};
+use netsplit_host::within;
 use netsplit_model::{
+    cluster::Target,
     cut::{Backend, CutStatus},
     policy::NodePlan,
 };
@@ -25,4 +27,10 @@ pub(super) fn warn_of_node(node: &NodePlan, nat: Option<&NodeWithNat<'_>>, by_nf
         warn_once(doubt);
     }
     doubts
+}
+
+/// Returns whether a machine has a table for NAT. A table stays when its rules are flushed, and so do the connections that they have translated.
+#[doc(hidden)]
+pub fn has_nat_table(machine: &Target) -> bool {
+    within(machine, nft::has_nat).unwrap_or(false)
 }

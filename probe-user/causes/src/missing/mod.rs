@@ -144,9 +144,9 @@ impl Missing {
             Self::LookUp(_) => !matches!(state, State::LeaderDown) && !commits_wait,
             Self::AnswerOfTheProxy { .. } => state == State::LeaderUnreachable,
             Self::Announcement { .. } => state == State::LeaderUnreachable || state.is_of_the_client(),
-            Self::GoodCheck { .. } | Self::Path(Wanted::ForChecks | Wanted::ByOwnPatroni, _) => {
-                state == State::NoRoute
-            }
+            // netsplit watches one `HAProxy`. If the client uses another one, only its errors show the failed check.
+            Self::Path(Wanted::ForChecks, _) => matches!(state, State::NoRoute | State::Refused),
+            Self::GoodCheck { .. } | Self::Path(Wanted::ByOwnPatroni, _) => state == State::NoRoute,
             Self::PooledConnection { .. } => !has_no_primary && !commits_wait,
             // The phase says that already.
             Self::Leader(Away { how: How::Down | How::NotRunning(Server::Postgres), .. }) => {

@@ -65,3 +65,11 @@ fn the_last_line_of_a_long_demotion_is_no_further_one() {
         &["demoted itself at"],
     );
 }
+
+#[test]
+fn a_closed_health_check_explains_the_errors_of_a_proxy_that_is_not_watched() {
+    check("pooled-check-from-the-holder", &["HAProxy's health check needs pg1 on port 8008"], &[]);
+    let folder =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/incidents/reasons/pooled-check-from-the-holder");
+    assert!(super::judged(&folder).0.not_checked.concat().contains("each HAProxy but the first"));
+}

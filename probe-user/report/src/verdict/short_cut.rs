@@ -67,8 +67,10 @@ pub(super) fn hint(result: &RunResult) -> Option<String> {
     }
     let length_s = length_s(result)?;
     let is_short = length_s < result.environment.as_ref()?.failover().as_secs_f64();
-    let untried = if is_ended_too_early(result) {
+    let untried = if is_ended_too_early(result) && is_short {
         "Leave out `--for` to try that."
+    } else if is_ended_too_early(result) {
+        "A longer `--for` tries that."
     } else if result.verdict == RunVerdict::Pass && is_short && result.metrics.new_leader_s.is_none() {
         "The cut was shorter than a failover can take, so the run did not try one."
     } else {

@@ -272,6 +272,10 @@ fn a_short_cut_says_what_it_saw_and_what_it_did_not_try() {
     let said = closing(&unknown, Paint::Plain);
     assert!(!said.contains("make the cut longer") && !said.contains("within 3 s"), "{said}");
 
+    let late = Story::healthy().writing(-8.0, 28.0).write(36.0, 7.9, "failed").writing(36.1, 50.0);
+    let said = sentence(&of_a_policy(cut_until(late, 35.0), "accept.outage = '29s'"));
+    assert!(said.contains("A longer `--for` tries that."), "{said}");
+
     let calm = || cut_until(Story::healthy().writing(-8.0, 50.0), 2.0);
     assert_eq!(
         sentence(&of_a_policy(calm(), "")),

@@ -19,5 +19,4 @@ mod paths;
 mod pool;
 mod tune;
 mod twin;
-mod typos;
 mod words;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use netsplit_judge::runner::likely_typos;
 use netsplit_model::{
     at_once,
     cluster::{Inventory, Node, SSH_PORT, Target},
@@ -32,8 +33,22 @@ struct UsedPorts {
 /// Asks a machine a question.
 pub(crate) type Ask<'a> = &'a (dyn Fn(&Target, &Lookup) -> Result<Vec<Found>, String> + Sync);
 
+/// Returns a sentence for each unused port of a policy, and for each other likely typo.
+pub(crate) fn typos_of(
+    policy: &Policy,
+    cluster: Option<&Inventory>,
+    targets: &[&Target],
+    ask: Ask<'_>,
+) -> Vec<String> {
+    let mut sentences = unused_ports(policy, cluster, targets, ask);
+    if let Some(cluster) = cluster {
+        sentences.extend(likely_typos(policy, cluster).into_iter().map(|words| words + "."));
+    }
+    sentences
+}
+
 /// Returns a sentence for each port of a policy on which no machine of the cluster listens. Without a cluster, `targets` are asked.
-pub(crate) fn unused_ports(
+fn unused_ports(
     policy: &Policy,
     cluster: Option<&Inventory>,
     targets: &[&Target],

@@ -339,7 +339,7 @@ impl LabMachine {
             Self::Pg3 => 13,
             Self::Dcs => 20,
             Self::Ha => 30,
-            Self::Mon => 40,
+            Self::Mon => return netsplit_model::cluster::lab_setting::CLIENT_ADDRESS,
         };
         Ipv4Addr::new(10, 88, 0, last)
     }

@@ -33,6 +33,10 @@ pub const NAMES: &str = "cluster.names";
 #[doc(hidden)]
 pub const DNS_MACHINE: (&str, Ipv4Addr) = ("dns", Ipv4Addr::new(10, 88, 0, 53));
 
+/// The address of `mon`, a lab's machine for clients and observers.
+#[doc(hidden)]
+pub const CLIENT_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 88, 0, 40);
+
 /// PostgreSQL's major version, or the folder of its programs.
 #[doc(hidden)]
 pub const POSTGRES: &str = "cluster.postgres";

@@ -34,6 +34,7 @@ mod stalls;
 mod start;
 #[cfg(test)]
 mod tests;
+mod typos;
 mod undecided;
 
 use std::{
@@ -54,6 +55,8 @@ pub(crate) use moves::resolve_by;
 pub use rehearsal::rehearse_steps;
 #[doc(hidden)]
 pub use sides::observer_warning;
+#[doc(hidden)]
+pub use typos::likely_typos;
 
 use crate::{
     journal::JournalError,

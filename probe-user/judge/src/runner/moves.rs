@@ -1,6 +1,9 @@
 //! Pods and containers, whose addresses can change during a run.
 
-use super::attempt::{Attempt, EarlyEnd};
+use super::{
+    attempt::{Attempt, EarlyEnd},
+    typos::likely_typos,
+};
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     causes::in_a_line,
@@ -22,6 +25,7 @@ pub(super) struct Located {
     pub(super) roles: Roles,
     pub(super) survey: AddressSurvey,
     pub(super) written: Vec<WrittenRule>,
+    typos: Vec<String>,
 }
 
 fn look_up(agent: &dyn Agent, on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
@@ -61,10 +65,12 @@ impl Located {
             roles.survey_addresses(policy, &plan, &targets, |on, lookup| look_up(agent, on, lookup))
         });
         let written = policy.as_written(&plan, &targets, &roles);
-        Ok(Self { survey: survey.unwrap_or_default(), written, plan, inventory, addresses, roles })
+        let typos = likely_typos(policy, &inventory);
+        Ok(Self { survey: survey.unwrap_or_default(), written, typos, plan, inventory, addresses, roles })
     }
 
-    /// Returns what a reader has to know of the ways to the nodes: those that are unknown or stay open, and those that `app` loses with its node.
+    /// Returns what a reader has to know of the cut: ways to the nodes that are unknown or stay open, those that `app` loses with its node, and
+    /// likely typos.
     pub(super) fn doubts(&self) -> Vec<String> {
         let cluster = &self.inventory;
         let of_app = self.roles.ways_cut(&self.plan, cluster).into_iter().filter(|(node, _)| {
@@ -83,6 +89,7 @@ impl Located {
             .chain(of_app)
             .chain(self.survey.warnings.clone())
             .chain(claimed)
+            .chain(self.typos.clone())
             .collect()
     }
 

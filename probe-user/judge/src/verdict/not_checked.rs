@@ -1,12 +1,14 @@
 //! What a run has not checked, although a reader could take its PASS for that. Each entry stands only in the runs to which it can apply.
 
+use std::collections::BTreeSet;
+
 use super::{findings::Findings, recorded::RecordedRun};
 use netsplit_model::{
     cluster::Target,
     document::in_a_row,
     events::{
-        AppPlan, AppRounds, FaultEnded, Host, HostRuns, Hosts, LastingFault, NodeRole, PoolerState,
-        ServerState,
+        AppPlan, AppRounds, CutLinks, FaultEnded, Host, HostRuns, Hosts, LastingFault, NodeRole, PathUse,
+        PoolerState, ServerState,
     },
     system::SystemKind,
 };
@@ -21,10 +23,10 @@ pub(super) fn of_run(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> 
     if run.recording.is_some() {
         all.push("whether a fault is still in force, which can show only at the next failover".to_owned());
     }
-    // A lab's network has only what netsplit has put there.
+    // On a lab, the agent sees each machine, and warns of any NAT.
     if environment.lab.is_none() && !run.rules.is_empty() {
         all.push(
-            "a way around the cut by NAT in eBPF or on another host, or by a short-lived firewall rule"
+            "a way around the cut by NAT on another machine or in eBPF, or by a rule that was soon removed"
                 .to_owned(),
         );
     }
@@ -51,11 +53,24 @@ fn unwatched_servers(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> 
     if has_patroni && members > 1 {
         all.push("whether each member of the DCS works, which `netsplit paths` tries".to_owned());
     }
-    if hosts(run).iter().filter(|host| host.runs == HostRuns::Haproxy).count() > 1 {
+    if has_several_proxies(run) {
         all.push("the state of each HAProxy but the first".to_owned());
     }
     all.extend(unwatched_poolers(run, findings).map(str::to_owned));
     all
+}
+
+/// Only the paths of a cut show an `HAProxy` on a node.
+fn has_several_proxies(run: &RecordedRun<'_>) -> bool {
+    let mut proxies = BTreeSet::new();
+    for host in hosts(run).iter().filter(|host| host.runs == HostRuns::Haproxy) {
+        proxies.insert(&host.name);
+    }
+    for links in run.ordered.iter().filter_map(|event| event.after::<CutLinks>()) {
+        let checks = links.paths.iter().flatten().filter(|path| path.used_for == PathUse::ProxyChecks);
+        proxies.extend(checks.map(|path| &path.from));
+    }
+    proxies.len() > 1
 }
 
 fn unwatched_poolers(run: &RecordedRun<'_>, findings: &Findings) -> Option<&'static str> {

@@ -6,8 +6,7 @@ use super::Args;
 use crate::{
     agents::{agent_on, check_whereabouts, look_up_in_passing, refused},
     cli::{output::say, planned::in_force},
-    listening::unused_ports,
-    typos::likely_typos,
+    listening::typos_of,
 };
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
@@ -98,11 +97,7 @@ impl<'a> PlannedCut<'a> {
                 .call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END)
                 .map_err(|refused| refused.said)
         };
-        let mut sentences = unused_ports(self.policy, self.cluster.as_ref(), &targets, &ask);
-        if let Some(cluster) = &self.cluster {
-            sentences.extend(likely_typos(self.policy, cluster));
-        }
-        for sentence in sentences {
+        for sentence in typos_of(self.policy, self.cluster.as_ref(), &targets, &ask) {
             say(&format!("Warning: {sentence}"));
         }
     }

@@ -16,8 +16,7 @@ use crate::{
         consent::ask,
         output::{Format, say, width},
     },
-    listening::unused_ports,
-    typos::likely_typos,
+    listening::typos_of,
     words::listed,
 };
 use netsplit_judge::{
@@ -222,8 +221,7 @@ fn rehearse_all(
                 .map_err(|refused| refused.said)
         };
         for policy in prepared.policies_on(cluster) {
-            let unused = unused_ports(policy, Some(cluster), &[], &ask);
-            for sentence in unused.into_iter().chain(likely_typos(policy, cluster)) {
+            for sentence in typos_of(policy, Some(cluster), &[], &ask) {
                 say(&format!("Warning: in `{}`, {sentence}", prepared.scenario().id));
             }
         }

@@ -270,7 +270,10 @@ fn on_a_lab(mut story: Story) -> Story {
 fn a_run_on_another_cluster_than_a_lab_names_what_netsplit_cannot_know_of_it() {
     let all = judged(&cut(), "").not_checked;
     assert_eq!(all.len(), 2, "{all:?}");
-    assert!(all[0].contains("NAT in eBPF") && all[1].starts_with("poolers behind HAProxy"), "{all:?}");
+    assert!(
+        all[0].contains("NAT on another machine") && all[1].starts_with("poolers behind HAProxy"),
+        "{all:?}"
+    );
 }
 
 #[test]

@@ -1,9 +1,9 @@
-//! Finds the ranges and exceptions of a policy that look like a typo, before the cut. The kernel's counts cannot show these. Pure.
+//! Finds the ranges and exceptions of a policy that look like a typo. The kernel's counts cannot show these. Pure.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
 use netsplit_model::{
-    cluster::{Inventory, Node},
+    cluster::{Inventory, Node, lab_setting},
     document::{in_a_row, nearest},
     policy::{Peer, Policy, Port, PortRange},
 };
@@ -12,7 +12,8 @@ use netsplit_model::{
 const MOST_COMPARED: usize = 256;
 
 /// Returns a sentence for each range that has the ports of several servers, and for each spared address that is nearly a machine's.
-pub(crate) fn likely_typos(policy: &Policy, cluster: &Inventory) -> Vec<String> {
+#[doc(hidden)]
+pub fn likely_typos(policy: &Policy, cluster: &Inventory) -> Vec<String> {
     let cluster = cluster.with_lab_machines();
     let used: BTreeSet<_> = netsplit_paths::of_inventory(&cluster).iter().map(|path| path.port).collect();
     let mut sentences = Vec::new();
@@ -51,7 +52,7 @@ fn wide_ranges(list: &[Port], used: &BTreeSet<u16>) -> Vec<String> {
         if included.windows(2).any(|pair| pair[1] - pair[0] > 1) {
             let ports = in_a_row(included.iter().map(ToString::to_string), "and");
             sentences.push(format!(
-                "has the range {range}, which includes the cluster's ports {ports}; check it for a typo, or list the ports."
+                "has the range {range}, which includes the cluster's ports {ports}; check it for a typo, or list the ports"
             ));
         }
     }
@@ -63,6 +64,9 @@ fn unknown_peer(peer: &Peer, cluster: &Inventory) -> Option<String> {
     let Peer::Prefix(prefix) = peer else { return None };
     let mut known: Vec<IpAddr> = cluster.machines().into_iter().flat_map(Node::addresses).collect();
     known.extend(cluster.virtual_address);
+    if cluster.lab.is_some() {
+        known.extend([lab_setting::CLIENT_ADDRESS, lab_setting::DNS_MACHINE.1].map(IpAddr::V4));
+    }
     let is_protected = cluster.protect.iter().any(|protected| protected.addresses.contains(prefix));
     if is_protected || known.iter().any(|address| prefix.contains(address)) {
         return None;
@@ -74,7 +78,7 @@ fn unknown_peer(peer: &Peer, cluster: &Inventory) -> Option<String> {
     let is_single = prefix.prefix_len() == prefix.max_prefix_len();
     let written = if is_single { prefix.addr().to_string() } else { prefix.to_string() };
     Some(format!(
-        "spares {written}, where the inventory has no machine; check it for a typo, or add it to `protect`."
+        "spares {written}, where the inventory has no machine; check it for a typo, or add it to `protect`"
     ))
 }
 

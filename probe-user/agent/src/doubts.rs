@@ -1,6 +1,6 @@
 //! What can lead packets around a cut, as far as this host sees it.
 
-use netsplit_cut::backend::{has_nat_table, warn_of_doubts};
+use netsplit_cut::backend::{has_had_nat, warn_of_doubts};
 use netsplit_model::{
     cluster::{Inventory, Sites},
     cut::CutStatus,
@@ -20,7 +20,7 @@ pub(crate) fn doubts(parts: &[CutStatus], cluster: Option<&Inventory>) -> Vec<St
 fn nat_in_a_lab(cluster: &Inventory) -> Option<String> {
     cluster.lab.as_ref()?;
     let mut hosts = cluster.hosts(&Sites::new());
-    hosts.retain(|host| cluster.name_in_lab(&host.target).is_some() && has_nat_table(&host.target));
+    hosts.retain(|host| cluster.name_in_lab(&host.target).is_some() && has_had_nat(&host.target));
     if hosts.is_empty() {
         return None;
     }

@@ -1,5 +1,7 @@
 //! The ways in which a host's network can lead packets around a cut.
 
+use std::fs;
+
 use super::{nat::NodeWithNat, nft, warnings::warn_once};
 use netsplit_host::within;
 use netsplit_model::{
@@ -29,8 +31,32 @@ pub(super) fn warn_of_node(node: &NodePlan, nat: Option<&NodeWithNat<'_>>, by_nf
     doubts
 }
 
-/// Returns whether a machine has a table for NAT. A table stays when its rules are flushed, and so do the connections that they have translated.
+/// Returns whether a machine has a table for NAT, or still knows a connection that a removed one has translated.
 #[doc(hidden)]
-pub fn has_nat_table(machine: &Target) -> bool {
-    within(machine, nft::has_nat).unwrap_or(false)
+pub fn has_had_nat(machine: &Target) -> bool {
+    let read = || {
+        let connections = fs::read_to_string("/proc/thread-self/net/nf_conntrack").unwrap_or_default();
+        nft::has_nat() || connections.lines().any(is_translated)
+    };
+    within(machine, read).unwrap_or(false)
+}
+
+/// Reads a line of connection tracking. It has the addresses and ports of the request, and then those of the reply.
+fn is_translated(connection: &str) -> bool {
+    let values =
+        |key: &str| -> Vec<_> { connection.split(' ').filter_map(|word| word.strip_prefix(key)).collect() };
+    let mirrors = |source, destination| values(source).into_iter().eq(values(destination).into_iter().rev());
+    !mirrors("src=", "dst=") || !mirrors("sport=", "dport=")
+}
+
+#[test]
+fn a_connection_is_translated_unless_its_reply_mirrors_its_request() {
+    let line = |reply: &str| {
+        format!(
+            "ipv4 2 tcp 6 99 TIME_WAIT src=10.0.0.2 dst=10.0.0.1 sport=40000 dport=6432 {reply} [ASSURED] use=2"
+        )
+    };
+    assert!(!is_translated(&line("src=10.0.0.1 dst=10.0.0.2 sport=6432 dport=40000")));
+    assert!(is_translated(&line("src=10.0.0.1 dst=10.0.0.2 sport=5432 dport=40000")));
+    assert!(is_translated(&line("src=10.0.0.3 dst=10.0.0.2 sport=6432 dport=40000")));
 }

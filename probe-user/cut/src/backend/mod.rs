@@ -30,7 +30,7 @@ pub(crate) use cable::with_routers_spared;
 pub use capabilities::Capabilities;
 pub use choice::{Attachment, Enforcement, choose, holds_on, one_mode_each};
 #[doc(hidden)]
-pub use doubts::{has_nat_table, warn_of_doubts};
+pub use doubts::{has_had_nat, warn_of_doubts};
 pub use enforcer::{
     BackendOptions, Cleared, CounterSum, CounterValues, CutNamespace, ENFORCERS, Enforcer, Held, Meter,
     NamespaceLock, PreparedNode, Stamp, enforcer, why_nft,

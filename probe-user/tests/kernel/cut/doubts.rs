@@ -1,6 +1,8 @@
 //! Tests that the record names the rules of other programs that lead packets around a cut.
 
-use netsplit_agent::Local;
+use std::{net::TcpStream, path::Path};
+
+use netsplit_agent::{Local, host::within};
 use netsplit_judge::recorder::Recorder;
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
@@ -10,7 +12,7 @@ use netsplit_model::{
 };
 
 use crate::{
-    cut::firewalls::load,
+    cut::{firewalls::load, traffic::Server},
     harness::{Pair, run},
 };
 
@@ -79,4 +81,12 @@ fn on_a_lab_a_peer_that_has_had_nat_is_recorded() {
     assert_eq!(on_the_lab(), [""; 0]);
     run("ip", &["netns", "exec", &pair.peer, "nft", &format!("{REDIRECT}\nflush table ip forwarding")]);
     assert!(on_the_lab().concat().starts_with("the lab has or had NAT on p,"));
+
+    let to_another_port = "table ip forwarding { chain out { type nat hook output priority -100; tcp dport 6432 dnat to :7000; }; }";
+    let _server = Server::start(&pair.node_target(), 7000);
+    run("ip", &["netns", "exec", &pair.peer, "nft", to_another_port]);
+    let _open = within(&pair.peer_target(), || TcpStream::connect((Pair::V4, 6432))).unwrap().unwrap();
+    run("ip", &["netns", "exec", &pair.peer, "nft", "flush ruleset"]);
+    // Not every kernel lists its connections there.
+    assert_eq!(on_the_lab().len(), usize::from(Path::new("/proc/net/nf_conntrack").exists()));
 }

@@ -66,7 +66,10 @@ impl Plan {
     #[doc(hidden)]
     pub fn lets_claim(&self, address: IpAddr) -> Option<String> {
         let mut rules = self.nodes.iter().flat_map(|node| &node.rules);
-        if !rules.clone().any(PlannedRule::isolates) || rules.any(|rule| rule.hides(address)) {
+        // A cut of VRRP alone isolates no node.
+        let is_only_vrrp = rules.clone().all(|rule| rule.protocol == Protocol::Other);
+        if is_only_vrrp || !rules.clone().any(PlannedRule::isolates) || rules.any(|rule| rule.hides(address))
+        {
             return None;
         }
         Some(format!(
@@ -94,6 +97,7 @@ mod tests {
     fn neighbours_find_each_other_if_any_packet_between_them_is_spared() {
         for (more, last_part, can_claim) in [
             ("false, protocol = 'any'", "in any protocol from everyone: drop", true),
+            ("false, protocol = 'other'", "in other protocols from everyone: drop", false),
             ("false, ports = [5432]", "in tcp 5432 from everyone: drop", false),
             ("true", "both ARP and neighbour discovery with everyone: drop", false),
             ("true, direction = 'in'", "in ARP and neighbour discovery from everyone: drop", true),

@@ -5,7 +5,7 @@ use crate::command::{self, Varied};
 use netsplit_causes::{Advice, Cause, ClosedPaths, Lost, Run, Subject, Takeover, earlier, synchronous};
 use netsplit_model::events::{Event, InsideState, PathUse, Standbys};
 
-const COMMIT: &str = "postgresql.parameters.synchronous_commit";
+pub(crate) const COMMIT: &str = "postgresql.parameters.synchronous_commit";
 
 pub(crate) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
     let facts = LossInFailover::find(run, lost)?;
@@ -148,7 +148,7 @@ impl<'r> Failover<'r> {
 }
 
 /// Returns the value of `synchronous_commit`, if it lets a commit return without a standby.
-fn local_commit<'r>(run: &Run<'r>) -> Option<&'r str> {
+pub(crate) fn local_commit<'r>(run: &Run<'r>) -> Option<&'r str> {
     let value = run.setting(COMMIT)?;
     matches!(value.to_lowercase().as_str(), "local" | "off" | "false" | "no" | "0").then_some(value)
 }

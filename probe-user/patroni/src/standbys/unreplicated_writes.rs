@@ -3,6 +3,7 @@
 use crate::{
     command::{self, Varied},
     log,
+    replication::{COMMIT, local_commit},
 };
 use netsplit_causes::{Advice, Cause, Run, Unreplicated, lasted, synchronous};
 use netsplit_model::events::{Event, Standbys};
@@ -149,11 +150,15 @@ fn advise(remedy: Remedy, writes: &Unreplicated<'_>, run: &Run<'_>) -> Option<Ad
     match remedy {
         Remedy::OpenPaths => writes.open_the_path(run),
         Remedy::StrictMode { needs_synchronous_mode } => {
-            let (needs, with) = if needs_synchronous_mode {
-                (" It needs `synchronous_mode=true`.", vec!["synchronous_mode=true".to_owned()])
-            } else {
-                ("", Vec::new())
-            };
+            let (mut needs, mut with) = (String::new(), Vec::new());
+            if needs_synchronous_mode {
+                needs.push_str(" It needs `synchronous_mode=true`.");
+                with.push("synchronous_mode=true".to_owned());
+            }
+            if let Some(value) = local_commit(run) {
+                needs = format!("{needs} It needs `synchronous_commit=on`, which is `{value}` now.");
+                with.push(format!("{COMMIT}=on"));
+            }
             let effect = format!(
                 "makes each commit wait for a standby.{needs} In this run, clients could then not have written for about {}.",
                 lasted(writes.time.longest.acknowledged, writes.time.longest.until)

@@ -73,3 +73,10 @@ fn a_closed_health_check_explains_the_errors_of_a_proxy_that_is_not_watched() {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/incidents/reasons/pooled-check-from-the-holder");
     assert!(super::judged(&folder).0.not_checked.concat().contains("each HAProxy but the first"));
 }
+
+#[test]
+fn strict_mode_helps_only_if_commits_wait() {
+    let in_order =
+        ["`synchronous_mode_strict=true`", "It needs `synchronous_commit=on`, which is `local` now."];
+    check("pooled-local-commit", &in_order, &[]);
+}

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Coverage, Outage, Unseen, operations::began};
+use crate::{Coverage, Outage, Unseen, Warning, operations::began};
 use netsplit_model::{
     clients::{ClientPlan, Does},
     clock::BootInstant,
@@ -11,6 +11,12 @@ use netsplit_model::{
 
 /// A reader begins a read at least once a second. One that begins none for this long does not work.
 const SILENCE: Duration = Duration::from_secs(4);
+
+/// A fault can interrupt reads twice: when it begins, and at the failover or the revert.
+const USUAL_INTERRUPTIONS: usize = 2;
+
+/// Failed reads within this time are one interruption. A load balancer needs some seconds to take a server out.
+const ONE_INTERRUPTION: Duration = Duration::from_secs(5);
 
 /// A client that reads, with all its sessions as one.
 #[derive(Clone, Debug)]
@@ -80,6 +86,26 @@ impl Reader {
     /// Returns whether a read that began at or after a moment had an answer.
     pub(crate) fn was_answered_since(&self, at: BootInstant) -> bool {
         self.reads.iter().rev().any(|read| read.is_answered && read.begin >= at)
+    }
+
+    /// Returns a warning if its reads failed again and again after `start`.
+    pub(crate) fn repeated_failures(&self, start: BootInstant) -> Option<Warning> {
+        let is_seen = |read: &&Attempt| !self.gaps.iter().any(|gap| gap.overlaps(read.begin, read.end));
+        let reads: Vec<_> = self.reads.iter().filter(|read| read.end > start).filter(is_seen).collect();
+        let first = reads.iter().position(|read| !read.is_answered)?;
+        let last = reads.iter().rposition(|read| !read.is_answered)?;
+        let mut failed = 0;
+        let mut interruptions: Vec<BootInstant> = Vec::new();
+        for read in reads.iter().filter(|read| !read.is_answered) {
+            failed += 1;
+            if interruptions.last().is_none_or(|begin| read.end.since(*begin) >= ONE_INTERRUPTION) {
+                interruptions.push(read.end);
+            }
+        }
+        if interruptions.len() <= USUAL_INTERRUPTIONS {
+            return None;
+        }
+        Some(Warning::FailedReads { client: self.name.clone(), failed, all: last - first + 1 })
     }
 
     /// Returns every time in which it waited for an answer, however short. A gap of the client is no wait.

@@ -1,11 +1,11 @@
-//! The reasons for which a run may have tested less than its scenario says. They change no verdict.
+//! The reasons for which a run may have tested less than its scenario says, or its figures show less than happened. They change no verdict.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use netsplit_model::{policy::PortRange, traffic::EntryKey};
 
-/// A reason for which a run may have tested less, or something else, than its scenario says.
+/// A reason for which a run may have tested less, or something else, than its scenario says. Or harm that no figure shows.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Warning {
@@ -45,6 +45,15 @@ pub enum Warning {
     InexactCut {
         /// The way, and what to write instead.
         what: String,
+    },
+    /// A reader's reads failed again and again, with answers between them. So `read_outage` stays short.
+    FailedReads {
+        /// The reader's name.
+        client: String,
+        /// How many of its reads failed.
+        failed: usize,
+        /// How many reads it made from the first failed one to the last.
+        all: usize,
     },
 }
 

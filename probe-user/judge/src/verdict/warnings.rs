@@ -1,4 +1,4 @@
-//! Decides the warnings of a run. Every verb reads them from its figures.
+//! Decides the warnings about a run's cuts. Every verb reads them from its figures.
 
 use std::collections::BTreeSet;
 

@@ -207,7 +207,7 @@ impl Figures {
             survived: None,
             applications: Vec::new(),
             cluster_outage: None,
-            warnings: Vec::new(),
+            warnings: standbys::partial_failures(run),
         }
     }
 

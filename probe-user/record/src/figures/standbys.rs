@@ -9,7 +9,7 @@ use super::{
     Accepted, Figure,
     basis::{Basis, ReadBasis, ReplicationBasis},
 };
-use crate::{History, Outage, RESOLUTION, Reader, WaitEnd, Zero, milliseconds};
+use crate::{HARMFUL_WAIT, History, Outage, RESOLUTION, Reader, WaitEnd, Warning, Zero, milliseconds};
 
 /// A time in which acknowledged writes were on the primary alone.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -114,6 +114,18 @@ fn measured_read_outage(history: &History, zero: Zero) -> Option<Figure> {
         }
     }
     Some(Figure::exactly(seconds, ReadBasis::LongestWait { client: &longest_of.name }))
+}
+
+/// Returns a warning for each reader whose reads failed again and again, unless its outage is harm already.
+pub(super) fn partial_failures(run: Option<(&History, Zero)>) -> Vec<Warning> {
+    let Some((history, zero)) = run else { return Vec::new() };
+    let mut warnings = Vec::new();
+    for reader in history.working_readers(zero) {
+        if history.longest_wait_of([reader], zero).is_some_and(|(_, wait)| wait.length() < HARMFUL_WAIT) {
+            warnings.extend(reader.repeated_failures(history.start(zero)));
+        }
+    }
+    warnings
 }
 
 /// Keeps reads that failed from meeting a limit on the age of reads.

@@ -2,7 +2,7 @@
 
 use super::validity::grave_harms;
 use netsplit_judge::{
-    record::{Accepted, FigureKind, Figures, OutageEnd, WRITE_PAUSE},
+    record::{Accepted, FigureKind, Figures, OutageEnd, WRITE_PAUSE, Warning},
     scenario::{ExpectationVerdict, Judgement},
     verdict::{
         Criterion, RunResult, RunVerdict,
@@ -70,7 +70,9 @@ pub(super) enum Caveat {
     OpenOutage,
     /// None of the three figures is known.
     NoFigures,
-    /// The run has a warning.
+    /// Some reads failed again and again.
+    FailedReads,
+    /// The run has another warning.
     Warned,
 }
 
@@ -132,6 +134,9 @@ pub(super) fn gravest_caveat(figures: &Figures) -> Option<Caveat> {
     }
     if figures.each().iter().all(|figure| figure.value.is_none()) {
         return Some(Caveat::NoFigures);
+    }
+    if figures.warnings.iter().any(|warning| matches!(warning, Warning::FailedReads { .. })) {
+        return Some(Caveat::FailedReads);
     }
     if !figures.warnings.is_empty() {
         return Some(Caveat::Warned);

@@ -288,3 +288,19 @@ fn a_short_cut_says_what_it_saw_and_what_it_did_not_try() {
     let replaced = of_a_policy(calm().leader(9.0, Some("pg2")), survival);
     assert!(sentence(&replaced).starts_with("The leader did not survive the cut of 2.0 s."));
 }
+
+#[test]
+fn reads_that_fail_again_and_again_are_named_beside_a_pass() {
+    let with_failures = |times: &[f64]| {
+        let mut story = Story::healthy().writing(-8.0, 50.0).with_reader().reading(-8.0, 50.0, true);
+        for at in times {
+            story = story.reading(at + 0.5, at + 1.0, false);
+        }
+        of_a_policy(cut_until(story, 35.0), "")
+    };
+    let said = closing(&with_failures(&[2.0, 9.0, 16.0, 23.0]), Paint::Plain);
+    assert!(said.contains("but some reads failed") && said.contains("again and again: 4 of 25."), "{said}");
+    for usual in [&[2.0, 23.0][..], &[2.0, 4.0, 6.0]] {
+        assert!(with_failures(usual).figures.warnings.is_empty(), "{usual:?}");
+    }
+}

@@ -68,6 +68,9 @@ fn fact(warning: &Warning) -> String {
         ),
         Warning::OtherCut { cut } => format!("Another command had the cut {cut} in force during the run."),
         Warning::InexactCut { what } => format!("The cut may differ from what you mean: {what}."),
+        Warning::FailedReads { client, failed, all } => format!(
+            "The reads of {client} failed again and again: {failed} of {all}. `read_outage` counts only the time without any answer."
+        ),
     }
 }
 
@@ -79,6 +82,9 @@ fn next_step(warning: &Warning) -> &'static str {
         Warning::UncountedEntries { .. } => "Give each such entry a rule of its own.",
         Warning::OtherCut { .. } => "Repeat the run without it.",
         Warning::InexactCut { .. } => "`netsplit explain` shows the cut.",
+        Warning::FailedReads { .. } => {
+            "Look for a standby or a pooler that gets reads, but cannot answer them."
+        }
     }
 }
 

@@ -155,6 +155,7 @@ impl fmt::Display for Caveat {
                 f.write_str("but the outage can be longer than what was seen, and no limit is set for it")
             }
             Self::NoFigures => f.write_str("but outage, lost writes and split brain are unknown"),
+            Self::FailedReads => f.write_str("but some reads failed"),
             Self::Warned => f.write_str("but the test may be incomplete"),
         }
     }

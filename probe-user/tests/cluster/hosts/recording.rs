@@ -38,7 +38,8 @@ fn a_host_is_watched_whenever_it_has_booted() {
             .count()
     };
     hosts.boot(&["pg1"]);
-    poll_until("a look inside pg1", PATIENCE, || positions() > 0);
+    // A new boot repeats the process ids. Patroni takes a process for the old postmaster if it began within 3 s of that one.
+    poll_until("some seconds inside pg1", PATIENCE, || positions() > 4);
     hosts.kill("pg1");
     hosts.boot(&["pg1"]);
     wait_for_words(&events, "it is watched again", PATIENCE);

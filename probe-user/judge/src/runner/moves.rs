@@ -65,7 +65,8 @@ impl Located {
             roles.survey_addresses(policy, &plan, &targets, |on, lookup| look_up(agent, on, lookup))
         });
         let written = policy.as_written(&plan, &targets, &roles);
-        let typos = likely_typos(policy, &inventory);
+        // Without an agent, the caller only polls for the pods.
+        let typos = if agent.is_some() { likely_typos(policy, &inventory) } else { Vec::new() };
         Ok(Self { survey: survey.unwrap_or_default(), written, typos, plan, inventory, addresses, roles })
     }
 

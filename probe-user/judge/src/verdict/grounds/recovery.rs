@@ -152,7 +152,7 @@ impl<'r> Recovery<'r> {
 
     fn judge(&self) -> Recovered {
         match catch_up::delayed(self.health_at_the_end(), &self.evidence.events) {
-            Health::Since { at, earliest } => match self.judge_reading_back() {
+            Health::Since { at, earliest } => match self.judge_relapse() {
                 Some(not_recovered) => not_recovered,
                 None => self.judge_healthy(at, earliest),
             },
@@ -204,7 +204,7 @@ impl<'r> Recovery<'r> {
     }
 
     /// Judges a cluster that looked healthy, if a node went down after that, or was behind when the rows were read back.
-    fn judge_reading_back(&self) -> Option<Recovered> {
+    fn judge_relapse(&self) -> Option<Recovered> {
         let seen_healthy = checkpoint(&self.evidence.events, Checkpoint::Healthy).unwrap_or(self.end);
         if let Some(node) = went_down(self.evidence, seen_healthy) {
             let words = format!("the cluster had become healthy, but {node} was down when the run ended");

@@ -16,6 +16,10 @@ use netsplit_record::{Accepted, View, WRITE_PAUSE};
 
 const PGBOUNCER_PORT: &str = "6432";
 
+/// A location does not count as stranded while its client's timeout and next attempt explain its delay. With the default timeout, that takes
+/// fewer seconds than this.
+const USUAL_DELAY_S: f64 = 10.0;
+
 /// Returns words that can follow "Not checked:".
 pub(super) fn of_run(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> {
     let Some(environment) = run.environment else { return Vec::new() };
@@ -37,6 +41,7 @@ pub(super) fn of_run(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> 
     } else {
         all.extend(list_of_hosts(findings));
     }
+    all.extend(short_partial_outage(findings));
     all.extend(disk_cache(run, findings));
     all
 }
@@ -155,6 +160,13 @@ fn leader_without_an_answer<'r>(run: &RecordedRun<'r>) -> Option<&'r str> {
         }
     }
     None
+}
+
+/// A tight limit on `stranded` promises more than that figure can show.
+fn short_partial_outage(findings: &Findings) -> Option<String> {
+    let stranded = findings.figures.stranded.as_ref()?;
+    let is_tight = stranded.limit? < USUAL_DELAY_S && stranded.accepted == Accepted::Yes;
+    is_tight.then(|| "a partial outage that is hardly longer than a client's timeout".to_owned())
 }
 
 /// A namespace or a container keeps its host's page cache. That matters if the node leads after its loss of power.

@@ -174,3 +174,12 @@ fn a_client_that_went_down_with_its_node_leaves_no_gap() {
     };
     assert_eq!(["pg1", "pg2"].map(|node| stranded(node).contains("beside-pg1")), [false, true]);
 }
+
+#[test]
+fn a_tight_limit_names_the_partial_outage_that_it_cannot_catch() {
+    let is_named = |limit| {
+        let result = judged(partition(&[], [(0.0, 0.0); 3]), limit);
+        result.not_checked.concat().contains("a partial outage that is hardly longer")
+    };
+    assert!(is_named("3s") && !is_named("21s"));
+}

@@ -10,7 +10,7 @@ use netsplit_model::{
     paths::{Attempt, Handshake, MachineFacts, Outcome, Password, Tried},
     secrets::KNOWN,
 };
-use netsplit_paths::{KnownCluster, Need, PathsResult, judge, needs, whole_logins};
+use netsplit_paths::{KnownCluster, Need, PathsResult, as_first_try, judge, needs, whole_logins};
 
 /// What the attempts of each machine have met.
 struct Trials<'t> {
@@ -43,7 +43,7 @@ pub(crate) fn check(mut cluster: KnownCluster, agent: &dyn Agent, away: &[(Targe
     if cluster.completes_logins {
         let logins = whole_logins(&cluster, &needs, &|need| trials.of(need));
         for same in by_password(&logins).values() {
-            trials.log_in(same);
+            trials.log_in(&cluster, same);
         }
         needs.extend(logins);
     }
@@ -86,16 +86,19 @@ impl Trials<'_> {
     }
 
     /// Tries the logins of one password, so that it fails only once at a server that refuses it, and only once if it is wrong.
-    fn log_in(&mut self, logins: &[&Need]) {
+    fn log_in(&mut self, cluster: &KnownCluster, logins: &[&Need]) {
         let mut servers = BTreeSet::new();
         let mut first_at_each = logins.to_vec();
         first_at_each.retain(|need| servers.insert((&need.to, need.port)));
-        if !self.has_right_password(&first_at_each) {
+        if !self.has_right_password(cluster, &first_at_each) {
             return;
         }
         self.try_all(&first_at_each);
         for need in first_at_each {
-            if !matches!(self.outcome(need), Some(Outcome::Arrived { .. } | Outcome::Denied(_))) {
+            if !matches!(
+                self.outcome(need),
+                Some(Outcome::Arrived(_) | Outcome::Denied(_) | Outcome::NoSession(_))
+            ) {
                 servers.remove(&(&need.to, need.port));
             }
         }
@@ -105,13 +108,18 @@ impl Trials<'_> {
     }
 
     /// Tries the logins one after the other, until a server has accepted or refused their password.
-    fn has_right_password(&mut self, logins: &[&Need]) -> bool {
+    fn has_right_password(&mut self, cluster: &KnownCluster, logins: &[&Need]) -> bool {
         for need in logins {
-            self.try_all(&[need]);
-            match self.outcome(need) {
-                Some(Outcome::Arrived { .. }) => return true,
-                Some(Outcome::LoginFailed(_)) => return false,
-                _ => {}
+            let first = as_first_try(cluster, need);
+            self.try_all(&[&first]);
+            let tried = self.of(&first);
+            let (Some(attempt), Some(outcome)) = (&need.attempt, self.outcome(&first)) else { continue };
+            self.outcomes.entry(need.from.clone()).or_default().insert(attempt.clone(), tried);
+            if attempt.failed_login(&outcome).is_some() {
+                return false;
+            }
+            if matches!(outcome, Outcome::Arrived(_)) {
+                return true;
             }
         }
         false

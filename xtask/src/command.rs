@@ -20,8 +20,11 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use crate::failure::Failure;
 
 /// The arguments for every build of tests. With other packages or features, cargo would build the dependencies again.
-pub(crate) const ALL_TESTS: [&str; 3] =
-    ["--workspace", "--features", "probe-user/all-tests,xtask/nextest-tests,xtask/package-tests"];
+pub(crate) const ALL_TESTS: [&str; 3] = [
+    "--workspace",
+    "--features",
+    "probe-user/all-tests,netsplit-postgres/psql-tests,xtask/nextest-tests,xtask/package-tests",
+];
 
 static LINTED: AtomicBool = AtomicBool::new(false);
 

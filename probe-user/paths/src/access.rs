@@ -40,6 +40,26 @@ pub(crate) fn denial(
     found.or_else(|| after_restart(cluster, need, tried.address?))
 }
 
+/// After a failed login, libpq tries again with or without TLS. netsplit does not, so it cannot say what another method would answer.
+pub(crate) fn failed_login(cluster: &KnownCluster, need: &Need, tried: &Tried, words: &str) -> Finding {
+    let has_choice = need
+        .client_login()
+        .is_none_or(|login| !login.is_of_pooler && ["allow", "prefer"].contains(&login.sslmode()));
+    let method_without = |kind: &str| {
+        let lines =
+            cluster.postgres(&need.to).filter(|_| cluster.is_postgres(&need.to, need.port))?.lines.iter();
+        let lines: Vec<_> = lines.filter(|line| line.kind != kind).cloned().collect();
+        Some(need.login.as_ref()?.method(&lines, Some(tried.source?))?.to_owned())
+    };
+    match method_without("hostssl").zip(method_without("hostnossl")) {
+        Some((plain, with_tls)) if has_choice && plain != with_tls => {
+            Finding::NoSecondLogin(words.to_owned())
+        }
+        _ if matches!(need.carries, Carries::Login(_)) => Finding::LoginFailed(words.to_owned()),
+        _ => Finding::Denied(format!("PostgreSQL says: {words}")),
+    }
+}
+
 /// Finds a login that the running server admits, and its file does not. `source` is `None` for the Unix socket.
 fn after_reload(
     cluster: &KnownCluster,

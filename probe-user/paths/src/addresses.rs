@@ -40,7 +40,7 @@ pub(crate) fn not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<String>
     // Kubernetes itself changes a Service.
     if cluster.inventory.pods().is_empty() {
         for need in needs.iter().filter(|need| need.purpose == Purpose::FollowedPrimary) {
-            if let Carries::Application(_) = need.carries {
+            if let Carries::Application { .. } = need.carries {
                 all.insert(format!(
                     "whether the name that the clients on {} use follows a failover",
                     need.from
@@ -115,11 +115,11 @@ fn without_keepalived(
 fn bound_to_one_node(cluster: &KnownCluster, needs: &[Need]) -> BTreeSet<String> {
     let mut all = BTreeSet::new();
     for need in needs.iter().filter(|need| need.purpose == Purpose::Entry && need.from != need.to) {
-        let (Carries::Application(_), Some(node)) = (&need.carries, cluster.inventory.node(&need.to)) else {
+        let (Carries::Application { .. }, Some(node)) = (&need.carries, cluster.inventory.node(&need.to))
+        else {
             continue;
         };
-        let mut of_client =
-            needs.iter().filter(|other| other.from == need.from && other.carries == need.carries);
+        let mut of_client = needs.iter().filter(|other| other.application() == need.application());
         let is_played = cluster.stand_in().is_some_and(|(observer, _)| observer == need.from);
         if !is_played
             && cluster.is_haproxy(&need.to, need.port)

@@ -150,6 +150,12 @@ impl KnownCluster {
         self.inventory.node(machine).is_some() && !self.is_proxy(machine, port)
     }
 
+    /// Returns whether a need goes to a pgbouncer, or to another port of a node that is neither PostgreSQL's nor a proxy's.
+    pub(crate) fn is_pooler(&self, need: &Need) -> bool {
+        self.pooler_at(&need.to, need.port).is_some()
+            || self.is_direct(&need.to, need.port) && !self.is_postgres(&need.to, need.port)
+    }
+
     pub(crate) fn is_postgres(&self, machine: &str, port: u16) -> bool {
         self.inventory.node(machine).is_some_and(|node| node.postgres_port == port)
     }

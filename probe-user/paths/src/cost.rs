@@ -43,6 +43,12 @@ impl Costs<'_> {
             Purpose::ListedNode if !self.settings.can_lead(to) => {
                 format!("Clients on {from} can wait or fail when they try {to} before the primary.")
             }
+            Purpose::ListedBeforePrimary => {
+                format!("Clients on {from} give up at {to}, and do not try the primary.")
+            }
+            Purpose::StoreLearner => {
+                format!("A learner of {} can fall behind. It has no vote, so the quorum stays.", self.store())
+            }
             Purpose::Pooler => format!("The clients of pgbouncer on {from} get no new connection to {to}."),
             Purpose::Restart => {
                 format!("PostgreSQL on {to} does not start again, as it must after a switchover.")

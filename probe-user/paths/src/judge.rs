@@ -1,22 +1,25 @@
 //! Makes the result from the needs and the outcomes of their attempts.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use crate::{
-    access::denial,
+    access::{denial, failed_login},
     addresses,
     cluster::KnownCluster,
     cost::Costs,
     finding::Finding,
     logins::wrong_arrival,
     need::{Carries, Need, Purpose},
-    remarks::{logins_not_checked, not_checked, poolers_not_checked, warnings},
+    poolers::{Poolers, working_logins},
+    remarks::{logins_not_checked, not_checked, warnings},
     result::{Cause, PathResult, PathState, PathsResult},
     settings::Settings,
     takeover::takeover,
 };
 use netsplit_model::{
-    clients::Does,
     cluster::Server,
     paths::{Handshake, MachineFacts, Outcome, Tried},
 };
@@ -36,7 +39,10 @@ pub fn judge(
             need.finding = found;
         }
     }
+    let working = working_logins(cluster, &needs, outcomes);
+    needs.retain(|need| !working.iter().any(|login| login.overrides(need)));
     reverse_large_packets(&mut needs);
+    mark_listed_before_primary(&settings, &mut needs);
     let (unused, used): (Vec<_>, Vec<_>) = needs.iter().cloned().partition(|need| is_unused(need, &needs));
     let needs: Vec<_> = used.iter().filter_map(|need| behind_entry(need, &used)).collect();
 
@@ -54,8 +60,10 @@ pub fn judge(
     let mut warnings = warnings(cluster, &settings, &needs);
     warnings.extend(addresses::warnings(cluster, &settings, &needs));
     warnings.extend(takeover.iter().flat_map(|takeover| takeover.warnings.clone()));
+    let poolers = Poolers { cluster, settings: &settings, needs: &needs, working: &working };
+    warnings.extend(poolers.warnings());
     let mut left_out = logins_not_checked(cluster, &needs);
-    left_out.extend(poolers_not_checked(cluster, &settings, &needs, outcomes));
+    left_out.extend(poolers.not_checked());
     left_out.extend(addresses::not_checked(cluster, &needs));
     left_out.extend(not_checked(cluster, &settings, &unused));
     PathsResult {
@@ -133,11 +141,10 @@ fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &
             }
             return denial(cluster, settings, need, tried);
         }
-        Outcome::Arrived { is_read_only: true, .. } if need.carries == Carries::Login(Does::Write) => {
-            Finding::ReadOnlySession
-        }
-        Outcome::Arrived { start_time, .. } => return wrong_arrival(cluster, settings, need, start_time),
-        Outcome::LoginFailed(words) => Finding::LoginFailed(words.clone()),
+        Outcome::Arrived(arrival) => return wrong_arrival(cluster, settings, need, arrival),
+        Outcome::LoginFailed(words) => failed_login(cluster, need, tried, words),
+        Outcome::LeftLogin(why) => Finding::NoLogin(why.clone()),
+        Outcome::NoSession(words) => Finding::NoSession(words.clone()),
         Outcome::Stalled if is_whole_login => Finding::LoginStalled,
         Outcome::Reset if tried.address.is_none() && cluster.listens(&need.to, need.port) => {
             Finding::NoSocket(host)
@@ -222,7 +229,7 @@ fn stopped(cluster: &KnownCluster, need: &Need) -> Vec<Server> {
         Server::Patroni
     } else if node.is_some_and(|node| node.pgbouncer.is_some() && node.pgbouncer_port() == port) {
         Server::PGBOUNCER
-    } else if matches!(need.purpose, Purpose::StoreClient | Purpose::StorePeer)
+    } else if matches!(need.purpose, Purpose::StoreClient | Purpose::StorePeer | Purpose::StoreLearner)
         && cluster.inventory.other_store().is_none()
     {
         Server::Etcd
@@ -265,6 +272,33 @@ fn behind_entry(need: &Need, needs: &[Need]) -> Option<Need> {
         need.finding = Some(Finding::OnlyAtEntry);
     }
     Some(need)
+}
+
+/// libpq tries no further host after a refusal. So a standby that refuses a client keeps it from a primary that comes later in its list.
+fn mark_listed_before_primary(settings: &Settings, needs: &mut [Need]) {
+    let mut of_primary = BTreeMap::new();
+    for need in
+        needs.iter().filter(|need| need.purpose == Purpose::ListedNode && settings.is_primary(&need.to))
+    {
+        if let Carries::Application { client, host } = need.carries {
+            of_primary.insert((need.from.clone(), client), host);
+        }
+    }
+    let mut earlier = BTreeSet::new();
+    for need in needs.iter() {
+        if let Carries::Application { client, host } = need.carries
+            && of_primary.get(&(need.from.clone(), client)).is_some_and(|primary| host < *primary)
+        {
+            earlier.insert((need.from.clone(), need.to.clone(), need.port));
+        }
+    }
+    for need in needs.iter_mut().filter(|need| need.purpose == Purpose::ListedNode) {
+        if need.finding.as_ref().is_some_and(Finding::ends_search)
+            && earlier.contains(&(need.from.clone(), need.to.clone(), need.port))
+        {
+            need.purpose = Purpose::ListedBeforePrimary;
+        }
+    }
 }
 
 /// WAL flows against the direction of its connection. So large packets that get lost hurt the replication in the other direction.

@@ -9,12 +9,15 @@ mod access;
 mod addresses;
 mod cluster;
 mod cost;
+mod failed_logins;
 mod finding;
+mod hops;
 mod in_a_run;
 mod judge;
 mod list;
 mod logins;
 mod need;
+mod poolers;
 mod remarks;
 mod result;
 mod settings;
@@ -29,7 +32,7 @@ pub use {
     in_a_run::of_inventory,
     judge::judge,
     list::needs,
-    logins::whole_logins,
+    logins::{as_first_try, whole_logins},
     need::{Need, Purpose},
     result::{Cause, PathResult, PathState, PathsResult, Warning, WarningKind},
     takeover::takeover_in_words,

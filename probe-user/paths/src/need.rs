@@ -1,12 +1,12 @@
 //! One reason why a machine connects to a port. A path can have several.
 
-use std::{fmt, net::IpAddr, time::Duration};
+use std::{fmt, net::IpAddr};
 
 use crate::finding::Finding;
 use netsplit_model::{
     clients::Does,
     cluster::Server,
-    paths::{Attempt, Endpoint, Handshake},
+    paths::{Attempt, ClientLogin, Endpoint, Handshake, HbaLogin},
     system::Word,
 };
 
@@ -21,14 +21,19 @@ pub struct Need {
     /// What is known without a connection.
     pub(crate) finding: Option<Finding>,
     pub(crate) carries: Carries,
+    /// The login that the connection is for, even if netsplit leaves that out.
+    pub(crate) login: Option<HbaLogin>,
 }
 
 /// Whose logins a connection carries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Carries {
     Nothing,
-    /// The application with this place among the clients of its machine.
-    Application(usize),
+    /// The application with this place among the clients of its machine, on its way to this host of its connection string.
+    Application {
+        client: usize,
+        host: usize,
+    },
     /// Those that come to this port of the machine's `HAProxy`.
     ClientsOfProxy {
         entry: u16,
@@ -54,6 +59,8 @@ pub enum Purpose {
     /// A proxy passes writers on to the primary.
     ProxyWrites,
     ProxyChecksPrimary,
+    /// A connection string lists the node before the primary, and libpq gives up at it.
+    ListedBeforePrimary,
     /// A connection string lists the node among others.
     ListedNode,
     /// A virtual address can move to the machine.
@@ -74,6 +81,8 @@ pub enum Purpose {
     /// Such a standby streams from the primary when that node is gone.
     CascadeFallback,
     StandbySource,
+    /// A member of the store without a vote connects to another one, or the other way round.
+    StoreLearner,
     /// Patroni asks another member for its state, before a takeover or a switchover.
     LeaderRace,
     Failsafe,
@@ -100,22 +109,15 @@ impl Need {
         handshake: Handshake,
     ) -> Self {
         let port = endpoint.port;
-        let attempt = Attempt {
-            to: endpoint,
-            allowed: None,
-            source: None,
-            program: None,
-            handshake,
-            delay: Duration::ZERO,
-        };
         Self {
             from: from.to_owned(),
             to: to.to_owned(),
             port,
             purpose,
-            attempt: Some(attempt),
+            attempt: Some(Attempt::new(endpoint, handshake)),
             finding: None,
             carries: Carries::Nothing,
+            login: None,
         }
     }
 
@@ -128,6 +130,20 @@ impl Need {
             attempt: None,
             finding: Some(finding),
             carries: Carries::Nothing,
+            login: None,
+        }
+    }
+
+    /// Returns a need of the same path that has only this finding.
+    pub(crate) fn not_tried(&self, finding: Finding) -> Self {
+        Self::untried(&self.from, &self.to, self.port, self.purpose, finding)
+    }
+
+    /// Returns the login of an application or a pooler that the attempt sends.
+    pub(crate) fn client_login(&self) -> Option<&ClientLogin> {
+        match &self.attempt.as_ref()?.handshake {
+            Handshake::ClientLogin(login) | Handshake::WholeLogin { login, .. } => Some(login),
+            _ => None,
         }
     }
 
@@ -145,6 +161,12 @@ impl Need {
             Carries::InsteadOf(machine) => machine,
             _ => &self.from,
         }
+    }
+
+    /// Returns the machine of the application whose connection it is, and its place among the clients there.
+    pub(crate) fn application(&self) -> Option<(&str, usize)> {
+        let Carries::Application { client, .. } = self.carries else { return None };
+        Some((&self.from, client))
     }
 
     pub(crate) fn sending(self, handshake: Handshake) -> Self {
@@ -171,6 +193,7 @@ impl Purpose {
                 | Self::Pooler
                 | Self::ProxyWrites
                 | Self::ProxyChecksPrimary
+                | Self::ListedBeforePrimary
                 | Self::ListedNode
                 | Self::VirtualAddress(_)
                 | Self::FollowedPrimary
@@ -183,6 +206,7 @@ impl fmt::Display for Purpose {
         f.write_str(match self {
             Self::Entry
             | Self::Pooler
+            | Self::ListedBeforePrimary
             | Self::ListedNode
             | Self::VirtualAddress(_)
             | Self::FollowedPrimary
@@ -191,6 +215,7 @@ impl fmt::Display for Purpose {
             Self::Reads => "clients that read",
             Self::ProxyChecksPrimary | Self::ProxyChecksOthers => "health checks",
             Self::StorePeer | Self::StoreLeader => "the quorum of the DCS",
+            Self::StoreLearner => "a learner of the DCS",
             Self::StoreClient => "Patroni's requests to the DCS",
             Self::Replication | Self::CascadeFallback | Self::StandbySource => "replication",
             Self::OwnPostgres => "Patroni's own session",

@@ -4,17 +4,14 @@ use std::collections::BTreeSet;
 
 use crate::{
     cluster::KnownCluster,
+    hops::all_hops,
     list::proxies::is_down,
-    need::{Carries, Need, Purpose},
+    logins::KEY_STAYS,
+    need::{Carries, Need},
     result::{Warning, WarningKind},
     settings::Settings,
 };
-use netsplit_model::{
-    clients::Does,
-    cluster::Store,
-    document::in_a_row,
-    paths::{ClientTls, Outcome, ProxyChecks, Tried},
-};
+use netsplit_model::{clients::Does, cluster::Store, document::in_a_row, paths::ProxyChecks};
 
 pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Vec<Warning> {
     let mut all = Vec::new();
@@ -42,7 +39,7 @@ pub(crate) fn logins_not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<
     let mut all = Vec::new();
     for (host, clients) in &cluster.clients {
         for (place, client) in clients.iter().enumerate() {
-            let Some(Err(why)) = cluster.route(host, place).map(|route| &route.login) else { continue };
+            let Some(Err(why)) = cluster.route(host, place).map(|route| &route.logins) else { continue };
             // With `--login`, the login of a writer is an unknown path.
             match (client.does == Does::Write, cluster.completes_logins) {
                 (true, false) => all.push(format!("the login of the client on {host}: {why}")),
@@ -55,55 +52,15 @@ pub(crate) fn logins_not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<
     if cluster.completes_logins {
         return all;
     }
-    let is_pooler = |need: &Need| {
-        need.carries != Carries::Nothing
-            && (cluster.pooler_at(&need.to, need.port).is_some()
-                || cluster.is_direct(&need.to, need.port) && !cluster.is_postgres(&need.to, need.port))
-    };
-    if needs.iter().any(is_pooler) {
+    if all_hops(cluster, needs).iter().any(|hop| hop.lacks_key) {
+        all.push(format!("the login of a client behind a proxy: {KEY_STAYS}"));
+    }
+    if needs.iter().any(|need| need.carries != Carries::Nothing && cluster.is_pooler(need)) {
         all.push(
             "the logins at the poolers, which need the client's password; `--login` tries them".to_owned(),
         );
     }
     all
-}
-
-/// Names each pooler that leads to today's primary on another machine. A callback or a name may tell it of the next one.
-pub(crate) fn poolers_not_checked(
-    cluster: &KnownCluster,
-    settings: &Settings,
-    needs: &[Need],
-    outcomes: &dyn Fn(&Need) -> Vec<Tried>,
-) -> Option<String> {
-    let primary = settings.primary.as_deref()?;
-    let is_at_primary = |tried: &Tried| match &tried.outcome {
-        Outcome::Arrived { start_time, .. } => cluster.node_started_at(start_time) == Some(primary),
-        _ => false,
-    };
-    let mut poolers = BTreeSet::new();
-    for need in needs {
-        match need.carries {
-            Carries::ClientsOfPooler { .. } if need.purpose == Purpose::FollowedPrimary => {
-                poolers.insert(&need.from);
-            }
-            // A pooler whose configuration is known can also lead through an `HAProxy`.
-            Carries::Login(Does::Write)
-                if cluster.is_direct(&need.to, need.port)
-                    && cluster.pooler_at(&need.to, need.port).is_none()
-                    && outcomes(need).iter().any(is_at_primary) =>
-            {
-                poolers.insert(&need.to);
-            }
-            _ => {}
-        }
-    }
-    poolers.retain(|machine| *machine != primary);
-    (!poolers.is_empty()).then(|| {
-        format!(
-            "whether the pooler on {} follows a failover; it leads to {primary} now",
-            in_a_row(poolers, "and")
-        )
-    })
 }
 
 /// `unused` has the ports that a host of clients reaches on no node.
@@ -142,10 +99,6 @@ pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &
     }
     if cluster.inventory.citus_group.is_some() {
         all.push("the connections to the other groups of Citus".to_owned());
-    }
-    let mut poolers = cluster.all_facts().flat_map(|facts| &facts.poolers);
-    if poolers.any(|pooler| pooler.tls == Some(ClientTls::Required)) {
-        all.push("whether pgbouncer accepts PostgreSQL's certificate".to_owned());
     }
     all.push(if cluster.has_patroni() {
         "Patroni's passwords, `peer` and `ident`, edits that it has not reloaded, and certificates without a named CA".to_owned()

@@ -42,6 +42,8 @@ pub enum WarningKind {
     Watchdog,
     Lag,
     Timeline,
+    /// A pooler would keep clients from the next primary.
+    Pooler,
     /// A standby could not take over for another reason.
     Takeover,
 }
@@ -54,7 +56,7 @@ impl Warning {
 
 impl WarningKind {
     /// Each kind, with its label in the metrics.
-    pub const WORDS: [(Self, &str); 8] = [
+    pub const WORDS: [(Self, &str); 9] = [
         (Self::Primary, "primary"),
         (Self::Isolated, "isolated"),
         (Self::VirtualAddress, "virtual-address"),
@@ -62,6 +64,7 @@ impl WarningKind {
         (Self::Watchdog, "watchdog"),
         (Self::Lag, "lag"),
         (Self::Timeline, "timeline"),
+        (Self::Pooler, "pooler"),
         (Self::Takeover, "takeover"),
     ];
 }
@@ -155,7 +158,7 @@ impl PathsResult {
     #[doc(hidden)]
     pub fn hurts_now(&self, path: &PathResult) -> bool {
         let is_in_use = match path.purpose {
-            Purpose::Entry => true,
+            Purpose::Entry | Purpose::ListedBeforePrimary => true,
             Purpose::ProxyWrites
             | Purpose::ProxyChecksPrimary
             | Purpose::ListedNode

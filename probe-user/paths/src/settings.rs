@@ -18,6 +18,8 @@ pub(crate) struct Settings {
     pub(crate) nodes: Vec<String>,
     pub(crate) primary: Option<String>,
     pub(crate) has_quorum_commit: bool,
+    /// `check_timeline`, which Patroni ignores in a standby cluster.
+    pub(crate) checks_timeline: bool,
     pub(crate) synchronous_node_count: usize,
     /// `maximum_lag_on_failover`, in bytes.
     pub(crate) maximum_lag: u64,
@@ -41,6 +43,8 @@ impl Settings {
 
         let mut settings = Self {
             has_quorum_commit: word(setting(dynamic, "synchronous_mode")).eq_ignore_ascii_case("quorum"),
+            checks_timeline: ["on", "true", "yes", "1"]
+                .contains(&&*word(setting(dynamic, "check_timeline")).to_lowercase()),
             synchronous_node_count: word(setting(dynamic, "synchronous_node_count"))
                 .parse()
                 .unwrap_or(1)
@@ -55,6 +59,7 @@ impl Settings {
             nosync: BTreeSet::new(),
             upstream: BTreeMap::new(),
         };
+        settings.checks_timeline &= settings.sources.is_empty() && settings.setup.standby_cluster.is_none();
         settings.add_tags(cluster);
         settings
     }

@@ -31,6 +31,8 @@ enum Unmet {
     NoWatchdog,
     NotSynchronous,
     Lag(u64),
+    OldTimeline(u64),
+    TimelineUnknown,
     TooFewVotes,
 }
 
@@ -154,10 +156,21 @@ impl Race<'_> {
     }
 
     fn has_enough_wal(&self, node: &str) -> Result<(), Unmet> {
-        match self.lag(node) {
-            Some(lag) if lag > self.settings.maximum_lag => Err(Unmet::Lag(lag)),
-            _ => Ok(()),
+        if let Some(lag) = self.lag(node).filter(|lag| *lag > self.settings.maximum_lag) {
+            return Err(Unmet::Lag(lag));
         }
+        if !self.settings.checks_timeline {
+            return Ok(());
+        }
+        match self.timeline(node).zip(self.timeline(self.primary)) {
+            Some((own, newest)) if own < newest => Err(Unmet::OldTimeline(own)),
+            Some(_) => Ok(()),
+            None => Err(Unmet::TimelineUnknown),
+        }
+    }
+
+    fn timeline(&self, node: &str) -> Option<u64> {
+        self.status(node)?.timeline
     }
 
     fn gets_its_votes(&self, node: &str) -> Result<(), Unmet> {
@@ -226,9 +239,10 @@ impl Race<'_> {
     fn loss_of_quorum(&self) -> Option<Warning> {
         let lists = self.cluster.all_facts().map(|facts| &facts.store_members);
         let members = lists.max_by_key(|members| members.len())?;
+        let voters: Vec<_> = members.iter().filter(|member| !member.is_learner).collect();
         let mut left = 0;
         let mut has_own_member = false;
-        for member in members {
+        for member in &voters {
             let peer = member.for_peers.iter().find(|endpoint| !endpoint.is_local())?;
             let machine = self.cluster.name_of(peer, "");
             if machine == self.primary {
@@ -245,7 +259,7 @@ impl Race<'_> {
             "If the machine of {} fails, the DCS loses its quorum, and no standby takes over.",
             self.primary
         );
-        (has_own_member && 2 * left <= members.len()).then(|| Warning::new(WarningKind::Takeover, text))
+        (has_own_member && 2 * left <= voters.len()).then(|| Warning::new(WarningKind::Takeover, text))
     }
 
     fn without_synchronous_standby(&self) -> Option<Warning> {
@@ -260,8 +274,7 @@ impl Race<'_> {
 
     /// Finds a standby that Patroni would promote although it no longer gets the primary's WAL.
     fn loss_of_wal(&self, node: &str) -> Option<Warning> {
-        let timelines =
-            self.status(node)?.timeline.zip(self.status(self.primary).and_then(|status| status.timeline));
+        let timelines = self.timeline(node).zip(self.timeline(self.primary));
         if let Some((own, newest)) = timelines.filter(|(own, newest)| own < newest) {
             let text = format!("{node} is on the old timeline {own}, and {} on {newest}.", self.primary);
             return Some(Warning::new(WarningKind::Timeline, text));
@@ -306,6 +319,16 @@ impl Unmet {
                 &format!(
                     "it lacks {} kB of WAL, more than `maximum_lag_on_failover` allows",
                     bytes.div_ceil(1024)
+                ),
+            ),
+            Self::OldTimeline(own) => cannot(
+                WarningKind::Timeline,
+                &format!("it is on the old timeline {own}, and `check_timeline` is on"),
+            ),
+            Self::TimelineUnknown => Warning::new(
+                WarningKind::Timeline,
+                format!(
+                    "netsplit does not know whether {node} could take over: `check_timeline` is on, and a timeline is unknown."
                 ),
             ),
             Self::TooFewVotes => {

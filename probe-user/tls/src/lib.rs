@@ -122,6 +122,15 @@ impl Tls {
         Ok(Self { shared: Arc::default(), ..self })
     }
 
+    /// Trusts an intermediate authority only if its root is among the authorities, too, as libpq does.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needing_roots(mut self) -> Self {
+        let trusted = &mut Arc::make_mut(&mut self.verifier).trusted;
+        *trusted = trusted.as_deref().map(verifier::with_their_roots);
+        Self { shared: Arc::default(), ..self }
+    }
+
     /// Looks for a host only among the alternative names of a certificate.
     #[doc(hidden)]
     #[must_use]

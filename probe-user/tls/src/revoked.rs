@@ -26,32 +26,38 @@ struct List {
 impl Revoked {
     /// Adds the lists of a file in PEM. As libpq does, it passes over a file that is missing or has none.
     pub fn add(&mut self, file: &Path) {
-        for list in lists_in(file) {
-            self.0.get_or_insert_default().push(list);
+        if let Self(Some(lists)) = Self::in_pem(Self::pem_of_files(Some(file), None, None).as_deref()) {
+            self.0.get_or_insert_default().extend(lists);
         }
     }
 
-    /// Reads the files of `sslcrl`, `sslcrldir` and `sslrootcert`. libpq checks nothing if the first is named, and has no list.
+    /// Returns the lists in the files of `sslcrl`, `sslcrldir` and `sslrootcert`, or `None` if the check is off. libpq checks nothing if
+    /// the first is named, and has no list.
     #[doc(hidden)]
-    pub fn read(file: Option<&Path>, folder: Option<&Path>, authorities: Option<&Path>) -> Self {
-        let mut revoked = Self::default();
-        match (file, folder) {
-            (Some(file), _) => revoked.add(file),
-            (None, Some(_)) => revoked.0 = Some(Vec::new()),
-            (None, None) => {}
-        }
-        if !revoked.is_on() {
-            return revoked;
+    pub fn pem_of_files(
+        file: Option<&Path>,
+        folder: Option<&Path>,
+        authorities: Option<&Path>,
+    ) -> Option<String> {
+        let mut lists = file.map(lists_in).unwrap_or_default();
+        if lists.is_empty() && (file.is_some() || folder.is_none()) {
+            return None;
         }
         for entry in folder.into_iter().flat_map(fs::read_dir).flatten().flatten() {
             if has_hashed_name(&entry.path()) {
-                revoked.add(&entry.path());
+                lists.extend(lists_in(&entry.path()));
             }
         }
-        if let Some(authorities) = authorities {
-            revoked.add(authorities);
-        }
-        revoked
+        lists.extend(authorities.into_iter().flat_map(lists_in));
+        Some(pem::encode_many(&lists))
+    }
+
+    /// Reads the result of [`Self::pem_of_files`], also on another host.
+    #[doc(hidden)]
+    pub fn in_pem(lists: Option<&str>) -> Self {
+        let Some(lists) = lists else { return Self(None) };
+        let sections = pem::parse_many(lists).unwrap_or_default();
+        Self(Some(sections.iter().filter_map(|section| List::read(section.contents())).collect()))
     }
 
     pub(crate) fn is_on(&self) -> bool {
@@ -103,10 +109,11 @@ fn has_hashed_name(file: &Path) -> bool {
     number.is_some_and(|number| number.parse::<u32>().is_ok())
 }
 
-fn lists_in(file: &Path) -> Vec<List> {
+fn lists_in(file: &Path) -> Vec<pem::Pem> {
     let sections = fs::read(file).ok().and_then(|content| pem::parse_many(content).ok()).unwrap_or_default();
-    let lists = sections.iter().filter(|section| section.tag() == "X509 CRL");
-    lists.filter_map(|section| List::read(section.contents())).collect()
+    let is_list =
+        |section: &pem::Pem| section.tag() == "X509 CRL" && List::read(section.contents()).is_some();
+    sections.into_iter().filter(is_list).collect()
 }
 
 impl List {

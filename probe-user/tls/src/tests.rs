@@ -53,16 +53,19 @@ fn each_issuer_needs_a_current_list_once_there_is_one() {
     fs::create_dir(&hashed).unwrap();
     fs::copy(&list, hashed.join("0a1b2c3d.r0")).unwrap();
     fs::copy(&list, folder.path().join("root.crl")).unwrap();
-    let of_file = || Revoked::read(Some(&list), None, None);
+    let read = |file: Option<&Path>, folder: Option<&Path>, authorities: Option<&Path>| {
+        Revoked::in_pem(Revoked::pem_of_files(file, folder, authorities).as_deref())
+    };
+    let of_file = || read(Some(&list), None, None);
     for (revoked, sent, year, refusal) in [
         (of_file(), "addressed", 2030, ""),
         (of_file(), "v1", 2030, "Revoked"),
         (of_file(), "addressed", 2140, "ExpiredRevocationList"),
         (of_file(), "below-last last", 2030, "UnknownRevocationStatus"),
-        (Revoked::read(Some(&sample("missing")), Some(&hashed), None), "v1", 2030, ""),
-        (Revoked::read(None, Some(&hashed), None), "v1", 2030, "Revoked"),
-        (Revoked::read(None, Some(folder.path()), None), "addressed", 2030, "UnknownRevocationStatus"),
-        (Revoked::read(None, Some(folder.path()), Some(&list)), "addressed", 2030, ""),
+        (read(Some(&sample("missing")), Some(&hashed), None), "v1", 2030, ""),
+        (read(None, Some(&hashed), None), "v1", 2030, "Revoked"),
+        (read(None, Some(folder.path()), None), "addressed", 2030, "UnknownRevocationStatus"),
+        (read(None, Some(folder.path()), Some(&list)), "addressed", 2030, ""),
     ] {
         let algorithms = provider().signature_verification_algorithms;
         let trusted = Some(chain("root"));

@@ -107,7 +107,7 @@ fn of_applications(run: &RecordedRun<'_>) -> Vec<String> {
     all
 }
 
-/// netsplit's clients try the next host after every error, and ask each one for its role. libpq does neither behind a pooler or a proxy.
+/// Each driver has its own rules for when it tries the next host, and for how it learns a host's role.
 fn list_of_hosts(findings: &Findings) -> Option<String> {
     let figures = &findings.figures;
     if figures.outage.value < Some(WRITE_PAUSE.as_secs_f64()) || !figures.applications.is_empty() {
@@ -115,9 +115,7 @@ fn list_of_hosts(findings: &Findings) -> Option<String> {
     }
     let mut routes = findings.clients.iter().filter(|client| client.counts).flat_map(|client| &client.route);
     routes.find(|route| route.contains(','))?;
-    Some(
-        "your driver, which can wait longer if its hosts are poolers or proxies; `--app` tests it".to_owned(),
-    )
+    Some("your driver, which can choose among the hosts in another way; `--app` tests it".to_owned())
 }
 
 /// A system of commands shows only what its commands say.

@@ -407,6 +407,9 @@ fn hardened(host: &str, book: &Playbook) -> Value {
     postgresql["data_dir"] = DATA.into();
     postgresql["use_unix_socket"] = true.into();
     postgresql["parameters"] = json!({"unix_socket_directories": "/run/postgresql"});
+    // Otherwise pgbouncer would go on telling clients the node's old role.
+    postgresql["callbacks"] =
+        json!({"on_role_change": "sh -c 'psql -Xp 6432 -c RECONNECT pgbouncer pgbouncer'"});
     postgresql["pg_hba"][0] = "local all postgres peer".into();
     config
 }

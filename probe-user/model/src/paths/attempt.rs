@@ -4,7 +4,7 @@ use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use super::{ClientLogin, Endpoint, HbaLogin, Password};
+use super::{ClientLogin, Endpoint, HbaLogin, LoginKey, Password};
 use netsplit_core::cluster::Server;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -19,6 +19,10 @@ pub struct Attempt {
     pub handshake: Handshake,
     /// How long the agent waits first, so that a server does not get all connections at one moment.
     pub delay: Duration,
+    /// The key under which the agent notes the login if that fails.
+    pub note: Option<LoginKey>,
+    /// Whether a login without an answer counts as failed. A pooler lets a client wait while its own login fails.
+    pub may_wait_for_pooler: bool,
 }
 
 /// What the agent sends. Only a whole login has a password.
@@ -68,12 +72,7 @@ pub struct Tried {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Open,
-    /// A whole login has reached the PostgreSQL that has started at this time.
-    Arrived {
-        start_time: String,
-        /// Whether the session has `default_transaction_read_only`.
-        is_read_only: bool,
-    },
+    Arrived(Arrival),
     /// No SYN got an answer.
     Silence,
     /// The answer to the SYN was a RST, or no server has the Unix socket.
@@ -93,10 +92,55 @@ pub enum Outcome {
     Closed,
     /// The server or TLS refused the client, with these words.
     Denied(String),
-    /// The server has refused a whole login with these words, perhaps because of the password.
+    /// The server has refused the login with these words, and may have counted it as failed.
     LoginFailed(String),
+    /// netsplit has left a login whose method it lacks. PostgreSQL counts that as failed, too.
+    LeftLogin(String),
+    /// The server has refused the session for another reason than the proof of the user, such as a missing database.
+    NoSession(String),
     /// The attempt shows nothing, for this reason.
     Unknown(String),
+}
+
+/// What PostgreSQL says of the session of a whole login. Behind a pooler, that is the pooler's own.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an answer of its own")]
+pub struct Arrival {
+    /// The time at which that PostgreSQL has started.
+    pub start_time: String,
+    pub login: HbaLogin,
+    pub is_at_socket: bool,
+    pub has_tls: bool,
+    /// Whether the session has `default_transaction_read_only`.
+    pub is_read_only: bool,
+    /// Whether the login has reported another role than the server has.
+    pub has_old_role: bool,
+}
+
+impl Attempt {
+    pub fn new(to: Endpoint, handshake: Handshake) -> Self {
+        Self {
+            to,
+            allowed: None,
+            source: None,
+            program: None,
+            handshake,
+            delay: Duration::ZERO,
+            note: None,
+            may_wait_for_pooler: false,
+        }
+    }
+
+    /// Returns the words for the note, if a server may have counted this outcome as a failed login.
+    pub fn failed_login<'o>(&self, outcome: &'o Outcome) -> Option<&'o str> {
+        match outcome {
+            Outcome::LoginFailed(words) | Outcome::LeftLogin(words) => Some(words),
+            Outcome::Stalled if self.may_wait_for_pooler => {
+                Some("no answer came, as if the pooler could not log in")
+            }
+            _ => None,
+        }
+    }
 }
 
 impl From<Outcome> for Tried {

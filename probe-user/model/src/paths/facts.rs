@@ -8,7 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{ClientRoute, Endpoint, HbaLine, HbaLogin, Pooler};
+use super::{ClientRoute, Endpoint, FailedLogin, Fingerprint, HbaLine, HbaLogin, Pooler};
 use netsplit_core::cluster::{HaproxyConfig, Server, Store};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -27,6 +27,8 @@ pub struct MachineFacts {
     pub postgres: Option<Result<PostgresFacts, String>>,
     /// The words with which that PostgreSQL has refused Patroni's own login.
     pub refusal_of_patroni: Option<String>,
+    /// The logins that have failed from this machine in earlier calls.
+    pub failed_logins: Vec<FailedLogin>,
     /// The members of the configuration store, if this machine could find them out.
     pub store_members: Vec<StoreMember>,
     /// Why the store is not healthy, if each member that has answered this machine says so. The reason can be empty.
@@ -56,6 +58,8 @@ pub struct PatroniFacts {
     pub local_logins: Vec<LocalLogin>,
     /// The passwords of its users of PostgreSQL, by their names.
     pub passwords: BTreeMap<String, Fingerprint>,
+    /// Whether it starts a program when the node's role changes.
+    pub has_callback: bool,
     pub rest: RestAccess,
     pub store: StoreClient,
 }
@@ -122,11 +126,9 @@ pub struct StoreMember {
     pub for_peers: Vec<Endpoint>,
     /// The endpoint for peers on which the member listens only while it leads the store.
     pub as_leader: Option<Endpoint>,
+    /// A learner of etcd gets all data, and has no vote.
+    pub is_learner: bool,
 }
-
-/// Sixteen bits of the hash of a login. That tells two logins apart, and is too little to find a password.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fingerprint(pub u16);
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LocalLogin {
@@ -152,6 +154,12 @@ pub struct PostgresFacts {
     pub hba_mistake: Option<String>,
     /// Whether the file may have changed since PostgreSQL loaded it.
     pub is_hba_changed: bool,
+    /// A hash of `pg_hba.conf` and `pg_ident.conf`. `None` if PostgreSQL has not loaded them since their last change.
+    pub hba_hash: Option<String>,
+    /// A number for each role that changes with the role, for example with its password.
+    pub role_versions: BTreeMap<String, String>,
+    /// Whether it reports its role at a login, as PostgreSQL does since version 14.
+    pub reports_role: bool,
     /// The value of `listen_addresses` that waits for a restart.
     pub next_listen: Option<String>,
     /// The roles that can log in.

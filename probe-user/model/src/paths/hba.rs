@@ -11,6 +11,7 @@ pub struct HbaLine {
     #[serde(rename = "type")]
     pub kind: String,
     pub database: Vec<String>,
+    /// For `paths`, the server has replaced each group by its members.
     pub user_name: Vec<String>,
     /// `None` for the Unix socket.
     pub address: Option<String>,
@@ -18,7 +19,7 @@ pub struct HbaLine {
     pub auth_method: String,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HbaLogin {
     pub user: String,
     /// `None` for a replication connection.
@@ -80,7 +81,7 @@ impl HbaLine {
         let address = self.fit_of_address(from);
         let kind = if ["host", "local"].contains(&&*self.kind) { Fit::Yes } else { Fit::Perhaps };
         let lists = [self.database.iter().map(database).max(), self.user_name.iter().map(user).max()];
-        lists.into_iter().flatten().fold(address.min(kind), Fit::min)
+        lists.into_iter().map(|fit| fit.unwrap_or(Fit::No)).fold(address.min(kind), Fit::min)
     }
 
     fn fit_of_address(&self, from: Option<IpAddr>) -> Fit {

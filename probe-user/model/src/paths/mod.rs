@@ -5,12 +5,14 @@ mod endpoint;
 mod facts;
 mod hba;
 mod login;
+mod note;
 
-pub use attempt::{Attempt, Credentials, Handshake, Outcome, Tried};
+pub use attempt::{Arrival, Attempt, Credentials, Handshake, Outcome, Tried};
 pub use endpoint::Endpoint;
 pub use facts::{
-    CheckAnswer, ClientCertificate, Fingerprint, LocalLogin, MachineFacts, Member, NodeStatus, PatroniFacts,
+    CheckAnswer, ClientCertificate, LocalLogin, MachineFacts, Member, NodeStatus, PatroniFacts,
     PostgresFacts, ProxyChecks, RestAccess, ServerCheck, StoreClient, StoreMember,
 };
 pub use hba::{HbaLine, HbaLogin};
-pub use login::{ClientLogin, ClientRoute, ClientTls, Password, PooledDatabase, Pooler};
+pub use login::{ClientLogin, ClientRoute, HostLogin, Password, PooledDatabase, Pooler, PoolerTls, Trust};
+pub use note::{FailedLogin, Fingerprint, LoginKey};

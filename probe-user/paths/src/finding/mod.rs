@@ -41,6 +41,18 @@ pub(crate) enum Finding {
     /// The file refuses a login that the running server still admits.
     DeniedAfterReload(HbaLogin, Option<IpAddr>),
     LoginFailed(String),
+    /// The login has failed, and libpq would try another method next.
+    NoSecondLogin(String),
+    /// The login has failed in an earlier call. `file` has its note.
+    NotRepeated {
+        words: String,
+        file: String,
+    },
+    /// The file gives the login a method by which it would count as failed.
+    MethodNotTried(String),
+    NoSession(String),
+    /// A pooler reports another role than this node has.
+    OldRole(String),
     LoginStalled,
     ReadOnlySession,
     ArrivesAtStandby(String),
@@ -92,6 +104,7 @@ pub(crate) enum Finding {
     },
     PoolerLeadsAway(String),
     PoolerUnread,
+    PoolerLineUnread(String),
     ProxySilent,
     NoOwnSession(String),
     NotEntered(String),
@@ -120,6 +133,19 @@ impl Finding {
         self.class().map(|(_, cause)| cause)
     }
 
+    /// Returns whether libpq tries no further host of its list after this.
+    pub(crate) fn ends_search(&self) -> bool {
+        matches!(
+            self,
+            Self::Denied(_)
+                | Self::DeniedByTls(_)
+                | Self::LoginFailed(_)
+                | Self::NoSession(_)
+                | Self::Closed
+                | Self::OldRole(_)
+        )
+    }
+
     fn class(&self) -> Option<(PathState, Cause)> {
         Some(match self {
             Self::Dropped | Self::LargePacketsLost => (PathState::TimedOut, Cause::Network),
@@ -143,10 +169,12 @@ impl Finding {
             | Self::StandbyGetsWriters(_)
             | Self::ArrivesAtStandby(_)
             | Self::ArrivesOutside
+            | Self::OldRole(_)
             | Self::NotAmongPeers => (PathState::Unreachable, Cause::Configuration),
             Self::Denied(_)
             | Self::DeniedAfterReload(..)
             | Self::LoginFailed(_)
+            | Self::NoSession(_)
             | Self::ReadOnlySession
             | Self::OwnLoginRefused(_)
             | Self::NotInPooler(_)
@@ -176,6 +204,10 @@ impl Finding {
             | Self::RoleUnknown
             | Self::OnlyUdp
             | Self::PoolerUnread
+            | Self::PoolerLineUnread(_)
+            | Self::NoSecondLogin(_)
+            | Self::NotRepeated { .. }
+            | Self::MethodNotTried(_)
             | Self::SourceUnknown(_)
             | Self::ProxySilent
             | Self::NoOwnSession(_)

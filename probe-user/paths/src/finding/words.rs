@@ -49,7 +49,26 @@ impl Finding {
                 format!("pg_hba.conf on {to} does not admit {login} {}", place(*source))
             }
             Self::ReadOnlySession => "the session of a writer has `default_transaction_read_only`".to_owned(),
-            Self::LoginFailed(words) => format!("the login fails: {words}"),
+            Self::LoginFailed(words) | Self::NoSession(words) => format!("the login fails: {words}"),
+            Self::NoSecondLogin(words) => {
+                format!(
+                    "the login fails, and netsplit does not try libpq's second one by another method: {words}"
+                )
+            }
+            Self::NotRepeated { words, .. } => {
+                format!("netsplit does not repeat the login, which has failed in an earlier call: {words}")
+            }
+            Self::MethodNotTried(method) => {
+                format!(
+                    "the port is open, but netsplit begins no login by `{method}`, which could count as failed"
+                )
+            }
+            Self::OldRole(node) => {
+                format!(
+                    "the pooler reports an old role of {node} at the login, and `target_session_attrs` trusts it"
+                )
+            }
+            Self::PoolerLineUnread(lines) => format!("netsplit cannot read {lines} of pgbouncer on {from}"),
             Self::LoginStalled => {
                 "the connection opens, but the login and a query do not end within 3 s".to_owned()
             }
@@ -176,6 +195,23 @@ impl Finding {
                 return format!("start {} on {to}", listed(stopped));
             }
             Self::ClientDown(program) => return format!("start {program} on {from}"),
+            Self::NotRepeated { file, .. } => {
+                return format!(
+                    "correct the login; if that changes no role or file of the servers, remove {file}"
+                );
+            }
+            Self::NoSecondLogin(_) => "correct the login, or choose one line of pg_hba.conf by `sslmode`",
+            Self::MethodNotTried(method) if method == "pam" => {
+                "try a client's login with `--login`, and another one with psql"
+            }
+            Self::MethodNotTried(_) => "try it with psql",
+            Self::NoSession(_) => "correct the role, the database or the option that the message names",
+            Self::OldRole(_) => {
+                "send pgbouncer `RECONNECT`, now and from Patroni's callback `on_role_change`"
+            }
+            Self::PoolerLineUnread(_) => {
+                "correct it if pgbouncer cannot read it either; otherwise `--login` asks the pooler"
+            }
             Self::NoSessionAttributes => "add `target_session_attrs=read-write` to the connection string",
             Self::ClosedByProxy => "mend its path to the primary if that is closed; otherwise read its log",
             Self::ProxyLeadsNowhere => "correct `mode` and the servers in haproxy.cfg, and reload HAProxy",
@@ -191,7 +227,7 @@ impl Finding {
             Self::ArrivesAtStandby(_) | Self::ArrivesOutside => {
                 "correct the servers of the pooler or the proxy"
             }
-            Self::NoLogin(_) => "correct `connect`, or leave `--login` out",
+            Self::NoLogin(_) => "correct `connect`, or try the login with psql",
             Self::ReadOnlySession => {
                 "switch it off for the server, the role and the database, and in the pooler"
             }

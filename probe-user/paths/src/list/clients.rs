@@ -10,6 +10,7 @@ use crate::{
 use netsplit_model::{
     clients::Does,
     cluster::{Node, Server},
+    document::in_a_row,
     libpq,
     paths::{Endpoint, Handshake, PooledDatabase},
 };
@@ -49,13 +50,10 @@ impl Clients<'_> {
             let read = cluster.facts(from).and_then(|facts| facts.routes.get(place).cloned());
             match read.map_or_else(|| hosts_in(&client.connect), |route| Ok(route?.hosts)) {
                 Ok(hosts) => {
-                    let mut needs = self.of_route(&hosts, client.does);
+                    let mut needs = self.of_route(place, &hosts, client.does);
                     needs.extend(self.unlisted(&needs));
                     if cluster.route(from, place).is_some_and(|route| !route.looks_for_primary) {
                         needs.extend(self.without_search(&needs));
-                    }
-                    for need in needs.iter_mut().filter(|need| need.from == from) {
-                        need.carries = Carries::Application(place);
                     }
                     all.extend(needs.iter().filter_map(|need| self.by_stand_in(need)));
                     all.extend(needs);
@@ -154,8 +152,14 @@ impl Clients<'_> {
     fn of_pooler(&self) -> Vec<Need> {
         let mut all = Vec::new();
         let Some(facts) = self.cluster.facts(self.from) else { return all };
-        all.extend(self.cluster.inventory.node(self.from).and_then(|node| self.pooler_to_own_node(node)));
+        if facts.poolers.iter().all(|pooler| pooler.unread.is_empty()) {
+            all.extend(self.cluster.inventory.node(self.from).and_then(|node| self.pooler_to_own_node(node)));
+        }
         for pooler in &facts.poolers {
+            if !pooler.unread.is_empty() {
+                let finding = Finding::PoolerLineUnread(in_a_row(&pooler.unread, "and"));
+                all.push(Need::untried(self.from, self.from, pooler.port, Purpose::Pooler, finding));
+            }
             for database in &pooler.databases {
                 let mut needs = self.of_database(database);
                 for need in needs.iter_mut().filter(|need| need.from == self.from) {
@@ -248,26 +252,37 @@ impl Clients<'_> {
         candidates(self.cluster, self.settings).map(need).collect()
     }
 
-    fn of_route(&self, hosts: &[Endpoint], does: Does) -> Vec<Need> {
-        let hosts: Vec<Endpoint> = hosts.iter().flat_map(|host| self.spread(host)).collect();
+    /// `client` is the application's place among those of its machine.
+    fn of_route(&self, client: usize, hosts: &[Endpoint], does: Does) -> Vec<Need> {
+        let mut endpoints = Vec::new();
+        for (host, named) in hosts.iter().enumerate() {
+            endpoints.extend(self.spread(named).into_iter().map(|endpoint| (host, endpoint)));
+        }
         let mut all = Vec::new();
-        for endpoint in &hosts {
-            let to = self.cluster.name_of(endpoint, self.from);
-            if does == Does::Read {
-                all.push(self.need(&to, endpoint.clone(), Purpose::Reads));
-                all.extend(
-                    self.behind(&to, endpoint)
-                        .into_iter()
-                        .filter(|need| matches!(need.purpose, Purpose::VirtualAddress(_))),
-                );
-            } else if self.cluster.is_direct(&to, endpoint.port) && hosts.len() > 1 {
-                all.push(self.need(&to, endpoint.clone(), Purpose::ListedNode));
-            } else {
-                all.push(self.need(&to, endpoint.clone(), Purpose::Entry));
-                all.extend(self.behind(&to, endpoint));
+        for (host, endpoint) in &endpoints {
+            for mut need in self.of_endpoint(endpoint, does, endpoints.len() > 1) {
+                if need.from == self.from {
+                    need.carries = Carries::Application { client, host: *host };
+                }
+                all.push(need);
             }
         }
         all
+    }
+
+    fn of_endpoint(&self, endpoint: &Endpoint, does: Does, is_in_list: bool) -> Vec<Need> {
+        let to = self.cluster.name_of(endpoint, self.from);
+        let mut behind = self.behind(&to, endpoint);
+        let purpose = if does == Does::Read {
+            behind.retain(|need| matches!(need.purpose, Purpose::VirtualAddress(_)));
+            Purpose::Reads
+        } else if is_in_list && self.cluster.is_direct(&to, endpoint.port) {
+            behind.clear();
+            Purpose::ListedNode
+        } else {
+            Purpose::Entry
+        };
+        [vec![self.need(&to, endpoint.clone(), purpose)], behind].concat()
     }
 
     /// Replaces a name that stands for several machines by their addresses.

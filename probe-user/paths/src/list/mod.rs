@@ -9,7 +9,10 @@ mod store;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use crate::{cluster::KnownCluster, finding::Finding, logins::with_logins, need::Need, settings::Settings};
+use crate::{
+    cluster::KnownCluster, failed_logins::guard, finding::Finding, logins::with_logins, need::Need,
+    settings::Settings,
+};
 
 /// The time between the connections of two machines to one port.
 const SPACING: Duration = Duration::from_millis(30);
@@ -34,6 +37,7 @@ pub fn needs(cluster: &KnownCluster) -> Vec<Need> {
             need.attempt = None;
             need.finding.get_or_insert(Finding::StoreWithoutTransport);
         }
+        guard(cluster, need);
         let Some(attempt) = &mut need.attempt else { continue };
         if need.to != need.from && cluster.machine(&need.to).is_some() {
             attempt.allowed = Some(cluster.addresses_of(&need.to));

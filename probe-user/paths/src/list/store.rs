@@ -55,7 +55,9 @@ fn of_client(cluster: &KnownCluster, node: &str, kind: Store, members: &[StoreMe
     };
     let mut all: Vec<_> = patroni.store.endpoints.iter().map(of_patroni).collect();
     if patroni.store.uses_members {
-        let advertised = members.iter().flat_map(|member| &member.for_clients);
+        // A learner serves none of Patroni's requests.
+        let advertised =
+            members.iter().filter(|member| !member.is_learner).flat_map(|member| &member.for_clients);
         for endpoint in advertised.filter(|endpoint| !endpoint.is_local()) {
             all.push(if kind.is_etcd() { of_patroni(endpoint) } else { need(endpoint, Handshake::Nothing) });
         }
@@ -95,11 +97,13 @@ fn of_peers(cluster: &KnownCluster, kind: Store, members: &[StoreMember]) -> Vec
         };
         for peer in members.iter().filter(|peer| *peer != member) {
             let Some(to) = machine_of(cluster, peer) else { continue };
+            let purpose =
+                if member.is_learner || peer.is_learner { Purpose::StoreLearner } else { Purpose::StorePeer };
             if let Some(listed) = as_listed(cluster, list, peer, &to) {
-                all.extend(to_peer(&from, &to, kind, listed));
+                all.extend(to_peer(&from, &to, kind, listed, purpose));
             } else {
                 let port = peer.for_peers[0].port;
-                all.push(Need::untried(&from, &to, port, Purpose::StorePeer, Finding::NotAmongPeers));
+                all.push(Need::untried(&from, &to, port, purpose, Finding::NotAmongPeers));
             }
         }
     }
@@ -126,14 +130,14 @@ fn as_listed<'l>(
 }
 
 /// Returns the connections to one peer: to its endpoints for peers, and then to the one that it has as the leader.
-fn to_peer(from: &str, to: &str, kind: Store, peer: &StoreMember) -> Vec<Need> {
+fn to_peer(from: &str, to: &str, kind: Store, peer: &StoreMember, purpose: Purpose) -> Vec<Need> {
     let mut all = Vec::new();
     for endpoint in peer.for_peers.iter().filter(|endpoint| !endpoint.is_local()) {
         all.push(if kind.is_etcd() {
             let handshake = get("/version", Credentials::EtcdPeer);
-            Need::new(from, to, endpoint.clone(), Purpose::StorePeer, handshake).opened_by(Server::Etcd, None)
+            Need::new(from, to, endpoint.clone(), purpose, handshake).opened_by(Server::Etcd, None)
         } else {
-            Need::new(from, to, endpoint.clone(), Purpose::StorePeer, Handshake::Nothing)
+            Need::new(from, to, endpoint.clone(), purpose, Handshake::Nothing)
         });
     }
     if let Some(endpoint) = &peer.as_leader {

@@ -6,14 +6,14 @@ use netsplit_model::paths::Handshake;
 const APP: &str = "client = { from = 'ssh:app', connect = 'host=10.0.0.4 port=5000 user=app dbname=shop' }";
 
 /// `HAProxy` leads to this port of each node.
-fn behind_proxy(port: u16) -> World {
+pub(super) fn behind_proxy(port: u16) -> World {
     let mut world = World::patroni(&format!("{PROXY}{APP}"), &json!({}));
     let config = format!("{HAPROXY_CFG}server three 10.0.0.3:5432").replace("5432", &port.to_string());
     world.on("ha").haproxies = vec![HaproxyConfig::parse(&config)];
     world
 }
 
-fn pooled() -> World {
+pub(super) fn pooled() -> World {
     let mut world = behind_proxy(6432);
     for node in ["db1", "db2", "db3"] {
         world.pool(node, &[("shop", &["/run"])]);
@@ -86,19 +86,33 @@ fn the_configuration_of_a_pooler_must_serve_the_client() {
 fn a_whole_login_must_arrive_at_its_node() {
     let arrives = |node: &str| {
         let mut world = pooled().with_login();
-        world.logins.insert(
-            "ha db2:6432".to_owned(),
-            Outcome::Arrived { start_time: node.to_owned(), is_read_only: false },
-        );
+        world.logins.insert("ha db2:6432".to_owned(), Outcome::Arrived(arrival(node)));
         world.findings().join(", ")
     };
     let wrong = "ha db2:6432 unreachable";
     assert_eq!(["db2", "db1", "db3", "elsewhere"].map(arrives), ["", "", wrong, wrong]);
+}
 
-    let mut world = pooled().with_login();
-    world.pool("db2", &[("shop", &["10.0.0.1"])]);
-    let said = "whether the pooler on db2 follows a failover; it leads to db1 now".to_owned();
-    assert!(world.result().not_checked.contains(&said));
+#[test]
+fn each_host_of_a_list_has_its_own_name_for_tls() {
+    let world = World::with_client("host=a,b,c hostaddr=10.0.0.1,10.0.0.2,10.0.0.3 user=app dbname=shop");
+    let all = needs(&world.known());
+    let names =
+        all.iter().filter_map(|need| Some(format!("{} {}", need.to, need.client_login()?.settings["host"])));
+    assert_eq!(names.collect::<Vec<_>>(), ["db1 a", "db2 b", "db3 c"]);
+}
+
+#[test]
+fn a_standby_that_refuses_a_client_keeps_it_from_a_later_primary() {
+    for (hosts, outcome, hurts_now) in [
+        ("10.0.0.2,10.0.0.1,10.0.0.3", Outcome::Denied("no".to_owned()), true),
+        ("10.0.0.2,10.0.0.1,10.0.0.3", Outcome::Reset, false),
+        ("10.0.0.1,10.0.0.2,10.0.0.3", Outcome::Denied("no".to_owned()), false),
+    ] {
+        let world = World::with_client(&format!("host={hosts} user=app dbname=shop"))
+            .meets(&["ssh:app db2:5432"], &outcome);
+        assert_eq!(world.result().hurts_now(&world.first()), hurts_now, "{hosts} {outcome:?}");
+    }
 }
 
 #[test]
@@ -113,7 +127,7 @@ fn whole_logins_begin_at_the_primary_and_need_an_open_port() {
 #[test]
 fn a_writer_needs_a_session_that_can_write() {
     let mut world = pooled().with_login();
-    let read_only = Outcome::Arrived { start_time: "db2".to_owned(), is_read_only: true };
+    let read_only = Outcome::Arrived(Arrival { is_read_only: true, ..arrival("db2") });
     world.logins.insert("ha db2:6432".to_owned(), read_only);
     assert_eq!(world.findings(), ["ha db2:6432 denied"]);
     world.postgres_on("db3").is_read_only = true;

@@ -1,9 +1,11 @@
 //! Lists and judges made-up clusters.
 
 mod costs;
+mod failed_logins;
 mod findings;
 mod lists;
 mod logins;
+mod poolers;
 mod takeover;
 
 use std::{collections::BTreeMap, net::IpAddr};
@@ -15,9 +17,9 @@ use netsplit_model::{
     cluster::{HaproxyConfig, Inventory, Store},
     libpq,
     paths::{
-        ClientLogin, ClientRoute, ClientTls, Endpoint, Handshake, HbaLine, HbaLogin, MachineFacts, Member,
-        NodeStatus, Outcome, PatroniFacts, PooledDatabase, Pooler, PostgresFacts, StoreClient, StoreMember,
-        Tried,
+        Arrival, ClientLogin, ClientRoute, Endpoint, Handshake, HbaLine, HbaLogin, HostLogin, MachineFacts,
+        Member, NodeStatus, Outcome, Password, PatroniFacts, PooledDatabase, Pooler, PostgresFacts,
+        StoreClient, StoreMember, Tried,
     },
 };
 
@@ -45,14 +47,34 @@ fn ip(last: u8) -> IpAddr {
 }
 
 fn route(connect: &str) -> ClientRoute {
-    let read = libpq::Parameters::of(&libpq::Settings::parse(connect).unwrap()).unwrap();
-    let login = read.user.clone().zip(read.dbname.clone()).ok_or("no user".to_owned());
+    let written = libpq::Settings::parse(connect).unwrap();
+    let read = libpq::Parameters::of(&written).unwrap();
+    let at_host = |host: libpq::Host| {
+        let mut settings = BTreeMap::from([("host".to_owned(), host.name)]);
+        settings.extend(
+            written
+                .get("target_session_attrs")
+                .map(|kind| ("target_session_attrs".to_owned(), kind.to_owned())),
+        );
+        let login = ClientLogin {
+            user: read.user.clone()?,
+            database: read.dbname.clone()?,
+            settings,
+            ..ClientLogin::default()
+        };
+        Some(HostLogin { login, password: read.password.clone().map(Password) })
+    };
     ClientRoute {
         hosts: Endpoint::of_hosts(read.hosts()),
         looks_for_primary: read.wanted != libpq::SessionKind::Any,
-        login: login.map(|(user, database)| ClientLogin { user, database, tls: ClientTls::Never }),
-        password: None,
+        logins: read.hosts().into_iter().map(at_host).collect::<Option<_>>().ok_or("no user".to_owned()),
     }
+}
+
+/// Returns the session that a pooler at the Unix socket gives the usual client.
+fn arrival(node: &str) -> Arrival {
+    let login = HbaLogin { user: "app".to_owned(), database: Some("shop".to_owned()) };
+    Arrival { start_time: node.to_owned(), login, is_at_socket: true, ..Arrival::default() }
 }
 
 /// db1 is the primary. Each node has a member of etcd.
@@ -84,7 +106,7 @@ impl World {
         let member = |last| StoreMember {
             for_clients: vec![Endpoint::new(ip(last), 2379)],
             for_peers: vec![Endpoint::new(ip(last), 2380)],
-            as_leader: None,
+            ..StoreMember::default()
         };
         for node in ["db1", "db2", "db3"] {
             world.on(node).store_members = (1..=3).map(member).collect();
@@ -191,7 +213,7 @@ impl World {
             ..PooledDatabase::default()
         };
         let databases = databases.iter().map(database).collect();
-        self.on(machine).poolers = vec![Pooler { port: 6432, databases, tls: Some(ClientTls::Never) }];
+        self.on(machine).poolers = vec![Pooler { port: 6432, databases, ..Pooler::default() }];
     }
 
     fn with_login(self) -> Self {
@@ -228,7 +250,7 @@ impl World {
         let keys = [&need.to, &attempt.to.host].map(|to| format!("{} {to}:{}", need.from, need.port));
         let (known, usual) = if matches!(attempt.handshake, Handshake::WholeLogin { .. }) {
             let node = if need.to.starts_with("db") { &need.to } else { "db1" };
-            (&self.logins, Outcome::Arrived { start_time: node.to_owned(), is_read_only: false })
+            (&self.logins, Outcome::Arrived(arrival(node)))
         } else {
             (&self.outcomes, Outcome::Open)
         };

@@ -128,3 +128,36 @@ fn strict_mode_needs_a_third_node_after_a_takeover() {
     world.inventory.nodes.truncate(2);
     assert!(world.warnings().starts_with("After a takeover, no standby is left"));
 }
+
+#[test]
+fn a_learner_of_etcd_has_no_vote() {
+    for (voters, loses_quorum) in [(3, false), (2, true)] {
+        let mut world = World::plain();
+        for node in ["db1", "db2", "db3"] {
+            let members = &mut world.on(node).store_members;
+            members.truncate(voters);
+            members.push(StoreMember {
+                for_peers: vec![Endpoint::new(ip(3), 2390)],
+                is_learner: true,
+                ..StoreMember::default()
+            });
+        }
+        let result = world.drops(&["db1 db3:2390"]).result();
+        assert_eq!(
+            result.warnings.iter().any(|warning| warning.text.contains("loses its quorum")),
+            loses_quorum
+        );
+        assert!(result.closed()[0].cost.as_ref().unwrap().ends_with("so the quorum stays."));
+    }
+}
+
+#[test]
+fn with_check_timeline_a_standby_on_an_old_timeline_cannot_take_over() {
+    for (dynamic, able) in [(json!({}), &["db2", "db3"][..]), (json!({"check_timeline": "On"}), &["db3"])] {
+        let mut world = World::patroni("", &dynamic);
+        world.patroni_on("db2").status.as_mut().unwrap().timeline = Some(1);
+        let result = world.result();
+        assert_eq!(result.could_take_over.unwrap(), able);
+        assert!(result.warnings[0].text.contains("old timeline 1"));
+    }
+}

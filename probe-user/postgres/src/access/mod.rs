@@ -15,11 +15,15 @@ use std::{
 };
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use tokio_postgres::{Config, config::SslMode};
+use tokio_postgres::{
+    Config,
+    config::{ChannelBinding, SslMode},
+};
 
 pub(crate) use connect::{
-    CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, SYSTEM_AUTHORITIES, Server, Stream,
-    as_observer, connect, connector, names_user, only_host, plain_socket, route,
+    CONNECT, ConnectError, Connected, Connector, Destination, Operator, Reconnect, ReportedRole,
+    SYSTEM_AUTHORITIES, SecondAttempt, Server, Stream, UnusableMethod, as_observer, connect, connector,
+    greet, names_user, of_description, of_program, only_host, plain_socket, route,
 };
 pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 use netsplit_host::{ConfigError, PatroniConfig};
@@ -60,6 +64,8 @@ pub(crate) struct Access {
     postgres_tls: Option<Tls>,
     /// The connection string of the applications, if only their login works over the network.
     of_applications: Option<String>,
+    /// The connection string that netsplit has made itself, because the inventory has none.
+    own_route: Option<String>,
     is_lab: bool,
     /// Whether `pg_hba.conf` is known to admit the clients by their hosts' names. A refusal is then a failed look-up, and no wrong login.
     pub(crate) is_admitted_by_name: bool,
@@ -127,6 +133,7 @@ impl Access {
             etcd_token: Arc::default(),
             postgres,
             postgres_tls,
+            own_route: cluster.client.is_none().then(|| cluster.written_to()),
             is_lab: cluster.lab.is_some(),
             is_admitted_by_name: cluster.dns_of_lab().is_some(),
             troubles: if is_watched_from || is_written_from { troubles } else { Vec::new() },
@@ -157,7 +164,7 @@ impl Access {
     /// Returns the login that works over the network, without a host, and its connector.
     pub(crate) fn over_network(&self) -> (Config, Connector) {
         match self.of_applications.as_deref().map(|connect| self.client(connect)) {
-            Some(Ok((applications, _))) => (applications.login, applications.connector),
+            Some(Ok((applications, _))) => (applications.login_elsewhere(), applications.connector),
             _ => (self.postgres(), self.postgres_tls.as_ref().map_or_else(connector, Connector::new)),
         }
     }
@@ -173,12 +180,16 @@ impl Access {
     /// Reads an application's connection string. If it names no user, the client has netsplit's own login, and its certificate.
     pub(crate) fn client(&self, text: &str) -> Result<(Destination, Option<String>), String> {
         let tls = self.postgres_tls.as_ref().filter(|tls| tls.has_certificate());
-        connect::client(text, &connect::Own { login: &self.postgres, tls, is_lab: self.is_lab })
+        let own = connect::Own { login: &self.postgres, tls, is_lab: self.is_lab };
+        let (mut to, no_password) = connect::client(text, &own, Operator::of_this_process())?;
+        to.tries_all_hosts = self.own_route.as_deref() == Some(text);
+        Ok((to, no_password))
     }
 
     /// Reads the same for `netsplit paths`.
     pub(crate) fn described_client(&self, text: &str) -> Result<ClientRoute, String> {
-        connect::described(text, &connect::Own { login: &self.postgres, tls: None, is_lab: self.is_lab })
+        let own = connect::Own { login: &self.postgres, tls: None, is_lab: self.is_lab };
+        connect::described(text, &own, Operator::of_this_process())
     }
 }
 
@@ -256,8 +267,8 @@ pub(crate) fn rest_password(config: &PatroniConfig) -> Option<String> {
 /// Returns the files of Patroni's own login. As in libpq, a missing certificate is no mistake.
 fn superuser_certificates(config: &PatroniConfig) -> Certificates {
     let file = |name| config.file(&format!("{SUPERUSER}.{name}")).filter(|file| file.exists());
-    let verifies =
-        config.text(&format!("{SUPERUSER}.sslmode")).is_some_and(|mode| mode.starts_with("verify-"));
+    let mode = config.text(&format!("{SUPERUSER}.sslmode"));
+    let verifies = matches!(mode.as_deref(), Some("require" | "verify-ca" | "verify-full"));
     Certificates {
         cacert: file("sslrootcert").filter(|_| verifies),
         cert: file("sslcert"),
@@ -312,6 +323,9 @@ fn postgres(cluster: &Inventory, config: &PatroniConfig) -> Config {
         Some("disable") => SslMode::Disable,
         Some(_) => SslMode::Require,
     });
+    if part("channel_binding").as_deref() == Some("require") {
+        to.channel_binding(ChannelBinding::Require);
+    }
     to
 }
 

@@ -1,7 +1,7 @@
 //! Reads libpq's password file, so that the password of an application's user stays on the client's host.
 
 use std::{
-    fs, io, mem,
+    fs, io,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
@@ -10,6 +10,9 @@ use tokio_postgres::Config;
 
 use super::connect::Operator;
 use netsplit_model::libpq::Host;
+
+/// The folders that builds of libpq take for the usual Unix socket. `localhost` in the file also stands for that one.
+const USUAL_SOCKETS: [&str; 3] = ["/var/run/postgresql", "/run/postgresql", "/tmp"];
 
 /// Returns what the file has for each host. `named` is the file that the connection string names. Returns an error if netsplit does not use
 /// the file.
@@ -33,7 +36,7 @@ fn read(file: &Path) -> io::Result<String> {
     if about.is_file() && about.mode() & 0o077 != 0 {
         return Err(io::Error::other("other users have rights to it; `chmod 600` removes them"));
     }
-    fs::read_to_string(file)
+    Ok(String::from_utf8_lossy(&fs::read(file)?).into_owned())
 }
 
 /// Returns the file that `PGPASSFILE` names, or else the operator's `~/.pgpass`, if it exists.
@@ -44,23 +47,29 @@ fn usual_file(operator: &Operator) -> Option<PathBuf> {
 
 /// Returns the password in a line `host:port:database:user:password`, if the line is about this host and user.
 fn password_in(line: &str, host: &Host, to: &Config) -> Option<String> {
-    let (mut fields, mut field, mut characters) = (Vec::new(), String::new(), line.chars());
-    while let Some(next) = characters.next() {
-        match next {
-            ':' => fields.push(mem::take(&mut field)),
-            '\\' => field.extend(characters.next()),
-            other => field.push(other),
-        }
+    let is_at_usual_socket = USUAL_SOCKETS.contains(&host.name.as_str());
+    let of_host = after_field(line, &host.name);
+    let mut rest = of_host.or_else(|| after_field(line, "localhost").filter(|_| is_at_usual_socket))?;
+    for wanted in [&*host.port.to_string(), to.get_dbname()?, to.get_user()?] {
+        rest = after_field(rest, wanted)?;
     }
-    fields.push(field);
-    let port = host.port.to_string();
-    let wanted = [&*host.name, &port, to.get_dbname().unwrap_or_default(), to.get_user().unwrap_or_default()];
-    // `localhost` also stands for a Unix socket.
-    if host.is_socket() && fields[0] == "localhost" {
-        fields[0].clone_from(&host.name);
+    let (mut password, mut characters) = (String::new(), rest.chars());
+    while let Some(next) = characters.next().filter(|next| *next != ':') {
+        password.push(if next == '\\' { characters.next().unwrap_or(next) } else { next });
     }
-    let is_meant = fields.iter().zip(wanted).all(|(field, wanted)| field == "*" || field == wanted);
-    fields.into_iter().nth(4).filter(|_| is_meant)
+    Some(password)
+}
+
+/// Returns what follows the first field of a line, if that is `*` or the wanted text. As in libpq, an IPv6 address needs no backslashes.
+fn after_field<'l>(line: &'l str, wanted: &str) -> Option<&'l str> {
+    if let Some(rest) = line.strip_prefix("*:") {
+        return Some(rest);
+    }
+    let mut rest = line;
+    for character in wanted.chars() {
+        rest = rest.strip_prefix('\\').unwrap_or(rest).strip_prefix(character)?;
+    }
+    rest.strip_prefix(':')
 }
 
 #[cfg(test)]
@@ -84,13 +93,17 @@ mod tests {
 10.0.0.6
 localhost:1:*:*:fourth
 /run/pg:2:*:*:fifth
+::1:3:*:*:sixth
+\*:4:*:*:seventh
 ";
         fs::write(&file, lines).expect("a file");
         let mut own = Config::new();
         own.user("netsplit").password("own");
         let file_name = file.display();
         let password = |text: &str| {
-            let (to, why) = client(text, &Own { login: &own, tls: None, is_lab: false }).expect(text);
+            let (to, why) =
+                client(text, &Own { login: &own, tls: None, is_lab: false }, Operator::of_this_process())
+                    .expect(text);
             let (_, login) = to.each_host().pop().expect("a host");
             let password =
                 login.get_password().map(|password| String::from_utf8_lossy(password).into_owned());
@@ -100,9 +113,13 @@ localhost:1:*:*:fourth
             (0o600, "host=10.0.0.9 port=6432 dbname=shop user=app", Some(r"a:b\c")),
             (0o600, "host=10.0.0.9 dbname=shop user=app", Some("second")),
             (0o600, "host=10.0.0.8,10.0.0.7 user=jobs", Some("third")),
-            (0o600, "host=10.0.0.7,10.0.0.8 user=jobs", Some("third")),
+            (0o600, "host=10.0.0.7,10.0.0.8 user=jobs", None),
             (0o600, "host=10.0.0.9,10.0.0.8 port=6432 dbname=shop user=app", Some("second")),
-            (0o600, "host=/run/pg port=1 user=jobs", Some("fourth")),
+            (0o600, "host=/var/run/postgresql port=1 user=jobs", Some("fourth")),
+            (0o600, "host=/run/pg port=1 user=jobs", None),
+            (0o600, "host=::1 port=3 user=jobs", Some("sixth")),
+            (0o600, "host=10.0.0.9 port=4 user=jobs", None),
+            (0o600, "host=10.0.0.7", Some("third")),
             (0o600, "host=/run/pg port=2 user=jobs", Some("fifth")),
             (0o600, "host=10.0.0.6 user=jobs", None),
             (0o600, "host=10.0.0.9 user=app password=x", Some("x")),

@@ -259,6 +259,7 @@ mod tests {
             ("10.0.0.1", &[], "10.0.0.1"),
         ] {
             let member = |hosts: &&str| EtcdMember {
+                is_learner: false,
                 peer_urls: Vec::new(),
                 name: "etcd".to_owned(),
                 urls: advertised(&own, &urls(hosts)),
@@ -300,6 +301,7 @@ mod tests {
     fn etcd_on_other_machines_has_the_names_of_its_members() {
         let nodes = [Node::new("db1", Target::Local, [10, 0, 0, 1].into())];
         let member = |name: &str, last: u8| EtcdMember {
+            is_learner: false,
             peer_urls: Vec::new(),
             name: name.to_owned(),
             urls: vec![format!("https://10.0.0.{last}:2379")],

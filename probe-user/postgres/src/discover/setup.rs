@@ -85,6 +85,12 @@ pub(crate) fn can_read(pid: u32, file: &Path) -> bool {
     has_right(pid, file, |to_write| to_write << 1)
 }
 
+/// Returns whether a file is certain to be missing or closed for a process. An ACL leaves that open.
+pub(crate) fn is_unreadable(pid: u32, file: &Path) -> bool {
+    let has_acl = || rustix::fs::getxattr(file, "system.posix_acl_access", &mut [0_u8; 0]).is_ok();
+    file.try_exists().is_ok_and(|exists| !exists || !can_read(pid, file) && !has_acl())
+}
+
 fn has_right(pid: u32, file: &Path, bits: fn(u32) -> u32) -> bool {
     let ids = |key| ids_of(pid, key).unwrap_or_default();
     let Ok(file) = fs::metadata(file) else { return false };

@@ -193,7 +193,7 @@ pub(super) async fn client(
         }
     };
     let from = cluster.written_from();
-    let mut leader = Leader::new(cluster, access, own, (to.login, to.connector))?;
+    let mut leader = Leader::new(cluster, access, own, (to.login_elsewhere(), to.connector))?;
     leader.use_database(&database);
     Ok(vec![CheckResult::works(WHAT, format!("reaches the primary from {from}")), rows(&leader, from).await])
 }

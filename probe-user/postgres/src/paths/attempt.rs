@@ -16,8 +16,9 @@ use super::{
     credentials::Programs,
     handshake::{Dialogue, Socket},
     names::resolve_all,
+    notes::Notes,
 };
-use crate::access::{Owner, as_owner, connect_to_socket};
+use crate::access::{Operator, Owner, as_owner, connect_to_socket};
 use netsplit_cut::probe::open_connection;
 use netsplit_host::{Process, descendants_of, ids_of, path_on, within};
 use netsplit_model::{
@@ -25,7 +26,7 @@ use netsplit_model::{
     at_once,
     cluster::{Node, Server},
     events::ProbeMet,
-    paths::{Attempt, Endpoint, Handshake, Outcome, Tried},
+    paths::{Attempt, Endpoint, Outcome, Tried},
 };
 
 /// How long each new socket waits for its answer, in milliseconds. The kernel repeats the last SYN, so five must be lost for a finding.
@@ -39,6 +40,8 @@ struct Trial<'t> {
     machine: &'t Node,
     attempts: &'t [Attempt],
     programs: Programs<'t>,
+    /// The user who has the certificate of a client.
+    operator: &'t Operator,
     owners: BTreeMap<Server, Option<Owner>>,
     /// The addresses of all names. They are looked up when the first attempt needs one.
     names: OnceLock<BTreeMap<String, Vec<IpAddr>>>,
@@ -46,6 +49,14 @@ struct Trial<'t> {
 
 /// Returns the outcomes of each attempt, one for each address of its host.
 pub fn try_paths(machine: &Node, attempts: &[Attempt]) -> Result<Vec<Vec<Tried>>, Refused> {
+    try_as(Operator::of_this_process(), machine, attempts)
+}
+
+pub(crate) fn try_as(
+    operator: &Operator,
+    machine: &Node,
+    attempts: &[Attempt],
+) -> Result<Vec<Vec<Tried>>, Refused> {
     // One process can make the connections of many containers.
     let files = getrlimit(Resource::Nofile);
     let _ = setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files });
@@ -54,27 +65,48 @@ pub fn try_paths(machine: &Node, attempts: &[Attempt]) -> Result<Vec<Vec<Tried>>
     for server in attempts.iter().filter_map(|attempt| attempt.program) {
         owners.entry(server).or_insert_with(|| owner_of(server, machine));
     }
-    let trial = Trial { machine, attempts, programs: Programs::on(machine), owners, names: OnceLock::new() };
-    within(&machine.transport, || at_once(attempts, |attempt| trial.try_host(attempt)))
+    let trial = Trial {
+        machine,
+        attempts,
+        programs: Programs::on(machine),
+        operator,
+        owners,
+        names: OnceLock::new(),
+    };
+    within(&machine.transport, || at_once(attempts, |attempt| noted(attempt, trial.try_host(attempt))))
         .map_err(|error| Refused::because(RefusalReason::Namespace, &error))
+}
+
+/// Writes the note of a login that has failed, or removes that of one that works again.
+fn noted(attempt: &Attempt, mut all: Vec<Tried>) -> Vec<Tried> {
+    let Some(key) = &attempt.note else { return all };
+    let notes = Notes::of_this_host();
+    if let Some(words) = all.iter().find_map(|tried| attempt.failed_login(&tried.outcome)) {
+        if let Err(error) = notes.write(key, words) {
+            all[0].outcome = Outcome::LoginFailed(format!("{words}; {error}"));
+        }
+    } else if all.iter().all(|tried| matches!(tried.outcome, Outcome::Open | Outcome::Arrived(_))) {
+        notes.remove(key);
+    }
+    all
 }
 
 impl Trial<'_> {
     fn try_host(&self, attempt: &Attempt) -> Vec<Tried> {
         let owner = attempt.program.and_then(|server| self.owners[&server]);
+        let dialogue = match Dialogue::of_attempt(attempt, &self.programs, self.operator) {
+            Ok(dialogue) => dialogue,
+            Err(outcome) => return vec![outcome.into()],
+        };
         if attempt.to.is_socket() {
-            return vec![try_socket(self.machine, attempt, owner).into()];
+            return vec![try_socket(self.machine, attempt, owner, &dialogue).into()];
         }
         let addresses = match self.addresses_of(&attempt.to) {
             Ok(addresses) => addresses,
             Err(outcome) => return vec![outcome.into()],
         };
-        let dialogues = match Dialogue::all_of(attempt, &self.programs) {
-            Ok(dialogues) => dialogues,
-            Err(outcome) => return vec![outcome.into()],
-        };
         thread::sleep(attempt.delay);
-        at_once(&addresses, |address| try_both_sizes(attempt, *address, owner, &dialogues))
+        at_once(&addresses, |address| try_both_sizes(attempt, *address, owner, &dialogue))
     }
 
     fn addresses_of(&self, to: &Endpoint) -> Result<Vec<IpAddr>, Outcome> {
@@ -108,61 +140,48 @@ fn owner_of(server: Server, machine: &Node) -> Option<Owner> {
 }
 
 /// Replication needs packets of full size. If only those get no answer, the network loses them.
-fn try_both_sizes(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogues: &[Dialogue]) -> Tried {
-    let small = try_address(attempt, address, owner, dialogues, false);
-    let is_replication = matches!(&attempt.handshake, Handshake::Login(login) if login.database.is_none());
-    if is_replication
-        && small.outcome == Outcome::Open
-        && try_address(attempt, address, owner, dialogues, true).outcome == Outcome::Stalled
+fn try_both_sizes(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogue: &Dialogue) -> Tried {
+    let small = try_address(attempt, address, owner, dialogue);
+    if small.outcome == Outcome::Open
+        && let Some(large) = dialogue.in_large_packets()
+        && try_address(attempt, address, owner, &large).outcome == Outcome::Stalled
     {
         return Tried { outcome: Outcome::LosesLargePackets, ..small };
     }
     small
 }
 
-/// Tries the next dialogue only if the server denies one over TLS, as libpq does.
-fn try_address(
-    attempt: &Attempt,
-    address: IpAddr,
-    owner: Option<Owner>,
-    dialogues: &[Dialogue],
-    is_large: bool,
-) -> Tried {
-    let mut tried = Tried { address: Some(address), source: None, outcome: Outcome::NotAllowed };
+fn try_address(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogue: &Dialogue) -> Tried {
+    let untried = |outcome| Tried { address: Some(address), source: None, outcome };
     if attempt.allowed.as_ref().is_some_and(|allowed| !allowed.contains(&address)) {
-        return tried;
+        return untried(Outcome::NotAllowed);
     }
-    for dialogue in dialogues {
-        let stream =
-            match as_owner(owner, || connect(SocketAddr::new(address, attempt.to.port), attempt.source)) {
-                Ok(stream) => stream,
-                Err(outcome) => return Tried { outcome, ..tried },
-            };
-        tried.source = stream.local_addr().ok().map(|own| own.ip());
-        let answer = dialogue.hold(Socket::Tcp(stream), &attempt.to, is_large);
-        let is_denied = matches!(answer.outcome, Outcome::Denied(_));
-        // The first denial has the more useful words.
-        if !is_denied || !matches!(tried.outcome, Outcome::Denied(_)) {
-            tried.outcome = answer.outcome;
-        }
-        if !is_denied || !answer.had_tls {
-            break;
-        }
+    let (to, source) = (SocketAddr::new(address, attempt.to.port), attempt.source);
+    let open = move || as_owner(owner, || connect(to, source));
+    let stream = match open() {
+        Ok(stream) => stream,
+        Err(outcome) => return untried(outcome),
+    };
+    let source = stream.local_addr().ok().map(|own| own.ip());
+    let reopen = move || open().map(Socket::Tcp).map_err(|_| io::ErrorKind::ConnectionRefused.into());
+    Tried {
+        address: Some(address),
+        source,
+        outcome: dialogue.hold(Socket::Tcp(stream), Box::new(reopen), &attempt.to),
     }
-    tried
 }
 
 /// Connects to a Unix socket of PostgreSQL.
-fn try_socket(machine: &Node, attempt: &Attempt, owner: Option<Owner>) -> Outcome {
+fn try_socket(machine: &Node, attempt: &Attempt, owner: Option<Owner>, dialogue: &Dialogue) -> Outcome {
     let file = Path::new(&attempt.to.host).join(format!(".s.PGSQL.{}", attempt.to.port));
     if !file.is_absolute() {
         return Outcome::Unknown(format!("netsplit does not try the abstract socket {}", attempt.to.host));
     }
     let path = path_on(&machine.transport, &file).map_err(io::Error::other);
-    let connected = path.and_then(|path| connect_to_socket(&path, owner));
-    let dialogue = Dialogue { handshake: attempt.handshake.clone(), tls: None, needs_tls: false };
-    match connected {
-        Ok(stream) => dialogue.hold(Socket::Unix(stream), &attempt.to, false).outcome,
+    // Without TLS, there is no second attempt.
+    let reopen = Box::new(|| Err(io::ErrorKind::Unsupported.into()));
+    match path.and_then(|path| connect_to_socket(&path, owner)) {
+        Ok(stream) => dialogue.hold(Socket::Unix(stream), reopen, &attempt.to),
         Err(error) => match error.kind() {
             io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => Outcome::Reset,
             _ => Outcome::Unknown(format!("{}: {error}", file.display())),

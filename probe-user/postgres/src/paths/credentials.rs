@@ -2,27 +2,32 @@
 
 use std::{
     fs,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::OnceLock,
 };
 
 use rustls::pki_types::ServerName;
 use serde_json::Value;
+use tokio_postgres::Config;
 
 use super::urllib3;
 use crate::{
-    access::{SYSTEM_AUTHORITIES, rest_certificates, rest_password},
-    discover::setup::{can_read, store_of},
+    access::{Connector, Operator, SYSTEM_AUTHORITIES, of_program, rest_certificates, rest_password},
+    discover::setup::{is_unreadable, store_of},
     store_timeouts::Start,
 };
 use netsplit_host::{PatroniConfig, Process, environment_of, file_of, path_on};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Certificates, Node, Server, Store},
+    libpq::Settings,
     paths::{Credentials, HbaLogin, Outcome},
 };
-use netsplit_tls::{Revoked, Tls};
+use netsplit_tls::Tls;
+
+/// The parameters of libpq that Patroni takes for each of its logins.
+const LIBPQ_WORDS: [&str; 5] = ["sslmode", "sslpassword", "sslnegotiation", "channel_binding", "gssencmode"];
+const LIBPQ_FILES: [&str; 5] = ["sslrootcert", "sslcert", "sslkey", "sslcrl", "sslcrldir"];
 
 #[derive(Default)]
 pub(super) struct TlsFiles {
@@ -31,7 +36,6 @@ pub(super) struct TlsFiles {
     /// The process that has to read the files.
     reader: Option<u32>,
     name_check: NameCheck,
-    revoked: Revoked,
 }
 
 /// Where a program looks for the host's name in a server's certificate.
@@ -44,6 +48,7 @@ enum NameCheck {
 }
 
 impl TlsFiles {
+    #[cfg(test)]
     pub(super) fn has_authority(&self) -> bool {
         self.files.cacert.is_some()
     }
@@ -59,36 +64,9 @@ impl TlsFiles {
         let host = host.filter(|_| self.name_check != NameCheck::Nowhere);
         let names = host.and_then(|host| ServerName::try_from(host.to_owned()).ok());
         let tls = Tls::with(&self.files, self.key_password.as_deref(), Vec::from_iter(names))
-            .map_err(|error| Outcome::Unknown(in_a_line(&error)))?
-            .refusing(self.revoked.clone());
+            .map_err(|error| Outcome::Unknown(in_a_line(&error)))?;
         Ok(if self.name_check == NameCheck::AlternativeNames { tls.ignoring_common_name() } else { tls })
     }
-
-    /// Does the same for libpq, which refuses a key that others can read. A key of root may be open to its group.
-    pub(super) fn for_libpq(&self, host: Option<&str>) -> Result<Tls, Outcome> {
-        if let (Some(_), Some(key)) = (&self.files.cert, &self.files.key)
-            && let Ok(about) = fs::metadata(key)
-            && about.mode() & if about.uid() == 0 { 0o037 } else { 0o077 } != 0
-        {
-            return Err(Outcome::Denied(format!(
-                "libpq refuses the key {}, to which others have rights",
-                key.display()
-            )));
-        }
-        self.tls(host)
-    }
-}
-
-/// Returns whether a file is certain to be missing or closed for a process. An ACL leaves that open.
-fn is_unreadable(pid: u32, file: &Path) -> bool {
-    let has_acl = || rustix::fs::getxattr(file, "system.posix_acl_access", &mut [0_u8; 0]).is_ok();
-    file.try_exists().is_ok_and(|exists| !exists || !can_read(pid, file) && !has_acl())
-}
-
-/// The settings of TLS for one of Patroni's logins.
-pub(super) struct LoginTls {
-    pub(super) sslmode: String,
-    pub(super) files: TlsFiles,
 }
 
 /// The configuration of the programs on one machine. It is read when the first attempt needs it.
@@ -140,7 +118,6 @@ impl<'m> Programs<'m> {
             key_password: rest_password(config),
             reader: self.patroni_pid(),
             name_check: if is_insecure { NameCheck::Nowhere } else { self.name_check_of_patroni() },
-            ..TlsFiles::default()
         }
     }
 
@@ -152,7 +129,8 @@ impl<'m> Programs<'m> {
         }
     }
 
-    pub(super) fn for_login(&self, login: &HbaLogin) -> Result<LoginTls, String> {
+    /// Patroni gives libpq the settings of the login's section.
+    pub(super) fn for_login(&self, login: &HbaLogin, host: &str) -> Result<(Config, Connector), String> {
         let config = self.patroni()?;
         let section = match login.database {
             None => "replication",
@@ -160,34 +138,21 @@ impl<'m> Programs<'m> {
             Some(_) => "superuser",
         };
         let key = |name: &str| format!("postgresql.authentication.{section}.{name}");
-        let in_home = |name: &str| Some(self.path_in_variable("HOME")?.join(".postgresql").join(name));
-        // As in libpq, a missing file is no mistake.
-        let file = |name: &str, usual: &str| {
-            config.file(&key(name)).or_else(|| in_home(usual)).filter(|file| file.exists())
-        };
-        let files = Certificates {
-            cacert: match config.text(&key("sslrootcert")).as_deref() {
-                Some("system") => self.system_authorities(),
-                _ => file("sslrootcert", "root.crt"),
-            },
-            cert: file("sslcert", "postgresql.crt"),
-            key: file("sslkey", "postgresql.key"),
-        };
-        let (mut list, folder) = (config.file(&key("sslcrl")), config.file(&key("sslcrldir")));
-        if list.is_none() && folder.is_none() {
-            list = in_home("root.crl");
+        let mut settings = Settings::default();
+        settings.add("host", host);
+        settings.add("user", &login.user);
+        settings.add("dbname", login.database.as_deref().unwrap_or("replication"));
+        for name in LIBPQ_WORDS {
+            settings.add(name, &config.text(&key(name)).unwrap_or_default());
         }
-        let revoked = Revoked::read(list.as_deref(), folder.as_deref(), files.cacert.as_deref());
-        Ok(LoginTls {
-            sslmode: config.text(&key("sslmode")).unwrap_or_default(),
-            files: TlsFiles {
-                files,
-                key_password: config.text(&key("sslpassword")),
-                reader: self.patroni_pid(),
-                revoked,
-                ..TlsFiles::default()
-            },
-        })
+        if config.text(&key("sslrootcert")).as_deref() == Some("system") {
+            settings.add("sslrootcert", "system");
+        }
+        for name in LIBPQ_FILES {
+            settings.add(name, &config.file(&key(name)).unwrap_or_default().to_string_lossy());
+        }
+        let home = self.path_in_variable("HOME");
+        of_program(&settings, &Operator::of_program(self.patroni_pid(), home, self.system_authorities()))
     }
 
     fn patroni_pid(&self) -> Option<u32> {

@@ -1,20 +1,21 @@
 //! A login at PostgreSQL or a pooler: until the server asks for the password, or to its end.
+//!
+//! PostgreSQL applies `pg_hba.conf` before it asks for a password. It logs nothing if the client leaves then, as psql does before its prompt.
 
-use std::io;
-
-use bytes::BytesMut;
-use postgres_protocol::message::frontend;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio_postgres::{Config, NoTls, SimpleQueryMessage, config::SslMode};
+use tokio_postgres::{Config, SimpleQueryMessage, SimpleQueryRow};
 
 use super::{
-    handshake::{LONGEST_ANSWER, denied},
+    credentials::Programs,
+    handshake::{denied, failure},
     server::START_TIME,
 };
-use crate::access::Stream;
+use crate::access::{
+    ConnectError, Connected, Connector, Operator, SecondAttempt, Server, UnusableMethod, connect, greet,
+    of_description,
+};
 use netsplit_model::{
     causes::in_a_line,
-    paths::{ClientLogin, HbaLogin, Outcome, Password},
+    paths::{Arrival, ClientLogin, HbaLogin, Outcome, Password},
 };
 
 const APPLICATION: &str = "netsplit-paths";
@@ -22,112 +23,150 @@ const APPLICATION: &str = "netsplit-paths";
 /// The spaces that make a login larger than a jumbo frame. PostgreSQL accepts 10,000 bytes.
 const PADDING: usize = 9200;
 
-/// The classes of SQLSTATE for a login, a database and a privilege.
-const REFUSALS: [&str; 3] = ["28", "3D", "42"];
+/// The function of PostgreSQL that refuses a client by `pg_hba.conf`.
+const BY_HBA: &str = "ClientAuthentication";
 
-/// pgbouncer gives this code to each of its own errors.
-const OF_POOLER: &str = "08P01";
+/// The classes of SQLSTATE for a role, a database and a privilege.
+const NO_SESSION: [&str; 3] = ["28", "3D", "42"];
 
-/// PostgreSQL applies `pg_hba.conf` before it asks for a password. It logs nothing if the client leaves then, as psql does before its prompt.
-pub(super) async fn begin(
-    stream: &mut Box<dyn Stream>,
-    login: &HbaLogin,
-    is_large: bool,
-) -> io::Result<Outcome> {
-    let padding = " ".repeat(PADDING);
-    let mut parameters = vec![("user", login.user.as_str()), ("application_name", APPLICATION)];
-    match &login.database {
-        Some(database) => parameters.push(("database", database)),
-        None => parameters.push(("replication", "true")),
+/// The query for an [`Arrival`]. Every user may run it, and it only reads.
+const QUERY: &str = "SELECT START_TIME, session_user, current_database(), inet_client_addr() IS NULL,
+    (SELECT ssl FROM pg_catalog.pg_stat_ssl WHERE pid = pg_backend_pid()),
+    current_setting('default_transaction_read_only')::bool, pg_catalog.pg_is_in_recovery()";
+
+#[derive(Clone)]
+pub(super) struct Login {
+    config: Config,
+    connector: Connector,
+    /// Whether it goes on to a query.
+    is_whole: bool,
+}
+
+impl Login {
+    fn new((mut config, mut connector): (Config, Connector)) -> Self {
+        config.application_name(APPLICATION);
+        connector.second_attempt = SecondAttempt::UnlessLoginFailed;
+        Self { config, connector, is_whole: false }
     }
-    if is_large {
-        parameters.push(("options", &padding));
+
+    pub(super) fn of_patroni(login: &HbaLogin, host: &str, programs: &Programs<'_>) -> Result<Self, String> {
+        let mut new = Self::new(programs.for_login(login, host)?);
+        new.connector.is_replication = login.database.is_none();
+        Ok(new)
     }
-    let mut message = BytesMut::new();
-    frontend::startup_message(parameters, &mut message)?;
-    stream.write_all_buf(&mut message).await?;
-    stream.flush().await?;
-    loop {
-        let (kind, length) = (stream.read_u8().await?, stream.read_u32().await?);
-        if !(4..LONGEST_ANSWER).contains(&length) {
-            return Ok(denied("the server does not answer as PostgreSQL does"));
+
+    pub(super) fn of_client(login: &ClientLogin, operator: &Operator) -> Result<Self, String> {
+        let mut new = Self::new(of_description(login, operator)?);
+        if login.is_of_pooler {
+            new.connector.second_attempt = SecondAttempt::Never;
         }
-        let mut body = vec![0; length as usize - 4];
-        stream.read_exact(&mut body).await?;
-        match kind {
-            b'E' => return Ok(refusal(&body)),
-            b'R' if body != [0; 4] => return Ok(Outcome::Open),
-            // The login has needed no password.
-            b'Z' => {
-                frontend::terminate(&mut message);
-                return stream.write_all(&message).await.map(|()| Outcome::Open);
+        Ok(new)
+    }
+
+    pub(super) fn completed(mut self, password: Option<&Password>) -> Self {
+        if let Some(Password(password)) = password {
+            self.config.password(password);
+        }
+        Self { is_whole: true, ..self }
+    }
+
+    /// Returns the same login in several full packets, if it is one for replication.
+    pub(super) fn in_large_packets(&self) -> Option<Self> {
+        let mut large = self.connector.is_replication.then(|| self.clone())?;
+        large.config.options(" ".repeat(PADDING));
+        Some(large)
+    }
+
+    pub(super) async fn try_at(&self, server: Server) -> Outcome {
+        let connected = match connect(&self.config, &self.connector, server).await {
+            Ok(connected) => connected,
+            Err(error) => return self.refusal(error),
+        };
+        if self.is_whole {
+            return ask(connected).await.unwrap_or_else(|error| self.refusal(error.into()));
+        }
+        // The connection says goodbye and ends when its client is dropped.
+        drop(connected.client);
+        let _ = connected.connection.await;
+        Outcome::Open
+    }
+
+    fn refusal(&self, error: ConnectError) -> Outcome {
+        if let Some(said) = error.as_db_error() {
+            let words = said.message().to_owned();
+            return match said.routine() {
+                _ if error.is_failed_login() => Outcome::LoginFailed(words),
+                Some(BY_HBA) => Outcome::Denied(format!("PostgreSQL says: {words}")),
+                _ if NO_SESSION.iter().any(|class| said.code().code().starts_with(class)) => {
+                    Outcome::NoSession(words)
+                }
+                None if self.is_whole => Outcome::NoSession(words),
+                // A server that starts, stops or is full refuses everyone.
+                _ => Outcome::Unknown(format!("the server says: {words}")),
+            };
+        }
+        match error {
+            ConnectError::Method(UnusableMethod::NoPassword) if !self.is_whole => Outcome::Open,
+            ConnectError::Method(UnusableMethod::Unsupported(_)) => Outcome::LeftLogin(error.to_string()),
+            ConnectError::Method(UnusableMethod::Forbidden(_) | UnusableMethod::NoChannelBinding) => {
+                Outcome::Denied(error.to_string())
             }
-            _ => {}
+            other => of_connection(other),
         }
     }
 }
 
-/// Reads an `ErrorResponse`. A server that starts, stops or is full refuses everyone, and has not read `pg_hba.conf` then.
-fn refusal(body: &[u8]) -> Outcome {
-    let body = String::from_utf8_lossy(body);
-    let field = |kind: char| body.split('\0').find_map(|field| field.strip_prefix(kind)).unwrap_or_default();
-    let words = format!("PostgreSQL says: {}", field('M'));
-    if REFUSALS.iter().any(|class| field('C').starts_with(class)) {
-        Outcome::Denied(words)
-    } else {
-        Outcome::Unknown(words)
+/// Asks for TLS, and leaves without a login.
+pub(super) async fn try_greeting(server: Server) -> Outcome {
+    match greet(&server).await {
+        // The server has answered, and netsplit lacks the certificates of the real client.
+        Ok(()) | Err(ConnectError::Handshake(_)) => Outcome::Open,
+        Err(error) => of_connection(error),
     }
 }
 
-/// Logs in, and asks which server has answered. A pooler may connect to PostgreSQL only for that query.
-pub(super) async fn complete(
-    stream: Box<dyn Stream>,
-    login: &ClientLogin,
-    password: Option<&Password>,
-) -> Outcome {
-    let mut config = Config::new();
-    // The stream has its TLS already.
-    config.user(&login.user).dbname(&login.database).application_name(APPLICATION).ssl_mode(SslMode::Disable);
-    if let Some(Password(password)) = password {
-        config.password(password);
+fn of_connection(error: ConnectError) -> Outcome {
+    match error {
+        ConnectError::Socket(cause) | ConnectError::Request(cause) | ConnectError::Handshake(cause) => {
+            failure(&cause)
+        }
+        ConnectError::NoTls => denied("the server has no TLS, which `sslmode` requires"),
+        ConnectError::NotPostgres | ConnectError::TlsFiles(_) => Outcome::Denied(error.to_string()),
+        ConnectError::Library(cause) if cause.is_closed() || has_io_error(&cause) => Outcome::Closed,
+        _ => Outcome::Unknown(format!("netsplit cannot complete the login: {}", in_a_line(&error))),
     }
-    let (client, connection) = match config.connect_raw(stream, NoTls).await {
-        Ok(connected) => connected,
-        Err(error) => return failure(&error),
+}
+
+fn has_io_error(error: &tokio_postgres::Error) -> bool {
+    std::error::Error::source(error).is_some_and(<dyn std::error::Error>::is::<std::io::Error>)
+}
+
+/// Asks which server has answered. A pooler may connect to PostgreSQL only for that query.
+async fn ask(connected: Connected) -> Result<Outcome, tokio_postgres::Error> {
+    let reported = connected.reported_role();
+    let Connected { client, connection, .. } = connected;
+    let answer = async move { client.simple_query(&QUERY.replace("START_TIME", START_TIME)).await };
+    let messages = match tokio::join!(answer, connection) {
+        (Ok(messages), _) => messages,
+        (Err(_), Err(error)) | (Err(error), Ok(())) => return Err(error),
     };
-    // The connection says goodbye and ends when its client is dropped.
-    let query = format!("SELECT {START_TIME}, current_setting('default_transaction_read_only')");
-    let ask = async move { client.simple_query(&query).await };
-    match tokio::join!(ask, connection) {
-        (Ok(messages), _) => {
-            let row = messages.iter().find_map(|message| match message {
-                SimpleQueryMessage::Row(row) => Some(row),
-                _ => None,
-            });
-            let column =
-                |place: usize| row.and_then(|row| row.try_get(place).ok().flatten()).unwrap_or_default();
-            Outcome::Arrived { start_time: column(0).to_owned(), is_read_only: column(1) == "on" }
+    for message in messages {
+        if let SimpleQueryMessage::Row(row) = message {
+            return Ok(Outcome::Arrived(arrival(&row, reported.is_standby)));
         }
-        (Err(_), Err(error)) | (Err(error), Ok(())) => failure(&error),
     }
+    Ok(Outcome::Unknown("the login works, but a query returns no row".to_owned()))
 }
 
-fn failure(error: &tokio_postgres::Error) -> Outcome {
-    let Some(said) = error.as_db_error() else {
-        let is_of_the_socket =
-            std::error::Error::source(error).is_some_and(<dyn std::error::Error>::is::<io::Error>);
-        if error.is_closed() || is_of_the_socket {
-            return Outcome::Closed;
-        }
-        return Outcome::Unknown(format!("netsplit cannot complete the login: {}", in_a_line(error)));
-    };
-    let code = said.code().code();
-    // That function refuses by `pg_hba.conf`, before the server has asked for a password.
-    if said.routine() == Some("ClientAuthentication") {
-        Outcome::Denied(format!("PostgreSQL says: {}", said.message()))
-    } else if code == OF_POOLER || REFUSALS.iter().any(|class| code.starts_with(class)) {
-        Outcome::LoginFailed(said.message().to_owned())
-    } else {
-        Outcome::Unknown(format!("the server says: {}", said.message()))
+fn arrival(row: &SimpleQueryRow, is_reported_standby: Option<bool>) -> Arrival {
+    let text = |place: usize| row.try_get(place).ok().flatten().unwrap_or_default().to_owned();
+    let is_true = |place: usize| text(place) == "t";
+    Arrival {
+        start_time: text(0),
+        login: HbaLogin { user: text(1), database: Some(text(2)) },
+        is_at_socket: is_true(3),
+        has_tls: is_true(4),
+        is_read_only: is_true(5),
+        has_old_role: is_reported_standby.is_some_and(|reported| reported != is_true(6)),
     }
 }

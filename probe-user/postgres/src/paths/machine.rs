@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, io};
 
-use super::{checks, names::resolve_all, patroni, pooler, server, store};
+use super::{checks, names::resolve_all, notes::Notes, patroni, pooler, server, store};
 use crate::{access::Access, discover::haproxy::haproxies, system::has_patroni};
 use netsplit_host::{Process, ProcessError, addresses_held, block_on, within};
 use netsplit_model::{
@@ -27,8 +27,8 @@ pub fn read_machine(
         .map_err(|error| Refused::because(RefusalReason::Namespace, &error))?
         .map_err(|error| Refused::because(RefusalReason::Host, &error))?;
     if !with_passwords {
-        for route in facts.routes.iter_mut().flatten() {
-            route.password = None;
+        for host in facts.routes.iter_mut().flatten().flat_map(|route| &mut route.logins).flatten() {
+            host.password = None;
         }
     }
     Ok(facts)
@@ -42,6 +42,7 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
         udp_ports: udp_ports()?,
         stopped: stopped(cluster, machine),
         routes: connects.iter().map(|connect| access.described_client(connect)).collect(),
+        failed_logins: Notes::of_this_host().all(),
         ..MachineFacts::default()
     };
     let has_postgres = cluster.profile().knows(Server::Postgres);

@@ -9,6 +9,7 @@ mod handshake;
 mod login;
 mod machine;
 mod names;
+mod notes;
 mod patroni;
 mod pooler;
 mod server;
@@ -17,5 +18,8 @@ pub(crate) mod store;
 mod tests;
 mod urllib3;
 
+#[cfg(test)]
+#[cfg(feature = "psql-tests")]
+pub(crate) use attempt::try_as;
 pub use attempt::try_paths;
 pub use machine::read_machine;

@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
-use postgres_protocol::authentication::md5_hash;
 use serde_json::{Map, Value, json};
 
 use super::store;
@@ -25,7 +24,8 @@ use netsplit_model::{
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-const SETTINGS: [&str; 5] = [
+const SETTINGS: [&str; 6] = [
+    "check_timeline",
     "failsafe_mode",
     "maximum_lag_on_failover",
     "synchronous_mode",
@@ -70,7 +70,10 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
     let logins = rewind::logins(config, dynamic.as_ref().unwrap_or(&Value::Null));
     let password = |kind| {
         let section = format!("postgresql.authentication.{kind}");
-        Some((config.text(&format!("{section}.username"))?, fingerprint(&login_in(config, &section)?)))
+        Some((
+            config.text(&format!("{section}.username"))?,
+            Fingerprint::of_text(&login_in(config, &section)?),
+        ))
     };
     let version = status["patroni"]["version"].as_str().or(cluster.patroni.version.as_deref());
     PatroniFacts {
@@ -83,6 +86,7 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
         for_slots: dynamic.as_ref().and_then(|dynamic| login_for_slots(config, dynamic)),
         local_logins: dynamic.as_ref().map(|dynamic| local_logins(config, dynamic)).unwrap_or_default(),
         passwords: ["superuser", "replication", "rewind"].into_iter().filter_map(password).collect(),
+        has_callback: has_callback(config, dynamic.as_ref()),
         rest: rest_access(config, version),
         store: store::client(node, config),
     }
@@ -178,7 +182,7 @@ pub(super) fn rest_access(config: &PatroniConfig, version: Option<&str>) -> Rest
     let login = |section: &str| {
         let text = login_in(config, &format!("{section}.authentication"))
             .or_else(|| config.text(&format!("{section}.auth")));
-        text.as_deref().map(fingerprint)
+        text.as_deref().map(Fingerprint::of_text)
     };
     RestAccess {
         wants_login: login("restapi"),
@@ -197,9 +201,10 @@ fn login_in(config: &PatroniConfig, section: &str) -> Option<String> {
     access::login(config, section).map(|login| format!("{}:{}", login.user, login.password))
 }
 
-pub(super) fn fingerprint(login: &str) -> Fingerprint {
-    let digits = md5_hash(b"netsplit", login.as_bytes(), [0; 4]);
-    Fingerprint(u16::from_str_radix(&digits[digits.len() - 4..], 16).unwrap_or_default())
+/// The role changes with a promotion, and with a demotion.
+fn has_callback(config: &PatroniConfig, dynamic: Option<&Value>) -> bool {
+    config.text("postgresql.callbacks.on_role_change").is_some()
+        || dynamic.is_some_and(|dynamic| dynamic["postgresql"]["callbacks"]["on_role_change"].is_string())
 }
 
 fn local_logins(config: &PatroniConfig, dynamic: &Value) -> Vec<LocalLogin> {

@@ -1,21 +1,12 @@
 //! Asks a node's PostgreSQL for its roles, its `pg_hba.conf` and its standbys.
-//!
-//! **Invariant: a login that the server has refused is not repeated.** An extension such as credcheck bans a user after some failures, and
-//! `paths` runs from timers.
 
-use std::{
-    fs::{self, DirBuilder},
-    net::IpAddr,
-    os::unix::fs::DirBuilderExt,
-    path::{Path, PathBuf},
-    time::{Duration, SystemTime},
-};
+use std::{collections::BTreeMap, fs, net::IpAddr, time::Duration};
 
 use tokio_postgres::Config;
 
-use super::patroni::fingerprint;
+use super::notes::Notes;
 use crate::{
-    access::Access,
+    access::{Access, SecondAttempt},
     examine::patroni::rewind,
     observe::postgres::session::{OpenError, PostgresSession},
     postmaster,
@@ -24,22 +15,26 @@ use crate::{
 use netsplit_host::{PatroniConfig, path_on};
 use netsplit_model::{
     cluster::{Inventory, Node},
-    paths::PostgresFacts,
+    paths::{Fingerprint, LoginKey, PostgresFacts},
 };
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Has a file for each login that was refused. A reboot empties it.
-const REFUSALS: &str = "/run/netsplit-paths";
 
 /// Tells the servers of a cluster apart, also behind a Unix socket. Every user may ask for it.
 pub(super) const START_TIME: &str = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text";
 
 /// The query for [`PostgresFacts`]. Only a superuser may run it. A file's time has whole seconds.
 const QUERY: &str = "
-    WITH users AS (SELECT * FROM pg_authid
+    WITH RECURSIVE users AS (SELECT * FROM pg_authid
             WHERE rolcanlogin AND (rolsuper OR rolconnlimit <> 0) AND coalesce(rolvaliduntil > now(), true)),
-        rules AS (SELECT line_number, type, database, user_name, address, netmask, auth_method, error FROM pg_hba_file_rules),
+        members AS (SELECT oid AS member, '+' || rolname AS of_group FROM pg_authid
+            UNION SELECT granted.member, of_group FROM members JOIN pg_auth_members granted ON granted.roleid = members.member),
+        rules AS (SELECT line_number, type, database, address, netmask, auth_method, error,
+                array(SELECT word FROM unnest(user_name) word WHERE word NOT LIKE '+%'
+                    UNION SELECT pg_get_userbyid(member) FROM members WHERE of_group = ANY(user_name)) AS user_name
+            FROM pg_hba_file_rules),
+        files AS (SELECT (pg_stat_file(current_setting('hba_file'))).modification AS hba_changed,
+            (pg_stat_file(current_setting('ident_file'), true)).modification AS ident_changed),
         wal AS (SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_lsn() END AS own_end)
     SELECT json_build_object(
         'is_primary', NOT pg_is_in_recovery(),
@@ -50,7 +45,12 @@ const QUERY: &str = "
             FROM pg_stat_replication, wal WHERE flush_lsn IS NOT NULL),
         'lines', array(SELECT row_to_json(rules) FROM rules WHERE error IS NULL AND type IS NOT NULL),
         'hba_mistake', (SELECT concat_ws(': ', 'line ' || line_number, error) FROM rules WHERE type IS NULL LIMIT 1),
-        'is_hba_changed', (pg_stat_file(current_setting('hba_file'))).modification >= date_trunc('second', pg_conf_load_time()),
+        'is_hba_changed', (SELECT hba_changed >= date_trunc('second', pg_conf_load_time()) FROM files),
+        'hba_hash', (SELECT md5(concat((pg_control_system()).system_identifier, array(SELECT line FROM pg_hba_file_rules line),
+                pg_read_binary_file(current_setting('ident_file'), 0, 1000000, true)))
+            FROM files WHERE greatest(hba_changed, ident_changed) <= pg_conf_load_time()),
+        'role_versions', (SELECT json_object_agg(rolname, xmin::text) FROM pg_authid WHERE rolcanlogin),
+        'reports_role', current_setting('in_hot_standby', true) IS NOT NULL,
         'next_listen', (SELECT nullif(setting, current_setting(name)) FROM pg_file_settings
             WHERE name = 'listen_addresses' ORDER BY seqno DESC LIMIT 1),
         'users', array(SELECT rolname FROM users),
@@ -79,11 +79,12 @@ struct Way {
 
 pub(super) async fn ask(cluster: &Inventory, node: &Node) -> Asked {
     let config = has_patroni(cluster).then(|| PatroniConfig::of(node).ok()).flatten();
-    let hba_changed = hba_changed(node, config.as_ref());
+    let notes = Notes::of_this_host();
     let mut asked =
         Asked { facts: Err("no login for PostgreSQL is known".to_owned()), refusal_of_patroni: None };
     for way in ways(cluster, node, config.as_ref()) {
-        match open_unless_refused(&way, node, &record_of(&way, node, hba_changed)).await {
+        let key = key_of_login(&way, node, config.as_ref());
+        match open_unless_refused(&way, node, &key, &notes).await {
             Ok(session) => {
                 asked.facts = query(&session).await;
                 if asked.facts.is_ok() {
@@ -125,43 +126,40 @@ fn ways(cluster: &Inventory, node: &Node, config: Option<&PatroniConfig>) -> Vec
     all
 }
 
-fn hba_changed(node: &Node, config: Option<&PatroniConfig>) -> Option<SystemTime> {
+/// Without a session, only the time of `pg_hba.conf` shows that the rules have changed.
+fn key_of_login(way: &Way, node: &Node, config: Option<&PatroniConfig>) -> LoginKey {
+    let Way { login, address, .. } = way;
+    let password = Fingerprint::of_text(&String::from_utf8_lossy(login.get_password().unwrap_or_default()));
+    let parts = (&node.name, &node.transport, address, login.get_user(), login.get_dbname(), password);
+    let rules = hba_changed(node, config).map(|time| ("pg_hba.conf".to_owned(), time));
+    LoginKey { login: format!("{parts:?}"), rules: BTreeMap::from_iter(rules) }
+}
+
+fn hba_changed(node: &Node, config: Option<&PatroniConfig>) -> Option<String> {
     let named = config.and_then(|config| {
         config.path_in("postgresql.config_dir").or_else(|| config.path_in("postgresql.data_dir"))
     });
     let file = named.or_else(|| node.data_dir.clone())?.join("pg_hba.conf");
-    fs::metadata(path_on(&node.transport, &file).ok()?).ok()?.modified().ok()
+    Some(format!("{:?}", fs::metadata(path_on(&node.transport, &file).ok()?).ok()?.modified().ok()?))
 }
 
-/// Returns the file that says that this login was refused. Another password or a change of `pg_hba.conf` gives another file.
-fn record_of(way: &Way, node: &Node, hba_changed: Option<SystemTime>) -> PathBuf {
-    let Way { login, address, .. } = way;
-    let all =
-        (login.get_user(), login.get_password(), login.get_dbname(), address, &node.transport, hba_changed);
-    Path::new(REFUSALS).join(format!("{}-{:04x}", node.name, fingerprint(&format!("{all:?}")).0))
-}
-
-async fn open_unless_refused(way: &Way, node: &Node, record: &Path) -> Result<PostgresSession, OpenError> {
-    let with_record = |words: String| {
-        OpenError::NoLogin(format!(
-            "{words} (netsplit repeats this login only if you remove {})",
-            record.display()
-        ))
+async fn open_unless_refused(
+    way: &Way,
+    node: &Node,
+    key: &LoginKey,
+    earlier: &Notes,
+) -> Result<PostgresSession, OpenError> {
+    let (words, file) = match earlier.all().into_iter().find(|note| note.forbids(key)) {
+        Some(failed) => (failed.words, Ok(failed.file)),
+        None => match open(way, node).await {
+            Err(OpenError::NoLogin(words)) => (words.clone(), earlier.write(key, &words)),
+            other => return other.inspect(|_| earlier.remove(key)),
+        },
     };
-    if let Ok(words) = fs::read_to_string(record) {
-        return Err(with_record(words));
-    }
-    match open(way, node).await {
-        Err(OpenError::NoLogin(words)) => {
-            let _ = DirBuilder::new().mode(0o700).create(record.parent().unwrap_or(record));
-            Err(if fs::write(record, &words).is_ok() {
-                with_record(words)
-            } else {
-                OpenError::NoLogin(words)
-            })
-        }
-        other => other,
-    }
+    Err(OpenError::NoLogin(match file {
+        Ok(file) => format!("{words} (netsplit repeats this login only if you remove {})", file.display()),
+        Err(error) => format!("{words}; {error}"),
+    }))
 }
 
 async fn open(way: &Way, node: &Node) -> Result<PostgresSession, OpenError> {
@@ -170,7 +168,9 @@ async fn open(way: &Way, node: &Node) -> Result<PostgresSession, OpenError> {
     };
     let mut login = way.login.clone();
     login.host(address.to_string()).port(node.postgres_port);
-    PostgresSession::open(&login, &way.access.over_network().1).await
+    let (_, mut connector) = way.access.over_network();
+    connector.second_attempt = SecondAttempt::UnlessLoginFailed;
+    PostgresSession::open(&login, &connector).await
 }
 
 async fn query(session: &PostgresSession) -> Result<PostgresFacts, String> {
@@ -197,15 +197,15 @@ mod tests {
         login.user("postgres").ssl_mode(tokio_postgres::config::SslMode::Disable);
         let way = Way { access: Access::default(), login, address: Some(node.address), is_patronis: true };
         let folder = tempfile::tempdir().unwrap();
-        let record = folder.path().join("refusals/db1");
+        let (key, notes) = (key_of_login(&way, &node, None), Notes::in_folder(folder.path().join("notes")));
         for _ in 0..2 {
-            let refusal = open_unless_refused(&way, &node, &record).await.unwrap_err();
+            let refusal = open_unless_refused(&way, &node, &key, &notes).await.unwrap_err();
             assert!(
                 matches!(&refusal, OpenError::NoLogin(words) if words.starts_with("no (")),
                 "{refusal:?}"
             );
         }
-        fs::remove_file(&record).unwrap();
-        assert!(open_unless_refused(&way, &node, &record).await.is_ok());
+        fs::remove_file(&notes.all()[0].file).unwrap();
+        assert!(open_unless_refused(&way, &node, &key, &notes).await.is_ok());
     }
 }

@@ -80,6 +80,7 @@ pub(super) async fn members(cluster: &Inventory, node: &Node, config: &PatroniCo
         for_clients: parse_all(&member.urls, 2379),
         for_peers: parse_all(&member.peer_urls, 2380),
         as_leader: None,
+        is_learner: member.is_learner,
     };
     match kind {
         Some(Store::Etcd3) => etcd_members(cluster, &endpoints).await.into_iter().map(of_etcd).collect(),
@@ -184,5 +185,5 @@ pub(super) fn zookeeper_member(line: &str, machine: &Node) -> Option<StoreMember
         quorum.host = machine.address.to_string();
     }
     let election = Endpoint::new(&quorum.host, election.parse().ok()?);
-    Some(StoreMember { for_clients: Vec::new(), for_peers: vec![election], as_leader: Some(quorum) })
+    Some(StoreMember { for_peers: vec![election], as_leader: Some(quorum), ..StoreMember::default() })
 }

@@ -6,24 +6,26 @@ use std::{
     net::{TcpListener, TcpStream},
     os::unix::fs::PermissionsExt,
     thread,
-    time::Duration,
 };
 
 use super::{
     credentials::Programs,
     handshake::{Dialogue, Socket},
     patroni::{login_for_slots, rest_access},
-    pooler::{pooler_in, with_includes},
+    pooler::{pooler_in, version_in},
     store, try_paths,
 };
 use crate::{
-    access::fake_server::{self, SAMPLES},
+    access::{
+        Operator,
+        fake_server::{self, SAMPLES},
+    },
     observe::fakes::LOGGED_IN,
 };
 use netsplit_host::PatroniConfig;
 use netsplit_model::{
     cluster::{Node, Target},
-    paths::{Attempt, ClientLogin, ClientTls, Credentials, Endpoint, Handshake, HbaLogin, Outcome},
+    paths::{Attempt, ClientLogin, Credentials, Endpoint, Handshake, HbaLogin, Outcome, Password, PoolerTls},
 };
 
 fn here() -> Node {
@@ -36,33 +38,63 @@ fn server() -> (TcpListener, Endpoint) {
     (listener, endpoint)
 }
 
+fn hold(node: &Node, attempt: &Attempt) -> Outcome {
+    let address = attempt.to.to_string();
+    let open = move || {
+        let stream = TcpStream::connect(&address)?;
+        stream.set_nonblocking(true).map(|()| Socket::Tcp(stream))
+    };
+    let dialogue = Dialogue::of_attempt(attempt, &Programs::on(node), Operator::of_this_process()).unwrap();
+    dialogue.hold(open().unwrap(), Box::new(open), &attempt.to)
+}
+
 /// Returns the outcome, and what the server got after its answer. The server closes only after the client.
 fn answered(handshake: Handshake, answer: &[u8]) -> (Outcome, Vec<u8>) {
     let (listener, endpoint) = server();
-    let stream = TcpStream::connect(endpoint.to_string()).unwrap();
-    stream.set_nonblocking(true).unwrap();
-    let client = thread::spawn(move || {
-        Dialogue { handshake, tls: None, needs_tls: false }.hold(Socket::Tcp(stream), &endpoint, false)
-    });
+    let client = thread::spawn(move || hold(&here(), &Attempt::new(endpoint, handshake)));
     let (mut peer, mut rest) = (listener.accept().unwrap().0, Vec::new());
     assert!(peer.read(&mut [0; 1000]).unwrap() > 0);
     peer.write_all(answer).unwrap();
     peer.read_to_end(&mut rest).unwrap();
-    (client.join().unwrap().outcome, rest)
+    (client.join().unwrap(), rest)
 }
+
+fn client(settings: &str) -> ClientLogin {
+    let pairs = settings.split(' ').chain(["host=db"]).filter_map(|pair| pair.split_once('='));
+    let settings = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    ClientLogin { user: "me".to_owned(), database: "db".to_owned(), settings, ..ClientLogin::default() }
+}
+
+fn whole(settings: &str) -> Handshake {
+    Handshake::WholeLogin { login: client(settings), password: Some(Password("secret".to_owned())) }
+}
+
+fn error(fields: &str) -> &'static [u8] {
+    let body = format!("SFATAL\0{}\0\0", fields.replace('|', "\0"));
+    [b"E", &u32::try_from(body.len() + 4).unwrap().to_be_bytes()[..], body.as_bytes()].concat().leak()
+}
+
+const ASKS_PASSWORD: &[u8] = b"R\0\0\0\x08\0\0\0\x03";
 
 #[test]
 fn a_login_ends_before_the_password() {
-    let login = || Handshake::Login(HbaLogin { user: "me".to_owned(), database: Some("db".to_owned()) });
-    assert_eq!(answered(login(), b"R\0\0\0\x08\0\0\0\x03"), (Outcome::Open, Vec::new()));
-    assert_eq!(
-        answered(login(), b"R\0\0\0\x08\0\0\0\0Z\0\0\0\x05I"),
-        (Outcome::Open, b"X\0\0\0\x04".to_vec())
-    );
-    let words = "PostgreSQL says: no".to_owned();
-    assert_eq!(answered(login(), b"E\0\0\0\x10C28000\0Mno\0\0").0, Outcome::Denied(words.clone()));
-    assert_eq!(answered(login(), b"E\0\0\0\x10C57P03\0Mno\0\0").0, Outcome::Unknown(words));
+    let login = || Handshake::ClientLogin(client("sslmode=disable"));
+    assert_eq!(answered(login(), ASKS_PASSWORD), (Outcome::Open, Vec::new()));
+    assert_eq!(answered(login(), LOGGED_IN), (Outcome::Open, b"X\0\0\0\x04".to_vec()));
+    let by_hba = error("C28000|Mno|RClientAuthentication");
+    assert_eq!(answered(login(), by_hba).0, Outcome::Denied("PostgreSQL says: no".to_owned()));
+    assert_eq!(answered(login(), error("C57P03|Mno")).0, Outcome::Unknown("the server says: no".to_owned()));
     assert!(matches!(answered(login(), b"SSH-2.0").0, Outcome::Denied(_)));
+}
+
+#[test]
+fn a_forbidden_method_gets_no_password() {
+    for settings in ["sslmode=disable require_auth=scram-sha-256", "sslmode=allow channel_binding=require"] {
+        for handshake in [Handshake::ClientLogin(client(settings)), whole(settings)] {
+            let (outcome, sent) = answered(handshake, ASKS_PASSWORD);
+            assert!(matches!(outcome, Outcome::Denied(_)) && sent.is_empty(), "{settings}: {outcome:?}");
+        }
+    }
 }
 
 #[test]
@@ -77,14 +109,8 @@ fn only_an_allowed_address_is_contacted() {
     let (listener, to) = server();
     listener.set_nonblocking(true).unwrap();
     let outcome = |allowed: [u8; 4]| {
-        let attempt = Attempt {
-            to: to.clone(),
-            allowed: Some(vec![allowed.into()]),
-            source: None,
-            program: None,
-            handshake: Handshake::Nothing,
-            delay: Duration::ZERO,
-        };
+        let attempt =
+            Attempt { allowed: Some(vec![allowed.into()]), ..Attempt::new(to.clone(), Handshake::Nothing) };
         try_paths(&here(), &[attempt]).unwrap()[0][0].outcome.clone()
     };
     assert_eq!(outcome([127, 0, 0, 2]), Outcome::NotAllowed);
@@ -130,14 +156,41 @@ fn the_databases_of_pgbouncer_are_read() {
     };
     let config = "[databases]\r\n; old = host=x\r\nshop = host=a,b port=5433 dbname=real\r\n  %include more.ini\r\n\
         %include again.ini\r\n[users]\r\nme = host=y\r\n[pgbouncer]\r\nunix_socket_dir = /run\r\nlisten_port = 7432";
-    let pooler = pooler_in(&with_includes(config, &read, 10));
+    let pooler = pooler_in(config, &read, None);
     let mut found = Vec::new();
     for entry in pooler.databases {
         let hosts: Vec<_> = entry.hosts.iter().map(ToString::to_string).collect();
         found.push(format!("{} {} {:?} {:?}", entry.name, hosts.join(","), entry.user, entry.database));
     }
     assert_eq!(found, [r#"* /run:5432 Some("pool") None"#, r#"shop a:5433,b:5433 None Some("real")"#]);
-    assert_eq!(pooler.port, 7432);
+    assert_eq!((pooler.port, pooler.unread), (7432, vec!["the file again.ini".to_owned()]));
+}
+
+#[test]
+fn pgbouncer_has_its_own_quotes() {
+    let config = r"[databases]
+a = connect_query='SET timezone TO ''UTC''' user = 'o''hara' password=x\ dbname='a b'
+b = host=x password='secret
+c = port=many";
+    let pooler = pooler_in(config, &|_| None, None);
+    let [only] = &pooler.databases[..] else { panic!("{pooler:?}") };
+    assert_eq!((only.user.as_deref(), only.database.as_deref()), (Some("o'hara"), Some("a b")));
+    assert_eq!(pooler.unread, ["the entry `b`", "the entry `c`"]);
+}
+
+#[test]
+fn the_default_of_pgbouncer_for_tls_depends_on_its_version() {
+    for (program, setting, expected) in [
+        (&b"x\0PgBouncer 1.18.0\0"[..], "", PoolerTls::Never),
+        (b"PgBouncer is a pooler\0PgBouncer 1.20.1\nlibevent %s\0", "", PoolerTls::IfOffered),
+        (b"", "", PoolerTls::Untried),
+        (b"", "server_tls_sslmode = allow", PoolerTls::IfOffered),
+    ] {
+        assert_eq!(
+            pooler_in(&format!("[pgbouncer]\n{setting}"), &|_| None, version_in(program)).tls,
+            expected
+        );
+    }
 }
 
 #[test]
@@ -165,22 +218,23 @@ p,j,UP,L4OK,,,
 }
 
 #[test]
-fn only_a_refusal_before_the_password_allows_a_second_attempt() {
-    let whole = || Handshake::WholeLogin {
-        login: ClientLogin { user: "me".to_owned(), database: "db".to_owned(), tls: ClientTls::Never },
-        password: None,
-    };
-    let refusal = |fields: &str| {
-        let body = format!("SFATAL\0Mno\0{fields}\0\0");
-        let length = u32::try_from(body.len() + 4).unwrap().to_be_bytes();
-        answered(whole(), &[b"E", &length[..], body.as_bytes()].concat()).0
-    };
-    assert!(matches!(refusal("C28000\0RClientAuthentication"), Outcome::Denied(_)));
-    for fields in ["C28000\0Rauth_failed", "C28P01", "C08P01"] {
-        assert_eq!(refusal(fields), Outcome::LoginFailed("no".to_owned()));
+fn only_a_refusal_that_is_not_counted_allows_a_second_attempt() {
+    let by_hba = error("C28000|Mno|RClientAuthentication");
+    let failed = Outcome::LoginFailed("no".to_owned());
+    let of_pooler = Handshake::ClientLogin(ClientLogin { is_of_pooler: true, ..client("") });
+    for (handshake, first, expected) in [
+        (Handshake::ClientLogin(client("")), by_hba, Outcome::Open),
+        (of_pooler, by_hba, Outcome::Denied("PostgreSQL says: no".to_owned())),
+        (Handshake::ClientLogin(client("")), error("C28000|Mno|Rauth_failed"), failed.clone()),
+        (whole(""), error("C08P01|Mno"), failed),
+        (Handshake::ClientLogin(client("sslmode=allow")), error("C08P01|MSSL required"), Outcome::Open),
+    ] {
+        let (address, _) = fake_server::server(&[first, LOGGED_IN]);
+        let attempt = Attempt::new(Endpoint::new(address.ip(), address.port()), handshake);
+        assert_eq!(hold(&here(), &attempt), expected, "{attempt:?}");
     }
-    assert!(matches!(refusal("C57P03"), Outcome::Unknown(_)));
-    assert!(matches!(answered(whole(), b"R\0\0\0\x08\0\0\0\x03").0, Outcome::Unknown(_)));
+    let by_gss = answered(Handshake::ClientLogin(client("sslmode=disable")), b"R\0\0\0\x08\0\0\0\x07");
+    assert!(matches!(by_gss.0, Outcome::LeftLogin(_)));
 }
 
 #[test]
@@ -206,18 +260,24 @@ fn configured(folder: &tempfile::TempDir, config: &str) -> Node {
     }
 }
 
+/// Tries Patroni's login for replication with these settings, at a server that admits it.
+fn replication(folder: &tempfile::TempDir, settings: &str) -> Outcome {
+    let node =
+        configured(folder, &format!("postgresql: {{authentication: {{replication: {{{settings}}}}}}}"));
+    let (address, _) = fake_server::server(&[LOGGED_IN]);
+    let login = Handshake::Login(HbaLogin { user: "me".to_owned(), database: None });
+    hold(&node, &Attempt::new(Endpoint::new(address.ip(), address.port()), login))
+}
+
 #[test]
 fn libpq_refuses_a_key_that_others_can_read() {
     let folder = tempfile::tempdir().unwrap();
     let key = folder.path().join("key");
     fs::copy(format!("{SAMPLES}/ec.key"), &key).unwrap();
-    let login = format!("{{sslcert: 'SAMPLES/v1.crt', sslkey: '{}'}}", key.display());
-    let node = configured(&folder, &format!("postgresql: {{authentication: {{replication: {login}}}}}"));
-    let of_patroni =
-        Programs::on(&node).for_login(&HbaLogin { user: "me".to_owned(), database: None }).unwrap();
+    let settings = format!("sslmode: require, sslcert: 'SAMPLES/v1.crt', sslkey: '{}'", key.display());
     for (mode, is_usable) in [(0o600, true), (0o604, false)] {
         fs::set_permissions(&key, fs::Permissions::from_mode(mode)).unwrap();
-        assert_eq!(of_patroni.files.for_libpq(None).is_ok(), is_usable, "{mode:o}");
+        assert_eq!(replication(&folder, &settings) == Outcome::Open, is_usable, "{mode:o}");
     }
 }
 
@@ -227,21 +287,7 @@ fn patronis_login_refuses_a_revoked_server() {
     for (lists, is_refused) in
         [("sslcrl: /none", false), ("sslcrl: 'SAMPLES/root.crl'", true), ("sslcrldir: 'SAMPLES'", true)]
     {
-        let login = format!("{{sslmode: verify-ca, sslrootcert: 'SAMPLES/root.crt', {lists}}}");
-        let node = configured(&folder, &format!("postgresql: {{authentication: {{replication: {login}}}}}"));
-        let (address, _) = fake_server::server(&[LOGGED_IN]);
-        let attempt = Attempt {
-            to: Endpoint::new(address.ip(), address.port()),
-            allowed: None,
-            source: None,
-            program: None,
-            handshake: Handshake::Login(HbaLogin { user: "me".to_owned(), database: None }),
-            delay: Duration::ZERO,
-        };
-        let dialogue = Dialogue::all_of(&attempt, &Programs::on(&node)).unwrap().remove(0);
-        let stream = TcpStream::connect(address).unwrap();
-        stream.set_nonblocking(true).unwrap();
-        match dialogue.hold(Socket::Tcp(stream), &attempt.to, false).outcome {
+        match replication(&folder, &format!("sslmode: verify-ca, sslrootcert: 'SAMPLES/root.crt', {lists}")) {
             Outcome::Denied(why) => assert!(is_refused && why.contains("Revo"), "{lists}: {why}"),
             other => assert!(!is_refused && other == Outcome::Open, "{lists}: {other:?}"),
         }

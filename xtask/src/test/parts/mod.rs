@@ -23,6 +23,13 @@ const CLIENT: Guards = Guards::Paths(&[
     "probe-user/src/client",
     "probe-user/tests/kernel",
 ]);
+const LOGINS: Guards = Guards::Paths(&[
+    "probe-user/postgres/src/access",
+    "probe-user/postgres/src/observe/postgres/session",
+    "probe-user/postgres/src/paths",
+    "probe-user/text/src/libpq",
+    "probe-user/tls",
+]);
 
 /// The last part takes all tests that are left, so each test belongs to exactly one part.
 pub(super) const PARTS: &[Part] = &[
@@ -286,6 +293,24 @@ pub(super) const PARTS: &[Part] = &[
         ]),
         needs: &[Privileges, TOOLS, Installed(Group::Servers), Installed(Group::Kernel)],
         work: Work::Tests("binary(cluster) & test(/^paths::/)"),
+    },
+    Part {
+        name: "psql-18",
+        what: "800 logins, beside psql of PostgreSQL 18",
+        kind: Kind::Cluster,
+        weight: Weight::Heavy,
+        guards: LOGINS,
+        needs: &[TOOLS, Installed(Group::Demo), Installed(Group::Openssl), Installed(Group::Versions)],
+        work: Work::Tests("package(netsplit-postgres) & test(/::against_psql::many/)"),
+    },
+    Part {
+        name: "psql",
+        what: "120 logins, beside the machine's psql",
+        kind: Kind::Cluster,
+        weight: Weight::Usual,
+        guards: LOGINS,
+        needs: &[TOOLS, Installed(Group::Demo), Installed(Group::Openssl)],
+        work: Work::Tests("package(netsplit-postgres) & test(/::against_psql::/)"),
     },
     Part {
         name: "stores",

@@ -1,16 +1,18 @@
-//! The connection to one server, with or without TLS. netsplit opens it and gives it to the library, which then logs in.
+//! The connection to one server, with or without TLS. netsplit opens it and begins the login. The library then completes the login.
 
 use std::{
     convert::Infallible,
     future::{Ready, ready},
     io,
+    net::{IpAddr, Ipv4Addr},
     pin::Pin,
-    sync::Arc,
-    task::{Context, Poll, ready},
+    task::{Context, Poll},
+    time::Duration,
 };
 
 use bytes::BytesMut;
 use postgres_protocol::message::frontend;
+use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio_postgres::{
     config::{SslMode, SslNegotiation},
@@ -19,18 +21,25 @@ use tokio_postgres::{
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{ConnectError, Connector, Server, socket::Stream};
-use netsplit_model::libpq::AuthMethod;
+use netsplit_observe::timeout;
 
 type Socket = Box<dyn Stream>;
 
-/// The type, the length and the code of a request for authentication.
-const REQUEST: usize = 9;
+/// The bytes of a message's type and length.
+const HEADER: usize = 5;
+
+/// The longest first answer that libpq accepts.
+const LONGEST_ANSWER: usize = 30_000;
+
+/// How long a client that leaves waits for the server to close the connection.
+const FAREWELL: Duration = Duration::from_millis(300);
 
 pub(crate) struct Channel {
     transport: Transport,
-    /// The first bytes from the server, which say how it wants the client to log in.
-    request: Vec<u8>,
-    forbidden_methods: Arc<[AuthMethod]>,
+    /// The server's first answer, until the library has read it.
+    unread: BytesMut,
+    /// Whether the library has yet to write its startup message. netsplit has sent its own instead.
+    drops_next_write: bool,
     /// Whether a shutdown only waits for the server to close the connection.
     pub(super) lets_server_close: bool,
 }
@@ -39,11 +48,6 @@ enum Transport {
     Plain(Socket),
     Tls(Box<<MakeRustlsConnect as MakeTlsConnect<Socket>>::Stream>),
 }
-
-/// The server asks for a method that `require_auth` forbids.
-#[derive(Clone, Copy, Debug, thiserror::Error)]
-#[error("the server's method of login is `{}`, which `require_auth` forbids", .0.name())]
-pub(crate) struct ForbiddenMethod(AuthMethod);
 
 impl Channel {
     /// Connects, and starts TLS if `mode` asks for it. PostgreSQL has no TLS on Unix sockets.
@@ -54,14 +58,10 @@ impl Channel {
         negotiation: SslNegotiation,
     ) -> Result<Self, ConnectError> {
         let mut socket = server.open(connector).await?;
-        let transport = match server {
-            Server::Tcp { name, .. } if mode != SslMode::Disable => {
-                if negotiation == SslNegotiation::Direct
-                    || has_tls(&mut socket).await.map_err(ConnectError::Request)?
-                {
-                    let Ok(tls) =
-                        MakeTlsConnect::<Socket>::make_tls_connect(&mut connector.tls.clone(), name);
-                    Transport::Tls(Box::new(tls.connect(socket).await.map_err(ConnectError::Handshake)?))
+        let transport = match server.name() {
+            Some(name) if mode != SslMode::Disable => {
+                if negotiation == SslNegotiation::Direct || has_tls(&mut socket).await? {
+                    begin_tls(socket, name, connector).await?
                 } else if mode == SslMode::Prefer {
                     Transport::Plain(socket)
                 } else {
@@ -70,16 +70,36 @@ impl Channel {
             }
             _ => Transport::Plain(socket),
         };
-        Ok(Self {
-            transport,
-            request: Vec::new(),
-            forbidden_methods: Arc::clone(&connector.forbidden_methods),
-            lets_server_close: false,
-        })
+        Ok(Self { transport, unread: BytesMut::new(), drops_next_write: false, lets_server_close: false })
     }
 
     pub(super) fn has_tls(&self) -> bool {
         matches!(self.transport, Transport::Tls(_))
+    }
+
+    /// Sends the startup message, and returns the server's first message. That is incomplete if the server has closed the connection.
+    ///
+    /// The library cannot ask for replication, and would answer each request for a password. So netsplit makes this exchange itself.
+    pub(super) async fn start(&mut self, parameters: Vec<(&str, &str)>) -> Result<&[u8], ConnectError> {
+        let mut message = BytesMut::new();
+        frontend::startup_message(parameters, &mut message).map_err(ConnectError::Request)?;
+        self.write_all(&message).await.map_err(ConnectError::Request)?;
+        self.flush().await.map_err(ConnectError::Request)?;
+        let mut answer = BytesMut::with_capacity(512);
+        while answer.len() < length_of_first(&answer)? {
+            if self.read_buf(&mut answer).await.map_err(ConnectError::Request)? == 0 {
+                break;
+            }
+        }
+        let length = length_of_first(&answer)?.min(answer.len());
+        (self.unread, self.drops_next_write) = (answer, true);
+        Ok(&self.unread[..length])
+    }
+
+    /// Ends the connection so that the server logs nothing. A socket that closes with unread data would send a RST.
+    pub(super) async fn leave(mut self) {
+        let _ = self.shutdown().await;
+        let _ = timeout(FAREWELL, tokio::io::copy(&mut self, &mut tokio::io::sink())).await;
     }
 
     fn stream(&mut self) -> Pin<&mut dyn Stream> {
@@ -88,30 +108,39 @@ impl Channel {
             Transport::Tls(stream) => Pin::new(&mut **stream),
         }
     }
+}
 
-    /// Fails as soon as the server asks for a forbidden method, so the library sends no password. The library accepts only one request.
-    fn check(&mut self, received: &[u8]) -> Result<(), ForbiddenMethod> {
-        self.request.extend(received.iter().take(REQUEST - self.request.len()));
-        let method = match self.request[..] {
-            [b'R', .., 0, 0, 0, code] if self.request.len() == REQUEST => match code {
-                0 => AuthMethod::None,
-                3 => AuthMethod::Password,
-                5 => AuthMethod::Md5,
-                10 => AuthMethod::Scram,
-                _ => return Ok(()),
-            },
-            _ => return Ok(()),
-        };
-        if self.forbidden_methods.contains(&method) { Err(ForbiddenMethod(method)) } else { Ok(()) }
+/// Returns the length of the first message, or that of its header while the header is incomplete.
+fn length_of_first(answer: &[u8]) -> Result<usize, ConnectError> {
+    let Some([kind, length @ ..]) = answer.first_chunk::<HEADER>() else { return Ok(HEADER) };
+    let length = u32::from_be_bytes(*length) as usize;
+    if b"RE".contains(kind) && (4..LONGEST_ANSWER).contains(&length) {
+        Ok(1 + length)
+    } else {
+        Err(ConnectError::NotPostgres)
     }
 }
 
 /// Asks the server for TLS. Reads only the one byte of its answer, because all that follows must pass the handshake.
-async fn has_tls(socket: &mut Socket) -> io::Result<bool> {
+async fn has_tls(socket: &mut Socket) -> Result<bool, ConnectError> {
     let mut request = BytesMut::new();
     frontend::ssl_request(&mut request);
-    socket.write_all(&request).await?;
-    Ok(socket.read_u8().await? == b'S')
+    socket.write_all(&request).await.map_err(ConnectError::Request)?;
+    match socket.read_u8().await.map_err(ConnectError::Request)? {
+        b'S' => Ok(true),
+        b'N' => Ok(false),
+        b'E' => Err(ConnectError::Request(io::Error::other("it answers the request for TLS with an error"))),
+        _ => Err(ConnectError::NotPostgres),
+    }
+}
+
+async fn begin_tls(socket: Socket, name: &str, connector: &Connector) -> Result<Transport, ConnectError> {
+    let mut tls = connector.tls.clone().map_err(ConnectError::TlsFiles)?;
+    // Beside `hostaddr`, libpq takes any text for a host. The library needs a valid name, or an address.
+    let no_name = IpAddr::from(Ipv4Addr::UNSPECIFIED).to_string();
+    let name = if connector.checks_name || ServerName::try_from(name).is_ok() { name } else { &no_name };
+    let Ok(tls) = MakeTlsConnect::<Socket>::make_tls_connect(&mut tls, name);
+    Ok(Transport::Tls(Box::new(tls.connect(socket).await.map_err(ConnectError::Handshake)?)))
 }
 
 impl AsyncRead for Channel {
@@ -120,10 +149,12 @@ impl AsyncRead for Channel {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        ready!(self.stream().poll_read(context, buffer))?;
-        let checked = self.check(&buffer.filled()[before..]);
-        Poll::Ready(checked.inspect_err(|_| buffer.set_filled(before)).map_err(io::Error::other))
+        if self.unread.is_empty() {
+            return self.stream().poll_read(context, buffer);
+        }
+        let length = self.unread.len().min(buffer.remaining());
+        buffer.put_slice(&self.unread.split_to(length));
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -133,6 +164,10 @@ impl AsyncWrite for Channel {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        if self.drops_next_write {
+            self.drops_next_write = false;
+            return Poll::Ready(Ok(bytes.len()));
+        }
         self.stream().poll_write(context, bytes)
     }
 

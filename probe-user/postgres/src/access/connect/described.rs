@@ -1,83 +1,115 @@
-//! Describes an application's connection string for `netsplit paths`, which tries its login from other machines, too.
+//! The logins that `netsplit paths` tries. An application's login is read on its host, and tried from other machines, too.
 
-use std::fs;
+use tokio_postgres::Config;
 
-use super::{Operator, Own, client, read, ssl};
+use super::{
+    Connector, Operator, Own, client_of, connector_of, login_of, parameters, settings_of, ssl::SslFiles,
+};
 use netsplit_model::{
-    libpq::{ChannelBinding, Parameters, SessionKind, SslMode},
-    paths::{ClientLogin, ClientRoute, ClientTls, Endpoint, Password},
+    libpq::{CertificateMode, Host, Parameters, SessionKind, Settings, SslMode},
+    paths::{ClientLogin, ClientRoute, Endpoint, HostLogin, Password},
 };
 
-/// Returns an error only if the hosts are unknown.
-pub(in crate::access) fn described(text: &str, own: &Own<'_>) -> Result<ClientRoute, String> {
-    let parameters = read(text)?;
-    let hosts = Endpoint::of_hosts(parameters.hosts());
-    let looks_for_primary = matches!(parameters.wanted, SessionKind::ReadWrite | SessionKind::Primary);
-    let (login, password) = match login(text, &parameters, own) {
-        Ok((login, password)) => (Ok(login), password),
-        Err(why) => (Err(why), None),
-    };
-    Ok(ClientRoute { hosts, looks_for_primary, login, password })
-}
+/// The parameters of a login that need no file, and are no secret.
+const PORTABLE: [&str; 9] = [
+    "channel_binding",
+    "options",
+    "require_auth",
+    "ssl_max_protocol_version",
+    "ssl_min_protocol_version",
+    "sslmode",
+    "sslnegotiation",
+    "sslsni",
+    "target_session_attrs",
+];
 
-fn login(
+/// Reads an application's connection string with libpq's defaults. Returns an error only if the hosts are unknown.
+pub(in crate::access) fn described(
     text: &str,
-    parameters: &Parameters,
     own: &Own<'_>,
-) -> Result<(ClientLogin, Option<Password>), String> {
-    // Only in a lab is netsplit's own login that of the applications.
-    let of_lab = own.login.get_user().filter(|_| own.is_lab);
-    let Some(user) = parameters.user.as_deref().or(of_lab) else {
-        return Err("name its `user` and `dbname` in `connect`".to_owned());
-    };
-    let (destination, _) = client(text, own)?;
-    let login = ClientLogin {
-        user: user.to_owned(),
-        database: destination.login.get_dbname().unwrap_or(user).to_owned(),
-        tls: tls(parameters)?,
-    };
-    let password = destination.login.get_password().map(String::from_utf8_lossy);
-    Ok((login, password.map(|password| Password(password.into_owned()))))
+    operator: &Operator,
+) -> Result<ClientRoute, String> {
+    let settings = settings_of(text, operator)?;
+    let read = parameters(&settings)?;
+    Ok(ClientRoute {
+        hosts: Endpoint::of_hosts(read.hosts()),
+        looks_for_primary: matches!(read.wanted, SessionKind::ReadWrite | SessionKind::Primary),
+        logins: logins(text, &settings, &read, own, operator),
+    })
 }
 
-fn tls(parameters: &Parameters) -> Result<ClientTls, String> {
-    let mode = parameters.ssl.mode.unwrap_or(SslMode::Prefer);
-    if mode == SslMode::Disable {
-        return Ok(ClientTls::Never);
-    }
-    let operator = Operator::of_this_process();
-    if ssl::own_certificate(&parameters.ssl, operator).is_some() {
-        return Err("it shows a certificate, whose key stays on its host".to_owned());
-    }
-    let has_revocations = parameters.ssl.crl.is_some() || parameters.ssl.crl_folder.is_some();
-    if has_revocations || parameters.channel_binding == ChannelBinding::Require {
-        return Err("it needs `channel_binding` or `sslcrl`, which `paths` does not evaluate".to_owned());
-    }
-    if mode < SslMode::Require {
-        return Ok(ClientTls::IfOffered);
-    }
-    let Some(file) = ssl::root(&parameters.ssl, operator).filter(|file| file.exists()) else {
-        return Ok(ClientTls::Required);
+/// Returns the login for each host that is no Unix socket.
+fn logins(
+    text: &str,
+    settings: &Settings,
+    read: &Parameters,
+    own: &Own<'_>,
+    operator: &Operator,
+) -> Result<Vec<HostLogin>, String> {
+    let own = match read.user {
+        Some(_) => None,
+        // Only in a lab is netsplit's own login that of the applications.
+        None if own.is_lab => Some(own),
+        None => return Err("name its `user` and `dbname` in `connect`".to_owned()),
     };
-    let content = fs::read_to_string(&file).map_err(|error| format!("{}: {error}", file.display()))?;
-    let mut names = Vec::new();
-    if mode == SslMode::VerifyFull {
-        names.extend(parameters.hosts().into_iter().map(|host| host.name));
+    if read.ssl.certificate_mode == CertificateMode::Require {
+        return Err("it has `sslcertmode=require`, which `paths` does not evaluate".to_owned());
     }
-    Ok(ClientTls::Verified { authorities: only_certificates(&content), names })
+    let (destination, _) = client_of(read, own, operator)?;
+    let mut files = SslFiles::default();
+    if read.ssl.mode != Some(SslMode::Disable) {
+        // The application can run as another user, who has other files.
+        destination.connector.tls.as_ref().map_err(Clone::clone)?;
+        files = SslFiles::find(read, operator)?;
+    }
+    let mut all = Vec::new();
+    for (host, login) in destination.hosts_in_order().into_iter().filter(|(host, _)| !host.is_socket()) {
+        let password = login.get_password().map(String::from_utf8_lossy);
+        let login = ClientLogin {
+            user: login.get_user().unwrap_or_default().to_owned(),
+            database: login.get_dbname().unwrap_or_default().to_owned(),
+            settings: portable_settings(settings, read, &host).into_iter().collect(),
+            trust: files.trust.clone(),
+            certificate_of: files.cert.is_some().then(|| Password(text.to_owned())),
+            is_of_pooler: false,
+        };
+        all.push(HostLogin { login, password: password.map(|password| Password(password.into_owned())) });
+    }
+    Ok(all)
 }
 
-/// A file of authorities can have a key, too.
-fn only_certificates(pem: &str) -> String {
-    let sections = pem.split_inclusive("-----END CERTIFICATE-----");
-    let certificates =
-        sections.filter_map(|section| section.get(section.rfind("-----BEGIN CERTIFICATE-----")?..));
-    certificates.collect::<Vec<_>>().join("\n")
+/// The host's name travels, too: a proxy connects to another one, and the client still looks for its own in the certificate.
+fn portable_settings(settings: &Settings, read: &Parameters, host: &Host) -> Vec<(String, String)> {
+    let mut all = vec![("host", host.name.as_str())];
+    all.extend(settings.iter().filter(|(name, _)| PORTABLE.contains(name)));
+    if read.ssl.trusts_system {
+        all.push(("sslmode", "verify-full"));
+    }
+    all.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-#[test]
-fn a_key_stays_on_its_host() {
-    let section = |kind: &str| format!("-----BEGIN {kind}-----\nAA==\n-----END {kind}-----");
-    let (key, certificate) = (section("PRIVATE KEY"), section("CERTIFICATE"));
-    assert_eq!(only_certificates(&format!("{key}\n{certificate}\n{key}\n")), certificate);
+/// Makes a login usable that another agent may have described. It has no password.
+pub(crate) fn of_description(
+    login: &ClientLogin,
+    operator: &Operator,
+) -> Result<(Config, Connector), String> {
+    let mut settings = Settings::default();
+    settings.add("user", &login.user);
+    settings.add("dbname", &login.database);
+    for (name, value) in &login.settings {
+        settings.add(name, value);
+    }
+    let read = parameters(&settings)?;
+    let mut files = SslFiles::default();
+    if let Some(Password(text)) = &login.certificate_of {
+        files = SslFiles::find(&super::read(text, operator)?, operator)?;
+    }
+    files.trust.clone_from(&login.trust);
+    Ok((login_of(&read, None), connector_of(&read, Ok(files), None)?))
+}
+
+/// Returns the login of a program on this host that gives libpq these settings. It has no password.
+pub(crate) fn of_program(settings: &Settings, operator: &Operator) -> Result<(Config, Connector), String> {
+    let read = parameters(settings)?;
+    Ok((login_of(&read, None), connector_of(&read, SslFiles::find(&read, operator), None)?))
 }

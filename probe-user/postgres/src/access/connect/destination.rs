@@ -27,6 +27,8 @@ pub(crate) struct Destination {
     pub(super) is_balanced: bool,
     /// How long each address may take, the login included. The default is [`CONNECT`].
     pub(crate) patience: Option<Patience>,
+    /// Whether it goes on to the next host after an error at which libpq gives up. netsplit's own lists do that.
+    pub(crate) tries_all_hosts: bool,
 }
 
 impl Destination {
@@ -47,17 +49,34 @@ impl Destination {
             wanted: SessionKind::Any,
             is_balanced: false,
             patience: config.get_connect_timeout().map(|limit| Patience(Some(*limit))),
+            tries_all_hosts: true,
         }
     }
 
     /// Returns the way with the same login to any server at this address.
     pub(crate) fn at(self, address: SocketAddr) -> Self {
         let host = Host { name: address.ip().to_string(), address: None, port: address.port() };
-        Self { hosts: vec![host], passwords: Vec::new(), wanted: SessionKind::Any, ..self }
+        let login = self.login_elsewhere();
+        Self { login, hosts: vec![host], passwords: Vec::new(), wanted: SessionKind::Any, ..self }
     }
 
-    /// Returns the hosts in the order for one connection, each with its login, and with today's addresses of pods.
+    /// Returns the login for a server of the inventory that the string does not name, such as the leader after a run. A cluster's nodes
+    /// have the same passwords.
+    pub(crate) fn login_elsewhere(&self) -> Config {
+        let mut login = self.login.clone();
+        if let Some(password) = self.passwords.iter().flatten().next() {
+            login.password(password);
+        }
+        login
+    }
+
+    /// Returns the hosts in the order for one connection.
     pub(crate) fn each_host(&self) -> Vec<(Host, Config)> {
+        self.ordered(self.hosts_in_order())
+    }
+
+    /// Returns the hosts in the order of the string, each with its login, and with today's addresses of pods.
+    pub(super) fn hosts_in_order(&self) -> Vec<(Host, Config)> {
         let with_login = |(place, host): (usize, &Host)| {
             let mut login = self.login.clone();
             if let Some(Some(password)) = self.passwords.get(place) {
@@ -66,7 +85,7 @@ impl Destination {
             let (name, address) = (with_addresses_now(&host.name), host.address.map(address_now));
             (Host { name, address, port: host.port }, login)
         };
-        self.ordered(self.hosts.iter().enumerate().map(with_login).collect())
+        self.hosts.iter().enumerate().map(with_login).collect()
     }
 
     /// Returns the servers of one host, in the order for one connection. A name can have several addresses.

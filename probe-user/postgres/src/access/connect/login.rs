@@ -1,32 +1,38 @@
 //! Connects to one server and logs in, with the second attempt that `sslmode` allows.
+//!
+//! **Invariant: each login goes through [`connect`].** It sends a password only where libpq would.
 
 use std::{
-    fmt, io,
+    fmt,
     sync::{Arc, LazyLock},
 };
 
 use tokio_postgres::{
     CancelToken, Client, Config, Connection,
     config::{SslMode, SslNegotiation},
-    error::{DbError, SqlState},
+    error::SqlState,
 };
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
-    Server, Tls,
-    channel::{AsItIs, Channel, ForbiddenMethod},
+    ConnectError, Server, Tls,
+    channel::{AsItIs, Channel},
+    method::Request,
 };
-use netsplit_model::{
-    causes::chain,
-    libpq::{AuthMethod, Tcp},
-};
+use netsplit_model::libpq::{AuthMethod, Tcp};
 
 /// What a connection needs beside the login: certificates, the options of its socket, and what the server must prove.
 #[derive(Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
 pub(crate) struct Connector {
-    pub(super) tls: MakeRustlsConnect,
+    /// An error says why the client cannot use its files. That matters only at a server with TLS.
+    pub(super) tls: Result<MakeRustlsConnect, String>,
+    /// Whether the server's certificate must have the name of its host.
+    pub(super) checks_name: bool,
     /// Whether `SslMode::Prefer` stands for `allow`.
     pub(super) is_plain_first: bool,
+    pub(crate) second_attempt: SecondAttempt,
+    pub(crate) is_replication: bool,
     pub(super) tcp: Tcp,
     pub(in crate::access) is_of_observer: bool,
     /// The id of the user as whom a server behind a Unix socket must run.
@@ -34,15 +40,28 @@ pub(crate) struct Connector {
     pub(super) forbidden_methods: Arc<[AuthMethod]>,
 }
 
+/// When a client with `sslmode=prefer` or `allow` tries again with the other kind of connection.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SecondAttempt {
+    /// As libpq does: if the handshake fails, or the server refuses the client before the login is complete.
+    AfterRefusal,
+    /// The same, unless the server has counted a failed login.
+    UnlessLoginFailed,
+    /// As pgbouncer does.
+    Never,
+}
+
 impl Connector {
     /// Returns the connector with these certificates, and libpq's defaults.
     pub(in crate::access) fn new(tls: &Tls) -> Self {
-        let tls = MakeRustlsConnect::new(tls.config());
         Self {
-            is_of_observer: false,
-            tls,
+            tls: Ok(MakeRustlsConnect::new(tls.config())),
+            checks_name: false,
             is_plain_first: false,
+            second_attempt: SecondAttempt::AfterRefusal,
+            is_replication: false,
             tcp: Tcp::default(),
+            is_of_observer: false,
             peer: None,
             forbidden_methods: Arc::default(),
         }
@@ -55,57 +74,29 @@ pub(crate) fn connector() -> Connector {
     CONNECTOR.clone()
 }
 
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum ConnectError {
-    #[error("error connecting to server")]
-    Socket(#[source] io::Error),
-    #[error("the server runs as the user with the id {0}, which `requirepeer` forbids")]
-    OtherPeer(u32),
-    #[error("error communicating with the server")]
-    Request(#[source] io::Error),
-    #[error("the server does not support TLS")]
-    NoTls,
-    #[error("error performing TLS handshake")]
-    Handshake(#[source] io::Error),
-    #[error(transparent)]
-    Method(ForbiddenMethod),
-    #[error(transparent)]
-    Library(tokio_postgres::Error),
-}
-
-impl From<tokio_postgres::Error> for ConnectError {
-    fn from(error: tokio_postgres::Error) -> Self {
-        let cause = chain(&error).find_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref());
-        let forbidden = cause.and_then(|cause| cause.downcast_ref().copied());
-        forbidden.map_or(Self::Library(error), Self::Method)
-    }
-}
-
-impl ConnectError {
-    /// Returns the error that the server has sent, if it has.
-    pub(crate) fn as_db_error(&self) -> Option<&DbError> {
-        match self {
-            Self::Library(error) => error.as_db_error(),
-            _ => None,
-        }
-    }
-
-    pub(crate) fn code(&self) -> Option<&SqlState> {
-        self.as_db_error().map(DbError::code)
-    }
-
-    /// Returns whether `pg_hba.conf` has no line that admits the client.
-    fn is_of_hba(&self) -> bool {
-        self.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION)
-    }
-}
-
 /// A session that has logged in.
 pub(crate) struct Connected {
     pub(crate) client: Client,
     /// The caller must poll it.
     pub(crate) connection: Connection<Channel, Channel>,
     pub(crate) reconnect: Reconnect,
+}
+
+/// The role that a server has reported at the login. PostgreSQL 13 reports none, and a pooler can repeat an old one.
+#[derive(Clone, Copy)]
+pub(crate) struct ReportedRole {
+    pub(crate) is_standby: Option<bool>,
+    /// Whether it is a standby, or has `default_transaction_read_only`.
+    pub(crate) is_read_only: Option<bool>,
+}
+
+impl Connected {
+    pub(crate) fn reported_role(&self) -> ReportedRole {
+        let is_on = |name| self.connection.parameter(name).map(|value| value == "on");
+        let is_standby = is_on("in_hot_standby");
+        let both = is_standby.zip(is_on("default_transaction_read_only"));
+        ReportedRole { is_standby, is_read_only: both.map(|(standby, by_default)| standby || by_default) }
+    }
 }
 
 /// The way to the server of a session: the same address, with the same encryption.
@@ -119,8 +110,15 @@ pub(crate) struct Reconnect {
 
 impl fmt::Debug for Reconnect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.server.fmt(f)
+        f.debug_tuple("Reconnect").field(&self.server.name()).finish()
     }
+}
+
+/// A failed attempt to log in.
+struct Failure {
+    error: ConnectError,
+    /// Whether libpq would try the other kind of connection next.
+    is_refusal: bool,
 }
 
 impl Reconnect {
@@ -137,47 +135,99 @@ impl Reconnect {
     }
 
     /// Logs in once. Afterwards, `mode` says whether a connection that came about had TLS.
-    async fn log_in(&mut self, login: &Config) -> Result<Connected, ConnectError> {
-        let channel = self.open().await?;
+    async fn log_in(&mut self, login: &Config) -> Result<Connected, Failure> {
+        let mut channel = self.open().await.map_err(|error| Failure {
+            is_refusal: matches!(error, ConnectError::Handshake(_) | ConnectError::TlsFiles(_)),
+            error,
+        })?;
         self.mode = if channel.has_tls() { SslMode::Require } else { SslMode::Disable };
+        let ends = |error| Failure { error, is_refusal: false };
+        let request = Request::read(channel.start(self.parameters(login)).await.map_err(ends)?);
+        if let Some(request) = request
+            && let Err(why) = request.check(login, &self.connector.forbidden_methods, channel.has_tls())
+        {
+            channel.leave().await;
+            return Err(ends(why.into()));
+        }
         let mut login = login.clone();
         login.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct);
-        let (client, connection) = login.connect_raw(channel, AsItIs).await?;
-        Ok(Connected { client, connection, reconnect: self.clone() })
+        match login.connect_raw(channel, AsItIs).await {
+            Ok((client, connection)) => Ok(Connected { client, connection, reconnect: self.clone() }),
+            Err(error) => {
+                let error = ConnectError::from(error);
+                let is_refusal = match request {
+                    None => error.code().is_some_and(|code| *code != SqlState::CANNOT_CONNECT_NOW),
+                    Some(request) => request.method != Ok(AuthMethod::None) && error.is_failed_login(),
+                };
+                Err(Failure { error, is_refusal })
+            }
+        }
+    }
+
+    /// Returns the parameters of the startup message.
+    fn parameters<'l>(&self, login: &'l Config) -> Vec<(&'l str, &'l str)> {
+        let all = [
+            ("user", Some(login.get_user().unwrap_or("postgres"))),
+            ("database", login.get_dbname()),
+            ("replication", self.connector.is_replication.then_some("true")),
+            ("options", login.get_options()),
+            ("application_name", login.get_application_name()),
+            ("client_encoding", Some("UTF8")),
+        ];
+        all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    }
+
+    /// Returns the other kind of connection, if the client tries it after this failure.
+    fn second_mode(&self, login: &Config, failure: &Failure) -> Option<SslMode> {
+        let is_allowed = match self.connector.second_attempt {
+            SecondAttempt::AfterRefusal => true,
+            SecondAttempt::UnlessLoginFailed => !failure.error.is_failed_login(),
+            SecondAttempt::Never => false,
+        };
+        let has_choice = login.get_ssl_mode() == SslMode::Prefer && self.server.name().is_some();
+        if !(is_allowed && has_choice && failure.is_refusal) {
+            return None;
+        }
+        match self.mode {
+            _ if self.connector.is_plain_first => Some(SslMode::Require),
+            // The server has no TLS.
+            SslMode::Disable => None,
+            _ => Some(SslMode::Disable),
+        }
     }
 }
 
-/// Connects and logs in. The caller must limit the time.
-///
-/// With `sslmode=prefer`, it tries again without TLS if the handshake fails or `pg_hba.conf` refuses the client. With `allow`, it begins
-/// without TLS, and tries again with it if a server that accepts sessions refuses this one.
+/// Connects and logs in. The caller must limit the time. `sslmode=prefer` begins with TLS, and `allow` without it.
 pub(crate) async fn connect(
     login: &Config,
     connector: &Connector,
     server: Server,
 ) -> Result<Connected, ConnectError> {
-    let may_change = login.get_ssl_mode() == SslMode::Prefer && matches!(server, Server::Tcp { .. });
-    let mode = if may_change && connector.is_plain_first { SslMode::Disable } else { login.get_ssl_mode() };
+    let mode = match login.get_ssl_mode() {
+        SslMode::Prefer if connector.is_plain_first => SslMode::Disable,
+        mode => mode,
+    };
     let mut way =
         Reconnect { server, connector: connector.clone(), mode, negotiation: login.get_ssl_negotiation() };
     // A handshake by TLS needs much memory, and only while it lasts.
     let first = match Box::pin(way.log_in(login)).await {
-        Err(error) if may_change => error,
-        other => return other,
+        Ok(connected) => return Ok(connected),
+        Err(failure) => failure,
     };
-    way.mode = if connector.is_plain_first
-        && first.code().is_some_and(|it| *it != SqlState::CANNOT_CONNECT_NOW)
-    {
-        SslMode::Require
-    } else if matches!(first, ConnectError::Handshake(_)) || way.mode == SslMode::Require && first.is_of_hba()
-    {
-        SslMode::Disable
-    } else {
-        return Err(first);
-    };
-    match Box::pin(way.log_in(login)).await {
-        // The server wants the first kind of connection, so the first error says what is wrong.
-        Err(second) if second.is_of_hba() || matches!(second, ConnectError::NoTls) => Err(first),
-        other => other,
-    }
+    let Some(mode) = way.second_mode(login, &first) else { return Err(first.error) };
+    way.mode = mode;
+    Box::pin(way.log_in(login)).await.map_err(|second| more_telling(first.error, second.error))
+}
+
+/// If the server admits no connection of the second kind, the first error says what is wrong.
+fn more_telling(first: ConnectError, second: ConnectError) -> ConnectError {
+    let has_no_line =
+        second.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION) && !second.is_failed_login();
+    if has_no_line || matches!(second, ConnectError::NoTls) { first } else { second }
+}
+
+/// Asks a server for TLS, makes the handshake if it has that, and leaves without a login.
+pub(crate) async fn greet(server: &Server) -> Result<(), ConnectError> {
+    Channel::open(server, &connector(), SslMode::Prefer, SslNegotiation::Postgres).await?.leave().await;
+    Ok(())
 }

@@ -1,38 +1,64 @@
-//! The home and the variables of the user who has started netsplit on this host. libpq finds its files by them.
+//! The home and the variables of a user on this host. libpq finds its files by them.
 
 use std::{
     env,
     ffi::{OsStr, OsString},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Command,
     sync::{LazyLock, OnceLock},
     time::Duration,
 };
 
+use super::SYSTEM_AUTHORITIES;
+use crate::discover::setup::is_unreadable;
 use netsplit_host::{Program, environment_of, parent_of};
 
 /// How long the host may take to look a user up.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The user, as before `sudo`.
-pub(in crate::access) struct Operator {
+/// The variable with which OpenSSL takes other authorities than those of the system.
+const AUTHORITIES: &str = "SSL_CERT_FILE";
+
+/// The user who has started netsplit, as before `sudo`, or the user of a program whose login netsplit tries.
+pub(crate) struct Operator {
     variables: Vec<(OsString, OsString)>,
     home: OnceLock<Option<PathBuf>>,
+    /// The process that has to read the files, unless that is netsplit.
+    reader: Option<u32>,
 }
 
 impl Operator {
-    pub(super) fn of_this_process() -> &'static Self {
+    pub(crate) fn of_this_process() -> &'static Self {
         static OPERATOR: LazyLock<Operator> = LazyLock::new(|| {
             // sudo does not pass libpq's variables on, but has them itself.
             let sudo = env::var_os("SUDO_USER").and_then(|_| environment_of(parent_of("self")?).ok());
             // In a pod, they are those of the database's container.
             let variables =
                 env::vars_os().filter(|_| !netsplit_host::pod::is_in_pod()).chain(sudo.unwrap_or_default());
-            let variables =
-                variables.filter(|(name, _)| name.as_encoded_bytes().starts_with(b"PG")).collect();
-            Operator { variables, home: OnceLock::new() }
+            let is_of_libpq =
+                |name: &OsStr| name.as_encoded_bytes().starts_with(b"PG") || name == AUTHORITIES;
+            let variables = variables.filter(|(name, _)| is_of_libpq(name)).collect();
+            Operator { variables, home: OnceLock::new(), reader: None }
         });
         &OPERATOR
+    }
+
+    /// `authorities` is the file of those that the program's system trusts.
+    pub(crate) fn of_program(pid: Option<u32>, home: Option<PathBuf>, authorities: Option<PathBuf>) -> Self {
+        let variables = authorities.into_iter().map(|file| (AUTHORITIES.into(), file.into())).collect();
+        Self { variables, home: home.into(), reader: pid }
+    }
+
+    pub(super) fn system_authorities(&self) -> Option<PathBuf> {
+        let named = self.variable(AUTHORITIES).map(PathBuf::from);
+        named.or_else(|| SYSTEM_AUTHORITIES.iter().map(PathBuf::from).find(|file| file.exists()))
+    }
+
+    pub(super) fn check_readable(&self, file: &Path) -> Result<(), String> {
+        if self.reader.is_some_and(|pid| is_unreadable(pid, file)) {
+            return Err(format!("the client cannot read its file {}", file.display()));
+        }
+        Ok(())
     }
 
     /// Returns one of libpq's variables, unless it is empty.
@@ -47,9 +73,9 @@ impl Operator {
     }
 
     #[cfg(test)]
-    pub(super) fn sample(home: &std::path::Path, variables: &[(&str, &str)]) -> Self {
+    pub(super) fn sample(home: &Path, variables: &[(&str, &str)]) -> Self {
         let variables = variables.iter().map(|(name, value)| (name.into(), value.into())).collect();
-        Self { variables, home: Some(home.to_owned()).into() }
+        Self { variables, home: Some(home.to_owned()).into(), reader: None }
     }
 }
 

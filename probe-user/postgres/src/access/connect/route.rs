@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::settings_of;
+use super::{Operator, settings_of};
 use crate::access::Access;
 use netsplit_host::secrets::learn_password;
 use netsplit_model::{
@@ -62,7 +62,7 @@ pub(crate) fn route(cluster: &Inventory, access: &Access) -> Result<Route, Strin
     }
     let (destination, _) = access.client(&connect)?;
     let hosts: Vec<_> = destination.each_host().into_iter().map(|(host, _)| host).collect();
-    let login = &destination.login;
+    let login = &destination.login_elsewhere();
     let mut settings = Settings::default();
     settings.add("host", &hosts.iter().map(name_of).collect::<Vec<_>>().join(","));
     settings.add("port", &ports(hosts.iter().map(|host| host.port), ","));
@@ -73,7 +73,10 @@ pub(crate) fn route(cluster: &Inventory, access: &Access) -> Result<Route, Strin
     settings.add("user", login.get_user().unwrap_or_default());
     settings.add("password", &String::from_utf8_lossy(login.get_password().unwrap_or_default()));
     settings.add("dbname", login.get_dbname().unwrap_or_default());
-    for (name, value) in settings_of(&connect)?.iter().filter(|(name, _)| !NOT_IN_QUERY.contains(name)) {
+    for (name, value) in settings_of(&connect, Operator::of_this_process())?
+        .iter()
+        .filter(|(name, _)| !NOT_IN_QUERY.contains(name))
+    {
         settings.add(name, value);
     }
     if let Some(password) = settings.get("password") {

@@ -4,7 +4,7 @@ use std::{io, net::SocketAddr};
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
     sync::{
-        LazyLock,
+        Arc, LazyLock,
         atomic::{AtomicU32, Ordering},
     },
 };
@@ -25,12 +25,14 @@ pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 /// One place where a server listens.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub(crate) enum Server {
     /// `name` is the host's name for TLS.
     Tcp { name: String, address: SocketAddr },
     /// The path of a socket, or `@` and the name of an abstract one.
     Unix(String),
+    /// The caller opens each socket, for example as another user. `name` is `None` for a Unix socket.
+    Opened { name: Option<String>, open: Arc<dyn Fn() -> io::Result<Box<dyn Stream>> + Send + Sync> },
 }
 
 impl From<SocketAddr> for Server {
@@ -40,6 +42,15 @@ impl From<SocketAddr> for Server {
 }
 
 impl Server {
+    /// Returns the host's name for TLS. A Unix socket has none.
+    pub(super) fn name(&self) -> Option<&str> {
+        match self {
+            Self::Tcp { name, .. } => Some(name),
+            Self::Unix(_) => None,
+            Self::Opened { name, .. } => name.as_deref(),
+        }
+    }
+
     pub(super) async fn open(&self, connector: &Connector) -> Result<Box<dyn Stream>, ConnectError> {
         let path = match self {
             Self::Tcp { address, .. } => {
@@ -49,6 +60,7 @@ impl Server {
                         .map_err(ConnectError::Socket)?,
                 ));
             }
+            Self::Opened { open, .. } => return open().map_err(ConnectError::Socket),
             Self::Unix(path) => {
                 path.strip_prefix('@').map_or_else(|| path.clone(), |name| format!("\0{name}"))
             }

@@ -1,6 +1,10 @@
 //! The settings of a connection string that are about TLS: whom the client trusts, and which certificate it shows.
 
-use std::path::{Path, PathBuf};
+use std::{
+    fs,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
 
 use rustls::pki_types::ServerName;
 
@@ -8,7 +12,8 @@ use super::operator::Operator;
 use netsplit_model::{
     causes::in_a_line,
     cluster::Certificates,
-    libpq::{CertificateMode, Host, Ssl, SslMode},
+    libpq::{CertificateMode, Parameters, Ssl, SslMode},
+    paths::Trust,
 };
 use netsplit_tls::{Revoked, Tls};
 
@@ -20,61 +25,94 @@ pub(crate) const SYSTEM_AUTHORITIES: [&str; 4] = [
     "/etc/ssl/cert.pem",
 ];
 
-/// The operator's own files must not break the connection strings that netsplit makes itself. These never require TLS.
-fn usual_file(name: &str, ssl: &Ssl, operator: &Operator) -> Option<PathBuf> {
-    let uses_home = ssl.mode >= Some(SslMode::Require) || ssl.certificate_mode == CertificateMode::Require;
-    uses_home.then(|| operator.in_home(&format!(".postgresql/{name}")))?
+/// What libpq reads on the client's host for TLS.
+#[derive(Default)]
+pub(super) struct SslFiles {
+    /// `None` if the client accepts every server.
+    pub(super) trust: Option<Trust>,
+    pub(super) cert: Option<PathBuf>,
+    pub(super) key: Option<PathBuf>,
+    pub(super) key_password: Option<String>,
 }
 
-/// Returns the file of the authorities. It need not exist.
-pub(super) fn root(ssl: &Ssl, operator: &Operator) -> Option<PathBuf> {
-    if ssl.trusts_system {
-        SYSTEM_AUTHORITIES.iter().map(PathBuf::from).find(|file| file.exists())
-    } else {
-        ssl.root.clone().or_else(|| usual_file("root.crt", ssl, operator))
+impl SslFiles {
+    pub(super) fn find(read: &Parameters, operator: &Operator) -> Result<Self, String> {
+        let ssl = &read.ssl;
+        // The operator's own files must not break the connection strings that netsplit makes itself. These have none of the three.
+        let uses_home = read.user.is_some()
+            || ssl.mode >= Some(SslMode::Require)
+            || ssl.certificate_mode == CertificateMode::Require;
+        let in_home =
+            |name: &str| if uses_home { operator.in_home(&format!(".postgresql/{name}")) } else { None };
+        let trust = read_trust(ssl, operator, &in_home)?;
+        let cert = ssl.cert.clone().or_else(|| in_home("postgresql.crt"));
+        let cert = cert.filter(|file| ssl.certificate_mode != CertificateMode::Disable && file.exists());
+        let key = ssl.key.clone().or_else(|| in_home("postgresql.key").filter(|key| key.exists()));
+        if cert.is_some() {
+            cert.iter().chain(&key).try_for_each(|file| operator.check_readable(file))?;
+        }
+        Ok(Self { trust, cert, key, key_password: ssl.password.clone() })
+    }
+
+    /// Refuses a key as libpq does. A key of root may be open to its group.
+    pub(super) fn check_key(&self) -> Result<(), String> {
+        let Some(cert) = &self.cert else { return Ok(()) };
+        let Some(key) = &self.key else { return Err(format!("libpq finds no key for {}", cert.display())) };
+        let Ok(about) = fs::metadata(key) else { return Ok(()) };
+        let rights_of_others = if about.uid() == 0 { 0o037 } else { 0o077 };
+        if about.mode() & rights_of_others != 0 {
+            return Err(format!("libpq refuses the key {}, to which others have rights", key.display()));
+        }
+        Ok(())
+    }
+
+    /// Loads the certificate and its key.
+    pub(super) fn load(&self, read: &Parameters) -> Result<Tls, String> {
+        if read.ssl.certificate_mode == CertificateMode::Require && self.cert.is_none() {
+            let fix = "`sslcert` must name a file on the host where the client runs";
+            return Err(format!("`sslcertmode=require` needs the client's certificate; {fix}"));
+        }
+        let mut names = Vec::new();
+        if read.ssl.mode == Some(SslMode::VerifyFull) {
+            names.extend(read.hosts().into_iter().flat_map(|host| ServerName::try_from(host.name)));
+        }
+        let unusable = |error| {
+            let fix =
+                "netsplit reads `sslrootcert`, `sslcert` and `sslkey` on the host where the client runs";
+            format!("{}; {fix}", in_a_line(&error))
+        };
+        let own = Certificates { cacert: None, cert: self.cert.clone(), key: self.key.clone() };
+        let tls = Tls::with(&own, self.key_password.as_deref(), names).map_err(unusable)?;
+        let Some(Trust { authorities, revocations }) = &self.trust else { return Ok(tls) };
+        Ok(tls.trusting(authorities).map_err(unusable)?.refusing(Revoked::in_pem(revocations.as_deref())))
     }
 }
 
-/// If the file is missing, the client connects without a certificate.
-pub(super) fn own_certificate(ssl: &Ssl, operator: &Operator) -> Option<PathBuf> {
-    let file = ssl.cert.clone().or_else(|| usual_file("postgresql.crt", ssl, operator))?;
-    (ssl.certificate_mode != CertificateMode::Disable && file.exists()).then_some(file)
-}
-
-/// Reads the files that libpq would use with these settings. If it would use none, the client has `of_login`, the certificate of netsplit's
-/// login.
-pub(super) fn tls(
+/// libpq verifies a server in each `sslmode` if the file of the authorities exists.
+fn read_trust(
     ssl: &Ssl,
-    hosts: &[Host],
-    of_login: Option<&Tls>,
     operator: &Operator,
-) -> Result<Tls, String> {
-    let mode = ssl.mode.unwrap_or(SslMode::Prefer);
-    let root = root(ssl, operator);
-    let cacert = root.clone().filter(|root| root.exists());
-    if mode >= SslMode::VerifyCa && cacert.is_none() {
-        return Err(no_authority(root.as_deref()));
-    }
-    let cert = own_certificate(ssl, operator);
-    let has_no_files = cacert.is_none() && cert.is_none();
-    if let Some(of_login) = of_login
-        && has_no_files
-        && ssl.certificate_mode != CertificateMode::Disable
-    {
-        return Ok(of_login.clone());
-    }
-    if ssl.certificate_mode == CertificateMode::Require && cert.is_none() {
-        let fix = "`sslcert` must name a file on the host where the client runs";
-        return Err(format!("`sslcertmode=require` needs the client's certificate; {fix}"));
-    }
-    let files = Certificates { cacert, cert, key: own_key(ssl, operator) };
-    let names = if mode == SslMode::VerifyFull { server_names(hosts) } else { Vec::new() };
-    let tls = Tls::with(&files, ssl.password.as_deref(), names).map_err(|error| {
-        let fix = "netsplit reads `sslrootcert`, `sslcert` and `sslkey` on the host where the client runs";
-        format!("{}; {fix}", in_a_line(&error))
-    })?;
-    let list = revocation_list(ssl, operator);
-    Ok(tls.refusing(Revoked::read(list.as_deref(), ssl.crl_folder.as_deref(), root.as_deref())))
+    in_home: &dyn Fn(&str) -> Option<PathBuf>,
+) -> Result<Option<Trust>, String> {
+    let root = if ssl.trusts_system {
+        operator.system_authorities()
+    } else {
+        ssl.root.clone().or_else(|| in_home("root.crt"))
+    };
+    let file = match root {
+        Some(file) if file.exists() => file,
+        _ if ssl.mode >= Some(SslMode::VerifyCa) => return Err(no_authority(root.as_deref())),
+        _ => return Ok(None),
+    };
+    operator.check_readable(&file)?;
+    let content = fs::read(&file).map_err(|error| format!("{} cannot be read: {error}", file.display()))?;
+    // The usual list counts only if the settings name neither a file nor a folder.
+    let list =
+        if ssl.crl.is_none() && ssl.crl_folder.is_none() { in_home("root.crl") } else { ssl.crl.clone() };
+    Ok(Some(Trust {
+        authorities: only_certificates(&String::from_utf8_lossy(&content)),
+        revocations: Revoked::pem_of_files(list.as_deref(), ssl.crl_folder.as_deref(), Some(&file)),
+    }))
 }
 
 /// Says that the file of the authorities is missing, and what to do.
@@ -89,20 +127,17 @@ fn no_authority(root: Option<&Path>) -> String {
     )
 }
 
-/// Returns the file of `sslkey`, or else the usual one if it exists.
-fn own_key(ssl: &Ssl, operator: &Operator) -> Option<PathBuf> {
-    ssl.key.clone().or_else(|| usual_file("postgresql.key", ssl, operator).filter(|key| key.exists()))
+/// A file of authorities can have a key, too.
+fn only_certificates(pem: &str) -> String {
+    let sections = pem.split_inclusive("-----END CERTIFICATE-----");
+    let certificates =
+        sections.filter_map(|section| section.get(section.rfind("-----BEGIN CERTIFICATE-----")?..));
+    certificates.collect::<Vec<_>>().join("\n")
 }
 
-/// Returns the file of revoked certificates. The usual one counts only if the settings name neither a file nor a folder.
-fn revocation_list(ssl: &Ssl, operator: &Operator) -> Option<PathBuf> {
-    if ssl.crl.is_none() && ssl.crl_folder.is_none() {
-        return usual_file("root.crl", ssl, operator);
-    }
-    ssl.crl.clone()
-}
-
-/// Returns the names that a server's certificate may have. Folders of Unix sockets are no names.
-fn server_names(hosts: &[Host]) -> Vec<ServerName<'static>> {
-    hosts.iter().filter_map(|host| ServerName::try_from(host.name.clone()).ok()).collect()
+#[test]
+fn a_key_stays_on_its_host() {
+    let section = |kind: &str| format!("-----BEGIN {kind}-----\nAA==\n-----END {kind}-----");
+    let (key, certificate) = (section("PRIVATE KEY"), section("CERTIFICATE"));
+    assert_eq!(only_certificates(&format!("{key}\n{certificate}\n{key}\n")), certificate);
 }

@@ -19,7 +19,8 @@ const STARTING: &[u8] = b"E\0\0\0\x17SFATAL\0C57P03\0Mno\0\0";
 fn read_in(text: &str, is_lab: bool) -> Result<Destination, String> {
     let mut login = Config::new();
     login.user("netsplit").password("secret").dbname("postgres").ssl_mode(SslMode::Disable);
-    client(&text.replace("SAMPLES", SAMPLES), &Own { login: &login, tls: None, is_lab }).map(|(to, _)| to)
+    let (own, operator) = (Own { login: &login, tls: None, is_lab }, Operator::sample("/none".as_ref(), &[]));
+    client(&text.replace("SAMPLES", SAMPLES), &own, &operator).map(|(to, _)| to)
 }
 
 #[test]

@@ -2,21 +2,20 @@
 
 mod hosts;
 
-use std::{io, path::Path, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    net::UnixStream,
-    task::JoinHandle,
-};
+use tokio::{net::UnixStream, task::JoinHandle};
 use tokio_postgres::{
-    CancelToken, Config, Connection, Error, NoTls, SimpleQueryMessage, SimpleQueryRow,
-    config::SslMode,
+    CancelToken, Config, Error, SimpleQueryMessage, SimpleQueryRow,
+    config::ChannelBinding,
     error::{Severity, SqlState},
 };
 
 use super::{cancelled_waits::CancelledWaits, own_errors::is_own};
-use crate::access::{ConnectError, Connector, Destination, Owner, Reconnect, connect_to_socket};
+use crate::access::{
+    ConnectError, Connected, Connector, Destination, Owner, Reconnect, Server, Stream, connect,
+    connect_to_socket, connector,
+};
 use netsplit_model::causes::in_a_line;
 use netsplit_observe::timeout;
 
@@ -29,8 +28,7 @@ pub(crate) struct PostgresSession {
     client: tokio_postgres::Client,
     connection: Driver,
     cancelled_waits: CancelledWaits,
-    /// `None` for a session from inside.
-    reconnect: Option<Box<Reconnect>>,
+    reconnect: Box<Reconnect>,
 }
 
 /// The task that drives a connection. Dropping it ends the task.
@@ -85,11 +83,12 @@ impl OpenError {
 impl From<ConnectError> for OpenError {
     fn from(error: ConnectError) -> Self {
         let words = error.as_db_error().map_or_else(|| in_a_line(&error), |said| said.message().to_owned());
-        let is_forbidden = matches!(error, ConnectError::Method(_) | ConnectError::OtherPeer(_));
+        let is_forbidden =
+            matches!(error, ConnectError::Method(_) | ConnectError::OtherPeer(_) | ConnectError::TlsFiles(_));
         match error.code() {
             Some(code) if NO_LOGIN.contains(code) => Self::NoLogin(words),
             Some(code) if !NOT_NOW.contains(code) => Self::Refused(words),
-            None if is_forbidden || CANNOT_LOG_IN.contains(&&*error.to_string()) => Self::NoLogin(words),
+            None if is_forbidden || error.to_string() == SCRAM_FAILS => Self::NoLogin(words),
             None if is_own(&error) => Self::Own(words),
             _ => Self::Down(words),
         }
@@ -120,9 +119,8 @@ const NO_LOGIN: [SqlState; 3] = [
     SqlState::INSUFFICIENT_PRIVILEGE,
 ];
 
-/// The library's messages if the server asks for a password that netsplit does not have, or for a kind of login that the library does not
-/// know. The library marks these errors in no other way.
-const CANNOT_LOG_IN: [&str; 2] = ["invalid configuration", "authentication error"];
+/// The library's message if it cannot complete SCRAM, for example without a channel binding. It marks this error in no other way.
+const SCRAM_FAILS: &str = "authentication error";
 
 impl PostgresSession {
     /// Connects to any server at the hosts of `config`, and logs in.
@@ -136,29 +134,22 @@ impl PostgresSession {
         socket: &Path,
         limit: Duration,
     ) -> Result<Self, OpenError> {
-        let stream = stream_to(socket).map_err(|error| OpenError::of_socket(&error))?;
-        // PostgreSQL has no TLS there, even if the login over the network requires it.
+        // A Unix socket has no TLS, even if the login over the network requires it.
         let mut config = config.clone();
-        config.ssl_mode(SslMode::Disable);
-        let connected =
-            timeout(limit, config.connect_raw(stream, NoTls)).await.map_err(|_| OpenError::late())?;
-        let (client, connection) = connected.map_err(ConnectError::from)?;
-        Ok(Self::of(client, connection, None))
+        config.channel_binding(ChannelBinding::Disable);
+        let connected = timeout(limit, connect(&config, &connector(), as_its_owner(socket))).await;
+        match connected.map_err(|_| OpenError::late())? {
+            Ok(connected) => Ok(Self::new(connected)),
+            Err(ConnectError::Socket(error)) => Err(OpenError::of_socket(&error)),
+            Err(error) => Err(error.into()),
+        }
     }
 
-    fn of<S, T>(
-        client: tokio_postgres::Client,
-        connection: Connection<S, T>,
-        reconnect: Option<Reconnect>,
-    ) -> Self
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
+    pub(crate) fn new(Connected { client, connection, reconnect }: Connected) -> Self {
         // The caller that waits for a statement gets the connection's errors.
         let cancelled_waits = CancelledWaits::default();
         let connection = Driver(tokio::spawn(cancelled_waits.clone().drive(connection)));
-        Self { client, connection, cancelled_waits, reconnect: reconnect.map(Box::new) }
+        Self { client, connection, cancelled_waits, reconnect: Box::new(reconnect) }
     }
 
     /// Returns whether the server has warned that a commit in this session stopped waiting for a standby.
@@ -180,9 +171,9 @@ impl PostgresSession {
         self.client.cancel_token()
     }
 
-    /// Returns the way for a cancel request, unless the session is from inside. The token does not know its server.
-    pub(crate) fn reconnect(&self) -> Option<Reconnect> {
-        self.reconnect.as_deref().cloned()
+    /// Returns the way for a cancel request. The token does not know its server.
+    pub(crate) fn reconnect(&self) -> Reconnect {
+        (*self.reconnect).clone()
     }
 
     /// Returns whether the server would accept a write in this session.
@@ -246,8 +237,13 @@ impl Drop for Driver {
 }
 
 /// Connects as the user that the server runs as, whom `peer` authentication lets in.
-pub(crate) fn stream_to(socket: &Path) -> io::Result<UnixStream> {
-    UnixStream::from_std(connect_to_socket(socket, Some(Owner::of_file(socket)?))?)
+pub(crate) fn as_its_owner(socket: &Path) -> Server {
+    let socket = socket.to_owned();
+    let open = move || {
+        let stream = connect_to_socket(&socket, Some(Owner::of_file(&socket)?))?;
+        Ok(Box::new(UnixStream::from_std(stream)?) as Box<dyn Stream>)
+    };
+    Server::Opened { name: None, open: Arc::new(open) }
 }
 
 /// Returns whether the error only rolled the statement back. FATAL and PANIC end the session, perhaps after the commit.

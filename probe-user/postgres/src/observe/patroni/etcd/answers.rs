@@ -119,6 +119,9 @@ pub(crate) struct EtcdMember {
     pub(crate) urls: Vec<String>,
     #[serde(default, rename = "peerURLs")]
     pub(crate) peer_urls: Vec<String>,
+    /// A learner has no vote.
+    #[serde(default, rename = "isLearner")]
+    pub(crate) is_learner: bool,
 }
 
 /// The remaining time of a lease, in seconds.

@@ -1,13 +1,13 @@
 //! How a client reaches PostgreSQL, and how it waits for an answer.
 
-use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use tokio::sync::RwLock;
-use tokio_postgres::{CancelToken, Config, NoTls, SimpleQueryRow};
+use tokio_postgres::{Config, SimpleQueryRow};
 
 use crate::{
-    access::{Access, CONNECT, Connector, Destination, Reconnect, connector},
-    observe::postgres::session::{OpenError, PostgresSession, StatementError, stream_to},
+    access::{Access, CONNECT, Connector, Destination, connector},
+    observe::postgres::session::{OpenError, PostgresSession, StatementError},
     postmaster,
 };
 use netsplit_model::{
@@ -83,12 +83,15 @@ impl Way {
 
     /// Returns the login, without a host.
     pub(super) fn login(&self) -> (Config, Connector) {
-        (self.destination.login.clone(), self.destination.connector.clone())
+        (self.destination.login_elsewhere(), self.destination.connector.clone())
     }
 
     pub(super) async fn open(&self) -> Result<PostgresSession, OpenError> {
-        match self.socket_now() {
-            Some(socket) => PostgresSession::open_inside(&self.destination.login, &socket?, CONNECT).await,
+        match &self.socket {
+            Some(node) => {
+                PostgresSession::open_inside(&self.destination.login, &postmaster::socket(node)?, CONNECT)
+                    .await
+            }
             None => match PostgresSession::open_to(&self.destination).await {
                 Err(OpenError::NoLogin(why) | OpenError::NoLoginYet(why))
                     if self.is_admitted_by_name && why.contains("pg_hba.conf") =>
@@ -98,10 +101,6 @@ impl Way {
                 other => other,
             },
         }
-    }
-
-    fn socket_now(&self) -> Option<Result<PathBuf, OpenError>> {
-        self.socket.as_ref().map(postmaster::socket)
     }
 
     /// Runs a statement. If the answer takes too long and `cancels` is set, asks the server to cancel it, and waits a little longer.
@@ -128,10 +127,10 @@ impl Way {
 
     /// Asks the server by another connection to cancel the session's statement. The server does not say whether it did.
     pub(super) fn cancel(&self, session: &PostgresSession) {
-        let (way, token, reconnect) = (self.clone(), session.cancel_token(), session.reconnect());
+        let (token, reconnect) = (session.cancel_token(), session.reconnect());
         let under_way = Arc::clone(&self.cancels).try_read_owned();
         tokio::spawn(async move {
-            let _ = timeout(LONGEST_CANCEL, way.send_cancel(&token, reconnect)).await;
+            let _ = timeout(LONGEST_CANCEL, reconnect.cancel(&token)).await;
             drop(under_way);
         });
     }
@@ -139,12 +138,5 @@ impl Way {
     /// Waits a moment for the requests to cancel that are under way. The end of the client's thread would close their connections.
     pub(super) async fn finish_cancels(&self) {
         let _ = timeout(Patience::USUAL, self.cancels.write()).await;
-    }
-
-    async fn send_cancel(&self, token: &CancelToken, reconnect: Option<Reconnect>) -> Option<()> {
-        match self.socket_now() {
-            Some(socket) => token.cancel_query_raw(stream_to(&socket.ok()?).ok()?, NoTls).await.ok(),
-            None => reconnect?.cancel(token).await.ok(),
-        }
     }
 }

@@ -5,20 +5,35 @@ use std::{io, time::Duration};
 use tokio_postgres::{Config, error::SqlState};
 
 use super::{OpenError, PostgresSession, StatementError};
-use crate::access::{CONNECT, Connected, Destination, Server, connect};
+use crate::access::{CONNECT, ConnectError, Destination, ReportedRole, Server, connect};
 use netsplit_model::libpq::{Host, SessionKind};
 use netsplit_observe::timeout;
 
 /// Why one address gave no session.
 struct Miss {
     error: OpenError,
-    /// libpq takes all addresses of a host for one server. It leaves them out if that server is of the wrong kind, or is starting.
-    ends_host: bool,
+    then: Then,
 }
 
-impl From<OpenError> for Miss {
-    fn from(error: OpenError) -> Self {
-        Self { error, ends_host: false }
+/// What libpq does after a miss.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Then {
+    /// The connection did not open, or the time has run out.
+    NextAddress,
+    /// The server is of the wrong kind, or is starting. libpq takes all addresses of a host for one server.
+    NextHost,
+    /// The server has refused the client, or has closed the connection. So the next host gets no password.
+    GivesUp,
+}
+
+impl From<ConnectError> for Miss {
+    fn from(error: ConnectError) -> Self {
+        let then = match error {
+            ConnectError::Socket(_) => Then::NextAddress,
+            _ if error.code() == Some(&SqlState::CANNOT_CONNECT_NOW) => Then::NextHost,
+            _ => Then::GivesUp,
+        };
+        Self { error: error.into(), then }
     }
 }
 
@@ -40,19 +55,21 @@ impl PostgresSession {
             wanted => &[wanted],
         };
         let hosts = to.each_host();
-        for &wanted in rounds {
+        'all: for &wanted in rounds {
             for (host, login) in &hosts {
                 let servers = servers_of(to, host, limit).await.map_err(&mut failed).unwrap_or_default();
                 for server in servers {
-                    let opened = timeout(limit, Self::open_one(to, login, server, wanted)).await;
-                    match opened.unwrap_or_else(|_| Err(OpenError::late().into())) {
-                        Ok(session) => return Ok(session),
-                        Err(Miss { error, ends_host }) => {
-                            failed(error);
-                            if ends_host {
-                                break;
-                            }
-                        }
+                    let Miss { error, then } =
+                        match timeout(limit, Self::open_one(to, login, server, wanted)).await {
+                            Ok(Ok(session)) => return Ok(session),
+                            Ok(Err(miss)) => miss,
+                            Err(_) => Miss { error: OpenError::late(), then: Then::NextAddress },
+                        };
+                    failed(error);
+                    match then {
+                        Then::NextHost => break,
+                        Then::GivesUp if !to.tries_all_hosts => break 'all,
+                        Then::NextAddress | Then::GivesUp => {}
                     }
                 }
             }
@@ -70,30 +87,42 @@ impl PostgresSession {
         server: Server,
         wanted: SessionKind,
     ) -> Result<Self, Miss> {
-        let Connected { client, connection, reconnect } =
-            connect(login, &to.connector, server).await.map_err(|error| Miss {
-                ends_host: error.code() == Some(&SqlState::CANNOT_CONNECT_NOW),
-                error: error.into(),
-            })?;
-        let session = Self::of(client, connection, Some(reconnect));
-        let Some(why) = session.why_not(wanted).await.map_err(|error| OpenError::Down(error.into()))? else {
-            return Ok(session);
+        let connected = connect(login, &to.connector, server).await?;
+        let reported = connected.reported_role();
+        let session = Self::new(connected);
+        let why = match session.why_not(wanted, reported).await {
+            Ok(None) => return Ok(session),
+            Ok(Some(why)) => why.to_owned(),
+            Err(StatementError::Refused(_, why)) => why,
+            Err(StatementError::Lost(why)) => {
+                return Err(Miss { error: OpenError::Down(why), then: Then::GivesUp });
+            }
         };
         // A server with TLS logs an error if a client leaves without a word.
         session.close();
-        Err(Miss { error: OpenError::Down(why.to_owned()), ends_host: true })
+        Err(Miss { error: OpenError::Down(why), then: Then::NextHost })
     }
 
-    /// Returns why the server is not of the wanted kind. It asks the server, because a pooler may repeat an old answer at the login.
-    async fn why_not(&self, wanted: SessionKind) -> Result<Option<&'static str>, StatementError> {
+    /// Returns why the server is not of the wanted kind. As libpq does, it asks only a server that has reported no role.
+    async fn why_not(
+        &self,
+        wanted: SessionKind,
+        reported: ReportedRole,
+    ) -> Result<Option<&'static str>, StatementError> {
+        let is_read_only = async || match reported.is_read_only {
+            Some(is_read_only) => Ok(is_read_only),
+            None => self.is_writable().await.map(|is_writable| !is_writable),
+        };
+        let is_standby = async || match reported.is_standby {
+            Some(is_standby) => Ok(is_standby),
+            None => self.is_standby().await,
+        };
         Ok(match wanted {
             SessionKind::Any | SessionKind::PreferStandby => None,
-            SessionKind::ReadWrite => {
-                (!self.is_writable().await?).then_some("database does not allow writes")
-            }
-            SessionKind::ReadOnly => self.is_writable().await?.then_some("database is not read only"),
-            SessionKind::Primary => self.is_standby().await?.then_some("the server is a standby"),
-            SessionKind::Standby => (!self.is_standby().await?).then_some("the server is no standby"),
+            SessionKind::ReadWrite => is_read_only().await?.then_some("database does not allow writes"),
+            SessionKind::ReadOnly => (!is_read_only().await?).then_some("database is not read only"),
+            SessionKind::Primary => is_standby().await?.then_some("the server is a standby"),
+            SessionKind::Standby => (!is_standby().await?).then_some("the server is no standby"),
         })
     }
 

@@ -1,0 +1,87 @@
+//! What counts if a pooler's file and a login through it differ, and the warnings about poolers.
+
+use super::{logins::pooled, *};
+
+const AT_DB2: &str = "ha db2:6432";
+
+fn warnings(world: &World) -> String {
+    world.result().warnings.into_iter().map(|warning| warning.text).collect::<Vec<_>>().join("\n")
+}
+
+#[test]
+fn a_login_that_works_overrides_the_file() {
+    let changes: [fn(&mut World); 5] = [
+        |world| world.pool("db2", &[("other", &["/run"])]),
+        |world| world.pool("db2", &[("shop", &["10.0.0.3"])]),
+        |world| world.on("db2").poolers[0].databases[0].database = Some("old".to_owned()),
+        |world| world.on("db2").poolers[0].unread.push("the entry `shop`".to_owned()),
+        |world| {
+            world.on("db2").poolers[0].databases[0].user = Some("old".to_owned());
+            world.outcomes.insert("db2 db2:5432".to_owned(), Outcome::Denied("no".to_owned()));
+        },
+    ];
+    for (place, change) in changes.into_iter().enumerate() {
+        let mut world = pooled();
+        change(&mut world);
+        assert_eq!(world.findings().len(), 1, "{place}");
+        assert_eq!(world.with_login().findings(), [""; 0], "{place}");
+    }
+}
+
+#[test]
+fn an_old_connection_of_a_pooler_overrides_no_refusal_of_a_new_one() {
+    let world = pooled().with_login().meets(&["db2 db2:5432"], &Outcome::Denied("no".to_owned()));
+    assert_eq!(world.findings(), ["db2 db2:5432 denied"]);
+}
+
+#[test]
+fn a_line_that_netsplit_cannot_read_closes_no_path() {
+    for databases in [&[][..], &[("*", &["10.0.0.3"][..])]] {
+        let mut world = pooled();
+        world.pool("db2", databases);
+        world.on("db2").poolers[0].unread.push("the entry `shop`".to_owned());
+        assert_eq!(world.findings(), ["db2 db2:6432 unknown"]);
+    }
+}
+
+#[test]
+fn a_pooler_of_a_standby_that_leads_to_the_primary_needs_a_callback() {
+    let warning =
+        "pgbouncer on db2 leads to db1, and Patroni has no callback that would change that after a failover.";
+    let note = "whether the pooler on db2 follows a failover; it leads to db1 now".to_owned();
+    let mut world = pooled();
+    world.pool("db2", &[("shop", &["10.0.0.1"])]);
+    assert_eq!((warnings(&world).as_str(), world.result().not_checked.contains(&note)), (warning, false));
+    world.patroni_on("db2").has_callback = true;
+    assert_eq!((warnings(&world).as_str(), world.result().not_checked.contains(&note)), ("", true));
+
+    // The running pooler decides.
+    let mut world = pooled().with_login();
+    world.logins.insert(AT_DB2.to_owned(), Outcome::Arrived(arrival("db1")));
+    assert_eq!(warnings(&world), warning);
+    world.pool("db2", &[("shop", &["10.0.0.1"])]);
+    world.logins.clear();
+    assert_eq!(warnings(&world), "");
+}
+
+#[test]
+fn a_client_that_chooses_among_poolers_depends_on_the_role_that_they_report() {
+    let mut world =
+        World::with_client("host=10.0.0.2,10.0.0.1,10.0.0.3 port=6432 user=app dbname=shop").with_login();
+    for node in ["db1", "db2", "db3"] {
+        world.pool(node, &[("shop", &["/run"])]);
+    }
+    assert_eq!(warnings(&world), "", "libpq asks PostgreSQL 13 for its role");
+    for node in ["db1", "db2", "db3"] {
+        world.postgres_on(node).reports_role = true;
+    }
+    world.patroni_on("db3").has_callback = true;
+    assert!(warnings(&world).starts_with("After a failover, pgbouncer on db1 and db2 reports the old role"));
+    assert_eq!(world.findings(), [""; 0]);
+    world.logins.insert(
+        "ssh:app db2:6432".to_owned(),
+        Outcome::Arrived(Arrival { has_old_role: true, ..arrival("db2") }),
+    );
+    assert_eq!(world.findings(), ["ssh:app db2:6432 unreachable"]);
+    assert!(world.result().hurts_now(&world.first()));
+}

@@ -1,0 +1,83 @@
+//! Why a server gave no session.
+
+use std::io;
+
+use tokio_postgres::error::{DbError, SqlState};
+
+use netsplit_model::libpq::AuthMethod;
+
+/// The function of PostgreSQL that reports a failed login, by any method. Extensions that lock accounts count these.
+const AUTH_FAILED: &str = "auth_failed";
+
+/// The errors with which pgbouncer turns a client away before it checks a password, or logs in to PostgreSQL. All its errors have one code.
+const POOLER_TURNS_AWAY: [&str; 6] = [
+    "SSL required",
+    "login rejected",
+    "no authentication method is found",
+    "no more connections allowed",
+    "no such database",
+    "unsupported startup parameter",
+];
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ConnectError {
+    #[error("error connecting to server")]
+    Socket(#[source] io::Error),
+    #[error("the server runs as the user with the id {0}, which `requirepeer` forbids")]
+    OtherPeer(u32),
+    #[error("error communicating with the server")]
+    Request(#[source] io::Error),
+    #[error("the server does not answer as PostgreSQL does")]
+    NotPostgres,
+    #[error("the server does not support TLS")]
+    NoTls,
+    #[error("{0}")]
+    TlsFiles(String),
+    #[error("error performing TLS handshake")]
+    Handshake(#[source] io::Error),
+    #[error(transparent)]
+    Method(#[from] UnusableMethod),
+    #[error(transparent)]
+    Library(#[from] tokio_postgres::Error),
+}
+
+/// Why a client does not log in by the method that the server asks for. It has sent no password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum UnusableMethod {
+    #[error("the server's method of login is `{}`, which `require_auth` forbids", .0.name())]
+    Forbidden(AuthMethod),
+    #[error("the server's method of login has no channel binding, which `channel_binding` requires")]
+    NoChannelBinding,
+    #[error("the server asks for a password, and the client has none for it")]
+    NoPassword,
+    #[error("the server's method of login is `{0}`, which netsplit does not support")]
+    Unsupported(&'static str),
+}
+
+impl ConnectError {
+    /// Returns the error that the server has sent, if it has.
+    pub(crate) fn as_db_error(&self) -> Option<&DbError> {
+        match self {
+            Self::Library(error) => error.as_db_error(),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn code(&self) -> Option<&SqlState> {
+        self.as_db_error().map(DbError::code)
+    }
+
+    /// Returns whether a server may have counted a failed login. PostgreSQL also counts a client that leaves a login by GSSAPI.
+    pub(crate) fn is_failed_login(&self) -> bool {
+        if let Self::Method(UnusableMethod::Unsupported(_)) = self {
+            return true;
+        }
+        let Some(said) = self.as_db_error() else { return false };
+        match said.routine() {
+            Some(routine) => routine == AUTH_FAILED,
+            // Only a pooler names no function.
+            None if *said.code() == SqlState::CANNOT_CONNECT_NOW => false,
+            None => !POOLER_TURNS_AWAY.iter().any(|words| said.message().starts_with(words)),
+        }
+    }
+}

@@ -3,13 +3,16 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use crate::{cluster::KnownCluster, finding::Finding, hops::Hop, need::Need};
-use netsplit_model::paths::{Attempt, Fingerprint, Handshake, HbaLogin, LoginKey, Password, Tried};
+use netsplit_model::paths::{Attempt, Fingerprint, Handshake, HbaLine, HbaLogin, LoginKey, Password, Tried};
 
-/// PostgreSQL counts a failed login if a client leaves one of these methods, and netsplit can complete none of them.
-const CANNOT_LEAVE: [&str; 3] = ["gss", "sspi", "oauth"];
+/// PostgreSQL counts a failed login if a client leaves one of these methods, and netsplit can complete neither.
+const CANNOT_LEAVE: [&str; 2] = ["gss", "sspi"];
 
 /// The modules of this method can count a client that leaves, and the client cannot tell it from `password`.
 const PAM: &str = "pam";
+
+/// These methods can fail without a password.
+const WITHOUT_PASSWORD: [&str; 3] = ["peer", "ident", "cert"];
 
 /// Gives a login without a password its key, or leaves it out if it would fail. netsplit then tries only the port.
 pub(crate) fn guard(cluster: &KnownCluster, need: &mut Need) {
@@ -23,8 +26,11 @@ pub(crate) fn guard(cluster: &KnownCluster, need: &mut Need) {
         login: format!("{:?}", (cluster.inventory.name(), &need.from, &need.to, &attempt.to, &login, manner)),
         rules: rules(cluster, Some(&need.to), &login.user),
     };
-    let method = || method_to_avoid(cluster, &need.to, &login, &sources(cluster, &need.from, attempt));
-    match earlier_failure(cluster, &key).or_else(|| method().map(Finding::MethodNotTried)) {
+    let methods = methods(cluster, &need.to, &login, attempt, &sources(cluster, &need.from, attempt));
+    attempt.may_fail_slowly = methods.iter().any(|method| WITHOUT_PASSWORD.contains(&&**method));
+    let must_not_begin = methods.iter().all(|method| CANNOT_LEAVE.contains(&&**method) || method == PAM);
+    let by_method = methods.into_iter().next().filter(|_| must_not_begin).map(Finding::MethodNotTried);
+    match earlier_failure(cluster, &key).or(by_method) {
         Some(finding) => {
             attempt.handshake = Handshake::Postgres;
             need.finding.get_or_insert(finding);
@@ -34,10 +40,14 @@ pub(crate) fn guard(cluster: &KnownCluster, need: &mut Need) {
     need.login = Some(login);
 }
 
-/// Returns whether the login of a need has failed, or would fail with a password, too.
-pub(crate) fn has_failed(need: &Need, outcomes: &[Tried]) -> bool {
+/// Returns whether the login of a hop has failed, or would fail with its password, too.
+pub(crate) fn has_failed(need: &Need, hop: &Hop, outcomes: &[Tried]) -> bool {
     let Some(attempt) = &need.attempt else { return false };
-    let is_left_out = attempt.note.is_none() && need.finding != Some(Finding::MethodNotTried(PAM.to_owned()));
+    let may_refuse_password = hop.login.settings.contains_key("require_auth")
+        || hop.login.settings.get("channel_binding").is_some_and(|mode| mode == "require");
+    let sends_password = hop.login.is_of_pooler || hop.password.is_some() && !may_refuse_password;
+    let completes_pam = sends_password && need.finding == Some(Finding::MethodNotTried(PAM.to_owned()));
+    let is_left_out = attempt.note.is_none() && !completes_pam;
     is_left_out || outcomes.iter().any(|tried| attempt.failed_login(&tried.outcome).is_some())
 }
 
@@ -63,22 +73,25 @@ pub(crate) fn key_at_server(cluster: &KnownCluster, need: &Need, hop: &Hop) -> L
     let of_password = key_of_password(cluster, &hop.login.user, hop.password.as_ref());
     let machine = cluster.ends_on_its_node(&need.to, need.port).then_some(need.to.as_str());
     LoginKey {
-        login: format!("{:?}", (of_password.login, &need.to, need.port, &hop.login.database)),
+        login: format!("{:?}", (of_password.login, &need.to, need.port)),
         rules: rules(cluster, machine, &hop.login.user),
     }
 }
 
 /// Returns the hashes of all by which one machine, or each, decides on a user's login.
-fn rules(cluster: &KnownCluster, only: Option<&str>, user: &str) -> BTreeMap<String, String> {
+fn rules(cluster: &KnownCluster, only: Option<&str>, user: &str) -> BTreeMap<String, Option<String>> {
     let mut all = BTreeMap::new();
     for machine in cluster.machines().iter().filter(|machine| only.is_none_or(|only| only == machine.name)) {
         let name = &machine.name;
         if let Some(postgres) = cluster.postgres(name) {
-            all.extend(postgres.hba_hash.clone().map(|hash| (format!("{name} pg_hba.conf"), hash)));
-            all.insert(format!("{name} role"), postgres.role_versions.get(user).cloned().unwrap_or_default());
+            all.insert(format!("{name} pg_hba.conf"), postgres.hba_hash.clone());
+            all.insert(
+                format!("{name} role"),
+                Some(postgres.role_versions.get(user).cloned().unwrap_or_default()),
+            );
         }
         for pooler in cluster.facts(name).into_iter().flat_map(|facts| &facts.poolers) {
-            all.insert(format!("{name} pgbouncer {}", pooler.port), pooler.files.0.to_string());
+            all.insert(format!("{name} pgbouncer {}", pooler.port), Some(pooler.files.0.to_string()));
         }
     }
     all
@@ -97,17 +110,31 @@ fn sources(cluster: &KnownCluster, from: &str, attempt: &Attempt) -> Vec<Option<
     addresses.into_iter().map(Some).collect()
 }
 
-/// Returns the method by which `pg_hba.conf` admits a login, if netsplit must not begin that one from any of the addresses.
-fn method_to_avoid(
+/// Returns the method by which `pg_hba.conf` admits a login from each of the addresses.
+fn methods(
     cluster: &KnownCluster,
     node: &str,
     login: &HbaLogin,
+    attempt: &Attempt,
     sources: &[Option<IpAddr>],
-) -> Option<String> {
-    let lines = &cluster.postgres(node)?.lines;
-    let methods: Vec<_> = sources.iter().filter_map(|source| login.method(lines, *source)).collect();
-    if !methods.iter().all(|method| CANNOT_LEAVE.contains(method) || *method == PAM) {
-        return None;
-    }
-    methods.first().map(|method| (*method).to_owned())
+) -> Vec<String> {
+    let sslmode = match &attempt.handshake {
+        Handshake::ClientLogin(login) => login.sslmode(),
+        _ => "prefer",
+    };
+    let can_apply = |line: &&HbaLine| match line.kind.as_str() {
+        "hostgssenc" => false,
+        "hostssl" if sslmode == "disable" => false,
+        "hostnossl" if !["disable", "allow", "prefer"].contains(&sslmode) => false,
+        // If such a line does apply, netsplit sees the request, and notes the login.
+        _ => !(CANNOT_LEAVE.contains(&&*line.auth_method) && line.has_patterns()),
+    };
+    let lines: Vec<_> = cluster
+        .postgres(node)
+        .into_iter()
+        .flat_map(|postgres| &postgres.lines)
+        .filter(can_apply)
+        .cloned()
+        .collect();
+    sources.iter().filter_map(|source| login.method(&lines, *source)).map(str::to_owned).collect()
 }

@@ -87,8 +87,7 @@ impl WholeLogins<'_> {
         if hop.lacks_key {
             return Some(need.not_tried(Finding::NoLogin(KEY_STAYS.to_owned())));
         }
-        let way = self.way_from(hop);
-        if let Some(finding) = self.why_it_would_fail(hop, &way) {
+        if let Some(finding) = self.why_it_would_fail(hop) {
             return Some(need.not_tried(finding));
         }
         let mut attempt = need.attempt.clone()?;
@@ -98,7 +97,7 @@ impl WholeLogins<'_> {
         attempt.to = Endpoint::new(address, attempt.to.port);
         attempt.delay = Duration::ZERO;
         attempt.note = Some(key_at_server(cluster, need, hop));
-        attempt.may_wait_for_pooler = way.iter().any(|hop| cluster.is_pooler(&self.needs[hop.need]));
+        attempt.may_fail_slowly = true;
         let login = Some(hop.login.in_hba());
         Some(Need {
             attempt: Some(attempt),
@@ -119,17 +118,17 @@ impl WholeLogins<'_> {
     }
 
     /// Finds a login on the way that has failed, in this call or in an earlier one.
-    fn why_it_would_fail(&self, first: &Hop, way: &[Hop]) -> Option<Finding> {
+    fn why_it_would_fail(&self, first: &Hop) -> Option<Finding> {
         let of_password = key_of_password(self.cluster, &first.login.user, first.password.as_ref());
         if let Some(finding) = earlier_failure(self.cluster, &of_password) {
             return Some(finding);
         }
-        for hop in way {
+        for hop in &self.way_from(first) {
             let need = &self.needs[hop.need];
             if let Some(finding) = earlier_failure(self.cluster, &key_at_server(self.cluster, need, hop)) {
                 return Some(finding);
             }
-            if need.login == Some(hop.login.in_hba()) && has_failed(need, &(self.outcomes)(need)) {
+            if need.login == Some(hop.login.in_hba()) && has_failed(need, hop, &(self.outcomes)(need)) {
                 return Some(Finding::PasswordUnproven);
             }
         }

@@ -119,8 +119,8 @@ impl WorkingLogin<'_> {
             return true;
         }
         let has_same_tls = match need.client_login().map(ClientLogin::sslmode) {
-            Some("disable") => !self.arrival.has_tls,
-            Some("require") => self.arrival.has_tls,
+            Some("disable") => self.arrival.has_tls != Some(true),
+            Some("require") => self.arrival.has_tls != Some(false),
             _ => true,
         };
         self.node() == Some(&need.to)

@@ -6,7 +6,9 @@ use futures_util::future::join_all;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::{config::SUPERUSER, etcd, haproxy, health::Probe, keepalived, machines::around_the_cluster};
+use super::{
+    config::SUPERUSER, etcd, haproxy, health::Probe, keepalived, machines::around_the_cluster, pgbouncer,
+};
 use crate::{
     Lab, LabError, LabMachine, LabView, create::BEAT, layout::Machine, lifecycle, network, processes,
 };
@@ -74,6 +76,10 @@ impl Lab {
                     if problems.is_empty() {
                         if self.inventory().virtual_address.is_some() {
                             keepalived::forget_holder(self.layout())?;
+                        }
+                        let asks_for_role = self.inventory().written_to().contains("target_session_attrs");
+                        if self.shape().pgbouncer && asks_for_role {
+                            join_all(probe.nodes.iter().copied().map(pgbouncer::forget_role)).await;
                         }
                         return Ok(Healed { took: began.elapsed(), repaired: std::mem::take(&mut repaired) });
                     }

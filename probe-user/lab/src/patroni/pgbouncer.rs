@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{config::SUPERUSER, daemon::Daemon};
+use super::{config::SUPERUSER, daemon::Daemon, health::Probe};
 use crate::{Layout, layout::Machine};
 use netsplit_setup::find::program;
 
@@ -30,6 +30,17 @@ log_disconnections = 0
         sockets = layout.on(host).socket_dir().display(),
         user = SUPERUSER.username,
     )
+}
+
+/// Lets a node's pgbouncer connect again. Until then, it tells each client the role that the node had before a failover.
+pub(crate) async fn forget_role(host: Machine) {
+    let mut config = tokio_postgres::Config::new();
+    config.user(NAME).dbname(NAME).host(host.address.to_string()).port(PORT);
+    let reconnect = async {
+        let (client, connection) = config.connect(tokio_postgres::NoTls).await.ok()?;
+        tokio::join!(async move { client.simple_query("RECONNECT").await }, connection).0.ok()
+    };
+    let _ = tokio::time::timeout(Probe::ANSWER_TIMEOUT, reconnect).await;
 }
 
 pub(crate) fn daemon(layout: &Layout, host: Machine) -> Daemon {

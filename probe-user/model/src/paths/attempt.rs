@@ -21,8 +21,9 @@ pub struct Attempt {
     pub delay: Duration,
     /// The key under which the agent notes the login if that fails.
     pub note: Option<LoginKey>,
-    /// Whether a login without an answer counts as failed. A pooler lets a client wait while its own login fails.
-    pub may_wait_for_pooler: bool,
+    /// Whether a login without an answer counts as failed. `auth_delay` holds a refusal back, and a pooler lets a client wait while its
+    /// own login fails.
+    pub may_fail_slowly: bool,
 }
 
 /// What the agent sends. Only a whole login has a password.
@@ -94,7 +95,7 @@ pub enum Outcome {
     Denied(String),
     /// The server has refused the login with these words, and may have counted it as failed.
     LoginFailed(String),
-    /// netsplit has left a login whose method it lacks. PostgreSQL counts that as failed, too.
+    /// netsplit has left a login by GSSAPI. PostgreSQL counts that as failed, too.
     LeftLogin(String),
     /// The server has refused the session for another reason than the proof of the user, such as a missing database.
     NoSession(String),
@@ -104,13 +105,12 @@ pub enum Outcome {
 
 /// What PostgreSQL says of the session of a whole login. Behind a pooler, that is the pooler's own.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "each is an answer of its own")]
 pub struct Arrival {
     /// The time at which that PostgreSQL has started.
     pub start_time: String,
     pub login: HbaLogin,
     pub is_at_socket: bool,
-    pub has_tls: bool,
+    pub has_tls: Option<bool>,
     /// Whether the session has `default_transaction_read_only`.
     pub is_read_only: bool,
     /// Whether the login has reported another role than the server has.
@@ -127,7 +127,7 @@ impl Attempt {
             handshake,
             delay: Duration::ZERO,
             note: None,
-            may_wait_for_pooler: false,
+            may_fail_slowly: false,
         }
     }
 
@@ -135,9 +135,7 @@ impl Attempt {
     pub fn failed_login<'o>(&self, outcome: &'o Outcome) -> Option<&'o str> {
         match outcome {
             Outcome::LoginFailed(words) | Outcome::LeftLogin(words) => Some(words),
-            Outcome::Stalled if self.may_wait_for_pooler => {
-                Some("no answer came, as if the pooler could not log in")
-            }
+            Outcome::Stalled if self.may_fail_slowly => Some("no answer came in time"),
             _ => None,
         }
     }

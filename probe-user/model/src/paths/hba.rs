@@ -63,6 +63,13 @@ impl fmt::Display for HbaLogin {
 }
 
 impl HbaLine {
+    /// Returns whether only the server can say which users, databases and addresses the line is about.
+    pub fn has_patterns(&self) -> bool {
+        let names_host =
+            self.netmask.is_none() && self.address.as_ref().is_some_and(|address| address != "all");
+        names_host || self.user_name.iter().chain(&self.database).any(|word| word.starts_with(['/', '+']))
+    }
+
     fn fit(&self, login: &HbaLogin, from: Option<IpAddr>) -> Fit {
         let database = |word: &String| match (word.as_str(), &login.database) {
             (word, None) => certain(word == "replication"),

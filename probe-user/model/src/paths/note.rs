@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 pub struct LoginKey {
     /// Who logs in where, and how. It has at most the fingerprint of a password.
     pub login: String,
-    /// A hash of each thing by which the servers decide, such as a node's `pg_hba.conf`. What is unknown is missing.
-    pub rules: BTreeMap<String, String>,
+    /// A hash of each thing by which the servers decide, such as a node's `pg_hba.conf`. It is `None` while a change waits for a reload,
+    /// and missing if netsplit could not read it.
+    pub rules: BTreeMap<String, Option<String>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,8 +27,10 @@ pub struct FailedLogin {
 impl FailedLogin {
     /// Returns whether this login has failed, and no rule is known to have changed since.
     pub fn forbids(&self, key: &LoginKey) -> bool {
-        self.key.login == key.login
-            && key.rules.iter().all(|(name, hash)| self.key.rules.get(name) == Some(hash))
+        let has_changed = |(name, hash): (&String, &Option<String>)| {
+            hash.is_some() && self.key.rules.get(name).is_some_and(|noted| noted != hash)
+        };
+        self.key.login == key.login && !key.rules.iter().any(has_changed)
     }
 }
 

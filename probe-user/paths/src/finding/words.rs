@@ -222,7 +222,7 @@ impl Finding {
                 "compare the client's password with that of the role, and with a pooler's own list of users; their logs say more"
             }
             Self::LoginStalled => {
-                "read the pooler's log: it may fail to log in to PostgreSQL, or have no free connection"
+                "read the logs: a pooler may fail to log in, or have no free connection; `auth_delay` holds a refusal back"
             }
             Self::ArrivesAtStandby(_) | Self::ArrivesOutside => {
                 "correct the servers of the pooler or the proxy"

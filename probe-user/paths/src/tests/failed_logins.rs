@@ -85,6 +85,7 @@ fn a_password_that_no_server_has_accepted_is_tried_nowhere_again() {
 fn a_method_that_counts_a_client_that_leaves_is_not_begun() {
     for (method, with_login) in [("gss", "ha db2:5432 unknown"), ("pam", "")] {
         let mut world = behind_proxy(5432);
+        world.inventory.client.as_mut().unwrap().connect += " password=x";
         method.clone_into(&mut world.postgres_on("db2").lines[0].auth_method);
         assert_eq!(
             (world.login_ends().as_str(), world.findings().concat().as_str()),
@@ -92,6 +93,28 @@ fn a_method_that_counts_a_client_that_leaves_is_not_begun() {
         );
         assert_eq!(world.with_login().findings().concat(), with_login, "{method}");
     }
+}
+
+#[test]
+fn a_line_for_gss_that_may_not_apply_keeps_no_login_from_being_tried() {
+    let changes: [fn(&mut HbaLine); 2] =
+        [|line| "hostgssenc".clone_into(&mut line.kind), |line| line.user_name = vec!["/@corp$".to_owned()]];
+    for change in changes {
+        let mut world = behind_proxy(5432);
+        let lines = &mut world.postgres_on("db2").lines;
+        lines.insert(0, HbaLine { auth_method: "gss".to_owned(), ..lines[0].clone() });
+        change(&mut lines[0]);
+        assert_eq!(world.findings(), [""; 0]);
+    }
+}
+
+#[test]
+fn a_server_that_comes_back_has_not_changed() {
+    let mut world = pooled().with_login();
+    let of_db3 = world.on("db3").postgres.replace(Err("down".to_owned()));
+    world.note(&as_first_try(&world.known(), &world.sent("ha", "db1")));
+    world.on("db3").postgres = of_db3;
+    assert_eq!(world.login_ends(), "db1>db1 db2>db2 db3>db3");
 }
 
 #[test]

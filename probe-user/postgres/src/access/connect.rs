@@ -61,11 +61,9 @@ pub(super) fn client(
 ) -> Result<(Destination, Option<String>), String> {
     let read = read(text, operator).map_err(|why| unusable(&why))?;
     let (to, no_password) = client_of(&read, Some(own), operator)?;
-    // libpq would go on without TLS. A file that the string names is more probably a mistake, or one that only netsplit cannot read.
-    let names_files = read.ssl.root.is_some() || read.ssl.cert.is_some() || read.ssl.key.is_some();
-    let needs_files = names_files || to.login.get_ssl_mode() == config::SslMode::Require;
+    // libpq would go on without TLS, but perhaps only netsplit cannot use the files.
     match &to.connector.tls {
-        Err(why) if needs_files && !to.hosts.iter().all(Host::is_socket) => {
+        Err(why) if !to.hosts.iter().all(Host::is_socket) => {
             Err(format!("the certificates of the client cannot be used: {why}"))
         }
         _ => Ok((to, no_password)),

@@ -2,7 +2,10 @@
 //!
 //! PostgreSQL applies `pg_hba.conf` before it asks for a password. It logs nothing if the client leaves then, as psql does before its prompt.
 
-use tokio_postgres::{Config, SimpleQueryMessage, SimpleQueryRow};
+use std::time::Duration;
+
+use tokio::time::sleep;
+use tokio_postgres::{Config, SimpleQueryMessage, SimpleQueryRow, error::Severity};
 
 use super::{
     credentials::Programs,
@@ -31,8 +34,14 @@ const NO_SESSION: [&str; 3] = ["28", "3D", "42"];
 
 /// The query for an [`Arrival`]. Every user may run it, and it only reads.
 const QUERY: &str = "SELECT START_TIME, session_user, current_database(), inet_client_addr() IS NULL,
-    (SELECT ssl FROM pg_catalog.pg_stat_ssl WHERE pid = pg_backend_pid()),
     current_setting('default_transaction_read_only')::bool, pg_catalog.pg_is_in_recovery()";
+
+/// A hardened server does not let every user run this one.
+const HAS_TLS: &str = "SELECT ssl FROM pg_catalog.pg_stat_ssl WHERE pid = pg_backend_pid()";
+
+/// pgbouncer's error if its last login has failed, even long ago. It then tries again, and so may be ready a moment later.
+const POOLER_WAS_FAILING: &str = "server login has been failing";
+const POOLER_RECONNECTS: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
 pub(super) struct Login {
@@ -78,6 +87,16 @@ impl Login {
     }
 
     pub(super) async fn try_at(&self, server: Server) -> Outcome {
+        match self.try_once(server.clone()).await {
+            Outcome::LoginFailed(words) if words.starts_with(POOLER_WAS_FAILING) => {
+                sleep(POOLER_RECONNECTS).await;
+                self.try_once(server).await
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn try_once(&self, server: Server) -> Outcome {
         let connected = match connect(&self.config, &self.connector, server).await {
             Ok(connected) => connected,
             Err(error) => return self.refusal(error),
@@ -107,10 +126,12 @@ impl Login {
         }
         match error {
             ConnectError::Method(UnusableMethod::NoPassword) if !self.is_whole => Outcome::Open,
-            ConnectError::Method(UnusableMethod::Unsupported(_)) => Outcome::LeftLogin(error.to_string()),
-            ConnectError::Method(UnusableMethod::Forbidden(_) | UnusableMethod::NoChannelBinding) => {
-                Outcome::Denied(error.to_string())
-            }
+            ConnectError::Method(UnusableMethod::Gssapi) => Outcome::LeftLogin(error.to_string()),
+            ConnectError::Method(
+                UnusableMethod::Forbidden(_)
+                | UnusableMethod::NoChannelBinding
+                | UnusableMethod::BindingWithoutTls,
+            ) => Outcome::Denied(error.to_string()),
             other => of_connection(other),
         }
     }
@@ -127,6 +148,9 @@ pub(super) async fn try_greeting(server: Server) -> Outcome {
 
 fn of_connection(error: ConnectError) -> Outcome {
     match error {
+        _ if error.may_be_own_limit() => {
+            Outcome::Unknown(format!("netsplit cannot agree on TLS with the server: {}", in_a_line(&error)))
+        }
         ConnectError::Socket(cause) | ConnectError::Request(cause) | ConnectError::Handshake(cause) => {
             failure(&cause)
         }
@@ -145,28 +169,44 @@ fn has_io_error(error: &tokio_postgres::Error) -> bool {
 async fn ask(connected: Connected) -> Result<Outcome, tokio_postgres::Error> {
     let reported = connected.reported_role();
     let Connected { client, connection, .. } = connected;
-    let answer = async move { client.simple_query(&QUERY.replace("START_TIME", START_TIME)).await };
-    let messages = match tokio::join!(answer, connection) {
-        (Ok(messages), _) => messages,
-        (Err(_), Err(error)) | (Err(error), Ok(())) => return Err(error),
+    let answers = async move {
+        let row = first_row(client.simple_query(&QUERY.replace("START_TIME", START_TIME)).await?);
+        let of_tls = client.simple_query(HAS_TLS).await.ok().and_then(first_row);
+        Ok::<_, tokio_postgres::Error>(row.map(|row| arrival(&row, of_tls.as_ref(), reported.is_standby)))
     };
-    for message in messages {
-        if let SimpleQueryMessage::Row(row) = message {
-            return Ok(Outcome::Arrived(arrival(&row, reported.is_standby)));
-        }
+    let unknown =
+        |why: &str| Outcome::Unknown(format!("the login works, but netsplit's query does not: {why}"));
+    match tokio::join!(answers, connection) {
+        (Ok(arrival), _) => Ok(arrival.map_or_else(|| unknown("it returns no row"), Outcome::Arrived)),
+        (Err(_), Err(error)) | (Err(error), Ok(())) => match error.as_db_error() {
+            Some(said) if said.routine().is_some() && said.parsed_severity() == Some(Severity::Error) => {
+                Ok(unknown(said.message()))
+            }
+            _ => Err(error),
+        },
     }
-    Ok(Outcome::Unknown("the login works, but a query returns no row".to_owned()))
 }
 
-fn arrival(row: &SimpleQueryRow, is_reported_standby: Option<bool>) -> Arrival {
+fn first_row(messages: Vec<SimpleQueryMessage>) -> Option<SimpleQueryRow> {
+    messages.into_iter().find_map(|message| match message {
+        SimpleQueryMessage::Row(row) => Some(row),
+        _ => None,
+    })
+}
+
+fn arrival(
+    row: &SimpleQueryRow,
+    of_tls: Option<&SimpleQueryRow>,
+    is_reported_standby: Option<bool>,
+) -> Arrival {
     let text = |place: usize| row.try_get(place).ok().flatten().unwrap_or_default().to_owned();
     let is_true = |place: usize| text(place) == "t";
     Arrival {
         start_time: text(0),
         login: HbaLogin { user: text(1), database: Some(text(2)) },
         is_at_socket: is_true(3),
-        has_tls: is_true(4),
-        is_read_only: is_true(5),
-        has_old_role: is_reported_standby.is_some_and(|reported| reported != is_true(6)),
+        has_tls: of_tls.and_then(|row| row.try_get(0).ok().flatten()).map(|value| value == "t"),
+        is_read_only: is_true(4),
+        has_old_role: is_reported_standby.is_some_and(|reported| reported != is_true(5)),
     }
 }

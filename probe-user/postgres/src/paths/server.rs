@@ -1,24 +1,38 @@
 //! Asks a node's PostgreSQL for its roles, its `pg_hba.conf` and its standbys.
 
-use std::{collections::BTreeMap, fs, net::IpAddr, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fs,
+    net::{IpAddr, SocketAddr},
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use tokio_postgres::Config;
 
 use super::notes::Notes;
 use crate::{
-    access::{Access, SecondAttempt},
+    access::{Access, SecondAttempt, connect},
     examine::patroni::rewind,
-    observe::postgres::session::{OpenError, PostgresSession},
+    observe::postgres::session::{OpenError, PostgresSession, as_its_owner},
     postmaster,
     system::has_patroni,
 };
-use netsplit_host::{PatroniConfig, path_on};
+use netsplit_host::{PatroniConfig, address_now, path_on};
 use netsplit_model::{
     cluster::{Inventory, Node},
     paths::{Fingerprint, LoginKey, PostgresFacts},
 };
+use netsplit_observe::timeout;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a server may take after it has got a password. With `auth_delay`, it holds a refusal back.
+const REFUSAL_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Tells the servers of a cluster apart, also behind a Unix socket. Every user may ask for it.
 pub(super) const START_TIME: &str = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text";
@@ -131,7 +145,7 @@ fn key_of_login(way: &Way, node: &Node, config: Option<&PatroniConfig>) -> Login
     let Way { login, address, .. } = way;
     let password = Fingerprint::of_text(&String::from_utf8_lossy(login.get_password().unwrap_or_default()));
     let parts = (&node.name, &node.transport, address, login.get_user(), login.get_dbname(), password);
-    let rules = hba_changed(node, config).map(|time| ("pg_hba.conf".to_owned(), time));
+    let rules = hba_changed(node, config).map(|time| ("pg_hba.conf".to_owned(), Some(time)));
     LoginKey { login: format!("{parts:?}"), rules: BTreeMap::from_iter(rules) }
 }
 
@@ -163,14 +177,20 @@ async fn open_unless_refused(
 }
 
 async fn open(way: &Way, node: &Node) -> Result<PostgresSession, OpenError> {
-    let Some(address) = way.address else {
-        return PostgresSession::open_inside(&way.login, &postmaster::socket(node)?, ANSWER_TIMEOUT).await;
-    };
-    let mut login = way.login.clone();
-    login.host(address.to_string()).port(node.postgres_port);
-    let (_, mut connector) = way.access.over_network();
+    let (mut login, (_, mut connector)) = (way.login.clone(), way.access.over_network());
+    let has_sent_password = Arc::new(AtomicBool::new(false));
+    connector.has_sent_password = Some(Arc::clone(&has_sent_password));
     connector.second_attempt = SecondAttempt::UnlessLoginFailed;
-    PostgresSession::open(&login, &connector).await
+    let server = match way.address {
+        Some(address) => SocketAddr::new(address_now(address), node.postgres_port).into(),
+        None => as_its_owner(&postmaster::socket(node)?, &mut login),
+    };
+    let mut connecting = pin!(connect(&login, &connector, server));
+    let mut connected = timeout(ANSWER_TIMEOUT, &mut connecting).await;
+    if connected.is_err() && has_sent_password.load(Ordering::Relaxed) {
+        connected = timeout(REFUSAL_TIMEOUT, connecting).await;
+    }
+    Ok(PostgresSession::new(connected.map_err(|_| OpenError::late())??))
 }
 
 async fn query(session: &PostgresSession) -> Result<PostgresFacts, String> {

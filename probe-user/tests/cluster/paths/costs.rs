@@ -4,7 +4,7 @@ use std::{thread, time::Duration};
 
 use super::{Cluster, address};
 use crate::{fixture::poll_until, harness::happens_within};
-use netsplit_model::cluster::Timings;
+use netsplit_model::cluster::{LogLocation, Timings};
 
 impl Cluster {
     fn close_between_standbys(&self, port: u16) {
@@ -273,4 +273,28 @@ fn patroni_needs_the_port_of_its_own_node() {
     poll_until("Patroni's failure", || !is_healthy());
     cluster.open(a);
     poll_until("Patroni's session", is_healthy);
+}
+
+#[test]
+fn with_check_timeline_patroni_refuses_a_standby_on_an_old_timeline() {
+    let cluster = Cluster::up("timeline", &["check_timeline=true", "maximum_lag_on_failover=1000000000"]);
+    let [next, behind] = &cluster.standbys;
+    cluster.close(behind, next, 5432);
+    cluster.lab.patronictl(&["switchover", "--force", "--candidate", next]);
+    cluster.close(behind, &cluster.primary, 5432);
+    let warning =
+        format!("{behind} could not take over: it is on the old timeline 1, and `check_timeline` is on.");
+    poll_until("the warning", || cluster.result(&[]).0["warnings"].to_string().contains(&warning));
+    assert!(!cluster.result(&[]).0["could_take_over"].to_string().contains(behind));
+
+    for node in [next, &cluster.primary] {
+        cluster.lab.signal_patroni(node, rustix::process::Signal::STOP);
+    }
+    let Some(LogLocation::File(log)) = &cluster.lab.inventory().node(behind).unwrap().patroni_log else {
+        panic!()
+    };
+    poll_until("Patroni's refusal", || {
+        std::fs::read_to_string(log).unwrap().contains("My timeline 1 is behind")
+    });
+    assert!(!cluster.is_primary(behind));
 }

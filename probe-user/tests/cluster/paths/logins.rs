@@ -1,6 +1,6 @@
 //! The logins of clients, stopped servers and warnings, on the pooled lab.
 
-use std::fs;
+use std::{fs, time::Duration};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -103,11 +103,52 @@ fn a_wrong_password_costs_one_failed_login() {
     let mut cluster = Cluster::up("password", &[]);
     cluster.ask(&cluster.primary, "CREATE ROLE shop LOGIN PASSWORD 'right'").unwrap();
     let route = cluster.lab.inventory().written_to();
-    for (password, code, failed) in [("right", 0, 0), ("wrong", 1, 1)] {
+    for (password, code, failed) in [("right", 0, 0), ("wrong", 1, 1), ("wrong", 3, 1), ("right", 0, 1)] {
         let client = format!("connect = '{route} user=shop dbname=postgres password={password}'");
         cluster.change_inventory(|inventory| inventory.client = Some(toml::from_str(&client).unwrap()));
         assert_eq!(cluster.result(&[]).1, 0);
         let (result, seen) = cluster.result(LOG_IN);
         assert_eq!((seen, cluster.failed_logins()), (code, failed), "{result:#}");
     }
+
+    // netsplit tries the password again when the role has got it.
+    cluster.ask(&cluster.primary, "ALTER ROLE shop PASSWORD 'wrong'").unwrap();
+    let client = format!("connect = '{route} user=shop dbname=postgres password=wrong'");
+    cluster.change_inventory(|inventory| inventory.client = Some(toml::from_str(&client).unwrap()));
+    poll_until("the new password on the standbys", || {
+        let connect = "host=127.0.0.1 user=postgres";
+        let query = "SELECT xmin FROM pg_authid WHERE rolname = 'shop'";
+        let versions = cluster.standbys.each_ref().map(|node| cluster.psql(node, connect, query));
+        versions.iter().all(|version| *version == cluster.ask(&cluster.primary, query))
+    });
+    assert_eq!(cluster.result(LOG_IN).1, 0);
+
+    // These fail without a password. Only the second has a method that the file gives away.
+    for (method, first_code, failed) in [("ident", 1, 2), ("gss", 3, 2)] {
+        let node = &cluster.standbys[0];
+        let file = cluster.ask(node, "SHOW hba_file").unwrap();
+        fs::write(&file, format!("host all +shop all {method}\n{}", fs::read_to_string(&file).unwrap()))
+            .unwrap();
+        cluster.ask(node, "SELECT pg_reload_conf()");
+        for (options, code) in [(&[][..], first_code), (&[], 3), (LOG_IN, 3)] {
+            let (result, seen) = cluster.result(options);
+            assert_eq!((seen, cluster.failed_logins()), (code, failed), "{method}: {result:#}");
+        }
+    }
+}
+
+#[test]
+fn a_list_of_poolers_reports_old_roles_after_a_switchover() {
+    let cluster = Cluster::up("old-role", &["client.route=hosts", "cluster.pgbouncer=true"]);
+    let (before, code) = cluster.result(LOG_IN);
+    assert!(code == 0 && before["warnings"][0].as_str().unwrap().contains("`RECONNECT`"), "{before:#}");
+    let next = &cluster.standbys[0];
+    cluster.lab.patronictl(&["switchover", "--force", "--candidate", next]);
+    poll_until("the switchover", || cluster.is_primary(next) && cluster.result(&[]).1 == 0);
+    let (after, code) = cluster.result(LOG_IN);
+    assert!(code == 1 && after.to_string().contains(&format!("reports an old role of {next}")), "{after:#}");
+    assert!(!cluster.client_writes());
+    cluster.lab.heal(Duration::from_mins(2), &|| false).unwrap();
+    assert!(cluster.client_writes());
+    assert_eq!(cluster.result(LOG_IN).1, 0);
 }

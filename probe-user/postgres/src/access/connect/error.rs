@@ -2,6 +2,7 @@
 
 use std::io;
 
+use rustls::{AlertDescription, CertificateError};
 use tokio_postgres::error::{DbError, SqlState};
 
 use netsplit_model::libpq::AuthMethod;
@@ -9,14 +10,22 @@ use netsplit_model::libpq::AuthMethod;
 /// The function of PostgreSQL that reports a failed login, by any method. Extensions that lock accounts count these.
 const AUTH_FAILED: &str = "auth_failed";
 
-/// The errors with which pgbouncer turns a client away before it checks a password, or logs in to PostgreSQL. All its errors have one code.
-const POOLER_TURNS_AWAY: [&str; 6] = [
+/// The beginnings of the errors with which pgbouncer turns a client away, and that involve no proof of a user. Most of its errors have one
+/// code. It also passes on those of PostgreSQL.
+const POOLER_TURNS_AWAY: [&str; 13] = [
     "SSL required",
+    "client connections exceeded",
+    "database ",
     "login rejected",
     "no authentication method is found",
     "no more connections allowed",
+    "no pg_hba.conf entry",
     "no such database",
-    "unsupported startup parameter",
+    "pg_hba.conf rejects",
+    "pooler is shutting down",
+    "server shutting down",
+    "the database system is",
+    "unsupported ",
 ];
 
 #[derive(Debug, thiserror::Error)]
@@ -48,10 +57,14 @@ pub(crate) enum UnusableMethod {
     Forbidden(AuthMethod),
     #[error("the server's method of login has no channel binding, which `channel_binding` requires")]
     NoChannelBinding,
+    #[error("the server offers channel binding without TLS, so something on the way has removed that")]
+    BindingWithoutTls,
     #[error("the server asks for a password, and the client has none for it")]
     NoPassword,
-    #[error("the server's method of login is `{0}`, which netsplit does not support")]
-    Unsupported(&'static str),
+    #[error("the server's method of login is `gss` or `sspi`, which netsplit does not support")]
+    Gssapi,
+    #[error("the server's method of login is `oauth`, which netsplit does not support")]
+    OAuth,
 }
 
 impl ConnectError {
@@ -67,9 +80,30 @@ impl ConnectError {
         self.as_db_error().map(DbError::code)
     }
 
+    /// Returns whether a handshake may have failed only because netsplit knows fewer algorithms and formats than libpq.
+    pub(crate) fn may_be_own_limit(&self) -> bool {
+        use AlertDescription::{HandshakeFailure, InsufficientSecurity, ProtocolVersion};
+        let Self::Handshake(error) = self else { return false };
+        match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+            None => false,
+            Some(rustls::Error::AlertReceived(alert)) => {
+                matches!(alert, HandshakeFailure | InsufficientSecurity | ProtocolVersion)
+            }
+            Some(rustls::Error::InvalidCertificate(why)) => matches!(
+                why,
+                CertificateError::BadEncoding
+                    | CertificateError::Other(_)
+                    | CertificateError::UnhandledCriticalExtension
+                    | CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+                    | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. }
+            ),
+            Some(_) => true,
+        }
+    }
+
     /// Returns whether a server may have counted a failed login. PostgreSQL also counts a client that leaves a login by GSSAPI.
     pub(crate) fn is_failed_login(&self) -> bool {
-        if let Self::Method(UnusableMethod::Unsupported(_)) = self {
+        if let Self::Method(UnusableMethod::Gssapi) = self {
             return true;
         }
         let Some(said) = self.as_db_error() else { return false };

@@ -4,7 +4,10 @@
 
 use std::{
     fmt,
-    sync::{Arc, LazyLock},
+    sync::{
+        Arc, LazyLock,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use tokio_postgres::{
@@ -15,7 +18,7 @@ use tokio_postgres::{
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
-    ConnectError, Server, Tls,
+    ConnectError, Server, Tls, UnusableMethod,
     channel::{AsItIs, Channel},
     method::Request,
 };
@@ -33,6 +36,8 @@ pub(crate) struct Connector {
     pub(super) is_plain_first: bool,
     pub(crate) second_attempt: SecondAttempt,
     pub(crate) is_replication: bool,
+    /// A flag that each login sets when the server asks for a password, and gets it.
+    pub(crate) has_sent_password: Option<Arc<AtomicBool>>,
     pub(super) tcp: Tcp,
     pub(in crate::access) is_of_observer: bool,
     /// The id of the user as whom a server behind a Unix socket must run.
@@ -60,6 +65,7 @@ impl Connector {
             is_plain_first: false,
             second_attempt: SecondAttempt::AfterRefusal,
             is_replication: false,
+            has_sent_password: None,
             tcp: Tcp::default(),
             is_of_observer: false,
             peer: None,
@@ -83,7 +89,7 @@ pub(crate) struct Connected {
 }
 
 /// The role that a server has reported at the login. PostgreSQL 13 reports none, and a pooler can repeat an old one.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct ReportedRole {
     pub(crate) is_standby: Option<bool>,
     /// Whether it is a standby, or has `default_transaction_read_only`.
@@ -149,6 +155,10 @@ impl Reconnect {
             channel.leave().await;
             return Err(ends(why.into()));
         }
+        let needs_password = request.is_some_and(|request| request.method != Ok(AuthMethod::None));
+        if let Some(flag) = &self.connector.has_sent_password {
+            flag.fetch_or(needs_password, Ordering::Relaxed);
+        }
         let mut login = login.clone();
         login.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct);
         match login.connect_raw(channel, AsItIs).await {
@@ -157,7 +167,7 @@ impl Reconnect {
                 let error = ConnectError::from(error);
                 let is_refusal = match request {
                     None => error.code().is_some_and(|code| *code != SqlState::CANNOT_CONNECT_NOW),
-                    Some(request) => request.method != Ok(AuthMethod::None) && error.is_failed_login(),
+                    Some(_) => needs_password && error.is_failed_login(),
                 };
                 Err(Failure { error, is_refusal })
             }
@@ -216,6 +226,11 @@ pub(crate) async fn connect(
     };
     let Some(mode) = way.second_mode(login, &first) else { return Err(first.error) };
     way.mode = mode;
+    // libpq may have succeeded with TLS. So only SCRAM, which does not give the password away, may go without.
+    if first.error.may_be_own_limit() {
+        way.connector.forbidden_methods =
+            [&connector.forbidden_methods[..], &[AuthMethod::Password, AuthMethod::Md5]].concat().into();
+    }
     Box::pin(way.log_in(login)).await.map_err(|second| more_telling(first.error, second.error))
 }
 
@@ -223,7 +238,9 @@ pub(crate) async fn connect(
 fn more_telling(first: ConnectError, second: ConnectError) -> ConnectError {
     let has_no_line =
         second.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION) && !second.is_failed_login();
-    if has_no_line || matches!(second, ConnectError::NoTls) { first } else { second }
+    let is_too_weak =
+        first.may_be_own_limit() && matches!(second, ConnectError::Method(UnusableMethod::Forbidden(_)));
+    if has_no_line || is_too_weak || matches!(second, ConnectError::NoTls) { first } else { second }
 }
 
 /// Asks a server for TLS, makes the handshake if it has that, and leaves without a login.

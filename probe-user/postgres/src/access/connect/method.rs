@@ -9,7 +9,6 @@ use netsplit_model::libpq::AuthMethod;
 const NOTHING: u32 = 0;
 const PASSWORD: u32 = 3;
 const MD5: u32 = 5;
-const SSPI: u32 = 9;
 const SASL: u32 = 10;
 
 const SCRAM: &[u8] = b"SCRAM-SHA-256";
@@ -18,7 +17,7 @@ const SCRAM_WITH_BINDING: &[u8] = b"SCRAM-SHA-256-PLUS";
 /// A server's request for authentication.
 #[derive(Clone, Copy)]
 pub(super) struct Request {
-    pub(super) method: Result<AuthMethod, &'static str>,
+    pub(super) method: Result<AuthMethod, UnusableMethod>,
     offers_binding: bool,
 }
 
@@ -33,9 +32,8 @@ impl Request {
             PASSWORD => Ok(AuthMethod::Password),
             MD5 => Ok(AuthMethod::Md5),
             SASL if offers(SCRAM) || offers(SCRAM_WITH_BINDING) => Ok(AuthMethod::Scram),
-            SASL => Err("oauth"),
-            SSPI => Err("sspi"),
-            _ => Err("gss"),
+            SASL => Err(UnusableMethod::OAuth),
+            _ => Err(UnusableMethod::Gssapi),
         };
         Some(Self { method, offers_binding: method == Ok(AuthMethod::Scram) && offers(SCRAM_WITH_BINDING) })
     }
@@ -47,11 +45,14 @@ impl Request {
         forbidden: &[AuthMethod],
         has_tls: bool,
     ) -> Result<(), UnusableMethod> {
-        let method = self.method.map_err(UnusableMethod::Unsupported)?;
+        let method = self.method?;
         if forbidden.contains(&method) {
             return Err(UnusableMethod::Forbidden(method));
         }
-        if login.get_channel_binding() == ChannelBinding::Require && !(has_tls && self.offers_binding) {
+        if self.offers_binding && !has_tls {
+            return Err(UnusableMethod::BindingWithoutTls);
+        }
+        if login.get_channel_binding() == ChannelBinding::Require && !self.offers_binding {
             return Err(UnusableMethod::NoChannelBinding);
         }
         if method != AuthMethod::None && login.get_password().is_none_or(<[u8]>::is_empty) {

@@ -61,8 +61,10 @@ pub(crate) fn route(cluster: &Inventory, access: &Access) -> Result<Route, Strin
         connect = Inventory { client: None, ..cluster.clone() }.written_to();
     }
     let (destination, _) = access.client(&connect)?;
-    let hosts: Vec<_> = destination.each_host().into_iter().map(|(host, _)| host).collect();
-    let login = &destination.login_elsewhere();
+    let (hosts, logins): (Vec<_>, Vec<_>) = destination.each_host().into_iter().unzip();
+    // A URL has one password. If the password file has different ones, the application has to read it itself.
+    let has_one_password = logins.iter().all(|login| login.get_password() == logins[0].get_password());
+    let login = logins.first().filter(|_| has_one_password).unwrap_or(&destination.login);
     let mut settings = Settings::default();
     settings.add("host", &hosts.iter().map(name_of).collect::<Vec<_>>().join(","));
     settings.add("port", &ports(hosts.iter().map(|host| host.port), ","));

@@ -143,6 +143,7 @@ async fn the_server_sees_the_connections_that_the_string_asks_for() {
         (&format!("{verified} sslcrl=SAMPLES/root.crl"), &[LOGGED_IN], "", "evoked"),
         (&format!("{verified} sslcrldir=SAMPLES"), &[LOGGED_IN], "", "RevocationStatus"),
         ("channel_binding=require", &[LOGGED_IN], "TLSv1_3 node1", "channel binding"),
+        ("sslmode=disable", &[b"R\0\0\0\x1c\0\0\0\x0aSCRAM-SHA-256-PLUS\0\0"], "plain", "without TLS"),
         ("require_auth=none", &[LOGGED_IN], "TLSv1_3 node1", ""),
         ("require_auth=scram-sha-256", &[LOGGED_IN], "TLSv1_3 node1", "is `none`"),
         ("sslmode=disable require_auth=password", &[ASKS_PASSWORD], "plain|password", "e"),
@@ -152,6 +153,30 @@ async fn the_server_sees_the_connections_that_the_string_asks_for() {
         let said = log_in(&at(address, settings)).await.err().unwrap_or_default();
         assert!(said.contains(error) && said.is_empty() == error.is_empty(), "{settings}: {said}");
         assert_eq!(reports.iter().collect::<Vec<_>>().join("|"), seen, "{settings}");
+    }
+}
+
+#[tokio::test]
+async fn a_server_whose_tls_netsplit_cannot_speak_gets_no_password_without_it() {
+    const ALERT: &[u8] = b"S\x15\x03\x03\0\x02\x02\x28";
+    for (answer, error) in [(LOGGED_IN, ""), (b"R\0\0\0\x08\0\0\0\x03", "HandshakeFailure")] {
+        let first = crate::observe::fakes::says_and_hangs(&[ALERT]);
+        let (second, reports) = server(&[answer]);
+        let addresses = std::sync::Mutex::new(vec![second, first.address]);
+        let open = move || {
+            let stream = std::net::TcpStream::connect(addresses.lock().unwrap().pop().unwrap())?;
+            stream.set_nonblocking(true)?;
+            Ok(Box::new(tokio::net::TcpStream::from_std(stream)?) as Box<dyn Stream>)
+        };
+        let to = read_in("host=a", false).unwrap();
+        let both = Server::Opened { name: Some("a".to_owned()), open: Arc::new(open) };
+        let said = connect(&to.login, &to.connector, both)
+            .await
+            .err()
+            .map(|error| in_a_line(&error))
+            .unwrap_or_default();
+        assert!(said.contains(error) && said.is_empty() == error.is_empty(), "{said}");
+        assert_eq!(reports.iter().collect::<Vec<_>>(), ["plain"]);
     }
 }
 

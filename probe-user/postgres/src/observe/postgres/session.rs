@@ -13,7 +13,7 @@ use tokio_postgres::{
 
 use super::{cancelled_waits::CancelledWaits, own_errors::is_own};
 use crate::access::{
-    ConnectError, Connected, Connector, Destination, Owner, Reconnect, Server, Stream, connect,
+    ConnectError, Connected, Connector, Destination, Owner, Reconnect, ReportedRole, Server, Stream, connect,
     connect_to_socket, connector,
 };
 use netsplit_model::causes::in_a_line;
@@ -29,6 +29,8 @@ pub(crate) struct PostgresSession {
     connection: Driver,
     cancelled_waits: CancelledWaits,
     reconnect: Box<Reconnect>,
+    /// The role that the server has reported at the login.
+    pub(crate) reported: ReportedRole,
 }
 
 /// The task that drives a connection. Dropping it ends the task.
@@ -75,7 +77,7 @@ pub(crate) enum OpenError {
 }
 
 impl OpenError {
-    fn late() -> Self {
+    pub(crate) fn late() -> Self {
         Self::Down("no session in time".to_owned())
     }
 }
@@ -134,10 +136,9 @@ impl PostgresSession {
         socket: &Path,
         limit: Duration,
     ) -> Result<Self, OpenError> {
-        // A Unix socket has no TLS, even if the login over the network requires it.
         let mut config = config.clone();
-        config.channel_binding(ChannelBinding::Disable);
-        let connected = timeout(limit, connect(&config, &connector(), as_its_owner(socket))).await;
+        let server = as_its_owner(socket, &mut config);
+        let connected = timeout(limit, connect(&config, &connector(), server)).await;
         match connected.map_err(|_| OpenError::late())? {
             Ok(connected) => Ok(Self::new(connected)),
             Err(ConnectError::Socket(error)) => Err(OpenError::of_socket(&error)),
@@ -145,11 +146,13 @@ impl PostgresSession {
         }
     }
 
-    pub(crate) fn new(Connected { client, connection, reconnect }: Connected) -> Self {
+    pub(crate) fn new(connected: Connected) -> Self {
+        let reported = connected.reported_role();
+        let Connected { client, connection, reconnect } = connected;
         // The caller that waits for a statement gets the connection's errors.
         let cancelled_waits = CancelledWaits::default();
         let connection = Driver(tokio::spawn(cancelled_waits.clone().drive(connection)));
-        Self { client, connection, cancelled_waits, reconnect: Box::new(reconnect) }
+        Self { client, connection, cancelled_waits, reconnect: Box::new(reconnect), reported }
     }
 
     /// Returns whether the server has warned that a commit in this session stopped waiting for a standby.
@@ -236,8 +239,10 @@ impl Drop for Driver {
     }
 }
 
-/// Connects as the user that the server runs as, whom `peer` authentication lets in.
-pub(crate) fn as_its_owner(socket: &Path) -> Server {
+/// Connects as the user that the server runs as, whom `peer` authentication lets in. A Unix socket has no TLS, even if the
+/// login over the network requires it.
+pub(crate) fn as_its_owner(socket: &Path, login: &mut Config) -> Server {
+    login.channel_binding(ChannelBinding::Disable);
     let socket = socket.to_owned();
     let open = move || {
         let stream = connect_to_socket(&socket, Some(Owner::of_file(&socket)?))?;

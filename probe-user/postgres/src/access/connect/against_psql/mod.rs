@@ -170,7 +170,7 @@ impl<'c> Comparison<'c> {
         let is_right = match (&whole.0, &of_psql.0) {
             (Outcome::Arrived(at), Ok(who)) => {
                 let (database, tls) =
-                    (at.login.database.as_deref().unwrap(), if at.has_tls { 't' } else { 'f' });
+                    (at.login.database.as_deref().unwrap(), if at.has_tls == Some(true) { 't' } else { 'f' });
                 begun.0 == Outcome::Open
                     && *who == format!("{} {} {database} {tls}", at.start_time, at.login.user)
             }

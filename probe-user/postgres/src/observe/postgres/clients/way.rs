@@ -14,6 +14,7 @@ use netsplit_model::{
     clients::Patience,
     cluster::Node,
     events::{Source, Trouble},
+    libpq::SessionKind,
 };
 use netsplit_observe::{Reporter, limit, timeout};
 
@@ -79,6 +80,10 @@ impl Way {
     /// Returns the name of the node, if the way is its Unix socket.
     pub(super) fn node(&self) -> Option<&str> {
         self.socket.as_ref().map(|node| node.name.as_str())
+    }
+
+    pub(super) fn looks_for_primary(&self) -> bool {
+        matches!(self.destination.wanted, SessionKind::ReadWrite | SessionKind::Primary)
     }
 
     /// Returns the login, without a host.

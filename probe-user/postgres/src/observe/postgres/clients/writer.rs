@@ -36,6 +36,10 @@ const STARTING: Duration = Duration::from_secs(1);
 
 const READ_ONLY: &str = "the server is read-only";
 
+/// libpq stays at such a host, too.
+const OLD_ROLE: &str =
+    "the server is read-only, but the login reported a primary, as pgbouncer does until `RECONNECT`";
+
 pub(super) struct Writer {
     way: Way,
     table: Table,
@@ -208,8 +212,13 @@ impl Writer {
                 (session, reached.is_writable)
             }
         };
+        let why = if self.way.looks_for_primary() && session.reported.is_read_only == Some(false) {
+            OLD_ROLE
+        } else {
+            READ_ONLY
+        };
         self.session = Some((session, is_writable));
-        if is_writable { Ok(()) } else { Err(NoSession::Cluster(READ_ONLY.to_owned())) }
+        if is_writable { Ok(()) } else { Err(NoSession::Cluster(why.to_owned())) }
     }
 
     async fn send(&mut self, id: u64) -> Attempt {

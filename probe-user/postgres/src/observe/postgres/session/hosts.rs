@@ -5,7 +5,7 @@ use std::{io, time::Duration};
 use tokio_postgres::{Config, error::SqlState};
 
 use super::{OpenError, PostgresSession, StatementError};
-use crate::access::{CONNECT, ConnectError, Destination, ReportedRole, Server, connect};
+use crate::access::{CONNECT, ConnectError, Destination, Server, connect};
 use netsplit_model::libpq::{Host, SessionKind};
 use netsplit_observe::timeout;
 
@@ -87,10 +87,8 @@ impl PostgresSession {
         server: Server,
         wanted: SessionKind,
     ) -> Result<Self, Miss> {
-        let connected = connect(login, &to.connector, server).await?;
-        let reported = connected.reported_role();
-        let session = Self::new(connected);
-        let why = match session.why_not(wanted, reported).await {
+        let session = Self::new(connect(login, &to.connector, server).await?);
+        let why = match session.why_not(wanted).await {
             Ok(None) => return Ok(session),
             Ok(Some(why)) => why.to_owned(),
             Err(StatementError::Refused(_, why)) => why,
@@ -104,11 +102,8 @@ impl PostgresSession {
     }
 
     /// Returns why the server is not of the wanted kind. As libpq does, it asks only a server that has reported no role.
-    async fn why_not(
-        &self,
-        wanted: SessionKind,
-        reported: ReportedRole,
-    ) -> Result<Option<&'static str>, StatementError> {
+    async fn why_not(&self, wanted: SessionKind) -> Result<Option<&'static str>, StatementError> {
+        let reported = self.reported;
         let is_read_only = async || match reported.is_read_only {
             Some(is_read_only) => Ok(is_read_only),
             None => self.is_writable().await.map(|is_writable| !is_writable),
@@ -119,9 +114,11 @@ impl PostgresSession {
         };
         Ok(match wanted {
             SessionKind::Any | SessionKind::PreferStandby => None,
-            SessionKind::ReadWrite => is_read_only().await?.then_some("database does not allow writes"),
+            SessionKind::ReadWrite => {
+                is_read_only().await?.then_some("the host reports that it is read-only")
+            }
             SessionKind::ReadOnly => (!is_read_only().await?).then_some("database is not read only"),
-            SessionKind::Primary => is_standby().await?.then_some("the server is a standby"),
+            SessionKind::Primary => is_standby().await?.then_some("the host reports that it is a standby"),
             SessionKind::Standby => (!is_standby().await?).then_some("the server is no standby"),
         })
     }
@@ -209,9 +206,9 @@ mod tests {
         for (wanted, ports, expected) in [
             ("any", &[standby, primary][..], "standby"),
             ("read-write", &[standby, frozen, primary], "primary"),
-            ("read-write", &[frozen], "database does not allow writes"),
+            ("read-write", &[frozen], "the host reports that it is read-only"),
             ("primary", &[standby, frozen, primary], "frozen"),
-            ("primary", &[standby], "the server is a standby"),
+            ("primary", &[standby], "the host reports that it is a standby"),
             ("read-only", &[primary, frozen, standby], "frozen"),
             ("read-only", &[primary], "database is not read only"),
             ("standby", &[primary, frozen, standby], "standby"),
@@ -220,6 +217,44 @@ mod tests {
             ("prefer-standby", &[primary, frozen], "primary"),
         ] {
             assert_eq!(reached(ports, &format!("target_session_attrs={wanted}")).await, expected, "{wanted}");
+        }
+    }
+
+    #[tokio::test]
+    async fn the_role_that_a_host_reports_at_the_login_counts() {
+        let reports = |role: &str| {
+            let status =
+                ["default_transaction_read_only\0off\0".to_owned(), format!("in_hot_standby\0{role}\0")];
+            let [first, second] = status.map(|text| message(b'S', text.as_bytes()));
+            // It answers no query.
+            fakes::says([&LOGGED_IN[..9], &first, &second, &LOGGED_IN[9..]].concat().leak())
+        };
+        let opened = async |role| {
+            let host = reports(role);
+            let text = format!(
+                "host=127.0.0.1 port={} user=app sslmode=disable target_session_attrs=read-write",
+                host.address.port()
+            );
+            PostgresSession::open_to(&Access::default().client(&text).unwrap().0)
+                .await
+                .map(drop)
+                .map_err(String::from)
+        };
+        assert_eq!(opened("off").await, Ok(()));
+        assert_eq!(opened("on").await, Err("the host reports that it is read-only".to_owned()));
+    }
+
+    #[tokio::test]
+    async fn a_client_goes_on_only_after_a_host_that_is_down_or_starts() {
+        const REFUSES_LOGIN: &[u8] = b"E\0\0\0\x17SFATAL\0C28000\0Mno\0\0";
+        let primary = server("primary");
+        for (first, goes_on) in [
+            (fakes::refuses(), true),
+            (fakes::says(fakes::STARTING_UP), true),
+            (fakes::says(REFUSES_LOGIN), false),
+            (fakes::says(b""), false),
+        ] {
+            assert_eq!(reached(&[first.address.port(), primary], "").await == "primary", goes_on);
         }
     }
 

@@ -97,7 +97,12 @@ impl Trials<'_> {
         for need in first_at_each {
             if !matches!(
                 self.outcome(need),
-                Some(Outcome::Arrived(_) | Outcome::Denied(_) | Outcome::NoSession(_))
+                Some(
+                    Outcome::Arrived(_)
+                        | Outcome::Denied(_)
+                        | Outcome::ForbiddenMethod(_)
+                        | Outcome::NoSession(_)
+                )
             ) {
                 servers.remove(&(&need.to, need.port));
             }

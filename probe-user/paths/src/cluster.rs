@@ -156,6 +156,12 @@ impl KnownCluster {
             || self.is_direct(&need.to, need.port) && !self.is_postgres(&need.to, need.port)
     }
 
+    /// Returns whether a node's PostgreSQL or pgbouncer has the port.
+    pub(crate) fn is_server_of_node(&self, machine: &str, port: u16) -> bool {
+        self.is_postgres(machine, port)
+            || self.inventory.node(machine).is_some() && self.pooler_at(machine, port).is_some()
+    }
+
     pub(crate) fn is_postgres(&self, machine: &str, port: u16) -> bool {
         self.inventory.node(machine).is_some_and(|node| node.postgres_port == port)
     }

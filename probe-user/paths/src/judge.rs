@@ -143,6 +143,7 @@ fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &
         }
         Outcome::Arrived(arrival) => return wrong_arrival(cluster, settings, need, arrival),
         Outcome::LoginFailed(words) => failed_login(cluster, need, tried, words),
+        Outcome::ForbiddenMethod(why) => Finding::ForbiddenMethod(why.clone()),
         Outcome::LeftLogin(why) => Finding::NoLogin(why.clone()),
         Outcome::NoSession(words) => Finding::NoSession(words.clone()),
         Outcome::Stalled if is_whole_login => Finding::LoginStalled,

@@ -26,7 +26,7 @@ pub(crate) fn with_logins(cluster: &KnownCluster, settings: &Settings, needs: &[
     for hop in all_hops(cluster, needs) {
         let need = &needs[hop.need];
         if let Some(finding) = mistake_in_file(cluster, settings, need, &hop) {
-            all.push(need.not_tried(finding));
+            all.push(Need { login: Some(hop.login.in_hba()), ..need.not_tried(finding) });
         }
         if cluster.is_postgres(&need.to, need.port)
             && !hop.lacks_key

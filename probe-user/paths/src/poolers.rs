@@ -80,13 +80,12 @@ impl WorkingLogin<'_> {
     pub(crate) fn overrides(&self, need: &Need) -> bool {
         let Some(finding) = &need.finding else { return false };
         let has_same_server = need.to == self.need.to && need.port == self.need.port;
+        let has_same_login = has_same_server && need.login == self.need.login;
         match finding {
-            Finding::MethodNotTried(_) if has_same_server => {
-                need.from == self.need.from && need.login == self.need.login
-            }
-            Finding::NotInPooler(database) => has_same_server && *database == self.login.database,
+            Finding::MethodNotTried(_) if has_same_server => has_same_login && need.from == self.need.from,
+            Finding::NotInPooler(_) => has_same_login,
             Finding::PoolerHasOtherDatabase(database) => {
-                has_same_server && self.arrival.login.database.as_ref() != Some(database)
+                has_same_login && self.arrival.login.database.as_ref() != Some(database)
             }
             Finding::PoolerLineUnread(_) => has_same_server,
             _ => self.has_passed(need) && !self.may_have_old_connection(need, finding),

@@ -39,6 +39,12 @@ pub(crate) fn logins_not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<
     let mut all = Vec::new();
     for (host, clients) in &cluster.clients {
         for (place, client) in clients.iter().enumerate() {
+            all.extend(
+                cluster
+                    .route(host, place)
+                    .and_then(|route| route.unused_passfile.as_ref())
+                    .map(|why| format!("the password on {host}: {why}")),
+            );
             let Some(Err(why)) = cluster.route(host, place).map(|route| &route.logins) else { continue };
             // With `--login`, the login of a writer is an unknown path.
             match (client.does == Does::Write, cluster.completes_logins) {

@@ -141,7 +141,7 @@ fn name_closed_route(tried: &PathsResult, findings: &mut [CheckResult]) {
     let of_client = findings.iter_mut().filter(|finding| finding.what == CheckResult::CLIENT);
     for fix in of_client.filter_map(|finding| finding.fix.as_mut()) {
         *fix = format!(
-            "{from} cannot reach {to} on port {port}, which clients need now; `netsplit paths` says why. If the client still fails after that: {fix}"
+            "the path from {from} to {to} on port {port} is closed, and clients need it now; `netsplit paths` says why. If the client still fails after that: {fix}"
         );
     }
 }

@@ -24,6 +24,7 @@ listen_addr = 0.0.0.0
 listen_port = {PORT}
 unix_socket_dir = {sockets}
 auth_type = any
+admin_users = {NAME}
 log_connections = 0
 log_disconnections = 0
 ",

@@ -95,6 +95,8 @@ pub enum Outcome {
     Denied(String),
     /// The server has refused the login with these words, and may have counted it as failed.
     LoginFailed(String),
+    /// The client refuses the server's method of login, with these words.
+    ForbiddenMethod(String),
     /// netsplit has left a login by GSSAPI. PostgreSQL counts that as failed, too.
     LeftLogin(String),
     /// The server has refused the session for another reason than the proof of the user, such as a missing database.

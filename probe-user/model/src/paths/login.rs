@@ -14,6 +14,8 @@ pub struct ClientRoute {
     pub looks_for_primary: bool,
     /// The login at each of the hosts, or why netsplit cannot try it.
     pub logins: Result<Vec<HostLogin>, String>,
+    /// Why the client does not use its password file.
+    pub unused_passfile: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

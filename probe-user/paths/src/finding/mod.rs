@@ -51,6 +51,7 @@ pub(crate) enum Finding {
     /// The file gives the login a method by which it would count as failed.
     MethodNotTried(String),
     NoSession(String),
+    ForbiddenMethod(String),
     /// A pooler reports another role than this node has.
     OldRole(String),
     LoginStalled,
@@ -141,6 +142,7 @@ impl Finding {
                 | Self::DeniedByTls(_)
                 | Self::LoginFailed(_)
                 | Self::NoSession(_)
+                | Self::ForbiddenMethod(_)
                 | Self::Closed
                 | Self::OldRole(_)
         )
@@ -175,6 +177,7 @@ impl Finding {
             | Self::DeniedAfterReload(..)
             | Self::LoginFailed(_)
             | Self::NoSession(_)
+            | Self::ForbiddenMethod(_)
             | Self::ReadOnlySession
             | Self::OwnLoginRefused(_)
             | Self::NotInPooler(_)

@@ -157,9 +157,11 @@ impl Finding {
             Self::ProxySilent => format!("HAProxy on {from} does not answer at its admin socket"),
             Self::NoOwnSession(why) => format!("netsplit cannot log in as Patroni does: {why}"),
             Self::NotEntered(why) => format!("netsplit cannot enter {from}: {why}"),
-            Self::Denied(why) | Self::DeniedByTls(why) | Self::NotTried(why) | Self::PatroniUnread(why) => {
-                why.clone()
-            }
+            Self::Denied(why)
+            | Self::ForbiddenMethod(why)
+            | Self::DeniedByTls(why)
+            | Self::NotTried(why)
+            | Self::PatroniUnread(why) => why.clone(),
             Self::NotInInventory => format!("Patroni lists the member {to}, which the inventory lacks"),
             Self::ProxyUnread => {
                 format!("clients connect through {from}, where netsplit cannot read a proxy's configuration")
@@ -205,6 +207,7 @@ impl Finding {
                 "try a client's login with `--login`, and another one with psql"
             }
             Self::MethodNotTried(_) => "try it with psql",
+            Self::ForbiddenMethod(_) => "change the method in pg_hba.conf, or `auth_type` of the pooler",
             Self::NoSession(_) => "correct the role, the database or the option that the message names",
             Self::OldRole(_) => {
                 "send pgbouncer `RECONNECT`, now and from Patroni's callback `on_role_change`"

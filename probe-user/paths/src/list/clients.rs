@@ -184,9 +184,10 @@ impl Clients<'_> {
                 if all.len() == 1
                     && to != self.from
                     && self.settings.is_primary(&to)
-                    && self.cluster.is_postgres(&to, host.port)
+                    && self.cluster.is_server_of_node(&to, host.port)
                 {
-                    all.extend(self.to_each_candidate(None, Purpose::FollowedPrimary));
+                    let port = Some(host.port).filter(|port| !self.cluster.is_postgres(&to, *port));
+                    all.extend(self.to_each_candidate(port, Purpose::FollowedPrimary));
                 }
             }
         }
@@ -207,7 +208,9 @@ impl Clients<'_> {
         if let Some(first) = ours.first() {
             let is_other_standby = |host: &&Endpoint| {
                 let to = machine(host);
-                to != self.from && self.cluster.is_postgres(&to, host.port) && !self.settings.is_primary(&to)
+                to != self.from
+                    && self.cluster.is_server_of_node(&to, host.port)
+                    && !self.settings.is_primary(&to)
             };
             return if ours.iter().all(is_other_standby) {
                 found(node.postgres_port, Finding::PoolerLeadsAway(machine(first)))
@@ -229,7 +232,7 @@ impl Clients<'_> {
 
     pub(super) fn is_ours(&self, endpoint: &Endpoint, pooler: &str) -> bool {
         let to = self.cluster.name_of(endpoint, pooler);
-        self.cluster.is_postgres(&to, endpoint.port) || self.cluster.is_haproxy(&to, endpoint.port)
+        self.cluster.is_server_of_node(&to, endpoint.port) || self.cluster.is_haproxy(&to, endpoint.port)
     }
 
     pub(super) fn need(&self, to: &str, endpoint: Endpoint, purpose: Purpose) -> Need {

@@ -66,6 +66,7 @@ fn route(connect: &str) -> ClientRoute {
     };
     ClientRoute {
         hosts: Endpoint::of_hosts(read.hosts()),
+        unused_passfile: None,
         looks_for_primary: read.wanted != libpq::SessionKind::Any,
         logins: read.hosts().into_iter().map(at_host).collect::<Option<_>>().ok_or("no user".to_owned()),
     }

@@ -85,3 +85,40 @@ fn a_client_that_chooses_among_poolers_depends_on_the_role_that_they_report() {
     assert_eq!(world.findings(), ["ssh:app db2:6432 unreachable"]);
     assert!(world.result().hurts_now(&world.first()));
 }
+
+#[test]
+fn a_pooler_can_lead_to_that_of_another_node() {
+    let leading_to = |address: &str| {
+        let mut world = pooled();
+        world.on("db2").poolers[0].databases[0].hosts = vec![Endpoint::new(address, 6432)];
+        world
+    };
+    assert!(warnings(&leading_to("10.0.0.1")).starts_with("pgbouncer on db2 leads to db1,"));
+    assert_eq!(leading_to("10.0.0.1").findings(), [""; 0]);
+    assert_eq!(leading_to("10.0.0.3").findings(), ["db2 db2:5432 unreachable"]);
+}
+
+#[test]
+fn a_login_that_confirms_a_mistake_keeps_it_whatever_other_clients_meet() {
+    let mut world = pooled();
+    let other = "name = 'jobs'\nfrom = 'ssh:app'\nconnect = 'host=10.0.0.4 port=5000 user=app dbname=jobs'";
+    world.inventory.clients =
+        Inventory::parse(&format!("{NODES}{PATRONI}{PROXY}[[clients]]\n{other}"), "x.toml").unwrap().clients;
+    world.pool("db1", &[("shop", &["/run"]), ("jobs", &["/run"])]);
+    world.pool("db3", &[("shop", &["/run"]), ("jobs", &["/run"])]);
+    let world = world.with_login();
+    let known = world.known();
+    let outcomes = |need: &Need| match need.client_login() {
+        Some(login) if need.port == 6432 && need.to == "db2" && login.database == "jobs" => {
+            vec![Outcome::NoSession("no such database".to_owned()).into()]
+        }
+        _ => world.outcomes_of(&known, need),
+    };
+    let mut all = needs(&known);
+    all.extend(whole_logins(&known, &all, &outcomes));
+    let result = judge(&known, all, &outcomes);
+    assert_eq!(
+        result.closed()[0].seen.as_deref(),
+        Some("the configuration of pgbouncer lacks the database `jobs`")
+    );
+}

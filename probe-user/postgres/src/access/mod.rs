@@ -187,9 +187,11 @@ impl Access {
     }
 
     /// Reads the same for `netsplit paths`.
-    pub(crate) fn described_client(&self, text: &str) -> Result<ClientRoute, String> {
+    pub(crate) fn described_client(&self, text: &str, cluster: &Inventory) -> Result<ClientRoute, String> {
         let own = connect::Own { login: &self.postgres, tls: None, is_lab: self.is_lab };
-        connect::described(text, &own, Operator::of_this_process())
+        // Only in a lab is netsplit's own login that of the applications, and only until the inventory names another.
+        let is_of_applications = self.is_lab && !names_user(&cluster.written_to());
+        connect::described(text, is_of_applications.then_some(&own), Operator::of_this_process())
     }
 }
 

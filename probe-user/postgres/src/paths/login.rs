@@ -131,7 +131,7 @@ impl Login {
                 UnusableMethod::Forbidden(_)
                 | UnusableMethod::NoChannelBinding
                 | UnusableMethod::BindingWithoutTls,
-            ) => Outcome::Denied(error.to_string()),
+            ) => Outcome::ForbiddenMethod(error.to_string()),
             other => of_connection(other),
         }
     }

@@ -41,7 +41,7 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
         listening: listening()?,
         udp_ports: udp_ports()?,
         stopped: stopped(cluster, machine),
-        routes: connects.iter().map(|connect| access.described_client(connect)).collect(),
+        routes: connects.iter().map(|connect| access.described_client(connect, cluster)).collect(),
         failed_logins: Notes::of_this_host().all(),
         ..MachineFacts::default()
     };

@@ -92,7 +92,10 @@ fn a_forbidden_method_gets_no_password() {
     for settings in ["sslmode=disable require_auth=scram-sha-256", "sslmode=allow channel_binding=require"] {
         for handshake in [Handshake::ClientLogin(client(settings)), whole(settings)] {
             let (outcome, sent) = answered(handshake, ASKS_PASSWORD);
-            assert!(matches!(outcome, Outcome::Denied(_)) && sent.is_empty(), "{settings}: {outcome:?}");
+            assert!(
+                matches!(outcome, Outcome::ForbiddenMethod(_)) && sent.is_empty(),
+                "{settings}: {outcome:?}"
+            );
         }
     }
 }

@@ -210,6 +210,8 @@ fn path_through_pgbouncer(found: &str) -> String {
     let connect = lines.lines().next().unwrap();
     let expected = "host=10.99.1.11,10.99.1.12,10.99.1.13 port=6432,6432,6432 dbname=shop ";
     assert!(connect.contains(expected), "{found}");
+    // libpq gives up at a pooler whose PostgreSQL is down. In a fixed order, it could never come to the new primary.
+    let connect = connect.replace(" dbname=shop ", " dbname=shop load_balance_hosts=random ");
     format!("[client]\n{connect}\n\n")
 }
 

@@ -3,7 +3,8 @@
 use tokio_postgres::Config;
 
 use super::{
-    Connector, Operator, Own, client_of, connector_of, login_of, parameters, settings_of, ssl::SslFiles,
+    Connector, Destination, Operator, Own, client_of, connector_of, login_of, parameters, settings_of,
+    ssl::SslFiles,
 };
 use netsplit_model::{
     libpq::{CertificateMode, Host, Parameters, SessionKind, Settings, SslMode},
@@ -23,18 +24,25 @@ const PORTABLE: [&str; 9] = [
     "target_session_attrs",
 ];
 
-/// Reads an application's connection string with libpq's defaults. Returns an error only if the hosts are unknown.
+/// Reads an application's connection string with libpq's defaults. `own` is the login for a string without a user. Returns an error only
+/// if the hosts are unknown.
 pub(in crate::access) fn described(
     text: &str,
-    own: &Own<'_>,
+    own: Option<&Own<'_>>,
     operator: &Operator,
 ) -> Result<ClientRoute, String> {
     let settings = settings_of(text, operator)?;
     let read = parameters(&settings)?;
+    let client = match (&read.user, own) {
+        (None, None) => Err("name its `user` and `dbname` in `connect`".to_owned()),
+        (None, own) => client_of(&read, own, operator),
+        (Some(_), _) => client_of(&read, None, operator),
+    };
     Ok(ClientRoute {
         hosts: Endpoint::of_hosts(read.hosts()),
         looks_for_primary: matches!(read.wanted, SessionKind::ReadWrite | SessionKind::Primary),
-        logins: logins(text, &settings, &read, own, operator),
+        unused_passfile: client.as_ref().ok().and_then(|(_, why)| why.clone()),
+        logins: client.and_then(|(destination, _)| logins(text, &settings, &read, &destination, operator)),
     })
 }
 
@@ -43,19 +51,12 @@ fn logins(
     text: &str,
     settings: &Settings,
     read: &Parameters,
-    own: &Own<'_>,
+    destination: &Destination,
     operator: &Operator,
 ) -> Result<Vec<HostLogin>, String> {
-    let own = match read.user {
-        Some(_) => None,
-        // Only in a lab is netsplit's own login that of the applications.
-        None if own.is_lab => Some(own),
-        None => return Err("name its `user` and `dbname` in `connect`".to_owned()),
-    };
     if read.ssl.certificate_mode == CertificateMode::Require {
         return Err("it has `sslcertmode=require`, which `paths` does not evaluate".to_owned());
     }
-    let (destination, _) = client_of(read, own, operator)?;
     let mut files = SslFiles::default();
     if read.ssl.mode != Some(SslMode::Disable) {
         // The application can run as another user, who has other files.

@@ -145,7 +145,7 @@ impl<'c> Comparison<'c> {
     /// Tries one of the hosts as `paths` does, without and with `--login`. Returns whether `paths` tries that login.
     fn check_paths(&self, random: &mut Rng) -> Result<bool, String> {
         let entries: Vec<_> = self.case.entries.iter().filter(|entry| !entry.is_socket()).collect();
-        let Ok(route) = described(&self.text, &self.own(), &self.operator) else { return Ok(false) };
+        let Ok(route) = described(&self.text, None, &self.operator) else { return Ok(false) };
         let Some(logins) = route.logins.as_ref().ok().filter(|_| !entries.is_empty()) else {
             return Ok(false);
         };

@@ -28,9 +28,13 @@ pub(crate) fn guard(cluster: &KnownCluster, need: &mut Need) {
     };
     let methods = methods(cluster, &need.to, &login, attempt, &sources(cluster, &need.from, attempt));
     attempt.may_fail_slowly = methods.iter().any(|method| WITHOUT_PASSWORD.contains(&&**method));
-    let must_not_begin = methods.iter().all(|method| CANNOT_LEAVE.contains(&&**method) || method == PAM);
-    let by_method = methods.into_iter().next().filter(|_| must_not_begin).map(Finding::MethodNotTried);
-    match earlier_failure(cluster, &key).or(by_method) {
+    // Only the request for GSSAPI shows netsplit that a login has counted. So with `pam`, a doubt is enough.
+    let by_method = if methods.iter().all(|method| CANNOT_LEAVE.contains(&&**method)) {
+        methods.into_iter().next()
+    } else {
+        methods.into_iter().find(|method| method == PAM)
+    };
+    match earlier_failure(cluster, &key).or(by_method.map(Finding::MethodNotTried)) {
         Some(finding) => {
             attempt.handshake = Handshake::Postgres;
             need.finding.get_or_insert(finding);
@@ -126,8 +130,10 @@ fn methods(
         "hostgssenc" => false,
         "hostssl" if sslmode == "disable" => false,
         "hostnossl" if !["disable", "allow", "prefer"].contains(&sslmode) => false,
-        // If such a line does apply, netsplit sees the request, and notes the login.
-        _ => !(CANNOT_LEAVE.contains(&&*line.auth_method) && line.has_patterns()),
+        // Such a line must not hide a later one with `pam`. If one for GSSAPI does apply, netsplit sees the request, and notes the login.
+        _ => {
+            !line.has_patterns() || line.auth_method == PAM || WITHOUT_PASSWORD.contains(&&*line.auth_method)
+        }
     };
     let lines: Vec<_> = cluster
         .postgres(node)

@@ -67,7 +67,12 @@ impl HbaLine {
     pub fn has_patterns(&self) -> bool {
         let names_host =
             self.netmask.is_none() && self.address.as_ref().is_some_and(|address| address != "all");
-        names_host || self.user_name.iter().chain(&self.database).any(|word| word.starts_with(['/', '+']))
+        names_host
+            || self
+                .user_name
+                .iter()
+                .chain(&self.database)
+                .any(|word| word.starts_with(['/', '+']) || ["samerole", "samegroup"].contains(&&**word))
     }
 
     fn fit(&self, login: &HbaLogin, from: Option<IpAddr>) -> Fit {

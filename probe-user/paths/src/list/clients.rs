@@ -209,7 +209,8 @@ impl Clients<'_> {
             let is_other_standby = |host: &&Endpoint| {
                 let to = machine(host);
                 to != self.from
-                    && self.cluster.is_server_of_node(&to, host.port)
+                    && self.cluster.is_direct(&to, host.port)
+                    && self.cluster.ends_on_its_node(&to, host.port)
                     && !self.settings.is_primary(&to)
             };
             return if ours.iter().all(is_other_standby) {
@@ -232,7 +233,10 @@ impl Clients<'_> {
 
     pub(super) fn is_ours(&self, endpoint: &Endpoint, pooler: &str) -> bool {
         let to = self.cluster.name_of(endpoint, pooler);
-        self.cluster.is_server_of_node(&to, endpoint.port) || self.cluster.is_haproxy(&to, endpoint.port)
+        let is_other_pooler = to != pooler && self.cluster.is_server_of_node(&to, endpoint.port);
+        is_other_pooler
+            || self.cluster.is_postgres(&to, endpoint.port)
+            || self.cluster.is_haproxy(&to, endpoint.port)
     }
 
     pub(super) fn need(&self, to: &str, endpoint: Endpoint, purpose: Purpose) -> Need {

@@ -109,6 +109,15 @@ fn a_line_for_gss_that_may_not_apply_keeps_no_login_from_being_tried() {
 }
 
 #[test]
+fn a_line_that_may_not_apply_hides_no_pam() {
+    let mut world = behind_proxy(5432);
+    let lines = &mut world.postgres_on("db2").lines;
+    lines.insert(0, HbaLine { user_name: vec!["/^admin".to_owned()], ..lines[0].clone() });
+    "pam".clone_into(&mut lines[1].auth_method);
+    assert_eq!(world.login_ends(), "ha>db1 ha>db3");
+}
+
+#[test]
 fn a_server_that_comes_back_has_not_changed() {
     let mut world = pooled().with_login();
     let of_db3 = world.on("db3").postgres.replace(Err("down".to_owned()));

@@ -73,22 +73,30 @@ pub(crate) fn try_as(
         owners,
         names: OnceLock::new(),
     };
-    within(&machine.transport, || at_once(attempts, |attempt| noted(attempt, trial.try_host(attempt))))
-        .map_err(|error| Refused::because(RefusalReason::Namespace, &error))
+    let mut outcomes = within(&machine.transport, || at_once(attempts, |attempt| trial.try_host(attempt)))
+        .map_err(|error| Refused::because(RefusalReason::Namespace, &error))?;
+    update_notes(attempts, &mut outcomes);
+    Ok(outcomes)
 }
 
-/// Writes the note of a login that has failed, or removes that of one that works again.
-fn noted(attempt: &Attempt, mut all: Vec<Tried>) -> Vec<Tried> {
-    let Some(key) = &attempt.note else { return all };
+/// Removes the notes of the logins that work again, and then writes those of the failed ones. Several logins can share a note.
+fn update_notes(attempts: &[Attempt], outcomes: &mut [Vec<Tried>]) {
     let notes = Notes::of_this_host();
-    if let Some(words) = all.iter().find_map(|tried| attempt.failed_login(&tried.outcome)) {
-        if let Err(error) = notes.write(key, words) {
+    for (attempt, all) in attempts.iter().zip(&*outcomes) {
+        if let Some(key) = &attempt.note
+            && all.iter().all(|tried| matches!(tried.outcome, Outcome::Open | Outcome::Arrived(_)))
+        {
+            notes.remove(key);
+        }
+    }
+    for (attempt, all) in attempts.iter().zip(outcomes) {
+        if let Some(key) = &attempt.note
+            && let Some(words) = all.iter().find_map(|tried| attempt.failed_login(&tried.outcome))
+            && let Err(error) = notes.write(key, words)
+        {
             all[0].outcome = Outcome::LoginFailed(format!("{words}; {error}"));
         }
-    } else if all.iter().all(|tried| matches!(tried.outcome, Outcome::Open | Outcome::Arrived(_))) {
-        notes.remove(key);
     }
-    all
 }
 
 impl Trial<'_> {

@@ -39,8 +39,9 @@ const QUERY: &str = "SELECT START_TIME, session_user, current_database(), inet_c
 /// A hardened server does not let every user run this one.
 const HAS_TLS: &str = "SELECT ssl FROM pg_catalog.pg_stat_ssl WHERE pid = pg_backend_pid()";
 
-/// pgbouncer's error if its last login has failed, even long ago. It then tries again, and so may be ready a moment later.
-const POOLER_WAS_FAILING: &str = "server login has been failing";
+/// pgbouncer's error, since 1.17 and before, if its last login has failed, even long ago. It then tries again, and so may be ready a moment
+/// later.
+const POOLER_WAS_FAILING: [&str; 2] = ["server login has been failing", "pgbouncer cannot connect to server"];
 const POOLER_RECONNECTS: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
@@ -88,7 +89,9 @@ impl Login {
 
     pub(super) async fn try_at(&self, server: Server) -> Outcome {
         match self.try_once(server.clone()).await {
-            Outcome::LoginFailed(words) if words.starts_with(POOLER_WAS_FAILING) => {
+            Outcome::LoginFailed(words)
+                if POOLER_WAS_FAILING.iter().any(|first| words.starts_with(first)) =>
+            {
                 sleep(POOLER_RECONNECTS).await;
                 self.try_once(server).await
             }
@@ -119,7 +122,7 @@ impl Login {
                 _ if NO_SESSION.iter().any(|class| said.code().code().starts_with(class)) => {
                     Outcome::NoSession(words)
                 }
-                None if self.is_whole => Outcome::NoSession(words),
+                None if self.is_whole && !error.is_busy() => Outcome::NoSession(words),
                 // A server that starts, stops or is full refuses everyone.
                 _ => Outcome::Unknown(format!("the server says: {words}")),
             };

@@ -236,6 +236,19 @@ fn only_a_refusal_that_is_not_counted_allows_a_second_attempt() {
         let attempt = Attempt::new(Endpoint::new(address.ip(), address.port()), handshake);
         assert_eq!(hold(&here(), &attempt), expected, "{attempt:?}");
     }
+    for (words, is_busy) in
+        [("no more connections allowed (max_client_conn)", true), ("database \"a\" is disabled", false)]
+    {
+        let (outcome, _) = answered(whole("sslmode=disable"), error(&format!("C08P01|M{words}")));
+        assert!(
+            if is_busy {
+                matches!(outcome, Outcome::Unknown(_))
+            } else {
+                matches!(outcome, Outcome::NoSession(_))
+            },
+            "{outcome:?}"
+        );
+    }
     let by_gss = answered(Handshake::ClientLogin(client("sslmode=disable")), b"R\0\0\0\x08\0\0\0\x07");
     assert!(matches!(by_gss.0, Outcome::LeftLogin(_)));
 }

@@ -10,22 +10,31 @@ use netsplit_model::libpq::AuthMethod;
 /// The function of PostgreSQL that reports a failed login, by any method. Extensions that lock accounts count these.
 const AUTH_FAILED: &str = "auth_failed";
 
-/// The beginnings of the errors with which pgbouncer turns a client away, and that involve no proof of a user. Most of its errors have one
-/// code. It also passes on those of PostgreSQL.
-const POOLER_TURNS_AWAY: [&str; 13] = [
+/// Parts of the errors with which pgbouncer refuses a client for another reason than the proof of a user. Most of its errors have one code.
+/// It also passes on those of PostgreSQL.
+const POOLER_REFUSES: [&str; 12] = [
     "SSL required",
-    "client connections exceeded",
-    "database ",
+    "does not allow connections",
+    "does not exist",
+    "is disabled",
     "login rejected",
     "no authentication method is found",
-    "no more connections allowed",
     "no pg_hba.conf entry",
     "no such database",
+    "permission denied for database",
     "pg_hba.conf rejects",
-    "pooler is shutting down",
-    "server shutting down",
+    "unsupported options",
+    "unsupported startup parameter",
+];
+
+/// The same for a pooler, or its server, that starts, stops or is full.
+const POOLER_IS_BUSY: [&str; 6] = [
+    "client connections exceeded",
+    "no more connections allowed",
+    "remaining connection slots",
+    "shutting down",
     "the database system is",
-    "unsupported ",
+    "too many c",
 ];
 
 #[derive(Debug, thiserror::Error)]
@@ -92,6 +101,7 @@ impl ConnectError {
             Some(rustls::Error::InvalidCertificate(why)) => matches!(
                 why,
                 CertificateError::BadEncoding
+                    | CertificateError::BadSignature
                     | CertificateError::Other(_)
                     | CertificateError::UnhandledCriticalExtension
                     | CertificateError::UnsupportedSignatureAlgorithmContext { .. }
@@ -110,8 +120,14 @@ impl ConnectError {
         match said.routine() {
             Some(routine) => routine == AUTH_FAILED,
             // Only a pooler names no function.
-            None if *said.code() == SqlState::CANNOT_CONNECT_NOW => false,
-            None => !POOLER_TURNS_AWAY.iter().any(|words| said.message().starts_with(words)),
+            None => !self.is_busy() && !POOLER_REFUSES.iter().any(|words| said.message().contains(words)),
         }
+    }
+
+    /// Returns whether a server or a pooler refuses every client for the moment.
+    pub(crate) fn is_busy(&self) -> bool {
+        let Some(said) = self.as_db_error() else { return false };
+        [SqlState::CANNOT_CONNECT_NOW, SqlState::TOO_MANY_CONNECTIONS].contains(said.code())
+            || said.routine().is_none() && POOLER_IS_BUSY.iter().any(|words| said.message().contains(words))
     }
 }

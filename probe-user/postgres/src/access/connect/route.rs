@@ -64,7 +64,8 @@ pub(crate) fn route(cluster: &Inventory, access: &Access) -> Result<Route, Strin
     let (hosts, logins): (Vec<_>, Vec<_>) = destination.each_host().into_iter().unzip();
     // A URL has one password. If the password file has different ones, the application has to read it itself.
     let has_one_password = logins.iter().all(|login| login.get_password() == logins[0].get_password());
-    let login = logins.first().filter(|_| has_one_password).unwrap_or(&destination.login);
+    let password = logins.first().filter(|_| has_one_password).and_then(tokio_postgres::Config::get_password);
+    let login = &destination.login;
     let mut settings = Settings::default();
     settings.add("host", &hosts.iter().map(name_of).collect::<Vec<_>>().join(","));
     settings.add("port", &ports(hosts.iter().map(|host| host.port), ","));
@@ -73,7 +74,7 @@ pub(crate) fn route(cluster: &Inventory, access: &Access) -> Result<Route, Strin
         settings.add("hostaddr", &hosts.iter().map(address).collect::<Vec<_>>().join(","));
     }
     settings.add("user", login.get_user().unwrap_or_default());
-    settings.add("password", &String::from_utf8_lossy(login.get_password().unwrap_or_default()));
+    settings.add("password", &String::from_utf8_lossy(password.unwrap_or_default()));
     settings.add("dbname", login.get_dbname().unwrap_or_default());
     for (name, value) in settings_of(&connect, Operator::of_this_process())?
         .iter()

@@ -56,14 +56,16 @@ pub(crate) fn has_failed(need: &Need, hop: &Hop, outcomes: &[Tried]) -> bool {
 }
 
 pub(crate) fn earlier_failure(cluster: &KnownCluster, key: &LoginKey) -> Option<Finding> {
+    let mut found = Vec::new();
     for machine in cluster.machines() {
         let mut notes = cluster.facts(&machine.name).into_iter().flat_map(|facts| &facts.failed_logins);
-        if let Some(note) = notes.find(|note| note.forbids(key)) {
-            let file = format!("{} on {}", note.file.display(), machine.name);
-            return Some(Finding::NotRepeated { words: note.words.clone(), file });
-        }
+        found.extend(notes.find(|note| note.forbids(key)).map(|note| (machine.name.clone(), note)));
     }
-    None
+    let ((machine, note), others) = found.split_first()?;
+    // The machines of a lab share their files.
+    let place = if others.is_empty() { machine } else { "each host that has it" };
+    let file = format!("{} on {place}", note.file.display());
+    Some(Finding::NotRepeated { words: note.words.clone(), file })
 }
 
 /// Returns the key for the failure of a password that no server has accepted.

@@ -17,9 +17,7 @@ use netsplit_model::{
     paths::{Arrival, ClientLogin, Endpoint, Handshake, Outcome, Tried},
 };
 
-pub(crate) const KEY_STAYS: &str = "it shows a certificate, whose key stays on its host";
-
-/// Lets each need that brings a login to PostgreSQL try that login, without its password.
+/// Lets each need that brings a login to PostgreSQL try that login, without its password. At a pooler, it tries only the login's TLS.
 pub(crate) fn with_logins(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Vec<Need> {
     let mut all = Vec::new();
     let mut replaced = BTreeSet::new();
@@ -28,11 +26,15 @@ pub(crate) fn with_logins(cluster: &KnownCluster, settings: &Settings, needs: &[
         if let Some(finding) = mistake_in_file(cluster, settings, need, &hop) {
             all.push(Need { login: Some(hop.login.in_hba()), ..need.not_tried(finding) });
         }
-        if cluster.is_postgres(&need.to, need.port)
-            && !hop.lacks_key
-            && replaced.insert((hop.need, hop.login.clone()))
-        {
-            all.push(need.clone().sending(Handshake::ClientLogin(hop.login)));
+        let handshake = if cluster.is_postgres(&need.to, need.port) {
+            Handshake::ClientLogin(hop.login.clone())
+        } else if cluster.is_pooler(need) && hop.login.requires_tls() {
+            Handshake::ClientTls(hop.login.clone())
+        } else {
+            continue;
+        };
+        if !hop.lacks_key && replaced.insert((hop.need, hop.login)) {
+            all.push(need.clone().sending(handshake));
         }
     }
     for (place, need) in needs.iter().enumerate() {
@@ -79,14 +81,11 @@ impl WholeLogins<'_> {
         // Other paths say that its PostgreSQL is down.
         let is_down =
             cluster.ends_on_its_node(&need.to, need.port) && cluster.is_stopped(&need.to, Server::Postgres);
-        if hop.login.is_of_pooler || is_moving_proxy || is_down {
+        if hop.login.is_of_pooler || hop.lacks_key || is_moving_proxy || is_down {
             return None;
         }
         let opened = (self.outcomes)(need).into_iter().find(|tried| tried.outcome == Outcome::Open);
         let address = opened?.address?;
-        if hop.lacks_key {
-            return Some(need.not_tried(Finding::NoLogin(KEY_STAYS.to_owned())));
-        }
         if let Some(finding) = self.why_it_would_fail(hop) {
             return Some(need.not_tried(finding));
         }

@@ -6,7 +6,6 @@ use crate::{
     cluster::KnownCluster,
     hops::all_hops,
     list::proxies::is_down,
-    logins::KEY_STAYS,
     need::{Carries, Need},
     result::{Warning, WarningKind},
     settings::Settings,
@@ -55,13 +54,15 @@ pub(crate) fn logins_not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<
         }
     }
     all.dedup();
-    if cluster.completes_logins {
-        return all;
-    }
     if all_hops(cluster, needs).iter().any(|hop| hop.lacks_key) {
-        all.push(format!("the login of a client behind a proxy: {KEY_STAYS}"));
+        all.push(
+            "the login of a client behind a proxy: it shows a certificate, whose key stays on its host"
+                .to_owned(),
+        );
     }
-    if needs.iter().any(|need| need.carries != Carries::Nothing && cluster.is_pooler(need)) {
+    if !cluster.completes_logins
+        && needs.iter().any(|need| need.carries != Carries::Nothing && cluster.is_pooler(need))
+    {
         all.push(
             "the logins at the poolers, which need the client's password; `--login` tries them".to_owned(),
         );

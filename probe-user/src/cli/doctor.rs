@@ -273,7 +273,8 @@ mod tests {
             fix: None,
             purpose: netsplit_paths::Purpose::ProxyChecksPrimary,
         };
-        for (primary, begin) in [("pg1", "ha cannot reach pg1 on port 8008"), ("pg2", "log in")] {
+        for (primary, begin) in [("pg1", "the path from ha to pg1 on port 8008 is closed"), ("pg2", "log in")]
+        {
             let tried = PathsResult {
                 schema: "",
                 cluster: String::new(),

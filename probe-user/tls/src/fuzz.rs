@@ -16,6 +16,7 @@ pub fn accepts(sent: &[&[u8]], trusted: Option<&[&[u8]]>, host: Option<&'static 
     let name = ServerName::try_from(host.unwrap_or("any")).expect("the caller gives a valid name");
     let verifier = Verifier {
         reads_common_name: true,
+        checks_usage: true,
         trusted: trusted.map(owned),
         revoked: Revoked::default(),
         hosts: host.map(|_| name.clone()).into_iter().collect(),

@@ -9,6 +9,7 @@ mod name;
 mod revoked;
 #[cfg(test)]
 mod tests;
+mod usage;
 mod verifier;
 mod version1;
 
@@ -102,6 +103,7 @@ impl Tls {
             revoked: Revoked::default(),
             hosts,
             reads_common_name: true,
+            checks_usage: false,
             algorithms,
         });
         Ok(Self { verifier, own: own.map(|own| Arc::new(own) as _), shared: Arc::default() })
@@ -114,11 +116,12 @@ impl Tls {
         Self { shared: Arc::default(), ..self }
     }
 
-    /// Accepts only servers whose certificate one of these authorities has signed.
+    /// Accepts only servers whose certificate one of these authorities has signed, and whose chain allows this use of its keys.
     #[doc(hidden)]
     pub fn trusting(mut self, pem: &str) -> Result<Self, TlsError> {
         let trusted = certificates_in(pem.as_bytes(), Path::new("the file of `sslrootcert`"))?;
-        Arc::make_mut(&mut self.verifier).trusted = Some(trusted);
+        let verifier = Arc::make_mut(&mut self.verifier);
+        (verifier.trusted, verifier.checks_usage) = (Some(trusted), true);
         Ok(Self { shared: Arc::default(), ..self })
     }
 

@@ -31,7 +31,8 @@ pub(crate) fn check(
         let common = attributes.find(|attribute| attribute.oid == COMMON_NAME);
         names.extend(common.map(|common| String::from_utf8_lossy(common.value.value()).into_owned()));
     }
-    let presented = [names, addresses].concat();
+    let mut presented = [names, addresses].concat();
+    presented.dedup();
     if presented.iter().any(|name| stands_for(name, &host.to_str())) {
         return Ok(());
     }

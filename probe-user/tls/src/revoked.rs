@@ -19,6 +19,7 @@ pub struct Revoked(Option<Vec<List>>);
 #[derive(Clone, Debug)]
 struct List {
     issuer: Name,
+    this_update: UnixTime,
     next_update: Option<UnixTime>,
     numbers: Vec<SerialNumber>,
 }
@@ -86,7 +87,8 @@ impl Revoked {
 }
 
 fn check_one(certificate: &TbsCertificate, lists: &[List], now: UnixTime) -> Result<(), CertificateError> {
-    let of_issuer: Vec<_> = lists.iter().filter(|list| list.issuer == certificate.issuer).collect();
+    let of_issuer: Vec<_> =
+        lists.iter().filter(|list| list.issuer == certificate.issuer && list.this_update <= now).collect();
     if of_issuer.iter().any(|list| list.numbers.contains(&certificate.serial_number)) {
         return Err(CertificateError::Revoked);
     }
@@ -132,9 +134,9 @@ impl List {
             numbers.push(parts(entry)?.first()?.decode_as().ok()?);
         }
         // The times are those of this update and of the next one.
-        let mut times = signed.iter().filter_map(|part| Time::from_der(&part.to_der().ok()?).ok());
-        let next_update = times.nth(1).map(|time| UnixTime::since_unix_epoch(time.to_unix_duration()));
-        Some(Self { issuer, next_update, numbers })
+        let times = signed.iter().filter_map(|part| Time::from_der(&part.to_der().ok()?).ok());
+        let mut times = times.map(|time| UnixTime::since_unix_epoch(time.to_unix_duration()));
+        Some(Self { issuer, this_update: times.next()?, next_update: times.next(), numbers })
     }
 }
 

@@ -35,6 +35,7 @@ fn refusal(sent: &str, trusted: &str, year: u64, host: Option<&'static str>) -> 
     let algorithms = provider().signature_verification_algorithms;
     let verifier = Verifier {
         reads_common_name: true,
+        checks_usage: true,
         trusted: Some(chain(trusted)),
         revoked: Revoked::default(),
         hosts,
@@ -61,6 +62,7 @@ fn each_issuer_needs_a_current_list_once_there_is_one() {
         (of_file(), "addressed", 2030, ""),
         (of_file(), "v1", 2030, "Revoked"),
         (of_file(), "addressed", 2140, "ExpiredRevocationList"),
+        (of_file(), "addressed", 2021, "UnknownRevocationStatus"),
         (of_file(), "below-last last", 2030, "UnknownRevocationStatus"),
         (read(Some(&sample("missing")), Some(&hashed), None), "v1", 2030, ""),
         (read(None, Some(&hashed), None), "v1", 2030, "Revoked"),
@@ -69,7 +71,14 @@ fn each_issuer_needs_a_current_list_once_there_is_one() {
     ] {
         let algorithms = provider().signature_verification_algorithms;
         let trusted = Some(chain("root"));
-        let verifier = Verifier { reads_common_name: true, trusted, revoked, hosts: Vec::new(), algorithms };
+        let verifier = Verifier {
+            reads_common_name: true,
+            checks_usage: true,
+            trusted,
+            revoked,
+            hosts: Vec::new(),
+            algorithms,
+        };
         let now = UnixTime::since_unix_epoch(Duration::from_hours((year - 1970) * 8766));
         let (chain, name) = (chain(sent), ServerName::try_from("other").unwrap());
         let outcome = verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], now);

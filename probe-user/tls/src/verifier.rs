@@ -16,7 +16,7 @@ use rustls::{
 use x509_cert::{Certificate, TbsCertificate, der::Decode};
 
 use crate::{
-    Revoked, name,
+    Revoked, name, usage,
     version1::{Version1, check_dates},
 };
 
@@ -29,6 +29,8 @@ pub(crate) struct Verifier {
     /// The hosts that must have their name in their certificate.
     pub(crate) hosts: Vec<ServerName<'static>>,
     pub(crate) reads_common_name: bool,
+    /// Whether the certificates must allow this use of their keys, as for OpenSSL.
+    pub(crate) checks_usage: bool,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -62,6 +64,26 @@ impl Verifier {
             };
             trusted.iter().find_map(why).map_or(error, Error::from)
         })
+    }
+
+    /// Verifies the chain again without the authorities that may not sign certificates.
+    fn check_usage(
+        &self,
+        own: &CertificateDer<'_>,
+        sent: &[CertificateDer<'_>],
+        trusted: &[CertificateDer<'static>],
+        now: UnixTime,
+    ) -> Result<(), CertificateError> {
+        if let Ok(own) = fields(own) {
+            usage::check_server(&own)?;
+        }
+        let stays = |der: &&CertificateDer<'_>| {
+            der.as_ref() == own.as_ref()
+                || fields(der).ok().is_none_or(|it| usage::may_sign_certificates(&it))
+        };
+        let sent: Vec<_> = sent.iter().filter(stays).cloned().collect();
+        let trusted: Vec<_> = trusted.iter().filter(stays).cloned().collect();
+        self.verify_chain(own, &sent, &trusted, now).map_err(|_| CertificateError::InvalidPurpose)
     }
 
     fn check_revocation(
@@ -109,6 +131,9 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, Error> {
         if let Some(trusted) = &self.trusted {
             self.verify_chain(own, sent, trusted, now)?;
+            if self.checks_usage {
+                self.check_usage(own, sent, trusted, now)?;
+            }
             self.check_revocation(own, sent, trusted, now)?;
         }
         if self.hosts.iter().any(|named| named == host) {

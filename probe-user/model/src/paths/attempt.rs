@@ -37,7 +37,9 @@ pub enum Handshake {
     },
     /// PostgreSQL's request for TLS, and TLS if the server has it.
     Postgres,
-    /// The same, and then a login of Patroni, until the server asks for the password.
+    /// The same with an application's settings for TLS. A pooler would log a login that ends before the password.
+    ClientTls(ClientLogin),
+    /// TLS, and then a login of Patroni, until the server asks for the password.
     Login(HbaLogin),
     /// The same with the login of an application, or of its pooler.
     ClientLogin(ClientLogin),

@@ -101,6 +101,10 @@ impl ClientLogin {
     pub fn sslmode(&self) -> &str {
         self.settings.get("sslmode").map_or("prefer", String::as_str)
     }
+
+    pub fn requires_tls(&self) -> bool {
+        !["disable", "allow", "prefer"].contains(&self.sslmode())
+    }
 }
 
 impl Pooler {

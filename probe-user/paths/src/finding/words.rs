@@ -260,7 +260,9 @@ impl Finding {
             }
             Self::NoServer { .. } => "add the node to haproxy.cfg, and reload HAProxy",
             Self::NotListed => "add the node to the connection string",
-            Self::Denied(_) => "correct pg_hba.conf or the settings of TLS, and reload the server",
+            Self::Denied(_) => {
+                "correct pg_hba.conf, or the TLS of the client or the server; a server needs a reload"
+            }
             Self::DeniedAfterReload(..) | Self::DeniedLocally(..) | Self::NoLineForClients(_) => {
                 "add a line for it, before any line that rejects it"
             }

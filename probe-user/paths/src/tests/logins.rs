@@ -47,6 +47,20 @@ fn a_login_is_tried_from_the_machine_that_connects_to_postgres() {
 }
 
 #[test]
+fn a_pooler_gets_the_tls_of_a_client_that_requires_it() {
+    let handshakes = |sslmode: &str| {
+        let hosts = "host=10.0.0.1,10.0.0.2,10.0.0.3 port=6432";
+        let mut world = World::with_client(&format!("{hosts} user=app dbname=shop sslmode={sslmode}"));
+        for node in ["db1", "db2", "db3"] {
+            world.pool(node, &[("shop", &["/run"])]);
+        }
+        let attempts = needs(&world.known()).into_iter().filter_map(|need| need.attempt);
+        attempts.filter(|attempt| matches!(attempt.handshake, Handshake::ClientTls(_))).count()
+    };
+    assert_eq!((handshakes("require"), handshakes("prefer")), (3, 0));
+}
+
+#[test]
 fn the_server_decides_and_its_file_warns_of_the_next_reload() {
     let mut world = behind_proxy(5432);
     world.hba("db3", &["shop other 10.0.0.0/24", "replication all 10.0.0.0/24"]);

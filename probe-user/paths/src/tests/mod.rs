@@ -51,11 +51,9 @@ fn route(connect: &str) -> ClientRoute {
     let read = libpq::Parameters::of(&written).unwrap();
     let at_host = |host: libpq::Host| {
         let mut settings = BTreeMap::from([("host".to_owned(), host.name)]);
-        settings.extend(
-            written
-                .get("target_session_attrs")
-                .map(|kind| ("target_session_attrs".to_owned(), kind.to_owned())),
-        );
+        for name in ["target_session_attrs", "sslmode"] {
+            settings.extend(written.get(name).map(|value| (name.to_owned(), value.to_owned())));
+        }
         let login = ClientLogin {
             user: read.user.clone()?,
             database: read.dbname.clone()?,

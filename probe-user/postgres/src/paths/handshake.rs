@@ -39,6 +39,11 @@ pub(super) enum Dialogue {
         login: Box<Login>,
         name: String,
     },
+    /// Only the TLS of such a login.
+    ClientTls {
+        login: Box<Login>,
+        name: String,
+    },
     Http {
         path: String,
         tls: Option<Tls>,
@@ -82,6 +87,9 @@ impl Dialogue {
             Handshake::Login(login) => {
                 (Login::of_patroni(login, host, programs).map_err(Outcome::Unknown)?, host.clone())
             }
+            Handshake::ClientTls(login) => {
+                return Ok(Self::ClientTls { login: Box::new(of_client(login)?), name: name_of(login) });
+            }
             Handshake::ClientLogin(login) => (of_client(login)?, name_of(login)),
             Handshake::WholeLogin { login, password } => {
                 (of_client(login)?.completed(password.as_ref()), name_of(login))
@@ -110,6 +118,9 @@ impl Dialogue {
             Self::Nothing => return Ok(Outcome::Open),
             Self::Greeting => return Ok(try_greeting(socket.into_server(reopen, &to.host)).await),
             Self::Login { login, name } => return Ok(login.try_at(socket.into_server(reopen, name)).await),
+            Self::ClientTls { login, name } => {
+                return Ok(login.try_tls(socket.into_server(reopen, name)).await);
+            }
             Self::Http { path, tls } => {
                 let mut stream = socket.with_tls(tls.as_ref(), to).await?;
                 (get(&mut stream, to, path).await?, stream)

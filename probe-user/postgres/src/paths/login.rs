@@ -13,8 +13,8 @@ use super::{
     server::START_TIME,
 };
 use crate::access::{
-    ConnectError, Connected, Connector, Operator, SecondAttempt, Server, UnusableMethod, connect, greet,
-    of_description,
+    ConnectError, Connected, Connector, Operator, SecondAttempt, Server, UnusableMethod, connect, connector,
+    greet, of_description,
 };
 use netsplit_model::{
     causes::in_a_line,
@@ -87,6 +87,11 @@ impl Login {
         Some(large)
     }
 
+    /// Makes only the handshake of TLS.
+    pub(super) async fn try_tls(&self, server: Server) -> Outcome {
+        greet(&self.config, &self.connector, &server).await.map_or_else(of_connection, |()| Outcome::Open)
+    }
+
     pub(super) async fn try_at(&self, server: Server) -> Outcome {
         match self.try_once(server.clone()).await {
             Outcome::LoginFailed(words)
@@ -142,7 +147,7 @@ impl Login {
 
 /// Asks for TLS, and leaves without a login.
 pub(super) async fn try_greeting(server: Server) -> Outcome {
-    match greet(&server).await {
+    match greet(&Config::new(), &connector(), &server).await {
         // The server has answered, and netsplit lacks the certificates of the real client.
         Ok(()) | Err(ConnectError::Handshake(_)) => Outcome::Open,
         Err(error) => of_connection(error),
@@ -152,7 +157,10 @@ pub(super) async fn try_greeting(server: Server) -> Outcome {
 fn of_connection(error: ConnectError) -> Outcome {
     match error {
         _ if error.may_be_own_limit() => {
-            Outcome::Unknown(format!("netsplit cannot agree on TLS with the server: {}", in_a_line(&error)))
+            // rustls adds the bytes of each algorithm that it knows.
+            let words = in_a_line(&error);
+            let why = words.split(" {").next().unwrap_or_default();
+            Outcome::Unknown(format!("netsplit cannot agree on TLS with the server: {why}"))
         }
         ConnectError::Socket(cause) | ConnectError::Request(cause) | ConnectError::Handshake(cause) => {
             failure(&cause)

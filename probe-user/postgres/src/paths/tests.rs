@@ -88,6 +88,12 @@ fn a_login_ends_before_the_password() {
 }
 
 #[test]
+fn a_client_that_requires_tls_is_denied_without_it_and_sends_no_login() {
+    let (outcome, sent) = answered(Handshake::ClientTls(client("sslmode=require")), b"N");
+    assert!(matches!(outcome, Outcome::Denied(_)) && sent.is_empty(), "{outcome:?}");
+}
+
+#[test]
 fn a_forbidden_method_gets_no_password() {
     for settings in ["sslmode=disable require_auth=scram-sha-256", "sslmode=allow channel_binding=require"] {
         for handshake in [Handshake::ClientLogin(client(settings)), whole(settings)] {

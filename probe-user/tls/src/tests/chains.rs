@@ -1,4 +1,4 @@
-//! Compares netsplit with `openssl verify`, for servers with a certificate of version 1.
+//! Compares netsplit with `openssl verify`, for servers with a certificate of version 1, unless its name has `+v3`.
 
 use super::{
     openssl::{Openssl, P256, P384},
@@ -58,10 +58,11 @@ impl Case<'_> {
                 .collect()
         };
         let sent = read(self.sent);
-        assert!(Version1::read(&sent[0]).is_some(), "{self:?} is not of version 1");
+        assert_eq!(Version1::read(&sent[0]).is_none(), self.sent.contains("+v3"), "{self:?}");
         let host = ServerName::try_from(self.host.to_owned()).unwrap();
         let verifier = Verifier {
             reads_common_name: true,
+            checks_usage: true,
             trusted: Some(read(self.trusted)),
             revoked: Revoked::default(),
             hosts: vec![host.clone()],
@@ -239,6 +240,7 @@ fn no_bit_of_a_chain_can_change() {
     let algorithms = provider().signature_verification_algorithms;
     let verifier = Verifier {
         reads_common_name: true,
+        checks_usage: true,
         trusted: Some(vec![root]),
         revoked: Revoked::default(),
         hosts: Vec::new(),
@@ -283,6 +285,29 @@ fn both_refuse_an_issuer_without_the_right_to_sign() {
             let case = Case { sent: "node1.example issuer", trusted, host: "node1.example", ..GOOD };
             case.both_refuse(&openssl, of_openssl, of_netsplit);
         }
+    }
+}
+
+#[test]
+fn both_refuse_a_use_that_a_certificate_does_not_allow() {
+    let openssl = good();
+    let case = Case { sent: "node1+v3", ..GOOD };
+    for allowed in ["keyUsage=digitalSignature", "keyUsage=keyEncipherment", "nsCertType=client,server"] {
+        openssl.sign("node1+v3", "root", &format!("-addext {allowed}"));
+        case.both_accept(&openssl);
+    }
+    for other in ["keyUsage=critical,cRLSign", "nsCertType=client"] {
+        openssl.sign("node1+v3", "root", &format!("-addext {other}"));
+        case.both_refuse(&openssl, "purpose", "InvalidPurpose");
+    }
+    for (above, trusted) in [("root", "root"), ("issuer", "issuer")] {
+        openssl.sign("issuer", above, &format!("{AUTHORITY} -addext keyUsage=digitalSignature"));
+        openssl.sign("node1+v3", "issuer", "-addext keyUsage=digitalSignature");
+        Case { sent: "node1+v3 issuer", trusted, ..GOOD }.both_refuse(
+            &openssl,
+            "invalid CA",
+            "InvalidPurpose",
+        );
     }
 }
 

@@ -97,9 +97,16 @@ impl Channel {
     }
 
     /// Ends the connection so that the server logs nothing. A socket that closes with unread data would send a RST.
-    pub(super) async fn leave(mut self) {
+    ///
+    /// With TLS 1.3, only now can an alert say that the server refuses the client's certificate.
+    pub(super) async fn leave(mut self) -> Result<(), ConnectError> {
         let _ = self.shutdown().await;
-        let _ = timeout(FAREWELL, tokio::io::copy(&mut self, &mut tokio::io::sink())).await;
+        match timeout(FAREWELL, tokio::io::copy(&mut self, &mut tokio::io::sink())).await {
+            Ok(Err(alert)) if alert.kind() == io::ErrorKind::InvalidData => {
+                Err(ConnectError::Handshake(alert))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn stream(&mut self) -> Pin<&mut dyn Stream> {

@@ -152,7 +152,7 @@ impl Reconnect {
         if let Some(request) = request
             && let Err(why) = request.check(login, &self.connector.forbidden_methods, channel.has_tls())
         {
-            channel.leave().await;
+            let _ = channel.leave().await;
             return Err(ends(why.into()));
         }
         let needs_password = request.is_some_and(|request| request.method != Ok(AuthMethod::None));
@@ -243,8 +243,11 @@ fn more_telling(first: ConnectError, second: ConnectError) -> ConnectError {
     if has_no_line || is_too_weak || matches!(second, ConnectError::NoTls) { first } else { second }
 }
 
-/// Asks a server for TLS, makes the handshake if it has that, and leaves without a login.
-pub(crate) async fn greet(server: &Server) -> Result<(), ConnectError> {
-    Channel::open(server, &connector(), SslMode::Prefer, SslNegotiation::Postgres).await?.leave().await;
-    Ok(())
+/// Makes the handshake of TLS that a login would begin with, and leaves.
+pub(crate) async fn greet(
+    login: &Config,
+    connector: &Connector,
+    server: &Server,
+) -> Result<(), ConnectError> {
+    Channel::open(server, connector, login.get_ssl_mode(), login.get_ssl_negotiation()).await?.leave().await
 }

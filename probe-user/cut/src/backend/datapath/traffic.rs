@@ -1,5 +1,7 @@
 //! The table in which the programs count each rule's hits by peer and port.
 
+use std::collections::BTreeMap;
+
 use aya::maps::MapError;
 use probe_ebpf::traffic::TrafficKey;
 
@@ -18,13 +20,7 @@ pub(super) fn of_cut(pins: &Pins, cut: &CutRecord) -> Result<Vec<RuleTraffic>, D
     for rule in &cut.rules {
         rules.push(CountedRule { packets: banks::counter(pins, rule.counter)?.packets, entries: Vec::new() });
     }
-    for entry in &hash::<TrafficKey, u64>(pins, TRAFFIC)? {
-        let (key, packets) = match entry {
-            Ok(entry) => entry,
-            // Another command has removed the entry of an ended cut.
-            Err(MapError::KeyNotFound) => continue,
-            Err(error) => return Err(read(TRAFFIC)(error)),
-        };
+    for (key, packets) in each_once(&hash::<TrafficKey, u64>(pins, TRAFFIC)?).map_err(read(TRAFFIC))? {
         if let Some(index) = cut.rules.iter().position(|rule| rule.counter == u32::from(key.counter)) {
             rules[index].entries.push((key, packets));
         }
@@ -36,9 +32,28 @@ pub(super) fn of_cut(pins: &Pins, cut: &CutRecord) -> Result<Vec<RuleTraffic>, D
 pub(super) fn keep_only(pins: &Pins, in_force: &CutList) -> Result<(), DatapathError> {
     let mut table = hash::<TrafficKey, u64>(pins, TRAFFIC)?;
     let free: Vec<_> = in_force.free_counters().collect();
-    let keys: Vec<_> = table.keys().collect::<Result<_, _>>().map_err(read(TRAFFIC))?;
-    for key in keys.iter().filter(|key| free.contains(&key.counter.into())) {
+    let entries = each_once(&table).map_err(read(TRAFFIC))?;
+    for key in entries.keys().filter(|key| free.contains(&key.counter.into())) {
         table.remove(key).map_err(written(TRAFFIC))?;
     }
     Ok(())
+}
+
+/// Returns the last value that an iteration gave for each key. If another command removes the key at which an iteration stands, the kernel
+/// begins again at the first key.
+fn each_once<K: Ord>(
+    entries: impl IntoIterator<Item = Result<(K, u64), MapError>>,
+) -> Result<BTreeMap<K, u64>, MapError> {
+    entries.into_iter().filter(|entry| !matches!(entry, Err(MapError::KeyNotFound))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_iteration_that_begins_again_counts_no_packet_twice() {
+        let entries = [Ok(('a', 1)), Err(MapError::KeyNotFound), Ok(('a', 2)), Ok(('c', 1))];
+        assert_eq!(each_once(entries).unwrap(), BTreeMap::from([('a', 2), ('c', 1)]));
+    }
 }

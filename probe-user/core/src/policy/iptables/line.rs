@@ -60,6 +60,33 @@ impl Line {
     }
 }
 
+/// Splits a line at each `;` and `&&` outside its quotes and its comment, as a shell does.
+pub(super) fn commands(line: &str) -> Vec<&str> {
+    let (mut commands, mut begin) = (Vec::new(), 0);
+    let mut quote = None;
+    let mut characters = line.char_indices();
+    while let Some((place, character)) = characters.next() {
+        match (quote, character) {
+            (None | Some('"'), '\\') => drop(characters.next()),
+            (Some(open), _) if open == character => quote = None,
+            (None, '"' | '\'') => quote = Some(character),
+            (None, '#') if place == begin || line[..place].ends_with(char::is_whitespace) => break,
+            (None, ';') => {
+                commands.push(&line[begin..place]);
+                begin = place + 1;
+            }
+            (None, '&') if line[place..].starts_with("&&") => {
+                commands.push(&line[begin..place]);
+                begin = place + 2;
+                characters.next();
+            }
+            _ => {}
+        }
+    }
+    commands.push(&line[begin..]);
+    commands
+}
+
 /// Reads a line; `None` if it says nothing about packets, as a comment does.
 pub(super) fn read(text: &str) -> Result<Option<Line>, Wrong> {
     if let Some(odd) = text

@@ -34,7 +34,7 @@ fn too_entangled() -> Wrong {
 pub(super) fn rules(texts: &[&str], close_sockets: bool) -> Result<Vec<Rule>, Vec<(usize, Wrong)>> {
     let (mut lines, mut mistakes) = (Vec::new(), Vec::new());
     for (number, text) in texts.iter().enumerate() {
-        for text in text.replace("\\\r\n", " ").replace("\\\n", " ").lines() {
+        for text in text.replace("\\\r\n", " ").replace("\\\n", " ").lines().flat_map(line::commands) {
             match line::read(text) {
                 Ok(line) => lines.extend(line),
                 Err(wrong) => mistakes.push((number, wrong)),

@@ -48,6 +48,21 @@ fn every_spelling_means_the_same() {
 }
 
 #[test]
+fn a_line_can_have_several_commands() {
+    let (first, second) = ("iptables -A INPUT -s 10.0.0.2 -j DROP", "iptables -A OUTPUT -d 10.0.0.2 -j DROP");
+    let both = rules(&[first, second], false).ok();
+    assert!(both.is_some());
+    for line in [
+        format!("{first}; {second}"),
+        format!("{first};{second};"),
+        format!("sudo {first} && sudo {second} # and; {first}"),
+        format!("{first} -m comment --comment \"a; \\\" && b\" ; {second} -m comment --comment 'c;\\'"),
+    ] {
+        assert_eq!(rules(&[&line], false).ok(), both, "{line}");
+    }
+}
+
+#[test]
 fn a_line_leaves_forwarded_packets_to_later_rules_and_can_close_sockets() {
     let printed = iptables_as_toml(&["-A INPUT -p tcp -j DROP"], true).expect("a good line");
     assert!(printed.contains("forwarded = false\n") && planned(&printed)[0].close_sockets, "{printed}");
@@ -120,7 +135,8 @@ fn anything_else_is_refused_by_its_name() {
         ("ip6tables -A INPUT -s 10.0.0.1 -j DROP", "IPv4 and IPv6"),
         ("-A INPUT -j REJECT --reject-with tcp-reset", "only TCP"),
         ("-A INPUT -j REJECT --reject-with rudeness", "`rudeness`"),
-        ("-A INPUT -j DROP && sleep 9", "`&&`"),
+        ("-A INPUT -j DROP && sleep 9", "`sleep`"),
+        ("-A INPUT -j DROP || true", "`||`"),
         ("-A INPUT -p tcp", "no target"),
         ("-P INPUT REJECT", "`-P`"),
         ("-A INPUT -j ACCEPT", "stop no packet"),

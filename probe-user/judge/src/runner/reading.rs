@@ -7,7 +7,6 @@ use std::{borrow::Cow, collections::BTreeSet, time::Duration};
 use super::attempt::{Attempt, GLANCE};
 use netsplit_model::{
     agent::{Request, TO_THE_END},
-    at_once,
     causes::in_a_line,
     clients::{APP, ClientPlan},
     clock::{BootInstant, sleep},
@@ -238,15 +237,17 @@ impl Attempt<'_> {
         Ok(Kept { leader, store, run, ids })
     }
 
+    /// Reads one node after the other, because a queue gives each message to one reader at a time.
     fn read_on_others(&self, group: usize, kept: &Kept, within: Duration) -> Vec<OfNode> {
         let (roles, agent) = (self.view_of(group).roles, self.agent);
         let without_data = roles.without_data();
         let others = roles.iter().filter(|(node, _)| *node != kept.leader && !without_data.contains(*node));
-        at_once(others, |(node, role)| {
+        let copies = others.map(|(node, role)| {
             let request = Request::ReadIds { node: node.to_owned(), run: kept.run.to_string(), within };
             let read = || agent.call(request, TO_THE_END).map_err(|refused| in_a_line(&refused));
             (node.to_owned(), if role.is_up() { read() } else { Err(format!("its role is {role}")) })
-        })
+        });
+        copies.collect()
     }
 
     fn record_of(&self, group: usize) -> Cow<'_, [Event]> {

@@ -11,7 +11,7 @@ use netsplit_model::{
     policy::{Found, Lookup, Peer, Policy, Port, PortRange, Protocol, Role, Terms},
 };
 
-/// A port or a range that a policy has as a number.
+/// A port or a range that a policy has.
 #[derive(Debug)]
 struct Number {
     /// The name of its rule or topology.
@@ -20,6 +20,8 @@ struct Number {
     range: PortRange,
     /// An exception often spares a server that need not run, such as that of SSH.
     is_exception: bool,
+    /// Whether the policy has its name in `[system]`. Such a port is no typo.
+    is_named: bool,
 }
 
 /// The ports that servers use.
@@ -58,7 +60,14 @@ fn unused_ports(
     let cluster = cluster.as_deref();
     let mut numbers = numbers(policy, cluster);
     let known = cluster.map(ports_of_inventory).unwrap_or_default();
-    numbers.retain(|number| number.protocol == Protocol::Udp || !has_any(&known, number.range));
+    let own_ports: BTreeSet<u16> =
+        cluster.iter().flat_map(|it| &it.system).flat_map(|it| it.ports.values()).copied().collect();
+    // The ports of `[system]` can be those of UDP.
+    numbers.retain(|number| {
+        number.protocol == Protocol::Udp
+            || has_any(&own_ports, number.range)
+            || !has_any(&known, number.range)
+    });
     let machines = cluster.into_iter().flat_map(Inventory::machines).map(|machine| &machine.transport);
     let hosts: BTreeSet<&Target> = machines.chain(targets.iter().copied()).collect();
     let mut sentences = Vec::new();
@@ -68,11 +77,22 @@ fn unused_ports(
             continue;
         }
         let Some(mut used) = UsedPorts::on(&hosts, protocol, ask) else { continue };
+        let unused: Vec<_> = numbers.filter(|number| !has_any(&used.ports, number.range)).collect();
+        let asks_udp = protocol == Protocol::Tcp && !unused.is_empty();
+        let of_udp = if asks_udp { UsedPorts::on(&hosts, Protocol::Udp, ask) } else { None };
         if protocol != Protocol::Udp {
             used.ports.extend(&known);
         }
-        let unused = numbers.filter(|number| !has_any(&used.ports, number.range));
-        sentences.extend(unused.filter_map(|number| in_words(number, &used, cluster.is_some())));
+        for number in unused {
+            let Number { part, range, is_exception, .. } = number;
+            if !is_exception && of_udp.as_ref().is_some_and(|udp| has_any(&udp.ports, *range)) {
+                sentences.push(format!(
+                    "{part} cuts TCP, but port {range} has a server only for UDP; add `protocol = \"udp\"`."
+                ));
+            } else if !number.is_named && !has_any(&used.ports, *range) {
+                sentences.extend(in_words(number, &used, cluster.is_some()));
+            }
+        }
     }
     sentences
 }
@@ -86,12 +106,16 @@ fn numbers(policy: &Policy, cluster: Option<&Inventory>) -> Vec<Number> {
         let named = terms.ports.iter().chain(peer_ports).map(|port| (port, false));
         let spared = terms.except.0.iter().flat_map(|exception| &exception.ports).map(|port| (port, true));
         for (port, is_exception) in named.chain(spared) {
-            if let Port::Range(range) = *port
-                && !range.may_be_of_clients()
-            {
-                let part = policy.part(terms.origin);
-                numbers.push(Number { part, protocol: terms.protocol, range, is_exception });
-            }
+            let (range, is_named) = match port {
+                Port::Range(range) if !range.may_be_of_clients() => (*range, false),
+                Port::Named(name) => match cluster.and_then(|it| it.system.as_ref()?.ports.get(name)) {
+                    Some(&port) => (PortRange { first: port, last: port }, true),
+                    None => continue,
+                },
+                _ => continue,
+            };
+            let part = policy.part(terms.origin);
+            numbers.push(Number { part, protocol: terms.protocol, range, is_exception, is_named });
         }
     }
     numbers
@@ -138,7 +162,7 @@ impl UsedPorts {
 
 /// Returns `None` for an exception that does not look like a typo.
 fn in_words(number: &Number, used: &UsedPorts, has_cluster: bool) -> Option<String> {
-    let Number { part, protocol, range, is_exception } = number;
+    let Number { part, protocol, range, is_exception, .. } = number;
     let verb = if *is_exception { "spares" } else { "names" };
     let kind = if *protocol == Protocol::Udp { "UDP port" } else { "port" };
     let nobody = if has_cluster { "no machine of the cluster" } else { "no server there" };
@@ -201,6 +225,10 @@ mod tests {
             ),
             ("peers = ['192.0.2.7']\npeer_ports = [8009]", None),
             ("protocol = 'udp'\nports = [53]", None),
+            (
+                "ports = [53]",
+                Some("cuts TCP, but port 53 has a server only for UDP; add `protocol = \"udp\"`.".to_owned()),
+            ),
             (
                 "protocol = 'udp'\nports = [5432]",
                 Some(format!("names UDP port 5432, {nobody}; check it for a typo.")),

@@ -205,6 +205,7 @@ impl Session {
 
     /// Notes that the host goes down on purpose. The end of the connection then means the end of the host's servers.
     pub(crate) fn goes_down(&self) {
+        *lock(&self.link.told_to_go_down) = BootInstant::now();
         lock(&self.link.state).release(Release::HostGoesDown);
     }
 

@@ -56,6 +56,8 @@ pub(super) struct Link {
     waiting: Mutex<Waiting>,
     pub(super) ahead: Mutex<Ahead>,
     pub(super) last_message: Mutex<BootInstant>,
+    /// When the host was told to go down.
+    pub(super) told_to_go_down: Mutex<BootInstant>,
     pub(super) state: Mutex<State>,
     /// Since when the host is not watched, if the connection ended by itself, and the record does not say why yet.
     pub(super) lost: Mutex<Option<BootInstant>>,
@@ -104,6 +106,7 @@ impl Link {
             waiting: Mutex::default(),
             ahead: Mutex::new(Ahead::UNKNOWN),
             last_message: Mutex::new(BootInstant::now()),
+            told_to_go_down: Mutex::default(),
             state: Mutex::default(),
             lost: Mutex::default(),
         }

@@ -92,10 +92,13 @@ impl Link {
         }
     }
 
-    /// Records that the host has run no server since this moment. Its clients and its view of other machines are missing.
-    pub(super) fn tell_down(&self, since: BootInstant) {
+    /// Records that the host has run no server since its last sign of life, and at the latest since `latest`. Its clients and its view of
+    /// other machines are missing.
+    pub(super) fn tell_down(&self, latest: BootInstant) {
         let is_missed = |one: &Watched| !matches!(one, Watched::Node(_) | Watched::Log(_));
-        self.tell_gap((self.unreported(), None), format!("{} went down", self.host), is_missed);
+        let unreported = self.unreported();
+        self.tell_gap((unreported, None), format!("{} went down", self.host), is_missed);
+        let since = unreported.max(latest.min(*lock(&self.told_to_go_down)));
         let down = NodeRole::Down("its host went down".to_owned());
         self.tell_nodes(since, Source::Agent, &(InsideState::Silent, down, Writable::No));
         self.tell_addresses(since, Some(&HeldAddresses::default()));
@@ -173,5 +176,25 @@ impl Link {
     pub(super) fn trouble(&self, words: String) {
         let node = self.nodes.first().map(String::as_str);
         self.events.send(Event::now(node, Source::Agent, None, Trouble(words)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::session::fake::order;
+
+    #[test]
+    fn a_host_is_down_from_its_last_sign_of_life_but_not_before_it_was_told() {
+        let at = |second| BootInstant::default() + Duration::from_secs(second);
+        for (told, down) in [(0, at(10) + Duration::from_nanos(1)), (11, at(11))] {
+            let (order, recorded) = order();
+            let link = Link::new(&order);
+            lock(&link.inbox).reported = at(10);
+            *lock(&link.told_to_go_down) = at(told);
+            link.tell_down(at(14));
+            let silent = recorded.try_iter().find(|event| event.after() == Some(&InsideState::Silent));
+            assert_eq!(silent.unwrap().boot_ns, down);
+        }
     }
 }

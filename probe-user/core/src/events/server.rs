@@ -22,7 +22,7 @@ pub struct ServerLine {
 
 impl ServerLine {
     pub fn new(server: &str, text: &str) -> Self {
-        Self { server: server.to_owned(), text: text.to_owned(), left_out: 0 }
+        Self { server: server.to_owned(), text: netsplit_text::visible::without_colours(text), left_out: 0 }
     }
 }
 

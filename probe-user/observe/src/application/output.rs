@@ -11,7 +11,10 @@ use std::{
 use tokio::time::sleep;
 
 use crate::timeout;
-use netsplit_model::{lock, visible::visible};
+use netsplit_model::{
+    lock,
+    visible::{visible, without_colours},
+};
 
 const LAST_LINES: usize = 5;
 
@@ -102,18 +105,6 @@ fn next_line(pipe: &mut impl BufRead) -> Option<String> {
     // A progress bar draws its line again and again.
     let drawn_last = line.trim_end().rsplit('\r').next().unwrap_or_default();
     Some(shortened(drawn_last, LONGEST_LINE))
-}
-
-/// Removes the control sequences of ECMA-48, such as `ESC [ 31 m`.
-fn without_colours(line: &str) -> String {
-    let mut parts = line.split("\u{1b}[");
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        if let Some((_, text)) = part.split_once(|last| ('@'..='~').contains(&last)) {
-            plain.push_str(text);
-        }
-    }
-    plain
 }
 
 /// Returns the beginning of a text, without control characters. It ends between two words, because half of a password would not be masked.

@@ -1,6 +1,6 @@
 //! Splits a log's bytes into entries.
 
-use netsplit_model::events::LogEntry;
+use netsplit_model::{events::LogEntry, visible::without_colours};
 
 /// The most bytes of one line or entry. A longer one is divided. A long traceback has some ten thousand.
 const LONGEST: usize = 64 * 1024;
@@ -39,6 +39,7 @@ impl Entries {
 
     /// Takes one line, and returns the entry that it completes.
     fn take_line(&mut self, line: &str) -> Option<LogEntry> {
+        let line = &without_colours(line);
         let json = LogEntry::json(line);
         let was_json = std::mem::replace(&mut self.is_json, json.is_some());
         let begun = json.or_else(|| LogEntry::plain(line));
@@ -123,6 +124,12 @@ server promoting
         insta::assert_snapshot!(in_short(&entries(LOG.as_bytes(), 4096)).join("\n---\n"));
         let first = &entries(LOG.as_bytes(), 4096)[0];
         assert_eq!(first.written.unwrap().to_string(), "2026-11-23T00:06:42.108");
+    }
+
+    #[test]
+    fn a_line_loses_its_colours() {
+        let found = entries(b"2026-01-26 14:02:35 \x1b[1;31mERROR\x1b[0m: text\x1b[K\n", 4096);
+        assert_eq!((found[0].level.as_str(), found[0].text.as_str()), ("ERROR", "text"));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use miette::Diagnostic;
 
 use crate::{
     recorder::{EVENTS_FILE, RecordError, read_events},
-    verdict::RunResult,
+    verdict::{EarlierVerdict, RunResult},
 };
 use netsplit_model::{
     document::Rejected,
@@ -19,6 +19,13 @@ use netsplit_scenario::{SCENARIO, Scenario};
 
 /// The file with the cluster's inventory at the time of the run, without its password.
 pub const INVENTORY: &str = "inventory.toml";
+
+#[doc(hidden)]
+pub const RESULT: &str = "result.json";
+
+/// The file that keeps a result after a verdict has changed.
+#[doc(hidden)]
+pub const FIRST_RESULT: &str = "result.first.json";
 
 #[derive(Debug, thiserror::Error, Diagnostic)]
 pub enum RebuildError {
@@ -33,6 +40,18 @@ pub enum RebuildError {
 
 /// Judges a run again, from its events and its scenario alone. Also returns the events, which the HTML report draws.
 pub fn rebuild(directory: &Path) -> Result<(RunResult, Vec<Event>), RebuildError> {
+    let (mut result, events) = judge_again(directory)?;
+    result.earlier = first_verdict(directory).filter(|first| first.verdict != result.verdict);
+    Ok((result, events))
+}
+
+/// Returns the verdict with which a run was stored. `None` if it has no result that can be read.
+fn first_verdict(directory: &Path) -> Option<EarlierVerdict> {
+    let text = [FIRST_RESULT, RESULT].iter().find_map(|file| fs::read(directory.join(file)).ok())?;
+    serde_json::from_slice(&text).ok()
+}
+
+fn judge_again(directory: &Path) -> Result<(RunResult, Vec<Event>), RebuildError> {
     let events = read_events(&directory.join(EVENTS_FILE))?;
     if events.iter().any(|event| event.after::<Recording>().is_some()) {
         return Ok((RunResult::of(&name(directory), &Scenario::of_a_recording(), &events), events));

@@ -14,6 +14,7 @@ mod claims;
 mod clients;
 mod copies;
 mod coverage;
+mod dependents;
 mod digest;
 mod figures;
 mod groups;
@@ -81,6 +82,7 @@ pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseco
 #[doc(hidden)]
 pub use {
     copies::nodes_behind,
+    dependents::lost_dependents,
     figures::{
         ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, Severity, WritesAtRisk,
     },

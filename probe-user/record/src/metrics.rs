@@ -9,7 +9,7 @@ use crate::{
     ClientResult, ClientsMet, Figures, History, MarkedTwice, Outage, PrimaryMark, Speed, Transition,
     TransitionKind, TwoPrimaries, View, Zero, ZeroFrom, checkpoint,
     clients::clients_met,
-    health::Work,
+    health::{STANDSTILL, Work},
     outages, transitions, two_holders, two_primaries,
     zero::{in_order, milliseconds, zero},
 };
@@ -327,16 +327,29 @@ impl MemberReturn {
         // A standby whose stream has stalled was away, although the servers have listed it all the time.
         let has_stalled = work.has_failed() || work.since.is_some();
         let serves = member_serves(ordered, fault_ended, has_stalled)?;
-        // An older run did not wait for the work, so only what it has seen counts against it.
-        let is_older = checkpoint(ordered, Checkpoint::End).is_some()
-            && ordered.iter().all(|event| event.kind() != EventKind::Replay);
-        let back = if work.has_failed() || work.is_undecided() && !is_older {
-            None
-        } else {
-            work.since.max(Some(serves))
-        };
-        Some(Self { fault_ended, back, is_inexact: work.is_inexact() })
+        let mut member =
+            Self { fault_ended, back: work.since.max(Some(serves)), is_inexact: work.is_inexact() };
+        if work.has_failed() {
+            member.back = None;
+        } else if is_older(ordered) {
+            // Only a standstill shows that the time at which the servers listed the nodes again is wrong.
+            let serves = member_serves(ordered, fault_ended, false).unwrap_or(serves);
+            let is_postgres = ordered.iter().any(|event| event.kind() == EventKind::Inside);
+            if is_postgres && work.since.is_none_or(|at| at.since(serves) < STANDSTILL) {
+                (member.back, member.is_inexact) = (Some(serves), false);
+            }
+        } else if work.is_undecided() {
+            member.back = None;
+        }
+        Some(member)
     }
+}
+
+/// Returns whether the record is that of a run that has ended, and did not wait for the work of its standbys.
+fn is_older(ordered: &[&Event]) -> bool {
+    let is_running =
+        checkpoint(ordered, Checkpoint::Baseline).is_some() && checkpoint(ordered, Checkpoint::End).is_none();
+    !is_running && ordered.iter().all(|event| event.kind() != EventKind::Replay)
 }
 
 /// Returns the end of the last cut or action on a node. `None` while the first cut is in force.
@@ -355,18 +368,21 @@ fn member_serves(ordered: &[&Event], last: BootInstant, has_stalled: bool) -> Op
     let first_fault = cuts(ordered).map(|event| event.boot_ns).chain(starts.iter().copied()).min()?;
     let mut last_action = starts.into_iter().max();
     // A record without a baseline keeps the meaning with which its steps have waited.
-    let is_back =
-        if checkpoint(ordered, Checkpoint::Baseline).is_some() { View::serves } else { View::takes_part };
+    let has_baseline = checkpoint(ordered, Checkpoint::Baseline).is_some();
+    let is_back = if has_baseline { View::serves } else { View::takes_part };
+    // A PostgreSQL can be back before its manager or its proxy has missed it.
+    let is_silent = |view: &View, node: &str| has_baseline && view.inside_now(node) == Some(&None);
+    let is_any_away = |view: &View| nodes.iter().any(|node| is_away(view, node) || is_silent(view, node));
     let mut view = View::default();
     let mut was_away = false;
     for event in ordered {
         // A node that was away only before the last action does not count.
         if last_action.take_if(|began| event.boot_ns >= *began).is_some() {
-            was_away = is_any_away(&view, &nodes);
+            was_away = is_any_away(&view);
         }
         view.take(event);
         if !was_away && event.boot_ns >= first_fault {
-            was_away = is_any_away(&view, &nodes);
+            was_away = is_any_away(&view);
         }
         if event.boot_ns >= last && (was_away || has_stalled) && nodes.iter().all(|node| is_back(&view, node))
         {
@@ -374,12 +390,6 @@ fn member_serves(ordered: &[&Event], last: BootInstant, has_stalled: bool) -> Op
         }
     }
     None
-}
-
-/// Returns whether one of the nodes is seen not to take part, or its PostgreSQL does not answer. A PostgreSQL can be back before its manager
-/// or its proxy has missed it.
-fn is_any_away(view: &View, nodes: &BTreeSet<String>) -> bool {
-    nodes.iter().any(|node| is_away(view, node) || view.inside_now(node) == Some(&None))
 }
 
 /// Returns the events at which cuts came into force.

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 use crate::{Coverage, Unseen, View, digest::is_after_left_out};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, GapCause, InsideState, Observation, SmartShutdown, Streaming, WalReceiver, Watched},
+    events::{Event, GapCause, InsideState, Observation, SmartShutdown, WalReceiver, Watched},
 };
 
 /// The longest time between two reports of a position that moves. A standby that gets a position within this time was not seen to lack it.
@@ -31,8 +31,8 @@ pub(crate) struct NodeWal {
     replay_modes: Vec<(BootInstant, ReplayMode)>,
     /// The moments from which it was a running standby, or no longer was.
     is_standby: Vec<(BootInstant, bool)>,
-    /// The moments from which its commits waited for a standby, or no longer did.
-    is_synchronous: Vec<(BootInstant, bool)>,
+    /// The standbys for which its commits waited, from each moment on.
+    synchronous: Vec<(BootInstant, Vec<String>)>,
     /// The times in which netsplit did not see it.
     gaps: Vec<Unseen>,
 }
@@ -87,9 +87,9 @@ impl Wal {
                     wal.entry(name).is_standby.push((event.boot_ns, is_standby));
                 }
                 Observation::Replication(standbys) => {
-                    let waits =
-                        standbys.after.iter().flat_map(|all| all.values()).any(Streaming::is_synchronous);
-                    wal.entry(name).is_synchronous.push((event.boot_ns, waits));
+                    let awaited = standbys.after.iter().flatten().filter(|(_, it)| it.is_synchronous());
+                    let awaited = awaited.map(|(standby, _)| standby.clone()).collect();
+                    wal.entry(name).synchronous.push((event.boot_ns, awaited));
                 }
                 Observation::Lsn(lsn) => {
                     let received = &mut wal.entry(name).received;
@@ -164,7 +164,14 @@ impl NodeWal {
 
     /// Returns whether it listed a synchronous standby at a moment.
     pub(crate) fn is_synchronous_at(&self, at: BootInstant) -> bool {
-        holds_at(&self.is_synchronous, at)
+        self.synchronous.iter().rfind(|(since, _)| *since <= at).is_some_and(|(_, all)| !all.is_empty())
+    }
+
+    /// Returns the first moment from `from` on at which it listed a standby as synchronous.
+    pub(crate) fn first_waits_for(&self, standby: &str, from: BootInstant) -> Option<BootInstant> {
+        let current = self.synchronous.partition_point(|(since, _)| *since <= from).saturating_sub(1);
+        let found = self.synchronous[current..].iter().find(|(_, all)| all.iter().any(|it| it == standby));
+        found.map(|(since, _)| from.max(*since))
     }
 
     /// Returns whether it stopped running as a standby between two moments.

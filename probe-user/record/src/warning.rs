@@ -55,6 +55,18 @@ pub enum Warning {
         /// How many reads it made from the first failed one to the last.
         all: usize,
     },
+    /// The primary had these logical slots before the fault. After a promotion, the primary lacks them.
+    LostSlots {
+        /// Their names.
+        slots: Vec<String>,
+        /// The primary at the end.
+        primary: String,
+    },
+    /// Standbys that the inventory lacks streamed before the fault. No node lists them at the end.
+    LostOutsideStandbys {
+        /// Their names in `pg_stat_replication`.
+        standbys: Vec<String>,
+    },
 }
 
 /// A rule or a topology of a cut.

@@ -1,6 +1,6 @@
 //! Writes all reports of one run.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, fs, path::Path};
 
 use crate::{
     directory::{ReportError, json, write_files},
@@ -8,21 +8,33 @@ use crate::{
     junit::junit,
     run::document,
 };
-use netsplit_judge::verdict::{RunResult, rebuild};
+use netsplit_judge::verdict::{FIRST_RESULT, RESULT, RunResult, rebuild};
 use netsplit_model::events::Event;
 
 /// Writes every report of a run into its directory.
 ///
 /// `events` are the events that the result was judged by; the HTML page draws them.
 pub fn write(directory: &Path, result: &RunResult, events: &[Event]) -> Result<(), ReportError> {
+    if result.earlier.is_some() {
+        keep_first_result(directory)?;
+    }
     let document = document(result, events);
     let files = [
-        ("result.json", json(result)?),
+        (RESULT, json(result)?),
         ("report.md", markdown(&document)),
         ("report.html", html(&document)),
         ("junit.xml", junit(result)?),
     ];
     write_files(directory, files)
+}
+
+/// Gives a directory's result another name, unless it has kept one already.
+fn keep_first_result(directory: &Path) -> Result<(), ReportError> {
+    let (result, path) = (directory.join(RESULT), directory.join(FIRST_RESULT));
+    if path.exists() || !result.exists() {
+        return Ok(());
+    }
+    fs::rename(result, &path).map_err(|source| ReportError::Write { path, source })
 }
 
 /// Judges each of these runs again, and rebuilds its reports. Returns the runs by directory, each once. `seen` receives the
@@ -39,6 +51,9 @@ pub(super) fn rebuild_runs<'n>(
         }
         let place = directory.join(name);
         if let Ok((result, events)) = rebuild(&place) {
+            if result.earlier.is_some() && !place.join(FIRST_RESULT).exists() {
+                keep_first_result(directory)?;
+            }
             write(&place, &result, &events)?;
             seen(name, &events);
             runs.insert(name.to_owned(), result);

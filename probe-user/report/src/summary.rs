@@ -12,13 +12,13 @@ use crate::{
     timeline::signed,
     verdict::{
         grave_harms, harm_without_results, has_results, left_behind, sentence, unmet, verdict_word,
-        warnings_in_words,
+        warnings_in_words, word_of,
     },
 };
 use netsplit_judge::{
     causes::{Advice, Cause, Loss, Phase, PhaseState, Quote, Subject},
     record::{Accepted, Warning},
-    verdict::{RunResult, RunVerdict, figures::accepted_because},
+    verdict::{FIRST_RESULT, RunResult, RunVerdict, figures::accepted_because},
 };
 use phases::best_quotes;
 
@@ -78,7 +78,7 @@ impl<'r> Summary<'r> {
             word,
             tone,
             sentence: sentence(result),
-            also: Vec::new(),
+            also: changed_verdict(result).into_iter().collect(),
             left_behind: left_behind(result).collect(),
             figures: Vec::new(),
             why: Vec::new(),
@@ -88,7 +88,7 @@ impl<'r> Summary<'r> {
             return summary;
         }
         if has_results(result) {
-            summary.also = of_expectations(result);
+            summary.also.extend(of_expectations(result));
             summary.figures = figures::of_run(result);
         } else if let Some(harm) = harm_without_results(result) {
             summary.also.push((Tone::Bad, harm));
@@ -130,6 +130,18 @@ impl Explanation<'_> {
         }
         self.notes.retain(|note| !note.is_brief || !note.changes.is_empty() || !note.evidence.is_empty());
     }
+}
+
+/// Says with which verdict the run was stored, if its record gives another one.
+fn changed_verdict(result: &RunResult) -> Option<(Tone, String)> {
+    let earlier = result.earlier.as_ref()?;
+    let word = word_of(earlier.verdict);
+    let why = match (&result.reason, &earlier.reason) {
+        (Some(reason), _) => format!("Judged again, its record shows: {reason}."),
+        (None, Some(reason)) => format!("Its record does not support that verdict's reason: {reason}."),
+        (None, None) => "Its record does not support that.".to_owned(),
+    };
+    Some((Tone::Change, format!("The run was stored as {word}, which {FIRST_RESULT} keeps. {why}")))
 }
 
 /// Returns the further expectations that were not met, and the scenario's reason for the harm that it allows.

@@ -6,6 +6,7 @@ mod against;
 mod check;
 mod examples;
 mod old_files;
+mod old_results;
 mod output;
 mod policies;
 mod recording;

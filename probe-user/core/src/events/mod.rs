@@ -65,6 +65,8 @@ pub use patroni::{ClusterMember, ClusterView, LogEntry, LogUnread, MemberList, R
 pub use pgbouncer::PoolerState;
 #[doc(hidden)]
 pub use places::{CutLink, CutLinks, Host, HostRuns, Hosts, NeededPath, PathUse};
+#[doc(hidden)]
+pub use postgres::LogicalSlots;
 pub use postgres::{
     Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, SmartShutdown, Standbys, Streaming,
     WalPosition, WalReceiver, inside_in_words,
@@ -212,6 +214,9 @@ kinds! {
     /// The links between these hosts that a cut hits. There is one such event for each cut.
     #[doc(hidden)]
     CutLinks(CutLinks),
+    /// The logical slots of PostgreSQL on `node`. A server that has never had one has no such event.
+    #[doc(hidden)]
+    LogicalSlots(LogicalSlots),
     /// PostgreSQL on `node` is still shutting down. `null` when that is over.
     #[doc(hidden)]
     Stopping(Option<Stopping>),

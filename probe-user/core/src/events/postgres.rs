@@ -191,6 +191,13 @@ impl SmartShutdown {
 
 impl Payload for SmartShutdown {}
 
+/// The names of a server's logical replication slots, without temporary ones.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct LogicalSlots(pub std::collections::BTreeSet<String>);
+
+impl Payload for LogicalSlots {}
+
 /// A position in the WAL, such as `0/3000148`.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(transparent)]

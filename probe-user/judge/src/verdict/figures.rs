@@ -6,6 +6,7 @@ use super::RunResult;
 use netsplit_model::{clients::client_in_words, clock::in_short_seconds, document::in_a_row};
 use netsplit_record::{
     Accepted, ApplicationResult, Figure, FigureKind, FigureUnit, Figures, OutageEnd, Uncounted, WRITE_PAUSE,
+    Warning,
 };
 
 /// A figure with its names.
@@ -148,7 +149,8 @@ pub fn harms(figures: &Figures) -> Vec<&'static str> {
         }
         _ => None,
     });
-    each.collect()
+    let has_lost_slots = figures.warnings.iter().any(|warning| matches!(warning, Warning::LostSlots { .. }));
+    each.chain(has_lost_slots.then_some("a lost logical slot")).collect()
 }
 
 /// Returns whether the writes that had reached no standby are among the lost ones.

@@ -69,6 +69,7 @@ fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decisi
         explained_first,
 
         recording: recording_result(&run, findings.outages),
+        earlier: None,
         made_from: run.made_from.map(|made_from| made_from.file.clone()),
         started: run.ordered.first().map(|event| event.wall),
         environment: run.environment.cloned(),

@@ -27,7 +27,7 @@ mod troubles;
 #[doc(hidden)]
 pub mod warnings;
 
-pub use crate::rebuild::{INVENTORY, RebuildError, name, rebuild};
+pub use crate::rebuild::{FIRST_RESULT, INVENTORY, RESULT, RebuildError, name, rebuild};
 #[doc(hidden)]
 pub use assessment::{Assessment, Criterion};
 pub use deviation::deviations;
@@ -38,8 +38,8 @@ pub use netsplit_scenario::SCENARIO;
 pub use recording::{OtherCutRecord, OutageRecord, RecordingResult};
 pub(crate) use result::INTERRUPTED;
 pub use result::{
-    DeviationRecord, GroupResult, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepDoes,
-    StepRecord,
+    DeviationRecord, EarlierVerdict, GroupResult, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA,
+    StepDoes, StepRecord,
 };
 #[cfg(test)]
 mod tests;

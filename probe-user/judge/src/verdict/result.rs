@@ -48,6 +48,10 @@ pub struct RunResult {
     pub verdict: RunVerdict,
     /// Why the verdict is not `pass`, in one sentence. `null` if it is `pass`.
     pub reason: Option<String>,
+    /// The verdict with which the run was stored. Missing unless its record gives another one now.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub earlier: Option<EarlierVerdict>,
     /// Whether what happened is acceptable. This does not depend on the expectations.
     pub accepted: Accepted,
     /// RTO, RPO, split brain and the further results. Each one with a limit decides whether the run is acceptable.
@@ -129,6 +133,16 @@ impl RunResult {
     pub fn has_begun(&self) -> bool {
         self.verdict != RunVerdict::Error || !self.steps.is_empty()
     }
+}
+
+/// The verdict with which a run was stored.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct EarlierVerdict {
+    /// That verdict.
+    pub verdict: RunVerdict,
+    /// Its reason. `null` for `pass`.
+    pub reason: Option<String>,
 }
 
 /// One group of a run.

@@ -15,6 +15,7 @@ pub fn watched_by(event: &Event) -> Option<Watched> {
         Observation::Inside(_)
         | Observation::Lsn(_)
         | Observation::Replay(_)
+        | Observation::LogicalSlots(_)
         | Observation::Replication(_)
         | Observation::Receiver(_) => Watched::State(node()?),
         Observation::Addresses(_) => Watched::Addresses(node()?),

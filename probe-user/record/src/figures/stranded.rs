@@ -246,8 +246,9 @@ fn excused_by_actions(place: &Place<'_>, layout: &Layout) -> Vec<(BootInstant, B
 /// Returns how much later than other places a client can be back, although nothing is wrong with its place.
 fn usual_delay(client: &ClientHistory, wait: Outage, history: &History) -> Duration {
     let timeout = client.plan.as_ref().and_then(|plan| plan.timeout.0).unwrap_or(WRITE_PAUSE);
-    let has_moved =
-        history.layout.leaders.iter().any(|(at, _)| wait.begin - WRITE_PAUSE < *at && *at < wait.seen_until);
+    // The record begins with the first leader, which is no move.
+    let moves = history.layout.leaders.iter().skip_while(|(_, leader)| leader.is_none()).skip(1);
+    let has_moved = moves.map(|(at, _)| *at).any(|at| wait.begin - WRITE_PAUSE < at && at < wait.seen_until);
     (timeout + if has_moved { NEXT_CHECK } else { NEXT_ATTEMPT }).max(WRITE_PAUSE)
         + history.layout.extra_pause
 }

@@ -145,7 +145,7 @@ impl fmt::Display for ReplicationBasis<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Positions => f.write_str("the WAL positions of all nodes, read once a second"),
-            Self::NoLongWait => f.write_str("each write reached a standby within 2 s"),
+            Self::NoLongWait => f.write_str("no write was seen to wait 2 s for a standby"),
             Self::LimitTooShort => f.write_str(
                 "netsplit reads the WAL positions once a second, so it can judge only limits from 2 s",
             ),

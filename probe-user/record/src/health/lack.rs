@@ -130,6 +130,8 @@ pub(super) enum NodeLack<'a> {
         is_paused: bool,
     },
     NotCaughtUpYet,
+    /// It has WAL on the leader's timeline that the leader has not written.
+    BeyondLeader,
     /// Its pgbouncer answered before the fault.
     SilentPooler,
     /// No client of its pgbouncer waited before the fault.

@@ -17,4 +17,4 @@ pub use hopeless::Hopeless;
 pub use lack::ClusterLack;
 pub use recovery::{Health, WorkInWords, health};
 pub use system::lacks_now;
-pub(crate) use work::Work;
+pub(crate) use work::{STANDSTILL, Work};

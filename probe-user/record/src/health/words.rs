@@ -108,6 +108,9 @@ impl fmt::Display for NodeLack<'_> {
             Self::NothingFromSource => f.write_str(
                 "it has received no more WAL from its source, which sent some each second before the fault",
             ),
+            Self::BeyondLeader => f.write_str(
+                "its WAL is ahead of the primary's, so it has another history and gets no new row",
+            ),
             Self::NotCaughtUpYet => f.write_str("it has not been seen to catch up yet"),
         }
     }

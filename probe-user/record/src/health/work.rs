@@ -23,7 +23,7 @@ use netsplit_model::{
 };
 
 /// A standby that gets no further for this long, while its leader is ahead, does not work.
-pub(super) const STANDSTILL: Duration = Duration::from_secs(3);
+pub(crate) const STANDSTILL: Duration = Duration::from_secs(3);
 
 /// What the standbys and the readers have shown since a moment.
 #[derive(Default)]
@@ -74,7 +74,16 @@ impl<'a> Work<'a> {
     pub(crate) fn since_the_last_change(ordered: &[&Event], nodes: &[&'a str]) -> Self {
         let applied =
             ordered.iter().rfind(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns);
-        put_back(ordered).max(applied).map_or_else(Self::default, |from| Self::since(ordered, nodes, from))
+        if let Some(from) = put_back(ordered).max(applied) {
+            return Self::since(ordered, nodes, from);
+        }
+        let mut work = Self::default();
+        if let Some(last) = ordered.last() {
+            let (view, wal) =
+                (View::after(ordered.iter().copied()), Wal::of(ordered, &Coverage::of(ordered)));
+            work.add_other_histories(&view, &wal, nodes, last.boot_ns);
+        }
+        work
     }
 
     /// Returns the work of these nodes from a moment until the clients end. `ordered` must be in order.
@@ -139,6 +148,7 @@ impl<'a> Work<'a> {
 
     fn add_standbys(&mut self, ordered: &[&Event], wal: &Wal, nodes: &[&'a str], moments: Moments) {
         let view = View::after(ordered.iter().copied());
+        self.add_other_histories(&view, wal, nodes, moments.now);
         let Some(of_leader) = view.holder().and_then(|leader| wal.nodes.get(leader)) else { return };
         let leader = Leader::of(of_leader, ordered, moments.from);
         let earlier =
@@ -172,6 +182,25 @@ impl<'a> Work<'a> {
         }
         if is_compared && leader.target.is_some_and(|target| target.at <= moments.from) {
             self.unchecked.push(Unchecked::NoWalMoved);
+        }
+    }
+
+    /// Two promotions can make two timelines with one number. A standby on the longer one lists `streaming`, and receives nothing.
+    fn add_other_histories(&mut self, view: &View, wal: &Wal, nodes: &[&'a str], now: BootInstant) {
+        let settled = |node: &str| {
+            view.inside_now(node)?.as_ref()?;
+            let of_node = wal.nodes.get(node).filter(|it| it.is_seen_between(now - STANDSTILL, now))?;
+            of_node.received.0.last()
+        };
+        let Some(primary) = view.holder().and_then(settled).filter(|last| !last.in_recovery) else { return };
+        for &node in nodes {
+            if let Some(last) = settled(node)
+                && last.has(primary)
+                && last.bytes > primary.bytes
+                && now.since(last.at) >= STANDSTILL
+            {
+                self.lacks.push(Lack::of_node(node, NodeLack::BeyondLeader));
+            }
         }
     }
 

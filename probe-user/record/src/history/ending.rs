@@ -95,7 +95,8 @@ impl OutageEnd {
     /// Returns the end of an outage in which netsplit did nothing. Who made another fault can also have ended it, unseen.
     pub(crate) fn without_help(outage: Outage, history: &History) -> Self {
         let is_own = history.has_own_fault && !history.other_cuts.iter().any(|cut| cut.overlaps(outage));
-        if is_own { Self::Cluster } else { Self::Unknown }
+        let was_undone = history.undone.iter().any(|at| outage.lasts_at(*at));
+        if is_own && !was_undone { Self::Cluster } else { Self::Unknown }
     }
 
     fn or_any_of(self, earlier: Vec<Intervention>) -> Self {

@@ -120,8 +120,9 @@ struct Cluster<'r> {
 impl Replication {
     /// Returns `None` if the record has no standby, no write or no WAL position of a primary.
     pub(super) fn of(history: &History, ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Option<Self> {
-        let cluster = Cluster::of(&history.wal, ordered, coverage)?;
+        let mut cluster = Cluster::of(&history.wal, ordered, coverage)?;
         let writes = counted_writes(history, ordered);
+        cluster.date_takeovers(&writes);
         let mut found = Self { waits: Vec::new(), doubt: None, unseen: Vec::new() };
         let mut is_measured = false;
         for counted in &writes {
@@ -246,8 +247,33 @@ impl<'r> Cluster<'r> {
         })
     }
 
+    /// Moves each takeover that was seen after a gap back to the first write that the new leader acknowledged in that gap.
+    fn date_takeovers(&mut self, writes: &[Counted<'_>]) {
+        for place in 1..self.leaders.len() {
+            let (seen, leader) = &self.leaders[place];
+            let earliest =
+                self.coverage.earliest(&self.sources_of_lead, *seen).max(self.leaders[place - 1].0);
+            let mut own =
+                writes.iter().map(|it| it.write).filter(|write| write.node.as_ref() == Some(leader));
+            if let Some(first) = own.find(|write| (earliest..*seen).contains(&write.end)) {
+                self.leaders[place].0 = first.end;
+            }
+        }
+    }
+
     fn standbys_of(&self, primary: &str) -> impl Iterator<Item = &String> {
         self.candidates.iter().filter(move |member| *member != primary)
+    }
+
+    /// Returns each standby that can keep a write, and from when on. One that may not take over counts once it is synchronous: no node that
+    /// lacks the write takes over then.
+    fn keepers_of(&self, write: &Write, primary: &str) -> Vec<(&String, BootInstant)> {
+        let mut keepers: Vec<_> = self.standbys_of(primary).map(|it| (it, BootInstant::default())).collect();
+        let Some(of_primary) = self.wal.nodes.get(primary) else { return keepers };
+        for standby in self.wal.nodes.keys().filter(|node| !self.candidates.contains(*node)) {
+            keepers.extend(of_primary.first_waits_for(standby, write.begin).map(|from| (standby, from)));
+        }
+        keepers
     }
 
     /// Returns the node that acknowledged a write, unless it had been replaced already. Behind a pooler, a write names no node.
@@ -273,13 +299,13 @@ impl<'r> Cluster<'r> {
             wait = until(promotion, WaitEnd::Promotion);
             unseen = (self.coverage.earliest(&self.sources_of_lead, promotion), None);
         }
-        for standby in self.standbys_of(primary) {
+        for (standby, counts_from) in self.keepers_of(write, primary) {
             let receipt = Receipt::of(self.wal.nodes.get(standby), &needed);
-            if let Some(at) = receipt.seen.filter(|at| *at < wait.until) {
+            if let Some(at) = receipt.seen.map(|at| at.max(counts_from)).filter(|at| *at < wait.until) {
                 wait = until(at, WaitEnd::Received);
             }
             if let Some(since) = receipt.unseen_since {
-                unseen = unseen.min((since, Some(standby)));
+                unseen = unseen.min((since.max(counts_from), Some(standby)));
             }
         }
         if wait.length() < RESOLUTION {
@@ -295,7 +321,8 @@ impl<'r> Cluster<'r> {
 
     /// A standby that stops does not report its last position. But a commit that waited for a standby has reached one.
     fn was_confirmed_before_a_stop(&self, write: &Write, primary: &str) -> bool {
-        let mut standbys = self.standbys_of(primary).filter_map(|standby| self.wal.nodes.get(standby));
+        let mut standbys =
+            self.keepers_of(write, primary).into_iter().filter_map(|(it, _)| self.wal.nodes.get(it));
         self.wal.nodes.get(primary).is_some_and(|node| node.is_synchronous_at(write.end))
             && standbys.any(|standby| standby.stops_between(write.begin, write.end + SAMPLING))
     }

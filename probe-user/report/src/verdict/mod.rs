@@ -16,7 +16,7 @@ pub(crate) use facts::{
     has_risk_in_the_verdict, needed_help,
 };
 pub(crate) use short_cut::{is_ended_too_early, survivals};
-pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_in_title, verdict_word};
+pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_in_title, verdict_word, word_of};
 pub(crate) use validity::{grave_harms, harm_without_results, has_results, has_results_in_a_suite, is_grave};
 pub use warning::{WarnedRuns, warnings_in_words};
 pub(crate) use words::{NO_LIMIT, left_behind, sentence, unmet};

@@ -10,15 +10,24 @@ use netsplit_judge::{
 use netsplit_model::document::in_a_row;
 
 pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
-    match result.verdict {
+    let tone = match result.verdict {
         // A run that does not wait for the recovery can pass while the cluster is not healthy.
-        RunVerdict::Pass if result.grounds.ended_unhealthy => ("PASS", Tone::Change),
-        RunVerdict::Pass => ("PASS", tone_of_pass([&result.figures])),
-        RunVerdict::Unknown => ("UNKNOWN", Tone::Change),
-        RunVerdict::NotAcceptable => ("NOT ACCEPTABLE", Tone::Bad),
-        RunVerdict::Fail => ("FAIL", Tone::Bad),
-        RunVerdict::Invalid => ("INVALID", Tone::Change),
-        RunVerdict::Error => ("ERROR", Tone::Bad),
+        RunVerdict::Pass if result.grounds.ended_unhealthy => Tone::Change,
+        RunVerdict::Pass => tone_of_pass([&result.figures]),
+        RunVerdict::Unknown | RunVerdict::Invalid => Tone::Change,
+        RunVerdict::NotAcceptable | RunVerdict::Fail | RunVerdict::Error => Tone::Bad,
+    };
+    (word_of(result.verdict), tone)
+}
+
+pub(crate) fn word_of(verdict: RunVerdict) -> &'static str {
+    match verdict {
+        RunVerdict::Pass => "PASS",
+        RunVerdict::Unknown => "UNKNOWN",
+        RunVerdict::NotAcceptable => "NOT ACCEPTABLE",
+        RunVerdict::Fail => "FAIL",
+        RunVerdict::Invalid => "INVALID",
+        RunVerdict::Error => "ERROR",
     }
 }
 

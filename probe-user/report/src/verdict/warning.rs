@@ -71,7 +71,19 @@ fn fact(warning: &Warning) -> String {
         Warning::FailedReads { client, failed, all } => format!(
             "The reads of {client} failed again and again: {failed} of {all}. `read_outage` counts only the time without any answer."
         ),
+        Warning::LostSlots { slots, primary } => {
+            let noun = if slots.len() == 1 { "slot" } else { "slots" };
+            format!("The new primary {primary} lacks the logical {noun} {}.", quoted(slots))
+        }
+        Warning::LostOutsideStandbys { standbys } => format!(
+            "{} stopped streaming. The inventory has no such node, so the results miss a promotion there.",
+            quoted(standbys)
+        ),
     }
+}
+
+fn quoted(names: &[String]) -> String {
+    in_a_row(names.iter().map(|name| format!("`{name}`")), "and")
 }
 
 fn next_step(warning: &Warning) -> &'static str {
@@ -85,6 +97,10 @@ fn next_step(warning: &Warning) -> &'static str {
         Warning::FailedReads { .. } => {
             "Look for a standby or a pooler that gets reads, but cannot answer them."
         }
+        Warning::LostSlots { .. } => {
+            "To keep a slot, name it in `slots` of Patroni's dynamic configuration, or use the failover slots of PostgreSQL 17."
+        }
+        Warning::LostOutsideStandbys { .. } => "Check whether it is still a standby.",
     }
 }
 

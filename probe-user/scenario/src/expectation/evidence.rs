@@ -86,8 +86,14 @@ impl<'run> Evidence<'run> {
     fn forget_times_seen_late(&mut self) {
         let Metrics { detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s, .. } =
             &mut self.metrics;
-        for at_s in [detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s] {
+        for at_s in [detection_s, streaming_lost_s, member_lost_s] {
             at_s.take_if(|at_s| was_seen_late(&self.transitions, *at_s, false));
+        }
+        // Another change at the same moment can have been seen late.
+        let is_of_lead = |it: &&Transition| it.what.ends_a_leadership() || it.elects_another_than(None);
+        let of_lead: Vec<_> = self.transitions.iter().filter(is_of_lead).cloned().collect();
+        for at_s in [leader_lost_s, new_leader_s] {
+            at_s.take_if(|at_s| was_seen_late(&of_lead, *at_s, false));
         }
         if self.was_leader_lost_unseen() {
             self.metrics.leader_lost_s = None;

@@ -6,13 +6,13 @@ use netsplit_model::{
     clients::Session,
     cluster::Timings,
     events::{
-        Checkpoint, ClientWrite, EventKind, GapCause, HeldAddresses, LastWrite, NamedWrite, Observation,
-        PathUse, PoolerState, SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition, WalReceiver,
-        Watched, WriteOutcome,
+        Checkpoint, ClientWrite, EventKind, GapCause, HeldAddresses, LastWrite, LogicalSlots, NamedWrite,
+        Observation, PathUse, PoolerState, SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition,
+        WalReceiver, Watched, WriteOutcome,
     },
 };
 use netsplit_record::{
-    Accepted, Figure, in_order, member_back,
+    Accepted, Figure, Warning, in_order, member_back,
     story::{NODES, Story, boot},
 };
 use netsplit_scenario::{Condition, ExpectationVerdict, Scenario};
@@ -124,6 +124,45 @@ fn one_standby_that_works_is_enough_unless_it_may_not_take_over() {
 
     let barred = judged(story().set_up(|setup| setup.nofailover = ["pg2".to_owned()].into()), "");
     assert_eq!(seconds(barred.figures.unreplicated.as_ref()), ("40".to_owned(), false));
+}
+
+#[test]
+fn a_synchronous_standby_keeps_the_writes_although_it_may_not_take_over() {
+    let synchronous = Streaming { state: "streaming".to_owned(), sync_state: "sync".to_owned() };
+    let story = cut()
+        .following("pg2", 1.0, END)
+        .following("pg3", 40.0, END)
+        .set_up(|setup| setup.nofailover = ["pg2".to_owned()].into())
+        .tell(-5.0, "pg1", Source::Postgres, Some(Standbys::from([("pg2".to_owned(), synchronous)])));
+    assert_eq!(seconds(judged(story, "").figures.unreplicated.as_ref()), ("0".to_owned(), false));
+}
+
+#[test]
+fn a_standby_beyond_its_primary_has_not_recovered() {
+    let far_ahead = WalPosition("9/0".to_owned());
+    let result = judged(cut().following("pg2", 1.0, END).tell(21.0, "pg3", Source::Postgres, far_ahead), "");
+    assert_eq!(result.verdict, RunVerdict::NotAcceptable);
+    assert!(result.reason.as_ref().is_some_and(|it| it.contains("another history")), "{:?}", result.reason);
+}
+
+#[test]
+fn a_standby_outside_the_inventory_that_stops_streaming_is_named() {
+    let with_other = || both_from(1.0).streaming(-5.0, "pg1", &["pg2", "pg3", "far"]);
+    assert_eq!(judged(with_other(), "").figures.warnings, []);
+    let warnings = judged(with_other().streaming(30.0, "pg1", &["pg2", "pg3"]), "").figures.warnings;
+    assert_eq!(warnings, [Warning::LostOutsideStandbys { standbys: vec!["far".to_owned()] }]);
+}
+
+#[test]
+fn a_logical_slot_that_a_new_primary_lacks_is_harm() {
+    let slots = |names: &[&str]| LogicalSlots(names.iter().map(|name| (*name).to_owned()).collect());
+    let with_slots = || both_from(1.0).tell(-5.0, "pg1", Source::Postgres, slots(&["feed", "kept"]));
+    let dropped = with_slots().tell(30.0, "pg1", Source::Postgres, slots(&["kept"]));
+    assert_eq!(judged(dropped, "").figures.warnings, []);
+    let promoted = with_slots().tell(-5.0, "pg2", Source::Postgres, slots(&["kept"]));
+    let figures = judged(promoted.inside(30.0, "pg1", false, 2).inside(31.0, "pg2", true, 2), "").figures;
+    let lost = Warning::LostSlots { slots: vec!["feed".to_owned()], primary: "pg2".to_owned() };
+    assert!(figures.warnings.contains(&lost) && harms(&figures).contains(&"a lost logical slot"));
 }
 
 #[test]

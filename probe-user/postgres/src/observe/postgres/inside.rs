@@ -34,8 +34,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{LogLocation, Node, Server},
     events::{
-        Inside, InsideState, NodeRole, ServerLine, SmartShutdown, Source, Standbys, Streaming, Trouble,
-        WalPosition, WalReceiver, WalReplay,
+        Inside, InsideState, LogicalSlots, NodeRole, ServerLine, SmartShutdown, Source, Standbys, Streaming,
+        Trouble, WalPosition, WalReceiver, WalReplay,
     },
 };
 use netsplit_observe::{Reporter, Subject, poll, timeout};
@@ -61,7 +61,7 @@ const LONG_WAIT: Duration = Duration::from_secs(1);
 /// A standby's name is its `application_name`, which Patroni sets to the member's name. If two connections have the
 /// same name, the one that streams counts, or else the younger one. A base backup is not a standby.
 ///
-/// The seventh column has what processes wait for, other than for work. The last three say how a standby replays.
+/// The seventh column has what processes wait for, other than for work. The three before the last say how a standby replays.
 const PREPARE: &str = "
 PREPARE netsplit_look AS
 SELECT pg_is_in_recovery(),
@@ -86,7 +86,8 @@ SELECT pg_is_in_recovery(),
        current_setting('log_destination'),
        CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
        current_setting('recovery_min_apply_delay', true) <> '0',
-       CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END";
+       CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
+       (SELECT string_agg(slot_name, ' ') FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary)";
 
 const LOOK: &str = "EXECUTE netsplit_look";
 
@@ -144,6 +145,7 @@ pub(crate) struct PostgresInside {
     /// How often in a row the server has answered although it was stopping.
     outlived: u32,
     shutdown: Subject<SmartShutdown>,
+    slots: Subject<LogicalSlots>,
     trouble: Subject<Trouble>,
 }
 
@@ -184,6 +186,7 @@ impl PostgresInside {
             reporter: reporter.clone(),
             outlived: 0,
             shutdown: reporter.optional(Some(&node.name), Source::Postgres),
+            slots: reporter.optional(Some(&node.name), Source::Postgres),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
         }
     }
@@ -266,6 +269,11 @@ impl PostgresInside {
         if inside.in_recovery {
             self.asker.followed = self.asker.followed.max(inside.timeline);
             inside.timeline = self.asker.followed;
+        }
+        let slots = row.try_get(11).ok().flatten();
+        if slots.is_some() || self.slots.is_known() {
+            self.slots
+                .saw(LogicalSlots(slots.unwrap_or_default().split_whitespace().map(str::to_owned).collect()));
         }
         self.states.saw(BootInstant::now(), InsideState::Answers(inside.clone()));
         self.states.replication.saw(standbys);

@@ -18,8 +18,8 @@ use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
     events::{
-        Checkpoint, Environment, Event, EventKind, GapCause, NamedWrite, Observation, Reverted, RowsUnread,
-        Watched,
+        Checkpoint, EndedBy, Environment, Event, EventKind, FaultEnded, GapCause, NamedWrite, Observation,
+        Reverted, RowsUnread, Watched,
     },
     system::SystemFacts,
 };
@@ -43,6 +43,7 @@ impl History {
             peers: peers_before(ordered, zero.at),
             has_own_fault: first_fault(ordered).is_some(),
             other_cuts: CutByHand::all(ordered),
+            undone: undone(ordered),
             layout: Layout::of(ordered),
             readers: Reader::all(ordered, &coverage, end),
             wal: Wal::of(ordered, &coverage),
@@ -141,6 +142,15 @@ impl History {
             _ => {}
         }
     }
+}
+
+fn undone(ordered: &[&Event]) -> Vec<BootInstant> {
+    let is_undone = |event: &&&Event| {
+        event.after::<FaultEnded>().is_some_and(|end| {
+            end.by == EndedBy::Other && end.deadline.is_none_or(|deadline| event.boot_ns < deadline)
+        })
+    };
+    ordered.iter().filter(is_undone).map(|event| event.boot_ns).collect()
 }
 
 /// Returns when the lead last went from one node to another.

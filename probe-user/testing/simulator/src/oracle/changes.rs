@@ -120,7 +120,7 @@ impl Oracle<'_> {
         let (zero, slack) = (seconds(truth.zero()), seconds(self.slack));
         for (name, said, moments, is_due) in times {
             let is_right = match said {
-                Some(said) => moments.iter().any(|at| (seconds(*at) - zero - said).abs() <= slack),
+                Some(said) => moments.iter().any(|at| (seconds(*at) - zero - said).abs() < slack + 0.001),
                 None => {
                     self.is_hidden(&[if name.starts_with("writes") { Need::Clients } else { Need::Lead }])
                         || !is_due

@@ -22,7 +22,7 @@ pub(super) const ALL: &[Need] = &[Need::Clients, Need::Lead, Need::Nodes];
 impl Oracle<'_> {
     /// Returns whether one of these things was hidden at some time from the first fault on.
     pub(super) fn is_hidden(&self, needs: &[Need]) -> bool {
-        self.is_hidden_between(needs, self.truth.zero(), self.truth.ended)
+        self.is_hidden_between(needs, self.truth.first_fault.unwrap_or(self.truth.zero()), self.truth.ended)
     }
 
     pub(super) fn is_hidden_between(&self, needs: &[Need], from: Ms, to: Ms) -> bool {

@@ -56,10 +56,16 @@ impl Oracle<'_> {
         self.is_hidden_between(needs, from, to) || self.has_ended_first(expect)
     }
 
-    /// Returns whether the run has ended before the cluster gave the answer.
+    /// Returns whether the run, or its fault, has ended before the cluster gave the answer.
     fn has_ended_first(&self, expect: Expect) -> bool {
         let ends_in_outage = !self.truth.at(self.truth.clients_ended).is_available;
+        let is_ended_by_clean_up = self
+            .truth
+            .outages()
+            .iter()
+            .any(|outage| self.truth.clean_up.is_some_and(|at| outage.widened(self.slack).contains(at)));
         matches!(expect, Expect::NothingLost { .. }) && !self.has_settled()
+            || matches!(expect, Expect::WritesStopAtMost(_)) && is_ended_by_clean_up
             || matches!(expect, Expect::WritesStopAtMost(_) | Expect::WritesBack(_)) && ends_in_outage
             || matches!(expect, Expect::NeverTwoWritable | Expect::TwoWritableAtLeast(_))
                 && self.truth.first(self.truth.clients_ended, State::is_split).is_some()

@@ -8,6 +8,9 @@ use crate::{
     time::{Ms, seconds},
 };
 
+/// The time between two positions or reads.
+const SAMPLING: Ms = 1000;
+
 impl Oracle<'_> {
     pub(super) fn check_standbys(&mut self) {
         let (truth, figures) = (self.truth, &self.result.figures);
@@ -36,6 +39,12 @@ impl Oracle<'_> {
             None => is_hidden,
             Some((said, _)) if said > seconds(length) + slack => false,
             Some((_, true)) if is_hidden => true,
+            // While no client writes, no position shows that a wait goes on.
+            Some((said, true)) if has_lasted => {
+                said >= seconds(length.saturating_sub(self.truth.ended - self.truth.clients_ended)) - slack
+            }
+            // The manual makes 0 of a wait that was seen to be shorter than the resolution.
+            Some((said, false)) if said <= 0.0 => length <= self.slack + RESOLUTION + SAMPLING,
             Some((said, at_least)) => said >= seconds(length) - slack && (!at_least || has_lasted),
         };
         if !is_right {

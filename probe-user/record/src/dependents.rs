@@ -5,11 +5,16 @@ use std::collections::BTreeSet;
 use crate::{View, Warning, checkpoint};
 use netsplit_model::events::{Checkpoint, Environment, Event, LogicalSlots, WalReceiver};
 
-/// A cluster with one primary, at one moment.
-struct Cluster {
+/// A cluster at one moment.
+struct Cluster<'r> {
+    so_far: &'r [&'r Event],
     view: View,
-    primary: String,
-    /// The logical slots of the primary.
+}
+
+/// The only writable node of a cluster.
+struct Primary {
+    name: String,
+    timeline: u32,
     slots: BTreeSet<String>,
 }
 
@@ -20,10 +25,13 @@ pub fn lost_dependents(ordered: &[&Event]) -> Vec<Warning> {
         return Vec::new();
     };
     let mut warnings = Vec::new();
-    let slots: Vec<_> = before.slots.difference(&after.slots).cloned().collect();
     // Without a promotion, the slot's own reader may have dropped it.
-    if !slots.is_empty() && before.timeline() != after.timeline() {
-        warnings.push(Warning::LostSlots { slots, primary: after.primary.clone() });
+    if let Some((old, new)) = before.primary().zip(after.primary())
+        && old.timeline != new.timeline
+        && !old.slots.is_subset(&new.slots)
+    {
+        let slots = old.slots.difference(&new.slots).cloned().collect();
+        warnings.push(Warning::LostSlots { slots, primary: new.name });
     }
     let environment = ordered.iter().find_map(|event| event.after::<Environment>());
     let outside = environment.map(|on| before.standbys_outside(&on.nodes)).unwrap_or_default();
@@ -34,23 +42,25 @@ pub fn lost_dependents(ordered: &[&Event]) -> Vec<Warning> {
     warnings
 }
 
-impl Cluster {
-    fn at(ordered: &[&Event], moment: Checkpoint) -> Option<Self> {
+impl<'r> Cluster<'r> {
+    fn at(ordered: &'r [&'r Event], moment: Checkpoint) -> Option<Self> {
         let at = checkpoint(ordered, moment)?;
         let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= at)];
-        let view = View::after(so_far.iter().copied());
-        let [primary] = <[String; 1]>::try_from(view.writable()).ok()?;
-        let mut of_primary = so_far.iter().rev().filter(|event| event.node.as_ref() == Some(&primary));
-        let slots = of_primary.find_map(|event| event.after::<LogicalSlots>());
-        Some(Self { slots: slots.map(|slots| slots.0.clone()).unwrap_or_default(), view, primary })
+        Some(Self { so_far, view: View::after(so_far.iter().copied()) })
     }
 
-    fn timeline(&self) -> Option<u32> {
-        Some(self.view.inside.get(&self.primary)?.as_ref()?.timeline)
+    fn primary(&self) -> Option<Primary> {
+        let [name] = <[String; 1]>::try_from(self.view.writable()).ok()?;
+        let timeline = self.view.inside.get(&name)?.as_ref()?.timeline;
+        let mut own = self.so_far.iter().rev().filter(|event| event.node.as_ref() == Some(&name));
+        let slots = own.find_map(|event| event.after::<LogicalSlots>()).map(|slots| slots.0.clone());
+        Some(Primary { name, timeline, slots: slots.unwrap_or_default() })
     }
 
+    /// Leaves out the backups, which end by themselves.
     fn listed_standbys(&self) -> BTreeSet<String> {
-        self.view.replication.values().flatten().flat_map(|standbys| standbys.keys()).cloned().collect()
+        let all = self.view.replication.values().flatten().flatten();
+        all.filter(|(_, sender)| sender.state != "backup").map(|(name, _)| name.clone()).collect()
     }
 
     /// Returns none if a node streams under another name than its own, because any name could then be a node's.

@@ -327,29 +327,39 @@ impl MemberReturn {
         // A standby whose stream has stalled was away, although the servers have listed it all the time.
         let has_stalled = work.has_failed() || work.since.is_some();
         let serves = member_serves(ordered, fault_ended, has_stalled)?;
-        let mut member =
-            Self { fault_ended, back: work.since.max(Some(serves)), is_inexact: work.is_inexact() };
-        if work.has_failed() {
-            member.back = None;
-        } else if is_older(ordered) {
-            // Only a standstill shows that the time at which the servers listed the nodes again is wrong.
-            let serves = member_serves(ordered, fault_ended, false).unwrap_or(serves);
-            let is_postgres = ordered.iter().any(|event| event.kind() == EventKind::Inside);
-            if is_postgres && work.since.is_none_or(|at| at.since(serves) < STANDSTILL) {
-                (member.back, member.is_inexact) = (Some(serves), false);
-            }
-        } else if work.is_undecided() {
-            member.back = None;
+        if has_standby_without_replay(ordered) {
+            // That run did not wait for the work. Only a standstill after the fault shows that its time is wrong.
+            let listed = member_serves(ordered, fault_ended, false).unwrap_or(serves);
+            let end = checkpoint(ordered, Checkpoint::End).or(ordered.last().map(|last| last.boot_ns))?;
+            let back = if work.has_failed() && end.since(fault_ended) >= STANDSTILL {
+                None
+            } else {
+                work.since.filter(|at| at.since(listed) >= STANDSTILL).or(Some(listed))
+            };
+            return Some(Self { fault_ended, back, is_inexact: false });
         }
-        Some(member)
+        // Any other run that has ended without such events may not have waited either, so only what it has seen counts against it.
+        let may_be_older = has_ended(ordered) && !has_replay(ordered);
+        let is_unproven = work.has_failed() || work.is_undecided() && !may_be_older;
+        let back = if is_unproven { None } else { work.since.max(Some(serves)) };
+        Some(Self { fault_ended, back, is_inexact: work.is_inexact() })
     }
 }
 
-/// Returns whether the record is that of a run that has ended, and did not wait for the work of its standbys.
-fn is_older(ordered: &[&Event]) -> bool {
-    let is_running =
-        checkpoint(ordered, Checkpoint::Baseline).is_some() && checkpoint(ordered, Checkpoint::End).is_none();
-    !is_running && ordered.iter().all(|event| event.kind() != EventKind::Replay)
+/// Returns whether the record is of a release that did not ask its standbys what they have replayed.
+fn has_standby_without_replay(ordered: &[&Event]) -> bool {
+    let is_standby =
+        |event: &&Event| matches!(event.after(), Some(InsideState::Answers(it)) if it.in_recovery);
+    has_ended(ordered) && !has_replay(ordered) && ordered.iter().any(is_standby)
+}
+
+fn has_replay(ordered: &[&Event]) -> bool {
+    ordered.iter().any(|event| event.kind() == EventKind::Replay)
+}
+
+/// The oldest records have no checkpoints.
+fn has_ended(ordered: &[&Event]) -> bool {
+    checkpoint(ordered, Checkpoint::End).is_some() || checkpoint(ordered, Checkpoint::Baseline).is_none()
 }
 
 /// Returns the end of the last cut or action on a node. `None` while the first cut is in force.

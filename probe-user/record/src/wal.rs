@@ -33,6 +33,8 @@ pub(crate) struct NodeWal {
     is_standby: Vec<(BootInstant, bool)>,
     /// The standbys for which its commits waited, from each moment on.
     synchronous: Vec<(BootInstant, Vec<String>)>,
+    /// Whether the observer has left it for a smart shutdown, in which other sessions can still write.
+    pub(crate) is_left: bool,
     /// The times in which netsplit did not see it.
     gaps: Vec<Unseen>,
 }
@@ -85,7 +87,9 @@ impl Wal {
                     let is_standby =
                         matches!(&state.after, InsideState::Answers(inside) if inside.in_recovery);
                     wal.entry(name).is_standby.push((event.boot_ns, is_standby));
+                    wal.entry(name).is_left = false;
                 }
+                Observation::SmartShutdown(_) => wal.entry(name).is_left = true,
                 Observation::Replication(standbys) => {
                     let awaited = standbys.after.iter().flatten().filter(|(_, it)| it.is_synchronous());
                     let awaited = awaited.map(|(standby, _)| standby.clone()).collect();

@@ -50,10 +50,15 @@ pub(super) fn rebuild_runs<'n>(
             continue;
         }
         let place = directory.join(name);
-        if let Ok((result, events)) = rebuild(&place) {
-            if result.earlier.is_some() && !place.join(FIRST_RESULT).exists() {
-                keep_first_result(directory)?;
-            }
+        let rebuilt = rebuild(&place);
+        let is_changed = match &rebuilt {
+            Ok((result, _)) => result.earlier.is_some(),
+            Err(_) => place.join(RESULT).exists(),
+        };
+        if is_changed {
+            keep_first_result(directory)?;
+        }
+        if let Ok((result, events)) = rebuilt {
             write(&place, &result, &events)?;
             seen(name, &events);
             runs.insert(name.to_owned(), result);

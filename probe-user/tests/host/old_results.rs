@@ -96,11 +96,21 @@ fn a_result_with_another_verdict_is_kept_and_named() {
     fs::write(run.join("result.json"), failed.to_string()).unwrap();
     let of_suite = read(&suite.join("result.json"));
     for _ in 0..2 {
-        summary(&suite);
         let said = summary(&run);
+        summary(&suite);
         assert!(said.contains("was stored as FAIL") && said.contains("a guess"), "{said}");
         assert_eq!(read(&run.join("result.json"))["verdict"], "pass");
         assert_eq!(read(&run.join("result.first.json")), failed);
         assert_eq!(read(&suite.join("result.first.json")), of_suite);
     }
+}
+
+#[test]
+fn the_result_of_a_suite_is_kept_if_a_record_is_gone() {
+    let stored = unpacked("9d3bd6a");
+    let suite = stored.path().join("suite");
+    let first = read(&suite.join("result.json"));
+    fs::remove_file(suite.join("standby-process-1/events.jsonl")).unwrap();
+    summary(&suite);
+    assert_eq!(read(&suite.join("result.first.json")), first);
 }

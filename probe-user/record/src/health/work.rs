@@ -189,7 +189,8 @@ impl<'a> Work<'a> {
     fn add_other_histories(&mut self, view: &View, wal: &Wal, nodes: &[&'a str], now: BootInstant) {
         let settled = |node: &str| {
             view.inside_now(node)?.as_ref()?;
-            let of_node = wal.nodes.get(node).filter(|it| it.is_seen_between(now - STANDSTILL, now))?;
+            let of_node =
+                wal.nodes.get(node).filter(|it| !it.is_left && it.is_seen_between(now - STANDSTILL, now))?;
             of_node.received.0.last()
         };
         let Some(primary) = view.holder().and_then(settled).filter(|last| !last.in_recovery) else { return };
@@ -197,7 +198,7 @@ impl<'a> Work<'a> {
             if let Some(last) = settled(node)
                 && last.has(primary)
                 && last.bytes > primary.bytes
-                && now.since(last.at) >= STANDSTILL
+                && (primary.at.since(last.at) > SAMPLING || now.since(last.at) >= STANDSTILL)
             {
                 self.lacks.push(Lack::of_node(node, NodeLack::BeyondLeader));
             }

@@ -109,6 +109,8 @@ struct Cluster<'r> {
     coverage: &'r Coverage,
     /// The members that may take over.
     candidates: BTreeSet<String>,
+    /// Whether Patroni lets only a synchronous standby take over.
+    has_synchronous_mode: bool,
     /// Each leader, from the moment at which it took the lead from another node.
     leaders: Vec<(BootInstant, String)>,
     sources_of_lead: Vec<Watched>,
@@ -240,6 +242,7 @@ impl<'r> Cluster<'r> {
             wal,
             coverage,
             candidates,
+            has_synchronous_mode: environment.setup().synchronous == Some(true),
             leaders: leaders(ordered),
             sources_of_lead: sources_of_lead(environment.kind(), &environment.nodes),
             to_follow: Duration::from_secs(2 * timings.loop_wait + TO_FOLLOW),
@@ -265,11 +268,13 @@ impl<'r> Cluster<'r> {
         self.candidates.iter().filter(move |member| *member != primary)
     }
 
-    /// Returns each standby that can keep a write, and from when on. One that may not take over counts once it is synchronous: no node that
-    /// lacks the write takes over then.
+    /// Returns each standby that can keep a write, and from when on. One that may not take over counts once it is synchronous, under
+    /// `synchronous_mode`: no node that lacks the write takes over then.
     fn keepers_of(&self, write: &Write, primary: &str) -> Vec<(&String, BootInstant)> {
         let mut keepers: Vec<_> = self.standbys_of(primary).map(|it| (it, BootInstant::default())).collect();
-        let Some(of_primary) = self.wal.nodes.get(primary) else { return keepers };
+        let Some(of_primary) = self.wal.nodes.get(primary).filter(|_| self.has_synchronous_mode) else {
+            return keepers;
+        };
         for standby in self.wal.nodes.keys().filter(|node| !self.candidates.contains(*node)) {
             keepers.extend(of_primary.first_waits_for(standby, write.begin).map(|from| (standby, from)));
         }

@@ -76,7 +76,7 @@ fn fact(warning: &Warning) -> String {
             format!("The new primary {primary} lacks the logical {noun} {}.", quoted(slots))
         }
         Warning::LostOutsideStandbys { standbys } => format!(
-            "{} stopped streaming. The inventory has no such node, so the results miss a promotion there.",
+            "{}, outside the inventory, stopped streaming. If a standby there was promoted, the results miss that.",
             quoted(standbys)
         ),
     }
@@ -100,7 +100,7 @@ fn next_step(warning: &Warning) -> &'static str {
         Warning::LostSlots { .. } => {
             "To keep a slot, name it in `slots` of Patroni's dynamic configuration, or use the failover slots of PostgreSQL 17."
         }
-        Warning::LostOutsideStandbys { .. } => "Check whether it is still a standby.",
+        Warning::LostOutsideStandbys { .. } => "Check its role and its connection.",
     }
 }
 

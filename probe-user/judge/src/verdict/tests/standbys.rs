@@ -127,14 +127,18 @@ fn one_standby_that_works_is_enough_unless_it_may_not_take_over() {
 }
 
 #[test]
-fn a_synchronous_standby_keeps_the_writes_although_it_may_not_take_over() {
-    let synchronous = Streaming { state: "streaming".to_owned(), sync_state: "sync".to_owned() };
-    let story = cut()
-        .following("pg2", 1.0, END)
-        .following("pg3", 40.0, END)
-        .set_up(|setup| setup.nofailover = ["pg2".to_owned()].into())
-        .tell(-5.0, "pg1", Source::Postgres, Some(Standbys::from([("pg2".to_owned(), synchronous)])));
-    assert_eq!(seconds(judged(story, "").figures.unreplicated.as_ref()), ("0".to_owned(), false));
+fn a_synchronous_standby_that_may_not_take_over_keeps_the_writes_under_synchronous_mode() {
+    for (has_mode, wait) in [(true, "0"), (false, "40")] {
+        let synchronous = Streaming { state: "streaming".to_owned(), sync_state: "sync".to_owned() };
+        let story = cut()
+            .following("pg2", 1.0, END)
+            .following("pg3", 40.0, END)
+            .set_up(|setup| {
+                (setup.nofailover, setup.synchronous) = (["pg2".to_owned()].into(), Some(has_mode));
+            })
+            .tell(-5.0, "pg1", Source::Postgres, Some(Standbys::from([("pg2".to_owned(), synchronous)])));
+        assert_eq!(seconds(judged(story, "").figures.unreplicated.as_ref()), (wait.to_owned(), false));
+    }
 }
 
 #[test]

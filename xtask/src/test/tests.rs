@@ -68,7 +68,7 @@ fn each_command_installs_only_what_it_needs() {
         Servers, Shellcheck, Tests,
     };
     let groups = |options: &str| plan(options, |_| None).groups();
-    assert_eq!(groups(""), [Tests, Shellcheck, Demo, Kernel, Bpftool, Openssl, Clients, Browser]);
+    assert_eq!(groups(""), [Tests, Shellcheck, Demo, Openssl, Kernel, Bpftool, Clients, Browser]);
     assert_eq!(groups("--quick"), [Tests, Kernel, Openssl]);
     assert_eq!(groups("--part kernels"), [Guests]);
     assert_eq!(groups("--part failovers,procedure"), [Tests, Procedure]);
@@ -90,7 +90,7 @@ fn wrong_names_are_refused() {
 #[test]
 fn what_is_left_out_is_named_is_not_installed_and_fails_only_in_ci() {
     let plan = plan("", without_root);
-    assert_eq!(plan.reasons(), "  failovers, left-behind, real-clients, client, cuts\n      no root");
+    assert_eq!(plan.reasons(), "  failovers, psql, left-behind, real-clients, client, cuts\n      no root");
     assert!(!plan.groups().contains(&Group::Demo));
     plan.check(false).unwrap();
     assert!(matches!(plan.check(true), Err(Failure::HostCannot(why)) if why.ends_with("no root")));

@@ -300,7 +300,13 @@ pub(super) const PARTS: &[Part] = &[
         kind: Kind::Cluster,
         weight: Weight::Heavy,
         guards: LOGINS,
-        needs: &[TOOLS, Installed(Group::Demo), Installed(Group::Openssl), Installed(Group::Versions)],
+        needs: &[
+            Privileges,
+            TOOLS,
+            Installed(Group::Demo),
+            Installed(Group::Openssl),
+            Installed(Group::Versions),
+        ],
         work: Work::Tests("package(netsplit-postgres) & test(/::against_psql::many/)"),
     },
     Part {
@@ -309,7 +315,7 @@ pub(super) const PARTS: &[Part] = &[
         kind: Kind::Cluster,
         weight: Weight::Usual,
         guards: LOGINS,
-        needs: &[TOOLS, Installed(Group::Demo), Installed(Group::Openssl)],
+        needs: &[Privileges, TOOLS, Installed(Group::Demo), Installed(Group::Openssl)],
         work: Work::Tests("package(netsplit-postgres) & test(/::against_psql::/)"),
     },
     Part {

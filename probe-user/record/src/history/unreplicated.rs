@@ -250,7 +250,7 @@ impl<'r> Cluster<'r> {
         })
     }
 
-    /// Moves each takeover that was seen after a gap back to the first write that the new leader acknowledged in that gap.
+    /// Dates each takeover in a gap by the first write that the new leader acknowledged in it.
     fn date_takeovers(&mut self, writes: &[Counted<'_>]) {
         for place in 1..self.leaders.len() {
             let (seen, leader) = &self.leaders[place];
@@ -260,6 +260,15 @@ impl<'r> Cluster<'r> {
                 writes.iter().map(|it| it.write).filter(|write| write.node.as_ref() == Some(leader));
             if let Some(first) = own.find(|write| (earliest..*seen).contains(&write.end)) {
                 self.leaders[place].0 = first.end;
+            }
+        }
+        // The gap can last to the end of the record.
+        for Counted { write, .. } in writes {
+            if let Some(node) = &write.node
+                && self.leaders.iter().all(|(since, leader)| leader != node && *since < write.end)
+                && self.coverage.is_blind(&self.sources_of_lead, write.end)
+            {
+                self.leaders.push((write.end, node.clone()));
             }
         }
     }

@@ -66,7 +66,12 @@ fn no_statement_contradicts_the_truth() {
 /// Each of these seeds has a coincidence that the first ones lack.
 #[test]
 fn rare_coincidences_cause_no_contradiction() {
-    let rare: [(&str, &[u64]); 10] = [
+    let rare: [(&str, &[u64]); 15] = [
+        ("another change is seen late at the moment of an election", &[4871, 6081, 6098]),
+        ("a place is stranded from just after the first leader was seen", &[7169, 16_302]),
+        ("the lead moves while the store is not seen", &[8253, 15_875, 34_699, 35_567]),
+        ("someone else ends a stop in the outage", &[8837]),
+        ("the judge is right to say less", &[3574, 8388, 10_579, 12_845, 16_798]),
         ("the rows are read before a takeover", &[21_520, 25_506, 52_979]),
         ("the new leader is not seen when the rows are read", &[34_434, 61_833]),
         ("a split brain begins after the clients", &[22_917, 41_101]),

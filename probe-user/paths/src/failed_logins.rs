@@ -144,5 +144,18 @@ fn methods(
         .filter(can_apply)
         .cloned()
         .collect();
-    sources.iter().filter_map(|source| login.method(&lines, *source)).map(str::to_owned).collect()
+    let without = |kind: &str| -> Vec<_> { lines.iter().filter(|line| line.kind != kind).cloned().collect() };
+    let (with_tls, plain) = (without("hostnossl"), without("hostssl"));
+    let (first, second) = match sslmode {
+        "allow" => (&plain, &with_tls),
+        "prefer" => (&with_tls, &plain),
+        _ => (&lines, &lines),
+    };
+    let mut methods = Vec::new();
+    for &source in sources {
+        // A line for the other kind of connection must not hide `pam` either.
+        let met = login.method(first, source).or_else(|| login.method(second, source));
+        methods.extend(met.filter(|method| *method == PAM).or_else(|| login.method(&lines, source)));
+    }
+    methods.into_iter().map(str::to_owned).collect()
 }

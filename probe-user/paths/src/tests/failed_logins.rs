@@ -118,6 +118,24 @@ fn a_line_that_may_not_apply_hides_no_pam() {
 }
 
 #[test]
+fn a_line_for_the_other_kind_of_connection_hides_no_pam() {
+    for (sslmode, kind, method) in [
+        ("allow", "hostssl", "md5"),
+        ("allow", "hostnossl", "reject"),
+        ("prefer", "hostnossl", "md5"),
+        ("prefer", "hostssl", "reject"),
+    ] {
+        let mut world = behind_proxy(5432);
+        world.inventory.client.as_mut().unwrap().connect.extend([" sslmode=", sslmode]);
+        let lines = &mut world.postgres_on("db2").lines;
+        lines
+            .insert(0, HbaLine { kind: kind.to_owned(), auth_method: method.to_owned(), ..lines[0].clone() });
+        "pam".clone_into(&mut lines[1].auth_method);
+        assert_eq!(world.login_ends(), "ha>db1 ha>db3", "{sslmode} with {kind} {method}");
+    }
+}
+
+#[test]
 fn a_server_that_comes_back_has_not_changed() {
     let mut world = pooled().with_login();
     let of_db3 = world.on("db3").postgres.replace(Err("down".to_owned()));

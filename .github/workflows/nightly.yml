@@ -23,3 +23,8 @@ jobs:
     uses: ./.github/workflows/run.yml
     with:
       command: cargo xtask test --part ${{ matrix.part }}
+
+  simulate:
+    uses: ./.github/workflows/run.yml
+    with:
+      command: cargo xtask simulate

@@ -442,6 +442,11 @@ impl Agent for Fleet {
         rehearsal::rehearse(&self.members, cut)
     }
 
+    fn silence_of(&self, machine: &str) -> Duration {
+        let member = self.machines.get(machine).and_then(|target| self.members.of(target).ok());
+        member.map_or(Duration::ZERO, |member| member.agent.silence_of(machine))
+    }
+
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         match request {
             Request::LookUp(ref on, ref lookup) => match look_up(on, lookup) {

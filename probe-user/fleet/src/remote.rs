@@ -247,6 +247,10 @@ impl Connection {
 }
 
 impl Agent for Remote {
+    fn silence_of(&self, _: &str) -> Duration {
+        self.connection.session().silence()
+    }
+
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let connection = &self.connection;
         match &request {

@@ -58,6 +58,12 @@ pub trait Agent: Sync {
     fn rehearse_cut(&self, _cut: &cut::CutRehearsal) -> Result<(), Refused> {
         Ok(())
     }
+
+    /// Returns how long the host of a machine has sent nothing.
+    #[doc(hidden)]
+    fn silence_of(&self, _machine: &str) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// Returns true when the controller no longer wants the answer.

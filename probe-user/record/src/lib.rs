@@ -8,7 +8,7 @@
 //! 2. The cluster at one moment: `claims`, `kubernetes`, `view`.
 //! 3. What was seen over time: `digest`, `coverage`, `writes`, `reads`, `wal`, `clients`, `moves`, `copies`, `primaries`, `holders`.
 //! 4. The whole run: `transitions`, `history`.
-//! 5. What follows from it: `health`, `figures`, `metrics`, `groups`.
+//! 5. What follows from it: `health`, `figures`, `members`, `metrics`, `groups`.
 
 mod claims;
 mod clients;
@@ -23,6 +23,7 @@ mod history;
 mod holders;
 mod kubernetes;
 mod marks;
+mod members;
 mod metrics;
 mod moves;
 mod operations;
@@ -66,9 +67,8 @@ pub use history::{ClientHistory, History, RoleHistory, as_app, blind_spots, unse
 pub use holders::{AddressHolders, HANDOVER, two_holders};
 pub use kubernetes::{KubernetesView, MarkedTwice, PrimaryMark};
 pub use marks::{checkpoint, clean_up, end_of_steps, put_back};
-pub use metrics::{
-    AllClients, Metrics, TwoHolders, TwoPods, TwoWritable, before, member_back, metrics, touched,
-};
+pub use members::{member_back, touched};
+pub use metrics::{AllClients, Metrics, TwoHolders, TwoPods, TwoWritable, before, metrics};
 pub use moves::outdated_cuts;
 pub use operations::{Read, WRITE_PAUSE, Write};
 pub use overlap::TwoPrimaries;
@@ -93,7 +93,7 @@ pub use {
     },
     history::{Defect, HARMFUL_WAIT, RecoveryDoubt, Replication, UnreplicatedTime, WaitEnd, WriteWait},
     marks::recording,
-    metrics::MemberReturn,
+    members::MemberReturn,
     reads::Reader,
     rules::rules_in_words,
     wal::{Stall, Wal},

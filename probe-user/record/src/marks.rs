@@ -51,6 +51,11 @@ fn before_the_steps<'e, T: OfKind>(ordered: &[&'e Event]) -> Option<&'e T> {
     ordered.iter().take_while(|event| event.after::<StepMark>().is_none()).find_map(|event| event.after())
 }
 
+/// Returns whether the run has ended its clients. The oldest records have no checkpoints.
+pub(crate) fn has_ended(ordered: &[&Event]) -> bool {
+    checkpoint(ordered, Checkpoint::End).is_some() || checkpoint(ordered, Checkpoint::Baseline).is_none()
+}
+
 /// Returns when the run has checked something.
 pub fn checkpoint(ordered: &[&Event], which: Checkpoint) -> Option<BootInstant> {
     ordered.iter().find(|event| event.after() == Some(&which)).map(|event| event.boot_ns)

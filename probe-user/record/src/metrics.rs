@@ -7,19 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClientResult, ClientsMet, Figures, History, MarkedTwice, Outage, PrimaryMark, Speed, Transition,
-    TransitionKind, TwoPrimaries, View, Zero, ZeroFrom, checkpoint,
+    TransitionKind, TwoPrimaries, View, Zero, ZeroFrom,
     clients::clients_met,
-    health::{STANDSTILL, Work},
+    members::{member_back, member_lost, touched},
     outages, transitions, two_holders, two_primaries,
     zero::{in_order, milliseconds, zero},
 };
 use netsplit_model::{
     clients::APP,
     clock::BootInstant,
-    events::{
-        Checkpoint, ClientWrite, Environment, Event, EventKind, InsideState, NodeRole, OfKind, RowsFound,
-        RowsKept, StepMark, WriteOutcome,
-    },
+    events::{ClientWrite, Event, InsideState, OfKind, RowsFound, RowsKept, WriteOutcome},
 };
 
 /// The measurements of a run. Times count from the event in `zero`. `null` means that something did not happen, or that netsplit could not
@@ -275,149 +272,6 @@ fn stream_lost(transition: &Transition, touched: &BTreeSet<String>) -> bool {
         || transition.from.as_deref() == Some("streaming") && !touched.contains(&transition.subject);
     transition.what == TransitionKind::StreamingEnds
         || transition.what == TransitionKind::ListState && streamed()
-}
-
-/// Returns when the first node that was cut or acted on no longer took part, from the zero on.
-fn member_lost(ordered: &[&Event], zero: Zero) -> Option<BootInstant> {
-    let nodes = touched(ordered);
-    let mut view = View::default();
-    ordered.iter().find_map(|event| {
-        view.take(event);
-        let lost = event.boot_ns >= zero.at && nodes.iter().any(|node| is_away(&view, node));
-        lost.then_some(event.boot_ns)
-    })
-}
-
-/// Returns whether the node is seen not to take part.
-fn is_away(view: &View, node: &str) -> bool {
-    !view.takes_part(node) && !matches!(view.roles.of(node), Some(NodeRole::Unknown(_)))
-}
-
-/// Returns the last revert or action on a node, and when every node that was cut or acted on served again after it. Returns
-/// `None` if none of these nodes ever stopped taking part, or if some never came back.
-///
-/// They are back only when the standbys have replayed what the leader had after that revert or action, and reads are answered.
-///
-/// Each action is judged by itself: a node must have been away since the last action began, or at that moment.
-///
-/// `events` must be in order.
-pub fn member_back(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
-    let member = MemberReturn::of(ordered)?;
-    Some((member.fault_ended, member.back?))
-}
-
-/// The return of the nodes that had a cut or an action, and that the servers list as serving again.
-#[derive(Clone, Copy, Debug)]
-pub struct MemberReturn {
-    /// The end of the last cut or action on a node.
-    fault_ended: BootInstant,
-    /// Since when they serve, and the standbys and the readers work. `None` if the record does not show that work.
-    pub back: Option<BootInstant>,
-    /// Whether nothing was seen to fail, and yet the record does not show since when all works.
-    pub is_inexact: bool,
-}
-
-impl MemberReturn {
-    /// Returns `None` if the nodes were never away, or the servers do not list them as serving again. `ordered` must be in order.
-    pub fn of(ordered: &[&Event]) -> Option<Self> {
-        let fault_ended = end_of_last_fault(ordered)?;
-        let environment = ordered.iter().find_map(|event| event.after::<Environment>());
-        let nodes: Vec<_> = environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
-        let work = Work::since(ordered, &nodes, fault_ended);
-        // A standby whose stream has stalled was away, although the servers have listed it all the time.
-        let has_stalled = work.has_failed() || work.since.is_some();
-        let serves = member_serves(ordered, fault_ended, has_stalled)?;
-        if has_standby_without_replay(ordered) {
-            // That run did not wait for the work. Only a standstill after the fault shows that its time is wrong.
-            let listed = member_serves(ordered, fault_ended, false).unwrap_or(serves);
-            let end = checkpoint(ordered, Checkpoint::End).or(ordered.last().map(|last| last.boot_ns))?;
-            let back = if work.has_failed() && end.since(fault_ended) >= STANDSTILL {
-                None
-            } else {
-                work.since.filter(|at| at.since(listed) >= STANDSTILL).or(Some(listed))
-            };
-            return Some(Self { fault_ended, back, is_inexact: false });
-        }
-        // Any other run that has ended without such events may not have waited either, so only what it has seen counts against it.
-        let may_be_older = has_ended(ordered) && !has_replay(ordered);
-        let is_unproven = work.has_failed() || work.is_undecided() && !may_be_older;
-        let back = if is_unproven { None } else { work.since.max(Some(serves)) };
-        Some(Self { fault_ended, back, is_inexact: work.is_inexact() })
-    }
-}
-
-/// Returns whether the record is of a release that did not ask its standbys what they have replayed.
-fn has_standby_without_replay(ordered: &[&Event]) -> bool {
-    let is_standby =
-        |event: &&Event| matches!(event.after(), Some(InsideState::Answers(it)) if it.in_recovery);
-    has_ended(ordered) && !has_replay(ordered) && ordered.iter().any(is_standby)
-}
-
-fn has_replay(ordered: &[&Event]) -> bool {
-    ordered.iter().any(|event| event.kind() == EventKind::Replay)
-}
-
-/// The oldest records have no checkpoints.
-fn has_ended(ordered: &[&Event]) -> bool {
-    checkpoint(ordered, Checkpoint::End).is_some() || checkpoint(ordered, Checkpoint::Baseline).is_none()
-}
-
-/// Returns the end of the last cut or action on a node. `None` while the first cut is in force.
-fn end_of_last_fault(ordered: &[&Event]) -> Option<BootInstant> {
-    let revert = ordered.iter().rfind(|event| event.kind() == EventKind::Reverted).map(|event| event.boot_ns);
-    if revert.is_none() && cuts(ordered).next().is_some() {
-        return None;
-    }
-    revert.into_iter().chain(actions(ordered).map(|(_, _, end)| end)).max()
-}
-
-/// Returns since when the servers list the nodes as serving, from the moment `last` on.
-fn member_serves(ordered: &[&Event], last: BootInstant, has_stalled: bool) -> Option<BootInstant> {
-    let nodes = touched(ordered);
-    let starts: Vec<_> = actions(ordered).map(|(_, began, _)| began).collect();
-    let first_fault = cuts(ordered).map(|event| event.boot_ns).chain(starts.iter().copied()).min()?;
-    let mut last_action = starts.into_iter().max();
-    // A record without a baseline keeps the meaning with which its steps have waited.
-    let has_baseline = checkpoint(ordered, Checkpoint::Baseline).is_some();
-    let is_back = if has_baseline { View::serves } else { View::takes_part };
-    // A PostgreSQL can be back before its manager or its proxy has missed it.
-    let is_silent = |view: &View, node: &str| has_baseline && view.inside_now(node) == Some(&None);
-    let is_any_away = |view: &View| nodes.iter().any(|node| is_away(view, node) || is_silent(view, node));
-    let mut view = View::default();
-    let mut was_away = false;
-    for event in ordered {
-        // A node that was away only before the last action does not count.
-        if last_action.take_if(|began| event.boot_ns >= *began).is_some() {
-            was_away = is_any_away(&view);
-        }
-        view.take(event);
-        if !was_away && event.boot_ns >= first_fault {
-            was_away = is_any_away(&view);
-        }
-        if event.boot_ns >= last && (was_away || has_stalled) && nodes.iter().all(|node| is_back(&view, node))
-        {
-            return Some(event.boot_ns);
-        }
-    }
-    None
-}
-
-/// Returns the events at which cuts came into force.
-fn cuts<'event>(ordered: &[&'event Event]) -> impl Iterator<Item = &'event Event> {
-    ordered.iter().copied().filter(|event| event.kind() == EventKind::Applied)
-}
-
-/// Returns the actions on nodes: the node, the beginning and the end.
-fn actions(ordered: &[&Event]) -> impl Iterator<Item = (String, BootInstant, BootInstant)> {
-    let all =
-        ordered.iter().filter_map(|event| Some((event.after::<StepMark>()?.action.as_ref()?, event.boot_ns)));
-    all.flat_map(|(action, end)| action.names().map(move |node| (node.to_owned(), action.began, end)))
-}
-
-/// Returns the nodes that were cut or that an action was done to.
-pub fn touched(ordered: &[&Event]) -> BTreeSet<String> {
-    let cut = cuts(ordered).filter_map(|event| event.node.clone());
-    cut.chain(actions(ordered).map(|(node, ..)| node)).collect()
 }
 
 /// Returns the highest WAL timeline that a primary reported.

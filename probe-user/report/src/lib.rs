@@ -69,6 +69,8 @@ pub use paint::Paint;
 #[doc(hidden)]
 pub use run::{before_summary, folded_closing};
 pub use run::{closing, details, main_timeline, terminal};
+#[doc(hidden)]
+pub use run_files::keep_first_result;
 pub use run_files::write;
 pub use timeline::{Line, is_main, line, line_on, signed};
 pub use tone::Tone;

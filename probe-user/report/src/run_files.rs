@@ -29,7 +29,7 @@ pub fn write(directory: &Path, result: &RunResult, events: &[Event]) -> Result<(
 }
 
 /// Gives a directory's result another name, unless it has kept one already.
-fn keep_first_result(directory: &Path) -> Result<(), ReportError> {
+pub fn keep_first_result(directory: &Path) -> Result<(), ReportError> {
     let (result, path) = (directory.join(RESULT), directory.join(FIRST_RESULT));
     if path.exists() || !result.exists() {
         return Ok(());

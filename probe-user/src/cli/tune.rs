@@ -35,6 +35,7 @@ use crate::{
 use netsplit_judge::{
     compare,
     journal::{self, Journal},
+    verdict::{FIRST_RESULT, RESULT},
 };
 use netsplit_lab::{Lab, LabError, LabName, Options, Setting, Settings};
 use netsplit_model::cluster::{Inventory, LabFacts, lab_setting};
@@ -198,7 +199,7 @@ fn lock(directory: &Path) -> miette::Result<File> {
         "another tuning is using {name}"
     );
     let is_foreign = !directory.join(JOURNAL).exists()
-        && ["result.json", "report.html"].iter().any(|it| directory.join(it).exists());
+        && [RESULT, "report.html"].iter().any(|it| directory.join(it).exists());
     miette::ensure!(!is_foreign, help = help, "{name} holds other reports");
     Ok(folder)
 }
@@ -266,6 +267,9 @@ fn read(directory: &Path) -> miette::Result<(Vec<Entry>, Search)> {
             && fs::metadata(directory.join(name).join(compare::JOURNAL)).is_ok_and(|it| it.len() > 0)
         {
             search.add(*settings, outcomes(&netsplit_report::compare::rebuild(&directory.join(name))?));
+            if directory.join(name).join(FIRST_RESULT).exists() {
+                netsplit_report::keep_first_result(directory)?;
+            }
         }
     }
     Ok((entries, search))
@@ -288,7 +292,7 @@ fn write_and_show(
     let code = show(answer, format, verbose)?;
     let files = [
         ("report.html", page::html(answer)),
-        ("result.json", serde_json::to_string_pretty(answer).into_diagnostic()? + "\n"),
+        (RESULT, serde_json::to_string_pretty(answer).into_diagnostic()? + "\n"),
     ];
     let names = files.each_ref().map(|(name, _)| *name);
     netsplit_report::write_files(directory, files)?;

@@ -82,7 +82,7 @@ pub use {
     client::{LastWrite, NameLookUp, NodeBehind},
     environment::MadeFrom,
     postgres::WalReplay,
-    step::{StepEffect, StepEffects},
+    step::{Revision, StepEffect, StepEffects},
 };
 
 use crate::{
@@ -283,6 +283,9 @@ kinds! {
     /// What each step of the scenario does. There is one such event, before the first step.
     #[doc(hidden)]
     StepEffects(StepEffects),
+    /// The revision of what the run waits for. There is one such event, before the first step.
+    #[doc(hidden)]
+    Revision(Revision),
     /// The endpoints of etcd that have all failed. The event comes just before etcd is unreachable, if their number is new.
     #[doc(hidden)]
     FailedEndpoints(FailedEndpoints),

@@ -75,6 +75,19 @@ impl StepMark {
     }
 }
 
+/// The revision of what a run waits for. A verdict asks no more of a record than its run has waited for. Older records lack this event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct Revision {
+    /// From 1 on, `member-back` waits until the nodes are listed as serving again, the standbys have caught up, and reads are answered.
+    pub number: u32,
+}
+
+impl Revision {
+    pub const CURRENT: Self = Self { number: 1 };
+}
+
+impl Payload for Revision {}
+
 /// What the steps of the scenario do.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct StepEffects {

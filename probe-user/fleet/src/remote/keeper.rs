@@ -120,6 +120,11 @@ impl Connection {
         // The agent that watches a pod says what has happened to it. If only the agent was lost, the record has a gap for that.
         match (reset, watched) {
             _ if self.order.duty == Some(Duty::Cut) => {}
+            (Some(what), Ok(())) if self.order.duty.is_none() => {
+                self.trouble(&format!(
+                    "{what}; it is watched again, and counts as down from its last sign of life"
+                ));
+            }
             (Some(what), Ok(())) => self.trouble(&format!("{what}; it is watched again")),
             (Some(what), Err(why)) => self.trouble(&format!("{what}; it cannot be watched again: {why}")),
             (None, Err(why)) => self.trouble(&format!("cannot be watched again: {why}")),

@@ -218,11 +218,13 @@ impl<'t> WorstRun<'t> {
         worst
     }
 
-    /// Returns the value of the broken figure that shows a harm. If no figure shows it, returns the length of the outage.
+    /// Returns the value of the broken figure that shows a harm. If no limit was broken, returns the main figure of that harm.
     fn amount(&self, harm: HarmKind) -> Option<f64> {
-        match broken(self.figures, harm) {
-            Some((_, figure)) => figure.value,
-            None => self.figures.outage.value,
+        match (broken(self.figures, harm), harm) {
+            (Some((_, figure)), _) => figure.value,
+            (None, HarmKind::LostWrites) => self.figures.lost_writes.value,
+            (None, HarmKind::SplitBrain) => self.figures.split_brain.value,
+            (None, _) => self.figures.outage.value,
         }
     }
 }

@@ -104,7 +104,7 @@ impl<'run> Attempt<'run> {
             agent,
             stop,
             progress,
-            live: LiveEvents::new(recorder),
+            live: LiveEvents::new(recorder, agent),
             sink: recorder.sink(),
             waits,
             applications: cluster.connect.applications(),
@@ -234,6 +234,10 @@ impl<'run> Attempt<'run> {
                 .check_containers()
                 .and_then(|()| self.watch_until_decided(|_| !is_aborted))
                 .and_then(|()| self.wait_for_recovery())
+                // A node that had come back can have stopped working meanwhile.
+                .and_then(|()| {
+                    self.watch_until_decided(|one| !is_aborted && matches!(one.check, Check::MemberBack(_)))
+                })
                 .and_then(|()| self.let_applications_settle());
         }
         self.sink.send(event(Checkpoint::End));

@@ -4,7 +4,7 @@ use super::{attempt::event, cluster::Cluster, environment::environment};
 use netsplit_model::{
     agent::{Agent, HostFacts, Request, StopCheck, TO_THE_END},
     cluster::Inventory,
-    events::{Configured, EventSink, Hosts, MadeFrom, StepEffects},
+    events::{Configured, EventSink, Hosts, MadeFrom, Revision, StepEffects},
 };
 use netsplit_scenario::{PreparedScenario, Step};
 
@@ -34,6 +34,7 @@ pub(super) fn write(
 
     sink.send(event(environment(prepared.scenario(), &in_force, facts)));
     sink.send(event(Hosts { hosts: inventory.hosts(&cluster.connect.sites()) }));
+    sink.send(event(Revision::CURRENT));
     let steps = prepared.scenario().steps.iter().map(Step::effect).collect();
     sink.send(event(StepEffects { steps }));
     if let Some(file) = prepared.made_from() {

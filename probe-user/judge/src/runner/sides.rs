@@ -201,7 +201,7 @@ impl Behind<'_> {
         let blind = before(ordered, self.to).filter(|event| View::holds(event.kind())).find(|event| {
             view.take(event);
             let answers = |node: &&str| view.rest.get(*node).is_some_and(|rest| rest.status().is_some());
-            event.boot_ns > self.from && view.etcd != Some(true) && !self.others.iter().any(answers)
+            event.boot_ns >= self.from && view.etcd != Some(true) && !self.others.iter().any(answers)
         })?;
         let mut later = ordered.iter().filter(|event| event.boot_ns > blind.boot_ns);
         let until = if view.etcd.is_some() {

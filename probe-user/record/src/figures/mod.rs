@@ -100,7 +100,7 @@ pub struct Figures {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_reads: Option<Figure>,
     /// The longest time for which an acknowledged write of a client that counts had reached no standby, in seconds. A standby with `nofailover`
-    /// counts only if it is synchronous. A time below 2 s is 0. Missing if netsplit saw no WAL positions, and no limit is set.
+    /// counts only if `synchronous_mode` is on, and it is synchronous. A time below 2 s is 0. Missing if netsplit saw no WAL positions, and no limit is set.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreplicated: Option<Figure>,

@@ -209,11 +209,13 @@ impl<'h> Waits<'h> {
             && !self.is_one_slow_connection(&self.longest)
     }
 
-    /// Returns whether the client had a long gap at a revert or at the clean-up, or just after one.
+    /// Returns whether the client had a long gap at a revert or at the clean-up, just after one, or just before its wait at that time.
     fn has_long_gap_at_a_revert(&self) -> bool {
-        let mut reverts = self.history.reverts.iter().chain(&self.history.clean_up);
-        reverts
-            .any(|&at| self.client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(at, at + WRITE_PAUSE)))
+        self.history.reverts.iter().chain(&self.history.clean_up).any(|&at| {
+            let wait = self.all.iter().find(|wait| (wait.time.begin..wait.time.seen_until).contains(&at));
+            let since = wait.map_or(at, |wait| wait.time.begin - NEGLIGIBLE);
+            self.client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(since, at + WRITE_PAUSE))
+        })
     }
 
     /// Returns whether a wait is a single connection that gave up on a host, and succeeded with another. A revert does not shorten that.

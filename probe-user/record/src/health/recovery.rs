@@ -115,7 +115,8 @@ impl<'r> Observed<'r> {
     /// cluster's health.
     fn client_gap(&self) -> Option<&Unseen> {
         self.coverage.gaps(&app()).find(|gap| {
-            gap.cause != GapCause::Connection && gap.since <= self.now && gap.end() + SETTLE >= self.now
+            let is_gone = gap.cause == GapCause::Connection && gap.end() > self.now;
+            !is_gone && gap.since <= self.now && gap.end() + SETTLE >= self.now
         })
     }
 

@@ -20,7 +20,7 @@ pub fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
     let mut lacks = view.lacking(nodes);
     lacks.extend(lack_of_writes(ordered, view.kind));
     if lacks.is_empty() {
-        let work = Work::since_the_last_change(ordered, nodes);
+        let work = Work::since_the_last_change(ordered, &view, nodes);
         lacks.extend(work.lacks);
         lacks.extend(work.pending);
         lacks.extend(work.unseen.map(|gap| Lack::Unseen { gap }));

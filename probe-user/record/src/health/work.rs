@@ -11,10 +11,12 @@ use super::{
 };
 use crate::{
     AddressHolders, Coverage, Outage, RESOLUTION, Unseen, View, checkpoint, first_fault,
+    marks::has_ended,
     operations::began,
     put_back,
     reads::Reader,
     wal::{NodeWal, Position, Positions, SAMPLING, Wal},
+    writing,
 };
 use netsplit_model::{
     clients::{ClientPlan, Counts, Does, Session},
@@ -34,6 +36,8 @@ pub(crate) struct Work<'a> {
     pub(super) pending: Vec<Lack<'a>>,
     /// A gap that hides whether a reader gets answers.
     pub(super) unseen: Option<Unseen>,
+    /// Whether a reader went with its agent before it had an answer again. It is no part of the cluster's health.
+    pub(crate) has_lost_a_reader: bool,
     /// When the last of them was seen to work again. `None` if all worked from the first moment.
     pub(crate) since: Option<BootInstant>,
     /// Since when all of them can have worked. That is earlier than `since` after a gap.
@@ -71,7 +75,7 @@ struct Leader<'w> {
 
 impl<'a> Work<'a> {
     /// Returns the work of these nodes since the last cut, revert or action. `ordered` must be in order.
-    pub(crate) fn since_the_last_change(ordered: &[&Event], nodes: &[&'a str]) -> Self {
+    pub(super) fn since_the_last_change(ordered: &[&Event], view: &View, nodes: &[&'a str]) -> Self {
         let applied =
             ordered.iter().rfind(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns);
         if let Some(from) = put_back(ordered).max(applied) {
@@ -79,9 +83,7 @@ impl<'a> Work<'a> {
         }
         let mut work = Self::default();
         if let Some(last) = ordered.last() {
-            let (view, wal) =
-                (View::after(ordered.iter().copied()), Wal::of(ordered, &Coverage::of(ordered)));
-            work.add_other_histories(&view, &wal, nodes, last.boot_ns);
+            work.add_other_histories(view, &Wal::of(ordered, &Coverage::of(ordered)), nodes, last.boot_ns);
         }
         work
     }
@@ -134,6 +136,11 @@ impl<'a> Work<'a> {
         !self.pending.is_empty() || self.unseen.is_some()
     }
 
+    /// Returns whether nothing was seen to fail, and something has had too little time.
+    pub(crate) fn is_pending(&self) -> bool {
+        !self.has_failed() && !self.pending.is_empty()
+    }
+
     /// Returns whether nothing was seen to fail, and yet the record does not show since when all works.
     pub(crate) fn is_inexact(&self) -> bool {
         let is_seen_late =
@@ -157,6 +164,8 @@ impl<'a> Work<'a> {
         let without_data = view.roles.without_data();
         // The leader of a standby cluster has to replay what it receives, too.
         let is_standby = |node: &&&str| view.holder() != Some(node) || view.standby_cluster;
+        // A standby on a twin of the leader's timeline can have any position, but never moves. A run waits for that, and a verdict does not ask for it.
+        let must_move = !has_ended(ordered) && writing(ordered).is_some();
         let mut is_compared = false;
         for &node in nodes.iter().filter(is_standby).filter(|node| !without_data.contains(**node)) {
             let Some(standby) = wal.nodes.get(node) else {
@@ -170,6 +179,9 @@ impl<'a> Work<'a> {
                         self.unchecked.push(Unchecked::PausedBefore { node });
                     }
                     self.add_standby(node, standby, stage, &leader, moments);
+                    if must_move && standby.received.on_last_timeline().len() < 2 {
+                        self.await_standby(node);
+                    }
                 }
                 _ => self.unchecked.push(Unchecked::DidNotFollowBefore { node }),
             }
@@ -185,21 +197,30 @@ impl<'a> Work<'a> {
         }
     }
 
+    /// Adds that a standby has not caught up yet, unless it has a lack already.
+    fn await_standby(&mut self, standby: &'a str) {
+        let mut known = self.lacks.iter().chain(&self.pending);
+        if !known.any(|lack| matches!(lack, Lack::Node { node, .. } if *node == standby)) {
+            self.pending.push(Lack::of_node(standby, NodeLack::NotCaughtUpYet));
+        }
+    }
+
     /// Two promotions can make two timelines with one number. A standby on the longer one lists `streaming`, and receives nothing.
     fn add_other_histories(&mut self, view: &View, wal: &Wal, nodes: &[&'a str], now: BootInstant) {
-        let settled = |node: &str| {
+        let seen = |node: &str| {
             view.inside_now(node)?.as_ref()?;
-            let of_node =
-                wal.nodes.get(node).filter(|it| !it.is_left && it.is_seen_between(now - STANDSTILL, now))?;
-            of_node.received.0.last()
+            wal.nodes.get(node).filter(|it| !it.is_left && it.is_seen_between(now - STANDSTILL, now))
         };
-        let Some(primary) = view.holder().and_then(settled).filter(|last| !last.in_recovery) else { return };
+        let Some(leader) = view.holder().and_then(seen) else { return };
+        let of_leader = leader.received.on_last_timeline();
         for &node in nodes {
-            if let Some(last) = settled(node)
-                && last.has(primary)
-                && last.bytes > primary.bytes
-                && (primary.at.since(last.at) > SAMPLING || now.since(last.at) >= STANDSTILL)
-            {
+            let Some(last) = seen(node).and_then(|standby| standby.received.0.last()) else { continue };
+            // A leader that has not moved for a while is still at its last position.
+            let later = of_leader.iter().find(|position| position.at.since(last.at) > SAMPLING);
+            let later = later.or(of_leader.last().filter(|_| now.since(last.at) >= STANDSTILL));
+            if later.is_some_and(|primary| {
+                !primary.in_recovery && last.has(primary) && last.bytes > primary.bytes
+            }) {
                 self.lacks.push(Lack::of_node(node, NodeLack::BeyondLeader));
             }
         }
@@ -352,8 +373,7 @@ impl<'a> Work<'a> {
                 self.works_since(end, seen_until);
             }
             _ if is_answered => {}
-            // A client that went with its agent is no part of the cluster's health.
-            (Some(gap), _) if gap.cause == GapCause::Connection => {}
+            (Some(gap), _) if gap.cause == GapCause::Connection => self.has_lost_a_reader = true,
             (Some(gap), _) => self.unseen = Some(gap.clone()),
             (None, Some(outage)) => self.lacks.push(Lack::NoReads { client, length: outage.length() }),
             (None, None) => self.pending.push(Lack::NoReadYet { client }),

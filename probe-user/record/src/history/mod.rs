@@ -61,7 +61,7 @@ pub struct History {
     pub(crate) has_own_fault: bool,
     /// The cuts of other commands.
     pub(crate) other_cuts: Vec<CutByHand>,
-    /// When something else than netsplit, or than its own time, ended the fault of an action.
+    /// When something else than a step, or than its own time, ended the fault of an action.
     pub(crate) undone: Vec<BootInstant>,
     /// When cuts were ended by the run or by their leases.
     pub reverts: Vec<BootInstant>,

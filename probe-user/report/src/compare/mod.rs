@@ -27,7 +27,7 @@ use crate::{
 use netsplit_judge::{
     compare::{Comparison, ComparisonJournalEntry, Run, read_journal},
     recorder::{EVENTS_FILE, read_events},
-    verdict::name,
+    verdict::{RESULT, name},
 };
 
 pub use csv::runs_csv;
@@ -65,7 +65,7 @@ pub fn write(directory: &Path, comparison: &Comparison) -> Result<(), ReportErro
 fn write_all(directory: &Path, comparison: &Comparison, pictures: &Pictures) -> Result<(), ReportError> {
     let document = document(comparison, pictures);
     let files = [
-        ("result.json", json(comparison)?),
+        (RESULT, json(comparison)?),
         ("report.md", as_markdown(&document)),
         ("report.html", html(&document)),
         ("runs.csv", runs_csv(comparison)?),

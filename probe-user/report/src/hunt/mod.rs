@@ -18,6 +18,7 @@ use netsplit_judge::{
     hunt::{Find, HuntJournalEntry, HuntResult, read_journal},
     record::{FigureKind, Figures},
     verdict::{
+        RESULT,
         figures::{InWords, all_rows},
         name,
     },
@@ -34,11 +35,8 @@ pub fn write(directory: &Path, result: &HuntResult) -> Result<(), ReportError> {
     cleared.and_then(|()| fs::create_dir_all(&path)).map_err(|source| ReportError::Write { path, source })?;
     write_files(&directory.join(FINDS), result.finds.iter().map(|find| (file(find), find.scenario.clone())))?;
     let document = document(result, directory);
-    let files = [
-        ("result.json", json(result)?),
-        ("report.md", markdown(&document)),
-        ("report.html", html(&document)),
-    ];
+    let files =
+        [(RESULT, json(result)?), ("report.md", markdown(&document)), ("report.html", html(&document))];
     write_files(directory, files)
 }
 

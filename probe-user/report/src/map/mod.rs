@@ -23,7 +23,7 @@ use crate::{
 };
 use netsplit_judge::{
     map::{CutResult, MapResult, read_journal},
-    verdict::name,
+    verdict::{RESULT, name},
 };
 
 use document::document;
@@ -40,11 +40,8 @@ pub fn write(directory: &Path, result: &MapResult) -> Result<(), ReportError> {
     let failovers: Vec<_> = result.cuts.iter().filter_map(CutResult::at_next_failover).collect();
     write_files(&path, result.cuts.iter().chain(&failovers).filter_map(scenario))?;
     let document = document(result);
-    let files = [
-        ("result.json", json(result)?),
-        ("report.md", markdown(&document)),
-        ("report.html", html(&document)),
-    ];
+    let files =
+        [(RESULT, json(result)?), ("report.md", markdown(&document)), ("report.html", html(&document))];
     write_files(directory, files)
 }
 

@@ -28,7 +28,7 @@ use crate::{
 };
 use netsplit_judge::{
     suite::{SuiteJournalEntry, SuiteResult, read_journal},
-    verdict::{RunResult, name},
+    verdict::{RESULT, RunResult, name},
 };
 
 pub use exposition::exposition;
@@ -48,7 +48,7 @@ pub fn write(
 ) -> Result<(), ReportError> {
     let document = document::Suite::read(directory, result, runs).document();
     let files = [
-        ("result.json", json(result)?),
+        (RESULT, json(result)?),
         ("report.md", markdown(&document)),
         ("report.html", html(&document)),
         ("junit.xml", junit::junit(result, runs)?),

@@ -1,6 +1,6 @@
 //! Expectations about nodes: that a condition comes true or stays true, and that they take part again.
 
-use std::slice;
+use std::{slice, time::Duration};
 
 use super::{
     Evaluation, Evidence, ExpectationVerdict, FirstTime, Stretch, Timing, Window, evidence::member_sources,
@@ -9,6 +9,9 @@ use super::{
 use crate::{ExpectedState, NodeCondition};
 use netsplit_model::{clock::BootInstant, events::Watched, policy::Role};
 use netsplit_record::{MemberReturn, RESOLUTION, View, touched};
+
+/// Within this time, a standby has shown that it follows its leader, or that it stands still.
+const TO_SHOW_WORK: Duration = Duration::from_secs(5);
 
 pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &Timing) -> Evaluation {
     let nodes = evidence.nodes_of(&condition.node);
@@ -47,7 +50,13 @@ pub(super) fn members_back(evidence: &Evidence<'_>, window: &Window) -> Evaluati
     let mut evaluation = window.judge_first(what, evidence, &member_sources(&evidence.events), |_| back);
     if evaluation.verdict == ExpectationVerdict::Fail && member.is_some_and(|member| member.is_inexact) {
         let why = "unknown: netsplit did not see when the standbys had caught up, and reads were answered";
-        return Evaluation::unknown(evaluation.expected, why);
+        let unknown = Evaluation::unknown(evaluation.expected, why);
+        return match window.bounds(what, evidence) {
+            Ok(bounds) if member.is_some_and(|member| member.is_pending) => {
+                unknown.open(evidence, bounds.to() + TO_SHOW_WORK)
+            }
+            _ => unknown,
+        };
     }
     if evaluation.verdict == ExpectationVerdict::Fail && have_stayed(evidence) {
         STAYED.clone_into(&mut evaluation.observed);

@@ -23,7 +23,7 @@ pub(super) fn stop(
     window: Option<&Window>,
     at_most: Option<&Expression>,
 ) -> Evaluation {
-    let stopped = window.map(|window| timed(evidence, window, "writes stop", TransitionKind::WritesStopped));
+    let stopped = window.map(|window| stop_within(evidence, window));
     let lasted = at_most.map(|at_most| at_most_for(evidence, at_most));
     match (stopped, lasted) {
         (Some(stopped), Some(lasted)) if stopped.verdict == ExpectationVerdict::Pass => Evaluation {
@@ -34,6 +34,22 @@ pub(super) fn stop(
         (Some(stopped), _) => stopped,
         (None, Some(lasted)) => lasted,
         (None, None) => Evaluation::unknown("writes stop", "the expectation has no bound"),
+    }
+}
+
+/// Checks that writes stopped within the window. A short gap and a short wait beside it can be a stop together.
+fn stop_within(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
+    let found = timed(evidence, window, "writes stop", TransitionKind::WritesStopped);
+    let (ExpectationVerdict::Fail, Ok(bounds)) = (found.verdict, window.bounds("", evidence)) else {
+        return found;
+    };
+    let Some(mut client) = evidence.history().client(APP).cloned() else { return found };
+    client.gaps.retain(|gap| gap.since < bounds.to());
+    match hidden_outage(&client, bounds.earliest()) {
+        Some((most, gap)) if window.not_before.is_none() && most.is_none_or(|most| most >= WRITE_PAUSE) => {
+            Evaluation::unknown(found.expected, format!("unknown: {}", evidence.in_words(gap)))
+        }
+        _ => found,
     }
 }
 

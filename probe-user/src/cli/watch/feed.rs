@@ -12,7 +12,7 @@ use miette::IntoDiagnostic;
 
 use super::{
     hosts::{self, HostReport, PERIOD},
-    silence::SilentNodes,
+    silence::SilentHosts,
 };
 use crate::{
     agents::{agent_here, check_whereabouts, namespace_of, reachable, this_machine},
@@ -36,7 +36,7 @@ pub(super) struct Feed {
     events: Receiver<Event>,
     /// The state of each host, this machine included.
     hosts: Receiver<HostReport>,
-    silent: SilentNodes,
+    silent: SilentHosts,
     /// Whether the hosts' answers are shown. Otherwise they only say that a host runs.
     shows_counters: bool,
     /// `None` in a recording, whose runner has the observers.
@@ -97,7 +97,7 @@ impl Feed {
             seen: ClusterState::new(&inventory, writes, BootInstant::now()),
             events,
             hosts,
-            silent: SilentNodes::of(&inventory),
+            silent: SilentHosts::new(&inventory),
             shows_counters: true,
             observers: Some(observers),
         })
@@ -119,7 +119,7 @@ impl Feed {
             seen: ClusterState::new(cluster, writes, BootInstant::now()),
             events,
             hosts,
-            silent: SilentNodes::of(cluster),
+            silent: SilentHosts::new(cluster),
             shows_counters,
             observers: None,
         })
@@ -132,8 +132,7 @@ impl Feed {
         }
         let secrets = netsplit_model::secrets::KNOWN.now();
         for event in self.events.try_iter() {
-            self.silent.take(&event, now.boot);
-            self.seen.take(&secrets.in_event(event));
+            self.silent.take(secrets.in_event(event), now.boot);
         }
         for HostReport { host, cuts, observes } in self.hosts.try_iter() {
             if cuts.is_ok() {

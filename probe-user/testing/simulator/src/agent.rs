@@ -131,14 +131,18 @@ fn reach(world: &mut World, host: usize) {
     world.pass_until(|world| world.out.answers(host));
 }
 
+/// Returns the node of the case's cut, and its `for`.
+fn cut_of(case: &Case) -> (usize, Option<u64>) {
+    match case.script.faults.iter().rfind(|fault| !matches!(fault, Fault::Stop { .. })) {
+        Some(&Fault::Cut { node, lease }) => (node, lease),
+        // A follower that does not hear its leader is as useless as an isolated one.
+        Some(&(Fault::Link { node } | Fault::Quiet { node, .. })) => (node, None),
+        _ => panic!("the case has no cut"),
+    }
+}
+
 fn commit(world: &mut World, id: CutId, request: &CutRequest) -> Cut {
-    let (node, lease) =
-        match world.case.script.faults.iter().rfind(|fault| !matches!(fault, Fault::Stop { .. })) {
-            Some(&Fault::Cut { node, lease }) => (node, lease),
-            // A follower that does not hear its leader is as useless as an isolated one.
-            Some(&(Fault::Link { node } | Fault::Quiet { node, .. })) => (node, None),
-            _ => panic!("the case has no cut"),
-        };
+    let (node, lease) = cut_of(&world.case);
     reach(world, node);
     let deadline = instant(world.now()) + request.lease;
     let rule = |rule: &PlannedRule| RuleStatus {
@@ -171,18 +175,20 @@ fn commit(world: &mut World, id: CutId, request: &CutRequest) -> Cut {
 
 fn revert(world: &mut World) -> Result<Answer, Refused> {
     world.each(|own| own.truth.cut_due = own.truth.cut_due.into_iter().chain([own.now()]).min());
-    if let Some((node, _)) = world.cut {
-        note_clean_up(world);
-        reach(world, node);
+    let asked = world.now();
+    reach(world, cut_of(&world.case).0);
+    // Someone else can have ended the cut meanwhile.
+    if world.cut.is_some() {
+        note_clean_up(world, asked);
     }
     let last = world.cut.clone().map(|(_, parts)| Answer::Parts(parts));
     world.each(|own| own.end_cut(Reverted::REVERT));
     last.ok_or_else(|| Refused::of(RefusalReason::NoSuchCut, "no such cut is in force".to_owned()))
 }
 
-fn note_clean_up(world: &mut World) {
+fn note_clean_up(world: &mut World, began: Ms) {
     if world.case.script.ending == Ending::Open {
-        world.each(|own| own.truth.clean_up = own.truth.clean_up.or(Some(own.now())));
+        world.each(|own| own.truth.clean_up = own.truth.clean_up.or(Some(began)));
     }
 }
 
@@ -209,7 +215,7 @@ fn put_back(world: &mut World) -> PutBack {
     world.each(|own| own.truth.stop_due = own.truth.stop_due.or(Some(own.now())));
     let stopped = world.stopped.map(|(node, _)| node);
     if let Some(node) = stopped {
-        note_clean_up(world);
+        note_clean_up(world, world.now());
         reach(world, node);
         world.each(|own| own.end_stop(EndedBy::Netsplit));
     }

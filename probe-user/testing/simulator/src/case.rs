@@ -60,6 +60,8 @@ pub struct Behaviour {
     pub rejoin: Ms,
     /// Whether a replaced leader never follows again.
     pub stays_broken: bool,
+    /// By how many rows a broken PostgreSQL is ahead of its leader on a twin of the leader's timeline. It lists `streaming` then.
+    pub twin: Option<usize>,
     /// How far the standbys are behind. A failover loses the writes of that time.
     pub lag: Ms,
     /// How long after the beginning the standbys receive nothing, not even the clients' table.
@@ -91,6 +93,7 @@ impl Default for Behaviour {
             demotion: 2000,
             rejoin: 2000,
             stays_broken: false,
+            twin: None,
             lag: 0,
             backlog: 0,
             hiccup: 0,
@@ -129,6 +132,22 @@ impl Case {
         let is_in_time = case.disturbances.iter().all(|it| it.hindrance != Hindrance::Suspended);
         if case.system == System::Patroni && case.observer == Place::Apart && is_in_time {
             case.behaviour.draw_useless_standbys(rng);
+        }
+        if case.system == System::Patroni && case.behaviour.stays_broken && one_in(rng, 2) {
+            case.behaviour.twin = Some(pick(rng, [1, 10, 30, 100, 10_000]));
+        }
+        if let [Fault::Cut { node, lease: None }] = case.script.faults[..]
+            && case.observer == Place::Apart
+            && case.disturbances.is_empty()
+            && one_in(rng, 3)
+        {
+            let after = rng.u64(100..case.script.hold * 1000 - 100);
+            case.disturbances.push(Disturbance {
+                hindrance: Hindrance::Fenced(node),
+                is_early: false,
+                after,
+                lasts,
+            });
         }
         case
     }
@@ -179,6 +198,12 @@ impl Case {
         self.script.text(self.system, self.observer)
     }
 
+    /// Returns whether the cluster may reset a host. That ends its cut, and the run stays valid.
+    pub(crate) fn has_watchdog(&self) -> bool {
+        self.system == System::Patroni
+            && self.disturbances.iter().any(|it| matches!(it.hindrance, Hindrance::Fenced(_)))
+    }
+
     pub fn inventory(&self) -> Inventory {
         let (head, of_node) = match self.system {
             System::Patroni => (
@@ -197,7 +222,8 @@ impl Case {
             Place::OnLeader => ("[observer]\ntransport = 'ssh:n1'", 0),
             Place::Chosen => ("", 1),
         };
-        let mut text = format!("{head}\n{groups}\n{observer}\n");
+        let watchdog = if self.has_watchdog() { "patroni.watchdog = true" } else { "" };
+        let mut text = format!("{head}\n{groups}\n{watchdog}\n{observer}\n");
         for (name, last) in NODES.iter().cycle().skip(first).zip(1..=NODES.len()) {
             let node = format!("name = '{name}'\ntransport = 'ssh:{name}'\naddress = '192.0.2.{last}'");
             let _ = writeln!(text, "[[node]]\n{node}\n{of_node}");

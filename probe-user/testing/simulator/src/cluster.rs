@@ -40,6 +40,8 @@ struct Node {
     /// Whether another node has taken over from it, and it has not followed that one yet.
     is_replaced: bool,
     timeline: u32,
+    /// Its position on a twin of the leader's timeline.
+    on_twin: Option<usize>,
     /// Its rows, each with the time of its commit.
     log: Vec<(Row, Ms)>,
 }
@@ -101,6 +103,11 @@ impl Cluster {
         self.nodes[node].log.len()
     }
 
+    /// Returns the position that a node reports.
+    pub(crate) fn reported_position(&self, node: usize) -> usize {
+        self.nodes[node].on_twin.unwrap_or(self.position(node))
+    }
+
     /// Returns how much of a node's log comes before a row.
     pub(crate) fn rows_before(&self, node: usize, row: Row) -> Option<usize> {
         self.nodes[node].log.iter().rposition(|(own, _)| *own == row)
@@ -154,7 +161,7 @@ impl Cluster {
     }
 
     fn take_role(&mut self, place: usize, now: Ms) {
-        let Behaviour { demotion, rejoin, stays_broken, .. } = self.behaviour;
+        let Behaviour { demotion, rejoin, stays_broken, twin, .. } = self.behaviour;
         let node = &mut self.nodes[place];
         if node.is_away() {
             node.leads &= !node.is_stopped && now < node.since + demotion;
@@ -164,8 +171,12 @@ impl Cluster {
                 node.is_replaced = false;
                 node.log.clear();
             }
-            if !node.is_replaced {
+            if !node.is_replaced || twin.is_some() {
                 self.nodes[place].timeline = self.nodes[chosen].timeline;
+            }
+            if let Some(ahead) = twin.filter(|_| self.nodes[place].is_replaced) {
+                let position = self.position(chosen) + ahead;
+                self.nodes[place].on_twin.get_or_insert(position);
             }
         }
     }
@@ -194,7 +205,8 @@ impl Cluster {
             let node = &self.nodes[place];
             let is_chosen = self.chosen == Some(place);
             let is_back = !node.is_away() && now >= node.since + self.behaviour.rejoin;
-            let streams = working.is_some() && is_back && !is_chosen && !node.is_replaced;
+            let streams =
+                working.is_some() && is_back && !is_chosen && (!node.is_replaced || node.on_twin.is_some());
             // A broken PostgreSQL runs and receives nothing. The server of another system ends.
             let has_ended = !is_patroni && is_back && node.is_replaced && self.chosen.is_some();
             let runs = !node.is_stopped && !has_ended;
@@ -212,7 +224,9 @@ impl Cluster {
                 takes_writes,
                 is_member,
                 streams,
-                is_stalled: streams && stall.is_some_and(|stall| stall.node.is_none_or(|node| node == place)),
+                is_stalled: streams
+                    && (node.is_replaced
+                        || stall.is_some_and(|stall| stall.node.is_none_or(|node| node == place))),
                 serves,
                 timeline: node.timeline,
             }

@@ -41,6 +41,8 @@ pub enum Hindrance {
         /// Whether the clients there never work again.
         ends_clients: bool,
     },
+    /// The host of an isolated node has no power, and says nothing. netsplit learns why only when it has booted.
+    Fenced(usize),
     /// This client needs long for an operation, and reports a gap.
     Slow(&'static str),
     /// The same without any report. It ends with the first fault at the latest: under a fault, nothing could tell it from an outage.
@@ -90,7 +92,7 @@ impl Hindrance {
     }
 
     pub(crate) fn loses(self, lost: usize) -> bool {
-        matches!(self, Self::Lost { host, .. } if host == lost)
+        matches!(self, Self::Lost { host, .. } | Self::Fenced(host) if host == lost)
     }
 }
 

@@ -10,6 +10,8 @@ use netsplit_simulator::{Case, simulate, simulate_all};
 
 /// How many seeds are shown for each kind of contradiction.
 const EXAMPLES: usize = 3;
+/// How many more are named.
+const FURTHER_SEEDS: usize = 30;
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -55,6 +57,11 @@ fn many(count: u64) -> bool {
         println!("{subject}: {} seeds", seeds.len());
         for (seed, one) in seeds.iter().take(EXAMPLES) {
             println!("  --seed {seed}: {one}");
+        }
+        let others: Vec<String> =
+            seeds.keys().skip(EXAMPLES).take(FURTHER_SEEDS).map(u64::to_string).collect();
+        if !others.is_empty() {
+            println!("  also {}", others.join(" "));
         }
     }
     for ((kind, verdict), runs) in &*lock(&verdicts) {

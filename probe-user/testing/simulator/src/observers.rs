@@ -35,6 +35,8 @@ pub(crate) struct Observers {
 struct Host {
     is_lost: bool,
     stalled_since: Option<Ms>,
+    /// When it lost its power, until the record says so.
+    off_since: Option<Ms>,
     /// The last state that the observers of its node have looked at, and whether they got an answer.
     looked_at: Option<(State, bool)>,
     inside: Last<InsideState>,
@@ -94,10 +96,16 @@ impl Observers {
         for host in 0..=OBSERVER {
             let was_lost = std::mem::replace(&mut self.hosts[host].is_lost, out.is_lost(host));
             if out.is_lost(host) {
-                if !was_lost {
+                if !was_lost && out.has(Hindrance::Fenced(host)) {
+                    out.flush(host);
+                    self.hosts[host] = Host { is_lost: true, off_since: Some(out.now), ..Host::default() };
+                } else if !was_lost {
                     self.lose(host, clients, out);
                 }
                 continue;
+            }
+            if let Some(since) = self.hosts[host].off_since.take() {
+                self.tell_reset(host, since, clients, out);
             }
             if out.has(Hindrance::Stall(host)) && !was_lost {
                 self.hosts[host].stalled_since.get_or_insert(out.now);
@@ -148,6 +156,29 @@ impl Observers {
         } else {
             out.sink.send(event(since, node, Source::Agent, Writable::Unknown(why.clone())));
             out.sink.send(event(since, node, Source::Agent, NodeRole::Unknown(why)));
+        }
+    }
+
+    /// Reports a host that has booted, as the controller does: it was down from its last sign of life.
+    fn tell_reset(&self, host: usize, since: Ms, clients: &Clients, out: &Outbox) {
+        let (of, why) =
+            (clients.on(host).map(Watched::Client).collect(), format!("{} went down", NODES[host]));
+        out.sink.send(event(
+            since,
+            None,
+            Source::Agent,
+            Gap { of, cause: GapCause::Connection, why, until: None },
+        ));
+        if self.system == System::Patroni {
+            out.sink.send(event(since, Some(host), Source::Agent, InsideState::Silent));
+        } else {
+            out.sink.send(event(since, Some(host), Source::Agent, Writable::No));
+            out.sink.send(event(
+                since,
+                Some(host),
+                Source::Agent,
+                NodeRole::Down("its host went down".to_owned()),
+            ));
         }
     }
 
@@ -212,7 +243,7 @@ impl Observers {
         if self.system != System::Patroni || !node.runs || out.has(Hindrance::NoAnswer(place)) {
             return;
         }
-        let rows = cluster.position(place);
+        let rows = cluster.reported_position(place);
         if let Some((last, led, timeline)) = host.position
             && (led, timeline) == (node.leads, node.timeline)
             && (last == rows || out.now < host.position_due)

@@ -184,6 +184,11 @@ impl Truth {
         begun.map(|(hindrance, _)| *hindrance)
     }
 
+    /// Returns the node whose host was reset.
+    pub(crate) fn fenced(&self) -> Option<usize> {
+        self.hindrances().find_map(|it| if let Hindrance::Fenced(node) = it { Some(node) } else { None })
+    }
+
     pub fn is_disturbed(&self) -> bool {
         self.hindrances().next().is_some()
     }

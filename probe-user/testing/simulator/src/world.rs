@@ -118,6 +118,14 @@ impl World {
                 self.end_cut(Reverted::LEASE);
             } else if self.out.schedule.any(now, ends) {
                 self.end_cut(Reverted::AGENT_GONE);
+            } else if self.out.has(Hindrance::Fenced(*node)) {
+                self.end_cut(Reverted::RESET);
+            }
+        }
+        for node in 0..OBSERVER {
+            let is_off = self.out.has(Hindrance::Fenced(node));
+            if is_off != self.out.schedule.has(now - TICK, Hindrance::Fenced(node)) {
+                self.cluster.stop(node, is_off, now);
             }
         }
         if self.out.has(Hindrance::Undone) && (0..OBSERVER).all(|host| self.out.answers(host)) {
@@ -219,6 +227,9 @@ impl World {
             self.cluster.isolate(node, false, now);
         }
         (self.truth.cut_ended, self.truth.restored) = (Some(now), Some(now));
+        if why == Reverted::RESET && self.case.has_watchdog() {
+            self.truth.cut_due = Some(now);
+        }
         if let Some((Hindrance::Behind, span)) = self.out.schedule.0.last_mut() {
             span.to = now;
         }
@@ -227,7 +238,7 @@ impl World {
             let reverted = event(now, Some(place(&part.node)), Source::Cut, end);
             if why == Reverted::AGENT_GONE {
                 self.out.sink.send(reverted);
-            } else if !self.out.is_lost(node) {
+            } else if why == Reverted::RESET || !self.out.is_lost(node) {
                 self.out.send(node, reverted);
             }
         }

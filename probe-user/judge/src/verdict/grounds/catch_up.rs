@@ -2,7 +2,7 @@
 
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, NodeBehind},
+    events::{Event, NodeBehind, NodeRows},
 };
 use netsplit_record::{Health, nodes_behind};
 
@@ -18,6 +18,17 @@ pub(super) struct Behind<'e> {
 pub(super) fn still_behind<'e>(ordered: &[&'e Event]) -> Option<Behind<'e>> {
     let (node, writes) = nodes_behind(ordered).into_iter().next()?;
     Some(Behind { node, writes, at: last_seen_behind(ordered).or(Some(ordered.last()?.boot_ns))? })
+}
+
+/// Returns a node that was behind, and whose last `read` failed.
+pub(super) fn not_read_again<'e>(ordered: &[&'e Event]) -> Option<&'e str> {
+    let was_behind = |node: &&str| {
+        ordered
+            .iter()
+            .any(|event| event.after::<NodeBehind>().is_some() && event.node.as_deref() == Some(node))
+    };
+    let unread = ordered.iter().filter(|event| matches!(event.after(), Some(NodeRows::Unread(_))));
+    unread.filter_map(|event| event.node.as_deref()).find(was_behind)
 }
 
 /// Returns the same health, but not since before a node was last seen to be behind.

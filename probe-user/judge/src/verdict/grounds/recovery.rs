@@ -6,7 +6,7 @@ use super::{Ground, Timetable, catch_up};
 use netsplit_model::{
     accept::TimeLimit,
     clock::{BootInstant, in_seconds},
-    events::{Checkpoint, Environment, EventKind, NodeRole, StepMark, Watched},
+    events::{Checkpoint, ClientWrite, Environment, EventKind, NodeRole, StepMark, Watched, WriteOutcome},
 };
 use netsplit_record::{
     Accepted, Health, RESOLUTION, View, WorkInWords, app, checkpoint, health, milliseconds, put_back,
@@ -210,7 +210,12 @@ impl<'r> Recovery<'r> {
             let words = format!("the cluster had become healthy, but {node} was down when the run ended");
             return Some(Recovered::new(Accepted::No, words));
         }
-        let catch_up::Behind { node, writes, at } = catch_up::still_behind(&self.evidence.events)?;
+        let Some(catch_up::Behind { node, writes, at }) = catch_up::still_behind(&self.evidence.events)
+        else {
+            let node = catch_up::not_read_again(&self.evidence.events)?;
+            let words = format!("the node {node} had not caught up when netsplit last read its rows");
+            return Some(Recovered::new(Accepted::Unknown, words));
+        };
         let holds = if self.is_wait_over(at) { Accepted::No } else { Accepted::Unknown };
         let when = self.start.until(at);
         let words = format!("the node {node} had not caught up {when}: it lacked the last {writes} writes");
@@ -269,9 +274,15 @@ impl<'r> Recovery<'r> {
         self.wait_limit.is_some_and(|limit| moment >= self.start.at + limit)
     }
 
-    /// Returns false if a gap of the client `app` had begun by about this moment, and never ended.
+    /// Returns false if the client `app` has a gap without an end, which began by about this moment or while its writes failed.
     fn was_client_seen(&self, moment: BootInstant) -> bool {
-        !self.evidence.coverage.gaps(&app()).any(|gap| gap.until.is_none() && gap.since < moment + RESOLUTION)
+        let client = app();
+        let Some(gap) = self.evidence.coverage.gaps(&client).find(|gap| gap.until.is_none()) else {
+            return true;
+        };
+        let last = self.evidence.events.iter().rev().find_map(|event| event.after::<ClientWrite>());
+        let has_failed = last.is_some_and(|write| write.outcome != WriteOutcome::Acknowledged);
+        gap.since >= moment + RESOLUTION && !(has_failed && gap.since < self.end)
     }
 
     fn work(&self) -> WorkInWords {

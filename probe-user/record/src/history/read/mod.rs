@@ -145,9 +145,12 @@ impl History {
 }
 
 fn undone(ordered: &[&Event]) -> Vec<BootInstant> {
+    let clean_up = clean_up(ordered);
     let is_undone = |event: &&&Event| {
-        event.after::<FaultEnded>().is_some_and(|end| {
-            end.by == EndedBy::Other && end.deadline.is_none_or(|deadline| event.boot_ns < deadline)
+        event.after::<FaultEnded>().is_some_and(|end| match end.by {
+            EndedBy::Other => end.deadline.is_none_or(|deadline| event.boot_ns < deadline),
+            EndedBy::Netsplit => clean_up.is_some_and(|at| at < event.boot_ns),
+            _ => false,
         })
     };
     ordered.iter().filter(is_undone).map(|event| event.boot_ns).collect()

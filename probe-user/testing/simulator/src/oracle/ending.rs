@@ -46,7 +46,9 @@ impl Oracle<'_> {
                 is_over && was_needed && self.case.script.ending != Ending::Open && is_near(truth.stop_due)
             }
             OutageEnd::Cluster => {
-                is_over && (has_failed_over || !is_inside(truth.cut_ended) && !is_inside(truth.stop_ended))
+                // The reset of a host is the cluster's own reaction.
+                let reverted = truth.cut_ended.filter(|_| truth.fenced().is_none());
+                is_over && (has_failed_over || !is_inside(reverted) && !is_inside(truth.stop_ended))
             }
             OutageEnd::Several { after } => after.iter().all(|end| match end {
                 OutageEnd::Revert => is_over && (is_near(truth.cut_due) || is_near(truth.cut_ended)),

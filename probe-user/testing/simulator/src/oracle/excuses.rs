@@ -39,7 +39,8 @@ impl Oracle<'_> {
 
     /// Acknowledgements that went with an agent can be those of lost writes, also from before the fault.
     pub(super) fn may_hide_losses(&self) -> bool {
-        self.is_hidden(ALL) || self.truth.hindrances().any(|it| matches!(it, Hindrance::Lost { .. }))
+        self.is_hidden(ALL)
+            || self.truth.hindrances().any(|it| matches!(it, Hindrance::Lost { .. } | Hindrance::Fenced(_)))
     }
 
     fn hides(&self, hindrance: Hindrance, need: Need) -> bool {
@@ -51,7 +52,7 @@ impl Oracle<'_> {
             Hindrance::Slow(_) | Hindrance::SlowUnmarked(_) | Hindrance::Silent(_) => need == Need::Clients,
             // A runner that may choose has to find a better place.
             Hindrance::Behind => is_outside && self.case.observer != Place::Chosen,
-            Hindrance::Late(_) | Hindrance::Undone | Hindrance::Suspended => false,
+            Hindrance::Late(_) | Hindrance::Undone | Hindrance::Suspended | Hindrance::Fenced(_) => false,
         }
     }
 

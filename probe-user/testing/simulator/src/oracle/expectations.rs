@@ -39,6 +39,8 @@ impl Oracle<'_> {
     pub(super) fn may_be_open(&self, expect: Expect) -> bool {
         let (zero, end) = (self.truth.zero(), self.truth.ended);
         let (needs, from, to): (&[Need], _, _) = match expect {
+            // The client beside a node that takes no writes pauses, and so cannot tell a pause near the limit from a stop.
+            Expect::WritesContinue { all: true } if self.is_met(expect) == Fact::Close => return true,
             Expect::WritesContinue { all: true } => (&[Need::Clients, Need::Nodes], zero, end),
             Expect::WritesContinue { .. } | Expect::WritesStopAtMost(_) | Expect::WritesBack(_) => {
                 (&[Need::Clients], zero, end)

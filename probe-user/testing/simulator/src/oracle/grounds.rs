@@ -48,8 +48,8 @@ impl Oracle<'_> {
         }
         if let Some((said, restored)) = grounds.healthy_after_s.zip(truth.restored) {
             let after = self.healthy_since().map(|since| seconds(since.saturating_sub(restored)));
-            // A shorter pause of writes is no outage, and so does not delay the recovery.
-            let slack = seconds(self.slack.max(self.pause_at_revert()));
+            // A pause of writes or of a stream that is shorter than the resolution does not delay the recovery.
+            let slack = seconds(self.slack.max(self.pause_at_revert()) + self.short_stall());
             if after.is_none_or(|after| {
                 said < after - slack || said > after + slack + seconds(self.to_catch_up())
             }) {
@@ -110,6 +110,17 @@ impl Oracle<'_> {
     fn pause_at_revert(&self) -> u64 {
         let pause = self.case.behaviour.hiccup;
         if super::is_stop(pause) == Fact::True { 0 } else { pause + 100 }
+    }
+
+    /// Returns the length of the last time in which a standby lacked writes by a stall, if that was too short to be a stop.
+    fn short_stall(&self) -> u64 {
+        let stalls =
+            self.truth.spans(|state| state.is_available && state.nodes.iter().any(|node| node.is_stalled));
+        stalls
+            .last()
+            .map(|stall| stall.length())
+            .filter(|it| super::is_stop(*it) != Fact::True)
+            .unwrap_or_default()
     }
 
     /// Returns since when the cluster was healthy, if it was so when the run ended.

@@ -33,7 +33,7 @@ impl Oracle<'_> {
             }
             return;
         }
-        // A node that is isolated or stopped is no harm of the cluster, unless it never comes back.
+        // A node that is isolated or stopped is no harm of the cluster, unless it never comes back, or the cluster has reset it.
         let least = match self.case.script.faults[..] {
             [Fault::Link { node }] => self.alone(node),
             _ => 0,
@@ -41,7 +41,7 @@ impl Oracle<'_> {
         let most = if self.case.behaviour.stays_broken {
             (0..NODES.len()).map(|node| self.alone(node)).max().unwrap_or_default()
         } else {
-            least
+            self.truth.fenced().map_or(least, |node| self.alone(node))
         };
         let (is_hidden, slack) = (self.is_hidden(ALL), self.slack + RESOLUTION);
         let (value, is_open) =

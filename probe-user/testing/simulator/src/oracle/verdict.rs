@@ -10,8 +10,10 @@ const ENDLESS: u64 = 30_000;
 
 /// Checks that a run whose fault was too long has no verdict that would be wrong for the same run `in_time`.
 pub(crate) fn of_overtime(in_time: &Run, truth: &Truth, result: &RunResult) -> Option<Contradiction> {
-    let is_longer =
-        truth.ends().zip(in_time.truth.ends()).any(|((_, own), (_, due))| own > due + RESOLUTION + PACE);
+    // The manual lets a busy host end a fault a little late without a word. So the controller must have asked late, too.
+    let is_longer = truth.ends().zip(in_time.truth.ends()).any(|((asked, ended), (due, ended_in_time))| {
+        ended > ended_in_time + RESOLUTION + PACE && asked > due + RESOLUTION
+    });
     let is_verdict =
         matches!(result.verdict, RunVerdict::Pass | RunVerdict::NotAcceptable | RunVerdict::Fail);
     let oracle = Oracle::new(&in_time.case, &in_time.truth, &in_time.result);

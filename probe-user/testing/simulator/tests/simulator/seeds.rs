@@ -12,7 +12,7 @@ const FEATURES: &str = "Patroni Commands Quorum Cut Link Stop failover lost-writ
     cut-ends-early NoAnswer StoreUnseen Late Stall Lost Slow SlowUnmarked Silent WritesContinue WritesStopWithin \
     WritesStopAtMost WritesBack LeaderUnchanged LeaderLost NewLeader LeaderIs NeverTwoWritable TwoWritableAtLeast NothingLost \
     MemberBack Pass Unknown NotAcceptable Fail Invalid Error undisturbed NoLeader LeaderDown LeaderReadOnly LeaderUnreachable \
-    LeaderStalled stalled-stream failing-reader unreplicated losses Undone Suspended Behind Chosen shard Cluster Revert Step CleanUp Nothing";
+    LeaderStalled stalled-stream failing-reader unreplicated losses Fenced twin Undone Suspended Behind Chosen shard Cluster Revert Step CleanUp Nothing";
 
 fn name(value: impl std::fmt::Debug) -> String {
     format!("{value:?}").chars().take_while(char::is_ascii_alphabetic).collect()
@@ -28,6 +28,7 @@ fn features(Run { case, truth, result, .. }: &Run) -> Vec<String> {
         ("write-in-flight", case.behaviour.write_in_flight),
         ("cut-ends-early", truth.cut_short_by() > 0),
         ("stalled-stream", case.behaviour.stall.is_some()),
+        ("twin", case.behaviour.twin.is_some() && truth.new_leader().is_some()),
         ("failing-reader", truth.read_outage() > 10_000),
         ("unreplicated", truth.unreplicated() > 10_000),
         ("shard", case.shard.is_some()),
@@ -93,7 +94,21 @@ fn rare_coincidences_cause_no_contradiction() {
 
 #[test]
 fn coincidences_at_the_revert_cause_no_contradiction() {
-    let rare: [(&str, &[u64]); 9] = [
+    let rare: [(&str, &[u64]); 23] = [
+        ("a stream stalls for a moment after an outage", &[22_452, 23_242]),
+        ("the client goes with its agent in an outage", &[23_250, 47_394]),
+        ("the reader goes with its agent while reads fail", &[22_109, 27_310, 32_655]),
+        ("a node that is behind cannot be read again", &[35_572]),
+        ("the client is back just before the run ends", &[64_262]),
+        ("the observer is cut off at the instant of the cut", &[66_451, 73_621, 90_915]),
+        ("the clean-up starts a server late, in an outage", &[31_620]),
+        ("someone else ends a cut during the clean-up", &[62_004, 86_973, 59_072, 34_341]),
+        ("a gap ends just before the clean-up", &[21_536]),
+        ("a short gap and a short wait are a stop together", &[40_080]),
+        ("the clean-up starts a leader while reads fail", &[67_584]),
+        ("the standbys have had too little time at the end of a window", &[38_455, 57_217]),
+        ("a node is back, and writes stop afterwards", &[68_139]),
+        ("the judge is right to say less", &[44_385, 46_257]),
         ("a node goes down again while another one is not seen", &[2269, 7686, 10_242]),
         ("the other side still elects when the clients behind the cut end", &[13_986]),
         ("the clean-up begins while the client is not seen", &[13_231]),

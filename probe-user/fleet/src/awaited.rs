@@ -55,6 +55,10 @@ fn wait_for(awaited: &Weak<Awaited>, connect: impl Fn() -> Result<FleetMember, R
 }
 
 impl Agent for Awaited {
+    fn silence_of(&self, machine: &str) -> Duration {
+        self.member.get().map_or(Duration::ZERO, |member| member.agent.silence_of(machine))
+    }
+
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let mut orders = lock(&self.orders);
         if let Some(member) = self.member.get() {

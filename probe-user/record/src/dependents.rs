@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{View, Warning, checkpoint};
-use netsplit_model::events::{Checkpoint, Environment, Event, LogicalSlots, WalReceiver};
+use netsplit_model::events::{Checkpoint, Environment, Event, InsideState, LogicalSlots, WalReceiver};
 
 /// A cluster at one moment.
 struct Cluster<'r> {
@@ -15,7 +15,27 @@ struct Cluster<'r> {
 struct Primary {
     name: String,
     timeline: u32,
-    slots: BTreeSet<String>,
+}
+
+impl Primary {
+    /// Returns whether an event shows it as writable on its timeline.
+    fn begins_with(&self, event: &Event) -> bool {
+        event.node.as_ref() == Some(&self.name)
+            && matches!(event.after(), Some(InsideState::Answers(it)) if it.writable() && it.timeline == self.timeline)
+    }
+}
+
+/// Returns the logical slots that a node had after these events.
+fn slots_of(node: &str, so_far: &[&Event]) -> BTreeSet<String> {
+    let mut own = so_far.iter().rev().filter(|event| event.node.as_deref() == Some(node));
+    own.find_map(|event| event.after::<LogicalSlots>()).map(|slots| slots.0.clone()).unwrap_or_default()
+}
+
+/// Returns the standbys that streamed before the fault, and that the inventory lacks.
+pub fn outside_standbys(ordered: &[&Event]) -> BTreeSet<String> {
+    let environment = ordered.iter().find_map(|event| event.after::<Environment>());
+    let before = Cluster::at(ordered, Checkpoint::Baseline).zip(environment);
+    before.map(|(before, on)| before.standbys_outside(&on.nodes)).unwrap_or_default()
 }
 
 /// `ordered` must be in order.
@@ -28,14 +48,16 @@ pub fn lost_dependents(ordered: &[&Event]) -> Vec<Warning> {
     // Without a promotion, the slot's own reader may have dropped it.
     if let Some((old, new)) = before.primary().zip(after.primary())
         && old.timeline != new.timeline
-        && !old.slots.is_subset(&new.slots)
     {
-        let slots = old.slots.difference(&new.slots).cloned().collect();
-        warnings.push(Warning::LostSlots { slots, primary: new.name });
+        // Patroni, or the slot's reader, can make a lost slot again. It lacks the changes in between.
+        let promotion = after.so_far.iter().position(|event| new.begins_with(event)).unwrap_or_default();
+        let kept = slots_of(&new.name, &after.so_far[..promotion]);
+        let slots: Vec<_> = slots_of(&old.name, before.so_far).difference(&kept).cloned().collect();
+        if !slots.is_empty() {
+            warnings.push(Warning::LostSlots { slots, primary: new.name });
+        }
     }
-    let environment = ordered.iter().find_map(|event| event.after::<Environment>());
-    let outside = environment.map(|on| before.standbys_outside(&on.nodes)).unwrap_or_default();
-    let standbys: Vec<_> = outside.difference(&after.listed_standbys()).cloned().collect();
+    let standbys: Vec<_> = outside_standbys(ordered).difference(&after.listed_standbys()).cloned().collect();
     if !standbys.is_empty() {
         warnings.push(Warning::LostOutsideStandbys { standbys });
     }
@@ -52,9 +74,7 @@ impl<'r> Cluster<'r> {
     fn primary(&self) -> Option<Primary> {
         let [name] = <[String; 1]>::try_from(self.view.writable()).ok()?;
         let timeline = self.view.inside.get(&name)?.as_ref()?.timeline;
-        let mut own = self.so_far.iter().rev().filter(|event| event.node.as_ref() == Some(&name));
-        let slots = own.find_map(|event| event.after::<LogicalSlots>()).map(|slots| slots.0.clone());
-        Some(Primary { name, timeline, slots: slots.unwrap_or_default() })
+        Some(Primary { name, timeline })
     }
 
     /// Leaves out the backups, which end by themselves.

@@ -52,6 +52,8 @@ pub struct MemberReturn {
     pub is_inexact: bool,
     /// Whether a standby or a reader needs only more time to show whether it works.
     pub is_pending: bool,
+    /// Whether only a reader that went with its agent has not shown its work. More time does not help then.
+    pub lacks_only_a_reader: bool,
 }
 
 impl MemberReturn {
@@ -71,8 +73,8 @@ impl MemberReturn {
             Waited::FromTheFirstListing | Waited::Perhaps => stalled.or(listing.again),
             Waited::No => listing.again.or(stalled),
         }?;
-        let mut member =
-            Self { fault_ended, back: None, is_inexact: work.is_inexact(), is_pending: work.is_pending() };
+        let (is_inexact, is_pending) = (work.is_inexact(), work.is_pending());
+        let mut member = Self { fault_ended, back: None, is_inexact, is_pending, lacks_only_a_reader: false };
         match waited {
             Waited::No => {
                 // Only a standstill after the fault shows that the time of such a run is wrong.
@@ -84,7 +86,9 @@ impl MemberReturn {
             }
             _ if work.has_failed() => {}
             Waited::Yes | Waited::FromTheFirstListing if work.is_undecided() => {}
-            Waited::Yes if work.has_lost_a_reader => member.is_inexact = true,
+            Waited::Yes if work.has_lost_a_reader => {
+                (member.is_inexact, member.lacks_only_a_reader) = (true, true);
+            }
             _ => member.back = work.since.max(Some(listed)),
         }
         Some(member)

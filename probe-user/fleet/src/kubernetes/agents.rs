@@ -174,6 +174,10 @@ impl PodAgents {
 }
 
 impl Agent for PodAgents {
+    fn silence_of(&self, machine: &str) -> Duration {
+        self.started(Duty::Watch).map_or(Duration::ZERO, |agent| agent.silence_of(machine))
+    }
+
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         if let Some(answer) = self.without_cuts(&request) {
             return answer;

@@ -5,10 +5,11 @@ use std::{
     time::Duration,
 };
 
-use super::live::rest_after;
+use super::{live::rest_after, silence};
 use crate::recorder::Recorder;
 use netsplit_model::{
-    accept::Limit,
+    accept::{Limit, TimeLimit},
+    agent::Agent,
     clock::BootInstant,
     cluster::Timings,
     events::{Environment, Event},
@@ -25,14 +26,20 @@ pub(super) struct Abort<'run> {
     scenario: &'run Scenario,
     timings: Timings,
     recorder: &'run Recorder,
+    agent: &'run dyn Agent,
     /// When the next look is due, and the record until the last one. `None` before the first fault and after the last step.
     next: Mutex<Option<(BootInstant, Digest)>>,
     why: OnceLock<String>,
 }
 
 impl<'run> Abort<'run> {
-    pub(super) fn new(scenario: &'run Scenario, timings: Timings, recorder: &'run Recorder) -> Self {
-        Self { scenario, timings, recorder, next: Mutex::default(), why: OnceLock::new() }
+    pub(super) fn new(
+        scenario: &'run Scenario,
+        timings: Timings,
+        recorder: &'run Recorder,
+        agent: &'run dyn Agent,
+    ) -> Self {
+        Self { scenario, timings, recorder, agent, next: Mutex::default(), why: OnceLock::new() }
     }
 
     /// Begins to watch, if the run has something with `abort`.
@@ -74,8 +81,12 @@ impl<'run> Abort<'run> {
 
     fn look(&self, events: &[Event]) -> Option<String> {
         let on = events.iter().find_map(Event::after::<Environment>)?;
-        let accept =
+        let mut accept =
             on.accept.as_ref().filter(|it| it.abort == Some(true)).map(|it| it.on(on.system.as_ref()));
+        let is_split_in_doubt = !silence::unconfirmed(events, self.agent, BootInstant::now()).is_empty();
+        if let Some(accept) = accept.as_mut().filter(|_| is_split_in_doubt) {
+            accept.split_brain = Some(TimeLimit::Any);
+        }
         by_group(events).iter().enumerate().find_map(|(place, group)| {
             let mut evidence = Evidence::new(&group.events, self.timings);
             // Observers report only changes, so the last event can be old. Events of other hosts are under way for a moment.
@@ -84,7 +95,9 @@ impl<'run> Abort<'run> {
             let failed = self.scenario.expectations.iter().find(|one| {
                 let is_meant = one.is_for(&setup, &evidence)
                     && group.name.is_none_or(|name| one.is_about(name, place == 0));
-                one.abort && is_meant && one.has_failed_for_good(&evidence)
+                let is_in_doubt =
+                    is_split_in_doubt && matches!(one.check, Check::TwoWritablePrimaries { .. });
+                one.abort && is_meant && !is_in_doubt && one.has_failed_for_good(&evidence)
             });
             failed.map(|one| format!("the expectation `{}`", one.name)).or_else(|| {
                 let (accept, zero) = accept.as_ref().zip(evidence.zero)?;

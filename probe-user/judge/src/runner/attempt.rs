@@ -111,7 +111,7 @@ impl<'run> Attempt<'run> {
             acted: None,
             at_start: None,
             disturbed: Disturbed::default(),
-            abort: Abort::new(prepared.scenario(), cluster.inventory.timings, recorder),
+            abort: Abort::new(prepared.scenario(), cluster.inventory.timings, recorder, agent),
             is_aborted: false,
             cuts: Cuts::new(agent, cluster, recorder),
             is_watched: false,

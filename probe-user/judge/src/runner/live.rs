@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use super::silence;
 use crate::recorder::Recorder;
 use netsplit_model::{
     agent::Agent,
@@ -12,10 +13,7 @@ use netsplit_model::{
     events::{Applied, EdgeProbe, Event, EventKind},
     system::Word,
 };
-use netsplit_record::{
-    Digest, FLAP, HANDOVER, Transition, TransitionKind, by_group, fixed_zero, in_order, transitions_of_all,
-    two_holders, two_primaries,
-};
+use netsplit_record::{Digest, FLAP, Transition, TransitionKind, fixed_zero, transitions_of_all};
 
 /// A probe of a cut is in the record within this time.
 const PROBE: Duration = Duration::from_millis(1500);
@@ -78,31 +76,6 @@ fn awaits_probes(events: &[Event]) -> bool {
         && !events
             .iter()
             .any(|event| event.after::<EdgeProbe>().is_some() || event.kind() == EventKind::Reverted)
-}
-
-/// Returns whether a transition says that two machines have what only one may have, and the host of one has sent nothing since. It may have
-/// no power, and the record then takes the transition back.
-fn rests_on_a_silent_host(
-    transition: &Transition,
-    events: &[Event],
-    agent: &dyn Agent,
-    now: BootInstant,
-) -> bool {
-    let (windows, is_certain_after): (Vec<_>, _) = match transition.what {
-        TransitionKind::TwoPrimariesBegin => {
-            let of_groups =
-                by_group(events).into_iter().filter_map(|group| two_primaries(&in_order(&group.events)));
-            (of_groups.flatten().collect(), Duration::ZERO)
-        }
-        TransitionKind::TwoHoldersBegin => (
-            two_holders(&in_order(events)).into_iter().flatten().map(|(_, window)| window).collect(),
-            HANDOVER,
-        ),
-        _ => return false,
-    };
-    let open = windows.iter().filter(|window| window.begin == transition.at && window.end.is_none());
-    let mut machines = open.flat_map(|window| &window.nodes);
-    machines.any(|machine| now - agent.silence_of(machine) < transition.at + is_certain_after)
 }
 
 /// The events so far, and the transitions that were already reported.
@@ -170,42 +143,11 @@ impl<'run> LiveEvents<'run> {
             }
             let key = (transition.what, transition.subject.clone(), transition.group, *count);
             if !self.reported.contains(&key)
-                && !rests_on_a_silent_host(transition, self.events(), self.agent, now)
+                && !silence::holds_back(transition, self.events(), self.agent, now)
             {
                 self.reported.insert(key);
                 progress.notice(RunNotice::Change(transition));
             }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use netsplit_model::agent::{Answer, Refused, Request, StopCheck};
-    use netsplit_record::story::{Story, boot};
-
-    /// The host of pg1 has been silent for this long.
-    struct Silent(Duration);
-
-    impl Agent for Silent {
-        fn ask(&self, _: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
-            Ok(Answer::Done)
-        }
-
-        fn silence_of(&self, machine: &str) -> Duration {
-            if machine == "pg1" { self.0 } else { Duration::ZERO }
-        }
-    }
-
-    #[test]
-    fn two_primaries_are_reported_once_both_hosts_have_spoken_since() {
-        let story = Story::healthy().applied(0.0, "pg1").inside(10.0, "pg2", true, 2);
-        let transitions = transitions_of_all(&story.events);
-        let begin = transitions.iter().find(|it| it.what == TransitionKind::TwoPrimariesBegin).unwrap();
-        for (silence, is_held_back) in [(1, false), (3, true)] {
-            let agent = Silent(Duration::from_secs(silence));
-            assert_eq!(rests_on_a_silent_host(begin, &story.events, &agent, boot(12.0)), is_held_back);
         }
     }
 }

@@ -30,6 +30,7 @@ mod recording;
 mod rehearsal;
 mod roles;
 mod sides;
+mod silence;
 mod stalls;
 mod start;
 #[cfg(test)]

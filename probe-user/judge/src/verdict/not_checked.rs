@@ -12,7 +12,7 @@ use netsplit_model::{
     },
     system::SystemKind,
 };
-use netsplit_record::{Accepted, View, WRITE_PAUSE};
+use netsplit_record::{Accepted, View, WRITE_PAUSE, outside_standbys};
 
 const PGBOUNCER_PORT: &str = "6432";
 
@@ -62,6 +62,11 @@ fn unwatched_servers(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> 
         all.push("the state of each HAProxy but the first".to_owned());
     }
     all.extend(unwatched_poolers(run, findings).map(str::to_owned));
+    // A primary lists a standby for up to a minute after its end.
+    let outside: Vec<_> = outside_standbys(&run.ordered).iter().map(|name| format!("`{name}`")).collect();
+    if !outside.is_empty() {
+        all.push(format!("what became of {}, outside the inventory", in_a_row(outside, "and")));
+    }
     all
 }
 

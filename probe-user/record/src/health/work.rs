@@ -10,13 +10,12 @@ use super::{
     pooler::PoolerWork,
 };
 use crate::{
-    AddressHolders, Coverage, Outage, RESOLUTION, Unseen, View, checkpoint, first_fault,
+    AddressHolders, Coverage, Outage, RESOLUTION, Unseen, View, WRITE_PAUSE, checkpoint, first_fault,
     marks::has_ended,
     operations::began,
     put_back,
     reads::Reader,
     wal::{NodeWal, Position, Positions, SAMPLING, Wal},
-    writing,
 };
 use netsplit_model::{
     clients::{ClientPlan, Counts, Does, Session},
@@ -165,7 +164,8 @@ impl<'a> Work<'a> {
         // The leader of a standby cluster has to replay what it receives, too.
         let is_standby = |node: &&&str| view.holder() != Some(node) || view.standby_cluster;
         // A standby on a twin of the leader's timeline can have any position, but never moves. A run waits for that, and a verdict does not ask for it.
-        let must_move = !has_ended(ordered) && writing(ordered).is_some();
+        let is_written_to = first_write_since(ordered, moments.now - WRITE_PAUSE).is_some();
+        let must_move = !has_ended(ordered) && is_written_to;
         let mut is_compared = false;
         for &node in nodes.iter().filter(is_standby).filter(|node| !without_data.contains(**node)) {
             let Some(standby) = wal.nodes.get(node) else {

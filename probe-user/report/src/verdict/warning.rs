@@ -73,7 +73,7 @@ fn fact(warning: &Warning) -> String {
         ),
         Warning::LostSlots { slots, primary } => {
             let noun = if slots.len() == 1 { "slot" } else { "slots" };
-            format!("The new primary {primary} lacks the logical {noun} {}.", quoted(slots))
+            format!("The new primary {primary} took over without the logical {noun} {}.", quoted(slots))
         }
         Warning::LostOutsideStandbys { standbys } => format!(
             "{}, outside the inventory, stopped streaming. If a standby there was promoted, the results miss that.",

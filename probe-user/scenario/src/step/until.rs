@@ -15,7 +15,7 @@ use netsplit_model::{
     policy::Role,
 };
 use netsplit_record::{
-    Metrics, View, by_group, in_order, lacks_now, member_back, metrics, patroni::renews_the_key, writing,
+    MemberReturn, Metrics, View, by_group, in_order, lacks_now, metrics, patroni::renews_the_key, writing,
 };
 
 /// How long writes must continue on a healthy cluster without a cut before the step no longer waits for an outage.
@@ -132,7 +132,8 @@ impl Condition {
             Self::WritesStopped => metrics(events).writes_stopped_s.is_some(),
             Self::WritesBack => writes_back(&in_order(events), &metrics(events), nodes, timings),
             Self::Writing => writing(&in_order(events)).is_some(),
-            Self::MemberBack => member_back(&in_order(events)).is_some(),
+            Self::MemberBack => MemberReturn::of(&in_order(events))
+                .is_some_and(|member| member.back.is_some() || member.lacks_only_a_reader),
             Self::Healthy => lacks_now(&in_order(events), nodes).is_empty(),
             Self::LimitsDecided => limits::are_decided(events),
             Self::LeaderRenewed => is_renewed(&in_order(events)) || is_renewed_in_silence(events, timings),

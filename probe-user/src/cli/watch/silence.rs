@@ -1,9 +1,6 @@
 //! A host that has lost its power says nothing. So the live view must not take its last word for the present.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use netsplit_model::{
     clock::BootInstant,
@@ -22,12 +19,12 @@ const WHY: &str = "its host does not answer";
 /// Stands between the observers and the live view.
 ///
 /// A machine of a silent host becomes unknown. An event that says that a machine is writable, or holds an address, waits until each other
-/// machine that said so has answered again or is unknown. All later events wait behind it.
+/// machine that said so has answered again or is unknown. Later such events of the same machine wait behind it.
 pub(super) struct SilentHosts {
     /// The machines on other hosts, by name.
     machines: BTreeMap<String, RemoteMachine>,
     /// The events that have not been passed on, each with its arrival.
-    waiting: VecDeque<(Event, BootInstant)>,
+    waiting: Vec<(Event, BootInstant)>,
 }
 
 struct RemoteMachine {
@@ -56,11 +53,11 @@ impl SilentHosts {
                 RemoteMachine { host, heard: None, last_words: BTreeMap::new(), state: Hearing::Heard },
             );
         }
-        Self { machines, waiting: VecDeque::new() }
+        Self { machines, waiting: Vec::new() }
     }
 
     pub(super) fn take(&mut self, event: Event, now: BootInstant) {
-        self.waiting.push_back((event, now));
+        self.waiting.push((event, now));
     }
 
     pub(super) fn hear(&mut self, host: &Target, now: BootInstant) {
@@ -73,10 +70,12 @@ impl SilentHosts {
     pub(super) fn events(&mut self, now: BootInstant) -> Vec<Event> {
         let mut events: Vec<_> =
             self.machines.values_mut().flat_map(|machine| machine.changes(now)).collect();
-        while let Some((event, arrived)) = self.waiting.pop_front() {
-            if self.has_unconfirmed_rival(&event, arrived) {
-                self.waiting.push_front((event, arrived));
-                break;
+        for (event, arrived) in std::mem::take(&mut self.waiting) {
+            let is_behind = claims(&event).is_some()
+                && self.waiting.iter().any(|(earlier, _)| earlier.node == event.node);
+            if is_behind || self.has_unconfirmed_rival(&event, arrived) {
+                self.waiting.push((event, arrived));
+                continue;
             }
             if let Some(machine) = event.node.as_ref().and_then(|name| self.machines.get_mut(name))
                 && claims(&event).is_some()

@@ -213,7 +213,7 @@ impl<'r> Recovery<'r> {
         let Some(catch_up::Behind { node, writes, at }) = catch_up::still_behind(&self.evidence.events)
         else {
             let node = catch_up::not_read_again(&self.evidence.events)?;
-            let words = format!("the node {node} had not caught up when netsplit last read its rows");
+            let words = format!("the node {node} had been behind, and its last `read` failed");
             return Some(Recovered::new(Accepted::Unknown, words));
         };
         let holds = if self.is_wait_over(at) { Accepted::No } else { Accepted::Unknown };

@@ -152,7 +152,9 @@ fn a_standby_beyond_its_primary_has_not_recovered() {
 #[test]
 fn a_standby_outside_the_inventory_that_stops_streaming_is_named() {
     let with_other = || both_from(1.0).streaming(-5.0, "pg1", &["pg2", "pg3", "far"]);
-    assert_eq!(judged(with_other(), "").figures.warnings, []);
+    let listed = judged(with_other(), "");
+    assert_eq!(listed.figures.warnings, []);
+    assert!(listed.not_checked.iter().any(|what| what.contains("`far`")));
     let warnings = judged(with_other().streaming(30.0, "pg1", &["pg2", "pg3"]), "").figures.warnings;
     assert_eq!(warnings, [Warning::LostOutsideStandbys { standbys: vec!["far".to_owned()] }]);
 }
@@ -164,7 +166,9 @@ fn a_logical_slot_that_a_new_primary_lacks_is_harm() {
     let dropped = with_slots().tell(30.0, "pg1", Source::Postgres, slots(&["kept"]));
     assert_eq!(judged(dropped, "").figures.warnings, []);
     let promoted = with_slots().tell(-5.0, "pg2", Source::Postgres, slots(&["kept"]));
-    let figures = judged(promoted.inside(30.0, "pg1", false, 2).inside(31.0, "pg2", true, 2), "").figures;
+    let promoted = promoted.inside(30.0, "pg1", false, 2).inside(31.0, "pg2", true, 2);
+    let made_again = promoted.tell(33.0, "pg2", Source::Postgres, slots(&["feed", "kept"]));
+    let figures = judged(made_again, "").figures;
     let lost = Warning::LostSlots { slots: vec!["feed".to_owned()], primary: "pg2".to_owned() };
     assert!(figures.warnings.contains(&lost) && harms(&figures).contains(&"a lost logical slot"));
 }

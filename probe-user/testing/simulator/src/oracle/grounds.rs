@@ -48,10 +48,11 @@ impl Oracle<'_> {
         }
         if let Some((said, restored)) = grounds.healthy_after_s.zip(truth.restored) {
             let after = self.healthy_since().map(|since| seconds(since.saturating_sub(restored)));
-            // A pause of writes or of a stream that is shorter than the resolution does not delay the recovery.
-            let slack = seconds(self.slack.max(self.pause_at_revert()) + self.short_stall());
+            // A shorter pause of writes is no outage, and so does not delay the recovery.
+            let slack = seconds(self.slack.max(self.pause_at_revert()));
             if after.is_none_or(|after| {
-                said < after - slack || said > after + slack + seconds(self.to_catch_up())
+                said < after - slack - seconds(self.short_stall())
+                    || said > after + slack + seconds(self.to_catch_up())
             }) {
                 self.object("healthy_after_s", said.to_string(), format!("the truth is {after:?}"));
             }
@@ -112,15 +113,12 @@ impl Oracle<'_> {
         if super::is_stop(pause) == Fact::True { 0 } else { pause + 100 }
     }
 
-    /// Returns the length of the last time in which a standby lacked writes by a stall, if that was too short to be a stop.
+    /// Returns the length of a stall that the cluster lacked last, if it was below the resolution. By the manual, that delays no recovery.
     fn short_stall(&self) -> u64 {
         let stalls =
             self.truth.spans(|state| state.is_available && state.nodes.iter().any(|node| node.is_stalled));
-        stalls
-            .last()
-            .map(|stall| stall.length())
-            .filter(|it| super::is_stop(*it) != Fact::True)
-            .unwrap_or_default()
+        let last = stalls.into_iter().find(|stall| Some(stall.to) == self.healthy_since());
+        last.map(Span::length).filter(|length| super::is_stop(*length) != Fact::True).unwrap_or_default()
     }
 
     /// Returns since when the cluster was healthy, if it was so when the run ended.

@@ -5,14 +5,16 @@ use netsplit_judge::verdict::{RunResult, RunVerdict};
 use super::{Contradiction, Fact, Oracle, PACE, RESOLUTION};
 use crate::{Recovery, Run, Truth};
 
+/// The manual lets a busy host end a fault this much too late without a word.
+const SLOW_HOST: u64 = 5000;
+
 /// A cluster whose standbys receive nothing for this long may be refused.
 const ENDLESS: u64 = 30_000;
 
 /// Checks that a run whose fault was too long has no verdict that would be wrong for the same run `in_time`.
 pub(crate) fn of_overtime(in_time: &Run, truth: &Truth, result: &RunResult) -> Option<Contradiction> {
-    // The manual lets a busy host end a fault a little late without a word. So the controller must have asked late, too.
     let is_longer = truth.ends().zip(in_time.truth.ends()).any(|((asked, ended), (due, ended_in_time))| {
-        ended > ended_in_time + RESOLUTION + PACE && asked > due + RESOLUTION
+        ended > ended_in_time + if asked > due + RESOLUTION { RESOLUTION + PACE } else { SLOW_HOST }
     });
     let is_verdict =
         matches!(result.verdict, RunVerdict::Pass | RunVerdict::NotAcceptable | RunVerdict::Fail);

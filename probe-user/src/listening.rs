@@ -59,6 +59,11 @@ fn unused_ports(
     let cluster = cluster.map(Inventory::with_lab_machines);
     let cluster = cluster.as_deref();
     let mut numbers = numbers(policy, cluster);
+    let cut_as_udp: Vec<_> = numbers
+        .iter()
+        .filter(|number| number.protocol != Protocol::Tcp && !number.is_exception)
+        .map(|number| number.range)
+        .collect();
     let known = cluster.map(ports_of_inventory).unwrap_or_default();
     let own_ports: BTreeSet<u16> =
         cluster.iter().flat_map(|it| &it.system).flat_map(|it| it.ports.values()).copied().collect();
@@ -86,9 +91,11 @@ fn unused_ports(
         for number in unused {
             let Number { part, range, is_exception, .. } = number;
             if !is_exception && of_udp.as_ref().is_some_and(|udp| has_any(&udp.ports, *range)) {
-                sentences.push(format!(
+                if !cut_as_udp.contains(range) {
+                    sentences.push(format!(
                     "{part} cuts TCP, but port {range} has a server only for UDP; add `protocol = \"udp\"`."
                 ));
+                }
             } else if !number.is_named && !has_any(&used.ports, *range) {
                 sentences.extend(in_words(number, &used, cluster.is_some()));
             }
@@ -225,6 +232,7 @@ mod tests {
             ),
             ("peers = ['192.0.2.7']\npeer_ports = [8009]", None),
             ("protocol = 'udp'\nports = [53]", None),
+            ("iptables = ['-A INPUT -p tcp --dport 53 -j DROP', '-A INPUT -p udp --dport 53 -j DROP']", None),
             (
                 "ports = [53]",
                 Some("cuts TCP, but port 53 has a server only for UDP; add `protocol = \"udp\"`.".to_owned()),

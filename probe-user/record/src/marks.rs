@@ -3,8 +3,8 @@
 use netsplit_model::{
     clock::BootInstant,
     events::{
-        Checkpoint, EndedBy, Event, FaultEnded, OfKind, Recording, Reverted, StepEffect, StepEffects,
-        StepMark,
+        Checkpoint, EndedBy, Event, EventKind, FaultEnded, OfKind, Recording, Reverted, StepEffect,
+        StepEffects, StepMark,
     },
 };
 
@@ -54,6 +54,11 @@ fn before_the_steps<'e, T: OfKind>(ordered: &[&'e Event]) -> Option<&'e T> {
 /// Returns whether the run has ended its clients. The oldest records have no checkpoints.
 pub(crate) fn has_ended(ordered: &[&Event]) -> bool {
     checkpoint(ordered, Checkpoint::End).is_some() || checkpoint(ordered, Checkpoint::Baseline).is_none()
+}
+
+/// Returns whether the record names its revision. Older records do not.
+pub(crate) fn has_revision(ordered: &[&Event]) -> bool {
+    ordered.iter().any(|event| event.kind() == EventKind::Revision)
 }
 
 /// Returns when the run has checked something.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::{
     View, Zero, checkpoint,
     health::{STANDSTILL, Work},
-    marks::has_ended,
+    marks::{has_ended, has_revision},
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -109,12 +109,12 @@ enum Waited {
 
 impl Waited {
     fn for_the_work(ordered: &[&Event]) -> Self {
-        let has = |kind| ordered.iter().any(|event| event.kind() == kind);
+        let has_replay = ordered.iter().any(|event| event.kind() == EventKind::Replay);
         let is_standby =
             |event: &&Event| matches!(event.after(), Some(InsideState::Answers(it)) if it.in_recovery);
-        if has(EventKind::Revision) {
+        if has_revision(ordered) {
             Self::Yes
-        } else if has(EventKind::Replay) || !has_ended(ordered) {
+        } else if has_replay || !has_ended(ordered) {
             Self::FromTheFirstListing
         } else if ordered.iter().any(is_standby) {
             Self::No

@@ -259,10 +259,14 @@ impl Positions {
         &self.0[self.0.iter().rposition(differs).map_or(0, |place| place + 1)..]
     }
 
-    /// Returns the first position with which a standby had a position of its leader.
-    pub(crate) fn first_with(&self, needed: &Position) -> Option<&Position> {
+    /// Returns the positions with which a standby had a position of its leader.
+    pub(crate) fn all_with(&self, needed: &Position) -> impl Iterator<Item = &Position> {
         let current = self.until(needed.at).len().saturating_sub(1);
-        self.0[current..].iter().find(|position| position.has(needed))
+        self.0[current..].iter().filter(move |position| position.has(needed))
+    }
+
+    pub(crate) fn first_with(&self, needed: &Position) -> Option<&Position> {
+        self.all_with(needed).next()
     }
 }
 
@@ -271,6 +275,16 @@ impl Position {
     pub(crate) fn has(&self, needed: &Self) -> bool {
         let is_on_timeline = self.timeline.is_none() || self.timeline >= needed.timeline;
         self.in_recovery && is_on_timeline && self.bytes >= needed.bytes
+    }
+
+    /// Returns whether a standby with this position is further than its primary was later. It is then on a twin of the primary's timeline.
+    pub(crate) fn is_beyond(&self, later: &Self) -> bool {
+        !later.in_recovery && self.has(later) && self.bytes > later.bytes
+    }
+
+    /// Returns the first of a leader's positions that was certainly taken after this one.
+    pub(crate) fn first_later<'p>(&self, of_leader: &'p [Self]) -> Option<&'p Self> {
+        of_leader.get(of_leader.partition_point(|position| position.at.since(self.at) <= SAMPLING))
     }
 
     /// Returns the first of a leader's positions on one timeline that a standby with this position lacks.

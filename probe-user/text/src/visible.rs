@@ -39,14 +39,7 @@ pub fn in_short(text: &str, longest: usize) -> String {
 /// Removes the control sequences of ECMA-48, such as `ESC [ 31 m`.
 #[doc(hidden)]
 pub fn without_colours(line: &str) -> String {
-    let mut parts = line.split("\u{1b}[");
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        if let Some((_, text)) = part.split_once(|last| ('@'..='~').contains(&last)) {
-            plain.push_str(text);
-        }
-    }
-    plain
+    anstream::adapter::strip_str(line).to_string()
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{Coverage, View, app, writing};
 use netsplit_model::{
-    events::{ClientWrite, CommandResult, Event, GapCause},
+    events::{ClientWrite, CommandResult, Event, GapCause, NodeRole},
     system::SystemKind,
 };
 
@@ -64,7 +64,8 @@ pub(super) trait Healthy {
 
     /// Returns whether the node leads or replicates.
     fn is_well(&self, view: &View, node: &str) -> bool {
-        self.node_lacks(view, node).is_empty()
+        let is_replaced = view.roles.of(node) == Some(&NodeRole::Leader) && view.roles.leader() != Some(node);
+        !is_replaced && self.node_lacks(view, node).is_empty()
     }
 }
 

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     AddressHolders, Coverage, Outage, RESOLUTION, Unseen, View, WRITE_PAUSE, checkpoint, first_fault,
-    marks::has_ended,
+    marks::{has_ended, has_revision},
     operations::began,
     put_back,
     reads::Reader,
@@ -163,9 +163,9 @@ impl<'a> Work<'a> {
         let without_data = view.roles.without_data();
         // The leader of a standby cluster has to replay what it receives, too.
         let is_standby = |node: &&&str| view.holder() != Some(node) || view.standby_cluster;
-        // A standby on a twin of the leader's timeline can have any position, but never moves. A run waits for that, and a verdict does not ask for it.
+        // A standby on a twin of the leader's timeline can have any position, but never moves. Older runs did not wait for that.
         let is_written_to = first_write_since(ordered, moments.now - WRITE_PAUSE).is_some();
-        let must_move = !has_ended(ordered) && is_written_to;
+        let must_move = is_written_to && (!has_ended(ordered) || has_revision(ordered));
         let mut is_compared = false;
         for &node in nodes.iter().filter(is_standby).filter(|node| !without_data.contains(**node)) {
             let Some(standby) = wal.nodes.get(node) else {
@@ -216,11 +216,8 @@ impl<'a> Work<'a> {
         for &node in nodes {
             let Some(last) = seen(node).and_then(|standby| standby.received.0.last()) else { continue };
             // A leader that has not moved for a while is still at its last position.
-            let later = of_leader.iter().find(|position| position.at.since(last.at) > SAMPLING);
-            let later = later.or(of_leader.last().filter(|_| now.since(last.at) >= STANDSTILL));
-            if later.is_some_and(|primary| {
-                !primary.in_recovery && last.has(primary) && last.bytes > primary.bytes
-            }) {
+            let at_rest = of_leader.last().filter(|_| now.since(last.at) >= STANDSTILL);
+            if last.first_later(of_leader).or(at_rest).is_some_and(|primary| last.is_beyond(primary)) {
                 self.lacks.push(Lack::of_node(node, NodeLack::BeyondLeader));
             }
         }

@@ -313,8 +313,9 @@ impl<'r> Cluster<'r> {
             wait = until(promotion, WaitEnd::Promotion);
             unseen = (self.coverage.earliest(&self.sources_of_lead, promotion), None);
         }
+        let of_primary = self.wal.nodes.get(primary).map_or(&[][..], |node| &node.received.0);
         for (standby, counts_from) in self.keepers_of(write, primary) {
-            let receipt = Receipt::of(self.wal.nodes.get(standby), &needed);
+            let receipt = Receipt::find(self.wal.nodes.get(standby), &needed, of_primary);
             if let Some(at) = receipt.seen.map(|at| at.max(counts_from)).filter(|at| *at < wait.until) {
                 wait = until(at, WaitEnd::Received);
             }
@@ -381,9 +382,13 @@ struct Receipt {
 }
 
 impl Receipt {
-    fn of(standby: Option<&NodeWal>, needed: &Position) -> Self {
+    fn find(standby: Option<&NodeWal>, needed: &Position, of_primary: &[Position]) -> Self {
         let Some(standby) = standby else { return Self { seen: None, unseen_since: Some(needed.at) } };
-        match standby.received.first_with(needed) {
+        let is_on_a_twin = |own: &Position| {
+            own.first_later(of_primary)
+                .is_some_and(|later| later.timeline == own.timeline && own.is_beyond(later))
+        };
+        match standby.received.all_with(needed).find(|own| !is_on_a_twin(own)) {
             Some(first) => Self { seen: Some(first.at), unseen_since: Some(first.earliest) },
             None => Self { seen: None, unseen_since: standby.unseen_since() },
         }

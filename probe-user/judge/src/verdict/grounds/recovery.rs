@@ -6,10 +6,12 @@ use super::{Ground, Timetable, catch_up};
 use netsplit_model::{
     accept::TimeLimit,
     clock::{BootInstant, in_seconds},
-    events::{Checkpoint, ClientWrite, Environment, EventKind, NodeRole, StepMark, Watched, WriteOutcome},
+    events::{
+        Checkpoint, ClientWrite, Environment, EventKind, GapCause, NodeRole, StepMark, Watched, WriteOutcome,
+    },
 };
 use netsplit_record::{
-    Accepted, Health, RESOLUTION, View, WorkInWords, app, checkpoint, health, milliseconds, put_back,
+    Accepted, Health, RESOLUTION, Unseen, View, WorkInWords, app, checkpoint, health, milliseconds, put_back,
 };
 use netsplit_scenario::{Evidence, Scenario};
 
@@ -274,10 +276,13 @@ impl<'r> Recovery<'r> {
         self.wait_limit.is_some_and(|limit| moment >= self.start.at + limit)
     }
 
-    /// Returns false if the client `app` has a gap without an end, which began by about this moment or while its writes failed.
+    /// Returns false if the client `app` has a gap until the end, which began by about this moment or while its writes failed.
     fn was_client_seen(&self, moment: BootInstant) -> bool {
         let client = app();
-        let Some(gap) = self.evidence.coverage.gaps(&client).find(|gap| gap.until.is_none()) else {
+        let lasts = |gap: &&Unseen| {
+            gap.until.is_none_or(|until| gap.cause == GapCause::Connection && until + RESOLUTION > self.end)
+        };
+        let Some(gap) = self.evidence.coverage.gaps(&client).find(lasts) else {
             return true;
         };
         let last = self.evidence.events.iter().rev().find_map(|event| event.after::<ClientWrite>());

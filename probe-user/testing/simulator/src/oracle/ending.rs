@@ -15,7 +15,9 @@ impl Oracle<'_> {
         let said = &self.result.figures.outage_end;
         let is_right = match said {
             None => is_hidden || is_stop(longest) != Fact::True,
-            Some(OutageEnd::Unknown) => is_hidden || self.truth.cut_short_by() > 0,
+            Some(OutageEnd::Unknown) => {
+                is_hidden || self.truth.cut_short_by() > 0 || self.begins_at_the_clean_up()
+            }
             Some(end) => self.truth.outages().into_iter().any(|outage| {
                 // Only a gap can make a shorter outage stand for the run, if the cluster has ended it.
                 let can_be_meant = end.needed_help() || is_hidden || outage.length() + self.slack >= longest;
@@ -25,6 +27,14 @@ impl Oracle<'_> {
         if !is_right {
             self.object("end of the outage", format!("{said:?}"), "it did not end so");
         }
+    }
+
+    /// Returns whether an outage began between the steps of the clean-up. The record cannot show whether a later step was needed to end it.
+    fn begins_at_the_clean_up(&self) -> bool {
+        let Some((from, to)) = self.truth.clean_up.zip(self.truth.restored) else { return false };
+        let clean_up = Span { from, to }.widened(self.slack);
+        self.case.script.stops_a_server()
+            && self.truth.outages().iter().any(|outage| clean_up.contains(outage.from))
     }
 
     fn has_ended_so(&self, outage: Span, end: &OutageEnd) -> bool {

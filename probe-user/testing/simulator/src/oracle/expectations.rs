@@ -41,6 +41,8 @@ impl Oracle<'_> {
         let (needs, from, to): (&[Need], _, _) = match expect {
             // The client beside a node that takes no writes pauses, and so cannot tell a pause near the limit from a stop.
             Expect::WritesContinue { all: true } if self.is_met(expect) == Fact::Close => return true,
+            // The client beside a node has no power either.
+            Expect::WritesContinue { all: true } if self.truth.fenced().is_some() => return true,
             Expect::WritesContinue { all: true } => (&[Need::Clients, Need::Nodes], zero, end),
             Expect::WritesContinue { .. } | Expect::WritesStopAtMost(_) | Expect::WritesBack(_) => {
                 (&[Need::Clients], zero, end)

@@ -25,7 +25,9 @@ impl Oracle<'_> {
             self.object("baseline", "the first fault may begin", "a standby lacked the clients' table");
         }
         // The run does not wait for a recovery that the scenario does not ask for.
-        let may_be_open = self.case.script.limits.recovery == Recovery::Any || self.is_recovery_hidden();
+        let may_be_open = self.case.script.limits.recovery == Recovery::Any
+            || self.is_recovery_hidden()
+            || self.has_late_twin();
         let is_steady = if self.is_start_hidden() { Fact::Close } else { Fact::True };
         let all = [
             ("baseline", &grounds.baseline, is_steady, false),
@@ -50,9 +52,10 @@ impl Oracle<'_> {
             let after = self.healthy_since().map(|since| seconds(since.saturating_sub(restored)));
             // A shorter pause of writes is no outage, and so does not delay the recovery.
             let slack = seconds(self.slack.max(self.pause_at_revert()));
+            let store_back = seconds(self.store_back().saturating_sub(restored));
             if after.is_none_or(|after| {
                 said < after - slack - seconds(self.short_stall())
-                    || said > after + slack + seconds(self.to_catch_up())
+                    || said > after.max(store_back) + slack + seconds(self.to_catch_up())
             }) {
                 self.object("healthy_after_s", said.to_string(), format!("the truth is {after:?}"));
             }
@@ -101,11 +104,27 @@ impl Oracle<'_> {
 
     /// Returns how much later than the cluster's own lists a follower can be seen to have the leader's rows.
     pub(super) fn to_catch_up(&self) -> u64 {
-        let Behaviour { lag, rejoin, reads_fail, .. } = self.case.behaviour;
+        let Behaviour { lag, rejoin, reads_fail, stall, .. } = self.case.behaviour;
         // Without Patroni, a node says that it follows before it does.
         let until_it_streams = if self.case.system == System::Patroni { 0 } else { rejoin };
         // The leader's position, the follower's, and the reads come once a second.
-        until_it_streams + if lag > 0 { lag + 2000 } else { reads_fail.min(1000) }
+        let sampling = if stall.is_some() { 1000 } else { reads_fail.min(1000) };
+        until_it_streams + if lag > 0 { lag + 2000 } else { sampling }
+    }
+
+    /// Returns when the store last began to answer the observer again. Recovery includes the store.
+    fn store_back(&self) -> u64 {
+        let unseen = self.truth.schedule.0.iter().filter(|(it, _)| *it == Hindrance::StoreUnseen);
+        unseen.map(|(_, span)| span.to).filter(|to| *to < self.truth.ended).max().unwrap_or_default()
+    }
+
+    /// Returns whether a standby began to stream from a twin timeline so late that its standstill cannot show before the end.
+    fn has_late_twin(&self) -> bool {
+        // The leader has to pass it and to report that, and then a standstill takes 3 s.
+        const TO_SHOW: u64 = 6000;
+        let stalls = self.truth.spans(|state| state.nodes.iter().any(|node| node.is_stalled));
+        self.case.behaviour.twin.is_some()
+            && stalls.last().is_some_and(|stall| stall.from + TO_SHOW > self.truth.ended)
     }
 
     fn pause_at_revert(&self) -> u64 {

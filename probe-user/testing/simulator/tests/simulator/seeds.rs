@@ -94,7 +94,7 @@ fn rare_coincidences_cause_no_contradiction() {
 
 #[test]
 fn coincidences_at_the_revert_cause_no_contradiction() {
-    let rare: [(&str, &[u64]); 23] = [
+    let rare: [(&str, &[u64]); 28] = [
         ("a stream stalls for a moment after an outage", &[22_452, 23_242]),
         ("the client goes with its agent in an outage", &[23_250, 47_394]),
         ("the reader goes with its agent while reads fail", &[22_109, 27_310, 32_655]),
@@ -117,6 +117,14 @@ fn coincidences_at_the_revert_cause_no_contradiction() {
         ("a split brain ends just before the clients", &[3852]),
         ("the run ends before a place is back", &[4696, 14_617]),
         ("a follower that always said so catches up too late", &[1266, 1594]),
+        ("the only standby that moves on is on a twin timeline", &[7061, 11_767, 11_875]),
+        (
+            "a standby begins on a twin timeline just before the end",
+            &[40_462, 41_405, 42_241, 56_636, 61_885, 77_758],
+        ),
+        ("the client's agent is back just before the run ends", &[67_964]),
+        ("the store or a standby's position is seen a moment late", &[25_293, 61_552]),
+        ("an outage begins in the clean-up, or beside a host without power", &[34_051, 47_609, 50_565]),
         ("a standby gets the writes just before the run ends", &[655]),
     ];
     for (what, seeds) in rare {

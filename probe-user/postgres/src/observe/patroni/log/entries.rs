@@ -130,6 +130,9 @@ server promoting
     fn a_line_loses_its_colours() {
         let found = entries(b"2026-01-26 14:02:35 \x1b[1;31mERROR\x1b[0m: text\x1b[K\n", 4096);
         assert_eq!((found[0].level.as_str(), found[0].text.as_str()), ("ERROR", "text"));
+        let of_tput =
+            entries(b"2026-01-26 14:02:35 ERROR\x1b(B\x1b[m: \x1b]8;;x\x07a\tb\x1b]8;;\x07\n", 4096);
+        assert_eq!((of_tput[0].level.as_str(), of_tput[0].text.as_str()), ("ERROR", "a\tb"));
     }
 
     #[test]

@@ -18,6 +18,8 @@ mod kubernetes;
 mod look_ups;
 mod losses;
 mod missing;
+#[doc(hidden)]
+pub mod name;
 mod news;
 mod outages;
 mod phases;

@@ -68,14 +68,14 @@ impl Run<'_> {
         write: &Write,
         look_ups: &[(&Event, &NameLookUp)],
     ) -> bool {
-        let Some((name, recorded)) = self.recorded_write(client, write) else { return false };
+        let Some(writer) = self.writer_of(client, write) else { return false };
         if look_ups.is_empty() {
             // An older record has no such events.
-            return recorded.error.as_deref().is_some_and(ClientWrite::is_failed_look_up);
+            return writer.error_of(write).is_some_and(ClientWrite::is_failed_look_up);
         }
         let earlier = look_ups.partition_point(|(event, _)| event.boot_ns <= write.end);
         for (_, look_up) in look_ups[..earlier].iter().rev() {
-            if look_up.client == name && look_up.session == write.session {
+            if look_up.client == writer.name && look_up.session == write.session {
                 return look_up.fails;
             }
         }

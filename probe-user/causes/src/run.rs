@@ -13,13 +13,13 @@ use netsplit_model::{
     clients::{ANY_SITE, APP},
     clock::{BootInstant, in_seconds},
     cluster::{PatroniSetup, Target, lab_setting},
-    events::{ClientWrite, Configured, Environment, Event, LeaderKey, NamedWrite, OfKind, Standbys, Watched},
+    events::{Configured, Environment, Event, LeaderKey, OfKind, Standbys, Watched},
     system::SystemKind,
 };
 use netsplit_record::{
     ClientHistory, Group, History, Outage, Unseen, View, Write, Zero, app, before, longest_wait,
     patroni::{Decision, decision},
-    setup, stops, watched_by,
+    setup, watched_by,
 };
 use netsplit_scenario::{Evidence, Scenario};
 
@@ -72,7 +72,7 @@ impl<'r> Run<'r> {
                 (evidence.coverage.earliest(&app(), outage.begin), outage.end.unwrap_or(evidence.end));
             evidence.coverage.hiding(&app(), from, to).is_none()
         };
-        let stops = stops(events, &evidence.coverage).into_iter();
+        let stops = history.client(APP).into_iter().flat_map(ClientHistory::stops);
         let outages =
             stops.filter(|outage| outage.seen_until > history.start(zero) && is_whole(outage)).collect();
         let wait = rto.and(longest_wait(history, zero)).filter(|(.., outage)| !outage.length().is_zero());
@@ -223,26 +223,18 @@ impl<'r> Run<'r> {
 
     /// Returns the error with which a write has ended.
     pub(crate) fn error_of(&self, client: &ClientHistory, write: &Write) -> Option<&'r str> {
-        let (_, recorded) = self.recorded_write(client, write)?;
-        recorded.error.as_deref()
+        self.writer_of(client, write)?.error_of(write)
     }
 
-    /// Returns a write as the record has it, with its own client's name. `client` can stand for the clients of all sites.
-    pub(crate) fn recorded_write(
-        &self,
-        client: &ClientHistory,
-        write: &Write,
-    ) -> Option<(&'r str, &'r ClientWrite)> {
-        let events = &self.evidence.events;
-        let then = events[events.partition_point(|it| it.boot_ns < write.end)..]
-            .iter()
-            .take_while(|it| it.boot_ns == write.end);
-        let mut writes = then.filter_map(|event| match event.after::<NamedWrite>() {
-            Some(named) => Some((named.client.as_str(), &named.write)),
-            None => Some((APP, event.after::<ClientWrite>()?)),
-        });
-        let is_its_client = |name: &str| name == client.name || client.name == ANY_SITE && name != APP;
-        writes.find(|(name, recorded)| is_its_client(name) && recorded.id == write.id)
+    /// Returns the client that has made a write. `client` can stand for the clients of all sites.
+    pub(crate) fn writer_of(&self, client: &ClientHistory, write: &Write) -> Option<&'r ClientHistory> {
+        if client.name != ANY_SITE {
+            return self.history.client(&client.name);
+        }
+        let has_made_it = |writer: &&ClientHistory| {
+            writer.writes.binary_search_by_key(&(write.end, write.id), |own| (own.end, own.id)).is_ok()
+        };
+        self.history.counted().find(has_made_it)
     }
 
     /// Returns all events of one kind, in order.

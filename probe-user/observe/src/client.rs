@@ -14,7 +14,7 @@ use crate::{Reporter, StopSignal, Subject, gaps::OwnTrouble};
 use netsplit_model::{
     clients::{APP, Patience, Session},
     clock::BootInstant,
-    events::{ClientRead, ClientWrite, NamedWrite, Rows, Source, Trouble},
+    events::{ClientRead, ClientTrouble, ClientWrite, NamedWrite, Rows, Source, Trouble},
 };
 
 /// The watch is ready when this was seen: one completed write of `app`.
@@ -60,6 +60,7 @@ pub struct Operations {
     reporter: Reporter,
     own_trouble: OwnTrouble,
     problem: Subject<Trouble>,
+    own_problem: Subject<ClientTrouble>,
 }
 
 impl Operations {
@@ -72,6 +73,7 @@ impl Operations {
             reporter: reporter.clone(),
             own_trouble: OwnTrouble::new(reporter, client),
             problem: reporter.trouble(None, Source::Client),
+            own_problem: reporter.optional(None, Source::Client),
         }
     }
 
@@ -126,7 +128,9 @@ impl Operations {
 
     /// Reports a problem that says nothing about the cluster, unless it was the last one.
     pub fn complain(&mut self, what: &str) {
-        self.problem.saw(format!("the client `{}` {what}", self.client));
+        let words = format!("the client `{}` {what}", self.client);
+        self.problem.saw(words.clone());
+        self.own_problem.saw(ClientTrouble { client: self.client.clone(), words });
     }
 }
 

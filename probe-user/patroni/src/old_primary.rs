@@ -7,7 +7,7 @@ use crate::{
     leader_key::{is_paused, renewals_since},
     log,
 };
-use netsplit_causes::{Advice, Cause, Run, Subject, Takeover, earlier, lasted, later};
+use netsplit_causes::{Advice, Cause, Run, Subject, Takeover, earlier, lasted, later, name};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Server,
@@ -143,7 +143,7 @@ fn describe(primary: &UnfencedPrimary<'_>, remedy: Option<Watchdog>, run: &Run<'
         run.witness(shown, format!("Patroni on {old} {state}")),
         run.witness(takeover, format!("{new} takes the leader key")),
     ];
-    Cause::new("no-watchdog", Subject::SplitBrain, what, because, events)
+    Cause::new(name::NO_WATCHDOG, Subject::SplitBrain, what, because, events)
 }
 
 fn advise(watchdog: Watchdog, run: &Run<'_>) -> Option<Advice> {

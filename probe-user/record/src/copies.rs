@@ -4,12 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{TwoPrimaries, Write, checkpoint};
 use netsplit_model::{
-    clients::{APP, Session},
+    clients::APP,
     clock::BootInstant,
-    events::{
-        Checkpoint, ClientReady, ClientWrite, Environment, Event, NamedWrite, NodeRows, Rows, RowsKept,
-        WriteOutcome,
-    },
+    events::{Checkpoint, ClientReady, Environment, Event, NodeRows, Rows, RowsKept, WriteOutcome},
 };
 
 /// The rows of each node after a run, and the acknowledged writes.
@@ -41,11 +38,11 @@ impl<'e> Copies<'e> {
         let (leader, kept) = last_rows_kept(ordered, store)?;
         let mut writes = Vec::new();
         for event in ordered {
-            if let Some((client, write)) = client_and_write(event)
+            if let Some((client, write)) = Write::read(event)
                 && write.outcome == WriteOutcome::Acknowledged
                 && stores.get(client) == Some(&store)
             {
-                writes.push((client, Write::of(event, write, Session::Kept)));
+                writes.push((client, write));
             }
         }
         Some(Self { leader, kept, others, writes })
@@ -141,13 +138,6 @@ fn last_rows_kept<'e>(ordered: &[&'e Event], store: &str) -> Option<(&'e str, &'
         let kept = event.after::<RowsKept>().filter(|kept| kept.database == store)?;
         Some((event.node.as_deref()?, &kept.rows))
     })
-}
-
-fn client_and_write(event: &Event) -> Option<(&str, &ClientWrite)> {
-    match event.after::<NamedWrite>() {
-        Some(named) => Some((&named.client, &named.write)),
-        None => Some((APP, event.after()?)),
-    }
 }
 
 /// A time in which one node acknowledged only writes that another node lacks.

@@ -10,7 +10,7 @@ use std::{
 
 use crate::{WRITE_PAUSE, patroni::decision, zero};
 use netsplit_model::{
-    clients::{APP, Session},
+    clients::Session,
     clock::BootInstant,
     events::{
         AppProbe, AppSockets, ClientWrite, Environment, Event, EventKind, Observation, SocketState,
@@ -211,9 +211,8 @@ fn own(event: &Event) -> (Option<Word>, &Observation) {
 fn series(event: &Event) -> Option<Series<'_>> {
     let ((group, seen), node) = (own(event), event.node.as_deref());
     let (node, name, numbers) = match seen {
-        Observation::Write(_) => (None, APP, [0; 2]),
-        Observation::ClientWrite(it) => {
-            (None, &*it.after.client, [(it.after.session == Session::New).into(), 0])
+        _ if let Some((client, session, _)) = seen.write() => {
+            (None, client, [(session == Session::New).into(), 0])
         }
         Observation::Hit(it) => (node, &*it.after.cut, [it.after.rule, it.after.part.unwrap_or_default()]),
         Observation::AppProbe(it) => (None, &*it.after.application, [0; 2]),

@@ -8,7 +8,7 @@
 //! 2. The cluster at one moment: `claims`, `kubernetes`, `view`.
 //! 3. What was seen over time: `digest`, `coverage`, `writes`, `reads`, `wal`, `clients`, `moves`, `copies`, `primaries`, `holders`.
 //! 4. The whole run: `transitions`, `history`.
-//! 5. What follows from it: `health`, `figures`, `members`, `metrics`, `groups`.
+//! 5. What follows from it: `health`, `figures`, `members`, `metrics`, `groups`, `released`.
 
 mod claims;
 mod clients;
@@ -31,6 +31,7 @@ mod overlap;
 pub mod patroni;
 mod primaries;
 mod reads;
+mod released;
 mod rules;
 mod spans;
 #[cfg(any(test, feature = "made-up"))]
@@ -63,21 +64,22 @@ pub use groups::{
     Group, by_group, in_any_group, leaders_of_groups, named_by_group, role_in_groups, transitions_of_all,
 };
 pub use health::{Health, Hopeless, health, lacks_for_a_fault, lacks_now};
-pub use history::{ClientHistory, History, RoleHistory, as_app, blind_spots, unseen};
+pub use history::{ClientHistory, History, RoleHistory, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
 pub use kubernetes::{KubernetesView, MarkedTwice, PrimaryMark};
 pub use marks::{checkpoint, clean_up, end_of_steps, put_back};
 pub use members::{member_back, touched};
-pub use metrics::{AllClients, Metrics, TwoHolders, TwoPods, TwoWritable, before, metrics};
+pub use metrics::{AllClients, Metrics, TwoHolders, TwoPods, TwoWritable, before};
 pub use moves::outdated_cuts;
 pub use operations::{Read, WRITE_PAUSE, Write};
 pub use overlap::TwoPrimaries;
 pub use patroni::traceback::{Traceback, traceback};
 pub use primaries::two_primaries;
+pub use released::{as_app, longest_wait_before, metrics, outages, stops};
 pub use transition::{Transition, TransitionKind};
 pub use transitions::{FLAP, Follower, transitions};
 pub use view::{View, new_leader, setup};
-pub use writes::{Outage, longest_wait_before, outages, stops, writing};
+pub use writes::{Outage, writing};
 pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseconds, own_probes, zero};
 #[doc(hidden)]
 pub use {
@@ -89,7 +91,7 @@ pub use {
     health::{ClusterLack, WorkInWords},
     history::{
         ActionDone, ApplicationHistory, CutByHand, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd,
-        Place, STEADY,
+        Place, STEADY, Stops,
     },
     history::{Defect, HARMFUL_WAIT, RecoveryDoubt, Replication, UnreplicatedTime, WaitEnd, WriteWait},
     marks::recording,

@@ -1,4 +1,4 @@
-//! Calculates the numbers of a run from its events.
+//! The numbers of a run. Those about writes are a view of its history.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
@@ -6,17 +6,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClientResult, ClientsMet, Figures, History, MarkedTwice, Outage, PrimaryMark, Speed, Transition,
+    ClientResult, ClientsMet, Figures, History, MarkedTwice, PrimaryMark, Speed, Stops, Transition,
     TransitionKind, TwoPrimaries, View, Zero, ZeroFrom,
     clients::clients_met,
     members::{member_back, member_lost, touched},
-    outages, transitions, two_holders, two_primaries,
-    zero::{in_order, milliseconds, zero},
+    two_primaries,
+    zero::milliseconds,
 };
 use netsplit_model::{
     clients::APP,
     clock::BootInstant,
-    events::{ClientWrite, Event, InsideState, OfKind, RowsFound, RowsKept, WriteOutcome},
+    events::{Event, InsideState, WriteOutcome},
 };
 
 /// The measurements of a run. Times count from the event in `zero`. `null` means that something did not happen, or that netsplit could not
@@ -116,7 +116,7 @@ pub struct TwoWritable {
 }
 
 impl TwoWritable {
-    fn of(window: TwoPrimaries, zero: Zero) -> Self {
+    fn new(window: TwoPrimaries, zero: Zero) -> Self {
         let (from_s, to_s) = (zero.seconds(window.begin), zero.seconds(window.seen_until));
         Self { from_s, to_s, open: window.end.is_none(), nodes: window.nodes }
     }
@@ -169,50 +169,50 @@ impl AllClients {
     }
 }
 
-pub fn metrics(events: &[Event]) -> Metrics {
-    let Some(zero) = zero(events) else { return Metrics::default() };
-    let ordered = in_order(events);
-    let transitions = transitions(events);
-    let first = |wanted: &dyn Fn(&Transition) -> bool| {
-        transitions
-            .iter()
-            .find(|transition| transition.at >= zero.at && wanted(transition))
-            .map(|found| found.at_s)
-    };
-    let old_leader = View::after(before(&ordered, zero.at)).holder().map(str::to_owned);
-    let touched = touched(&ordered);
-    let mut metrics = Metrics {
-        zero: Some(zero.from),
-        detection_s: first(&|transition| transition.what.is_reaction()),
-        leader_lost_s: first(&|transition| transition.what.ends_a_leadership()),
-        new_leader_s: first(&|transition| transition.elects_another_than(old_leader.as_deref())),
-        streaming_lost_s: first(&|transition| stream_lost(transition, &touched)),
-        timeline_before: timeline(before(&ordered, zero.at)),
-        timeline_after: timeline(ordered.iter().copied()),
-        ..Metrics::default()
-    };
-    metrics.take_writes(&ordered, zero);
-    metrics.take_primaries(&ordered, zero);
-    let holders = two_holders(&ordered).into_iter().flatten();
-    metrics.two_holders =
-        holders.map(|(address, it)| TwoHolders { address, held: TwoWritable::of(it, zero) }).collect();
-    for mark in PrimaryMark::ALL {
-        let marked = MarkedTwice::of(&ordered, mark);
-        metrics.two_pods.extend(marked.windows().map(|window| {
-            let open = marked.open.as_ref() == Some(window);
-            TwoPods { mark, held: TwoWritable { open, ..TwoWritable::of(window.clone(), zero) } }
-        }));
-    }
-    metrics.clients = clients_met(&ordered, zero, &touched);
-    metrics.member_lost_s = member_lost(&ordered, zero).map(|lost| zero.seconds(lost));
-    if let Some((revert, back)) = member_back(&ordered) {
-        metrics.member_back_s = Some(zero.seconds(back));
-        metrics.member_back_after_revert_s = Some(milliseconds(back.seconds_after(revert)));
-    }
-    metrics
-}
-
 impl Metrics {
+    /// Takes the numbers of a run from its history and its transitions. `ordered` must be in order.
+    #[doc(hidden)]
+    pub fn measure(ordered: &[&Event], history: &History, transitions: &[Transition], zero: Zero) -> Self {
+        let first = |wanted: &dyn Fn(&Transition) -> bool| {
+            transitions
+                .iter()
+                .find(|transition| transition.at >= zero.at && wanted(transition))
+                .map(|found| found.at_s)
+        };
+        let old_leader = View::after(before(ordered, zero.at)).holder().map(str::to_owned);
+        let touched = touched(ordered);
+        let mut metrics = Self {
+            zero: Some(zero.from),
+            detection_s: first(&|transition| transition.what.is_reaction()),
+            leader_lost_s: first(&|transition| transition.what.ends_a_leadership()),
+            new_leader_s: first(&|transition| transition.elects_another_than(old_leader.as_deref())),
+            streaming_lost_s: first(&|transition| stream_lost(transition, &touched)),
+            timeline_before: timeline(before(ordered, zero.at)),
+            timeline_after: timeline(ordered.iter().copied()),
+            ..Self::default()
+        };
+        metrics.take_writes(history, zero);
+        metrics.take_primaries(ordered, zero);
+        let holders = history.roles.two_holders.iter().flatten();
+        metrics.two_holders = holders
+            .map(|(address, it)| TwoHolders { address: *address, held: TwoWritable::new(it.clone(), zero) })
+            .collect();
+        for mark in PrimaryMark::ALL {
+            let marked = MarkedTwice::of(ordered, mark);
+            metrics.two_pods.extend(marked.windows().map(|window| {
+                let open = marked.open.as_ref() == Some(window);
+                TwoPods { mark, held: TwoWritable { open, ..TwoWritable::new(window.clone(), zero) } }
+            }));
+        }
+        metrics.clients = clients_met(ordered, zero, &touched);
+        metrics.member_lost_s = member_lost(ordered, zero).map(|lost| zero.seconds(lost));
+        if let Some((revert, back)) = member_back(ordered) {
+            metrics.member_back_s = Some(zero.seconds(back));
+            metrics.member_back_after_revert_s = Some(milliseconds(back.seconds_after(revert)));
+        }
+        metrics
+    }
+
     /// Returns the longest outage of the clients that count, in seconds. Times below 2 seconds do not count.
     pub fn longest_outage_s(&self) -> Option<f64> {
         let Some(all) = &self.all_clients else { return self.write_outage_longest_s };
@@ -225,40 +225,31 @@ impl Metrics {
         self.all_clients.as_ref().map_or(self.writes_lost.map(|lost| lost as f64), |all| all.lost_writes)
     }
 
-    fn take_writes(&mut self, ordered: &[&Event], zero: Zero) {
-        let start = zero.or_first_fault(ordered);
-        let outages: Vec<_> =
-            outages(ordered).into_iter().filter(|outage| outage.seen_until > start).collect();
-        if let Some(outage) = outages.iter().find(|outage| outage.seen_until > zero.at) {
-            self.writes_stopped_s = Some(zero.seconds(outage.begin));
-            self.writes_back_s = outage.end.map(|end| zero.seconds(end));
+    fn take_writes(&mut self, history: &History, zero: Zero) {
+        if let Some(app) = history.client(APP) {
+            let Stops { first, longest } = Stops::find(app, history, zero);
+            self.writes_stopped_s = first.map(|stop| zero.seconds(stop.begin));
+            self.writes_back_s = first.and_then(|stop| stop.end).map(|end| zero.seconds(end));
+            self.write_outage_longest_s = longest.map(|stop| stop.seconds());
+            let count = |outcome| {
+                let such = app.writes.iter().filter(|write| write.outcome == outcome);
+                (!app.writes.is_empty()).then(|| such.count() as u64)
+            };
+            self.writes_acknowledged = count(WriteOutcome::Acknowledged);
+            self.writes_failed = count(WriteOutcome::Failed);
+            self.writes_unknown = count(WriteOutcome::Unknown);
+            self.writes_lost = history.lost_by(app).map(|lost| lost.len() as u64);
         }
-        self.write_outage_longest_s = outages.into_iter().max_by_key(Outage::length).map(|it| it.seconds());
-        for write in payloads::<ClientWrite>(ordered) {
-            let acknowledged = self.writes_acknowledged.get_or_insert(0);
-            let failed = self.writes_failed.get_or_insert(0);
-            let unknown = self.writes_unknown.get_or_insert(0);
-            match write.outcome {
-                WriteOutcome::Acknowledged => *acknowledged += 1,
-                WriteOutcome::Failed => *failed += 1,
-                WriteOutcome::Unknown => *unknown += 1,
-            }
-        }
-        if let Some(rows) = payloads::<RowsFound>(ordered).last() {
+        if let Some((_, rows)) = &history.rows_found {
             self.writes_lost = Some(rows.lost.len() as u64);
             self.writes_duplicated = Some(rows.duplicated.len() as u64);
             self.writes_unacknowledged = Some(rows.unacknowledged.len() as u64);
-        } else if payloads::<RowsKept>(ordered).next().is_some() {
-            // An `app` that has started again does not know its earlier writes.
-            let history = History::of(ordered, zero);
-            self.writes_lost =
-                history.client(APP).and_then(|app| history.lost_by(app)).map(|lost| lost.len() as u64);
         }
     }
 
     fn take_primaries(&mut self, ordered: &[&Event], zero: Zero) {
         let Some(windows) = two_primaries(ordered) else { return };
-        let windows = windows.into_iter().map(|window| TwoWritable::of(window, zero));
+        let windows = windows.into_iter().map(|window| TwoWritable::new(window, zero));
         let windows = self.two_writable_primaries.insert(windows.collect());
         let lengths = windows.iter().map(|window| window.to_s - window.from_s);
         self.two_writable_primaries_s = (!windows.is_empty()).then(|| milliseconds(lengths.sum()));
@@ -285,8 +276,4 @@ fn timeline<'event>(events: impl Iterator<Item = &'event Event>) -> Option<u32> 
 
 pub fn before<'event>(ordered: &[&'event Event], at: BootInstant) -> impl Iterator<Item = &'event Event> {
     ordered.iter().copied().take_while(move |event| event.boot_ns < at)
-}
-
-fn payloads<'run, T: OfKind + 'run>(ordered: &[&'run Event]) -> impl Iterator<Item = &'run T> {
-    ordered.iter().filter_map(|event| event.after())
 }

@@ -47,6 +47,18 @@ impl Write {
         Self { id, session, begin: began(event, took_ms), end: event.boot_ns, outcome, node, line }
     }
 
+    /// Reads the write that ended with an event, with the name of its client.
+    pub(crate) fn read(event: &Event) -> Option<(&str, Self)> {
+        let (client, session, write) = event.observation.write()?;
+        Some((client, Self::of(event, write, session)))
+    }
+
+    /// Reads the write of one client that ended with an event.
+    #[doc(hidden)]
+    pub fn by(client: &str, event: &Event) -> Option<Self> {
+        Self::read(event).filter(|(writer, _)| *writer == client).map(|(_, write)| write)
+    }
+
     pub fn took(&self) -> Duration {
         self.end.since(self.begin)
     }

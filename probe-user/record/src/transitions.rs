@@ -30,13 +30,14 @@ use std::{
 
 use crate::{
     AddressHolders, Coverage, MarkedTwice, Outage, PrimaryMark, RESOLUTION, Transition, TransitionKind,
-    Unseen, View, app,
+    Unseen, View, Write, app,
     primaries::{Holders, only_by_rows},
     watched_by,
     writes::Pace,
     zero::{in_order, milliseconds, zero},
 };
 use netsplit_model::{
+    clients::APP,
     clock::BootInstant,
     cluster::PatroniSetup,
     events::{Event, EventKind, GapCause, InsideState, NodeRole, Watched, Writable},
@@ -239,10 +240,8 @@ impl Follower {
     }
 
     fn writes(&mut self, event: &Event) {
-        if event.kind() != EventKind::Write {
-            return;
-        }
-        let Some(wait) = self.pace.take(event).or_else(|| self.pace.wait()) else { return };
+        let Some(write) = Write::by(APP, event) else { return };
+        let Some(wait) = self.pace.add(&write).or_else(|| self.pace.wait()) else { return };
         let parts = wait.without(self.coverage.gaps(&app()));
         let mut stops = parts.into_iter().filter(Outage::is_stop).peekable();
         let Some(begin) = stops.peek().map(|first| first.begin) else { return };

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{Claims, KubernetesView};
 use netsplit_model::{
+    clients::APP,
     clock::BootInstant,
     cluster::{PatroniSetup, Server},
     events::{
-        ClientWrite, ClusterView, CommandResult, Environment, EtcdState, Event, EventKind, Inside,
-        InsideState, MemberKey, NodeRole, Observation, PodState, PortState, RestState, ServerState, Standbys,
-        WalReceiver, Writable,
+        ClusterView, CommandResult, Environment, EtcdState, Event, EventKind, Inside, InsideState, MemberKey,
+        NodeRole, Observation, PodState, PortState, RestState, ServerState, Standbys, WalReceiver, Writable,
     },
     policy::Roles,
     system::SystemKind,
@@ -301,7 +301,7 @@ impl View {
 pub fn setup(events: &[&Event]) -> PatroniSetup {
     let environment = events.iter().find_map(|event| event.after::<Environment>());
     let servers = events.iter().filter_map(|event| event.after::<ServerState>());
-    let mut writes = events.iter().filter_map(|event| event.after::<ClientWrite>());
+    let mut writes = events.iter().filter_map(|event| event.write_by(APP));
     PatroniSetup {
         proxies: servers.map(|server| server.proxy.clone()).collect(),
         pooled: writes.any(|write| write.pooled),

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::{Coverage, Unseen, WRITE_PAUSE, Write, app, milliseconds};
+use crate::{Unseen, WRITE_PAUSE, Write, milliseconds};
 use netsplit_model::{
-    clients::Session,
+    clients::APP,
     clock::BootInstant,
-    events::{ClientWrite, Event, StepMark, WriteOutcome},
+    events::{Event, StepMark, WriteOutcome},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +26,8 @@ impl Outage {
     }
 
     /// Returns the length in seconds, to the millisecond.
-    pub(crate) fn seconds(&self) -> f64 {
+    #[doc(hidden)]
+    pub fn seconds(&self) -> f64 {
         milliseconds(self.seen_until.seconds_after(self.begin))
     }
 
@@ -75,27 +76,6 @@ fn joined(pieces: &[Outage]) -> Option<Outage> {
     }
 }
 
-/// Returns every outage of the client `app` of at least [`WRITE_PAUSE`], in order, as far as it was seen.
-pub fn outages(events: &[&Event]) -> Vec<Outage> {
-    stops(events, &Coverage::of(events))
-}
-
-/// Does the same with the record's coverage.
-pub fn stops(events: &[&Event], coverage: &Coverage) -> Vec<Outage> {
-    waits(events, coverage).into_iter().filter(Outage::is_stop).collect()
-}
-
-/// Returns every time that the client waited for an acknowledgement, in order, however short.
-///
-/// Counts from the first acknowledgement on. At the end of the record, a wait ends with the client's last event.
-/// `events` must be in order.
-fn waits(events: &[&Event], coverage: &Coverage) -> Vec<Outage> {
-    let writes = events.iter().filter_map(|event| Some(Write::of(event, event.after()?, Session::Kept)));
-    let gaps: Vec<_> = coverage.gaps(&app()).collect();
-    let whole = whole_waits(&writes.collect::<Vec<_>>());
-    whole.into_iter().flat_map(|wait| wait.without(gaps.iter().copied())).collect()
-}
-
 /// Returns the waits of one session, with the client's gaps in them.
 pub(crate) fn whole_waits<'w>(writes: impl IntoIterator<Item = &'w Write>) -> Vec<Outage> {
     let mut pace = Pace::default();
@@ -107,17 +87,11 @@ pub(crate) fn whole_waits<'w>(writes: impl IntoIterator<Item = &'w Write>) -> Ve
 /// Returns the last write of the client `app`, if it shows that clients can write now: it was acknowledged a moment ago, and sent after
 /// the last step began. `events` must be in order.
 pub fn writing(events: &[&Event]) -> Option<Write> {
-    let last = events.iter().rev().find_map(|event| Some(Write::of(event, event.after()?, Session::Kept)))?;
+    let last = events.iter().rev().find_map(|event| Write::by(APP, event))?;
     let step = events.iter().rfind(|event| event.after::<StepMark>().is_some_and(StepMark::begins));
     let is_fresh = step.is_none_or(|step| last.begin > step.boot_ns)
         && events.last()?.boot_ns.since(last.end) < WRITE_PAUSE;
     (is_fresh && last.outcome == WriteOutcome::Acknowledged).then_some(last)
-}
-
-/// Returns the longest wait for an acknowledgement that was over at this moment.
-pub fn longest_wait_before(events: &[&Event], at: BootInstant) -> Duration {
-    let waits = waits(events, &Coverage::of(events)).into_iter().filter(|wait| wait.seen_until <= at);
-    waits.map(|wait| wait.length()).max().unwrap_or_default()
 }
 
 /// The client's writes, followed one by one.
@@ -130,12 +104,8 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Processes a write, and returns the wait that it ends. Other kinds of event change nothing.
-    pub(crate) fn take(&mut self, event: &Event) -> Option<Outage> {
-        self.add(&Write::of(event, event.after::<ClientWrite>()?, Session::Kept))
-    }
-
-    fn add(&mut self, write: &Write) -> Option<Outage> {
+    /// Takes the next write, and returns the wait that it ends.
+    pub(crate) fn add(&mut self, write: &Write) -> Option<Outage> {
         let (attempt, end) = (write.begin, write.end);
         self.last = Some(end);
         if write.outcome == WriteOutcome::Acknowledged {

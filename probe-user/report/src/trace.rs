@@ -5,9 +5,9 @@ use std::time::Duration;
 use crate::{kubernetes, system};
 use netsplit_judge::record::{Transition, TransitionKind, Write, Zero, hits};
 use netsplit_model::{
-    clients::Session,
+    clients::APP,
     clock::BootInstant,
-    events::{ClientWrite, Event, EventKind},
+    events::{Event, EventKind},
 };
 
 /// Returns the event that caused a transition. `ordered` is the record, sorted by the boot clock.
@@ -30,7 +30,7 @@ pub(crate) fn of_transition<'e>(ordered: &[&'e Event], transition: &Transition) 
 
 /// Returns when the write began that ended with this event.
 fn attempt(event: &Event) -> Option<BootInstant> {
-    Some(Write::of(event, event.after::<ClientWrite>()?, Session::Kept).begin)
+    Some(Write::by(APP, event)?.begin)
 }
 
 /// Returns the kinds of event that can cause this change in any system.

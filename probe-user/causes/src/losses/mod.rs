@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Advice, Cause, Run, Subject};
+use crate::{Advice, Cause, Run, Subject, name};
 pub(crate) use by_node::by_node;
 use netsplit_model::{
     clock::BootInstant,
@@ -65,7 +65,7 @@ impl<'r> Lost<'r> {
     /// Returns the cause that follows from roles and clients alone.
     pub(crate) fn cause(&self, run: &Run<'r>) -> Option<Cause> {
         let (node, successor) = self.node.as_ref().zip(self.successor.as_ref())?;
-        let name = if node == successor { "leader-forgot" } else { "old-leader-wrote" };
+        let name = if node == successor { name::LEADER_FORGOT } else { name::OLD_LEADER_WROTE };
         Some(Cause::new(name, Subject::LostWrites, self.what(), self.because(run), self.witnesses(run)))
     }
 

@@ -4,19 +4,11 @@ use serde_json::Value;
 
 use super::kind::without_header;
 use netsplit_model::events::{
-    ClientWrite, CommandResult, EtcdState, Event, InsideState, LogEntry, NodeRole, Observation, WriteOutcome,
+    CommandResult, EtcdState, Event, InsideState, LogEntry, NodeRole, Observation, WriteOutcome,
 };
 
 /// Returns who has said what in an event.
 pub(super) fn words_in(event: &Event) -> Option<(&str, String)> {
-    // A client that gives up by itself has heard nothing.
-    let of_client = |write: &ClientWrite| {
-        let has_waited = write.took_ms >= 900 && write.outcome == WriteOutcome::Unknown;
-        if has_waited {
-            return None;
-        }
-        Some(("a client", write.error.clone()?))
-    };
     match &event.observation {
         Observation::Log(entry) => Some(("patroni", of_entry(&entry.after)?)),
         Observation::ServerLine(line) => Some((&line.after.server, of_line(&line.after.text))),
@@ -33,9 +25,12 @@ pub(super) fn words_in(event: &Event) -> Option<(&str, String)> {
             Some(("postgres", why.clone()))
         }
         Observation::Command(result) if has_failed(&result.after) => Some((READY, result.after.said.clone())),
-        Observation::Write(write) => of_client(&write.after),
-        Observation::ClientWrite(named) => of_client(&named.after.write),
-        _ => None,
+        other => {
+            let (.., write) = other.write()?;
+            // A client that gives up by itself has heard nothing.
+            let has_waited = write.took_ms >= 900 && write.outcome == WriteOutcome::Unknown;
+            if has_waited { None } else { Some(("a client", write.error.clone()?)) }
+        }
     }
 }
 

@@ -33,6 +33,17 @@ impl Payload for ClientWrite {
     }
 }
 
+/// A problem of one client that says nothing about the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct ClientTrouble {
+    /// The client's name.
+    pub client: String,
+    /// The words of the `trouble` event.
+    pub words: String,
+}
+
+impl Payload for ClientTrouble {}
+
 /// How a client's write ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

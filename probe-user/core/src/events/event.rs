@@ -11,8 +11,11 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Change, EventKind, Observation, OfKind, Source};
-use crate::clock::BootInstant;
+use super::{Change, ClientWrite, EventKind, Observation, OfKind, Source};
+use crate::{
+    clients::{APP, Session},
+    clock::BootInstant,
+};
 
 /// One line of `events.jsonl`.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -31,6 +34,18 @@ pub struct Event {
     /// Its line in `events.jsonl`, from 1: where reports link to. `None` before it is written.
     #[serde(skip)]
     pub line: Option<usize>,
+}
+
+impl Observation {
+    /// Returns the client, the session and the write. A record has one kind of event for the writes of `app`, and one for all others.
+    #[doc(hidden)]
+    pub fn write(&self) -> Option<(&str, Session, &ClientWrite)> {
+        match self {
+            Self::Write(write) => Some((APP, Session::Kept, &write.after)),
+            Self::ClientWrite(named) => Some((&named.after.client, named.after.session, &named.after.write)),
+            _ => None,
+        }
+    }
 }
 
 impl Event {
@@ -62,6 +77,13 @@ impl Event {
     /// Returns what the source sees now, if the event has a payload of this type.
     pub fn after<T: OfKind>(&self) -> Option<&T> {
         T::change(&self.observation).map(|change| &change.after)
+    }
+
+    /// Returns the write that ended with it, if that is a write of this client.
+    #[doc(hidden)]
+    pub fn write_by(&self, client: &str) -> Option<&ClientWrite> {
+        let (writer, _, write) = self.observation.write()?;
+        (writer == client).then_some(write)
     }
 
     /// Returns its words, if it reports a problem that netsplit met while it watched the cluster.

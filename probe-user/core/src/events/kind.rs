@@ -71,14 +71,6 @@ impl LaneState {
 #[serde(transparent)]
 pub struct Trouble(pub String);
 
-impl Trouble {
-    /// Returns whether it names a client. This only chooses the trouble that an error message quotes.
-    #[doc(hidden)]
-    pub fn is_of_client(&self, name: &str) -> bool {
-        self.0.contains(&format!("`{name}`"))
-    }
-}
-
 impl Payload for Trouble {}
 
 impl From<String> for Trouble {

@@ -79,7 +79,7 @@ pub use step::{Acted, Answered, LeftBehind, StepMark};
 pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo};
 #[doc(hidden)]
 pub use {
-    client::{LastWrite, NameLookUp, NodeBehind},
+    client::{ClientTrouble, LastWrite, NameLookUp, NodeBehind},
     environment::MadeFrom,
     postgres::WalReplay,
     step::{Revision, StepEffect, StepEffects},
@@ -286,6 +286,9 @@ kinds! {
     /// The revision of what the run waits for. There is one such event, before the first step.
     #[doc(hidden)]
     Revision(Revision),
+    /// The client that the `trouble` event before it is about.
+    #[doc(hidden)]
+    ClientTrouble(ClientTrouble),
     /// The endpoints of etcd that have all failed. The event comes just before etcd is unreachable, if their number is new.
     #[doc(hidden)]
     FailedEndpoints(FailedEndpoints),

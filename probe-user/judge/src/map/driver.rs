@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::verdict::RunResult;
-use netsplit_model::events::{ClientWrite, Event, NamedWrite, WriteOutcome};
+use netsplit_model::events::{Event, WriteOutcome};
 use netsplit_record::{WRITE_PAUSE, zero};
 
 /// A write that takes this long has waited for the cut.
@@ -17,12 +17,12 @@ pub(super) fn has_several_writable_nodes(result: &RunResult) -> bool {
 /// Returns whether an application wrote to this node, or noticed the cut. Hits do not show that, since a driver can check each node.
 pub(super) fn has_used(node: &str, result: &RunResult, events: &[Event]) -> bool {
     let Some(zero) = zero(events) else { return false };
-    let is_application = |named: &&NamedWrite| {
-        result.clients.iter().any(|client| client.name == named.client && !client.beside)
-    };
+    let is_application =
+        |name: &str| result.clients.iter().any(|client| client.name == name && !client.beside);
     events.iter().any(|event| {
-        let named = event.after::<NamedWrite>().filter(is_application).map(|named| &named.write);
-        let Some(write) = named.or(event.after::<ClientWrite>()) else { return false };
+        let Some((.., write)) = event.observation.write().filter(|(name, ..)| is_application(name)) else {
+            return false;
+        };
         if event.boot_ns < zero.at {
             event.node.as_deref() == Some(node)
         } else {

@@ -15,7 +15,7 @@ use netsplit_model::{
     events::{Environment, Event},
     lock,
 };
-use netsplit_record::{Digest, Figures, History, by_group, setup};
+use netsplit_record::{Digest, Figures, by_group, setup};
 use netsplit_scenario::{Amount, Check, Evidence, Scenario};
 
 /// The shortest time between two looks at the record.
@@ -101,7 +101,7 @@ impl<'run> Abort<'run> {
             });
             failed.map(|one| format!("the expectation `{}`", one.name)).or_else(|| {
                 let (accept, zero) = accept.as_ref().zip(evidence.zero)?;
-                let key = Figures::broken_limit(&History::of(&evidence.events, zero), zero, accept)?;
+                let key = Figures::broken_limit(&evidence.history, zero, accept)?;
                 Some(format!("the limit `{key}`"))
             })
         })

@@ -5,7 +5,7 @@ use std::time::Duration;
 use netsplit_model::{
     clients::{APP, ClientOrder, ClientPlan, ClientsOrder, Counts, Does, READER},
     cluster::Inventory,
-    events::{ClientRead, ClientReady, Event, NamedWrite, NodeRole, Trouble, WriteOutcome},
+    events::{ClientRead, ClientReady, ClientTrouble, Event, NamedWrite, NodeRole, WriteOutcome},
 };
 use netsplit_record::{ClientHistory, History, View, in_order, zero};
 
@@ -57,11 +57,11 @@ pub(super) fn refusal(not_working: &[String], inventory: &Inventory, events: &[E
     let client = inventory.clients.iter().find(|client| not_working.contains(&client.name))?;
     let name = &client.name;
     let why = events.iter().rev().find_map(|event| {
-        let write =
-            event.after::<NamedWrite>().filter(|it| it.client == *name).and_then(|it| it.write.error.clone());
+        let write = event.write_by(name).and_then(|it| it.error.clone());
         let read =
             event.after::<ClientRead>().filter(|it| it.client == *name).and_then(|it| it.error.clone());
-        let trouble = event.after::<Trouble>().filter(|it| it.is_of_client(name)).map(|it| it.0.clone());
+        let trouble =
+            event.after::<ClientTrouble>().filter(|it| it.client == *name).map(|it| it.words.clone());
         write.or(read).or(trouble)
     });
     let why = why.unwrap_or_else(|| match client.does {

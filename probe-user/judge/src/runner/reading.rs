@@ -11,8 +11,8 @@ use netsplit_model::{
     clients::{APP, ClientPlan},
     clock::{BootInstant, sleep},
     events::{
-        ClientReady, ClientWrite, Environment, Event, LostAgent, NodeBehind, NodeRole, NodeRows, OfKind,
-        RowsFound, RowsKept, RowsTwice, RowsUnread, Source, WriteOutcome,
+        ClientReady, Environment, Event, LostAgent, NodeBehind, NodeRole, NodeRows, OfKind, RowsFound,
+        RowsKept, RowsTwice, RowsUnread, Source, WriteOutcome,
     },
     system::RunNumber,
 };
@@ -302,7 +302,7 @@ fn unless_stale(kept: Kept, events: &[Event]) -> Result<Kept, String> {
 
 /// Returns the row of `app` that an event acknowledges.
 fn acknowledged_row(event: &Event) -> Option<u64> {
-    Some(event.after::<ClientWrite>().filter(|write| write.outcome == WriteOutcome::Acknowledged)?.id)
+    Some(event.write_by(APP).filter(|write| write.outcome == WriteOutcome::Acknowledged)?.id)
 }
 
 fn rows_of_app(run: RunNumber, ids: &[u64], acknowledged: &BTreeSet<u64>) -> RowsFound {

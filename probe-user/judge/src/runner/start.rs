@@ -12,6 +12,7 @@ use super::{
 use crate::system::judged;
 use netsplit_model::{
     agent::{Request, Watching},
+    clients::APP,
     clock::BootInstant,
     cluster::Inventory,
     events::{Event, EventKind, Source, Trouble},
@@ -26,7 +27,7 @@ fn in_each_group(events: &[Event], holds: impl Fn(&[Event]) -> bool) -> bool {
 }
 
 fn has_write(events: &[Event]) -> bool {
-    events.iter().any(|event| event.kind() == EventKind::Write)
+    events.iter().any(|event| event.write_by(APP).is_some())
 }
 
 /// Returns the last problem of a client. A client that must not write has said why.

@@ -34,7 +34,6 @@ pub(super) fn undecided(
         let setup = setup(&evidence.events);
         for (index, one) in scenario.expectations.iter().enumerate() {
             let is_meant = group.name.is_none_or(|name| one.is_about(name, place == 0));
-            // The record of a single client ends with its last event, which can be long ago.
             if is_meant
                 && wanted(one)
                 && one.is_for(&setup, &evidence)

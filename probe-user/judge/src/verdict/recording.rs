@@ -12,7 +12,7 @@ use netsplit_model::{
     accept::{Accept, Limit},
     clients::APP,
     clock::BootInstant,
-    events::{Checkpoint, ClientWrite, Event, Source},
+    events::{Checkpoint, Event, Source},
 };
 use netsplit_record::{
     Accepted, CutByHand, Figure, Figures, History, Outage, OutageEnd, checkpoint, milliseconds,
@@ -139,9 +139,8 @@ pub(super) fn first_outage(run: &Run<'_>) -> Option<OutageRecord> {
     }
     let mut of_the_client =
         events.iter().filter(|event| event.source == Source::Client && event.boot_ns <= seen_until);
-    let error = of_the_client.find_map(|event| {
-        event.after::<ClientWrite>().map_or_else(|| event.trouble(), |write| write.error.clone())
-    });
+    let error = of_the_client
+        .find_map(|event| event.write_by(APP).map_or_else(|| event.trouble(), |write| write.error.clone()));
     let because = format!(
         "The client could not write when the recording began{}.",
         error.map(|error| format!(": «{error}»")).unwrap_or_default()
@@ -161,7 +160,11 @@ pub(super) fn count_first_outage(figures: &mut Figures, first: &OutageRecord) {
                 .judge(figure.limit);
         }
     };
-    raise(&mut figures.outage, &|longest| longest.max(first.seconds));
+    if figures.outage.value.is_some() {
+        let mut outage = figures.outage.clone();
+        raise(&mut outage, &|longest| longest.max(first.seconds));
+        figures.replace_outage(outage);
+    }
     if let Some(count) = &mut figures.outages {
         raise(count, &|count| count + 1.0);
     }

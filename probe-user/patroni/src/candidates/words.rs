@@ -5,13 +5,13 @@ use super::{
     race::{NotSynchronous, Unmet},
 };
 use crate::election::advise_more_lag;
-use netsplit_causes::{Advice, Cause, ClosedPaths, Run, StandbyReason, Subject, lasted};
+use netsplit_causes::{Advice, Cause, ClosedPaths, Run, StandbyReason, Subject, lasted, name};
 use netsplit_model::document::in_a_row;
 use netsplit_record::patroni::Refusal;
 
 pub(super) fn describe(late: &LateTakeover<'_>, run: &Run<'_>) -> Cause {
     let name = if late.has_a_lagging_standby() {
-        "lag"
+        name::LAG
     } else if late.has_an_asynchronous_standby() {
         "not-synchronous"
     } else {

@@ -2,7 +2,7 @@
 
 use super::{DemotionWithoutDcs, advice::Remedy};
 use crate::command::{self, Varied};
-use netsplit_causes::{Advice, Cause, Run, Subject};
+use netsplit_causes::{Advice, Cause, Run, Subject, name};
 
 pub(super) fn describe(
     demotion: &DemotionWithoutDcs<'_>,
@@ -31,7 +31,7 @@ pub(super) fn describe(
         sentences.push("No timeout helps while the DCS and a member are both gone.".to_owned());
     }
     let what = format!("{node} demoted itself at {}.", run.when(demotion.at));
-    Cause::new("demoted-without-store", Subject::Outage, what, sentences.join(" "), events)
+    Cause::new(name::DEMOTED_WITHOUT_STORE, Subject::Outage, what, sentences.join(" "), events)
 }
 
 pub(super) fn advise(remedy: Remedy<'_>, run: &Run<'_>) -> Option<Advice> {

@@ -8,7 +8,7 @@ use crate::{
     store_election::StoreElection,
 };
 use netsplit_causes::{
-    Advice, Cause, ELECTION, PhaseState, Run, Subject, Takeover, earlier, fatal, lasted, later,
+    Advice, Cause, ELECTION, PhaseState, Run, Subject, Takeover, earlier, fatal, lasted, later, name,
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -125,7 +125,7 @@ fn describe(expired: &ExpiredKey<'_>, run: &Run<'_>) -> Cause {
         run.witness(expired.gone, format!("{old} no longer has the leader key")),
         run.witness(event, format!("{new} takes the leader key")),
     ];
-    Cause::new("leader-key", Subject::Outage, what, because, events)
+    Cause::new(name::LEADER_KEY, Subject::Outage, what, because, events)
 }
 
 fn advise(remedy: &ShorterTtl<'_>, run: &Run<'_>) -> Option<Advice> {

@@ -6,7 +6,7 @@ use crate::{
     log,
     store_election::StoreElection,
 };
-use netsplit_causes::{Cause, ELECTION, PhaseState, Run, Subject, earlier, lasted, later};
+use netsplit_causes::{Cause, ELECTION, PhaseState, Run, Subject, earlier, lasted, later, name};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Store,
@@ -137,7 +137,7 @@ fn describe(kept: &KeptKey<'_>, run: &Run<'_>) -> Cause {
         Some(line) => line.witness(run),
         None => run.witness(kept.held, format!("{old} has the leader key")),
     };
-    Cause::new("leader-kept-key", Subject::Outage, what, because, vec![witness])
+    Cause::new(name::LEADER_KEPT_KEY, Subject::Outage, what, because, vec![witness])
 }
 
 fn how_a_store_keeps_a_key(store: Option<Store>) -> &'static str {

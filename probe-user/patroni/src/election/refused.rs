@@ -8,7 +8,7 @@ use crate::{
     log,
 };
 use netsplit_causes::{
-    Advice, Cause, ClosedPaths, ELECTION, PhaseState, Run, Subject, Takeover, lasted, later,
+    Advice, Cause, ClosedPaths, ELECTION, PhaseState, Run, Subject, Takeover, lasted, later, name,
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -145,7 +145,7 @@ fn describe(refused: &RefusedPromotion<'_>, run: &Run<'_>) -> Cause {
     let what = format!("No standby took over for {bound}{}.", lasted(refused.from, refused.until));
     let nodes = in_a_row(refused.standbys.keys().copied(), "and");
     let (name, because) = match refused.why {
-        Refusal::Lag => ("lag", format!("{nodes} lacked more WAL than `{LAG}` allows.")),
+        Refusal::Lag => (name::LAG, format!("{nodes} lacked more WAL than `{LAG}` allows.")),
         why => ("not-promoted", format!("Patroni did not promote {nodes}: {}.", why.in_words())),
     };
     let events = refused.standbys.values().map(|line| line.witness(run)).collect();

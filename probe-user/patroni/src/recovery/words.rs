@@ -5,7 +5,7 @@ use super::{
     advice::{Remedy, SLOTS},
 };
 use crate::command::{self, Varied};
-use netsplit_causes::{Advice, Cause, Run, Subject, fatal::quoted};
+use netsplit_causes::{Advice, Cause, Run, Subject, fatal::quoted, name};
 
 const REINIT: &str = "This standby needs `patronictl reinit` now.";
 
@@ -19,7 +19,7 @@ pub(super) fn describe(absent: &AbsentNode<'_>, run: &Run<'_>) -> Cause {
                 events.push(line.witness(run));
             }
             events.push(failure.witness(run));
-            "rewind-failed"
+            name::REWIND_FAILED
         }
         Some(Rewind::NeverRan(MissingRewind { primary, timeline, seen, follows })) => {
             let StuckPrimary { new, new_timeline, .. } = primary;

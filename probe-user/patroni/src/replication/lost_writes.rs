@@ -2,7 +2,7 @@
 
 use super::SENDER;
 use crate::command::{self, Varied};
-use netsplit_causes::{Advice, Cause, ClosedPaths, Lost, Run, Subject, Takeover, earlier, synchronous};
+use netsplit_causes::{Advice, Cause, ClosedPaths, Lost, Run, Subject, Takeover, earlier, name, synchronous};
 use netsplit_model::events::{Event, InsideState, PathUse, Standbys};
 
 pub(crate) const COMMIT: &str = "postgresql.parameters.synchronous_commit";
@@ -180,11 +180,12 @@ fn describe(facts: &LossInFailover<'_>, lost: &Lost<'_>, run: &Run<'_>) -> Cause
     let mut events = lost.witnesses(run);
     events.push(run.witness(event, format!("{new} takes the leader key")));
     let (name, because) = match &facts.reason {
-        Reason::OlderTimeline => {
-            ("older-timeline", format!("{new} had never followed {old}, so it was on an older WAL timeline."))
-        }
+        Reason::OlderTimeline => (
+            name::OLDER_TIMELINE,
+            format!("{new} had never followed {old}, so it was on an older WAL timeline."),
+        ),
         Reason::LocalCommit(value) => (
-            "local-commit",
+            name::LOCAL_COMMIT,
             format!("`synchronous_commit` is `{value}`, so {old} did not wait for its synchronous standby."),
         ),
         Reason::Asynchronous { streamed, closed_stream, .. } => {
@@ -195,7 +196,7 @@ fn describe(facts: &LossInFailover<'_>, lost: &Lost<'_>, run: &Run<'_>) -> Cause
             if let Some(paths) = closed_stream {
                 because = format!("{because} {new} needs its WAL {}.", paths.on_ports());
             }
-            ("asynchronous-replication", because)
+            (name::ASYNCHRONOUS_REPLICATION, because)
         }
     };
     Cause::new(name, Subject::LostWrites, lost.what(), because, events)

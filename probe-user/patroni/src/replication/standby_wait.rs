@@ -7,7 +7,7 @@ use crate::{
     log,
 };
 use netsplit_causes::{
-    Advice, Cause, ClosedPaths, PhaseState, Run, Subject, Witness, lasted, later, synchronous,
+    Advice, Cause, ClosedPaths, PhaseState, Run, Subject, Witness, lasted, later, name, synchronous,
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -231,7 +231,7 @@ fn describe(wait: &StandbyWait<'_>, run: &Run<'_>) -> Cause {
         }
         Awaited::Synchronous(silent) => {
             let events = silent.witnesses(primary, run);
-            Cause::new("synchronous-standby", Subject::Outage, what, silent.in_words(), events)
+            Cause::new(name::SYNCHRONOUS_STANDBY, Subject::Outage, what, silent.in_words(), events)
         }
     }
 }

@@ -80,6 +80,14 @@ impl Coverage {
         coverage
     }
 
+    /// Returns it with further gaps.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with(mut self, gaps: impl IntoIterator<Item = Unseen>) -> Self {
+        self.gaps.extend(gaps);
+        self
+    }
+
     pub fn all(&self) -> &[Unseen] {
         &self.gaps
     }

@@ -50,8 +50,10 @@ pub(super) struct Reader {
     plans: Vec<ClientPlan>,
     /// What a slow pace of the clients adds to [`SILENCE`].
     extra_pause: Duration,
-    /// The words of the last lost connection.
-    lost: Option<String>,
+    /// When a connection was last lost, and the words for that.
+    lost: Option<(BootInstant, String)>,
+    /// Whether the record has a `revision`. In an older one, only the words show that a state is unknown because of a lost connection.
+    has_revision: bool,
     /// The last write of each session that counts.
     last_writes: BTreeMap<(String, Session), LastWrite>,
     /// When the first step after the baseline began, or its cut came into force. With whether that is final.
@@ -111,7 +113,7 @@ impl Coverage {
                 self.state(Watched::Writable(node()), why, at);
             }
             Observation::Addresses(held) => {
-                let lost = self.reader.lost.clone().unwrap_or_else(|| "they cannot be read".to_owned());
+                let lost = self.reader.lost.as_ref().map_or("they cannot be read", |(_, why)| why).to_owned();
                 self.state(Watched::Addresses(node()), held.after.is_none().then_some(&*lost), at);
             }
             Observation::KubernetesUnseen(unseen) => match &event.node {
@@ -132,6 +134,7 @@ impl Coverage {
                 self.reader.store_hides_changes =
                     matches!(on.after.patroni.store, Some(Store::Consul | Store::Zookeeper | Store::Raft));
             }
+            Observation::Revision(_) => self.reader.has_revision = true,
             Observation::Client(plan) => self.reader.plans.push(plan.after.clone()),
             Observation::Checkpoint(point) => match point.after {
                 Checkpoint::Baseline => self.reader.has_baseline = true,
@@ -144,16 +147,7 @@ impl Coverage {
             Observation::Applied(_) if matches!(self.reader.fault, Some((_, false))) => {
                 self.reader.fault = Some((at, true));
             }
-            Observation::Write(write) => {
-                self.write(APP, event, &Write::of(event, &write.after, Session::Kept));
-            }
-            Observation::ClientWrite(named) => {
-                self.write(
-                    &named.after.client,
-                    event,
-                    &Write::of(event, &named.after.write, named.after.session),
-                );
-            }
+            _ if let Some((client, write)) = Write::read(event) => self.write(client, event, &write),
             Observation::ClientRead(read) => {
                 self.close(Watched::Client(read.after.client.clone()), Ends::WithState, at);
             }
@@ -226,7 +220,10 @@ impl Coverage {
             self.close(of, Ends::WithState, at);
             return;
         };
-        let is_lost = self.reader.lost.as_deref() == Some(why);
+        let is_lost =
+            self.reader.lost.as_ref().is_some_and(|(since, words)| {
+                if self.reader.has_revision { *since == at } else { words == why }
+            });
         let cause = if is_lost { GapCause::Connection } else { GapCause::NoAnswer };
         if self.reader.open.get(&(of.clone(), Ends::WithState)).is_some_and(|it| self.gaps[*it].why != why) {
             self.close(of.clone(), Ends::WithState, at);
@@ -245,7 +242,7 @@ impl Coverage {
         let has_app = lost.observer && elsewhere().all(|plan| plan.name != APP);
         let names: Vec<_> = there.chain(has_app.then(|| APP.to_owned())).collect();
         let why = lost.in_words();
-        self.reader.lost = Some(why.clone());
+        self.reader.lost = Some((at, why.clone()));
         for name in names {
             self.state(Watched::Client(name), Some(&why), at);
         }

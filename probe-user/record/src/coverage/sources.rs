@@ -33,10 +33,8 @@ pub fn watched_by(event: &Event) -> Option<Watched> {
         Observation::Server(_) => Watched::Proxy,
         Observation::Pod(_) => Watched::Pod(node()?),
         Observation::Service(service) if service.after.writes => Watched::Service,
-        Observation::Write(_) => Watched::Client(APP.to_owned()),
-        Observation::ClientWrite(write) => Watched::Client(write.after.client.clone()),
         Observation::ClientRead(read) => Watched::Client(read.after.client.clone()),
-        _ => return None,
+        other => Watched::Client(other.write()?.0.to_owned()),
     })
 }
 

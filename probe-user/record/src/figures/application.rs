@@ -7,6 +7,7 @@ use super::{
     Accepted, Figure, Figures,
     basis::Basis,
     counts,
+    decode::Bound,
     rto::{Rto, outage},
 };
 use crate::{ApplicationHistory, Defect, History, OutageEnd, RecoveryDoubt, Zero};
@@ -121,7 +122,7 @@ impl ApplicationResult {
         zero: Zero,
         limit: Option<f64>,
     ) -> Self {
-        let Rto { mut figure, end } = outage((&application.alone_in(history), zero), limit);
+        let Rto { mut figure, end, .. } = outage((&application.alone_in(history), zero), limit);
         self.end = end;
         let is_open = application.stops().iter().any(|stop| stop.end.is_none());
         let is_unseen = figure.value.is_none() || application.gaps.iter().any(|gap| gap.until.is_none());
@@ -198,9 +199,14 @@ impl Figures {
                 let cluster = self.cluster_outage.get_or_insert_with(|| self.outage.clone());
                 if own.value > cluster.value && self.outage == *cluster {
                     self.outage.rests_on = Basis::OfCluster { figure: cluster }.to_string();
+                    self.bound =
+                        Bound::Known { cut_short_by: None, advice: self.advice().map(str::to_owned) };
                 }
                 if own.value > self.outage.value && result.end.is_some() {
                     self.outage_of = Some(result.name.clone());
+                }
+                if rank(own) > rank(&self.outage) {
+                    self.bound = Bound::NONE;
                 }
                 self.outage = worse(self.outage.clone(), own.clone());
                 let [number, sum] = if application.plan.probe.is_some() {
@@ -250,6 +256,9 @@ fn slow_answer(application: &ApplicationHistory, history: &History) -> Option<f6
 
 /// Returns the larger value. Its words say why it is only a lower bound, if it is one.
 fn worse(one: Figure, other: Figure) -> Figure {
-    let rank = |figure: &Figure| (figure.is_open(), figure.accepted, figure.value);
     if rank(&other) > rank(&one) { other.joined(&one, f64::max) } else { one.joined(&other, f64::max) }
+}
+
+fn rank(figure: &Figure) -> (bool, Accepted, Option<f64>) {
+    (figure.is_open(), figure.accepted, figure.value)
 }

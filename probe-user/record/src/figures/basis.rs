@@ -82,14 +82,12 @@ pub(super) enum OutageBasis<'a> {
     ShortGap {
         at_most_s: f64,
     },
-    StepsEndedBeforeLimit {
-        figure: &'a Figure,
-        limit_s: f64,
-    },
-    RevertedBeforeLimit {
-        figure: &'a Figure,
-        limit_s: f64,
-    },
+}
+
+/// The change to a scenario whose fault ended before the outage had reached its limit.
+pub(super) enum OutageAdvice {
+    WaitForWrites { limit_s: f64 },
+    CutLonger { limit_s: f64 },
 }
 
 /// What the number and the sum of the outages rest on.

@@ -43,6 +43,7 @@ use serde::{Deserialize, Serialize};
 
 use self::{
     basis::Basis,
+    decode::Bound,
     losses::{Rpo, diverged},
     rto::{Rto, outage},
     split_brain::{split_brain, two_holders, two_pods},
@@ -146,6 +147,8 @@ pub struct Figures {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Warning>,
+    #[serde(skip)]
+    bound: Bound,
 }
 
 /// What a client met that the results do not contain.
@@ -172,7 +175,7 @@ impl Figures {
             (outage(run, accept.outage_s()), split_brain(run))
         } else {
             let unknown = Figure::unmeasured(Basis::NothingRecorded);
-            (Rto { figure: unknown.clone().judge(accept.outage_s()), end: None }, unknown)
+            (Rto::new(unknown.clone().judge(accept.outage_s())), unknown)
         };
         let rpo = Rpo::of(run, clients, accept);
         let [outages, total_outage] = counts::outages(run, &rto.figure, accept);
@@ -185,6 +188,7 @@ impl Figures {
             uncounted: uncounted(clients, &rto.figure, rpo.is_of_all_clients, history),
             outage: rto.figure,
             outage_end: rto.end,
+            bound: Bound::Known { cut_short_by: rto.cut_short_by, advice: rto.advice },
             outage_of: run.and_then(client_with_the_rto),
             outages,
             total_outage,

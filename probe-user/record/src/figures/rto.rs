@@ -2,7 +2,7 @@
 
 use super::{
     Accepted, Figure,
-    basis::{Basis, OutageBasis},
+    basis::{Basis, OutageAdvice, OutageBasis},
     waits::{self, Longest},
 };
 use crate::{ClientHistory, History, OutageEnd, Zero};
@@ -12,19 +12,33 @@ use netsplit_model::clients::APP;
 pub(super) struct Rto {
     pub(super) figure: Figure,
     pub(super) end: Option<OutageEnd>,
+    /// The end of an outage, if that is the reason why the figure is a lower bound.
+    pub(super) cut_short_by: Option<OutageEnd>,
+    /// The change to the scenario that would decide the limit.
+    pub(super) advice: Option<String>,
+}
+
+impl Rto {
+    pub(super) fn new(figure: Figure) -> Self {
+        Self { figure, end: None, cut_short_by: None, advice: None }
+    }
 }
 
 /// Returns the longest outage of the clients that count, and judges it.
 pub(super) fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Rto {
-    let outages = Outages::of(history, zero);
+    let outages = Outages::measure(history, zero);
     let end = outages.deciding_end();
-    let figure = longest_of(&outages.figures(), history).judge(limit);
-    let figure = match (limit, outages.at_most()) {
-        (None, _) => figure,
-        (Some(limit), Some(at_most)) => judge_by_upper_bound(figure, at_most, limit),
-        (Some(limit), None) => with_advice(figure, limit, end.as_ref(), history),
-    };
-    Rto { figure, end }
+    let (figure, quoted) = longest_of(&outages.figures(), history);
+    let cut_short =
+        outages.by_client.iter().find(|(name, longest)| Some(*name) == quoted && longest.is_cut_short);
+    let cut_short_by = cut_short.and_then(|(_, longest)| longest.end.clone());
+    let mut rto = Rto { figure: figure.judge(limit), end, cut_short_by, advice: None };
+    match (limit, outages.at_most()) {
+        (None, _) => {}
+        (Some(limit), Some(at_most)) => rto.figure = judge_by_upper_bound(rto.figure, at_most, limit),
+        (Some(limit), None) => rto.add_advice(limit, history),
+    }
+    rto
 }
 
 /// The longest wait of each client that counts.
@@ -35,7 +49,7 @@ struct Outages<'h> {
 }
 
 impl<'h> Outages<'h> {
-    fn of(history: &'h History, zero: Zero) -> Self {
+    fn measure(history: &'h History, zero: Zero) -> Self {
         let mut by_client = Vec::new();
         for client in history.behind_the_rto() {
             if let Some(longest) = waits::outage(client, history, zero) {
@@ -92,19 +106,18 @@ fn judge_by_upper_bound(figure: Figure, at_most: f64, limit: f64) -> Figure {
     }
 }
 
-/// Adds advice to a figure that is undecided because the steps or a revert ended the fault before the outage had reached the limit.
-fn with_advice(figure: Figure, limit_s: f64, end: Option<&OutageEnd>, history: &History) -> Figure {
-    if figure.accepted != Accepted::Unknown {
-        return figure;
+impl Rto {
+    /// Adds advice to a figure that is undecided because the steps or a revert ended the fault before the outage had reached the limit.
+    fn add_advice(&mut self, limit_s: f64, history: &History) {
+        let advice = match &self.end {
+            _ if self.figure.accepted != Accepted::Unknown => return,
+            _ if outlasts_steps(history) => OutageAdvice::WaitForWrites { limit_s },
+            Some(end) if end.includes(&OutageEnd::Revert) => OutageAdvice::CutLonger { limit_s },
+            _ => return,
+        };
+        self.figure.rests_on = format!("{}; {advice}", self.figure.rests_on);
+        self.advice = Some(advice.to_string());
     }
-    let basis = if outlasts_steps(history) {
-        OutageBasis::StepsEndedBeforeLimit { figure: &figure, limit_s }
-    } else if end.is_some_and(|end| end.includes(&OutageEnd::Revert)) {
-        OutageBasis::RevertedBeforeLimit { figure: &figure, limit_s }
-    } else {
-        return figure;
-    };
-    Figure { rests_on: basis.to_string(), ..figure }
 }
 
 /// Returns whether a client that counts could not write when the clean-up began.
@@ -115,22 +128,22 @@ fn outlasts_steps(history: &History) -> bool {
         .is_some_and(|at| counted.flat_map(ClientHistory::waits).any(|(_, wait)| wait.lasts_at(at)))
 }
 
-/// Returns the longest of these outages. It is a lower bound if any of them is.
-fn longest_of(outages: &[(&String, Figure)], history: &History) -> Figure {
+/// Returns the longest of these outages. It is a lower bound if any of them is, and then comes with the client whose reason it gives.
+fn longest_of<'h>(outages: &[(&'h String, Figure)], history: &History) -> (Figure, Option<&'h String>) {
     let known = outages.iter().rev().filter_map(|(name, figure)| Some((*name, figure, figure.value?)));
     let Some((name, longest, seconds)) = known.max_by(|one, other| one.2.total_cmp(&other.2)) else {
-        return outages.first().map_or_else(
-            || Figure::unmeasured(Basis::Quoted { why: history.no_client }),
-            |(_, it)| it.clone(),
-        );
+        let first = outages.first().map(|(_, figure)| figure.clone());
+        return (first.unwrap_or_else(|| Figure::unmeasured(Basis::Quoted { why: history.no_client })), None);
     };
     let mut all = [(name, longest)].into_iter().chain(outages.iter().map(|(name, it)| (*name, it)));
-    match all.find(|(_, figure)| figure.is_open()) {
+    let open = all.find(|(_, figure)| figure.is_open());
+    let figure = match open {
         Some((client, figure)) if outages.len() > 1 && client != APP => {
             Figure::at_least(seconds, Basis::OfClient { client, figure })
         }
         Some((_, figure)) => Figure::at_least(seconds, Basis::Quoted { why: &figure.rests_on }),
         None if outages.len() == 1 => longest.clone(),
         None => Figure::exactly(seconds, OutageBasis::LongestOfSeveral { client: name }),
-    }
+    };
+    (figure, open.map(|(client, _)| client))
 }

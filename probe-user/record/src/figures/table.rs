@@ -76,7 +76,7 @@ macro_rules! figures {
 }
 
 figures! {
-    details: places, outage_of, outage_end, uncounted, applications, cluster_outage, at_risk, survived, warnings;
+    details: places, outage_of, outage_end, uncounted, applications, cluster_outage, at_risk, survived, warnings, bound;
     Outage(outage) {
         name: "clients could not write", term: "RTO", unit: FigureUnit::Seconds,
         limit: Some(Limit::OUTAGE), severity: Severity::Outage, harm: None,

@@ -1,6 +1,11 @@
+use std::time::Duration;
+
 use super::*;
 use crate::{blind_spots, in_order, story::Story, zero};
-use netsplit_model::events::{EventKind, InsideState, Source};
+use netsplit_model::{
+    accept::TimeLimit,
+    events::{EventKind, InsideState, Source},
+};
 
 fn of(story: &Story) -> Figures {
     judged(story, &Accept::default()).0
@@ -123,5 +128,28 @@ fn the_figures_name_no_product() {
         for word in ["postgres", "patroni", "etcd", "haproxy", "observation", "insidestate"] {
             assert!(!source.to_lowercase().contains(word), "{word}");
         }
+    }
+}
+
+#[test]
+fn a_result_from_a_file_has_the_same_reason_for_its_bound() {
+    let cut = || Story::healthy().writing(-8.0, 0.1).applied(0.0, "pg1").hit(1.0, "pg1", 0.2, 9);
+    let hanging = || cut().write(2.2, 2.0, "unknown").write(20.0, 2.0, "failed");
+    let mut accept = Accept::default();
+    accept.outage = Some(TimeLimit::AtMost(Duration::from_mins(1)));
+    let reason = |figures: &Figures| {
+        let ends = [OutageEnd::Revert, OutageEnd::Nothing];
+        (ends.into_iter().find(|end| figures.is_cut_short_by(end)), figures.advice().map(str::to_owned))
+    };
+    for (story, end, has_advice) in [
+        (hanging().reverted(30.0, "pg1").writing(31.0, 32.0), Some(OutageEnd::Revert), true),
+        (hanging(), Some(OutageEnd::Nothing), false),
+        (hanging().writing(25.0, 26.0).write(29.0, 3.0, "failed"), None, false),
+        (hanging().writing(25.0, 26.0).reverted(30.0, "pg1"), None, false),
+    ] {
+        let (figures, _) = judged(&story, &accept);
+        let stored = serde_json::from_value(serde_json::to_value(&figures).unwrap()).unwrap();
+        assert_eq!((reason(&figures).0, figures.advice().is_some()), (end, has_advice));
+        assert_eq!(reason(&stored), reason(&figures));
     }
 }

@@ -20,6 +20,14 @@ pub(super) struct Longest {
     pub(super) at_most: Option<f64>,
     /// How it ended, or another outage that the cluster did not end. `None` if writes were not seen to stop.
     pub(super) end: Option<OutageEnd>,
+    /// Whether that end is the reason why the figure is a lower bound.
+    pub(super) is_cut_short: bool,
+}
+
+impl Longest {
+    fn new(figure: Figure, at_most: Option<f64>, end: Option<OutageEnd>) -> Self {
+        Self { figure, at_most, end, is_cut_short: false }
+    }
 }
 
 /// Returns whether the client writes to whichever node leads.
@@ -48,7 +56,7 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
         None if client.plan.is_some() && client.acknowledged().next().is_some() => return None,
         None => OutageBasis::NeverAcknowledged,
     };
-    Some(Longest { figure: Figure::unmeasured(why), at_most: None, end: None })
+    Some(Longest::new(Figure::unmeasured(why), None, None))
 }
 
 /// One time that a session waited for an acknowledgement, however short.
@@ -94,7 +102,13 @@ impl<'h> Waits<'h> {
         let ending = self.ending();
         let hidden = self.longer_hidden_outage();
         if let Some(why) = self.why_unbounded(&ending, hidden) {
-            return Longest { figure: Figure::at_least(seconds, why), at_most: None, end: ending.end };
+            let is_cut_short = matches!(why, OutageBasis::CutShort { .. });
+            return Longest {
+                figure: Figure::at_least(seconds, why),
+                at_most: None,
+                end: ending.end,
+                is_cut_short,
+            };
         }
 
         let needed_revert = ending.is_another_cut_short || self.has_revert_in_longest();
@@ -108,13 +122,13 @@ impl<'h> Waits<'h> {
             // An outage that a gap hides may have lasted until the revert, too.
             let is_unbounded = needed_revert || self.has_long_gap_at_a_revert();
             let figure = Figure::at_least(seconds, why);
-            return Longest { figure, at_most: if is_unbounded { None } else { at_most }, end };
+            return Longest::new(figure, at_most.filter(|_| !is_unbounded), end);
         }
         if needed_revert && let Some(cause) = &end {
             let figure = Figure::at_least(seconds, OutageBasis::CutShort { end: cause });
-            return Longest { figure, at_most: None, end };
+            return Longest { figure, at_most: None, end, is_cut_short: true };
         }
-        Longest { figure: Figure::exactly(seconds, OutageBasis::LongestWait), at_most, end }
+        Longest::new(Figure::exactly(seconds, OutageBasis::LongestWait), at_most, end)
     }
 
     /// Returns the outage that a gap can hide, unless it is hardly longer than the longest wait.

@@ -5,8 +5,8 @@ use std::fmt;
 use super::{
     Accepted, ApplicationResult,
     basis::{
-        Basis, CountBasis, LatencyBasis, LossBasis, OutageBasis, OverlapBasis, PlaceBasis, ReadBasis,
-        ReplicationBasis, SlowestClient, Surplus, SurplusBasis,
+        Basis, CountBasis, LatencyBasis, LossBasis, OutageAdvice, OutageBasis, OverlapBasis, PlaceBasis,
+        ReadBasis, ReplicationBasis, SlowestClient, Surplus, SurplusBasis,
     },
 };
 use crate::{
@@ -63,16 +63,21 @@ impl fmt::Display for OutageBasis<'_> {
             Self::ShortGap { at_most_s } => {
                 write!(f, "a short gap of a client can hide a pause of {at_most_s:.1} s")
             }
-            Self::StepsEndedBeforeLimit { figure, limit_s } => write!(
+        }
+    }
+}
+
+impl fmt::Display for OutageAdvice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::WaitForWrites { limit_s } => write!(
                 f,
-                "{}; add the last step `{{ until = \"writing\", within = \"{:.0}s\" }}`",
-                figure.rests_on,
+                "add the last step `{{ until = \"writing\", within = \"{:.0}s\" }}`",
                 limit_s.ceil()
             ),
-            Self::RevertedBeforeLimit { figure, limit_s } => write!(
+            Self::CutLonger { limit_s } => write!(
                 f,
-                "{}; make the cut longer, or put the step `{{ until = \"limits-decided\", within = \"{:.0}s\" }}` before the revert",
-                figure.rests_on,
+                "make the cut longer, or put the step `{{ until = \"limits-decided\", within = \"{:.0}s\" }}` before the revert",
                 limit_s.ceil()
             ),
         }
@@ -391,8 +396,8 @@ mod tests {
         let figure = &Figure::unknown("why");
         let surplus = [SurplusBasis::Unread { client: "a" }, SurplusBasis::NoWriter];
         let all = [
-            OutageBasis::StepsEndedBeforeLimit { figure, limit_s: 9.2 }.to_string(),
-            OutageBasis::RevertedBeforeLimit { figure, limit_s: 30.0 }.to_string(),
+            format!("{}; {}", figure.rests_on, OutageAdvice::WaitForWrites { limit_s: 9.2 }),
+            format!("{}; {}", figure.rests_on, OutageAdvice::CutLonger { limit_s: 30.0 }),
             OutageBasis::LaterCutShort { end: &OutageEnd::Revert }.to_string(),
             LossBasis::ReadBack { acknowledged: 7, clients: &["a"] }.to_string(),
             LossBasis::ReadBack { acknowledged: 7, clients: &["a", "b"] }.to_string(),

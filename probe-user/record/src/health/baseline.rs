@@ -8,9 +8,9 @@ use super::{
 };
 use crate::{ClientHistory, History, Outage, RESOLUTION, View, WRITE_PAUSE, Write, Zero, ZeroFrom};
 use netsplit_model::{
-    clients::{APP, Counts, Does, Session},
+    clients::{Counts, Does, Session},
     clock::BootInstant,
-    events::{ClientReady, ClientWrite, Environment, Event, NamedWrite, WalPosition, WriteOutcome},
+    events::{ClientReady, Environment, Event, WalPosition, WriteOutcome},
 };
 
 /// A steady session has had this many quick acknowledgements in a row.
@@ -35,7 +35,7 @@ pub fn lacks_for_a_fault(ordered: &[&Event], nodes: &[&str], now: BootInstant) -
         else {
             continue;
         };
-        let last_error = last_error(ordered, &client.name);
+        let last_error = client.last_error();
         lacks.push(Lack::UnsteadyClient { client: &client.name, why, last_error, kind: view.kind });
     }
     in_words(&lacks)
@@ -85,14 +85,6 @@ fn last_outage(client: &ClientHistory, session: Session) -> Option<Outage> {
 fn is_slow(write: &Write, client: &ClientHistory) -> bool {
     let timeout = client.plan.as_ref().and_then(|plan| plan.timeout.0);
     write.took() >= WRITE_PAUSE || timeout.is_some_and(|timeout| write.took() >= timeout * 3 / 4)
-}
-
-fn last_error<'e>(ordered: &[&'e Event], client: &str) -> Option<&'e str> {
-    ordered.iter().rev().find_map(|event| {
-        let of_app = event.after::<ClientWrite>().filter(|_| client == APP);
-        let named = event.after::<NamedWrite>().filter(|it| it.client == client).map(|it| &it.write);
-        of_app.or(named)?.error.as_deref()
-    })
 }
 
 /// Returns the standbys whose WAL does not reach as far as the leader's did after the last client had made its table. If one of them took

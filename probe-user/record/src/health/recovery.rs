@@ -3,11 +3,14 @@
 use std::time::Duration;
 
 use super::{system::lack_of_writes, words::in_words, work::Work};
-use crate::{Coverage, Unseen, View, WRITE_PAUSE, Write, app, checkpoint, stops, watched_by, writing};
+use crate::{
+    ClientHistory, Coverage, Unseen, View, WRITE_PAUSE, Write, app, checkpoint, history::read_client,
+    watched_by, writing,
+};
 use netsplit_model::{
-    clients::Session,
+    clients::APP,
     clock::BootInstant,
-    events::{Checkpoint, ClientWrite, Event, GapCause, NodeRole, Watched, WriteOutcome},
+    events::{Checkpoint, Event, GapCause, NodeRole, Watched, WriteOutcome},
 };
 
 /// A cluster has recovered when it has stayed healthy for this long. It may react to the end of a fault only a moment later.
@@ -62,8 +65,10 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
 struct Observed<'r> {
     now: BootInstant,
     nodes: &'r [&'r str],
-    /// The whole record. It can go on after `now`.
-    record: &'r [&'r Event],
+    /// The client `app` until `now`.
+    app: ClientHistory,
+    /// Its next write. Only a record that goes on has one.
+    next_write: Option<Write>,
     /// The gaps of the whole record.
     coverage: Coverage,
     /// The events until `now`, without the roles that were unknown only for a moment.
@@ -85,7 +90,9 @@ impl<'r> Observed<'r> {
         }
         sources.extend([Watched::Store, Watched::Proxy]);
         let baseline = checkpoint(&so_far, Checkpoint::Baseline).unwrap_or_default();
-        Self { now, nodes, record, coverage, so_far, sources, baseline }
+        let mut app = read_client(APP, record, &coverage);
+        let later = app.writes.split_off(app.writes.partition_point(|write| write.end <= now));
+        Self { now, nodes, app, next_write: later.into_iter().next(), coverage, so_far, sources, baseline }
     }
 
     /// Returns the gaps so far that can hide a state of the cluster. What was not watched before the first fault either is no part of this
@@ -138,7 +145,10 @@ impl<'r> Observed<'r> {
         }
         if let Some(no_fresh_write) = lack_of_writes(&self.so_far, view.kind) {
             // No write has ended since the last step began, and none has failed.
-            if lacks.is_empty() && self.is_last_write_acknowledged() && !self.has_hanging_write() {
+            let has_failed =
+                self.app.writes.last().is_none_or(|last| last.outcome != WriteOutcome::Acknowledged);
+            let hangs = self.next_write.as_ref().is_some_and(|next| next.begin + WRITE_PAUSE < self.now);
+            if lacks.is_empty() && !has_failed && !hangs {
                 return Some(Health::Unsettled);
             }
             lacks.push(no_fresh_write);
@@ -146,24 +156,12 @@ impl<'r> Observed<'r> {
         if lacks.is_empty() { None } else { Some(Health::Lacks(in_words(&lacks))) }
     }
 
-    fn is_last_write_acknowledged(&self) -> bool {
-        let last = self.so_far.iter().rev().find_map(|event| event.after::<ClientWrite>());
-        last.is_some_and(|write| write.outcome == WriteOutcome::Acknowledged)
-    }
-
-    /// Returns whether the write that ends next has been waiting for longer than [`WRITE_PAUSE`]. Only a record that goes on shows that.
-    fn has_hanging_write(&self) -> bool {
-        let mut later = self.record.iter().filter(|event| event.boot_ns > self.now);
-        let next = later.find_map(|event| Some(Write::of(event, event.after()?, Session::Kept)));
-        next.is_some_and(|write| write.begin + WRITE_PAUSE < self.now)
-    }
-
     /// Returns since when a cluster that lacks nothing has been healthy, or that it has not stayed so for long enough.
     ///
     /// The latest of these counts: the view lacked nothing, writes came back, the standbys and readers worked, and the last gap ended.
     fn healthy_since(&self, from: BootInstant, work: &Work<'_>) -> Health {
         let listed = listed_as_healthy_since(&self.so_far, self.nodes, from);
-        let writes_back = stops(&self.so_far, &self.coverage).last().and_then(|stop| stop.end);
+        let writes_back = self.app.stops().last().and_then(|stop| stop.end);
         let at =
             [writes_back, work.since, self.end_of_last_gap()].into_iter().flatten().fold(listed, Ord::max);
         if self.now.since(at) < SETTLE {

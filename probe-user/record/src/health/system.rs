@@ -8,7 +8,8 @@ use super::{
 };
 use crate::{Coverage, View, app, writing};
 use netsplit_model::{
-    events::{ClientWrite, CommandResult, Event, GapCause, NodeRole},
+    clients::APP,
+    events::{CommandResult, Event, GapCause, NodeRole},
     system::SystemKind,
 };
 
@@ -30,7 +31,7 @@ pub fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
 
 /// Returns the lack of a fresh acknowledged write, if a client writes.
 pub(super) fn lack_of_writes<'e>(ordered: &[&'e Event], kind: SystemKind) -> Option<Lack<'e>> {
-    let last = ordered.iter().rev().find_map(|event| event.after::<ClientWrite>())?;
+    let last = ordered.iter().rev().find_map(|event| event.write_by(APP))?;
     let is_gone = Coverage::of(ordered)
         .gaps(&app())
         .any(|gap| gap.until.is_none() && gap.cause == GapCause::Connection);

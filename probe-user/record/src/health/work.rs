@@ -20,7 +20,7 @@ use crate::{
 use netsplit_model::{
     clients::{ClientPlan, Counts, Does, Session},
     clock::BootInstant,
-    events::{Checkpoint, ClientWrite, Event, EventKind, GapCause, NamedWrite, Watched, WriteOutcome},
+    events::{Checkpoint, Event, EventKind, GapCause, Watched, WriteOutcome},
 };
 
 /// A standby that gets no further for this long, while its leader is ahead, does not work.
@@ -336,11 +336,9 @@ impl<'a> Work<'a> {
         let mut last_acknowledged = None;
         let mut last_failure = None;
         for event in ordered {
-            let Some(named) = event.after::<NamedWrite>().filter(|named| named.client == client) else {
-                continue;
-            };
-            if named.write.outcome != WriteOutcome::Acknowledged {
-                last_failure = Some(named.write.error.clone().unwrap_or_default());
+            let Some(write) = event.write_by(client) else { continue };
+            if write.outcome != WriteOutcome::Acknowledged {
+                last_failure = Some(write.error.clone().unwrap_or_default());
             } else if last_acknowledged.is_some() || event.boot_ns <= moments.baseline {
                 (last_acknowledged, last_failure) = (Some(event.boot_ns), None);
             }
@@ -440,7 +438,7 @@ fn end_of_last_standstill(standby: &Positions, of_leader: &[Position]) -> Option
 fn first_write_since(ordered: &[&Event], from: BootInstant) -> Option<BootInstant> {
     let later = &ordered[ordered.partition_point(|event| event.boot_ns < from)..];
     later.iter().find_map(|event| {
-        let write = event.after::<ClientWrite>().or_else(|| Some(&event.after::<NamedWrite>()?.write))?;
+        let (.., write) = event.observation.write()?;
         let counts = write.outcome == WriteOutcome::Acknowledged && began(event, write.took_ms) >= from;
         counts.then_some(event.boot_ns)
     })

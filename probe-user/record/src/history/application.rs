@@ -229,14 +229,10 @@ impl ApplicationHistory {
             }
         }
         ClientHistory {
-            name: self.name().to_owned(),
-            plan: None,
-            store: None,
             writes,
-            reads: Vec::new(),
-            found_lost: None,
             unseen: self.gaps.iter().rfind(|gap| gap.is_long()).map(|gap| gap.why.clone()),
             gaps: self.gaps.clone(),
+            ..ClientHistory::named(self.name())
         }
     }
 

@@ -3,6 +3,7 @@
 //! Only `read` knows the events of a product. The types here, and the code that uses them, are the same for every system.
 
 mod application;
+mod client;
 mod defect;
 mod ending;
 mod old_paths;
@@ -13,24 +14,23 @@ mod unreplicated;
 mod unseen;
 
 pub use application::{ApplicationHistory, LONGEST_PROOF, STEADY};
+pub use client::{ClientHistory, Stops};
 pub use defect::{Defect, RecoveryDoubt};
 pub use ending::{Intervention, OutageEnd};
 pub use other_cuts::CutByHand;
 pub use places::{ActionDone, Layout, LinksCut, Place};
-pub use read::{as_app, blind_spots, unseen};
+pub(crate) use read::read_client;
+pub use read::{blind_spots, unseen};
 pub(crate) use unreplicated::Doubt as ReplicationDoubt;
 pub use unreplicated::{HARMFUL_WAIT, Replication, UnreplicatedTime, WaitEnd, WriteWait};
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use crate::{
-    MarkedTwice, Outage, Read, Reader, TwoPrimaries, Unseen, Wal, Write, Zero, copies::Divergence,
-    writes::whole_waits,
-};
+use crate::{MarkedTwice, Reader, TwoPrimaries, Unseen, Wal, Zero, copies::Divergence};
 use netsplit_model::{
-    clients::{ClientPlan, Counts, Session},
+    clients::Counts,
     clock::BootInstant,
-    events::{Rows, WriteOutcome},
+    events::{Rows, RowsFound},
 };
 
 /// The operations of all clients of a run, and the roles of its nodes.
@@ -45,6 +45,9 @@ pub struct History {
     pub kept: BTreeMap<String, Rows>,
     /// The rows that each store had more than once. Older records lack them.
     pub(crate) twice: BTreeMap<String, Rows>,
+    /// What `app` itself found of its rows after the run, and when.
+    #[doc(hidden)]
+    pub rows_found: Option<(BootInstant, RowsFound)>,
     /// Why the rows were not read back, if a system's own description or commands are the reason.
     pub unread: Option<String>,
     pub roles: RoleHistory,
@@ -92,27 +95,6 @@ pub struct History {
     pub replication: Option<Replication>,
     /// For each group with clients in several sites: these clients as one.
     pub(crate) any_site: Vec<ClientHistory>,
-}
-
-/// The operations of one client.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct ClientHistory {
-    pub name: String,
-    /// Where it ran, and how it behaved. A record of a single client may not say that.
-    pub plan: Option<ClientPlan>,
-    /// The store that it used, such as a database. Clients see each other's rows only in the same store.
-    pub store: Option<String>,
-    /// Its writes, by their ends.
-    pub writes: Vec<Write>,
-    /// Its reads, by their ends.
-    pub reads: Vec<Read>,
-    /// The acknowledged rows that were lost, if the client has counted them itself.
-    pub found_lost: Option<Vec<u64>>,
-    /// Why netsplit did not see the client all the time, if it did not.
-    pub unseen: Option<String>,
-    /// The times in which it did not work, or was not seen.
-    pub gaps: Vec<Unseen>,
 }
 
 /// Which nodes were writable, and which machines held an address that leads to the writable one.
@@ -191,35 +173,5 @@ impl History {
             (first..=last).filter(|id| !kept.has(writer, *id)).count()
         };
         Some(seen.ranges().map(gone).sum())
-    }
-}
-
-impl ClientHistory {
-    pub fn counts(&self) -> Counts {
-        self.plan.as_ref().map_or(Counts::Always, |plan| plan.counts)
-    }
-
-    /// Returns whether it wrote to one node alone, on a way that no cut touches.
-    pub fn is_beside(&self) -> bool {
-        self.counts() == Counts::WithLostWritesAnywhere
-    }
-
-    pub fn acknowledged(&self) -> impl Iterator<Item = &Write> {
-        self.writes.iter().filter(|write| write.outcome == WriteOutcome::Acknowledged)
-    }
-
-    /// Returns the writes of one of its sessions.
-    pub fn writes_of(&self, session: Session) -> impl Iterator<Item = &Write> {
-        self.writes.iter().filter(move |write| write.session == session)
-    }
-
-    /// Returns every time that a session of the client waited for an acknowledgement, however short. A gap of the client is no wait.
-    pub fn waits(&self) -> Vec<(Session, Outage)> {
-        let of = |session| {
-            let seen =
-                whole_waits(self.writes_of(session)).into_iter().flat_map(|wait| wait.without(&self.gaps));
-            seen.map(move |wait| (session, wait))
-        };
-        of(Session::Kept).chain(of(Session::New)).collect()
     }
 }

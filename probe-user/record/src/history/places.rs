@@ -290,14 +290,12 @@ impl History {
             }
         }
         Some(ClientHistory {
-            name: ANY_SITE.to_owned(),
             plan: first.plan.clone().map(|plan| ClientPlan { name: ANY_SITE.to_owned(), ..plan }),
             store: first.store.clone(),
             writes,
-            reads: Vec::new(),
-            found_lost: None,
             unseen: clients.iter().find_map(|client| client.unseen.clone()),
             gaps: clients.iter().flat_map(|client| client.gaps.clone()).collect(),
+            ..ClientHistory::named(ANY_SITE)
         })
     }
 

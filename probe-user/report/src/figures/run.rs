@@ -74,7 +74,7 @@ fn notes(result: &RunResult, row: &InWords<'_>) -> Vec<String> {
     }
     if needs_its_basis(result, row) {
         notes.push(row.figure.rests_on.clone());
-    } else if let Some(advice) = row.figure.basis().advice
+    } else if let Some(advice) = result.figures.advice().filter(|_| row.kind == FigureKind::Outage)
         // That advice is a step, and a policy has none.
         && !(result.made_from.is_some() && is_ended_too_early(result))
     {
@@ -101,7 +101,7 @@ fn verdict_explains_bound(result: &RunResult, row: &InWords<'_>) -> bool {
     let Some(end) = end_in_the_verdict(result) else { return false };
     // The verdict of a recording names the clients that still waited.
     let is_named = result.recording.is_some() && row.kind == FigureKind::Outage && *end == OutageEnd::Nothing;
-    is_named || row.figure.is_cut_short_by(end)
+    is_named || row.kind == FigureKind::Outage && result.figures.is_cut_short_by(end)
 }
 
 /// Returns whether all is well. Nothing says that of an outage without a limit, or of a run that did harm.

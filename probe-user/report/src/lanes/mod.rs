@@ -29,6 +29,7 @@ pub(crate) use marks::lane_of;
 
 use netsplit_judge::record::{Coverage, History, View, Zero, by_group, in_order, transitions, zero};
 use netsplit_model::{
+    clients::APP,
     events::{Environment, Event, NodeRole, OfKind, Payload, Writable},
     system::SystemKind,
 };
@@ -96,8 +97,8 @@ fn of_group(events: &[Event]) -> Lanes {
     let record = Record { zero, system, coverage: Coverage::of(&ordered), events: &ordered };
     let (mut rows, cluster): (Vec<_>, _) =
         cluster::lanes(&record).into_iter().partition(|it| it.group == CLIENTS);
-    rows.extend(writes::lane(&record));
     let history = History::of(&ordered, zero);
+    rows.extend(history.client(APP).and_then(|app| writes::lane(&record, app)));
     rows.extend(standbys::lanes(&record, &history));
     rows.extend(clients::lanes(&record, &history));
     rows.extend(scenario::lane(&record));

@@ -3,9 +3,10 @@
 use super::{CLIENTS, Lane, Record, Span};
 use netsplit_judge::record::{History, Outage, UnreplicatedTime, WaitEnd};
 use netsplit_model::{
+    clients::APP,
     clients::READER,
     clock::{BootInstant, in_seconds},
-    events::{ClientRead, ClientWrite, State, Watched},
+    events::{ClientRead, State, Watched},
 };
 
 pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
@@ -37,10 +38,11 @@ pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
 
 fn replication(record: &Record<'_>, history: &History) -> Option<Lane> {
     let replication = history.replication.as_ref()?;
-    let ((first, _), (last, _)) = record.of::<ClientWrite>().next().zip(record.of::<ClientWrite>().last())?;
+    let writes = &history.client(APP)?.writes;
+    let (first, last) = writes.first().zip(writes.last())?;
     // An outage has no write that could wait.
     let words = "no write waits for a standby";
-    let usual = Span { line: first.line, ..span(record, first.boot_ns, last.boot_ns, State::Well, words) };
+    let usual = Span { line: first.line, ..span(record, first.end, last.end, State::Well, words) };
     let mut spans: Vec<_> = replication.waits.iter().map(|time| of_time(record, time)).collect();
     for (from, to) in replication.unseen() {
         spans.push(span(record, from, to, State::Gone, "not seen"));

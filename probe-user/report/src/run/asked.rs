@@ -20,8 +20,11 @@ pub(super) fn blocks(result: &RunResult) -> Vec<Block> {
     }
     blocks.extend(together(result).into_iter().map(Block::paragraph));
     if has_results(result) {
-        let bases = all_rows(&result.figures)
-            .map(|row| format!("{}: {}.", capitalised(row.name), row.figure.basis().seen));
+        // The summary has the advice already.
+        let advice = result.figures.advice().map(|advice| format!("; {advice}")).unwrap_or_default();
+        let bases = all_rows(&result.figures).map(|row| {
+            format!("{}: {}.", capitalised(row.name), row.figure.rests_on.trim_end_matches(&advice))
+        });
         blocks.push(Block::list(bases.map(|sentence| Text::with_code(&sentence))));
     }
     if result.grounds.gaps.len() > 1 {

@@ -25,7 +25,7 @@ pub(crate) fn is_ended_too_early(result: &RunResult) -> bool {
     let outage = &result.figures.outage;
     result.verdict == RunVerdict::Unknown
         && outage.accepted == Accepted::Unknown
-        && outage.is_cut_short_by(&OutageEnd::Revert)
+        && result.figures.is_cut_short_by(&OutageEnd::Revert)
         && result.assessment().judged(Accepted::Unknown).iter().all(is_about_the_outage)
 }
 

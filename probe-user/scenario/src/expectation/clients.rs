@@ -1,36 +1,107 @@
-//! Expectations about the writes of other clients than `app`.
-//!
-//! The functions in `writes` know only `app`. So netsplit makes a record in which the chosen client is `app`, and evaluates that.
+//! The clients that an expectation about writes is about, and what they have lost together.
 
-use super::{Evaluation, Evidence, ExpectationVerdict};
+use super::{Evaluation, Evidence, ExpectationVerdict, Writer};
 use netsplit_model::{
-    clients::{BESIDE, client_in_words},
+    clients::{APP, BESIDE, client_in_words},
     clock::BootInstant,
-    events::EventKind,
     policy::{Namer, Role},
 };
-use netsplit_record::{ClientHistory, History, as_app};
+use netsplit_record::ClientHistory;
 
 /// The name that stands for each client that has outages, and for the lost writes of all.
 const ALL: &str = "*";
 
-/// Evaluates an expectation about writes for the client with this name, or for [`ALL`]. `evaluate` evaluates it for `app`.
-pub(super) fn of_client(
-    evidence: &Evidence<'_>,
-    name: &str,
-    is_about_losses: bool,
-    evaluate: impl Fn(&Evidence<'_>) -> Evaluation,
-) -> Evaluation {
-    let name = with_role_resolved(evidence, name);
-    let history = evidence.history();
-    let selection = Selection::of(evidence, &history, &name);
-    let found = match selection.longest_waiting() {
-        None => Evaluation::unknown(evaluate(evidence).expected, "this client did not write"),
-        Some(client) if is_about_losses => selection.evaluate_losses(client, &evaluate),
-        Some(client) => selection.evaluate_outages(client, &evaluate),
-    };
-    let name = if name == ALL { "all clients" } else { &name };
-    Evaluation { expected: format!("{name}: {}", found.expected), ..found }
+/// The clients that an expectation is about.
+pub(super) struct Selection<'e> {
+    evidence: &'e Evidence<'e>,
+    /// The name of one client, or [`ALL`].
+    name: String,
+    /// When the fault began.
+    start: BootInstant,
+    /// The selected clients that wrote.
+    writers: Vec<&'e ClientHistory>,
+}
+
+impl<'e> Selection<'e> {
+    pub(super) fn new(evidence: &'e Evidence<'e>, name: &str) -> Self {
+        let name = with_role_resolved(evidence, name);
+        let start = evidence.zero.map(|zero| evidence.history.start(zero)).unwrap_or_default();
+        let mut writers: Vec<_> = evidence.history.clients.iter().collect();
+        writers.retain(|client| !client.writes.is_empty() && (name == ALL || client.name == name));
+        Self { evidence, name, start, writers }
+    }
+
+    /// Judges the client that waited longest. If it passes, the first client whose result is unknown decides instead.
+    pub(super) fn judge_outages(&self, judge: impl Fn(&Writer<'e>) -> Evaluation) -> Evaluation {
+        let judge = |client| judge(&Writer::new(self.evidence, client, self.name == APP));
+        let mut counted = self.writers.clone();
+        counted.retain(|client| self.name != ALL || self.evidence.history.has_outages(client, self.start));
+        let longest = counted.iter().max_by_key(|client| {
+            let waits = client.waits().into_iter().map(|(_, wait)| wait);
+            waits.filter(|wait| wait.seen_until > self.start).map(|wait| wait.length()).max()
+        });
+        let idle = ClientHistory::named(&self.name);
+        let longest = longest.or(self.writers.first()).copied().unwrap_or(&idle);
+        let found = judge(longest);
+        if found.verdict != ExpectationVerdict::Pass {
+            return self.naming(Some(longest), found);
+        }
+        // A gap or a pause of another client can hide a longer outage.
+        for client in counted.into_iter().filter(|client| client.unseen.is_some() || client.is_beside()) {
+            let of_other = judge(client);
+            if of_other.verdict == ExpectationVerdict::Error {
+                return self.naming(Some(client), of_other);
+            }
+        }
+        self.naming(None, found)
+    }
+
+    /// Checks how many acknowledged writes the clients have lost together.
+    pub(super) fn judge_losses(&self, at_least: u64, at_most: Option<u64>) -> Evaluation {
+        let expected = match (at_least, at_most) {
+            (_, Some(0)) => "no acknowledged write is lost".to_owned(),
+            (0, Some(most)) => format!("at most {most} acknowledged writes are lost"),
+            (least, None) => format!("at least {least} acknowledged writes are lost"),
+            (least, Some(most)) => format!("{least} to {most} acknowledged writes are lost"),
+        };
+        let (history, writers) = (&self.evidence.history, || self.writers.iter());
+        let lost: Option<u64> = writers().map(|client| Some(history.lost_by(client)?.len() as u64)).sum();
+        let found = match lost.filter(|_| !self.writers.is_empty()) {
+            None => Evaluation::unknown(expected, "the rows were not read back after the run"),
+            // The real number can only be larger.
+            Some(lost)
+                if at_most.map_or(lost < at_least, |most| lost <= most)
+                    && let Some(why) =
+                        writers().find_map(|client| history.hides_losses(client, self.start)) =>
+            {
+                Evaluation::unknown(expected, format!("unknown: at least {lost} lost; {why}"))
+            }
+            Some(lost) => {
+                let written: usize = writers().map(|client| client.acknowledged().count()).sum();
+                let is_met = (at_least..=at_most.unwrap_or(u64::MAX)).contains(&lost);
+                let read_s = history.rows_found.as_ref().and_then(|(at, _)| self.evidence.seconds(*at));
+                Evaluation::met(is_met, expected, format!("{lost} of {written} lost")).at(read_s)
+            }
+        };
+        self.naming(None, found)
+    }
+
+    /// Says which clients were meant, unless that is the default. Of all clients, it also names the one that has decided.
+    fn naming(&self, decisive: Option<&ClientHistory>, found: Evaluation) -> Evaluation {
+        if self.name == APP {
+            return found;
+        }
+        let meant = if self.name == ALL { "all clients" } else { &self.name };
+        let expected = format!("{meant}: {}", found.expected);
+        match decisive.filter(|_| self.name == ALL) {
+            _ if self.writers.is_empty() => Evaluation::unknown(expected, "this client did not write"),
+            Some(client) => {
+                let observed = format!("for {}, {}", client_in_words(&client.name), found.observed);
+                Evaluation { expected, observed, ..found }
+            }
+            None => Evaluation { expected, ..found },
+        }
+    }
 }
 
 /// Replaces the role in the name of a client beside a node: `beside-@leader` becomes `beside-pg1`. Other names stay as they are.
@@ -42,107 +113,4 @@ fn with_role_resolved(evidence: &Evidence<'_>, name: &str) -> String {
         return format!("{BESIDE}{node}");
     }
     name.to_owned()
-}
-
-/// The clients that an expectation is about.
-struct Selection<'a> {
-    evidence: &'a Evidence<'a>,
-    history: &'a History,
-    /// When the fault began.
-    start: BootInstant,
-    /// Whether the expectation names [`ALL`].
-    is_all: bool,
-    /// The selected clients that wrote.
-    writers: Vec<&'a ClientHistory>,
-    /// The writers whose outages count. Those of a client that is named always count.
-    with_outages: Vec<&'a ClientHistory>,
-}
-
-impl<'a> Selection<'a> {
-    fn of(evidence: &'a Evidence<'a>, history: &'a History, name: &str) -> Self {
-        let start = evidence.zero.map(|zero| history.start(zero)).unwrap_or_default();
-        let is_all = name == ALL;
-        let mut writers: Vec<&ClientHistory> = history.clients.iter().collect();
-        writers.retain(|client| !client.writes.is_empty() && (is_all || client.name == name));
-        let mut with_outages = writers.clone();
-        if is_all {
-            with_outages.retain(|client| history.has_outages(client, start));
-        }
-        Self { evidence, history, start, is_all, writers, with_outages }
-    }
-
-    /// Returns the client that waited longest for an acknowledgement. Returns the first writer if the outages of none count.
-    fn longest_waiting(&self) -> Option<&'a ClientHistory> {
-        let longest = self.with_outages.iter().max_by_key(|client| {
-            let waits = client.waits().into_iter().map(|(_, wait)| wait);
-            waits.filter(|wait| wait.seen_until > self.start).map(|wait| wait.length()).max()
-        });
-        longest.or(self.writers.first()).copied()
-    }
-
-    /// Evaluates the record of one client, with the acknowledged and the lost writes of all writers.
-    fn evaluate_losses(
-        &self,
-        client: &ClientHistory,
-        evaluate: impl Fn(&Evidence<'_>) -> Evaluation,
-    ) -> Evaluation {
-        let mut events = as_app(&self.evidence.events, client);
-        // The history knows which gaps can hide losses.
-        events.retain(|event| event.kind() != EventKind::Gap);
-        let mut evidence = Evidence::new(&events, self.evidence.scope.timings);
-        let acknowledged = self.writers.iter().map(|writer| writer.acknowledged().count() as u64);
-        evidence.metrics.writes_acknowledged = Some(acknowledged.sum());
-        evidence.metrics.writes_lost = self.lost_writes();
-        evidence.hidden_losses =
-            self.writers.iter().find_map(|writer| self.history.hides_losses(writer, self.start));
-        evaluate(&evidence)
-    }
-
-    /// Returns how many writes the writers lost together. `None` if that is unknown for one of them.
-    fn lost_writes(&self) -> Option<u64> {
-        let mut lost = 0;
-        for writer in &self.writers {
-            lost += self.history.lost_by(writer)?.len() as u64;
-        }
-        Some(lost)
-    }
-
-    /// Evaluates the client that waited longest. If it passes, the first client whose result is unknown decides instead.
-    fn evaluate_outages(
-        &self,
-        longest_waiting: &ClientHistory,
-        evaluate: impl Fn(&Evidence<'_>) -> Evaluation,
-    ) -> Evaluation {
-        let found = self.evaluate_client(longest_waiting, &evaluate);
-        if found.verdict != ExpectationVerdict::Pass {
-            return self.naming(longest_waiting, found);
-        }
-        for client in &self.with_outages {
-            // A gap or a pause of another client can hide a longer outage.
-            if client.unseen.is_some() || client.is_beside() {
-                let of_other = self.evaluate_client(client, &evaluate);
-                if of_other.verdict == ExpectationVerdict::Error {
-                    return self.naming(client, of_other);
-                }
-            }
-        }
-        found
-    }
-
-    fn evaluate_client(
-        &self,
-        client: &ClientHistory,
-        evaluate: impl Fn(&Evidence<'_>) -> Evaluation,
-    ) -> Evaluation {
-        let events = as_app(&self.evidence.events, client);
-        evaluate(&Evidence::new(&events, self.evidence.scope.timings))
-    }
-
-    /// Adds which client was observed, unless the expectation names it.
-    fn naming(&self, client: &ClientHistory, found: Evaluation) -> Evaluation {
-        if !self.is_all {
-            return found;
-        }
-        Evaluation { observed: format!("for {}, {}", client_in_words(&client.name), found.observed), ..found }
-    }
 }

@@ -14,8 +14,7 @@ use netsplit_model::{
 };
 use netsplit_record::{
     Coverage, History, Metrics, Transition, TransitionKind, View, Zero, before, cut_ends, first_fault,
-    in_order, leaders_of_groups, member_back, metrics, new_leader, setup, sources_of_lead, touched,
-    transitions, zero,
+    in_order, leaders_of_groups, member_back, new_leader, setup, sources_of_lead, touched, transitions, zero,
 };
 
 /// The record of one run, prepared once for all its expectations.
@@ -45,8 +44,11 @@ pub struct Evidence<'run> {
     pub scope: Scope,
     /// The times in which something was not seen.
     pub coverage: Coverage,
-    /// Why more writes may have been lost than the metrics say, if the evidence is that of several clients.
-    pub(super) hidden_losses: Option<String>,
+    /// The same with the pauses of the clients beside nodes. An expectation about such a client cannot see into them.
+    pub(super) with_pauses: Coverage,
+    /// What the clients did. It is empty if nothing was recorded.
+    #[doc(hidden)]
+    pub history: History,
 }
 
 impl<'run> Evidence<'run> {
@@ -61,11 +63,18 @@ impl<'run> Evidence<'run> {
         let fault = first_fault(&ordered).or(zero.map(|zero| zero.at)).unwrap_or_default();
         let start = View::after(before(&ordered, fault));
         let last = View::after(ordered.iter().copied());
+        let (coverage, transitions) = (Coverage::of(&ordered), transitions(events));
+        let history = zero.map(|zero| History::of(&ordered, zero)).unwrap_or_default();
         let mut evidence = Self {
-            metrics: metrics(events),
-            coverage: Coverage::of(&ordered),
-            hidden_losses: None,
-            transitions: transitions(events),
+            metrics: zero
+                .map(|zero| Metrics::measure(&ordered, &history, &transitions, zero))
+                .unwrap_or_default(),
+            with_pauses: coverage
+                .clone()
+                .with(history.clients.iter().flat_map(|client| client.pauses.clone())),
+            coverage,
+            history,
+            transitions,
             zero,
             first_cut,
             revert,
@@ -113,11 +122,6 @@ impl<'run> Evidence<'run> {
         let old_leader = self.start.holder().map(str::to_owned);
         let sources = sources_of_lead(self.last.kind, old_leader.as_slice());
         self.coverage.late_since(&sources, lost.at).is_some()
-    }
-
-    /// Computes the history of the clients from all events. It is empty if nothing was recorded.
-    pub(super) fn history(&self) -> History {
-        self.zero.map(|zero| History::of(&self.events, zero)).unwrap_or_default()
     }
 
     /// Returns the metrics for a result. They lack the times of an outage if a gap hides its beginning or its end.

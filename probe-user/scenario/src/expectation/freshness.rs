@@ -10,7 +10,7 @@ use netsplit_model::{
     events::{WalPosition, Watched},
     policy::Role,
 };
-use netsplit_record::{History, View, stale_reads};
+use netsplit_record::{View, stale_reads};
 
 /// A bound of a lag.
 #[derive(Clone, Debug, PartialEq)]
@@ -173,30 +173,25 @@ pub(super) fn stale(
         Ok(limits) => limits,
         Err(why) => return Evaluation::unknown(what, why),
     };
-    let history = evidence.history();
-    let peak = stalest_read(evidence, &history, name);
+    let peak = stalest_read(evidence, name);
     let unseen = match peak {
-        Some(_) => why_reads_may_be_staler(evidence, &history, name, limits),
+        Some(_) => why_reads_may_be_staler(evidence, name, limits),
         None => Some(format!("no read of {name} had an answer")),
     };
     bounded(evidence, &what, limits, |_| peak.clone(), unseen)
 }
 
 /// Returns the client's stalest read that ended after the zero. Of equally stale reads, it returns the last.
-fn stalest_read(evidence: &Evidence<'_>, history: &History, name: &str) -> Option<Peak> {
-    let zero = evidence.zero?;
+fn stalest_read(evidence: &Evidence<'_>, name: &str) -> Option<Peak> {
+    let (history, zero) = (&evidence.history, evidence.zero?);
     let reads = stale_reads(history.client(name)?, history).into_iter();
     let (read, age) = reads.filter(|(read, _)| read.end > zero.at).max_by_key(|(_, age)| *age)?;
     Some(Peak { size: Size::Time(age), node: read.node.clone().unwrap_or_default(), at: read.end })
 }
 
 /// Returns why the client may have missed a staler read: it had no answer for longer than the upper bound, or was not seen all the time.
-fn why_reads_may_be_staler(
-    evidence: &Evidence<'_>,
-    history: &History,
-    name: &str,
-    limits: Limits,
-) -> Option<String> {
+fn why_reads_may_be_staler(evidence: &Evidence<'_>, name: &str, limits: Limits) -> Option<String> {
+    let history = &evidence.history;
     if let (Some(zero), Some(Size::Time(limit))) = (evidence.zero, limits.at_most)
         && let Some((_, wait)) = history.longest_wait_of(history.reader(name), zero)
         && wait.length() > limit

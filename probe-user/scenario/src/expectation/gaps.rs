@@ -27,7 +27,7 @@ impl Evidence<'_> {
 
     /// Returns when a change happened that one of these sources showed at this moment.
     pub(super) fn sighting(&self, of: &[Watched], at: BootInstant) -> Sighting {
-        Sighting { earliest: self.coverage.earliest(of, at), at }
+        Sighting { earliest: self.with_pauses.earliest(of, at), at }
     }
 
     /// Returns the evaluation for a record in which a state of these things can have stayed unseen between two moments.
@@ -38,7 +38,7 @@ impl Evidence<'_> {
         from: BootInstant,
         to: BootInstant,
     ) -> Option<Evaluation> {
-        Some(self.unknown_by(self.coverage.hiding(of, from, to)?, expected, to))
+        Some(self.unknown_by(self.with_pauses.hiding(of, from, to)?, expected, to))
     }
 
     /// Returns the evaluation for a statement about the time until `to`, which needs a gap. More watching helps only for a while.
@@ -54,7 +54,7 @@ impl Evidence<'_> {
 
     /// Returns the evaluation for a record that ends while these things are not seen.
     pub(super) fn hidden_at_the_end(&self, of: &[Watched], expected: &str) -> Option<Evaluation> {
-        let gap = self.coverage.hiding(of, self.end, self.end + Duration::from_nanos(1))?;
+        let gap = self.with_pauses.hiding(of, self.end, self.end + Duration::from_nanos(1))?;
         Some(self.unknown_by(gap, expected, self.end))
     }
 
@@ -79,7 +79,8 @@ impl Evidence<'_> {
 
     /// Describes the moment of a change of these things that was seen late.
     pub(super) fn between(&self, of: &[Watched], Sighting { earliest, at }: Sighting) -> String {
-        let gap = self.coverage.gaps(of).filter(|gap| gap.overlaps(earliest, at)).min_by_key(|gap| gap.since);
+        let gap =
+            self.with_pauses.gaps(of).filter(|gap| gap.overlaps(earliest, at)).min_by_key(|gap| gap.since);
         let unseen = gap.map(|gap| format!(", while netsplit did not see {}", gap.of)).unwrap_or_default();
         format!("between {} and {}{unseen}", self.when(earliest), self.when(at))
     }

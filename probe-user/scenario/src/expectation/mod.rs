@@ -1,7 +1,7 @@
 //! Expectations: conditions that the record must meet. Each kind has one arm here, and each family one file.
 //!
-//! A [`NodeCondition`] is a condition on a node at one moment; a new one needs no change here. Any other new expectation needs an arm of
-//! [`Check`] with its fields, an entry in `table`, and a pure function from [`Evidence`] to an evaluation in its family's file.
+//! A [`NodeCondition`] is a condition on a node at one moment; a new one needs no change here. [`Check`] cannot grow, so any other new
+//! expectation needs a hidden field of [`Expectation`], an entry in `table`, and a pure function from [`Evidence`] to an evaluation in its family's file.
 
 mod clients;
 mod evidence;
@@ -21,6 +21,7 @@ mod timing;
 mod window;
 mod writes;
 
+use clients::Selection;
 use evidence::FirstTime;
 pub use evidence::{Evaluation, Evidence, ExpectationVerdict, Judgement, uninterrupted};
 pub use freshness::Amount;
@@ -29,6 +30,7 @@ use patroni::log;
 pub use patroni::log::Benign;
 pub use timing::{Stretch, StretchEnd, Timing};
 pub use window::Window;
+use writes::Writer;
 
 use crate::{ExpectedState, Expression, Logged, NodeCondition, When};
 use netsplit_model::{
@@ -247,16 +249,7 @@ impl Expectation {
     }
 
     pub fn evaluate(&self, evidence: &Evidence<'_>) -> Evaluation {
-        match self.client.as_deref() {
-            Some(name) if name != APP && !matches!(self.check, Check::StaleReads { .. }) => {
-                let is_about_losses = matches!(self.check, Check::WritesLost { .. });
-                clients::of_client(evidence, name, is_about_losses, |evidence| self.check(evidence))
-            }
-            _ => self.check(evidence),
-        }
-    }
-
-    fn check(&self, evidence: &Evidence<'_>) -> Evaluation {
+        let clients = || Selection::new(evidence, self.client.as_deref().unwrap_or(APP));
         match &self.check {
             Check::LeaderLost(window) => leader::lost(evidence, window),
             Check::NewLeader(window) => leader::elected(evidence, window),
@@ -265,11 +258,11 @@ impl Expectation {
             Check::Seen(condition, timing) => seen::seen(evidence, condition, timing),
             Check::MemberBack(window) => seen::members_back(evidence, window),
             Check::WritesStop { window, at_most } => {
-                writes::stop(evidence, window.as_ref(), at_most.as_ref())
+                clients().judge_outages(|writer| writer.stop(window.as_ref(), at_most.as_ref()))
             }
-            Check::WritesContinue => writes::go_on(evidence),
-            Check::WritesBack(window) => writes::back(evidence, window),
-            Check::WritesLost { at_least, at_most } => writes::lost(evidence, *at_least, *at_most),
+            Check::WritesContinue => clients().judge_outages(Writer::go_on),
+            Check::WritesBack(window) => clients().judge_outages(|writer| writer.back(window)),
+            Check::WritesLost { at_least, at_most } => clients().judge_losses(*at_least, *at_most),
             Check::TwoWritablePrimaries { at_least, at_most } => {
                 postgres::two_writable(evidence, at_least.as_ref(), at_most.as_ref())
             }

@@ -9,6 +9,7 @@ use crate::{
     uninterrupted,
 };
 use netsplit_model::{
+    clients::APP,
     cluster::Timings,
     document::{Reported, Table},
     events::{Environment, Event, EventKind, LogEntry, PatroniRound, StepMark, Watched},
@@ -177,7 +178,7 @@ fn is_renewed_in_silence(events: &[Event], timings: Timings) -> bool {
 /// node that has lost the leader key do not count.
 fn writes_back(events: &[&Event], metrics: &Metrics, nodes: &[&str], timings: Timings) -> bool {
     let view = View::after(events.iter().copied());
-    let last_write = events.iter().rfind(|event| event.kind() == EventKind::Write);
+    let last_write = events.iter().rfind(|event| event.write_by(APP).is_some());
     if let Some(written_to) = last_write.and_then(|write| write.node.as_deref())
         && let Some(leader) = view.holder()
         && leader != written_to
@@ -295,7 +296,7 @@ mod tests {
             story.step(0.1, 1, "until writes-back", "begin").writing(-5.0, until)
         };
         let by = |mut story: Story, node: &str| {
-            let last = story.events.iter_mut().rfind(|event| event.kind() == EventKind::Write).unwrap();
+            let last = story.events.iter_mut().rfind(|event| event.write_by(APP).is_some()).unwrap();
             last.node = Some(node.to_owned());
             story
         };

@@ -18,7 +18,7 @@ use netsplit_model::clients::BESIDE;
 use netsplit_record::{
     Accepted, ClientResult, Figure, Figures, Group, History, Metrics, Outage, Transition, View,
 };
-use netsplit_scenario::{Evidence, Expectation, ExpectationVerdict, Scenario};
+use netsplit_scenario::{Evidence, Expectation, ExpectationVerdict};
 
 /// The findings of one group, or of several that were merged.
 pub(super) struct GroupFindings {
@@ -42,18 +42,20 @@ pub(super) struct GroupFindings {
 impl GroupFindings {
     /// Judges `group`, which is one of `all_groups`.
     pub(super) fn of(run: &RecordedRun<'_>, group: &Group<'_>, all_groups: &[Group<'_>]) -> Self {
-        let evidence = Evidence::new(&group.events, run.timings);
-        let history = history(run.scenario, &evidence);
+        let mut evidence = Evidence::new(&group.events, run.timings);
+        evidence.history.interventions = interventions::of(run.scenario, &evidence, &evidence.history);
+        let history = evidence.zero.map(|_| &evidence.history);
         let is_first_group = group.name == all_groups[0].name;
         let expectations = expectations::judge(run, group, is_first_group, &evidence);
         let failed = expectations::failed(run.scenario, &expectations);
 
-        let mut found = Self::measure(run, &evidence, history.as_ref(), &failed);
+        let mut found = Self::measure(run, &evidence, history, &failed);
         found.forget_idle_clients(&evidence);
         found.forget_outage_before_the_fault(run);
-        if let Some(history) = &history {
+        if let Some(history) = history {
             found.explain(run, &evidence, history, &failed, all_groups);
         }
+        let history = evidence.zero.map(|_| evidence.history);
         Self { expectations, history, transitions: evidence.transitions, ..found }
     }
 
@@ -107,8 +109,9 @@ impl GroupFindings {
         if self.grounds.baseline.holds != Accepted::No || run.error().is_some() {
             return;
         }
-        self.figures.outage =
-            Figure::unknown("the outage began before the fault").judge(run.accept.outage_s());
+        self.figures.replace_outage(
+            Figure::unknown("the outage began before the fault").judge(run.accept.outage_s()),
+        );
         self.figures.outage_of = None;
         self.figures.outage_end = None;
         self.figures.outages = None;
@@ -145,13 +148,6 @@ impl GroupFindings {
             self.first_outage = recording::first_outage(&explained);
         }
     }
-}
-
-/// Returns what the clients did, with the actions that can have ended their outages. Returns `None` if nothing was recorded.
-fn history(scenario: &Scenario, evidence: &Evidence<'_>) -> Option<History> {
-    let mut history = History::of(&evidence.events, evidence.zero?);
-    history.interventions = interventions::of(scenario, evidence, &history);
-    Some(history)
 }
 
 /// Returns whether a step got an unexpected answer, or ended with an error other than an interrupt.

@@ -98,6 +98,6 @@ impl Overtime {
         if !failed.is_empty() {
             return failed.iter().any(|one| one.has_failed_for_good(&then));
         }
-        Figures::broken_limit(&History::of(&then.events, zero), zero, accept).is_some()
+        Figures::broken_limit(&then.history, zero, accept).is_some()
     }
 }

@@ -5,10 +5,9 @@ use std::time::Duration;
 use super::{Ground, Timetable, catch_up};
 use netsplit_model::{
     accept::TimeLimit,
+    clients::APP,
     clock::{BootInstant, in_seconds},
-    events::{
-        Checkpoint, ClientWrite, Environment, EventKind, GapCause, NodeRole, StepMark, Watched, WriteOutcome,
-    },
+    events::{Checkpoint, Environment, EventKind, GapCause, NodeRole, StepMark, Watched, WriteOutcome},
 };
 use netsplit_record::{
     Accepted, Health, RESOLUTION, Unseen, View, WorkInWords, app, checkpoint, health, milliseconds, put_back,
@@ -285,7 +284,7 @@ impl<'r> Recovery<'r> {
         let Some(gap) = self.evidence.coverage.gaps(&client).find(lasts) else {
             return true;
         };
-        let last = self.evidence.events.iter().rev().find_map(|event| event.after::<ClientWrite>());
+        let last = self.evidence.history.client(APP).and_then(|app| app.writes.last());
         let has_failed = last.is_some_and(|write| write.outcome != WriteOutcome::Acknowledged);
         gap.since >= moment + RESOLUTION && !(has_failed && gap.since < self.end)
     }
@@ -301,8 +300,8 @@ fn end_of_watch(evidence: &Evidence<'_>) -> BootInstant {
         return end;
     }
     // Without a checkpoint, the clients have ended before the record did.
-    let last_write = evidence.events.iter().rfind(|event| event.kind() == EventKind::Write);
-    last_write.map_or(evidence.end, |write| write.boot_ns)
+    let last_write = evidence.history.client(APP).and_then(|app| app.writes.last());
+    last_write.map_or(evidence.end, |write| write.end)
 }
 
 fn unsettled_in_words(when: &str, pending: &[String]) -> String {

@@ -174,7 +174,7 @@ fn an_old_leader_that_returns_does_not_take_the_lead() {
     assert_eq!(story.view().leader, Some(None));
     let story = story.says(3.0, "pg2", NodeRole::Leader).says(4.0, "pg1", NodeRole::Leader);
     let view: View = story.view();
-    assert_eq!(view.holder(), Some("pg2"));
+    assert_eq!((view.holder(), view.serves("pg2"), view.serves("pg1")), (Some("pg2"), true, false));
     assert_eq!(view.lacks(&["pg1", "pg2", "pg3"]), ["pg1 and pg2 say that they lead", "pg3: not seen yet"]);
     assert_eq!(story.says(5.0, "pg2", down()).view().holder(), Some("pg1"));
 }

@@ -1,25 +1,25 @@
 //! Reads a [`History`] from the events of a run.
 
-mod as_app;
+mod clients;
 mod roles;
 mod unseen_members;
 
-pub use as_app::as_app;
+pub(crate) use clients::read_client;
 pub use unseen_members::unseen;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ApplicationHistory, ClientHistory, CutByHand, History, Layout, Replication, RoleHistory};
+use super::{ApplicationHistory, CutByHand, History, Layout, Replication, RoleHistory};
 use crate::{
-    Coverage, Read, Reader, Unseen, View, WRITE_PAUSE, Wal, Write, Zero, ZeroFrom, checkpoint, clean_up,
-    copies::diverged, cut_ends, first_fault, operations::began, put_back, recording,
+    Coverage, Reader, Unseen, View, WRITE_PAUSE, Wal, Zero, ZeroFrom, checkpoint, clean_up, copies::diverged,
+    cut_ends, first_fault, put_back, recording,
 };
 use netsplit_model::{
-    clients::{APP, ClientPlan, Session},
+    clients::APP,
     clock::BootInstant,
     events::{
-        Checkpoint, EndedBy, Environment, Event, EventKind, FaultEnded, GapCause, NamedWrite, Observation,
-        Reverted, RowsUnread, Watched,
+        Checkpoint, EndedBy, Environment, Event, EventKind, FaultEnded, GapCause, Observation, Reverted,
+        RowsUnread, Watched,
     },
     system::SystemFacts,
 };
@@ -31,6 +31,7 @@ impl History {
         let zero = Zero { at: zero.or_first_fault(ordered), ..zero };
         let end = ordered.last().map_or(zero.at, |last| last.boot_ns);
         let mut history = Self {
+            clients: clients::read_clients(ordered, &coverage),
             last_takeover: last_takeover(ordered).filter(|at| *at >= zero.at),
             kubernetes_gaps: kubernetes_gaps(&coverage),
             no_client: no_client(ordered),
@@ -51,27 +52,17 @@ impl History {
             reverts: reverts(ordered),
             ..Self::default()
         };
-        history.add_clients(ordered, &coverage, zero);
+        for client in &mut history.clients {
+            let long = client.gaps.iter().find(|gap| gap.is_long() && gap.end() > zero.at);
+            client.unseen = long.map(|gap| gap.why.clone());
+        }
+        for event in ordered {
+            history.take_rows(event);
+        }
         history.was_read_too_early = history.roles.by_clients && history.is_read_too_early(ordered);
         history.any_site.extend(history.sites_as_one());
         history.replication = Replication::of(&history, ordered, &coverage, zero);
         history
-    }
-
-    /// Adds each client that has a plan or has written, with its operations and its gaps, and the rows that the stores had after the run.
-    fn add_clients(&mut self, ordered: &[&Event], coverage: &Coverage, zero: Zero) {
-        for plan in ordered.iter().filter_map(|event| event.after::<ClientPlan>()) {
-            self.entry(&plan.name).plan = Some(plan.clone());
-        }
-        for event in ordered {
-            self.take(event);
-        }
-        self.clients.retain(|client| client.plan.is_some() || !client.writes.is_empty());
-        for client in &mut self.clients {
-            client.gaps = coverage.gaps(&[Watched::Client(client.name.clone())]).cloned().collect();
-            let long = client.gaps.iter().find(|gap| gap.is_long() && gap.end() > zero.at);
-            client.unseen = long.map(|gap| gap.why.clone());
-        }
     }
 
     /// Returns whether the rows were read before a takeover, or in an outage that no takeover had ended yet.
@@ -97,42 +88,10 @@ impl History {
                 .any(|gap| gap.cause == GapCause::NoAnswer && moment.since(gap.end()) < self.layout.failover)
     }
 
-    fn entry(&mut self, name: &str) -> &mut ClientHistory {
-        let place = self.clients.iter().position(|client| client.name == name).unwrap_or_else(|| {
-            self.clients.push(ClientHistory {
-                name: name.to_owned(),
-                plan: None,
-                store: None,
-                writes: Vec::new(),
-                reads: Vec::new(),
-                found_lost: None,
-                unseen: None,
-                gaps: Vec::new(),
-            });
-            self.clients.len() - 1
-        });
-        &mut self.clients[place]
-    }
-
-    fn take(&mut self, event: &Event) {
+    /// Takes the rows that a store had after the run.
+    fn take_rows(&mut self, event: &Event) {
         match &event.observation {
-            Observation::ClientReady(ready) => {
-                self.entry(&ready.after.client).store = Some(ready.after.database.clone());
-            }
-            Observation::Write(write) => {
-                self.entry(APP).writes.push(Write::of(event, &write.after, Session::Kept));
-            }
-            Observation::ClientWrite(named) => {
-                let NamedWrite { client, session, write } = &named.after;
-                self.entry(client).writes.push(Write::of(event, write, *session));
-            }
-            Observation::ClientRead(read) if let Some(rows) = &read.after.rows => {
-                let (begin, end) = (began(event, read.after.took_ms), event.boot_ns);
-                let seen =
-                    Read { begin, end, rows: rows.clone(), node: event.node.clone(), line: event.line };
-                self.entry(&read.after.client).reads.push(seen);
-            }
-            Observation::RowsFound(found) => self.entry(APP).found_lost = Some(found.after.lost.clone()),
+            Observation::RowsFound(found) => self.rows_found = Some((event.boot_ns, found.after.clone())),
             Observation::RowsTwice(twice) => {
                 self.twice.insert(twice.after.database.clone(), twice.after.rows.clone());
             }
@@ -263,7 +222,7 @@ fn no_client(ordered: &[&Event]) -> &'static str {
 pub fn blind_spots(ordered: &[&Event]) -> Vec<String> {
     let now = ordered.last().map(|event| event.boot_ns).unwrap_or_default();
     let mut spots = Vec::new();
-    if !ordered.iter().any(|event| event.kind() == EventKind::Write) {
+    if !ordered.iter().any(|event| event.write_by(APP).is_some()) {
         let fix = if on_standby_cluster(ordered) || system(ordered).is_some_and(|system| !system.writes) {
             ""
         } else {

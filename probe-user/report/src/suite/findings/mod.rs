@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use super::run::Run;
 use crate::{summary::longest_phase, text::grouped, verdict::end_with_help};
 use netsplit_judge::{
-    causes::{Advice, PhaseState, Subject},
+    causes::{Advice, PhaseState, Subject, name},
     map::lost_writes,
     record::{Accepted, FigureKind, Figures, HARMFUL_WAIT, OutageEnd, Severity, WRITE_PAUSE},
     suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
@@ -192,7 +192,7 @@ impl<'r> Why<'r> {
         let mut candidates = causes_in(index).chain((0..index).flat_map(causes_in));
         let telling = candidates.find(|cause| words::cause_in_short(CauseId::Named(&cause.name)).is_some());
         let id = match telling.or_else(|| causes_in(index).next()) {
-            Some(cause) if cause.name == "leader-kept-key" => CauseId::KeptKey(phase.state),
+            Some(cause) if cause.name == name::LEADER_KEPT_KEY => CauseId::KeptKey(phase.state),
             Some(cause) => CauseId::Named(&cause.name),
             None => CauseId::State(phase.state),
         };

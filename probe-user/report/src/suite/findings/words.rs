@@ -11,7 +11,7 @@ use crate::{
     text::grouped,
 };
 use netsplit_judge::{
-    causes::PhaseState,
+    causes::{PhaseState, name},
     record::{FigureKind, Severity},
     scenario::Judgement,
     suite::{ScenarioRecord, SuiteVerdict},
@@ -208,18 +208,18 @@ fn amount(finding: &Finding<'_>) -> Option<String> {
 /// Returns a clause that is true of every run with this cause. Other causes keep the words of their run.
 pub(super) fn cause_in_short(cause: CauseId<'_>) -> Option<String> {
     let words = match cause {
-        CauseId::Named("no-watchdog") => "no watchdog stopped the old primary",
-        CauseId::Named("asynchronous-replication") => "replication is asynchronous",
-        CauseId::Named("local-commit") => "`synchronous_commit` does not wait for the standby",
-        CauseId::Named("older-timeline") => "a standby on an older timeline took over",
-        CauseId::Named("old-leader-wrote") => "another node took over without them",
-        CauseId::Named("leader-forgot") => "the leader came back without them",
-        CauseId::Named("leader-key") => "standbys must wait until the leader key expires",
-        CauseId::Named("leader-kept-key") => KEPT_KEY,
-        CauseId::Named("demoted-without-store") => "Patroni demotes a primary that cannot reach the DCS",
-        CauseId::Named("synchronous-standby") => "commits waited for a synchronous standby",
-        CauseId::Named("lag") => "the standbys lagged too much to take over",
-        CauseId::Named("rewind-failed") => "`pg_rewind` failed",
+        CauseId::Named(name::NO_WATCHDOG) => "no watchdog stopped the old primary",
+        CauseId::Named(name::ASYNCHRONOUS_REPLICATION) => "replication is asynchronous",
+        CauseId::Named(name::LOCAL_COMMIT) => "`synchronous_commit` does not wait for the standby",
+        CauseId::Named(name::OLDER_TIMELINE) => "a standby on an older timeline took over",
+        CauseId::Named(name::OLD_LEADER_WROTE) => "another node took over without them",
+        CauseId::Named(name::LEADER_FORGOT) => "the leader came back without them",
+        CauseId::Named(name::LEADER_KEY) => "standbys must wait until the leader key expires",
+        CauseId::Named(name::LEADER_KEPT_KEY) => KEPT_KEY,
+        CauseId::Named(name::DEMOTED_WITHOUT_STORE) => "Patroni demotes a primary that cannot reach the DCS",
+        CauseId::Named(name::SYNCHRONOUS_STANDBY) => "commits waited for a synchronous standby",
+        CauseId::Named(name::LAG) => "the standbys lagged too much to take over",
+        CauseId::Named(name::REWIND_FAILED) => "`pg_rewind` failed",
         CauseId::Named(_) | CauseId::State(_) => return None,
         CauseId::KeptKey(state) if let Some(state) = state_in_short(state) => {
             return Some(format!("{state}, and {KEPT_KEY}"));

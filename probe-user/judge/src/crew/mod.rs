@@ -5,6 +5,7 @@
 
 mod false_starts;
 mod forecast;
+mod labs;
 #[cfg(test)]
 pub(crate) mod made_up;
 mod pool;

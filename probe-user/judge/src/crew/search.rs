@@ -2,13 +2,13 @@
 
 use std::{
     path::Path,
-    thread,
     time::{Duration, Instant},
 };
 
 use super::{
-    ClusterPool, Job,
+    ClusterPool, CrewNotice, Job,
     false_starts::{FalseStarts, is_false_start},
+    labs::{Labs, work_on_each},
 };
 use crate::{
     journal::JournalError,
@@ -17,12 +17,7 @@ use crate::{
     trial_scenario::prepare,
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::{
-    accept::Accept,
-    causes::in_a_line,
-    cluster::Inventory,
-    events::{Event, EventKind},
-};
+use netsplit_model::{accept::Accept, causes::in_a_line, clients::APP, cluster::Inventory, events::Event};
 use netsplit_record::{in_order, lacks_now};
 use netsplit_scenario::LabNeeds;
 
@@ -59,48 +54,45 @@ pub(crate) trait Searching<Pool: ClusterPool + ?Sized>: Sync {
 
 /// Makes trials until the search is over, one at a time on each pool.
 pub(crate) fn work<Pool: ClusterPool + ?Sized>(search: &impl Searching<Pool>, pools: &mut [&mut Pool]) {
-    thread::scope(|scope| {
-        for pool in pools {
-            scope.spawn(move || work_on(search, &mut **pool));
+    let tell = |notice: CrewNotice<'_>| match notice {
+        CrewNotice::LabEnds(work, _, Some(error)) if !work.makes || !search.is_stopped() => {
+            search.tell(&format!(
+                "{} cannot be {}: {error}",
+                work.lab,
+                if work.makes { "made" } else { "removed" }
+            ));
         }
-    });
+        _ => {}
+    };
+    work_on_each(pools, &tell, &|| search.is_stopped(), &|labs| work_on(search, labs));
 }
 
-fn work_on<Pool: ClusterPool + ?Sized, Search: Searching<Pool>>(search: &Search, pool: &mut Pool) {
+fn work_on<Pool: ClusterPool + ?Sized, Search: Searching<Pool>>(search: &Search, labs: &mut Labs<'_, Pool>) {
     let main = LabNeeds::default();
-    let make = |pool: &mut Pool| {
-        let made = pool.make(&main);
-        if let Err(error) = &made
-            && !search.is_stopped()
-        {
-            search.tell(&format!("{} cannot be made: {}", pool.name(&main), in_a_line(&**error)));
-        }
-        made.is_ok()
-    };
     // A lab that needs longer than this to be healthy again is replaced by a new one.
-    let patience = if let Some(cluster) = pool.inventory(&main) {
+    let patience = if let Some(cluster) = labs.pool.inventory(&main) {
         search.patience(cluster)
     } else {
         let began = Instant::now();
-        if !make(pool) {
+        if labs.make(&main, "the search runs on it").is_err() {
             return;
         }
         began.elapsed()
     };
     let mut refusals = 0;
     let mut false_starts = FalseStarts::default();
-    while let Some(trial) = pool.inventory(&main).and_then(|cluster| search.begin(cluster)) {
+    while let Some(trial) = labs.pool.inventory(&main).and_then(|cluster| search.begin(cluster)) {
         let began = Instant::now();
-        let outcome = search.outcome(pool, &trial);
+        let outcome = search.outcome(labs.pool, &trial);
         let false_start = outcome.as_ref().err().filter(|failed| failed.cause == Cause::FalseStart);
         let does_not_start = false_starts.count(false_start.map(|failed| &*failed.said));
         let is_ready = if search.is_stopped() {
             true
         } else if let Some(why) = does_not_start {
-            search.tell(&format!("the {} ends on {}, because {why}", Search::NAME, pool.name(&main)));
+            search.tell(&format!("the {} ends on {}, because {why}", Search::NAME, labs.pool.name(&main)));
             false
-        } else if pool.is_lab() {
-            pool.heal(&main, patience).is_ok() || make(pool)
+        } else if labs.pool.is_lab() {
+            labs.heal_or_replace(patience).is_ok()
         } else if let Some(why) = why_to_end(outcome.as_ref().err(), &mut refusals) {
             search.tell(&format!("the {} ends, because {why}", Search::NAME));
             false
@@ -115,11 +107,6 @@ fn work_on<Pool: ClusterPool + ?Sized, Search: Searching<Pool>>(search: &Search,
         if !is_ready {
             return;
         }
-    }
-    if pool.is_ours()
-        && let Err(error) = pool.remove(&main)
-    {
-        search.tell(&format!("{} cannot be removed: {}", pool.name(&main), in_a_line(&*error)));
     }
 }
 
@@ -212,7 +199,7 @@ impl Cause {
             return Self::Unjudged;
         }
         let nodes: Vec<_> = result.environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
-        let has_written = events.iter().any(|event| event.kind() == EventKind::Write);
+        let has_written = events.iter().any(|event| event.write_by(APP).is_some());
         if has_written && lacks_now(&in_order(events), &nodes).is_empty() {
             Self::Refused
         } else {

@@ -4,25 +4,21 @@ use std::{
     collections::BTreeMap,
     mem,
     sync::{Mutex, MutexGuard, PoisonError},
-    thread,
     time::{Duration, Instant},
 };
 
 use super::{
-    ClusterPool, Crew, CrewListener, CrewNotice, Forecast, GoOn, Job, LabWork,
+    ClusterPool, Crew, CrewListener, CrewNotice, Forecast, GoOn, Job,
     false_starts::{FalseStarts, is_false_start},
     forecast::guess,
+    labs::{Labs, work_on_each},
 };
 use crate::{
     journal::JournalError,
     runner::RunNotice,
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::{
-    causes::{Failure, in_a_line},
-    cluster::{Healed, healing_patience},
-    lock,
-};
+use netsplit_model::{causes::in_a_line, cluster::healing_patience, lock};
 use netsplit_scenario::LabNeeds;
 
 /// The result of a crew's work.
@@ -41,7 +37,7 @@ impl Crew<'_> {
         write: &mut (dyn FnMut(&CrewNotice<'_>) -> Result<(), JournalError> + Send),
         progress: &mut dyn CrewListener,
     ) -> Result<CrewResult, JournalError> {
-        let labs = u32::try_from(pools.len()).unwrap_or(u32::MAX);
+        let workers = u32::try_from(pools.len()).unwrap_or(u32::MAX);
         let shared = Mutex::new(Shared {
             begun: 0,
             write,
@@ -53,18 +49,9 @@ impl Crew<'_> {
             without_cluster: None,
             broken: None,
         });
-        thread::scope(|scope| {
-            for pool in pools {
-                let mut worker = Worker {
-                    crew: self,
-                    pool: &mut **pool,
-                    shared: &shared,
-                    labs,
-                    beside: Vec::new(),
-                    false_starts: FalseStarts::default(),
-                };
-                scope.spawn(move || worker.work());
-            }
+        work_on_each(pools, &|notice| lock(&shared).tell(notice), self.stop, &|labs| {
+            let (beside, false_starts) = (Vec::new(), FalseStarts::default());
+            Worker { crew: self, labs, shared: &shared, workers, beside, false_starts }.work();
         });
         let shared = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
         if let Some(broken) = shared.broken {
@@ -106,12 +93,12 @@ impl Shared<'_> {
     }
 }
 
-struct Worker<'w, 's> {
+struct Worker<'w, 'l, 's, Pool: ?Sized> {
     crew: &'w Crew<'w>,
-    pool: &'w mut dyn ClusterPool,
+    labs: &'w mut Labs<'l, Pool>,
     shared: &'w Mutex<Shared<'s>>,
     /// How many workers there are.
-    labs: u32,
+    workers: u32,
     /// The labs that exist besides the main one.
     beside: Vec<LabNeeds>,
     false_starts: FalseStarts,
@@ -135,8 +122,8 @@ impl StopReason {
     }
 }
 
-impl<'w, 's> Worker<'w, 's> {
-    /// Works from making the first cluster to removing the last one.
+impl<'w, 's, Pool: ClusterPool + ?Sized> Worker<'w, '_, 's, Pool> {
+    /// Works from making the first cluster to removing the extra ones.
     fn work(&mut self) {
         match self.go() {
             Ok(()) => {}
@@ -144,9 +131,6 @@ impl<'w, 's> Worker<'w, 's> {
             Err(StopReason::WithoutCluster(why)) => _ = self.shared().without_cluster.get_or_insert(why),
         }
         self.remove_beside();
-        if self.pool.is_ours() {
-            self.remove(&LabNeeds::default(), "the suite is over");
-        }
     }
 
     fn shared(&self) -> MutexGuard<'w, Shared<'s>> {
@@ -167,11 +151,8 @@ impl<'w, 's> Worker<'w, 's> {
             self.make_main().map_err(StopReason::WithoutCluster)?;
         }
         self.estimate(&main);
-        if self.pool.is_lab() && self.pool.inventory(&main).is_some() {
-            let healed = self.heal(&main, None);
-            if healed.is_err() && !self.stopped() {
-                self.make(&main, "the one before was not healthy").map_err(StopReason::WithoutCluster)?;
-            }
+        if self.labs.pool.is_lab() && self.labs.pool.inventory(&main).is_some() {
+            self.labs.heal_or_replace(self.patience(&main)).map_err(StopReason::WithoutCluster)?;
         }
         while let Some((number, job)) = self.next() {
             self.do_job(number, job)?;
@@ -203,8 +184,8 @@ impl<'w, 's> Worker<'w, 's> {
         };
         self.estimate(&cluster);
         let (outcome, took) = self.run(&cluster, number, job);
-        let heals = self.pool.is_lab() && !self.stopped();
-        let healed = heals.then(|| self.heal(&cluster, Some(job)));
+        let heals = self.labs.pool.is_lab() && !self.stopped();
+        let healed = heals.then(|| self.labs.heal(&cluster, self.patience(&cluster), Some(job)));
         self.tell(CrewNotice::Over {
             number,
             of,
@@ -244,7 +225,7 @@ impl<'w, 's> Worker<'w, 's> {
         }
         if lost {
             let why = format!("the one before did not come back after {}", job.id);
-            return self.make(&cluster, &why).or_else(|why| self.go_on_without(why));
+            return self.labs.make(&cluster, &why).or_else(|why| self.go_on_without(why));
         }
         Ok(())
     }
@@ -252,7 +233,7 @@ impl<'w, 's> Worker<'w, 's> {
     /// Returns why a run did not begin, if the next one would not begin, either: netsplit can repair only labs. If only the scenario does not
     /// fit the cluster, the next one may.
     fn not_ready(&self, cluster: &LabNeeds, job: &Job<'_>, run: &RunResult) -> Option<String> {
-        let there = self.pool.inventory(cluster).filter(|_| !self.pool.is_lab())?;
+        let there = self.labs.pool.inventory(cluster).filter(|_| !self.labs.pool.is_lab())?;
         if run.has_begun() || is_false_start(run) || !job.prepared.unmet(there).is_empty() {
             None
         } else {
@@ -269,7 +250,7 @@ impl<'w, 's> Worker<'w, 's> {
     ) -> (Result<RunResult, String>, Duration) {
         self.tell(CrewNotice::Runs(job));
         let began = Instant::now();
-        let (shared, alone) = (self.shared, self.labs == 1);
+        let (shared, alone) = (self.shared, self.workers == 1);
         let (mut waiting_since, mut health) = (None::<Instant>, Duration::ZERO);
         let mut listener = |notice: RunNotice<'_>| {
             match notice {
@@ -284,13 +265,14 @@ impl<'w, 's> Worker<'w, 's> {
                 lock(shared).tell(CrewNotice::Run(notice));
             }
         };
-        let outcome = self.pool.run(cluster, job, &self.crew.directory.join(&job.directory), &mut listener);
+        let outcome =
+            self.labs.pool.run(cluster, job, &self.crew.directory.join(&job.directory), &mut listener);
         let took = began.elapsed();
         if let Some(full) = outcome.as_ref().err().and_then(|error| error.ends_all(self.crew.directory)) {
             self.shared().broken.get_or_insert(full);
         }
         let outcome = outcome.map_err(|error| in_a_line(&error));
-        let (lab, error) = (self.pool.name(cluster), outcome.as_ref().err().map(String::as_str));
+        let (lab, error) = (self.labs.pool.name(cluster), outcome.as_ref().err().map(String::as_str));
         self.tell(CrewNotice::Ran { number, job, lab: Some(&lab), took, health, error });
         (outcome, took)
     }
@@ -321,7 +303,7 @@ impl<'w, 's> Worker<'w, 's> {
     fn go_on_without(&self, why: String) -> Result<(), StopReason> {
         match self.crew.go_on {
             GoOn::UntilFailure | GoOn::WhileAllLabsStand => Err(StopReason::Crew(why)),
-            GoOn::WhileThereIsACluster if self.pool.inventory(&LabNeeds::default()).is_none() => {
+            GoOn::WhileThereIsACluster if self.labs.pool.inventory(&LabNeeds::default()).is_none() => {
                 Err(StopReason::WithoutCluster(why))
             }
             GoOn::WhileThereIsACluster | GoOn::Always => Ok(()),
@@ -337,8 +319,8 @@ impl<'w, 's> Worker<'w, 's> {
             self.make_main()?;
         }
         let fits = |one: &&LabNeeds| {
-            let there = self.pool.inventory(one);
-            there.is_some_and(|there| !self.pool.is_lab() || needs.unmet(there).is_empty())
+            let there = self.labs.pool.inventory(one);
+            there.is_some_and(|there| !self.labs.pool.is_lab() || needs.unmet(there).is_empty())
         };
         // A lab that was made for other needs can have more settings, and a comparison would measure those, too.
         let beside = self.beside.iter().filter(|one| !all_stay || is_same_lab(one, needs));
@@ -356,8 +338,9 @@ impl<'w, 's> Worker<'w, 's> {
             return Err(why.clone());
         }
         self.remove_unneeded();
-        let asks = self.pool.inventory(&main).map(|main| needs.differences(main)).unwrap_or_default();
-        self.make(needs, &format!("for {}: {}", job.id, asks.join("; ")))
+        let asks = self.labs.pool.inventory(&main).map(|main| needs.differences(main)).unwrap_or_default();
+        self.labs
+            .make(needs, &format!("for {}: {}", job.id, asks.join("; ")))
             .inspect_err(|why| self.shared().missing.push((needs.clone(), why.clone())))?;
         self.beside.push(needs.clone());
         Ok(needs.clone())
@@ -365,13 +348,11 @@ impl<'w, 's> Worker<'w, 's> {
 
     fn make_main(&mut self) -> Result<(), String> {
         let main = LabNeeds::default();
-        if self.pool.inventory(&main).is_some() { Ok(()) } else { self.make(&main, "the suite runs on it") }
-    }
-
-    fn make(&mut self, cluster: &LabNeeds, why: &str) -> Result<(), String> {
-        let lab = self.pool.name(cluster);
-        self.timed(LabWork { lab: &lab, why, makes: true }, |pool| pool.make(cluster))
-            .map_err(|error| format!("the lab `{lab}` cannot be made: {error}"))
+        if self.labs.pool.inventory(&main).is_some() {
+            Ok(())
+        } else {
+            self.labs.make(&main, "the suite runs on it")
+        }
     }
 
     /// Removes the extra labs that no later job can use.
@@ -379,65 +360,29 @@ impl<'w, 's> Worker<'w, 's> {
         let later = &self.crew.jobs[self.shared().begun..];
         for cluster in mem::take(&mut self.beside) {
             let fits = |there| later.iter().any(|job| job.prepared.scenario().lab.unmet(there).is_empty());
-            if self.pool.inventory(&cluster).is_some_and(fits) {
+            if self.labs.pool.inventory(&cluster).is_some_and(fits) {
                 self.beside.push(cluster);
             } else {
-                self.remove(&cluster, "nothing needs it any more");
+                self.labs.remove(&cluster, "nothing needs it any more");
             }
         }
     }
 
     fn remove_beside(&mut self) {
         for cluster in mem::take(&mut self.beside) {
-            self.remove(&cluster, "nothing needs it any more");
+            self.labs.remove(&cluster, "nothing needs it any more");
         }
     }
 
-    /// Removes a lab if it exists. A failure is reported in the notice only.
-    fn remove(&mut self, cluster: &LabNeeds, why: &str) {
-        if self.pool.inventory(cluster).is_some() {
-            let lab = self.pool.name(cluster);
-            let _ = self.timed(LabWork { lab: &lab, why, makes: false }, |pool| pool.remove(cluster));
-        }
-    }
-
-    /// Makes or removes a lab, and reports the result.
-    fn timed(
-        &mut self,
-        lab: LabWork<'_>,
-        work: impl FnOnce(&mut (dyn ClusterPool + '_)) -> Result<(), Failure>,
-    ) -> Result<(), String> {
-        self.tell(CrewNotice::LabBegins(lab));
-        let began = Instant::now();
-        let done = work(self.pool).map_err(|error| in_a_line(&*error));
-        self.tell(CrewNotice::LabEnds(lab, began.elapsed(), done.as_ref().err().map(String::as_str)));
-        done
-    }
-
-    /// Brings a cluster back to health, or returns the reason why it is not healthy.
-    fn heal(&mut self, cluster: &LabNeeds, after: Option<&Job<'_>>) -> Result<Healed, String> {
-        self.tell(CrewNotice::HealingBegins);
-        let patience = healing_patience(self.pool.inventory(cluster));
-        let began = Instant::now();
-        let healed = self.pool.heal(cluster, patience).or_else(|error| {
-            // After an interrupt, netsplit does not wait for the cluster, so the cluster does not count as lost.
-            let unknown = Healed { took: began.elapsed(), repaired: Vec::new() };
-            if self.stopped() { Ok(unknown) } else { Err(in_a_line(&*error)) }
-        });
-        self.tell(CrewNotice::HealingEnds {
-            after,
-            lab: &self.pool.name(cluster),
-            took: began.elapsed(),
-            healed: healed.as_ref().map_err(String::as_str),
-        });
-        healed
+    fn patience(&self, cluster: &LabNeeds) -> Duration {
+        healing_patience(self.labs.pool.inventory(cluster))
     }
 
     /// Estimates the time of all jobs, based on the first cluster that exists.
     fn estimate(&self, cluster: &LabNeeds) {
-        let Some(cluster) = self.pool.inventory(cluster) else { return };
+        let Some(cluster) = self.labs.pool.inventory(cluster) else { return };
         let jobs = self.crew.jobs.iter();
         let guesses = jobs.map(|job| (job.id.to_owned(), guess(job.prepared.scenario(), cluster)));
-        self.shared().forecast.get_or_insert_with(|| Forecast::new(guesses.collect(), self.labs));
+        self.shared().forecast.get_or_insert_with(|| Forecast::new(guesses.collect(), self.workers));
     }
 }

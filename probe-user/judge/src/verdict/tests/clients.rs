@@ -283,3 +283,15 @@ fn a_way_that_a_cut_leaves_open_is_a_warning() {
     let story = story.tell(0.1, "", Source::Agent, Trouble("another problem".to_owned()));
     assert_eq!(judged(&story, "").figures.warnings, [Warning::InexactCut { what: what.to_owned() }]);
 }
+
+#[test]
+fn an_expectation_names_the_client_that_was_not_seen() {
+    let new_connections = [Watched::Client("new-connections".to_owned())];
+    let story = cut().other_write("new-connections", "", 10.0, 10.0, "failed");
+    let story = story.gap(10.0, Some(20.0), GapCause::Stall, &new_connections);
+    let story = story.others_write("new-connections", "pg1", 20.1, 60.0);
+    let result =
+        judged(&story, "[[expect]]\nthat = 'writes-back'\nclient = 'new-connections'\nwithin = '30s'");
+    let observed = &result.expectations[0].observed;
+    assert!(observed.ends_with("while netsplit did not see the client new-connections"), "{observed}");
+}

@@ -20,7 +20,7 @@ struct Copies<'e> {
 
 impl<'e> Copies<'e> {
     /// Returns `None` unless netsplit has read the leader, and tried another node.
-    fn of(ordered: &[&'e Event]) -> Option<Self> {
+    fn find(ordered: &[&'e Event]) -> Option<Self> {
         let (mut others, mut stores) = (BTreeMap::new(), BTreeMap::new());
         for event in ordered {
             if let Some(rows) = event.after::<NodeRows>()
@@ -222,7 +222,7 @@ pub(crate) fn diverged(ordered: &[&Event]) -> Option<Divergence> {
     if environment.recovery().is_none() || checkpoint(ordered, Checkpoint::PutBack).is_none() {
         return None;
     }
-    let copies = Copies::of(ordered)?;
+    let copies = Copies::find(ordered)?;
     let is_physical = environment.kind().profile().replays_a_log;
     let (differences, mut doubts) = copies.compare(is_physical);
     doubts.extend(copies.unread());
@@ -259,7 +259,7 @@ pub fn nodes_behind<'e>(ordered: &[&'e Event]) -> Vec<(&'e str, usize)> {
     if on.is_none_or(|on| on.kind().profile().replays_a_log) {
         return Vec::new();
     }
-    let Some(copies) = Copies::of(ordered) else { return Vec::new() };
+    let Some(copies) = Copies::find(ordered) else { return Vec::new() };
     let mut behind = Vec::new();
     for (node, rows) in copies.read() {
         let lacked = copies.kept.beyond(rows).count();
@@ -272,7 +272,7 @@ pub fn nodes_behind<'e>(ordered: &[&'e Event]) -> Vec<(&'e str, usize)> {
 
 /// Returns the times in which two nodes acknowledged writes that never reached each other.
 pub(crate) fn times_apart(ordered: &[&Event]) -> Vec<TwoPrimaries> {
-    let Some(copies) = Copies::of(ordered) else { return Vec::new() };
+    let Some(copies) = Copies::find(ordered) else { return Vec::new() };
     let mut pairs = copies.pairs_apart();
     pairs.sort_by_key(|window| window.begin);
     // Only a time that reaches to the clients' end has none of its own.
@@ -294,7 +294,7 @@ pub(crate) fn times_apart(ordered: &[&Event]) -> Vec<TwoPrimaries> {
 
 /// Returns why it is unknown whether the writes of these peers have reached each other.
 pub(crate) fn uncompared(ordered: &[&Event], peers: &[&String]) -> Option<String> {
-    let Some(copies) = Copies::of(ordered) else {
+    let Some(copies) = Copies::find(ordered) else {
         return Some("the ids of the peers were not compared after the run".to_owned());
     };
     let is_read = |peer: &&&String| **peer == copies.leader || copies.read().any(|(node, _)| node == **peer);

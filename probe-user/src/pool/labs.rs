@@ -72,25 +72,15 @@ impl<'s> Labs<'s> {
     ) -> Self {
         let lab = standing_lab(&inventory);
         let main = lab.map(|lab| Main { options: lab.options(), lab: Some(lab), ours: false });
-        Self {
-            main,
-            given: Some(inventory),
-            given_sites: sites,
-            beside: Vec::new(),
-            used: Vec::new(),
-            stop,
-            cutting,
-            pace: Duration::ZERO,
-            room: None,
-            applications: Vec::new(),
-            varied: BTreeMap::new(),
-            joins_leaders: false,
-        }
+        Self { given: Some(inventory), given_sites: sites, ..Self::new(main, cutting, stop) }
     }
 
     /// Prepares a lab that [`Labs::make_main`] makes and that is removed at the end.
     pub(crate) fn of(options: Options, cutting: Cutting, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
-        let main = Some(Main { lab: None, options, ours: true });
+        Self::new(Some(Main { lab: None, options, ours: true }), cutting, stop)
+    }
+
+    fn new(main: Option<Main>, cutting: Cutting, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
         Self {
             main,
             given: None,

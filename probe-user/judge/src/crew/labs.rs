@@ -16,7 +16,7 @@ type Tell<'l> = &'l (dyn Fn(CrewNotice<'_>) + Sync);
 type Stop<'l> = &'l (dyn Fn() -> bool + Sync);
 
 /// The clusters of one worker.
-pub(super) struct Labs<'l, Pool: ?Sized> {
+pub(super) struct WorkerLabs<'l, Pool: ?Sized> {
     pub(super) pool: &'l mut Pool,
     tell: Tell<'l>,
     stop: Stop<'l>,
@@ -27,12 +27,12 @@ pub(super) fn work_on_each<Pool: ClusterPool + ?Sized>(
     pools: &mut [&mut Pool],
     tell: Tell<'_>,
     stop: Stop<'_>,
-    work: &(impl Fn(&mut Labs<'_, Pool>) + Sync),
+    work: &(impl Fn(&mut WorkerLabs<'_, Pool>) + Sync),
 ) {
     thread::scope(|scope| {
         for pool in pools {
             scope.spawn(move || {
-                let mut labs = Labs { pool: &mut **pool, tell, stop };
+                let mut labs = WorkerLabs { pool: &mut **pool, tell, stop };
                 work(&mut labs);
                 if labs.pool.is_ours() {
                     labs.remove(&LabNeeds::default(), "the suite is over");
@@ -42,7 +42,7 @@ pub(super) fn work_on_each<Pool: ClusterPool + ?Sized>(
     });
 }
 
-impl<Pool: ClusterPool + ?Sized> Labs<'_, Pool> {
+impl<Pool: ClusterPool + ?Sized> WorkerLabs<'_, Pool> {
     /// Makes a lab, or replaces it.
     pub(super) fn make(&mut self, cluster: &LabNeeds, why: &str) -> Result<(), String> {
         let lab = self.pool.name(cluster);

@@ -8,7 +8,7 @@ use std::{
 use super::{
     ClusterPool, CrewNotice, Job,
     false_starts::{FalseStarts, is_false_start},
-    labs::{Labs, work_on_each},
+    labs::{WorkerLabs, work_on_each},
 };
 use crate::{
     journal::JournalError,
@@ -67,7 +67,10 @@ pub(crate) fn work<Pool: ClusterPool + ?Sized>(search: &impl Searching<Pool>, po
     work_on_each(pools, &tell, &|| search.is_stopped(), &|labs| work_on(search, labs));
 }
 
-fn work_on<Pool: ClusterPool + ?Sized, Search: Searching<Pool>>(search: &Search, labs: &mut Labs<'_, Pool>) {
+fn work_on<Pool: ClusterPool + ?Sized, Search: Searching<Pool>>(
+    search: &Search,
+    labs: &mut WorkerLabs<'_, Pool>,
+) {
     let main = LabNeeds::default();
     // A lab that needs longer than this to be healthy again is replaced by a new one.
     let patience = if let Some(cluster) = labs.pool.inventory(&main) {

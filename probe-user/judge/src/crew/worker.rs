@@ -11,7 +11,7 @@ use super::{
     ClusterPool, Crew, CrewListener, CrewNotice, Forecast, GoOn, Job,
     false_starts::{FalseStarts, is_false_start},
     forecast::guess,
-    labs::{Labs, work_on_each},
+    labs::{WorkerLabs, work_on_each},
 };
 use crate::{
     journal::JournalError,
@@ -95,7 +95,7 @@ impl Shared<'_> {
 
 struct Worker<'w, 'l, 's, Pool: ?Sized> {
     crew: &'w Crew<'w>,
-    labs: &'w mut Labs<'l, Pool>,
+    labs: &'w mut WorkerLabs<'l, Pool>,
     shared: &'w Mutex<Shared<'s>>,
     /// How many workers there are.
     workers: u32,

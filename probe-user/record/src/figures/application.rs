@@ -73,7 +73,7 @@ pub struct EarlyExit {
 }
 
 impl ApplicationResult {
-    fn of(application: &ApplicationHistory, history: &History, zero: Zero, limit: Option<f64>) -> Self {
+    fn measure(application: &ApplicationHistory, history: &History, zero: Zero, limit: Option<f64>) -> Self {
         let result = Self::observed(application, history, zero);
         if application.plan.probe.is_some() {
             result.with_probe(application, history, zero, limit)
@@ -194,7 +194,7 @@ impl Figures {
     pub fn add_applications(&mut self, history: &History, zero: Zero, accept: &Accept) {
         for application in &history.applications {
             let run = (&application.alone_in(history), zero);
-            let result = ApplicationResult::of(application, history, zero, accept.outage_s());
+            let result = ApplicationResult::measure(application, history, zero, accept.outage_s());
             if let Some(own) = &result.outage {
                 let cluster = self.cluster_outage.get_or_insert_with(|| self.outage.clone());
                 if own.value > cluster.value && self.outage == *cluster {

@@ -50,7 +50,7 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
     if let Some(health) = observed.health_if_not_serving(&view) {
         return health;
     }
-    let work = Work::of(&observed.so_far, &observed.coverage, nodes, from, now);
+    let work = Work::between(&observed.so_far, &observed.coverage, nodes, from, now);
     if work.has_failed() {
         return Health::Lacks(in_words(&work.lacks));
     }
@@ -229,7 +229,7 @@ impl WorkInWords {
     /// `ordered` must be in order.
     pub fn between(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootInstant) -> Self {
         let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
-        let work = Work::of(so_far, &Coverage::of(ordered), nodes, from, now);
+        let work = Work::between(so_far, &Coverage::of(ordered), nodes, from, now);
         Self {
             lacks: in_words(&work.lacks),
             pending: in_words(&work.pending),

@@ -93,11 +93,11 @@ impl<'a> Work<'a> {
         // The clients end after that mark.
         let now = checkpoint(ordered, Checkpoint::End).unwrap_or(last.boot_ns);
         let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
-        Self::of(so_far, &Coverage::of(ordered), nodes, from, now)
+        Self::between(so_far, &Coverage::of(ordered), nodes, from, now)
     }
 
     /// Returns the work of these nodes since `from`. `ordered` must be in order, and end at `now`.
-    pub(super) fn of(
+    pub(super) fn between(
         ordered: &[&Event],
         coverage: &Coverage,
         nodes: &[&'a str],
@@ -156,7 +156,7 @@ impl<'a> Work<'a> {
         let view = View::after(ordered.iter().copied());
         self.add_other_histories(&view, wal, nodes, moments.now);
         let Some(of_leader) = view.holder().and_then(|leader| wal.nodes.get(leader)) else { return };
-        let leader = Leader::of(of_leader, ordered, moments.from);
+        let leader = Leader::with_target(of_leader, ordered, moments.from);
         let earlier =
             View::after(ordered.iter().copied().take_while(|event| event.boot_ns <= moments.baseline));
         let first_leader = earlier.holder().and_then(|leader| wal.nodes.get(leader));
@@ -377,7 +377,7 @@ impl<'a> Work<'a> {
 }
 
 impl<'w> Leader<'w> {
-    fn of(leader: &'w NodeWal, ordered: &[&Event], from: BootInstant) -> Self {
+    fn with_target(leader: &'w NodeWal, ordered: &[&Event], from: BootInstant) -> Self {
         let positions = leader.received.on_last_timeline();
         let first_after = |at| positions.iter().find(|position| position.at > at);
         // An earlier position can have reached a standby just before its stream broke.

@@ -55,11 +55,11 @@ impl ApplicationHistory {
         ordered
             .iter()
             .filter_map(|event| event.after())
-            .map(|plan| Self::of(plan, ordered, coverage, zero))
+            .map(|plan| Self::read(plan, ordered, coverage, zero))
             .collect()
     }
 
-    fn of(plan: &AppPlan, ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Self {
+    fn read(plan: &AppPlan, ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Self {
         let end = checkpoint(ordered, Checkpoint::End);
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let at_zero = View::after(ordered.iter().copied().take_while(|event| event.boot_ns < zero.at));

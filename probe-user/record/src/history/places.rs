@@ -41,7 +41,7 @@ pub struct ActionDone {
 
 impl ActionDone {
     /// Returns the action of a step, if the mark has one.
-    fn of(mark: &StepMark, effects: Option<&StepEffects>) -> Option<Self> {
+    fn read(mark: &StepMark, effects: Option<&StepEffects>) -> Option<Self> {
         let action = mark.action.as_ref()?;
         Some(Self {
             began: action.began,
@@ -104,7 +104,7 @@ impl Place<'_> {
 }
 
 impl Layout {
-    pub(super) fn of(ordered: &[&Event]) -> Self {
+    pub(super) fn read(ordered: &[&Event]) -> Self {
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let mut layout = Self {
             failover: environment.map(Environment::failover).unwrap_or_default(),
@@ -128,7 +128,7 @@ impl Layout {
                 });
             } else if let Some(mark) = event.after::<StepMark>() {
                 step_began = mark.begins().then_some(event.boot_ns);
-                layout.actions.extend(ActionDone::of(mark, effects));
+                layout.actions.extend(ActionDone::read(mark, effects));
             } else if View::moves_the_lead(event.kind()) {
                 view.take(event);
                 if layout.leaders.last().map(|(_, node)| node.as_deref()) != Some(view.holder()) {

@@ -41,22 +41,26 @@ pub(super) struct GroupFindings {
 
 impl GroupFindings {
     /// Judges `group`, which is one of `all_groups`.
-    pub(super) fn of(run: &RecordedRun<'_>, group: &Group<'_>, all_groups: &[Group<'_>]) -> Self {
-        let mut evidence = Evidence::new(&group.events, run.timings);
-        evidence.history.interventions = interventions::of(run.scenario, &evidence, &evidence.history);
+    pub(super) fn judge(
+        run: &RecordedRun<'_>,
+        group: &Group<'_>,
+        evidence: &mut Evidence<'_>,
+        all_groups: &[Group<'_>],
+    ) -> Self {
+        evidence.history.interventions = interventions::of(run.scenario, evidence, &evidence.history);
+        let evidence = &*evidence;
         let history = evidence.zero.map(|_| &evidence.history);
         let is_first_group = group.name == all_groups[0].name;
-        let expectations = expectations::judge(run, group, is_first_group, &evidence);
+        let expectations = expectations::judge(run, group, is_first_group, evidence);
         let failed = expectations::failed(run.scenario, &expectations);
 
-        let mut found = Self::measure(run, &evidence, history, &failed);
-        found.forget_idle_clients(&evidence);
+        let mut found = Self::measure(run, evidence, history, &failed);
+        found.forget_idle_clients(evidence);
         found.forget_outage_before_the_fault(run);
         if let Some(history) = history {
-            found.explain(run, &evidence, history, &failed, all_groups);
+            found.explain(run, evidence, history, &failed, all_groups);
         }
-        let history = evidence.zero.map(|_| evidence.history);
-        Self { expectations, history, transitions: evidence.transitions, ..found }
+        Self { expectations, history: history.cloned(), transitions: evidence.transitions.clone(), ..found }
     }
 
     /// Computes the clients, figures, grounds, metrics and stops. The other fields stay empty.

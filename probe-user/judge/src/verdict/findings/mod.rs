@@ -17,7 +17,7 @@ use group::GroupFindings;
 use merge::NamedGroup;
 use netsplit_causes::{Account, Run, Subject, lasting_errors, of_applications};
 use netsplit_model::clients::APP;
-use netsplit_record::{AllClients, ClientResult, Figures, Metrics, Transition, by_group};
+use netsplit_record::{AllClients, ClientResult, Figures, Group, Metrics, Transition, by_group};
 use netsplit_scenario::{Evidence, Judgement};
 
 /// The findings of a whole run.
@@ -38,8 +38,11 @@ pub(super) struct Findings {
 
 impl Findings {
     pub(super) fn of(run: &RecordedRun<'_>) -> Self {
-        let (mut found, groups) = of_all_groups(run);
-        add_applications(&mut found, run);
+        let groups = by_group(run.events);
+        let mut evidence = Evidence::new(&groups[0].events, run.timings);
+        let first = GroupFindings::judge(run, &groups[0], &mut evidence, &groups);
+        let (mut found, groups) = with_other_groups(run, first, &groups);
+        add_applications(&mut found, run, &evidence);
         add_first_outage(&mut found);
         found.outages.sort_by(|left, right| left.from_s.total_cmp(&right.from_s));
         found.figures.warnings.extend(warnings::of_run(run));
@@ -63,15 +66,18 @@ impl Findings {
 }
 
 /// Returns the findings of all groups together, and the figures of each group if there are several.
-fn of_all_groups(run: &RecordedRun<'_>) -> (GroupFindings, Vec<GroupResult>) {
-    let groups = by_group(run.events);
-    let first = GroupFindings::of(run, &groups[0], &groups);
+fn with_other_groups(
+    run: &RecordedRun<'_>,
+    first: GroupFindings,
+    groups: &[Group<'_>],
+) -> (GroupFindings, Vec<GroupResult>) {
     let (Some(name), Some(zero)) = (groups[0].name, run.zero) else { return (first, Vec::new()) };
 
     let mut named = vec![NamedGroup { name, found: first }];
     for group in &groups[1..] {
         if let Some(name) = group.name {
-            named.push(NamedGroup { name, found: GroupFindings::of(run, group, &groups) });
+            let mut evidence = Evidence::new(&group.events, run.timings);
+            named.push(NamedGroup { name, found: GroupFindings::judge(run, group, &mut evidence, groups) });
         }
     }
     let results = named.iter().map(NamedGroup::result).collect();
@@ -79,17 +85,16 @@ fn of_all_groups(run: &RecordedRun<'_>) -> (GroupFindings, Vec<GroupResult>) {
 }
 
 /// Adds the figures and causes of the applications. An application belongs to no group.
-fn add_applications(found: &mut GroupFindings, run: &RecordedRun<'_>) {
+fn add_applications(found: &mut GroupFindings, run: &RecordedRun<'_>, evidence: &Evidence<'_>) {
     let Some(history) = &mut found.history else { return };
     if history.applications.is_empty() {
         return;
     }
-    let evidence = Evidence::new(run.events, run.timings);
     for index in 0..history.applications.len() {
         let alone = history.applications[index].alone_in(history);
-        history.applications[index].interventions = interventions::of(run.scenario, &evidence, &alone);
+        history.applications[index].interventions = interventions::of(run.scenario, evidence, &alone);
     }
-    let Some(explained) = Run::new(run.scenario, &evidence, history, None, false) else { return };
+    let Some(explained) = Run::new(run.scenario, evidence, history, None, false) else { return };
     found.figures.add_applications(history, explained.zero, &run.accept);
     for (result, application) in found.figures.applications.iter_mut().zip(&history.applications) {
         result.lasting_errors = lasting_errors(&explained, application);

@@ -113,7 +113,7 @@ impl Grounds {
             return recording::of(outcome, zero);
         }
         let gaps = coverage::gaps(evidence, zero);
-        let recovered = recovery::of(scenario, evidence);
+        let recovered = recovery::judge(scenario, evidence);
         let fault::Lasted { ground: mut fault, overtime } = fault::of(scenario, evidence);
         let mut late_by_s = None;
         if let Some(late) = overtime

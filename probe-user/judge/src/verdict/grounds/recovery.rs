@@ -58,7 +58,7 @@ struct Origins {
 }
 
 impl Origins {
-    fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Option<Self> {
+    fn find(scenario: &Scenario, evidence: &Evidence<'_>) -> Option<Self> {
         let table = Timetable::of(scenario, evidence);
         let end_of_steps = Origin { at: table.end, name: "the steps ended" };
         let Some(at) = put_back(&evidence.events) else {
@@ -98,7 +98,7 @@ fn ends_maintenance(table: &Timetable<'_>, evidence: &Evidence<'_>, at: BootInst
 }
 
 /// Judges whether the cluster became healthy after the faults.
-pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
+pub(super) fn judge(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
     let Some(environment) = evidence.events.iter().find_map(|event| event.after::<Environment>()) else {
         return Recovered::default();
     };
@@ -108,7 +108,7 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Recovered {
             format!("whether the cluster is healthy is unknown: {why}"),
         );
     }
-    let Some(origins) = Origins::of(scenario, evidence) else { return Recovered::default() };
+    let Some(origins) = Origins::find(scenario, evidence) else { return Recovered::default() };
     let recovery = Recovery::new(evidence, environment, &origins);
     Recovered { limit_s: recovery.wait_limit.map(|limit| limit.as_secs_f64()), ..recovery.judge() }
 }

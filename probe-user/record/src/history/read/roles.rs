@@ -10,7 +10,7 @@ use crate::{
 use netsplit_model::events::{Event, EventKind, Inside, Watched, Writable};
 
 impl RoleHistory {
-    pub(super) fn of(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Self {
+    pub(super) fn read(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Self {
         let view = View::after(ordered.iter().copied());
         Self {
             members: members(ordered).len(),

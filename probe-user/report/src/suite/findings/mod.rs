@@ -147,7 +147,7 @@ impl Kind {
 
 impl<'r> Case<'r> {
     fn new(kind: Kind, run: &'r Run<'r>, figure: Option<InWords<'r>>, detail: Option<String>) -> Self {
-        let why = run.result.zip(kind.subject()).map(|(result, subject)| Why::of(result, subject));
+        let why = run.result.zip(kind.subject()).map(|(result, subject)| Why::find(result, subject));
         Self { kind, row: run.row, run: Some(run), figure, detail, why: why.unwrap_or_default() }
     }
 
@@ -169,7 +169,7 @@ impl<'r> Case<'r> {
 }
 
 impl<'r> Why<'r> {
-    fn of(result: &'r RunResult, subject: Subject) -> Self {
+    fn find(result: &'r RunResult, subject: Subject) -> Self {
         if subject == Subject::Outage {
             return Self::of_outage(result);
         }

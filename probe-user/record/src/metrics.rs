@@ -6,8 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClientResult, ClientsMet, Figures, History, MarkedTwice, PrimaryMark, Speed, Stops, Transition,
-    TransitionKind, TwoPrimaries, View, Zero, ZeroFrom,
+    ClientResult, ClientsMet, Figures, History, PrimaryMark, Speed, Stops, Transition, TransitionKind,
+    TwoPrimaries, View, Zero, ZeroFrom,
     clients::clients_met,
     members::{member_back, member_lost, touched},
     two_primaries,
@@ -197,8 +197,10 @@ impl Metrics {
         metrics.two_holders = holders
             .map(|(address, it)| TwoHolders { address: *address, held: TwoWritable::new(it.clone(), zero) })
             .collect();
-        for mark in PrimaryMark::ALL {
-            let marked = MarkedTwice::of(ordered, mark);
+        let roles = &history.roles;
+        for (mark, marked) in
+            [(PrimaryMark::Label, &roles.two_labelled), (PrimaryMark::Service, &roles.two_endpoints)]
+        {
             metrics.two_pods.extend(marked.windows().map(|window| {
                 let open = marked.open.as_ref() == Some(window);
                 TwoPods { mark, held: TwoWritable { open, ..TwoWritable::new(window.clone(), zero) } }

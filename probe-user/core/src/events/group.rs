@@ -56,7 +56,7 @@ impl Event {
         match &self.observation {
             Observation::Role(_) => self.source == Source::System,
             Observation::Gap(gap) => gap.after.cause == GapCause::Client,
-            Observation::Client(_) | Observation::Trouble(_) => false,
+            Observation::Client(_) | Observation::Trouble(_) | Observation::ClientTrouble(_) => false,
             _ => self.source == Source::Client,
         }
     }

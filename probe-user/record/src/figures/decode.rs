@@ -59,7 +59,10 @@ impl Figures {
     #[doc(hidden)]
     pub fn is_cut_short_by(&self, end: &OutageEnd) -> bool {
         match &self.bound {
-            Bound::Known { cut_short_by, .. } => cut_short_by.as_ref() == Some(end),
+            Bound::Known { cut_short_by, .. } => match cut_short_by {
+                Some(OutageEnd::Several { after }) if after.first() == Some(end) => true,
+                reason => reason.as_ref() == Some(end),
+            },
             Bound::InWords => self.outage.rests_on.starts_with(&end.to_string()),
         }
     }

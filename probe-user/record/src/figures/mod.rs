@@ -175,7 +175,7 @@ impl Figures {
             (outage(run, accept.outage_s()), split_brain(run))
         } else {
             let unknown = Figure::unmeasured(Basis::NothingRecorded);
-            (Rto::new(unknown.clone().judge(accept.outage_s())), unknown)
+            (Rto { figure: unknown.clone().judge(accept.outage_s()), end: None, bound: Bound::NONE }, unknown)
         };
         let rpo = Rpo::of(run, clients, accept);
         let [outages, total_outage] = counts::outages(run, &rto.figure, accept);
@@ -188,7 +188,7 @@ impl Figures {
             uncounted: uncounted(clients, &rto.figure, rpo.is_of_all_clients, history),
             outage: rto.figure,
             outage_end: rto.end,
-            bound: Bound::Known { cut_short_by: rto.cut_short_by, advice: rto.advice },
+            bound: rto.bound,
             outage_of: run.and_then(client_with_the_rto),
             outages,
             total_outage,

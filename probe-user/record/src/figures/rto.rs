@@ -3,6 +3,7 @@
 use super::{
     Accepted, Figure,
     basis::{Basis, OutageAdvice, OutageBasis},
+    decode::Bound,
     waits::{self, Longest},
 };
 use crate::{ClientHistory, History, OutageEnd, Zero};
@@ -12,16 +13,7 @@ use netsplit_model::clients::APP;
 pub(super) struct Rto {
     pub(super) figure: Figure,
     pub(super) end: Option<OutageEnd>,
-    /// The end of an outage, if that is the reason why the figure is a lower bound.
-    pub(super) cut_short_by: Option<OutageEnd>,
-    /// The change to the scenario that would decide the limit.
-    pub(super) advice: Option<String>,
-}
-
-impl Rto {
-    pub(super) fn new(figure: Figure) -> Self {
-        Self { figure, end: None, cut_short_by: None, advice: None }
-    }
+    pub(super) bound: Bound,
 }
 
 /// Returns the longest outage of the clients that count, and judges it.
@@ -32,13 +24,18 @@ pub(super) fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> R
     let cut_short =
         outages.by_client.iter().find(|(name, longest)| Some(*name) == quoted && longest.is_cut_short);
     let cut_short_by = cut_short.and_then(|(_, longest)| longest.end.clone());
-    let mut rto = Rto { figure: figure.judge(limit), end, cut_short_by, advice: None };
+    let (mut figure, mut advice) = (figure.judge(limit), None);
     match (limit, outages.at_most()) {
-        (None, _) => {}
-        (Some(limit), Some(at_most)) => rto.figure = judge_by_upper_bound(rto.figure, at_most, limit),
-        (Some(limit), None) => rto.add_advice(limit, history),
+        (Some(limit), Some(at_most)) => figure = judge_by_upper_bound(figure, at_most, limit),
+        (Some(limit), None) if figure.accepted == Accepted::Unknown => {
+            advice = advice_for(end.as_ref(), limit, history)
+        }
+        _ => {}
     }
-    rto
+    if let Some(advice) = &advice {
+        figure.rests_on = format!("{}; {advice}", figure.rests_on);
+    }
+    Rto { figure, end, bound: Bound::Known { cut_short_by, advice } }
 }
 
 /// The longest wait of each client that counts.
@@ -106,18 +103,12 @@ fn judge_by_upper_bound(figure: Figure, at_most: f64, limit: f64) -> Figure {
     }
 }
 
-impl Rto {
-    /// Adds advice to a figure that is undecided because the steps or a revert ended the fault before the outage had reached the limit.
-    fn add_advice(&mut self, limit_s: f64, history: &History) {
-        let advice = match &self.end {
-            _ if self.figure.accepted != Accepted::Unknown => return,
-            _ if outlasts_steps(history) => OutageAdvice::WaitForWrites { limit_s },
-            Some(end) if end.includes(&OutageEnd::Revert) => OutageAdvice::CutLonger { limit_s },
-            _ => return,
-        };
-        self.figure.rests_on = format!("{}; {advice}", self.figure.rests_on);
-        self.advice = Some(advice.to_string());
+/// Returns advice if the steps or a revert ended the fault before the outage had reached its limit.
+fn advice_for(end: Option<&OutageEnd>, limit_s: f64, history: &History) -> Option<String> {
+    if outlasts_steps(history) {
+        return Some(OutageAdvice::WaitForWrites { limit_s }.to_string());
     }
+    end?.includes(&OutageEnd::Revert).then(|| OutageAdvice::CutLonger { limit_s }.to_string())
 }
 
 /// Returns whether a client that counts could not write when the clean-up began.

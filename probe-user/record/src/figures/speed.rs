@@ -109,8 +109,7 @@ impl Speed {
 
 /// Returns whether the client wrote clearly slower under the fault than before. An outage alone does not make it so.
 fn is_slower(client: &ClientHistory, fault: Span, [before, under]: [Speed; 2]) -> bool {
-    let stops = client.waits().into_iter().filter(|(_, wait)| wait.is_stop());
-    let stops = stops.map(|(_, wait)| (wait.begin, wait.seen_until));
+    let stops = client.stops().into_iter().map(|stop| (stop.begin, stop.seen_until));
     let length = fault.1.since(fault.0);
     let seen = length.saturating_sub(covered(gaps(client), fault));
     let working = length.saturating_sub(covered(gaps(client).chain(stops), fault));

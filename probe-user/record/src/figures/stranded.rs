@@ -191,11 +191,7 @@ fn peer_without_writes(history: &History) -> Option<PlaceBasis<'_>> {
 
 /// Returns the outages of a place's clients.
 fn stops<'h>(place: &Place<'h>) -> impl Iterator<Item = (&'h ClientHistory, Outage)> {
-    let each = place
-        .clients
-        .iter()
-        .flat_map(|client| client.waits().into_iter().map(move |(_, wait)| (*client, wait)));
-    each.filter(|(_, wait)| wait.is_stop())
+    place.clients.iter().flat_map(|client| client.stops().into_iter().map(move |stop| (*client, stop)))
 }
 
 /// Returns the times between two acknowledgements of a client in a place, except its outages.

@@ -24,12 +24,6 @@ pub(super) struct Longest {
     pub(super) is_cut_short: bool,
 }
 
-impl Longest {
-    fn new(figure: Figure, at_most: Option<f64>, end: Option<OutageEnd>) -> Self {
-        Self { figure, at_most, end, is_cut_short: false }
-    }
-}
-
 /// Returns whether the client writes to whichever node leads.
 pub(super) fn is_on_a_route(client: &ClientHistory) -> bool {
     !client.is_beside() && client.plan.as_ref().is_none_or(|plan| plan.does == Does::Write)
@@ -56,7 +50,7 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
         None if client.plan.is_some() && client.acknowledged().next().is_some() => return None,
         None => OutageBasis::NeverAcknowledged,
     };
-    Some(Longest::new(Figure::unmeasured(why), None, None))
+    Some(Longest { figure: Figure::unmeasured(why), at_most: None, end: None, is_cut_short: false })
 }
 
 /// One time that a session waited for an acknowledgement, however short.
@@ -122,13 +116,18 @@ impl<'h> Waits<'h> {
             // An outage that a gap hides may have lasted until the revert, too.
             let is_unbounded = needed_revert || self.has_long_gap_at_a_revert();
             let figure = Figure::at_least(seconds, why);
-            return Longest::new(figure, at_most.filter(|_| !is_unbounded), end);
+            return Longest { figure, at_most: at_most.filter(|_| !is_unbounded), end, is_cut_short: false };
         }
         if needed_revert && let Some(cause) = &end {
             let figure = Figure::at_least(seconds, OutageBasis::CutShort { end: cause });
             return Longest { figure, at_most: None, end, is_cut_short: true };
         }
-        Longest::new(Figure::exactly(seconds, OutageBasis::LongestWait), at_most, end)
+        Longest {
+            figure: Figure::exactly(seconds, OutageBasis::LongestWait),
+            at_most,
+            end,
+            is_cut_short: false,
+        }
     }
 
     /// Returns the outage that a gap can hide, unless it is hardly longer than the longest wait.

@@ -194,7 +194,7 @@ impl ApplicationHistory {
 
     /// Returns its outages of 2 s or more.
     pub fn stops(&self) -> Vec<Outage> {
-        self.as_client().waits().into_iter().map(|(_, wait)| wait).filter(Outage::is_stop).collect()
+        self.as_client().stops()
     }
 
     /// Returns the probes that were slow but within `timeout`, if there were three or more.
@@ -252,8 +252,7 @@ impl History {
     /// Returns the outages of netsplit's own clients that make the RTO, by their beginnings.
     #[doc(hidden)]
     pub fn stops_of_the_cluster(&self) -> Vec<Outage> {
-        let waits = self.behind_the_rto().flat_map(ClientHistory::waits).map(|(_, wait)| wait);
-        let mut stops: Vec<_> = waits.filter(Outage::is_stop).collect();
+        let mut stops: Vec<_> = self.behind_the_rto().flat_map(ClientHistory::stops).collect();
         // Each new connection can wait for a dead host in a list, while the cluster takes writes on open ones.
         if let Some(app) = self.client(APP) {
             let own: Vec<_> = app.waits().into_iter().map(|(_, wait)| wait).filter(Outage::is_stop).collect();

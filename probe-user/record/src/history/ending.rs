@@ -152,8 +152,7 @@ impl OutageEnd {
 
 /// Returns the last moment at which the client was seen in an outage. A gap divides an outage into parts with the same end.
 fn last_seen(outage: Outage, client: &ClientHistory) -> BootInstant {
-    let waits = client.waits().into_iter().map(|(_, wait)| wait);
-    let parts = waits.filter(|wait| wait.is_stop() && wait.end == outage.end);
+    let parts = client.stops().into_iter().filter(|stop| stop.end == outage.end);
     parts.map(|part| part.seen_until).fold(outage.seen_until, Ord::max)
 }
 

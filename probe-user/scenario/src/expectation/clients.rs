@@ -40,8 +40,10 @@ impl<'e> Selection<'e> {
             let waits = client.waits().into_iter().map(|(_, wait)| wait);
             waits.filter(|wait| wait.seen_until > self.start).map(|wait| wait.length()).max()
         });
-        let idle = ClientHistory::named(&self.name);
-        let longest = longest.or(self.writers.first()).copied().unwrap_or(&idle);
+        // If the client did not write, `app` only gives the words of what was expected.
+        let idle = ClientHistory::named(APP);
+        let longest =
+            longest.or(self.writers.first()).copied().or(self.evidence.history.client(APP)).unwrap_or(&idle);
         let found = judge(longest);
         if found.verdict != ExpectationVerdict::Pass {
             return self.naming(Some(longest), found);

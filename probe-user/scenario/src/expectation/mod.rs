@@ -1,6 +1,6 @@
 //! Expectations: conditions that the record must meet. Each kind has one arm here, and each family one file.
 //!
-//! A [`NodeCondition`] is a condition on a node at one moment; a new one needs no change here. [`Check`] cannot grow, so any other new
+//! A [`NodeCondition`] is a condition on a node at one moment. Neither its states nor [`Check`] can grow, so a new
 //! expectation needs a hidden field of [`Expectation`], an entry in `table`, and a pure function from [`Evidence`] to an evaluation in its family's file.
 
 mod clients;

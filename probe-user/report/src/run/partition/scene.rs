@@ -201,8 +201,8 @@ impl Moment<'_> {
 
     /// Returns the outages of a place's clients that reach into this time.
     fn stops(&self, place: &Place<'_>) -> Vec<Outage> {
-        let waits = place.clients.iter().flat_map(|client| client.waits()).map(|(_, wait)| wait);
-        waits.filter(|wait| wait.is_stop() && wait.begin < self.to && self.from < wait.seen_until).collect()
+        let stops = place.clients.iter().flat_map(|client| client.stops());
+        stops.filter(|stop| stop.begin < self.to && self.from < stop.seen_until).collect()
     }
 
     fn was_seen_writing(&self, place: &Place<'_>) -> bool {

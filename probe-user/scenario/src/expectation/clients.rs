@@ -69,6 +69,9 @@ impl<'e> Selection<'e> {
         let (history, writers) = (&self.evidence.history, || self.writers.iter());
         let lost: Option<u64> = writers().map(|client| Some(history.lost_by(client)?.len() as u64)).sum();
         let found = match lost.filter(|_| !self.writers.is_empty()) {
+            None if self.writers.is_empty() && self.evidence.metrics.writes_lost.is_some() => {
+                Evaluation::unknown(expected, "no client wrote")
+            }
             None => Evaluation::unknown(expected, "the rows were not read back after the run"),
             // The real number can only be larger.
             Some(lost)

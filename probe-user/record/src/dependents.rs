@@ -11,20 +11,6 @@ struct Cluster<'r> {
     view: View,
 }
 
-/// The only writable node of a cluster.
-struct Primary {
-    name: String,
-    timeline: u32,
-}
-
-impl Primary {
-    /// Returns whether an event shows it as writable on its timeline.
-    fn begins_with(&self, event: &Event) -> bool {
-        event.node.as_ref() == Some(&self.name)
-            && matches!(event.after(), Some(InsideState::Answers(it)) if it.writable() && it.timeline == self.timeline)
-    }
-}
-
 /// Returns the logical slots that a node had after these events.
 fn slots_of(node: &str, so_far: &[&Event]) -> BTreeSet<String> {
     let mut own = so_far.iter().rev().filter(|event| event.node.as_deref() == Some(node));
@@ -44,19 +30,7 @@ pub fn lost_dependents(ordered: &[&Event]) -> Vec<Warning> {
     let (Some(before), Some(after)) = (before, Cluster::at(ordered, Checkpoint::End)) else {
         return Vec::new();
     };
-    let mut warnings = Vec::new();
-    // Without a promotion, the slot's own reader may have dropped it.
-    if let Some((old, new)) = before.primary().zip(after.primary())
-        && old.timeline != new.timeline
-    {
-        // Patroni, or the slot's reader, can make a lost slot again. It lacks the changes in between.
-        let promotion = after.so_far.iter().position(|event| new.begins_with(event)).unwrap_or_default();
-        let kept = slots_of(&new.name, &after.so_far[..promotion]);
-        let slots: Vec<_> = slots_of(&old.name, before.so_far).difference(&kept).cloned().collect();
-        if !slots.is_empty() {
-            warnings.push(Warning::LostSlots { slots, primary: new.name });
-        }
-    }
+    let mut warnings = Vec::from_iter(lost_slots(&before, after.so_far));
     let standbys: Vec<_> = outside_standbys(ordered).difference(&after.listed_standbys()).cloned().collect();
     if !standbys.is_empty() {
         warnings.push(Warning::LostOutsideStandbys { standbys });
@@ -64,17 +38,32 @@ pub fn lost_dependents(ordered: &[&Event]) -> Vec<Warning> {
     warnings
 }
 
+/// Returns the slots that a new primary lacked at its promotion. Patroni, or a slot's reader, can make a lost slot again, but that
+/// lacks the changes in between. Without a promotion, the slot's own reader may have dropped it.
+fn lost_slots(before: &Cluster<'_>, so_far: &[&Event]) -> Option<Warning> {
+    let [old] = &before.view.writable()[..] else { return None };
+    let mut timeline = before.view.inside.get(old)?.as_ref()?.timeline;
+    let needed = slots_of(old, before.so_far);
+    for (place, event) in so_far.iter().enumerate().skip(before.so_far.len()) {
+        if let (Some(node), Some(InsideState::Answers(inside))) = (&event.node, event.after())
+            && inside.writable()
+            && inside.timeline > timeline
+        {
+            timeline = inside.timeline;
+            let slots: Vec<_> = needed.difference(&slots_of(node, &so_far[..place])).cloned().collect();
+            if !slots.is_empty() {
+                return Some(Warning::LostSlots { slots, primary: node.clone() });
+            }
+        }
+    }
+    None
+}
+
 impl<'r> Cluster<'r> {
     fn at(ordered: &'r [&'r Event], moment: Checkpoint) -> Option<Self> {
         let at = checkpoint(ordered, moment)?;
         let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= at)];
         Some(Self { so_far, view: View::after(so_far.iter().copied()) })
-    }
-
-    fn primary(&self) -> Option<Primary> {
-        let [name] = <[String; 1]>::try_from(self.view.writable()).ok()?;
-        let timeline = self.view.inside.get(&name)?.as_ref()?.timeline;
-        Some(Primary { name, timeline })
     }
 
     /// Leaves out the backups, which end by themselves.

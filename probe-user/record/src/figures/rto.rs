@@ -28,7 +28,7 @@ pub(super) fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> R
     match (limit, outages.at_most()) {
         (Some(limit), Some(at_most)) => figure = judge_by_upper_bound(figure, at_most, limit),
         (Some(limit), None) if figure.accepted == Accepted::Unknown => {
-            advice = advice_for(end.as_ref(), limit, history)
+            advice = advice_for(end.as_ref(), limit, history);
         }
         _ => {}
     }

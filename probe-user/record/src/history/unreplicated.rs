@@ -313,7 +313,8 @@ impl<'r> Cluster<'r> {
             wait = until(promotion, WaitEnd::Promotion);
             unseen = (self.coverage.earliest(&self.sources_of_lead, promotion), None);
         }
-        let of_primary = self.wal.nodes.get(primary).map_or(&[][..], |node| &node.received.0);
+        let of_primary =
+            self.wal.nodes.get(primary).map_or(&[][..], |node| node.received.after(needed.at - CLOCK_ERROR));
         for (standby, counts_from) in self.keepers_of(write, primary) {
             let receipt = Receipt::find(self.wal.nodes.get(standby), &needed, of_primary);
             if let Some(at) = receipt.seen.map(|at| at.max(counts_from)).filter(|at| *at < wait.until) {
@@ -386,7 +387,7 @@ impl Receipt {
         let Some(standby) = standby else { return Self { seen: None, unseen_since: Some(needed.at) } };
         let is_on_a_twin = |own: &Position| {
             own.first_later(of_primary)
-                .is_some_and(|later| later.timeline == own.timeline && own.is_beyond(later))
+                .is_some_and(|later| own.timeline <= later.timeline && own.is_beyond(later))
         };
         match standby.received.all_with(needed).find(|own| !is_on_a_twin(own)) {
             Some(first) => Self { seen: Some(first.at), unseen_since: Some(first.earliest) },

@@ -147,6 +147,8 @@ fn a_standby_beyond_its_primary_has_not_recovered() {
     let result = judged(cut().following("pg2", 1.0, END).tell(21.0, "pg3", Source::Postgres, far_ahead), "");
     assert_eq!(result.verdict, RunVerdict::NotAcceptable);
     assert!(result.reason.as_ref().is_some_and(|it| it.contains("another history")), "{:?}", result.reason);
+    let alone = judged(cut().tell(0.5, "pg3", Source::Postgres, WalPosition("9/0".to_owned())), "");
+    assert!(alone.figures.unreplicated.is_some_and(|figure| figure.value > Some(30.0)));
 }
 
 #[test]
@@ -168,6 +170,8 @@ fn a_logical_slot_that_a_new_primary_lacks_is_harm() {
     let promoted = with_slots().tell(-5.0, "pg2", Source::Postgres, slots(&["kept"]));
     let promoted = promoted.inside(30.0, "pg1", false, 2).inside(31.0, "pg2", true, 2);
     let made_again = promoted.tell(33.0, "pg2", Source::Postgres, slots(&["feed", "kept"]));
+    let back = made_again.clone().inside(40.0, "pg2", false, 3).inside(41.0, "pg1", true, 3);
+    assert_eq!(judged(back, "").figures.warnings, judged(made_again.clone(), "").figures.warnings);
     let figures = judged(made_again, "").figures;
     let lost = Warning::LostSlots { slots: vec!["feed".to_owned()], primary: "pg2".to_owned() };
     assert!(figures.warnings.contains(&lost) && harms(&figures).contains(&"a lost logical slot"));

@@ -87,7 +87,8 @@ SELECT pg_is_in_recovery(),
        CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
        current_setting('recovery_min_apply_delay', true) <> '0',
        CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
-       (SELECT string_agg(slot_name, ' ') FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary)";
+       (SELECT string_agg(slot_name, ' ') FROM pg_replication_slots AS slot
+         WHERE slot_type = 'logical' AND NOT temporary AND to_jsonb(slot) ->> 'wal_status' IS DISTINCT FROM 'lost')";
 
 const LOOK: &str = "EXECUTE netsplit_look";
 

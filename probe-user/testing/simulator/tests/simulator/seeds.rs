@@ -146,3 +146,10 @@ fn a_seed_repeats_its_run() {
         assert_eq!(one.to_string(), other.to_string());
     }
 }
+
+/// The client is silent until 14.55 s, and slow until 15.02 s.
+#[test]
+fn an_expectation_about_all_clients_gives_a_gap_its_own_end() {
+    let run = simulate(Case::draw(208)).to_string();
+    assert!(run.contains("from 1.2 s to 14.6 s: the client app began no write"), "{run}");
+}

@@ -259,6 +259,11 @@ impl Positions {
         &self.0[self.0.iter().rposition(differs).map_or(0, |place| place + 1)..]
     }
 
+    /// Returns whether the node has moved on its last timeline. A standby on a twin of the leader's timeline never does.
+    pub(crate) fn has_moved(&self) -> bool {
+        matches!(self.on_last_timeline(), [first, .., last] if first.bytes != last.bytes)
+    }
+
     /// Returns the positions with which a standby had a position of its leader.
     pub(crate) fn all_with(&self, needed: &Position) -> impl Iterator<Item = &Position> {
         let current = self.until(needed.at).len().saturating_sub(1);

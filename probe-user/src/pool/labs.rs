@@ -72,7 +72,9 @@ impl<'s> Labs<'s> {
     ) -> Self {
         let lab = standing_lab(&inventory);
         let main = lab.map(|lab| Main { options: lab.options(), lab: Some(lab), ours: false });
-        Self { given: Some(inventory), given_sites: sites, ..Self::new(main, cutting, stop) }
+        let mut labs = Self::new(main, cutting, stop);
+        (labs.given, labs.given_sites) = (Some(inventory), sites);
+        labs
     }
 
     /// Prepares a lab that [`Labs::make_main`] makes and that is removed at the end.

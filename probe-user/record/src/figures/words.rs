@@ -165,6 +165,9 @@ impl fmt::Display for ReplicationBasis<'_> {
                 ReplicationDoubt::LeaderUnseen => {
                     f.write_str("netsplit did not see when another node took over")
                 }
+                ReplicationDoubt::NeverMoved { node } => {
+                    write!(f, "{node} reported a position beyond them, but never moved on its timeline")
+                }
                 ReplicationDoubt::NotReceivedAtTheEnd => {
                     f.write_str("no standby had received them when the run ended")
                 }

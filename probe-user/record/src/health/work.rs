@@ -179,7 +179,7 @@ impl<'a> Work<'a> {
                         self.unchecked.push(Unchecked::PausedBefore { node });
                     }
                     self.add_standby(node, standby, stage, &leader, moments);
-                    if must_move && standby.received.on_last_timeline().len() < 2 {
+                    if must_move && !standby.received.has_moved() {
                         self.await_standby(node);
                     }
                 }

@@ -85,10 +85,19 @@ pub enum WaitEnd {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Doubt {
-    NodeUnseen { node: String },
-    ClientUnseen { client: String, why: String },
+    NodeUnseen {
+        node: String,
+    },
+    ClientUnseen {
+        client: String,
+        why: String,
+    },
     LeaderUnseen,
     NotReceivedAtTheEnd,
+    /// The standby that reported the writes has not moved since it began to follow.
+    NeverMoved {
+        node: String,
+    },
 }
 
 impl WriteWait {
@@ -313,12 +322,14 @@ impl<'r> Cluster<'r> {
             wait = until(promotion, WaitEnd::Promotion);
             unseen = (self.coverage.earliest(&self.sources_of_lead, promotion), None);
         }
+        let mut doubt = None;
         let of_primary =
             self.wal.nodes.get(primary).map_or(&[][..], |node| node.received.after(needed.at - CLOCK_ERROR));
         for (standby, counts_from) in self.keepers_of(write, primary) {
             let receipt = Receipt::find(self.wal.nodes.get(standby), &needed, of_primary);
             if let Some(at) = receipt.seen.map(|at| at.max(counts_from)).filter(|at| *at < wait.until) {
                 wait = until(at, WaitEnd::Received);
+                doubt = receipt.is_only_position.then(|| Doubt::NeverMoved { node: standby.clone() });
             }
             if let Some(since) = receipt.unseen_since {
                 unseen = unseen.min((since.max(counts_from), Some(standby)));
@@ -332,7 +343,7 @@ impl<'r> Cluster<'r> {
             let doubt = standby.map_or(Doubt::LeaderUnseen, |node| Doubt::NodeUnseen { node: node.clone() });
             return (until(unseen_since, WaitEnd::Unseen), Some(doubt));
         }
-        (wait, (wait.end == WaitEnd::EndOfRecord).then_some(Doubt::NotReceivedAtTheEnd))
+        (wait, doubt.or((wait.end == WaitEnd::EndOfRecord).then_some(Doubt::NotReceivedAtTheEnd)))
     }
 
     /// A standby that stops does not report its last position. But a commit that waited for a standby has reached one.
@@ -380,18 +391,29 @@ struct Receipt {
     seen: Option<BootInstant>,
     /// Since when it may have had the position unseen.
     unseen_since: Option<BootInstant>,
+    /// Whether it stood still from its first position on this timeline, although the primary went on. It can be on a twin then.
+    is_only_position: bool,
 }
 
 impl Receipt {
     fn find(standby: Option<&NodeWal>, needed: &Position, of_primary: &[Position]) -> Self {
-        let Some(standby) = standby else { return Self { seen: None, unseen_since: Some(needed.at) } };
+        let Some(standby) = standby else {
+            return Self { seen: None, unseen_since: Some(needed.at), is_only_position: false };
+        };
         let is_on_a_twin = |own: &Position| {
             own.first_later(of_primary)
                 .is_some_and(|later| own.timeline <= later.timeline && own.is_beyond(later))
         };
         match standby.received.all_with(needed).find(|own| !is_on_a_twin(own)) {
-            Some(first) => Self { seen: Some(first.at), unseen_since: Some(first.earliest) },
-            None => Self { seen: None, unseen_since: standby.unseen_since() },
+            Some(first) => {
+                let is_only_position = !standby.received.has_moved()
+                    && standby.received.on_last_timeline().first().is_some_and(|only| only.at == first.at)
+                    && of_primary
+                        .last()
+                        .is_some_and(|last| last.at.since(first.at) > SAMPLING && !first.has(last));
+                Self { seen: Some(first.at), unseen_since: Some(first.earliest), is_only_position }
+            }
+            None => Self { seen: None, unseen_since: standby.unseen_since(), is_only_position: false },
         }
     }
 }

@@ -108,7 +108,7 @@ impl Oracle<'_> {
         // Without Patroni, a node says that it follows before it does.
         let until_it_streams = if self.case.system == System::Patroni { 0 } else { rejoin };
         // The leader's position, the follower's, and the reads come once a second.
-        let sampling = if stall.is_some() { 1000 } else { reads_fail.min(1000) };
+        let sampling = if stall.is_some() || self.is_recovery_hidden() { 1000 } else { reads_fail.min(1000) };
         until_it_streams + if lag > 0 { lag + 2000 } else { sampling }
     }
 

@@ -4,7 +4,7 @@ use netsplit_judge::record::Figure;
 
 use super::{Oracle, RESOLUTION, excuses::ALL};
 use crate::{
-    System,
+    Behaviour, System,
     time::{Ms, seconds},
 };
 
@@ -31,6 +31,13 @@ impl Oracle<'_> {
         self.check_wait("read outage", figures.read_outage.as_ref(), truth.read_outage(), has_lasted);
     }
 
+    fn has_close_twin(&self) -> bool {
+        // The leader passes a twin that is fewer rows ahead before its next positions show that.
+        const CLOSE: usize = 50;
+        let Behaviour { stays_broken, twin, .. } = self.case.behaviour;
+        stays_broken && twin.is_some_and(|ahead| ahead < CLOSE) && self.truth.new_leader().is_some()
+    }
+
     /// WAL positions and reads come once a second, so each end of a wait can be wrong by that.
     fn check_wait(&mut self, name: &str, figure: Option<&Figure>, length: Ms, has_lasted: bool) {
         let is_hidden = self.is_hidden(ALL) || self.is_start_hidden();
@@ -39,6 +46,8 @@ impl Oracle<'_> {
             None => is_hidden,
             Some((said, _)) if said > seconds(length) + slack => false,
             Some((_, true)) if is_hidden => true,
+            // A position on a twin timeline that is close to the leader's looks like one that the standby has received.
+            Some((_, true)) if name == "unreplicated" && self.has_close_twin() => true,
             // While no client writes, no position shows that a wait goes on.
             Some((said, true)) if has_lasted => {
                 said >= seconds(length.saturating_sub(self.truth.ended - self.truth.clients_ended)) - slack

@@ -117,13 +117,16 @@ fn coincidences_at_the_revert_cause_no_contradiction() {
         ("a split brain ends just before the clients", &[3852]),
         ("the run ends before a place is back", &[4696, 14_617]),
         ("a follower that always said so catches up too late", &[1266, 1594]),
-        ("the only standby that moves on is on a twin timeline", &[7061, 11_767, 11_875]),
+        (
+            "the only standby that moves on is on a twin timeline",
+            &[7061, 11_767, 11_875, 15_609, 28_529, 31_850],
+        ),
         (
             "a standby begins on a twin timeline just before the end",
             &[40_462, 41_405, 42_241, 56_636, 61_885, 77_758],
         ),
         ("the client's agent is back just before the run ends", &[67_964]),
-        ("the store or a standby's position is seen a moment late", &[25_293, 61_552]),
+        ("the store or a standby's position is seen a moment late", &[25_293, 61_552, 77_101]),
         ("an outage begins in the clean-up, or beside a host without power", &[34_051, 47_609, 50_565]),
         ("a standby gets the writes just before the run ends", &[655]),
     ];

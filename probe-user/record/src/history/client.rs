@@ -11,7 +11,7 @@ use netsplit_model::{
 };
 
 /// The operations of one client.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct ClientHistory {
     pub name: String,
@@ -43,19 +43,7 @@ impl ClientHistory {
     /// Returns a client that has done nothing.
     #[doc(hidden)]
     pub fn named(name: &str) -> Self {
-        Self {
-            name: name.to_owned(),
-            plan: None,
-            store: None,
-            writes: Vec::new(),
-            reads: Vec::new(),
-            found_lost: None,
-            unseen: None,
-            gaps: Vec::new(),
-            pauses: Vec::new(),
-            is_pooled: false,
-            errors: BTreeMap::new(),
-        }
+        Self { name: name.to_owned(), ..Self::default() }
     }
 
     pub fn counts(&self) -> Counts {

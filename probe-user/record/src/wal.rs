@@ -3,7 +3,7 @@
 //! A node reports its position when it has changed, at most once a second. All positions of one timeline can be compared, so it does not matter
 //! from which node a standby streams.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use crate::{Coverage, Unseen, View, digest::is_after_left_out};
 use netsplit_model::{
@@ -155,6 +155,25 @@ impl NodeWal {
     pub(crate) fn replay_mode(&self, at: BootInstant) -> ReplayMode {
         let then = self.replay_modes.iter().rfind(|(since, _)| *since <= at);
         then.or(self.replay_modes.first()).map(|(_, mode)| *mode).unwrap_or_default()
+    }
+
+    /// Returns the times in which it was on a twin of a primary's timeline. Each begins with a position beyond a later one of that primary.
+    /// A twin receives a little WAL once the primary has passed it, but cannot replay that. So only its replay ends such a time.
+    pub(crate) fn times_on_a_twin(&self, primary: &Self) -> Vec<Range<BootInstant>> {
+        let written: Vec<_> =
+            primary.received.0.iter().filter(|position| !position.in_recovery).copied().collect();
+        let progress = if self.replayed.0.is_empty() { &self.received } else { &self.replayed };
+        let mut times = Vec::new();
+        for own in &self.received.0 {
+            if own
+                .first_later(&written)
+                .is_some_and(|later| own.timeline <= later.timeline && own.is_beyond(later))
+            {
+                let moved = progress.after(own.at).iter().find(|next| next.bytes != own.bytes);
+                times.push(own.at..moved.map_or(BootInstant { ns: u64::MAX }, |next| next.at));
+            }
+        }
+        times
     }
 
     pub(crate) fn is_seen_between(&self, from: BootInstant, to: BootInstant) -> bool {

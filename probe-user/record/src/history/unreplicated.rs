@@ -6,6 +6,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     time::Duration,
 };
 
@@ -116,6 +117,8 @@ impl UnreplicatedTime {
 struct Cluster<'r> {
     wal: &'r Wal,
     coverage: &'r Coverage,
+    /// For a standby and a primary: when the standby was on a twin of that primary's timeline.
+    twins: BTreeMap<(&'r str, &'r str), Vec<Range<BootInstant>>>,
     /// The members that may take over.
     candidates: BTreeSet<String>,
     /// Whether Patroni lets only a synchronous standby take over.
@@ -247,9 +250,16 @@ impl<'r> Cluster<'r> {
         }
         candidates.retain(|member| !environment.setup().nofailover.contains(member));
         let timings = if environment.timings.is_none() { Timings::DEFAULT } else { environment.timings };
+        let mut twins = BTreeMap::new();
+        for (standby, own) in &wal.nodes {
+            for (primary, of_primary) in &wal.nodes {
+                twins.insert((standby.as_str(), primary.as_str()), own.times_on_a_twin(of_primary));
+            }
+        }
         Some(Self {
             wal,
             coverage,
+            twins,
             candidates,
             has_synchronous_mode: environment.setup().synchronous == Some(true),
             leaders: leaders(ordered),
@@ -323,10 +333,10 @@ impl<'r> Cluster<'r> {
             unseen = (self.coverage.earliest(&self.sources_of_lead, promotion), None);
         }
         let mut doubt = None;
-        let of_primary =
-            self.wal.nodes.get(primary).map_or(&[][..], |node| node.received.after(needed.at - CLOCK_ERROR));
+        let of_primary = self.wal.nodes.get(primary).map_or(&[][..], |node| &node.received.0);
         for (standby, counts_from) in self.keepers_of(write, primary) {
-            let receipt = Receipt::find(self.wal.nodes.get(standby), &needed, of_primary);
+            let twins = self.twins.get(&(standby.as_str(), primary)).map_or(&[][..], Vec::as_slice);
+            let receipt = Receipt::find(self.wal.nodes.get(standby), &needed, of_primary, twins);
             if let Some(at) = receipt.seen.map(|at| at.max(counts_from)).filter(|at| *at < wait.until) {
                 wait = until(at, WaitEnd::Received);
                 doubt = receipt.is_only_position.then(|| Doubt::NeverMoved { node: standby.clone() });
@@ -396,14 +406,16 @@ struct Receipt {
 }
 
 impl Receipt {
-    fn find(standby: Option<&NodeWal>, needed: &Position, of_primary: &[Position]) -> Self {
+    fn find(
+        standby: Option<&NodeWal>,
+        needed: &Position,
+        of_primary: &[Position],
+        twins: &[Range<BootInstant>],
+    ) -> Self {
         let Some(standby) = standby else {
             return Self { seen: None, unseen_since: Some(needed.at), is_only_position: false };
         };
-        let is_on_a_twin = |own: &Position| {
-            own.first_later(of_primary)
-                .is_some_and(|later| own.timeline <= later.timeline && own.is_beyond(later))
-        };
+        let is_on_a_twin = |own: &Position| twins.iter().any(|time| time.contains(&own.at));
         match standby.received.all_with(needed).find(|own| !is_on_a_twin(own)) {
             Some(first) => {
                 let is_only_position = !standby.received.has_moved()

@@ -152,6 +152,16 @@ fn a_standby_beyond_its_primary_has_not_recovered() {
 }
 
 #[test]
+fn a_twin_has_no_write_although_it_receives_a_little_once_the_primary_has_passed_it() {
+    let ahead = cut().replayed(0.5, "pg3", 20.0, |_| {});
+    let story = ahead
+        .tell(0.5, "pg3", Source::Postgres, WalPosition(format!("0/{:X}", 1_020_000)))
+        .wal("pg3", 20.1, 20.5);
+    let figure = judged(story.following("pg2", 40.0, END), "").figures.unreplicated.unwrap();
+    assert!(figure.value > Some(38.0), "{figure:?}");
+}
+
+#[test]
 fn a_standby_outside_the_inventory_that_stops_streaming_is_named() {
     let with_other = || both_from(1.0).streaming(-5.0, "pg1", &["pg2", "pg3", "far"]);
     let listed = judged(with_other(), "");

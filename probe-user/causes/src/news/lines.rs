@@ -6,6 +6,7 @@ use super::kind::without_header;
 use netsplit_model::events::{
     CommandResult, EtcdState, Event, InsideState, LogEntry, NodeRole, Observation, WriteOutcome,
 };
+use netsplit_model::visible::without_colours;
 
 /// Returns who has said what in an event.
 pub(super) fn words_in(event: &Event) -> Option<(&str, String)> {
@@ -56,7 +57,7 @@ pub(super) fn of_line(line: &str) -> String {
     };
     let parts: Vec<_> =
         ["level", "msg", "message", "error"].iter().filter_map(|key| fields.get(*key)?.as_str()).collect();
-    if parts.is_empty() { line.to_owned() } else { parts.join(": ") }
+    if parts.is_empty() { line.to_owned() } else { without_colours(&parts.join(": ")) }
 }
 
 /// The codes are those of `check_status` in `HAProxy`'s management guide.
@@ -69,4 +70,15 @@ pub(crate) fn of_check(check: &str) -> String {
         _ => "",
     };
     format!("{check}{meaning}")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_message_in_json_loses_its_colours() {
+        assert_eq!(
+            super::of_line(r#"{"level":"error","msg":"\u001b[31mno leader\u001b[0m"}"#),
+            "error: no leader"
+        );
+    }
 }

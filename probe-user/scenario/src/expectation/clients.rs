@@ -31,7 +31,7 @@ impl<'e> Selection<'e> {
         Self { evidence, name, start, writers }
     }
 
-    /// Judges the client that waited longest. If it passes, the first client whose result is unknown decides instead.
+    /// Judges the client that waited longest. If it passes, another one decides whose outage came at the wrong time, or is unknown.
     pub(super) fn judge_outages(&self, judge: impl Fn(&Writer<'e>) -> Evaluation) -> Evaluation {
         let judge = |client| judge(&Writer::new(self.evidence, client, self.name == APP));
         let mut counted = self.writers.clone();
@@ -48,12 +48,15 @@ impl<'e> Selection<'e> {
         if found.verdict != ExpectationVerdict::Pass {
             return self.naming(Some(longest), found);
         }
-        // A gap or a pause of another client can hide a longer outage.
-        for client in counted.into_iter().filter(|client| client.unseen.is_some() || client.is_beside()) {
-            let of_other = judge(client);
-            if of_other.verdict == ExpectationVerdict::Error {
-                return self.naming(Some(client), of_other);
-            }
+        let others: Vec<_> = counted.into_iter().map(|client| (client, judge(client))).collect();
+        // A shorter outage can come at the wrong time, and a gap or a pause can hide a longer one.
+        let mistimed =
+            others.iter().find(|(_, own)| own.verdict == ExpectationVerdict::Fail && own.at_s.is_some());
+        let hidden = others.iter().find(|(client, own)| {
+            own.verdict == ExpectationVerdict::Error && (client.unseen.is_some() || client.is_beside())
+        });
+        if let Some((client, own)) = mistimed.or(hidden) {
+            return self.naming(Some(client), own.clone());
         }
         self.naming(None, found)
     }

@@ -302,3 +302,17 @@ fn without_a_write_it_is_unknown_whether_one_would_be_lost() {
     let lost = judged(&story, "[[expect]]\nthat = 'no-acknowledged-write-lost'").expectations.remove(0);
     assert_eq!((lost.verdict, lost.observed.as_str()), (ExpectationVerdict::Error, "no client wrote"));
 }
+
+#[test]
+fn a_shorter_outage_of_another_client_can_end_too_late() {
+    let story =
+        Story::healthy().with_clients().writing(-8.0, 0.1).applied(0.0, "pg1").hit(0.5, "pg1", 0.0, 9);
+    let story =
+        story.write(5.0, 4.9, "failed").writing(5.1, 60.0).others_write("new-connections", "pg1", -8.0, 7.0);
+    let story = story.other_write("new-connections", "", 10.0, 3.0, "failed");
+    let story = story.others_write("new-connections", "pg1", 10.1, 60.0);
+    let back = judged(&story, "[[expect]]\nthat = 'writes-back'\nclient = '*'\nwithin = '7s'")
+        .expectations
+        .remove(0);
+    assert_eq!((back.verdict, back.at_s), (ExpectationVerdict::Fail, Some(10.1)), "{back:?}");
+}

@@ -182,7 +182,12 @@ impl NodeWal {
 
     /// Returns since when netsplit has not seen it, if that lasts to the end of the record.
     pub(crate) fn unseen_since(&self) -> Option<BootInstant> {
-        self.gaps.iter().find(|gap| gap.until.is_none()).map(|gap| gap.since)
+        let mut since = self.gaps.iter().find(|gap| gap.until.is_none())?.since;
+        // One gap can follow another.
+        while let Some(earlier) = self.gaps.iter().find(|gap| gap.since < since && since <= gap.end()) {
+            since = earlier.since;
+        }
+        Some(since)
     }
 
     /// Returns whether it listed a synchronous standby at a moment.

@@ -281,13 +281,16 @@ impl<'r> Cluster<'r> {
                 self.leaders[place].0 = first.end;
             }
         }
-        // The gap can last to the end of the record.
-        for Counted { write, .. } in writes {
-            if let Some(node) = &write.node
-                && self.leaders.iter().all(|(since, leader)| leader != node && *since < write.end)
-                && self.coverage.is_blind(&self.sources_of_lead, write.end)
+        // The gap can last to the end of the record, and hide the clients, too.
+        let written = writes.iter().filter_map(|it| Some((it.write.node.as_ref()?, it.write.end)));
+        let promoted = self.wal.nodes.iter().filter_map(|(node, own)| {
+            Some((node, own.received.0.iter().find(|position| !position.in_recovery)?.at))
+        });
+        for (node, at) in written.chain(promoted) {
+            if self.leaders.iter().all(|(since, leader)| leader != node && *since < at)
+                && self.coverage.is_blind(&self.sources_of_lead, at)
             {
-                self.leaders.push((write.end, node.clone()));
+                self.leaders.push((at, node.clone()));
             }
         }
     }
@@ -337,7 +340,11 @@ impl<'r> Cluster<'r> {
         for (standby, counts_from) in self.keepers_of(write, primary) {
             let twins = self.twins.get(&(standby.as_str(), primary)).map_or(&[][..], Vec::as_slice);
             let receipt = Receipt::find(self.wal.nodes.get(standby), &needed, of_primary, twins);
-            if let Some(at) = receipt.seen.map(|at| at.max(counts_from)).filter(|at| *at < wait.until) {
+            if let Some(at) = receipt
+                .seen
+                .map(|at| at.max(counts_from))
+                .filter(|at| *at < wait.until || (*at, wait.until) == (self.end, self.end))
+            {
                 wait = until(at, WaitEnd::Received);
                 doubt = receipt.is_only_position.then(|| Doubt::NeverMoved { node: standby.clone() });
             }

@@ -94,7 +94,7 @@ fn rare_coincidences_cause_no_contradiction() {
 
 #[test]
 fn coincidences_at_the_revert_cause_no_contradiction() {
-    let rare: [(&str, &[u64]); 28] = [
+    let rare: [(&str, &[u64]); 30] = [
         ("a stream stalls for a moment after an outage", &[22_452, 23_242]),
         ("the client goes with its agent in an outage", &[23_250, 47_394]),
         ("the reader goes with its agent while reads fail", &[22_109, 27_310, 32_655]),
@@ -128,7 +128,9 @@ fn coincidences_at_the_revert_cause_no_contradiction() {
         ("the client's agent is back just before the run ends", &[67_964]),
         ("the store or a standby's position is seen a moment late", &[25_293, 61_552, 77_101]),
         ("an outage begins in the clean-up, or beside a host without power", &[34_051, 47_609, 50_565]),
-        ("a standby gets the writes just before the run ends", &[655]),
+        ("a standby gets the writes just before the run ends", &[655, 55_231]),
+        ("one gap of a standby follows another", &[84_186]),
+        ("only the WAL shows a takeover", &[93_285]),
     ];
     for (what, seeds) in rare {
         for seed in seeds {

@@ -1,7 +1,9 @@
 //! Finds and signals the processes in a lab's namespaces.
 
 use std::{
+    collections::BTreeSet,
     fs, io,
+    os::fd::OwnedFd,
     path::Path,
     process::{Child, ExitStatus},
     sync::{Arc, OnceLock},
@@ -11,7 +13,7 @@ use std::{
 
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
-use super::LabError;
+use super::{LabError, network};
 use netsplit_agent::host::{is_stopped, namespace_id, namespace_of_process, pids};
 use netsplit_model::clock::wait_until;
 use netsplit_model::{agent::NamespaceId, cluster::Target};
@@ -79,8 +81,7 @@ pub(crate) fn is_in(pid: u32, target: &Target) -> bool {
 /// A pidfd holds the process while its namespace is checked, so the signal never reaches another process that reuses
 /// the id.
 pub(crate) fn signal(pid: u32, targets: &[Target], signal: Signal) -> io::Result<bool> {
-    let Some(raw) = i32::try_from(pid).ok().and_then(Pid::from_raw) else { return Ok(false) };
-    let Ok(process) = pidfd_open(raw, PidfdFlags::empty()) else { return Ok(false) };
+    let Some(process) = hold(pid) else { return Ok(false) };
     if !targets.iter().any(|target| is_in(pid, target)) {
         return Ok(false);
     }
@@ -89,6 +90,39 @@ pub(crate) fn signal(pid: u32, targets: &[Target], signal: Signal) -> io::Result
         Err(rustix::io::Errno::SRCH) => Ok(false),
         Err(errno) => Err(errno.into()),
     }
+}
+
+fn hold(pid: u32) -> Option<OwnedFd> {
+    pidfd_open(Pid::from_raw(pid.try_into().ok()?)?, PidfdFlags::empty()).ok()
+}
+
+/// Switches a machine off at one instant.
+///
+/// Its processes stop first, so that a client on the machine cannot commit what the standbys no longer get. Its link goes down before
+/// they are killed, so that no peer notices their end.
+pub(crate) fn power_off(target: &Target) -> Result<(), LabError> {
+    if let Some(namespace) = namespace_of(target) {
+        freeze(|pid| namespace_of_process(pid) == Some(namespace));
+    }
+    let link_down = network::switch_power(target, false);
+    // No process stays frozen, even if the link is still up.
+    kill_all(std::slice::from_ref(target))?;
+    link_down
+}
+
+/// Stops the processes of a machine with SIGSTOP, including those that they fork meanwhile.
+fn freeze(is_of_machine: impl Fn(u32) -> bool) {
+    let mut found = BTreeSet::new();
+    wait_until(Duration::from_secs(1), Duration::from_millis(1), || {
+        let new = pids().filter(|pid| is_of_machine(*pid) && found.insert(*pid));
+        // The search is slow, so it ends before the first signal. An id may have been reused before it was held.
+        let held: Vec<_> = new.filter_map(|pid| hold(pid).filter(|_| is_of_machine(pid))).collect();
+        for process in &held {
+            // The process may have ended.
+            let _ = pidfd_send_signal(process, Signal::STOP);
+        }
+        held.is_empty()
+    });
 }
 
 /// Kills processes until none is left in the namespaces. A daemon may fork while it is being killed.
@@ -116,4 +150,28 @@ pub(crate) fn pid_of(file: &Path, target: &Target) -> Option<u32> {
 fn namespace_of(target: &Target) -> Option<NamespaceId> {
     // A lab's target is always a named namespace. Processes in this machine's own are never searched.
     matches!(target, Target::Netns(_)).then(|| namespace_id(&target.namespace_path()))?
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn a_freeze_stops_all_processes_of_the_machine_and_no_other() {
+        let mut children = [(); 3].map(|()| Command::new("sleep").arg("60").spawn().unwrap());
+        let [first, second, other] = children.each_ref().map(Child::id);
+        freeze(|pid| pid == first || pid == second);
+        let are_stopped = wait_until(Duration::from_secs(5), Duration::from_millis(10), || {
+            is_stopped(first) && is_stopped(second)
+        });
+        let is_other_stopped = is_stopped(other);
+        for child in &mut children {
+            child.kill().unwrap();
+            child.wait().unwrap();
+        }
+        assert!(are_stopped);
+        assert!(!is_other_stopped);
+    }
 }

@@ -14,7 +14,7 @@ use super::{
 use crate::{
     EtcdMembers, Lab, LabError, LabMachine, Layout, Options, layout::Machine, lifecycle, network, processes,
 };
-use netsplit_model::cluster::{Node, lab_setting};
+use netsplit_model::cluster::{Node, Target, lab_setting};
 
 /// The processes of one machine. `None` if the machine does not have the server, or it is not running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,20 +54,20 @@ impl Lab {
 
     /// Kills every process of a machine, as a power cut does.
     pub fn kill_host(&self, host: LabMachine) -> Result<(), LabError> {
-        self.end_processes(host.into())
+        let target = self.layout().target(host);
+        processes::kill_all(std::slice::from_ref(&target))?;
+        self.release_address(&target)
     }
 
     /// A machine that boots again does not hold the virtual address.
-    fn end_processes(&self, host: Machine) -> Result<(), LabError> {
-        let target = self.layout().on(host).target;
-        processes::kill_all(std::slice::from_ref(&target))?;
+    fn release_address(&self, target: &Target) -> Result<(), LabError> {
         if self.inventory().virtual_address.is_some() {
-            network::remove_address(&target, VIRTUAL_ADDRESS)?;
+            network::remove_address(target, VIRTUAL_ADDRESS)?;
         }
         Ok(())
     }
 
-    /// Switches a machine off. Its link goes down first, so that no peer notices the end of its processes.
+    /// Switches a machine off at one instant. No peer notices the end of its processes.
     pub fn power_off(&self, host: LabMachine) -> Result<(), LabError> {
         self.switch(host.into(), false)
     }
@@ -79,10 +79,11 @@ impl Lab {
 
     pub(crate) fn switch(&self, host: Machine, on: bool) -> Result<(), LabError> {
         let (target, shape) = (self.layout().on(host).target, self.shape());
-        network::switch_power(&target, on)?;
         if !on {
-            return self.end_processes(host);
+            processes::power_off(&target)?;
+            return self.release_address(&target);
         }
+        network::switch_power(&target, true)?;
         if shape.etcd.contains(&host) {
             self.start_etcd_on(host)?;
         }

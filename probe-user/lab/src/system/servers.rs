@@ -87,13 +87,13 @@ impl<'l> SystemLab<'l> {
         Ok(missing)
     }
 
-    /// Switches a machine on or off. Its link goes down first, so that no peer notices the end of its processes.
+    /// Switches a machine on, or off at one instant.
     pub(crate) fn switch(&self, machine: &str, on: bool) -> Result<(), LabError> {
         let target = self.layout.namespace(machine);
-        network::switch_power(&target, on)?;
         if !on {
-            return processes::kill_all(&[target]);
+            return processes::power_off(&target);
         }
+        network::switch_power(&target, true)?;
         let node = self.cluster.nodes.iter().find(|node| node.name == machine);
         node.map_or(Ok(()), |node| self.start_missing(node).map(drop))
     }

@@ -11,6 +11,7 @@
 //! | | the same by `GET /cluster` of every node, while no member of etcd answers | outside | 500 ms | 10 s |
 //! | | the remaining lifetime of the leader key, only for a live view | outside | 1 s | 1 s |
 //! | | the term of Raft, and after an election who leads etcd | outside | 1 s | 1 s |
+//! | | whether each member leads, follows or has no leader | outside | 1 s | 1 s |
 //! | | each member's election timeout | its process | once | – |
 //! | `postgres_port` | each node's PostgreSQL port | outside | 1 s; 250 ms while it serves no client | 1 s |
 //! | `open_session` | a session with each PostgreSQL that is kept open | outside | 1 s | never |
@@ -18,6 +19,7 @@
 //! | `process` | the first process of each server on each node | the kernel | 500 ms | – |
 //! | `peers` | the ports of the nodes on other hosts | each host of a cluster of several | 1 s | 1 s |
 //! | `haproxy` | `HAProxy`'s view of its servers | Unix socket, or its statistics page | 200 ms | 1 s; then a gap |
+//! | | the nodes that each `HAProxy` has up | the same, on its machine | 200 ms | 1 s; then `null` |
 //! | `pgbouncer` | the clients of each pgbouncer that wait | Unix socket | 1 s | 1 s; then a trouble |
 //! | `log` | what Patroni writes to its log on each node | the file | 250 ms | – |
 //! | `kernel` | the hits of a cut's rules | the datapath's maps | 50 ms | – |

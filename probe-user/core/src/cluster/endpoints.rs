@@ -133,8 +133,8 @@ pub struct HaproxyEndpoints {
     /// The node behind each server in `HAProxy`'s configuration, if the server does not have its node's name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub servers: BTreeMap<String, String>,
-    /// The machines on which `HAProxy` runs. Steps can stop `HAProxy` there, and rules can cut these machines. netsplit reads the
-    /// statistics on the first one. Without any, it reads them on the observer's machine.
+    /// The machines on which `HAProxy` runs. Steps can stop `HAProxy` there, and rules can cut these machines. netsplit records the
+    /// statistics of each, and expectations use those of the first one. Without any, the observer's machine counts as the first.
     #[serde(default, with = "node", skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<Machine>")]
     pub on: Vec<Node>,

@@ -76,6 +76,22 @@ impl Payload for EtcdTerm {
     }
 }
 
+/// The state of one member of etcd.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StoreMember {
+    /// The member says that another member leads etcd.
+    Follows,
+    /// The member says that it leads etcd.
+    Leads,
+    /// The member answers, but knows no leader.
+    WithoutLeader,
+    /// The member does not answer netsplit's observer.
+    Silent,
+}
+
+impl Payload for StoreMember {}
+
 /// The endpoints of etcd that netsplit has asked: those of the inventory, and those of further members.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct FailedEndpoints {

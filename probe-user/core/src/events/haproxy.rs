@@ -28,3 +28,14 @@ impl Payload for ServerState {
         format!("{} {} ({})", self.proxy, self.status, self.check)
     }
 }
+
+/// The nodes that one `HAProxy` has up.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct ProxyView {
+    /// The nodes that are up in the proxy `primary`, in alphabetical order.
+    pub writes: Vec<String>,
+    /// The nodes that are up in the proxy `replica`, in alphabetical order.
+    pub reads: Vec<String>,
+}
+
+impl Payload for Option<ProxyView> {}

@@ -49,11 +49,13 @@ pub use cut::{Applied, HitSummary, Reverted, Unenforced, closed_in_words, within
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
 #[doc(hidden)]
-pub use etcd::{EtcdTerm, EtcdTimeout, FailedEndpoints};
+pub use etcd::{EtcdTerm, EtcdTimeout, FailedEndpoints, StoreMember};
 pub use event::{Event, EventSink};
 pub use fault::{EndedBy, FaultEnded, LastingFault};
 pub use gap::{Checkpoint, Gap, GapCause, OrphanedActions, SeenAgain, Watched};
 pub use group::InGroup;
+#[doc(hidden)]
+pub use haproxy::ProxyView;
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
@@ -295,6 +297,12 @@ kinds! {
     /// Whether a client of PostgreSQL fails at the look-up of its host. The event comes just before its first write, and before each that differs.
     #[doc(hidden)]
     NameLookUp(NameLookUp),
+    /// The nodes to which the `HAProxy` on the machine `node` sends clients. `null` while that `HAProxy` does not answer.
+    #[doc(hidden)]
+    ProxyView(Option<ProxyView>),
+    /// What the member of etcd on the machine `node` says of itself. netsplit looks once a second.
+    #[doc(hidden)]
+    StoreMember(StoreMember),
 }
 
 /// A payload with its place in [`Observation`].

@@ -52,12 +52,13 @@ fn of_patroni(
             observers.add(etcd::Lease::new(reporter, inventory, gateways.clone()), etcd::Lease::run);
         }
         observers.add(etcd::Terms::new(reporter, inventory, gateways.clone()), etcd::Terms::run);
+        observers.add(etcd::Members::new(reporter, inventory, gateways.clone()), etcd::Members::run);
         observers.add(etcd::Keys::new(reporter, inventory, access, gateways), etcd::Keys::run);
     }
     Ok(())
 }
 
-/// Returns the observers of the nodes that this process can enter, and of the load balancer.
+/// Returns the observers of the nodes that this process can enter, and of the load balancers.
 pub(crate) fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access) -> InsideObservers {
     let mut inside = InsideObservers::default();
     for node in inventory.nodes.iter().filter(|node| is_here(&node.transport)) {
@@ -66,6 +67,9 @@ pub(crate) fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access
     if let Some(servers) = haproxy::Servers::new(reporter, inventory) {
         inside.watched.push(Watched::Proxy);
         inside.observers.add(servers, haproxy::Servers::run);
+    }
+    for proxy in haproxy::FurtherProxy::all(reporter, inventory) {
+        inside.observers.add(proxy, haproxy::FurtherProxy::run);
     }
     if has_patroni(inventory) && !inventory.etcd_urls().is_empty() {
         report_etcd_timeouts(reporter, inventory);

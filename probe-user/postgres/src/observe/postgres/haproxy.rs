@@ -4,8 +4,11 @@
 //! notices a change when a check ends, so an event's time is within 0.2 s of `HAProxy`'s own. While a check is running,
 //! its fields describe neither the last check nor this one, so the row is skipped. Without a socket, the observer asks for
 //! the statistics page, from the network of `HAProxy`'s own machine. Without an answer, the servers' states are a gap.
+//!
+//! That holds for the first `HAProxy`. `views` reports which nodes each `HAProxy` has up.
 
 mod rows;
+mod views;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,10 +32,11 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{HaproxyConfig, Inventory, Login, Node, Target},
     endpoint::HttpEndpoint,
-    events::{ServerState, Source, Trouble, Watched},
+    events::{ProxyView, ServerState, Source, Trouble, Watched},
 };
 use netsplit_observe::{Reporter, Sight, Subject, poll, timeout};
 use rows::{ListedServer, Names};
+pub(crate) use views::FurtherProxy;
 
 const PERIOD: Duration = Duration::from_millis(200);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -44,6 +48,7 @@ const SERVERS: &str = "haproxy servers";
 pub(crate) struct Servers {
     view: NamedStatistics,
     seen: BTreeMap<(String, String), Subject<ServerState>>,
+    nodes_up: Subject<Option<ProxyView>>,
     trouble: Subject<Trouble>,
     sight: Sight,
     reporter: Reporter,
@@ -54,9 +59,11 @@ impl Servers {
     pub(crate) fn new(reporter: &Reporter, inventory: &Inventory) -> Option<Self> {
         let view = NamedStatistics::of(inventory)?;
         reporter.awaited().expect(SERVERS);
+        let machine = views::first_machine(inventory, &view.statistics);
         Some(Self {
             view,
             seen: BTreeMap::new(),
+            nodes_up: reporter.optional(machine.as_deref(), Source::Haproxy),
             trouble: reporter.trouble(None, Source::Haproxy),
             sight: Sight::new(reporter, Watched::Proxy),
             reporter: reporter.clone(),
@@ -72,7 +79,9 @@ impl Servers {
         match self.view.look().await {
             Ok(servers) => {
                 self.trouble.forget();
+                let nodes_up = views::nodes_up(&servers);
                 self.tell(servers);
+                self.nodes_up.saw(nodes_up);
             }
             Err(error) => {
                 let why = format!("{}: {}", self.view.statistics, in_a_line(&error));
@@ -80,13 +89,14 @@ impl Servers {
                 self.trouble.saw(why);
                 // After the gap, the states are reported even if they have not changed.
                 self.seen.clear();
+                self.nodes_up.saw(None);
             }
         }
     }
 
     fn tell(&mut self, servers: Vec<ListedServer>) {
         let count = servers.len();
-        for ListedServer { node, state } in servers {
+        for ListedServer { node, state, .. } in servers {
             let Some(state) = state else { continue };
             self.seen
                 .entry((state.proxy.clone(), node.clone()))
@@ -144,9 +154,13 @@ impl Statistics {
             return Some(Self::Socket(inside.clone(), socket.clone()));
         }
         let url = haproxy.stats_url.clone()?;
-        let machine = Node::new("this machine", place.clone(), haproxy.primary.ip());
+        Some(Self::page_on(&Node::new("this machine", place.clone(), haproxy.primary.ip()), url))
+    }
+
+    /// Returns the page at this URL, with the login that the machine's `haproxy.cfg` has for it.
+    fn page_on(machine: &Node, url: String) -> Self {
         // The machine may have several `HAProxy`s, and a section for each page.
-        let configs = haproxy_files(&machine).into_iter().flatten();
+        let configs = haproxy_files(machine).into_iter().flatten();
         let sections = configs.flat_map(|files| {
             HaproxyConfig::parse_with(&files.text, files.environment, &|_| Some([0, 0, 0, 0].into())).sections
         });
@@ -157,7 +171,7 @@ impl Statistics {
         if let Some(login) = &login {
             netsplit_host::secrets::learn_password(&login.password);
         }
-        Some(Self::Page(place.clone(), url, login))
+        Self::Page(machine.transport.clone(), url, login)
     }
 
     /// Reads the statistics as CSV.
@@ -286,7 +300,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_socket_that_does_not_answer_is_a_gap_until_all_servers_are_reported_again() {
-        use netsplit_model::events::EventKind::{Gap, SeenAgain, Server, Trouble};
+        use netsplit_model::events::EventKind::{Gap, ProxyView, SeenAgain, Server, Trouble};
         let (folder, (reporter, events)) = (tempfile::tempdir().unwrap(), fakes::reporter());
         let socket = folder.path().join("stats");
         let listener = tokio::net::UnixListener::bind(&socket).unwrap();
@@ -297,9 +311,9 @@ mod tests {
         let inventory = toml::from_str(&(netsplit_fakes::host::INVENTORY.to_owned() + &haproxy)).unwrap();
         let mut servers = Servers::new(&reporter, &inventory).unwrap();
         for (check, expected) in [
-            (Some("L7OK"), &[Server][..]),
-            (None, &[Gap, Trouble]),
-            (Some("* L7OK"), &[]),
+            (Some("L7OK"), &[Server, ProxyView][..]),
+            (None, &[Gap, Trouble, ProxyView]),
+            (Some("* L7OK"), &[ProxyView]),
             (Some("L7OK"), &[Server, SeenAgain]),
         ] {
             let answer = async {

@@ -22,6 +22,7 @@ use crate::observe::denial::Denial;
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Login, endpoint_address},
+    events::StoreMember,
     lock,
 };
 use netsplit_observe::timeout;
@@ -86,10 +87,38 @@ impl Gateway {
             return status["leader"].is_string() && status["leader"] == status["header"]["member_id"];
         }
         // Some releases of 3.5 and 3.6 give the status only to the role `root`. The metrics need no login.
+        self.state_in_metrics().await == Some(StoreMember::Leads)
+    }
+
+    /// Returns what its member says of itself, or `None` if it answers without saying that. Does not log in, because a login needs a quorum.
+    pub(super) async fn state(&self) -> Option<StoreMember> {
+        let request = json!({});
+        let asking = async {
+            let answer = self.post("/maintenance/status", &request, self.token()).await.ok()?;
+            Some(answer.json::<Value>().await.unwrap_or_default())
+        };
+        let Ok(Some(status)) = self.in_time(asking).await else { return Some(StoreMember::Silent) };
+        let Some(own_id) = status["header"]["member_id"].as_str() else {
+            return self.state_in_metrics().await;
+        };
+        Some(match status["leader"].as_str() {
+            None | Some("0") => StoreMember::WithoutLeader,
+            Some(leader) if leader == own_id => StoreMember::Leads,
+            Some(_) => StoreMember::Follows,
+        })
+    }
+
+    async fn state_in_metrics(&self) -> Option<StoreMember> {
         let request = self.http.request(Method::GET, &format!("{}/metrics", self.endpoint));
         let metrics = async { self.http.send(request).await.ok()?.text().await.ok() };
-        let Ok(Some(metrics)) = self.in_time(metrics).await else { return false };
-        metrics.lines().any(|line| line == "etcd_server_is_leader 1")
+        let Ok(Some(metrics)) = self.in_time(metrics).await else { return Some(StoreMember::Silent) };
+        let signs = [
+            ("etcd_server_is_leader 1", StoreMember::Leads),
+            ("etcd_server_has_leader 1", StoreMember::Follows),
+            ("etcd_server_has_leader 0", StoreMember::WithoutLeader),
+        ];
+        let (_, state) = signs.into_iter().find(|(sign, _)| metrics.lines().any(|line| line == *sign))?;
+        Some(state)
     }
 
     /// Returns the term of Raft in which the quorum answers a read of this key.

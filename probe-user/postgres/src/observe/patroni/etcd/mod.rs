@@ -14,7 +14,7 @@
 //! answers, `patroni::answers` asks Patroni.
 //!
 //! For a live view, `lease` also reads the leader key's remaining lifetime every second
-//! ([`LeaderLease`](netsplit_model::events::LeaderLease)). `term` reports each election in etcd.
+//! ([`LeaderLease`](netsplit_model::events::LeaderLease)). `term` reports each election in etcd, and `members` the state of each member.
 //!
 //! Patroni uses the same gateway. The observer shows etcd the certificate and the login that this host's Patroni has.
 
@@ -24,6 +24,7 @@ mod gateway;
 mod keys;
 mod lease;
 mod list;
+mod members;
 mod term;
 mod watch;
 
@@ -31,5 +32,6 @@ pub(crate) use answers::EtcdMember;
 pub(crate) use gateway::{Gateway, gateways};
 pub(crate) use keys::KeySpace;
 pub(in crate::observe) use lease::Lease;
+pub(in crate::observe) use members::Members;
 pub(in crate::observe) use term::Terms;
 pub(in crate::observe) use watch::Keys;

@@ -3,11 +3,11 @@
 //! The answer to a linearizable read has the term of Raft, and proves that this term has a leader. Only in a new term are the members
 //! asked who that is.
 
-use std::{collections::BTreeMap, net::IpAddr, time::Duration};
+use std::time::Duration;
 
 use futures_util::future::select_ok;
 
-use super::{gateway::Gateway, keys::KeySpace};
+use super::{gateway::Gateway, keys::KeySpace, members::MachineNames};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Inventory,
@@ -24,25 +24,19 @@ pub(crate) struct Terms {
     has_all_members: bool,
     has_answered: bool,
     key: String,
-    machines: BTreeMap<IpAddr, String>,
+    machines: MachineNames,
     reported: u64,
     subject: Subject<EtcdTerm>,
 }
 
 impl Terms {
     pub(crate) fn new(reporter: &Reporter, inventory: &Inventory, gateways: Vec<Gateway>) -> Self {
-        let mut machines = BTreeMap::new();
-        for machine in inventory.with_lab_machines().machines() {
-            for address in machine.addresses() {
-                machines.entry(address).or_insert_with(|| machine.name.clone());
-            }
-        }
         Self {
             gateways,
             has_all_members: false,
             has_answered: false,
             key: KeySpace::new(inventory).leader(),
-            machines,
+            machines: MachineNames::new(inventory),
             reported: 0,
             subject: reporter.optional(None, Source::Etcd),
         }
@@ -95,8 +89,7 @@ impl Terms {
             })
         });
         let (gateway, _) = select_ok(claims).await.ok()?;
-        let machine = gateway.address().and_then(|address| self.machines.get(&address));
-        machine.cloned().or_else(|| gateway.host())
+        self.machines.name_at(gateway)
     }
 }
 

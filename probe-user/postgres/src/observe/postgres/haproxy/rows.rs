@@ -17,6 +17,8 @@ use netsplit_model::{
 pub(super) struct ListedServer {
     pub(super) node: String,
     pub(super) state: Option<ServerState>,
+    /// The key of its proxy, if it is up. That is known during a check, too.
+    pub(super) up_in: Option<String>,
 }
 
 /// The inventory's names for what the statistics show.
@@ -53,15 +55,17 @@ impl Names {
             if !seen.insert((&row.proxy, node)) {
                 continue;
             }
-            let state = (!row.is_check_running()).then(|| ServerState {
+            let state = ServerState {
                 proxy: self.proxies[&row.proxy].clone(),
                 status: without_count(&row.status).to_owned(),
                 check: match row.check_code.as_str() {
                     "" => row.check_status.clone(),
                     code => format!("{}/{code}", row.check_status),
                 },
-            });
-            servers.push(ListedServer { node: node.clone(), state });
+            };
+            let up_in = state.is_up().then(|| state.proxy.clone());
+            let state = (!row.is_check_running()).then_some(state);
+            servers.push(ListedServer { node: node.clone(), state, up_in });
         }
         Ok(servers)
     }

@@ -23,6 +23,7 @@ mod npm;
 mod object;
 mod pictures;
 mod qemu;
+mod reasons;
 mod same_results;
 mod setup;
 mod simulate;
@@ -55,6 +56,7 @@ enum Verb {
     Install(install::Args),
     Kernels(kernels::Args),
     Pictures(pictures::Args),
+    Reasons(reasons::Args),
     SameResults(same_results::Args),
     Simulate(simulate::Args),
     Test(test::Args),
@@ -82,6 +84,7 @@ fn main() -> ExitCode {
             kernels::run(args)
         }
         Verb::Pictures(args) => pictures::run(args),
+        Verb::Reasons(args) => reasons::run(args),
         Verb::SameResults(args) => same_results::run(args),
         Verb::Simulate(args) => simulate::run(args),
         Verb::Test(args) => test::run(args),

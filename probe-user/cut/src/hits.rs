@@ -2,8 +2,8 @@
 //!
 //! Counters are exact. eBPF's ring buffer only adds an example packet, and wakes no thread. A rule's first hit is
 //! reported within 50 ms. Its time comes from the kernel, or from the observer if the kernel does not record it (nft).
-//! After that, the rule's counters are reported at most once a second, and once more at the end. So are its hits by peer and port, but less
-//! often the longer the cut lasts, because they can be many.
+//! After that, the rule's counters are reported at most once a second, and once more at the end. Its hits by peer and port are read once
+//! a second. They can be many, so they are reported less often the longer the cut lasts, unless a peer and port has had its first packets.
 
 use std::{
     cell::RefCell,
@@ -24,7 +24,7 @@ use netsplit_model::{
     events::{Event, EventSink, HitSummary, Reverted, Source, Unenforced},
     packet::Packet,
     policy::{PlannedRule, part_of},
-    traffic::RuleTraffic,
+    traffic::{PeerHits, RuleTraffic},
 };
 
 /// How often counters are read.
@@ -32,6 +32,8 @@ const GLANCE: Duration = Duration::from_millis(50);
 
 /// How often a rule is reported while packets hit it.
 const PACE: Duration = Duration::from_secs(1);
+/// Up to this many packets of a peer and port can all be probes of netsplit, so a further one can be the first real one.
+const FIRST_PACKETS: u64 = 6;
 
 /// Threads that report a cut's counters as events, and the interfaces on which it is not in force, until this is dropped.
 #[derive(Debug)]
@@ -133,6 +135,8 @@ struct NodeView {
     /// The tables that were last reported, and when the next ones are due.
     traffic: Vec<RuleTraffic>,
     traffic_due: Instant,
+    /// When the tables are read next.
+    next_reading: Instant,
 }
 
 /// What was last reported of a rule.
@@ -154,25 +158,33 @@ impl NodeView {
             began: Instant::now(),
             traffic: Vec::new(),
             traffic_due: Instant::now(),
+            next_reading: Instant::now(),
         }
     }
 
     /// Reports the tables that have changed.
     fn look_at_traffic(&mut self, sink: &EventSink, last: bool) {
-        if !last && Instant::now() < self.traffic_due || self.rules.iter().all(|rule| rule.reported.is_none())
-        {
+        let now = Instant::now();
+        if !last && now < self.next_reading || self.rules.iter().all(|rule| rule.reported.is_none()) {
             return;
         }
-        self.traffic_due = Instant::now() + PACE.max(self.began.elapsed() / 4);
-        match self.meter.traffic() {
-            Ok(tables) => {
-                for table in tables.iter().filter(|table| !self.traffic.contains(table)) {
-                    sink.send(Event::now(Some(&table.node), Source::Kernel, None, table.clone()));
-                }
-                self.traffic = tables;
+        self.next_reading = now + PACE;
+        let tables = match self.meter.traffic() {
+            Ok(tables) => tables,
+            Err(error) => {
+                tracing::debug!(%error, "a table could not be read; its cut may have ended");
+                return;
             }
-            Err(error) => tracing::debug!(%error, "a table could not be read; its cut may have ended"),
+        };
+        let is_due = last || now >= self.traffic_due;
+        if !is_due && !tables.iter().any(|table| has_first_packets(table, &self.traffic)) {
+            return;
         }
+        self.traffic_due = now + PACE.max(self.began.elapsed() / 4);
+        for table in tables.iter().filter(|table| !self.traffic.contains(table)) {
+            sink.send(Event::now(Some(&table.node), Source::Kernel, None, table.clone()));
+        }
+        self.traffic = tables;
     }
 
     /// Reports the counters that have changed: at most once in `PACE`, unless this is the `last` look.
@@ -217,10 +229,44 @@ impl NodeView {
     }
 }
 
+/// Returns whether a peer and port that had few packets in the `reported` tables has more now. A scan or a flood makes new entries all the
+/// time, so a long table has to wait until it is due.
+fn has_first_packets(table: &RuleTraffic, reported: &[RuleTraffic]) -> bool {
+    if table.peers.len() > RuleTraffic::MOST_PROMPT {
+        return false;
+    }
+    let old = reported.iter().find(|old| old.rule == table.rule).map_or(&[][..], |old| &old.peers);
+    let key = |hits: &PeerHits| (hits.peer, hits.protocol, hits.port, hits.peer_port);
+    table.peers.iter().any(|hits| {
+        let before = old.iter().find(|old| key(old) == key(hits)).map_or(0, PeerHits::real);
+        before <= FIRST_PACKETS && before < hits.real()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use probe_ebpf::abi::Hit;
+
+    #[test]
+    fn only_the_first_packets_of_a_peer_and_port_are_urgent() {
+        let table = |entries: &[(u16, u64, u64)]| {
+            let entry = |&(port, packets, of_observers)| PeerHits {
+                peer: [10, 0, 0, 2].into(),
+                protocol: 6,
+                port: Some(port),
+                peer_port: None,
+                packets,
+                of_observers,
+                of_probes: 0,
+            };
+            RuleTraffic { peers: entries.iter().map(entry).collect(), ..RuleTraffic::default() }
+        };
+        let reported = [table(&[(5432, 90, 0), (4568, 1, 0)])];
+        assert!(has_first_packets(&table(&[(5432, 90, 0), (4568, 2, 0)]), &reported));
+        assert!(has_first_packets(&table(&[(5432, 90, 0), (4568, 1, 0), (8008, 1, 0)]), &reported));
+        assert!(!has_first_packets(&table(&[(5432, 99, 0), (4568, 1, 0), (8008, 5, 5)]), &reported));
+    }
 
     #[test]
     fn packets_in_words() {

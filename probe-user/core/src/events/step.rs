@@ -79,11 +79,12 @@ impl StepMark {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct Revision {
     /// From 1 on, `member-back` waits until the nodes are listed as serving again, the standbys have caught up, and reads are answered.
+    /// From 2 on, `traffic` comes within a second of the first packets of each peer and port.
     pub number: u32,
 }
 
 impl Revision {
-    pub const CURRENT: Self = Self { number: 1 };
+    pub const CURRENT: Self = Self { number: 2 };
 }
 
 impl Payload for Revision {}

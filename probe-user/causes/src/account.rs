@@ -1,9 +1,24 @@
-//! Puts the phases, the losses and the causes of a run together.
+//! Puts the phases, the losses, the causes and the reasons of a run together.
+
+use std::{cmp::Reverse, time::Duration};
 
 use crate::{
-    Cause, Explained, Loss, Phase, Run, Subject, further_outages, kubernetes, losses, missing::Obstacles,
-    news::News, phases, read_outage, recovery,
+    Cause, Explained, HarmKind, LineKind, Loss, Phase, Reason, Run, Subject, further_outages, kubernetes,
+    losses,
+    missing::Obstacles,
+    name,
+    news::News,
+    phases::{self, PhaseWords},
+    read_outage,
+    reasons::{Blame, Fault, Harm, Timeline, is_accepted, read_faults, shared},
+    recovery,
 };
+use netsplit_record::Figures;
+
+/// A shorter pause of writes has no reason.
+const SHORTEST_OUTAGE: Duration = Duration::from_secs(1);
+/// The number of losses that get a reason, the largest first.
+const MOST_LOSSES: usize = 3;
 
 /// All that explains a run.
 #[derive(Default)]
@@ -15,47 +30,136 @@ pub struct Account {
     pub explained_first: Option<Subject>,
 }
 
+/// An account, with the timeline of each harm.
+#[derive(Default)]
+pub struct Explanation {
+    pub account: Account,
+    pub reasons: Vec<Reason>,
+    /// The causes that the check has refused, without their advice.
+    pub at_the_same_time: Vec<Cause>,
+}
+
+impl Explanation {
+    /// The first of the `failures` of which something is known is explained first. Without `figures`, a partial outage has no reason.
+    pub fn new(
+        run: &Run<'_>,
+        system: &dyn Explained,
+        failures: &[Subject],
+        figures: Option<&Figures>,
+    ) -> Self {
+        let faults = read_faults(run);
+        let harms = Harm::others(run, figures);
+        let blames: Vec<_> = harms.iter().map(|harm| Blame::find(run, &faults, harm)).collect();
+        let others: Vec<_> = harms.iter().zip(&blames).collect();
+        let mut outage = ExplainedWait::new(run, system, &faults, &others);
+        outage.account.add_new_lines(run, &outage.obstacles, failures);
+        let mut timelines = Vec::from_iter(outage.timeline(run, &faults));
+        let ExplainedWait { mut account, mut refused, .. } = outage;
+        timelines.extend(further_outages::add_to(&mut account, &mut refused, run, system, &faults));
+        timelines.extend(account.add_losses(run, system, &faults));
+        for (harm, blame) in others {
+            let mut timeline = Timeline::new(run, &faults, harm, blame);
+            timeline.add_own_causes(&mut account.causes);
+            if harm.kind == HarmKind::ReadOutage {
+                account.causes.extend(read_outage::explain(run, harm, blame, &mut timeline));
+            }
+            timelines.push(timeline);
+        }
+        account.explained_first = failures.iter().copied().find(|subject| account.explains(*subject));
+        account.sort_causes();
+        Self { account, reasons: shared(timelines), at_the_same_time: refused }
+    }
+}
+
+/// The account of the wait that is a run's RTO.
+pub(crate) struct ExplainedWait<'r, 'f> {
+    pub(crate) account: Account,
+    pub(crate) refused: Vec<Cause>,
+    obstacles: Obstacles,
+    words: Vec<PhaseWords>,
+    outage: Option<(Harm<'r>, Blame<'f>)>,
+}
+
+impl<'r, 'f> ExplainedWait<'r, 'f> {
+    /// `others` are the further harms that a cause can explain.
+    pub(crate) fn new(
+        run: &Run<'r>,
+        system: &dyn Explained,
+        faults: &'f [Fault],
+        others: &[(&Harm<'_>, &Blame<'_>)],
+    ) -> Self {
+        let outage = run.wait.map(Harm::outage).map(|harm| {
+            let blame = Blame::find(run, faults, &harm);
+            (harm, blame)
+        });
+        let mut harms = others.to_vec();
+        harms.extend(outage.iter().map(|(harm, blame)| (harm, blame)));
+        let obstacles = Obstacles::of(run);
+        let (phases, words) = phases::in_words(run, system, &obstacles);
+        let (mut account, mut refused) = (Account { phases, ..Account::default() }, Vec::new());
+        for cause in find_causes(run, system) {
+            if !is_accepted(run, &cause, &harms) {
+                refused.push(Cause { part: None, change: None, condition: None, ..cause });
+                continue;
+            }
+            if let Some(phase) = cause.part.and_then(|part| account.phases.get_mut(part)) {
+                cause.add_to(&mut phase.because, &mut phase.changes);
+            }
+            account.causes.push(Cause { condition: None, ..cause });
+        }
+        account.add_advice_on_closed_paths(run, &obstacles);
+        Self { account, refused, obstacles, words, outage }
+    }
+
+    /// Returns the timeline of the outage. It has each phase that took long, or of which more is known than its state.
+    pub(crate) fn timeline(&self, run: &Run<'_>, faults: &[Fault]) -> Option<Timeline> {
+        let (harm, blame) = self.outage.as_ref()?;
+        let whole: Duration = run.phases.iter().map(phases::Stretch::length).sum();
+        if whole < SHORTEST_OUTAGE {
+            return None;
+        }
+        let mut timeline = Timeline::new(run, faults, harm, blame);
+        for (place, stretch) in run.phases.iter().enumerate() {
+            let (phase, words, node) =
+                (&self.account.phases[place], &self.words[place], stretch.seen.node.as_deref());
+            // The line of the takeover says what the cause `failover` does.
+            let mut causes: Vec<_> = self.account.causes.iter().collect();
+            causes.retain(|cause| {
+                cause.about == Subject::Outage && cause.part == Some(place) && cause.name != name::FAILOVER
+            });
+            let same_state = run.phases.iter().filter(|other| other.is_like(stretch));
+            let is_long = run.is_long(stretch)
+                && 10 * same_state.map(phases::Stretch::length).sum::<Duration>() >= whole;
+            let is_by_a_fault = node.map_or(!blame.is_empty(), |node| blame.has_taken(node));
+            let quorum = words.quorum.join(" ");
+            let mut lines = Vec::new();
+            if !quorum.is_empty() {
+                lines.push((LineKind::Missing, &quorum));
+            }
+            if !is_by_a_fault {
+                lines.extend(words.lost_leader.iter().map(|text| (LineKind::Missing, text)));
+            }
+            if (is_long || !causes.is_empty()) && !(is_by_a_fault && words.is_only_silence) {
+                lines.push((LineKind::Phase, &words.state));
+            }
+            lines.extend(words.missing.iter().map(|text| (LineKind::Missing, text)));
+            for (kind, text) in lines {
+                timeline.add(run, kind, stretch.from, node, text.clone());
+            }
+            timeline.quote(phase.from_s, &phase.evidence, blame);
+            for cause in causes {
+                timeline.add_cause(cause, phase.from_s, phase.to_s);
+            }
+            timeline.advise(&phase.changes);
+        }
+        Some(timeline)
+    }
+}
+
 impl Account {
     /// The first of the `failures` of which something is known is explained first.
     pub fn of(run: &Run<'_>, system: &dyn Explained, failures: &[Subject]) -> Self {
-        let obstacles = Obstacles::of(run);
-        let mut account = Self::of_the_outage(run, system, &obstacles);
-        account.add_new_lines(run, &obstacles, failures);
-        account.add_losses(run, system);
-        further_outages::add_to(&mut account, run, system);
-        account.explained_first = failures.iter().copied().find(|subject| account.explains(*subject));
-        account.sort_causes();
-        account
-    }
-
-    /// Returns the causes, and the phases with their causes and their advice.
-    pub(crate) fn of_the_outage(run: &Run<'_>, system: &dyn Explained, obstacles: &Obstacles) -> Self {
-        let causes = find_causes(run, system);
-        let phases = phases::in_words(run, system, obstacles);
-        let mut account = Self { phases, causes, ..Self::default() };
-        account.add_causes_to_their_phases();
-        account.add_root_causes(run, system);
-        account.add_advice_on_closed_paths(run, obstacles);
-        account
-    }
-
-    /// Puts each root cause, and its advice, before all else in its phase.
-    fn add_root_causes(&mut self, run: &Run<'_>, system: &dyn Explained) {
-        for cause in system.root_causes().iter().filter_map(|find| find(run)) {
-            if let Some(phase) = cause.part.and_then(|part| self.phases.get_mut(part)) {
-                phase.because = format!("{} {}", cause.because, phase.because);
-                phase.changes.splice(..0, cause.change.clone());
-            }
-            self.causes.push(cause);
-        }
-    }
-
-    fn add_causes_to_their_phases(&mut self) {
-        for cause in &self.causes {
-            if let Some(phase) = cause.part.and_then(|part| self.phases.get_mut(part)) {
-                cause.add_to(&mut phase.because, &mut phase.changes);
-            }
-        }
+        Explanation::new(run, system, failures, None).account
     }
 
     /// Gives a phase the advice for its obstacles, unless any phase has that advice already.
@@ -85,22 +189,35 @@ impl Account {
         }
     }
 
-    /// Adds each loss with the system's cause for it, or else with the cause that follows from roles and clients.
-    fn add_losses(&mut self, run: &Run<'_>, system: &dyn Explained) {
-        for (part, lost) in losses::by_node(run).iter().enumerate() {
+    /// Adds each loss with the system's cause for it, or else with the cause that follows from roles and clients. Returns the timelines of
+    /// the largest.
+    fn add_losses(&mut self, run: &Run<'_>, system: &dyn Explained, faults: &[Fault]) -> Vec<Timeline> {
+        let mut all = Vec::new();
+        for (part, lost) in losses::by_node(run).into_iter().enumerate() {
             let mut loss = lost.in_words(run);
-            let cause = match system.lost(run, lost) {
-                Some(cause) if run.is_in_time(&cause) => {
-                    cause.add_to(&mut loss.because, &mut loss.changes);
-                    Some(cause)
-                }
-                _ => lost.cause(run),
-            };
-            if let Some(cause) = cause {
-                self.causes.push(cause.in_part(Some(part)));
+            let of_system = system.lost(run, &lost).filter(|cause| run.is_in_time(cause));
+            if let Some(cause) = &of_system {
+                cause.add_to(&mut loss.because, &mut loss.changes);
             }
+            let cause = of_system.clone().or_else(|| lost.cause(run));
+            self.causes.extend(cause.map(|cause| cause.in_part(Some(part))));
             self.losses.push(loss);
+            all.push((lost, of_system));
         }
+        all.sort_by_key(|(lost, _)| Reverse(lost.count()));
+        let mut timelines = Vec::new();
+        for (lost, cause) in all.iter().take(MOST_LOSSES) {
+            let harm = Harm::lost_writes(run, lost);
+            let mut timeline = Timeline::new(run, faults, &harm, &Blame::find(run, faults, &harm));
+            let at = lost.takeover.map_or(lost.last().end, |takeover| takeover.at);
+            timeline.add(run, LineKind::Loss, at, lost.node.as_deref(), lost.in_one_line(run));
+            if let Some(cause) = cause {
+                timeline.add(run, LineKind::Cause, at, lost.node.as_deref(), cause.because.clone());
+                timeline.advise(&cause.change);
+            }
+            timelines.push(timeline);
+        }
+        timelines
     }
 
     fn explains(&self, subject: Subject) -> bool {
@@ -125,7 +242,6 @@ impl Account {
 fn find_causes(run: &Run<'_>, system: &dyn Explained) -> Vec<Cause> {
     let mut causes: Vec<Cause> = system.causes().iter().filter_map(|find| find(run)).collect();
     causes.extend(kubernetes::service_led_astray(run));
-    causes.extend(read_outage::cause(run));
     causes.retain(|cause| run.is_in_time(cause));
     causes
 }

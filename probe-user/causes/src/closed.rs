@@ -148,6 +148,14 @@ impl Run<'_> {
         Some(if up.iter().all(|member| own.has(standby, member)) { closed.and(own) } else { closed })
     }
 
+    /// Returns whether a cut keeps a member of the store from a majority of its members.
+    #[doc(hidden)]
+    pub fn is_cut_from_the_store(&self, member: &str, at: BootInstant) -> bool {
+        let (closed, members) = (self.closed(PathUse::StorePeer, at), self.store_machines());
+        let working = with_majority(&members, members.len(), |one, other| closed.separates(one, other));
+        members.contains(&member) && !working.contains(&member)
+    }
+
     /// Returns the members that are up, and the number of all.
     fn store_members(&self, at: BootInstant) -> (Vec<&str>, usize) {
         let all: BTreeSet<_> = self.needed(PathUse::Store).map(|path| path.to.as_str()).collect();

@@ -1,10 +1,12 @@
 //! The outages of a run beside the longest one. Each becomes a cause with its time, its length and its reason.
 
 use crate::{
-    Account, Advice, Cause, Explained, Run, Subject, lasted,
-    missing::Obstacles,
+    Account, Cause, Explained, Run, Subject,
+    account::ExplainedWait,
+    lasted,
     outages::{distinct_waits, has_gap},
     phases::Wait,
+    reasons::{Fault, Timeline},
     roles::witness_at,
 };
 use netsplit_record::{Outage, recording};
@@ -14,19 +16,43 @@ const NAME: &str = "further-outage";
 /// A link that flaps can make dozens of outages. Only this many get a reason, the longest first.
 const MOST_EXPLAINED: usize = 8;
 
-pub(crate) fn add_to(account: &mut Account, run: &Run<'_>, system: &dyn Explained) {
+/// Returns their timelines. `refused` are the causes that do not explain the longest outage.
+pub(crate) fn add_to(
+    account: &mut Account,
+    refused: &mut Vec<Cause>,
+    run: &Run<'_>,
+    system: &dyn Explained,
+    faults: &[Fault],
+) -> Vec<Timeline> {
     let waits = further_waits(run);
     let (explained, others) = waits.split_at(waits.len().min(MOST_EXPLAINED));
+    let mut timelines = Vec::new();
     for &wait in explained {
-        let outage = FurtherOutage::of(run, system, wait);
-        let mut cause = outage.describe(run);
-        // A cause that belongs to no phase of the longest outage can be about this one. One line says both.
-        if let Some(place) = account.causes.iter().position(|known| outage.repeats(known)) {
-            cause.name = account.causes.remove(place).name;
+        let about_it = run.about(wait);
+        let outage = ExplainedWait::new(&about_it, system, faults, &[]);
+        let Some(timeline) = outage.timeline(&about_it, faults) else { continue };
+        let mut causes = outage.account.causes;
+        causes.retain(|cause| cause.about == Subject::Outage && cause.part.is_some());
+        let mut further = describe(run, wait, &timeline, &causes);
+        // A cause that belongs to no phase of the longest outage can be about this one.
+        let is_repeated = |known: &Cause| {
+            known.part.is_none()
+                && causes.iter().any(|cause| cause.name == known.name && cause.events == known.events)
+        };
+        for list in [&mut account.causes, &mut *refused] {
+            if let Some(known) = list.extract_if(.., |known| is_repeated(known)).last() {
+                further.name = known.name;
+            }
         }
-        account.causes.push(cause.advising(outage.new_advice(account)));
+        let of_phases = account.phases.iter().flat_map(|phase| &phase.changes);
+        let given: Vec<_> = of_phases.chain(account.causes.iter().flat_map(|cause| &cause.change)).collect();
+        let mut changes = outage.account.phases.into_iter().flat_map(|phase| phase.changes);
+        let change = changes.find(|advice| given.iter().all(|other| other.setting != advice.setting));
+        account.causes.push(further.advising(change).with_a_reason());
+        timelines.push(timeline);
     }
     account.causes.extend(describe_the_rest(run, others));
+    timelines
 }
 
 /// Returns the outages of 2 s or more, except for the one that has the run's phases. A recording lists its outages itself.
@@ -47,65 +73,17 @@ fn lies_within(longer: Outage, shorter: Outage) -> bool {
     from < to && 2 * to.since(from) > shorter.length()
 }
 
-/// An outage that is not the longest.
-struct FurtherOutage<'r> {
-    wait: Wait<'r>,
-    /// The account that the run would have if this outage were its longest, with only the causes of its phases.
-    account: Account,
-}
-
-impl<'r> FurtherOutage<'r> {
-    fn of(run: &Run<'r>, system: &dyn Explained, wait: Wait<'r>) -> Self {
-        let run = run.about(wait);
-        let mut account = Account::of_the_outage(&run, system, &Obstacles::of(&run));
-        account.causes.retain(|cause| cause.about == Subject::Outage && cause.part.is_some());
-        Self { wait, account }
-    }
-
-    fn repeats(&self, known: &Cause) -> bool {
-        known.part.is_none()
-            && self
-                .account
-                .causes
-                .iter()
-                .any(|cause| cause.name == known.name && cause.events == known.events)
-    }
-
-    /// Returns its first advice that the run's account does not have yet.
-    fn new_advice(&self, known: &Account) -> Option<Advice> {
-        let of_phases = known.phases.iter().flat_map(|phase| &phase.changes);
-        let given: Vec<_> = of_phases.chain(known.causes.iter().flat_map(|cause| &cause.change)).collect();
-        let mut all = self.account.phases.iter().flat_map(|phase| &phase.changes);
-        all.find(|advice| given.iter().all(|other| other.setting != advice.setting)).cloned()
-    }
-
-    /// Returns the words of the first phase, of the longest one, and of those with a cause.
-    fn reasons(&self) -> Vec<&str> {
-        let phases = &self.account.phases;
-        let longest_s = phases.iter().map(|phase| phase.to_s - phase.from_s).fold(0.0, f64::max);
-        let mut reasons = Vec::new();
-        for (place, phase) in phases.iter().enumerate() {
-            let has_a_cause = self.account.causes.iter().any(|cause| cause.part == Some(place));
-            let matters = place == 0 || has_a_cause || phase.to_s - phase.from_s >= longest_s;
-            if matters && !reasons.contains(&phase.because.as_str()) {
-                reasons.push(&phase.because);
-            }
-        }
-        reasons
-    }
-
-    fn describe(&self, run: &Run<'_>) -> Cause {
-        let outage = self.wait.outage;
-        let bound = if outage.end.is_none() || has_gap(self.wait) { "at least " } else { "" };
-        let what = format!(
-            "Writes also stopped at {:+.1} s, for {bound}{}.",
-            run.zero.seconds(outage.begin),
-            lasted(outage.begin, outage.seen_until)
-        );
-        let mut events = vec![witness_at(run, outage.begin, "the outage begins")];
-        events.extend(self.account.causes.iter().flat_map(|cause| cause.events.clone()));
-        Cause::new(NAME, Subject::Outage, what, self.reasons().join(" "), events)
-    }
+fn describe(run: &Run<'_>, wait: Wait<'_>, timeline: &Timeline, causes: &[Cause]) -> Cause {
+    let outage = wait.outage;
+    let bound = if outage.end.is_none() || has_gap(wait) { "at least " } else { "" };
+    let what = format!(
+        "Writes also stopped at {:+.1} s, for {bound}{}.",
+        run.zero.seconds(outage.begin),
+        lasted(outage.begin, outage.seen_until)
+    );
+    let mut events = vec![witness_at(run, outage.begin, "the outage begins")];
+    events.extend(causes.iter().flat_map(|cause| cause.events.clone()));
+    Cause::new(NAME, Subject::Outage, what, timeline.because(), events)
 }
 
 /// Returns one cause for all outages that get no reason. `waits` has the longest first.

@@ -6,6 +6,8 @@
 //! system. A cause is what a system knows of such a part, or of another figure. It needs its evidence, and is left out if the time of that
 //! evidence is unknown. A kind of system adds its causes by [`Explained`].
 //!
+//! [`reasons`] tells each harm as a timeline from the faults that it depends on, and checks each cause against that.
+//!
 //! The code of a cause has three parts: a type with its facts, which `find` fills; the choice of its advice and its phase; and its words.
 
 mod account;
@@ -25,6 +27,7 @@ mod outages;
 mod phases;
 mod postgres_log;
 mod read_outage;
+mod reasons;
 mod recovery;
 mod roles;
 mod route;
@@ -33,10 +36,14 @@ mod shutdown;
 mod slow_stream;
 mod unreplicated;
 
+use netsplit_model::clock::BootInstant;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 
 pub use account::Account;
+#[doc(hidden)]
+pub use account::Explanation;
 #[doc(hidden)]
 pub use application::of_applications;
 pub use losses::{Loss, Lost};
@@ -55,6 +62,7 @@ pub use run::{Run, Takeover, earlier, lasted, later, synchronous};
 pub use {
     closed::ClosedPaths,
     phases::StandbyReason,
+    reasons::{Condition, HarmKind, LineKind, Reason, ReasonLine},
     run::ELECTION,
     slow_stream::{STREAM_TIMEOUT, SlowStreams},
     unreplicated::Unreplicated,
@@ -67,12 +75,6 @@ pub type Finder = fn(&Run<'_>) -> Option<Cause>;
 pub trait Explained {
     /// Returns its causes, in the order of the sentences in a phase.
     fn causes(&self) -> &'static [Finder];
-
-    /// Returns the causes that set the others off. Their sentences stand at the beginning of their phases.
-    #[doc(hidden)]
-    fn root_causes(&self) -> &'static [Finder] {
-        &[]
-    }
 
     /// Returns why these writes were lost, if it knows more than the node that acknowledged them.
     fn lost(&self, _run: &Run<'_>, _lost: &Lost<'_>) -> Option<Cause> {
@@ -113,6 +115,14 @@ pub struct Cause {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub standbys: Vec<StandbyReason>,
+    /// Whether an entry of `reasons` says the same, although it has no `part`.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_a_reason: bool,
+    /// The facts on which it is checked. A result no longer has them.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub condition: Option<Condition>,
 }
 
 /// What a cause explains.
@@ -176,6 +186,8 @@ impl Cause {
             change: None,
             evidence: Vec::new(),
             standbys: Vec::new(),
+            has_a_reason: false,
+            condition: None,
         }
     }
 
@@ -197,6 +209,14 @@ impl Cause {
         Self { standbys, ..self }
     }
 
+    /// Names the machines that it is about, and the time for which its condition held.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn holding(self, machines: &[&str], time: Range<BootInstant>) -> Self {
+        let machines = machines.iter().map(|machine| (*machine).to_owned()).collect();
+        Self { condition: Some(Condition { machines, time }), ..self }
+    }
+
     /// Replaces its events.
     #[must_use]
     pub fn shown_by(self, events: Vec<Witness>) -> Self {
@@ -207,6 +227,10 @@ impl Cause {
     #[must_use]
     pub fn saying(self, what: String) -> Self {
         Self { what, ..self }
+    }
+
+    fn with_a_reason(self) -> Self {
+        Self { has_a_reason: true, ..self }
     }
 
     /// Adds what it knows to the words and the advice of its phase or its loss.

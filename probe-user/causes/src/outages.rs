@@ -103,7 +103,7 @@ fn has_failed(client: &ClientHistory, wait: Outage) -> bool {
 fn by_phases(run: &Run<'_>, system: &dyn Explained) -> String {
     let longest = run.phases.iter().map(phases::Stretch::length).max().unwrap_or_default();
     let mut sentences = Vec::new();
-    for (stretch, phase) in run.phases.iter().zip(phases::in_words(run, system, &Obstacles::of(run))) {
+    for (stretch, phase) in run.phases.iter().zip(phases::in_words(run, system, &Obstacles::of(run)).0) {
         if (sentences.is_empty() || stretch.length() >= longest.min(LONG))
             && !sentences.contains(&phase.because)
         {

@@ -10,7 +10,7 @@ use crate::{ClosedPaths, Run};
 use netsplit_model::{
     clock::BootInstant,
     document::in_a_row,
-    events::{Event, HeldAddresses, PathUse},
+    events::{Event, HeldAddresses, PathUse, ProxyView, Watched},
 };
 use netsplit_record::{AddressHolders, ClientHistory};
 
@@ -27,7 +27,11 @@ struct Addresses<'e> {
 
 impl Run<'_> {
     pub(crate) fn host_of_the_client(&self) -> Option<&str> {
-        let place = &self.wait?.client.plan.as_ref()?.from;
+        self.host_of(self.wait?.client)
+    }
+
+    pub(crate) fn host_of(&self, client: &ClientHistory) -> Option<&str> {
+        let place = &client.plan.as_ref()?.from;
         self.history.layout.hosts.iter().find(|host| host.target == *place).map(|host| host.name.as_str())
     }
 
@@ -78,6 +82,25 @@ impl Run<'_> {
             Some((_, holders)) if holders.iter().any(|holder| all.contains(holder)) => holders,
             _ => all.into_iter().collect(),
         }
+    }
+
+    /// Returns the nodes to which the client's `HAProxy` sends reads. `None` if that was not seen. An older record has only the first one.
+    pub(crate) fn servers_for_reads(&self, client: &ClientHistory, at: BootInstant) -> Option<Vec<String>> {
+        let mut servers = self.view(at).servers;
+        servers.retain(|_, server| server.proxy != "primary");
+        if servers.is_empty() || self.chooses_its_node(client) {
+            return None;
+        }
+        if let Some((_, holders)) = self.address_of(client, at)
+            && let Some((_, seen)) =
+                holders.iter().find_map(|holder| self.last::<Option<ProxyView>>(holder, at))
+        {
+            return seen.as_ref().filter(|_| holders.len() == 1).map(|seen| seen.reads.clone());
+        }
+        if self.gap_at(&[Watched::Proxy], at).is_some() {
+            return None;
+        }
+        Some(servers.into_iter().filter(|(_, server)| server.is_up()).map(|((node, _), _)| node).collect())
     }
 
     /// Returns the closed paths from the client, if it reaches none of the proxies that it can use.

@@ -1,6 +1,9 @@
 //! The record in the form that causes need.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use crate::{
     Cause, PhaseState, Witness,
@@ -13,11 +16,11 @@ use netsplit_model::{
     clients::{ANY_SITE, APP},
     clock::{BootInstant, in_seconds},
     cluster::{PatroniSetup, Target, lab_setting},
-    events::{Configured, Environment, Event, LeaderKey, OfKind, Standbys, Watched},
+    events::{Configured, Environment, Event, HostRuns, LeaderKey, OfKind, Standbys, Watched},
     system::SystemKind,
 };
 use netsplit_record::{
-    ClientHistory, Group, History, Outage, Unseen, View, Write, Zero, app, before, longest_wait,
+    ClientHistory, Group, History, Outage, Unseen, View, Write, Zero, app, before, in_order, longest_wait,
     patroni::{Decision, decision},
     setup, watched_by,
 };
@@ -46,6 +49,7 @@ pub struct Run<'r> {
     pub(crate) leaders_of_groups: Vec<Leaders>,
     /// The times in which machines or their servers were away.
     pub(crate) absences: Vec<Absence>,
+    pub(crate) leaders: Leaders,
 }
 
 /// A node took the leader key from another one.
@@ -90,6 +94,7 @@ impl<'r> Run<'r> {
             has_failed,
             leaders_of_groups: Vec::new(),
             absences: Vec::new(),
+            leaders: Leaders::read(events),
         };
         let run = Self { absences: absences(&run), ..run };
         Some(Self { phases: wait.map(|wait| divide(&run, wait)).unwrap_or_default(), ..run })
@@ -101,6 +106,7 @@ impl<'r> Run<'r> {
             setup: self.setup.clone(),
             outages: self.outages.clone(),
             absences: self.absences.clone(),
+            leaders: self.leaders.clone(),
             wait: Some(wait),
             phases: Vec::new(),
             leaders_of_groups: self.leaders_of_groups.clone(),
@@ -114,7 +120,10 @@ impl<'r> Run<'r> {
     #[must_use]
     pub fn among(self, groups: &[Group<'_>]) -> Self {
         let named = groups.iter().filter(|group| group.name.is_some());
-        Self { leaders_of_groups: named.map(Leaders::of).collect(), ..self }
+        Self {
+            leaders_of_groups: named.map(|group| Leaders::read(&in_order(&group.events))).collect(),
+            ..self
+        }
     }
 
     /// Returns the wait that is the RTO, if writes had stopped, and no gap of the client hides a part of that time.
@@ -261,6 +270,26 @@ impl<'r> Run<'r> {
     /// Returns the cluster's state just before a moment.
     pub fn view(&self, at: BootInstant) -> View {
         View::after(before(&self.evidence.events, at))
+    }
+
+    /// Returns the node that leads at a moment, or else the last one that did.
+    pub(crate) fn leader_at(&self, at: BootInstant) -> Option<&str> {
+        self.leaders.at(at)
+    }
+
+    /// Returns whether each node has another server beside its database, which can choose leaders.
+    pub(crate) fn has_managers(&self) -> bool {
+        let servers: BTreeSet<_> = self.evidence.start.processes.keys().map(|(_, server)| server).collect();
+        servers.len() > 1
+    }
+
+    /// Returns the machines that have a member of etcd. An older record names those on nodes only in the settings of its lab.
+    pub(crate) fn store_machines(&self) -> Vec<&'r str> {
+        let of_lab = self.lab_value(lab_setting::ETCD).unwrap_or_default();
+        let members = self.history.layout.hosts.iter().filter(|host| {
+            host.runs == HostRuns::Etcd || host.with_etcd || of_lab.split('+').any(|name| name == host.name)
+        });
+        members.map(|host| host.name.as_str()).collect()
     }
 
     /// Returns each change of the leader after the zero, in order.

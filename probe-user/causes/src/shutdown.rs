@@ -119,7 +119,7 @@ pub(crate) fn held_by_sessions(run: &Run<'_>, wait: Wait<'_>, stretch: &Stretch)
             && (stretch.from..stretch.to).contains(&middle)
         {
             let sessions = sessions_in_words(sessions);
-            return Some(format!(" The smart shutdown of {node} waited for open sessions: {sessions}."));
+            return Some(format!("The smart shutdown of {node} waited for open sessions: {sessions}."));
         }
     }
     None

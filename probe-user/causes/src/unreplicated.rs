@@ -149,6 +149,7 @@ impl Unreplicated<'_> {
             self.reasons(run).join(" "),
             vec![acknowledged],
         )
+        .holding(&[primary], longest.acknowledged..longest.until)
     }
 
     /// Returns a sentence for each kind of obstacle.
@@ -164,7 +165,7 @@ impl Unreplicated<'_> {
         }
         for (standby, obstacle) in &self.standbys {
             match obstacle {
-                Obstacle::Away(how) => sentences.push(format!("{standby} was away: {how}.")),
+                Obstacle::Away(how) => sentences.push(format!("{how}.")),
                 Obstacle::Upstream(node) => sentences.push(format!("{standby} gets its WAL through {node}.")),
                 _ => {}
             }

@@ -29,7 +29,7 @@ pub use netsplit_scenario as scenario;
 
 /// The account of a run: where the time of its outage went, who acknowledged its lost writes, and which setting would change that.
 pub mod causes {
-    #[doc(hidden)]
-    pub use netsplit_causes::name;
     pub use netsplit_causes::{Advice, Cause, Loss, Phase, PhaseState, Quote, Subject, Witness};
+    #[doc(hidden)]
+    pub use netsplit_causes::{HarmKind, LineKind, Reason, ReasonLine, name};
 }

@@ -7,10 +7,10 @@ use crate::{
     log,
     store_election::{TO_NOTICE, Term, terms_until},
 };
-use netsplit_causes::{Advice, Cause, Run, Subject, earlier, later};
+use netsplit_causes::{Cause, Run, Subject, earlier, later};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, FaultEnded, LastingFault, PathUse, ServerLine},
+    events::{Event, FaultEnded, LastingFault, ServerLine},
 };
 use netsplit_record::patroni::{Decision, Demotion};
 
@@ -20,7 +20,7 @@ const TO_RECONNECT: u64 = 30;
 pub(crate) fn by_a_returning_member(run: &Run<'_>) -> Option<Cause> {
     let deposition = Deposition::find(run)?;
     let first_phase = run.longest_phase(|phase| phase.from == run.phases[0].from);
-    Some(describe(&deposition, run).in_part(first_phase).advising(Some(advise_pre_vote())))
+    Some(describe(&deposition, run).in_part(first_phase))
 }
 
 /// An election in etcd that a returning member caused, at the beginning of the outage.
@@ -73,7 +73,7 @@ fn demoted_without_key<'r>(run: &Run<'r>, from: BootInstant, to: BootInstant) ->
     Some(lines.find(|line| line.decision() == Some(Decision::Demoted(Demotion::KeyLost)))?.node)
 }
 
-/// Returns the ends of the times in which a machine had a link down, or a cut closed its paths to other members.
+/// Returns the ends of the times in which a machine had a link down, or a cut kept its member from a majority.
 fn returns<'r>(run: &'r Run<'r>) -> Vec<Return<'r>> {
     let mut returns = Vec::new();
     for (event, ended) in run.all::<FaultEnded>() {
@@ -82,8 +82,9 @@ fn returns<'r>(run: &'r Run<'r>) -> Vec<Return<'r>> {
         }
     }
     for cut in &run.history.layout.cuts {
-        for path in cut.paths.iter().filter(|path| path.used_for == PathUse::StorePeer && path.is_hit()) {
-            returns.push(Return { machine: &path.from, lost: cut.from, at: cut.to });
+        let hosts = run.history.layout.hosts.iter();
+        for host in hosts.filter(|host| run.is_cut_from_the_store(&host.name, cut.from)) {
+            returns.push(Return { machine: &host.name, lost: cut.from, at: cut.to });
         }
     }
     returns
@@ -114,27 +115,15 @@ fn describe(deposition: &Deposition<'_>, run: &Run<'_>) -> Cause {
         format!(" Patroni then demoted {node}, because it did not see its leader key.")
     });
     let because = format!(
-        "{machine} came back at {:+.1} s, and its member of etcd deposed etcd's leader{leader} with a higher term. \
-        netsplit saw a leader of etcd again at {:+.1} s.{demotion}",
-        run.zero.seconds(at),
-        run.zero.seconds(after.event.boot_ns)
+        "The member of etcd on {machine} came back with a higher term, as one does without `pre-vote`, and deposed etcd's \
+         leader{leader}.{demotion}"
     );
     let events = vec![
         run.witness(candidacy, format!("etcd on {machine} raises its term above {}", before.number)),
         run.witness(after.event, format!("etcd has a leader in term {}", after.number)),
     ];
     Cause::new("etcd-leader-deposed", Subject::Outage, what, because, events)
-}
-
-fn advise_pre_vote() -> Advice {
-    Advice {
-        setting: "pre-vote=true".to_owned(),
-        effect: "keeps a member of etcd that is cut off from raising its term. Set it on every member; it is the default from etcd 3.5 on. \
-            An election then takes one more round trip."
-            .to_owned(),
-        // A lab has no setting for it.
-        command: None,
-    }
+        .holding(&[machine], at..after.event.boot_ns)
 }
 
 #[test]

@@ -194,6 +194,7 @@ fn describe(early: &EarlyKey<'_>, run: &Run<'_>) -> Cause {
         }
     };
     Cause::new("early-key", subject, what, because, vec![witness])
+        .holding(&[holder], renewed..early.key.due(run))
 }
 
 fn how_a_store_ends_a_key(store: Option<Store>) -> &'static str {

@@ -50,10 +50,6 @@ impl Explained for Patroni {
         &CAUSES
     }
 
-    fn root_causes(&self) -> &'static [Finder] {
-        &[deposed::by_a_returning_member]
-    }
-
     fn lost(&self, run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
         replication::lost(run, lost)
     }
@@ -64,7 +60,8 @@ impl Explained for Patroni {
     }
 }
 
-const CAUSES: [Finder; 18] = [
+const CAUSES: [Finder; 19] = [
+    deposed::by_a_returning_member,
     replication::wait_for_a_standby,
     demotion::without_the_store,
     early_key::vanished,

@@ -144,6 +144,7 @@ fn describe(primary: &UnfencedPrimary<'_>, remedy: Option<Watchdog>, run: &Run<'
         run.witness(takeover, format!("{new} takes the leader key")),
     ];
     Cause::new(name::NO_WATCHDOG, Subject::SplitBrain, what, because, events)
+        .holding(&[old], shown.boot_ns..window.seen_until)
 }
 
 fn advise(watchdog: Watchdog, run: &Run<'_>) -> Option<Advice> {

@@ -1,10 +1,6 @@
 //! The summary of a run: what happened, where the time went, and what to change. Every format begins or ends with it, and says each of its
 //! facts once.
 
-mod phases;
-
-use std::{collections::BTreeSet, mem::take};
-
 use crate::{
     Tone, applications,
     document::Tile,
@@ -16,18 +12,21 @@ use crate::{
     },
 };
 use netsplit_judge::{
-    causes::{Advice, Cause, Loss, Phase, PhaseState, Quote, Subject},
+    causes::{Advice, Cause, HarmKind, LineKind, Phase, Quote, Reason, Subject},
     record::{Accepted, Warning},
     verdict::{FIRST_RESULT, RunResult, RunVerdict, figures::accepted_because},
 };
-use phases::best_quotes;
 
 /// A shorter pause of writes is not divided.
 const SHORTEST_S: f64 = 1.0;
 
-/// The number of losses and of further expectations that get a line. The details have all.
-const MOST_LOSSES: usize = 2;
+/// The number of reasons, of quoted lines in each, and of further expectations that get a line. The details have all.
+const MOST_REASONS: usize = 3;
+const MOST_QUOTES: usize = 4;
 const MOST_UNMET: usize = 2;
+
+/// The characters that fit into one line of a timeline on a terminal.
+const SHORT_LINE: usize = 84;
 
 /// The number of quoted lines, and of the problems at the end, in a folded summary.
 const MOST_FOLDED_QUOTES: usize = 2;
@@ -49,26 +48,22 @@ pub(crate) struct Summary<'r> {
     pub(crate) ending: Vec<(Tone, String)>,
 }
 
-/// All that explains one subject.
+/// The timeline of a harm, or causes that belong to none.
 pub(crate) struct Explanation<'r> {
-    /// The phases of the outage, if that is the subject.
+    pub(crate) title: &'r str,
+    /// The phases, if it is about the longest outage.
     pub(crate) bar: &'r [Phase],
-    /// What the bar is called.
-    pub(crate) name: &'static str,
     pub(crate) notes: Vec<Note<'r>>,
 }
 
 /// One line of an explanation.
 #[derive(Default)]
 pub(crate) struct Note<'r> {
-    /// A length of time for a phase, or else the subject.
+    /// A moment of a timeline, or else the subject.
     pub(crate) label: String,
-    pub(crate) state: Option<PhaseState>,
     pub(crate) text: String,
     pub(crate) changes: Vec<&'r Advice>,
     pub(crate) evidence: Vec<&'r Quote>,
-    /// Whether it is about phases that took little of the outage.
-    is_brief: bool,
 }
 
 impl<'r> Summary<'r> {
@@ -111,24 +106,49 @@ impl<'r> Summary<'r> {
                 sentence.replace_range(end.., &format!("; and {more} more."));
             }
         }
-        self.why.iter_mut().for_each(Explanation::fold);
+        for explanation in &mut self.why {
+            explanation.keep_quotes(MOST_FOLDED_QUOTES);
+        }
         self
     }
 }
 
-impl Explanation<'_> {
-    /// Removes the bar, the phases that took little of the outage, and all but the best quoted lines.
-    fn fold(&mut self) {
-        let phases = take(&mut self.bar);
-        let best = best_quotes(phases);
-        let minor_quotes = best.get(MOST_FOLDED_QUOTES..).unwrap_or_default();
-        for note in &mut self.notes {
-            note.evidence.retain(|quote| !minor_quotes.contains(quote));
-            if note.state.take().is_some() {
-                note.label.insert_str(0, "For ");
+impl<'r> Explanation<'r> {
+    /// Returns a timeline. It leaves out the advice that is `given` already.
+    pub(crate) fn of_reason(reason: &'r Reason, given: &[&Advice]) -> Self {
+        let mut notes = Vec::<Note<'r>>::new();
+        for line in &reason.lines {
+            let label = format!("{} s", signed(line.at_s));
+            // The beginning and the end of a harm share the line of what happened at that moment.
+            if matches!(line.kind, LineKind::Harm | LineKind::HarmEnded)
+                && let Some(last) = notes.last_mut()
+                && last.label == label
+                && last.evidence.is_empty()
+                && last.text.len() + line.text.len() < SHORT_LINE
+            {
+                last.text = format!("{} {}", last.text, line.text);
+                last.evidence.extend(&line.evidence);
+                continue;
             }
+            let (text, evidence) = (line.text.clone(), line.evidence.iter().collect());
+            notes.push(Note { label, text, evidence, changes: Vec::new() });
         }
-        self.notes.retain(|note| !note.is_brief || !note.changes.is_empty() || !note.evidence.is_empty());
+        if let Some(last) = notes.last_mut() {
+            let is_new = |advice: &&Advice| given.iter().all(|other| other.setting != advice.setting);
+            last.changes = reason.changes.iter().filter(is_new).collect();
+        }
+        let mut explanation = Self { title: &reason.title, bar: &[], notes };
+        explanation.keep_quotes(MOST_QUOTES);
+        explanation
+    }
+
+    /// Keeps the first quotation of each line, then the second ones, and so on.
+    fn keep_quotes(&mut self, most: usize) {
+        let of_rank = |rank| self.notes.iter().filter_map(move |note| note.evidence.get(rank).copied());
+        let best: Vec<_> = (0..most).flat_map(of_rank).take(most).collect();
+        for note in &mut self.notes {
+            note.evidence.retain(|quote| best.contains(quote));
+        }
     }
 }
 
@@ -164,32 +184,62 @@ fn warnings(result: &RunResult) -> Vec<(Tone, String)> {
     warnings_in_words(warnings).into_iter().map(|sentence| (Tone::Change, sentence)).collect()
 }
 
+/// Returns the timelines, and the causes that none of them has. What explains a failure comes first.
 fn why(result: &RunResult) -> Vec<Explanation<'_>> {
-    let mut subjects = [
-        Subject::Outage,
-        Subject::Application,
-        Subject::LostWrites,
-        Subject::SplitBrain,
-        Subject::Replication,
-        Subject::Reads,
-        Subject::Recovery,
-        Subject::Client,
-    ];
-    subjects.sort_by_key(|subject| Some(*subject) != result.explained_first);
-    let is_long = result.phases.iter().map(length).sum::<f64>() >= SHORTEST_S;
-    let mut by_time = Explanation { bar: &[], name: "", notes: Vec::new() };
-    for (label, text) in crate::recording::lines(result, is_long) {
-        by_time.notes.push(Note { label, text, ..Note::default() });
+    let is_explained = |subject| has_results(result) || is_explained_without_results(result, subject);
+    let mut reasons: Vec<_> = result.reasons.iter().collect();
+    reasons.retain(|reason| !reason.is_minor && reason.harms().any(|harm| is_explained(harm.subject())));
+    reasons.sort_by_key(|reason| reason.harms().all(|harm| Some(harm.subject()) != result.explained_first));
+    let further = further_reasons(&mut reasons);
+    let (mut timelines, mut given) = (Vec::new(), Vec::new());
+    for reason in reasons {
+        let mut timeline = Explanation::of_reason(reason, &given);
+        let begins_with_it = |phase: &Phase| (phase.from_s - reason.from_s).abs() < 0.01;
+        if reason.harm == HarmKind::Outage && result.phases.first().is_some_and(begins_with_it) {
+            timeline.bar = &result.phases;
+        }
+        given.extend(&reason.changes);
+        timelines.push(timeline);
     }
-    let mut explanations = vec![by_time];
-    for subject in subjects {
-        if has_results(result) || is_explained_without_results(result, subject) {
-            let bar = if subject == Subject::Outage && is_long { &result.phases[..] } else { &[] };
-            explanations.push(explain(result, subject, bar));
+
+    let is_long = result.phases.iter().map(length).sum::<f64>() >= SHORTEST_S;
+    let lines = crate::recording::lines(result, is_long).into_iter();
+    let mut notes: Vec<_> = lines.map(|(label, text)| Note { label, text, ..Note::default() }).collect();
+    let mut causes: Vec<_> = result.causes.iter().collect();
+    causes.retain(|cause| cause.part.is_none() && !cause.has_a_reason && is_explained(cause.about));
+    let comes_first = timelines.is_empty()
+        || !notes.is_empty()
+        || causes
+            .iter()
+            .any(|cause| cause.about != Subject::Outage && Some(cause.about) == result.explained_first);
+    notes.extend(causes.into_iter().map(of_cause));
+    notes.extend(further);
+    if !notes.is_empty() {
+        let (place, title) = if comes_first { (0, "Why") } else { (timelines.len(), "Also") };
+        timelines.insert(place, Explanation { title, bar: &[], notes });
+    }
+    timelines
+}
+
+/// Removes the reasons that have no room, and returns a line for them. The first reason of each kind of harm stays, and so does advice.
+fn further_reasons<'r>(reasons: &mut Vec<&'r Reason>) -> Option<Note<'r>> {
+    let mut shown = Vec::<&Reason>::new();
+    for &reason in &*reasons {
+        let has_a_new_harm =
+            reason.harms().any(|harm| shown.iter().all(|other| other.harms().all(|own| own != harm)));
+        let has_new_advice =
+            reason.changes.iter().any(|advice| shown.iter().all(|other| !other.changes.contains(advice)));
+        if shown.len() < MOST_REASONS || has_a_new_harm || has_new_advice {
+            shown.push(reason);
         }
     }
-    explanations.retain(|explanation| !explanation.notes.is_empty());
-    explanations
+    let text = match reasons.len() - shown.len() {
+        0 => return None,
+        1 => "The details have 1 more timeline.".to_owned(),
+        more => format!("The details have {more} more timelines."),
+    };
+    *reasons = shown;
+    Some(Note { label: "More".to_owned(), text, ..Note::default() })
 }
 
 /// Wrong data, a split brain and a cluster that is not healthy need their reasons, even if the test shows nothing else.
@@ -199,18 +249,6 @@ fn is_explained_without_results(result: &RunResult, subject: Subject) -> bool {
         Subject::Recovery => result.grounds.recovery.holds != Accepted::Yes,
         _ => false,
     }
-}
-
-fn explain<'r>(result: &'r RunResult, subject: Subject, bar: &'r [Phase]) -> Explanation<'r> {
-    let mut notes = if subject == Subject::LostWrites {
-        of_losses(&result.losses)
-    } else {
-        phases::notes(bar, &result.causes)
-    };
-    let causes = result.causes.iter().filter(|cause| cause.about == subject && cause.part.is_none());
-    notes.extend(causes.map(of_cause));
-    let has_several = result.recording.as_ref().is_some_and(|recording| recording.outages.len() > 1);
-    Explanation { bar, name: if has_several { "The longest" } else { "The outage" }, notes }
 }
 
 pub(crate) fn length(phase: &Phase) -> f64 {
@@ -233,74 +271,26 @@ pub(crate) fn cited(quote: &Quote) -> String {
     format!("«{}» ({}{on}; {times} {} s)", quote.in_short(), quote.source, signed(quote.at_s))
 }
 
-/// The tile has the number of all lost writes, so a line has its own only if there are several.
-fn of_losses(losses: &[Loss]) -> Vec<Note<'_>> {
-    let count = |loss: &Loss| loss.clients.values().sum::<u64>();
-    let shown = if losses.len() > MOST_LOSSES + 1 { MOST_LOSSES } else { losses.len() };
-    let mut notes = Vec::<Note<'_>>::new();
-    for loss in &losses[..shown] {
-        let label =
-            if losses.len() == 1 { "Lost writes".to_owned() } else { format!("{} lost", count(loss)) };
-        let is_new = |advice: &&Advice| notes.iter().all(|note| !note.changes.contains(advice));
-        let changes = loss.changes.iter().filter(is_new).collect();
-        notes.push(Note { label, text: loss.because.clone(), changes, ..Note::default() });
-    }
-    let rest = losses[shown..].iter().map(count).reduce(|one, other| one + other);
-    let by = losses[shown..].iter().map(|loss| loss.node.as_deref().unwrap_or("an unknown node"));
-    let by: Vec<_> = by.collect::<BTreeSet<_>>().into_iter().collect();
-    let text = format!("The remaining ones were acknowledged by {}.", by.join(" and "));
-    notes.extend(rest.map(|rest| Note { label: format!("{rest} lost"), text, ..Note::default() }));
-    notes
-}
-
 /// The figures say what happened, except for a node that did not come back and for another outage than the longest.
 fn of_cause(cause: &Cause) -> Note<'_> {
     let whole = || format!("{} {}", cause.what, cause.because);
     let (label, text) = match cause.about {
         Subject::SplitBrain => ("Split brain", cause.because.clone()),
         Subject::Replication => ("No standby", cause.because.clone()),
-        Subject::Reads => ("No reads", cause.because.clone()),
         Subject::Client => ("Longer wait", cause.because.clone()),
         Subject::Recovery => ("Recovery", whole()),
         Subject::Application => ("Application", whole()),
-        _ => ("Also", whole()),
+        _ => ("Seen", whole()),
     };
     Note {
         label: label.to_owned(),
-        state: None,
         text,
         changes: cause.change.iter().collect(),
         evidence: cause.evidence.iter().collect(),
-        is_brief: false,
     }
 }
 
 /// Returns a piece of advice as a sentence with code.
 pub(crate) fn proposed(advice: &Advice) -> String {
     format!("`{}` {}", advice.setting, advice.effect)
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::{from_value, json};
-
-    use super::*;
-
-    #[test]
-    fn the_line_for_the_remaining_losses_names_their_nodes() {
-        let loss = |node: Option<&str>| {
-            let loss = json!({"node": node, "clients": {"app": 2}, "from_s": 0, "to_s": 1, "because": "x"});
-            from_value::<Loss>(loss).unwrap()
-        };
-        for (last, nodes) in
-            [(Some("pg1"), "pg1"), (Some("pg2"), "pg1 and pg2"), (None, "an unknown node and pg1")]
-        {
-            let losses = [Some("pg1"), Some("pg1"), Some("pg1"), last].map(loss);
-            let Note { label, text, .. } = of_losses(&losses).remove(MOST_LOSSES);
-            assert_eq!(
-                format!("{label}: {text}"),
-                format!("4 lost: The remaining ones were acknowledged by {nodes}.")
-            );
-        }
-    }
 }

@@ -101,7 +101,7 @@ fn one_summary_feeds_every_format() {
         }
     }
     assert!(
-        summary.find("Lost writes") < summary.find("The outage"),
+        summary.find("Why 1 write was lost").unwrap() < summary.find("clients could not write for").unwrap(),
         "what has failed comes first: {summary}"
     );
     let changes = main_timeline(&result, Paint::Plain);

@@ -178,6 +178,6 @@ fn a_summary_fits_the_terminal() {
         report.arg("report").arg(folder.path().join("recording")).env("COLUMNS", "60").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     let (_, summary) = text.split_once("\nUNKNOWN").unwrap();
-    let mut sentences = summary.lines().filter(|line| !line.contains("██"));
+    let mut sentences = summary.lines();
     assert!(summary.contains("RTO") && sentences.all(|line| line.chars().count() <= 60), "{summary}");
 }

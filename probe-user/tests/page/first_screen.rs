@@ -6,6 +6,10 @@ use crate::{browser::Reader, records};
 const BELOW: &str = "[...document.querySelectorAll('h1, .verdict, .tiles, .phases, header .notes dd, .lane[aria-label^=Clients]')] \
     .filter((part) => part.getBoundingClientRect().bottom > innerHeight).map((part) => part.textContent.slice(0, 60))";
 
+/// A script that returns the text of the summary. The heading of a timeline names its harm by that figure.
+const WITHOUT_HEADINGS: &str = "[...document.querySelectorAll('header h2, header h3')] \
+    .reduce((text, heading) => text.replace(heading.innerText, ''), document.querySelector('header').innerText)";
+
 #[test]
 fn the_summary_and_the_clients_fit_on_the_first_screen() {
     let reader = Reader::start();
@@ -27,8 +31,7 @@ fn the_first_screen_says_each_figure_once_in_plain_words() {
     let made = records::demo();
     let reader = Reader::of(&made.page());
     let lanes = "[...document.querySelectorAll('.lane[aria-label^=Clients] text')].map((it) => it.textContent).join(' | ')";
-    let screen =
-        reader.ask::<String>("document.querySelector('header').innerText") + &reader.ask::<String>(lanes);
+    let screen = reader.ask::<String>(WITHOUT_HEADINGS) + &reader.ask::<String>(lanes);
     let figures: Vec<String> =
         reader.ask("[...document.querySelectorAll('.tiles .value a')].map((it) => it.textContent)");
     assert_eq!(figures.len(), 4, "lost writes have two numbers: {figures:?}");

@@ -69,11 +69,15 @@ impl<'r> Lost<'r> {
         Some(Cause::new(name, Subject::LostWrites, self.what(), self.because(run), self.witnesses(run)))
     }
 
-    fn first(&self) -> &'r Write {
+    pub(crate) fn count(&self) -> usize {
+        self.writes.len()
+    }
+
+    pub(crate) fn first(&self) -> &'r Write {
         self.writes[0].1
     }
 
-    fn last(&self) -> &'r Write {
+    pub(crate) fn last(&self) -> &'r Write {
         self.writes[self.writes.len() - 1].1
     }
 

@@ -17,13 +17,26 @@ impl<'r> Lost<'r> {
 
     /// Says who acknowledged the writes and when, and who led without them.
     pub(super) fn because(&self, run: &Run<'r>) -> String {
+        self.acknowledged(run, self.pronoun())
+    }
+
+    /// Says the same with their number.
+    pub(crate) fn in_one_line(&self, run: &Run<'r>) -> String {
+        let count = self.writes.len();
+        self.acknowledged(run, &format!("{count} {}", if count == 1 { "write" } else { "writes" }))
+    }
+
+    fn pronoun(&self) -> &'static str {
+        if self.writes.len() == 1 { "it" } else { "them" }
+    }
+
+    fn acknowledged(&self, run: &Run<'r>, writes: &str) -> String {
         let node = self.node.as_deref().unwrap_or("A node that netsplit did not see");
         let (from, to) = (with_sign(run, self.first().end), with_sign(run, self.last().end));
         let when = if from == to { format!("at {from}") } else { format!("from {from} to {to}") };
-        let them = if self.writes.len() == 1 { "it" } else { "them" };
-        let acknowledged = format!("{node} acknowledged {them} {when}.");
+        let acknowledged = format!("{node} acknowledged {writes} {when}.");
         match self.led_without(run) {
-            Some(led_without) => format!("{acknowledged} {}", led_without.in_words(run, them)),
+            Some(led_without) => format!("{acknowledged} {}", led_without.in_words(run, self.pronoun())),
             None => acknowledged,
         }
     }

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use super::{Missing, Voters, absence::Away, scene::Scene};
 use crate::{ClosedPaths, closed::with_majority};
 use netsplit_model::{
-    cluster::{Server, lab_setting},
-    events::{HostRuns, PathUse, Watched},
+    cluster::Server,
+    events::{PathUse, Watched},
     system::SystemKind,
 };
 
 impl Scene<'_> {
     /// The inventory need not have the machines of all members. So they count only if the store fails, and has no further endpoint.
     pub(super) fn majority_of_the_store(&self) -> Option<Missing> {
-        let members = self.store();
+        let members = self.run.store_machines();
         let fails_at_times = self.endpoints > 0 && self.run.closed(PathUse::StorePeer, self.at).are_partial();
         if self.view.etcd != Some(false) && !fails_at_times || self.endpoints > members.len() {
             return None;
@@ -25,7 +25,7 @@ impl Scene<'_> {
         if self.majority_of_the_store().is_some() {
             return None;
         }
-        let members = self.store();
+        let members = self.run.store_machines();
         let away = members.iter().filter_map(|member| self.server_away(member, Server::Etcd)).collect();
         (self.view.etcd == Some(false) && self.sees(&Watched::Outside)).then_some(Missing::Store(away))
     }
@@ -90,15 +90,6 @@ impl Scene<'_> {
             Voters::Store => self.run.closed(PathUse::StorePeer, self.at),
             Voters::Nodes | Voters::LeadersOfGroups => self.run.closed(PathUse::Peer, self.at).fully(),
         }
-    }
-
-    /// Returns the machines that have a member of etcd. An older record names those on nodes only in the settings of its lab.
-    fn store(&self) -> Vec<&str> {
-        let of_lab = self.run.lab_value(lab_setting::ETCD).unwrap_or_default();
-        let members = self.run.history.layout.hosts.iter().filter(|host| {
-            host.runs == HostRuns::Etcd || host.with_etcd || of_lab.split('+').any(|name| name == host.name)
-        });
-        members.map(|host| host.name.as_str()).collect()
     }
 }
 

@@ -13,7 +13,7 @@ use netsplit_model::{clients::Session, clock::BootInstant};
 use netsplit_record::{ClientHistory, Outage, View};
 use state::Moment;
 pub(crate) use state::Seen;
-pub(crate) use words::in_words;
+pub(crate) use words::{PhaseWords, in_words};
 
 /// Observers see one change at slightly different moments. A state that lasts for less than this is a part of its neighbour.
 const FLICKER: Duration = Duration::from_millis(500);

@@ -16,47 +16,75 @@ use netsplit_model::{
 };
 use netsplit_record::{WRITE_PAUSE, milliseconds};
 
-/// Returns the phases of the longest outage. Only phases in the same state, which share a line of the summary, quote the same words.
-pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained, obstacles: &Obstacles) -> Vec<Phase> {
-    let Some(wait) = run.wait else { return Vec::new() };
+/// The sentences of a phase, by their kinds.
+pub(crate) struct PhaseWords {
+    /// A DCS without a majority is the root of all else.
+    pub(crate) quorum: Vec<String>,
+    /// How the leader was lost.
+    pub(crate) lost_leader: Vec<String>,
+    pub(crate) state: String,
+    /// Whether `state` says only that the leader was down or did not answer.
+    pub(crate) is_only_silence: bool,
+    pub(crate) missing: Vec<String>,
+}
+
+/// Returns the phases of the longest outage, each with its sentences. Only phases in the same state quote the same words.
+pub(crate) fn in_words(
+    run: &Run<'_>,
+    system: &dyn Explained,
+    obstacles: &Obstacles,
+) -> (Vec<Phase>, Vec<PhaseWords>) {
+    let Some(wait) = run.wait else { return Default::default() };
     let (begin, begin_s) = (wait.outage.begin, run.zero.seconds(wait.outage.begin));
     // Counted from the outage's beginning, the rounded lengths add up to its rounded length.
     let seconds = |at: BootInstant| milliseconds(begin_s + milliseconds(at.seconds_after(begin)));
     let mut said = BTreeMap::new();
     let quorum = LostQuorum::find(run, obstacles);
-    let mut phases = Vec::new();
+    let (mut phases, mut all_words) = (Vec::new(), Vec::new());
     for (place, stretch) in run.phases.iter().enumerate() {
-        let mut sentences = quorum.as_ref().map_or_else(Vec::new, |quorum| quorum.sentences(run, place));
-        sentences.extend(obstacles.of_the_leader_in_words(run, place));
-        sentences.push(sentence(run, system, stretch));
-        if let Some((who, words)) = quotation(run, wait, stretch)
+        let mut words = PhaseWords {
+            quorum: quorum.as_ref().map_or_else(Vec::new, |quorum| quorum.sentences(run, place)),
+            lost_leader: obstacles.of_the_leader_in_words(run, place),
+            state: sentence(run, system, stretch),
+            is_only_silence: is_only_silence(run, stretch),
+            missing: obstacles.in_words(run, place),
+        };
+        if let Some((who, quoted)) = quotation(run, wait, stretch)
             && run.is_long(stretch)
-            && *said.entry(words.clone()).or_insert(stretch.seen.state) == stretch.seen.state
+            && *said.entry(quoted.clone()).or_insert(stretch.seen.state) == stretch.seen.state
         {
-            sentences.push(format!("{who} {words}."));
+            words.state = format!("{} {who} {quoted}.", words.state);
         }
-        sentences.extend(obstacles.in_words(run, place));
         if is_by_failsafe(run, stretch) {
-            sentences.push(
-                "The primary had lost the DCS, but `failsafe_mode` kept it, so no standby took over."
-                    .to_owned(),
-            );
+            let kept = "The primary had lost the DCS, but `failsafe_mode` kept it, so no standby took over.";
+            words.missing.push(kept.to_owned());
         }
+        words.missing.extend(held_by_sessions(run, wait, stretch));
+        let sentences = [&words.quorum[..], &words.lost_leader, &[words.state.clone()], &words.missing];
         phases.push(Phase {
             from_s: seconds(stretch.from),
             to_s: seconds(stretch.to),
             state: stretch.seen.state,
             node: stretch.seen.node.clone(),
-            because: sentences.join(" ") + &held_by_sessions(run, wait, stretch).unwrap_or_default(),
+            because: sentences.concat().join(" "),
             changes: Vec::new(),
             evidence: Vec::new(),
             lines: Vec::new(),
         });
+        all_words.push(words);
     }
     if let Some(quorum) = quorum {
         phases[quorum.first_phase].changes.extend(quorum.advice(run));
     }
-    phases
+    (phases, all_words)
+}
+
+fn is_only_silence(run: &Run<'_>, stretch: &Stretch) -> bool {
+    let node = stretch.seen.node.as_deref().unwrap_or_default();
+    match stretch.seen.state {
+        PhaseState::LeaderDown => still_stopping(run, node, stretch.from, stretch.to).is_none(),
+        state => state == PhaseState::LeaderUnreachable,
+    }
 }
 
 fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String {

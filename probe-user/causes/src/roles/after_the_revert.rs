@@ -77,5 +77,6 @@ impl<'r> OutageAfterRevert<'r> {
         );
         let events = vec![witness_at(run, revert, "the cut is reverted"), witness_at(run, changed_at, shows)];
         Cause::new("after-the-revert", Subject::Outage, what, because, events)
+            .holding(&[leader], revert..changed_at)
     }
 }

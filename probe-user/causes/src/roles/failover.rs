@@ -1,7 +1,7 @@
 //! Another node took over during the outage.
 
 use super::{takeovers, witness_at};
-use crate::{Cause, PhaseState, Run, Subject, earlier, lasted, later};
+use crate::{Cause, PhaseState, Run, Subject, earlier, lasted, later, name};
 use netsplit_model::clock::BootInstant;
 use netsplit_record::{ClientHistory, Outage};
 
@@ -68,6 +68,7 @@ impl<'r> Failover<'r> {
             witness_at(run, outage.begin, "the outage begins"),
             witness_at(run, at, format!("{new} {shows}")),
         ];
-        Cause::new("failover", Subject::Outage, what, because, events)
+        Cause::new(name::FAILOVER, Subject::Outage, what, because, events)
+            .holding(&[old, new], outage.begin..at)
     }
 }

@@ -30,7 +30,8 @@ impl NoFailover {
         let sources = sources_of_lead(run.environment.kind(), &run.evidence.nodes);
         let has_takeover = takeovers(run, outage.begin, outage.seen_until).next().is_some();
         let has_gap = run.evidence.coverage.hiding(&sources, outage.begin, outage.seen_until).is_some();
-        if has_takeover || has_gap {
+        // Peers have no lead that another one could take over.
+        if has_takeover || has_gap || run.evidence.start.roles.has_peers() {
             return None;
         }
         let phase = run.longest_phase(|_| true);

@@ -66,6 +66,8 @@ fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decisi
         phases,
         losses,
         causes,
+        reasons: findings.reasons,
+        at_the_same_time: findings.at_the_same_time,
         explained_first,
 
         recording: recording_result(&run, findings.outages),

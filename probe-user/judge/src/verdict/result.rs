@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Grounds, OtherCutRecord, RecordingResult};
-use netsplit_causes::{Cause, Loss, Phase, Subject};
+use netsplit_causes::{Cause, Loss, Phase, Reason, Subject};
 use netsplit_model::{
     events::{Acted, Environment, LeftBehind},
     proof::Edge,
@@ -85,6 +85,12 @@ pub struct RunResult {
     /// Why the results are as they are, or why an expectation failed. It has only the causes that the run's events show.
     #[serde(default)]
     pub causes: Vec<Cause>,
+    /// A timeline for each harm, from the faults that it depends on to its end. Outages come first, the longest first.
+    #[serde(default)]
+    pub reasons: Vec<Reason>,
+    /// What happened at the time of a harm, but does not explain it. These causes have no advice.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub at_the_same_time: Vec<Cause>,
     /// The changes that the run made in the cluster and that netsplit could not undo.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_behind: Vec<LeftBehind>,

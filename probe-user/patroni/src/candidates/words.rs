@@ -25,7 +25,9 @@ pub(super) fn describe(late: &LateTakeover<'_>, run: &Run<'_>) -> Cause {
     for refusal in late.standbys.iter().filter_map(|standby| standby.refusal) {
         events.push(refusal.witness(run));
     }
-    Cause::new(name, Subject::Outage, what, because, events).for_standbys(reasons)
+    Cause::new(name, Subject::Outage, what, because, events)
+        .for_standbys(reasons)
+        .holding(&[leader.name], late.from..late.to)
 }
 
 pub(super) fn advise(remedy: Remedy<'_>, run: &Run<'_>) -> Option<Advice> {

@@ -32,6 +32,7 @@ pub(super) fn describe(
     }
     let what = format!("{node} demoted itself at {}.", run.when(demotion.at));
     Cause::new(name::DEMOTED_WITHOUT_STORE, Subject::Outage, what, sentences.join(" "), events)
+        .holding(&[node], demotion.at..demotion.at)
 }
 
 pub(super) fn advise(remedy: Remedy<'_>, run: &Run<'_>) -> Option<Advice> {

@@ -114,18 +114,17 @@ fn describe(expired: &ExpiredKey<'_>, run: &Run<'_>) -> Cause {
     let ttl = run.environment.timings.ttl;
     let because = if command::unlike_etcd(run).is_some() {
         format!(
-            "No standby may take over until the leader key expires. Patroni asks the DCS to keep it for {ttl} s (`ttl`)."
+            "The leader key of {old} expired. No standby may take over before that: Patroni asks the DCS to keep it for {ttl} s (`ttl`)."
         )
     } else {
-        format!(
-            "No standby may take over until the leader key expires, {ttl} s (`ttl`) after its last renewal."
-        )
+        format!("The leader key of {old} expired. No standby may take over before that: `ttl` is {ttl} s.")
     };
     let events = vec![
         run.witness(expired.gone, format!("{old} no longer has the leader key")),
         run.witness(event, format!("{new} takes the leader key")),
     ];
     Cause::new(name::LEADER_KEY, Subject::Outage, what, because, events)
+        .holding(&[old], expired.outage_began..expired.gone.boot_ns)
 }
 
 fn advise(remedy: &ShorterTtl<'_>, run: &Run<'_>) -> Option<Advice> {

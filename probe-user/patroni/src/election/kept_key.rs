@@ -138,6 +138,7 @@ fn describe(kept: &KeptKey<'_>, run: &Run<'_>) -> Cause {
         None => run.witness(kept.held, format!("{old} has the leader key")),
     };
     Cause::new(name::LEADER_KEPT_KEY, Subject::Outage, what, because, vec![witness])
+        .holding(&[old], kept.leader.outage.begin..kept.leader.held_until())
 }
 
 fn how_a_store_keeps_a_key(store: Option<Store>) -> &'static str {

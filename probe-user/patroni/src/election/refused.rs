@@ -8,7 +8,7 @@ use crate::{
     log,
 };
 use netsplit_causes::{
-    Advice, Cause, ClosedPaths, ELECTION, PhaseState, Run, Subject, Takeover, lasted, later, name,
+    Advice, Cause, ClosedPaths, ELECTION, PhaseState, Run, Subject, Takeover, earlier, lasted, later, name,
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -149,7 +149,10 @@ fn describe(refused: &RefusedPromotion<'_>, run: &Run<'_>) -> Cause {
         why => ("not-promoted", format!("Patroni did not promote {nodes}: {}.", why.in_words())),
     };
     let events = refused.standbys.values().map(|line| line.witness(run)).collect();
-    Cause::new(name, Subject::Outage, what, because, events)
+    let standbys: Vec<_> = refused.standbys.keys().copied().collect();
+    // A standby logs its first refusal only after a round and an election.
+    let since = earlier(refused.from, run.environment.timings.loop_wait + ELECTION);
+    Cause::new(name, Subject::Outage, what, because, events).holding(&standbys, since..refused.until)
 }
 
 fn advise(remedy: &Remedy, run: &Run<'_>) -> Option<Advice> {

@@ -228,10 +228,12 @@ fn describe(wait: &StandbyWait<'_>, run: &Run<'_>) -> Cause {
             let because = "No standby streamed, and `synchronous_mode_strict` forbids a commit without one.";
             let events = vec![run.witness(event, format!("no standby streams from {primary}"))];
             Cause::new("synchronous-strict", Subject::Outage, what, because.to_owned(), events)
+                .holding(&[primary], from..to)
         }
         Awaited::Synchronous(silent) => {
             let events = silent.witnesses(primary, run);
             Cause::new(name::SYNCHRONOUS_STANDBY, Subject::Outage, what, silent.in_words(), events)
+                .holding(&[primary], from..to)
         }
     }
 }

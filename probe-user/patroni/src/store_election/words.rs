@@ -21,6 +21,7 @@ pub(super) fn describe(election: &StoreElection<'_>, run: &Run<'_>) -> Cause {
     );
     let events = vec![witness(election.terms.before, run), witness(election.terms.after, run)];
     Cause::new("etcd-election", Subject::Outage, what, because, events)
+        .holding(&[holder], election.terms.lost..election.until)
 }
 
 fn witness(term: Term<'_>, run: &Run<'_>) -> Witness {

@@ -84,6 +84,15 @@ impl OutageEnd {
         if seen_until < last.at {
             return Self::Unknown;
         }
+        if last.end == Self::Revert && history.has_begun_with_a_revert(outage) && outage.begin < last.at {
+            // TCP resumes within the time for which it was cut. A later end has another reason, and a further revert may have helped.
+            let was_cut_for = last.at.since(outage.begin);
+            if was_cut_for < RESOLUTION / 4 {
+                return Self::without_help(outage, history);
+            } else if end.since(last.at) > was_cut_for + history.layout.failover {
+                return Self::Unknown;
+            }
+        }
         if outage.begin < last.at || last.end == Self::CleanUp {
             let since = outage.begin.max(last.at - history.layout.failover.max(RESOLUTION));
             earlier.retain(|intervention| since < intervention.at);
@@ -141,6 +150,12 @@ impl OutageEnd {
         }
     }
 
+    /// Returns a step as the sentences about an outage have it.
+    #[doc(hidden)]
+    pub fn step_in_short(step: &str) -> String {
+        in_short(step)
+    }
+
     /// Returns the step whose action, or whose own time, has ended the outage.
     pub fn step(&self) -> Option<&str> {
         match self {
@@ -157,6 +172,15 @@ fn last_seen(outage: Outage, client: &ClientHistory) -> BootInstant {
 }
 
 impl History {
+    /// Returns whether writes had gone on under the cuts, and stopped when one of them ended.
+    fn has_begun_with_a_revert(&self, outage: Outage) -> bool {
+        let is_near =
+            |at: BootInstant| (outage.begin - RESOLUTION..outage.begin + RESOLUTION / 4).contains(&at);
+        let cuts = self.layout.cuts.iter().map(|cut| cut.from);
+        let mut faults = cuts.chain(self.layout.actions.iter().map(|action| action.began));
+        !self.layout.cuts.is_empty() && self.reverts.iter().any(|at| is_near(*at)) && !faults.any(is_near)
+    }
+
     /// Returns all that netsplit did before the `end` of an outage, in order. If the outage lasted until the clean-up, that is the last one.
     fn interventions_until_the_end(&self, outage: Outage, end: BootInstant) -> Vec<Intervention> {
         match self.clean_up {

@@ -52,7 +52,7 @@ fn block(block: &Block, level: Level) -> Markup {
                 Block::List(items) => ul { @for item in items { li { (item.text) (below(&item.below)) } } },
                 Block::Notes(notes) => dl.notes {
                     @for note in notes {
-                        dt { @if let Some(swatch) = note.swatch { span class={ "swatch " (swatch.class) } {} } (note.label) }
+                        dt { (note.label) }
                         dd { (note.text) (below(&note.below)) }
                     }
                 },

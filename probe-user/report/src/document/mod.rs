@@ -152,7 +152,6 @@ impl Item {
 
 /// A text with a short label.
 pub(crate) struct Note {
-    pub swatch: Option<Swatch>,
     pub label: Text,
     pub text: Text,
     /// Lines that belong to it.
@@ -161,17 +160,8 @@ pub(crate) struct Note {
 
 impl Note {
     pub(crate) fn new(label: impl Into<Text>, text: impl Into<Text>) -> Self {
-        Self { swatch: None, label: label.into(), text: text.into(), below: Vec::new() }
+        Self { label: label.into(), text: text.into(), below: Vec::new() }
     }
-}
-
-/// What ties a note to its part of a drawing.
-#[derive(Clone, Copy)]
-pub(crate) struct Swatch {
-    /// The CSS class with its colour.
-    pub class: &'static str,
-    /// Its character on a terminal.
-    pub sign: &'static str,
 }
 
 /// One of the main figures of a result.

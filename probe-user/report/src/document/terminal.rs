@@ -102,8 +102,7 @@ impl Terminal {
     }
 
     fn note(self, note: &Note) -> Vec<String> {
-        let sign = note.swatch.map(|swatch| swatch.sign).unwrap_or_default();
-        let label = Text::join([sign.into(), note.label.clone()], " ").strong();
+        let label = note.label.clone().strong();
         let gap = " ".repeat(LABEL.saturating_sub(width_of(&label)) + 2);
         let mut lines = vec![self.line("  ", &(label + gap + note.text.clone()))];
         lines.extend(note.below.iter().map(|line| self.line(&" ".repeat(LABEL + 4), line)));

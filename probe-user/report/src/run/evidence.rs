@@ -1,9 +1,12 @@
 //! The details behind the summary's explanations: each phase, and each cause with its events and the command that measures its advice.
 
 use super::document::event_link;
+use std::ptr;
+
+use super::top;
 use crate::{
     document::{Block, Column, Item, Table, Text},
-    summary::length,
+    summary::{Explanation, Summary, length},
     timeline::signed,
 };
 use netsplit_judge::{
@@ -18,12 +21,29 @@ pub(super) fn blocks(result: &RunResult) -> Vec<Block> {
         blocks.push(Block::Table(phases(&result.phases)));
     }
     blocks.push(Block::List(result.causes.iter().map(cause).collect()));
+    if !result.at_the_same_time.is_empty() {
+        blocks.push(Block::heading("At the same time, but no cause"));
+        blocks.push(Block::List(result.at_the_same_time.iter().map(cause).collect()));
+    }
+    let shown = Summary::of(result).why;
+    for reason in result
+        .reasons
+        .iter()
+        .filter(|reason| shown.iter().all(|other| !ptr::eq(other.title, reason.title.as_str())))
+    {
+        blocks.extend(top::explanation(&Explanation::of_reason(reason, &[])));
+    }
     blocks
 }
 
 /// Returns the lines of the events that the section links to.
 pub(super) fn lines(result: &RunResult) -> impl Iterator<Item = usize> {
-    result.causes.iter().flat_map(|cause| &cause.events).filter_map(|event| event.line)
+    result
+        .causes
+        .iter()
+        .chain(&result.at_the_same_time)
+        .flat_map(|cause| &cause.events)
+        .filter_map(|event| event.line)
 }
 
 fn phases(phases: &[Phase]) -> Table {

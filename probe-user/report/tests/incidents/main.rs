@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test ends where it fails")]
 
+mod drawn;
 mod reasons;
 
 use std::{
@@ -47,7 +48,10 @@ struct Incident {
 }
 
 fn why(summary: &str) -> String {
-    summary.split("\n\n").find(|part| part.trim_start().starts_with("Why")).unwrap_or_default().to_owned()
+    let parts = summary
+        .split("\n\n")
+        .filter(|part| ["Why", "Also"].iter().any(|word| part.trim_start().starts_with(word)));
+    parts.collect::<Vec<_>>().join("\n")
 }
 
 fn judged(folder: &Path) -> (RunResult, Vec<Event>) {

@@ -20,14 +20,14 @@ fn check(name: &str, in_order: &[&str], absent: &[&str]) {
 #[test]
 fn a_member_of_etcd_that_comes_back_explains_the_second_outage() {
     let in_order = [
-        "pg1 had a link down.",
+        "A link of pg1, the leader, went down.",
         "was still shutting down",
-        "Writes also stopped at +46.5 s",
+        "Why clients could not write for 2.4 s",
+        "The link of pg1 came up.",
         "deposed etcd's leader pg2",
         "Patroni then demoted pg2",
-        "Change: `pre-vote=true`",
     ];
-    check("link-comes-back", &in_order, &[]);
+    check("link-comes-back", &in_order, &["Change: `pre-vote"]);
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn maintenance_mode_keeps_a_primary_without_its_key() {
 
 #[test]
 fn behind_a_pooler_a_closed_port_5432_only_holds_up_the_commits() {
-    let in_order = ["waited for a synchronous standby", "Writes also stopped"];
+    let in_order = ["waited for a synchronous standby", "Why clients could not write for 10.5 s"];
     check(
         "pooled-synchronous-5432",
         &in_order,
@@ -61,7 +61,7 @@ fn behind_a_pooler_a_closed_port_5432_only_holds_up_the_commits() {
 fn the_last_line_of_a_long_demotion_is_no_further_one() {
     check(
         "pooled-one-way-crash",
-        &["had no majority", "Writes also stopped at +3.1 s"],
+        &["had no majority", "Why clients could not write for 22.6 s"],
         &["demoted itself at"],
     );
 }
@@ -79,4 +79,32 @@ fn strict_mode_helps_only_if_commits_wait() {
     let in_order =
         ["`synchronous_mode_strict=true`", "It needs `synchronous_commit=on`, which is `local` now."];
     check("pooled-local-commit", &in_order, &[]);
+}
+
+#[test]
+fn the_first_real_traffic_at_a_closed_port_begins_an_outage() {
+    let in_order = [
+        "port 4568 (ist) of n3",
+        "mariadb on n3 was started again",
+        "at n3:4568",
+        "flow control",
+        "The cut ended.",
+    ];
+    check("galera-closed-ist-port", &in_order, &["proxies_priv", "No other node took over"]);
+}
+
+#[test]
+fn only_the_machine_that_was_cut_off_comes_back_and_explains_the_reads() {
+    let in_order =
+        ["The cut isolated pg2.", "The member of etcd on pg2 came back", "HAProxy had no server for reads."];
+    check("only-standby-unplugged", &in_order, &["on dcs came back", "on pg1 came back", "`pre-vote=true`"]);
+}
+
+#[test]
+fn stale_reads_name_the_standby_and_its_fault() {
+    check(
+        "standby-returns-late",
+        &["Why reads were up to", "pg1 lost its power.", "pg1, which did not stream"],
+        &[],
+    );
 }

@@ -13,7 +13,7 @@ use crate::{
         steps::answers,
     },
 };
-use netsplit_causes::{Account, Run, Subject};
+use netsplit_causes::{Account, Cause, Explanation, Reason, Run, Subject};
 use netsplit_model::clients::BESIDE;
 use netsplit_record::{
     Accepted, ClientResult, Figure, Figures, Group, History, Metrics, Outage, Transition, View,
@@ -29,6 +29,8 @@ pub(super) struct GroupFindings {
     pub(super) metrics: Metrics,
     pub(super) transitions: Vec<Transition>,
     pub(super) account: Account,
+    pub(super) reasons: Vec<Reason>,
+    pub(super) at_the_same_time: Vec<Cause>,
     /// The outages of a recording.
     pub(super) outages: Vec<OutageRecord>,
     /// The outage in which a recording began, if it began in one.
@@ -93,6 +95,8 @@ impl GroupFindings {
             expectations: Judgements::new(),
             transitions: Vec::new(),
             account: Account::default(),
+            reasons: Vec::new(),
+            at_the_same_time: Vec::new(),
             outages: Vec::new(),
             first_outage: None,
             history: None,
@@ -143,7 +147,11 @@ impl GroupFindings {
         let explained = explained.among(all_groups);
         let system = judged(explained.environment.kind()).explained();
         let failures = Subject::of_failures(recovery, failed, &self.figures);
-        self.account = Account::of(&explained, system, &failures);
+        Explanation {
+            account: self.account,
+            reasons: self.reasons,
+            at_the_same_time: self.at_the_same_time,
+        } = Explanation::new(&explained, system, &failures, Some(&self.figures));
 
         let is_recording_with_writes =
             netsplit_record::recording(&evidence.events).is_some_and(|recording| recording.writes);

@@ -4,7 +4,7 @@ use std::mem;
 
 use super::{expectations::Judgements, group::GroupFindings};
 use crate::verdict::{GroupResult, recorded::RecordedRun};
-use netsplit_causes::{Account, Subject};
+use netsplit_causes::{Account, HarmKind, Reason, Subject};
 use netsplit_model::system::Word;
 use netsplit_record::{Figures, Zero};
 use netsplit_scenario::{ExpectationVerdict, Judgement};
@@ -43,6 +43,9 @@ impl GroupFindings {
     /// Lets the sentences, the clients with losses and the transitions say which group they are about.
     fn name_group(&mut self, group: Word, is_first: bool) {
         self.prefix_sentences(&format!("Group {group}: "));
+        for reason in &mut self.reasons {
+            reason.title = format!("{} in group {group}", reason.title);
+        }
         if !is_first {
             for loss in &mut self.account.losses {
                 loss.clients =
@@ -77,6 +80,18 @@ impl GroupFindings {
         let has_longer_outage = other.figures.outage.value > self.figures.outage.value;
         add_judgements(&mut self.expectations, other.expectations, group, has_longer_outage);
         add_account(&mut self.account, other.account, has_longer_outage);
+        if has_longer_outage {
+            mem::swap(&mut self.reasons, &mut other.reasons);
+        }
+        // One fault can stop all groups. The longer outage stands for both.
+        let is_told = |reason: &Reason| {
+            self.reasons
+                .iter()
+                .any(|own| own.faults == reason.faults && reason.harms().all(|harm| harm == own.harm))
+        };
+        other.reasons.retain(|reason| reason.harm != HarmKind::Outage || !is_told(reason));
+        self.reasons.extend(other.reasons);
+        self.at_the_same_time.extend(other.at_the_same_time);
         self.grounds.add(group, other.grounds);
         if has_longer_outage {
             self.figures.outage = other.figures.outage;

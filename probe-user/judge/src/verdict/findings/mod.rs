@@ -15,7 +15,7 @@ use super::{
 };
 use group::GroupFindings;
 use merge::NamedGroup;
-use netsplit_causes::{Account, Run, Subject, lasting_errors, of_applications};
+use netsplit_causes::{Account, Cause, HarmKind, Reason, Run, Subject, lasting_errors, of_applications};
 use netsplit_model::clients::APP;
 use netsplit_record::{AllClients, ClientResult, Figures, Group, Metrics, Transition, by_group};
 use netsplit_scenario::{Evidence, Judgement};
@@ -32,6 +32,8 @@ pub(super) struct Findings {
     pub(super) metrics: Metrics,
     pub(super) transitions: Vec<Transition>,
     pub(super) account: Account,
+    pub(super) reasons: Vec<Reason>,
+    pub(super) at_the_same_time: Vec<Cause>,
     /// The outages of a recording, in order of time.
     pub(super) outages: Vec<OutageRecord>,
 }
@@ -60,6 +62,8 @@ impl Findings {
             metrics: found.metrics,
             transitions: found.transitions,
             account: found.account,
+            reasons: found.reasons,
+            at_the_same_time: found.at_the_same_time,
             outages: found.outages,
         }
     }
@@ -112,6 +116,7 @@ fn add_first_outage(found: &mut GroupFindings) {
     // The phases must be those of the longest outage.
     if Some(first.seconds) > found.figures.outage.value {
         found.account.phases.clear();
+        found.reasons.retain(|reason| reason.harm != HarmKind::Outage || !reason.further_harms.is_empty());
         found.account.causes.retain(|cause| cause.about != Subject::Outage || cause.part.is_none());
     }
     recording::count_first_outage(&mut found.figures, &first);

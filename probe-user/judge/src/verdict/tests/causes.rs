@@ -80,7 +80,7 @@ fn a_failover_is_divided_into_phases() {
     assert_eq!(phases(&Story::failover()), expected);
     let first = result(&Story::failover()).phases.remove(0).because;
     assert!(
-        first.starts_with("Connections to the leader pg1 timed out. No standby may take over until"),
+        first.starts_with("Connections to the leader pg1 timed out. The leader key of pg1 expired."),
         "{first}"
     );
 }

@@ -7,6 +7,7 @@ mod endings;
 mod gaps;
 mod missing;
 mod places;
+mod reasons;
 mod shapes;
 mod speed;
 mod standbys;

@@ -171,6 +171,7 @@ impl Run<'_> {
             closed.is_some_and(|closed| self.needed(used_for).all(|path| closed.has(&path.from, &path.to)))
         };
         self.address_astray(leader, at).is_some()
+            || self.address_given_up(at).is_some()
             || self.are_proxies_away(at)
             || self.closed_before_the_proxy(at).is_some_and(|paths| !paths.are_partial())
             || [PathUse::Clients, PathUse::ProxyWrites, PathUse::ProxyChecks].into_iter().any(are_all_closed)

@@ -12,7 +12,7 @@ use crate::{
     },
 };
 use netsplit_judge::{
-    causes::{Advice, Cause, HarmKind, LineKind, Phase, Quote, Reason, Subject},
+    causes::{Advice, Cause, HarmKind, Phase, Quote, Reason, Subject},
     record::{Accepted, Warning},
     verdict::{FIRST_RESULT, RunResult, RunVerdict, figures::accepted_because},
 };
@@ -25,8 +25,8 @@ const MOST_REASONS: usize = 3;
 const MOST_QUOTES: usize = 4;
 const MOST_UNMET: usize = 2;
 
-/// The characters that fit into one line of a timeline on a terminal.
-const SHORT_LINE: usize = 84;
+/// Facts of the same moment share a line of a timeline, up to this many characters.
+const SHORT_LINE: usize = 160;
 
 /// The number of quoted lines, and of the problems at the end, in a folded summary.
 const MOST_FOLDED_QUOTES: usize = 2;
@@ -119,9 +119,7 @@ impl<'r> Explanation<'r> {
         let mut notes = Vec::<Note<'r>>::new();
         for line in &reason.lines {
             let label = format!("{} s", signed(line.at_s));
-            // The beginning and the end of a harm share the line of what happened at that moment.
-            if matches!(line.kind, LineKind::Harm | LineKind::HarmEnded)
-                && let Some(last) = notes.last_mut()
+            if let Some(last) = notes.last_mut()
                 && last.label == label
                 && last.evidence.is_empty()
                 && last.text.len() + line.text.len() < SHORT_LINE

@@ -6,8 +6,8 @@ use crate::{browser::Reader, records};
 const BELOW: &str = "[...document.querySelectorAll('h1, .verdict, .tiles, .phases, header .notes dd, .lane[aria-label^=Clients]')] \
     .filter((part) => part.getBoundingClientRect().bottom > innerHeight).map((part) => part.textContent.slice(0, 60))";
 
-/// A script that returns the text of the summary. The heading of a timeline names its harm by that figure.
-const WITHOUT_HEADINGS: &str = "[...document.querySelectorAll('header h2, header h3')] \
+/// A script that returns the text of the summary. The heading of a timeline names its harm by its figure, and a time can equal one.
+const WITHOUT_HEADINGS: &str = "[...document.querySelectorAll('header h2, header dt')] \
     .reduce((text, heading) => text.replace(heading.innerText, ''), document.querySelector('header').innerText)";
 
 #[test]

@@ -29,7 +29,8 @@ use crate::{command, failure::Failure, needs::Group, netsplit, setup};
 /// Each seed draws an incident with two or three faults. A fault is true if the harm goes away in a run without it, and
 /// else it is a decoy. Runs are stored, and never made twice, so a second call goes on where the first one ended.
 ///
-/// The exit code is 1 if fewer than 8 of 10 reasons name just the true faults, or if one names only a decoy.
+/// The exit code is 1 if fewer than 8 of 10 reasons name just the true faults, if one names only a decoy, or if more than a
+/// quarter of the incidents cannot be scored.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// The seeds: one, or a range without its end. Can be repeated.

@@ -83,6 +83,8 @@ impl Score {
     pub(super) fn shortfall(&self) -> Option<&'static str> {
         if self.scored() == 0 {
             Some("no incident was scored")
+        } else if self.scored() < 3 * self.set_apart.values().sum::<usize>() {
+            Some("more than a quarter of the incidents were set apart")
         } else if self.count(Grade::OnlyDecoy) > 0 {
             Some("a reason names only a decoy")
         } else if self.count(Grade::Exact) * 10 < self.scored() * 8 {

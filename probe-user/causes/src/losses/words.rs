@@ -20,10 +20,9 @@ impl<'r> Lost<'r> {
         self.acknowledged(run, self.pronoun())
     }
 
-    /// Says the same with their number.
+    /// Says the same without a sentence before it.
     pub(crate) fn in_one_line(&self, run: &Run<'r>) -> String {
-        let count = self.writes.len();
-        self.acknowledged(run, &format!("{count} {}", if count == 1 { "write" } else { "writes" }))
+        self.acknowledged(run, if self.writes.len() == 1 { "a write" } else { "writes" })
     }
 
     fn pronoun(&self) -> &'static str {

@@ -48,10 +48,6 @@ impl Obstacles {
             if late_takeover == Some(place) {
                 found.retain(|obstacle| !obstacle.missing.is_about_standbys());
             }
-            // Of the lines of a summary, only that of the longest phase repeats a path.
-            if run.phases.iter().any(|other| other.length() > phase.length()) {
-                found.retain(|obstacle| !by_phase.has_path_in_another_line(run, phase, &obstacle.missing));
-            }
             // The loss of the leader begins an outage, and does not explain why it lasts. So it is said once, beside the other things.
             if let Some(loss) = obstacles(&timeline, phase, Missing::is_the_leader).pop()
                 && !lost_leaders.contains(&loss.missing)
@@ -64,16 +60,6 @@ impl Obstacles {
             by_phase.0.push(found);
         }
         by_phase
-    }
-
-    /// Returns whether `missing` is a path that one of the phases so far has, in another line of the summary. Phases in the same state
-    /// share a line.
-    fn has_path_in_another_line(&self, run: &Run<'_>, phase: &Stretch, missing: &Missing) -> bool {
-        if !matches!(missing, Missing::Path(..)) {
-            return false;
-        }
-        let mut other_lines = run.phases.iter().zip(&self.0).filter(|(other, _)| !other.is_like(phase));
-        other_lines.any(|(_, obstacles)| obstacles.iter().any(|obstacle| obstacle.missing == *missing))
     }
 
     /// Returns the sentences for a phase that say how its leader was lost. They stand before what followed from that.

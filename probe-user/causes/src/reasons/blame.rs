@@ -33,6 +33,8 @@ pub(crate) struct Blame<'f> {
     pub(super) faults: Vec<&'f Fault>,
     /// The hit with which the harm began, if its cut had been in force for a while.
     pub(super) hit: Option<&'f FirstHit>,
+    /// Whether netsplit does not know that the harm needed what the faults took away.
+    pub(super) is_by_time_alone: bool,
 }
 
 /// How closely a harm follows from the loss of a need.
@@ -146,7 +148,8 @@ impl<'a, 'f> Search<'a, 'f> {
                 && event.boot_ns > run.history.start(run.zero)
                 && self.is_near(event.boot_ns)
         });
-        if has_store_changed || run.environment.kind() != SystemKind::Patroni {
+        let votes_on_each_write = run.environment.kind() != SystemKind::Patroni && !run.has_managers();
+        if has_store_changed || votes_on_each_write {
             needs.push((Need::EachVoter, Weight::Possible));
         }
         needs
@@ -236,7 +239,10 @@ impl<'a, 'f> Search<'a, 'f> {
     fn for_reads(&self) -> Blame<'f> {
         let cluster = self.cluster();
         let mut needs = Vec::new();
-        if self.harm.node.as_ref() == Some(&cluster.leader) {
+        let first_read = self.harm.client.and_then(|client| client.reads.first());
+        if first_read
+            .is_some_and(|read| read.node.is_some() && read.node.as_deref() == self.run.leader_at(read.end))
+        {
             needs.push((Need::Database(cluster.leader.clone()), Weight::AtOnce));
             needs.push((Need::Route, Weight::AtOnce));
             needs.push((Need::Lead, Weight::Soon));
@@ -332,8 +338,24 @@ impl<'a, 'f> Search<'a, 'f> {
         }
         if let Some(hit) = blame.hit {
             blame.faults.extend(self.behind(hit));
+        } else if matches!(best_fit, Some(Fit::MayHaveBegunWithIt | Fit::MayHaveFollowedIt)) {
+            blame.is_by_time_alone = true;
+            self.weigh_unknown_faults(cluster, &mut blame, begin);
         }
         blame
+    }
+
+    /// A fault whose effect netsplit does not know can act at any time. So each one on a machine that the client needs is named. Beside
+    /// those, one on another machine counts only if the harm began with it.
+    fn weigh_unknown_faults(&self, cluster: &Cluster<'a>, blame: &mut Blame<'f>, begin: BootInstant) {
+        let unknown = cluster.taking_away(&Need::Unknown, &self.in_force(begin + SLACK / 3));
+        let (near, far): (Vec<_>, Vec<_>) =
+            unknown.into_iter().partition(|fault| cluster.is_on_the_way(fault));
+        if !near.is_empty() {
+            let is_far = |fault: &Fault| far.iter().any(|other| other.step == fault.step);
+            blame.faults.retain(|fault| !is_far(fault) || begin.since(fault.from) <= TO_NOTICE);
+            blame.faults.extend(near);
+        }
     }
 
     fn by_faults_in_force(
@@ -376,7 +398,7 @@ impl<'a, 'f> Search<'a, 'f> {
             _ if is_soon || ends_with_it => Fit::MayHaveFollowedIt,
             _ => return None,
         };
-        Some((fit, Blame { faults, hit }))
+        Some((fit, Blame { faults, hit, is_by_time_alone: false }))
     }
 
     /// The end of a fault can begin a harm, and a fault can have ended before the cluster reacts to it.
@@ -399,7 +421,7 @@ impl<'a, 'f> Search<'a, 'f> {
                     Weight::AtOnce | Weight::Soon => Fit::FollowedItsEnd,
                     Weight::Possible | Weight::Unknown => Fit::MayHaveFollowedIt,
                 };
-                all.push((fit, Blame { faults, hit: None }));
+                all.push((fit, Blame { faults, ..Blame::default() }));
             }
         }
         all
@@ -423,7 +445,8 @@ impl<'a, 'f> Search<'a, 'f> {
 fn first_hit_just_before<'f>(faults: &[&'f Fault], begin: BootInstant) -> Option<&'f FirstHit> {
     for hits in faults.iter().filter_map(|fault| Some(fault.cut()?.hits())) {
         for (place, hit) in hits.iter().enumerate() {
-            let is_first_of_its_port = hits[..place].iter().all(|earlier| earlier.port != hit.port);
+            let is_first_of_its_port =
+                hit.port.is_some() && hits[..place].iter().all(|earlier| earlier.port != hit.port);
             if is_first_of_its_port && hit.earliest <= begin + SLACK && begin <= hit.at + TO_NOTICE {
                 return Some(hit);
             }

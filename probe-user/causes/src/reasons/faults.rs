@@ -32,12 +32,14 @@ pub(crate) struct Fault {
 pub(super) enum FaultKind {
     Cut(Cut),
     Power,
+    /// A reboot or a power failure, after which the machine starts by itself.
+    Restart,
     Link,
     Pause(Vec<Server>),
     Stop(Vec<Server>),
     Kill(Server),
     Maintenance,
-    /// A reboot, a request to Patroni, or a program. It has the step's words.
+    /// Any other step, such as a request to Patroni or a program. It has the step's words.
     Other(String),
 }
 
@@ -199,6 +201,7 @@ impl DoneAction<'_> {
         let (mut paused, mut stopped) = (Vec::new(), Vec::new());
         for fault in lasting {
             match fault {
+                LastingFault::Power if self.step.action.span().is_some() => return FaultKind::Restart,
                 LastingFault::Power => return FaultKind::Power,
                 LastingFault::Link(_) => return FaultKind::Link,
                 LastingFault::Pause(server) if !paused.contains(server) => paused.push(*server),

@@ -117,6 +117,7 @@ impl<'r> Harm<'r> {
             seen_until: longest.seen_until,
         };
         let mut harm = Self { holders: longest.nodes.clone(), ..Self::new(kind, time) };
+        harm.is_minor = time.length() < Duration::from_millis(50);
         let new = run.leader_at(time.begin + TO_NOTICE);
         let old = longest.nodes.iter().find(|node| Some(node.as_str()) != new);
         harm.lead_lost = last_moment_of_lead(run, old.map(String::as_str), time.begin + TO_NOTICE);

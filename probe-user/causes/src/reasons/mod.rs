@@ -107,6 +107,8 @@ pub enum LineKind {
     Harm,
     /// None of the run's faults fits.
     NoFault,
+    /// Only their time points to the named faults.
+    Doubt,
     /// A phase of an outage began.
     Phase,
     /// Something was missing that a write or a takeover needs.

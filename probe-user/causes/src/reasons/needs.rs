@@ -176,6 +176,13 @@ impl<'r> Cluster<'r> {
         }
     }
 
+    /// Returns whether a fault was made on the leader or on the client's way to it, or can have been.
+    pub(super) fn is_on_the_way(&self, fault: &Fault) -> bool {
+        let mut way =
+            self.proxies.iter().chain(&self.holders).map(String::as_str).chain([&*self.leader, self.client]);
+        fault.machines.is_empty() || way.any(|machine| fault.is_on(machine))
+    }
+
     fn is_known(&self, machine: &String) -> bool {
         self.run.evidence.nodes.contains(machine)
             || self.run.history.layout.hosts.iter().any(|host| host.name == *machine)

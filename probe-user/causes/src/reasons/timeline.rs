@@ -1,7 +1,7 @@
 //! Collects the facts of one harm in order of time, and lets the harms of one chain share them.
 
 use super::{Blame, Fault, Harm, HarmKind, LineKind, Reason, ReasonLine, words};
-use crate::{Advice, Cause, PhaseState, Quote, Run, phases::TO_NOTICE};
+use crate::{Advice, Cause, PhaseState, Quote, Run, name, phases::TO_NOTICE};
 use netsplit_model::{clock::BootInstant, document::in_a_row};
 use netsplit_record::{OutageEnd, RESOLUTION, Transition, TransitionKind};
 
@@ -12,6 +12,8 @@ pub(crate) struct Timeline {
     clauses: Vec<String>,
     /// The time of the harm's own line. What follows from the harm stands after it.
     begin_s: f64,
+    /// The machines on which only other faults were made. What they log follows from those.
+    bystanders: Vec<String>,
 }
 
 impl Timeline {
@@ -21,6 +23,17 @@ impl Timeline {
         let is_named = |fault: &Fault| blame.faults.iter().any(|named| named.step == fault.step);
         let mut others: Vec<_> = faults.iter().filter(|fault| !is_named(fault)).collect();
         others.retain(|fault| fault.from <= time.seen_until && harm.since <= fault.until);
+        let needs_standbys =
+            run.phases.iter().any(|phase| phase.seen.state == PhaseState::NoLeader && run.is_long(phase));
+        // A program can have done anything.
+        let known = others.iter().filter(|fault| fault.cut().is_some() || !fault.parts.is_empty());
+        let mut bystanders: Vec<_> = known.flat_map(|fault| fault.machines.clone()).collect();
+        bystanders.retain(|machine| {
+            !blame.is_empty()
+                && !needs_standbys
+                && !blame.faults.iter().any(|fault| fault.is_on(machine))
+                && run.leader_at(time.begin) != Some(machine)
+        });
         let reason = Reason {
             harm: harm.kind,
             further_harms: Vec::new(),
@@ -33,18 +46,22 @@ impl Timeline {
             lines: Vec::new(),
             changes: Vec::new(),
         };
-        let mut timeline = Self { reason, clauses: vec![words::harm_as_a_clause(harm)], begin_s: f64::MIN };
+        let mut timeline =
+            Self { reason, clauses: vec![words::harm_as_a_clause(harm)], begin_s: f64::MIN, bystanders };
         let has_several_cuts = faults.iter().filter(|fault| fault.cut().is_some()).count() > 1;
         timeline.add_faults(run, harm, blame, has_several_cuts);
         // The first attempt that fails can have begun a moment before the fault.
         let begins = blame.faults.iter().map(|fault| fault.from);
-        let begin = begins.filter(|at| at.since(time.begin) < RESOLUTION).fold(time.begin, Ord::max);
+        let begin = begins.filter(|at| at.since(time.begin) < RESOLUTION / 4).fold(time.begin, Ord::max);
         timeline.begin_s = run.zero.seconds(begin);
         if let Some(text) = words::harm_began(harm) {
             timeline.add(run, LineKind::Harm, begin, harm.node.as_deref(), text);
         }
         if blame.faults.is_empty() && !faults.is_empty() {
             timeline.add(run, LineKind::NoFault, begin, None, words::no_fault_fits(&others));
+        }
+        if blame.is_by_time_alone {
+            timeline.add(run, LineKind::Doubt, begin, None, words::only_the_time_fits(blame.faults.len()));
         }
         if let Some(text) = words::route_of_reads(run, harm) {
             timeline.add(run, LineKind::Missing, begin, None, text);
@@ -123,7 +140,8 @@ impl Timeline {
         }
         let lines = &mut self.reason.lines;
         let is_repeated = |known: &ReasonLine| {
-            known.text == line.text && (line.kind != LineKind::Role || (known.at_s - line.at_s).abs() < 1.0)
+            known.text.starts_with(&line.text)
+                && (line.kind != LineKind::Role || (known.at_s - line.at_s).abs() < 1.0)
         };
         let place = lines.iter().position(is_repeated).unwrap_or(lines.len());
         if place == lines.len() {
@@ -134,11 +152,10 @@ impl Timeline {
 
     /// Adds an accepted cause at its first event within these seconds, and its advice.
     pub(crate) fn add_cause(&mut self, cause: &Cause, from_s: f64, to_s: f64) {
-        // What a server says after the end of a fault shows the time before that.
-        let ends =
-            self.reason.lines.iter().filter(|line| line.kind == LineKind::FaultEnded && line.at_s > from_s);
-        let last_s = ends.map(|line| line.at_s).fold(to_s + 1.0, f64::min);
-        let first = cause.events.iter().find(|event| (from_s..=last_s).contains(&event.at_s));
+        // A key that was kept is a state of the whole phase. Its event is only the last renewal.
+        let is_a_state = cause.name == name::LEADER_KEPT_KEY;
+        let first =
+            cause.events.iter().find(|event| !is_a_state && (from_s..=to_s + 1.0).contains(&event.at_s));
         let (at_s, event) = first.map_or((from_s, None), |event| (event.at_s.min(to_s), event.line));
         let line = |node, text: &String| {
             let (kind, text) = (LineKind::Cause, text.clone());
@@ -170,6 +187,7 @@ impl Timeline {
         let at_s = at_s.max(self.begin_s);
         let earlier = self.reason.lines.iter_mut().filter(|line| line.at_s <= at_s + 0.01);
         let mut quotes = quotes.to_vec();
+        quotes.retain(|quote| !quote.nodes.iter().any(|node| self.bystanders.contains(node)));
         if let Some(hit) = blame.hit
             && quotes.iter().any(|quote| quote.nodes.contains(&hit.from))
         {

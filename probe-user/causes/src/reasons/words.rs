@@ -13,7 +13,7 @@ use netsplit_model::{
     clock::in_seconds,
     cluster::Server,
     document::in_a_row,
-    policy::{Action, Flows, PlannedRule, PortRange, Protocol},
+    policy::{Action, Direction, Flows, PlannedRule, PortRange, Protocol},
     system::SystemKind,
 };
 use netsplit_record::{OutageEnd, RESOLUTION, Transition, TransitionKind};
@@ -100,6 +100,10 @@ pub(super) fn no_fault_fits(in_force: &[&Fault]) -> String {
     }
 }
 
+pub(super) fn only_the_time_fits(faults: usize) -> String {
+    format!("Only the time points to {}.", if faults == 1 { "this fault" } else { "these faults" })
+}
+
 pub(super) fn fault_began(run: &Run<'_>, fault: &Fault, has_several_cuts: bool) -> String {
     let (step, machines) = (fault.step + 1, in_a_row(&fault.machines, "and"));
     let is_the_leader = fault.machines.len() == 1
@@ -113,6 +117,7 @@ pub(super) fn fault_began(run: &Run<'_>, fault: &Fault, has_several_cuts: bool) 
             format!("{} {}.", name_of_the_cut(fault, has_several_cuts), effect_of(run, fault, cut))
         }
         FaultKind::Power => format!("{subject} lost {its} power."),
+        FaultKind::Restart => format!("{subject} went off."),
         FaultKind::Link => format!("A link of {subject} went down."),
         FaultKind::Pause(servers) => format!("Step {step} paused {} on {on}.", list(servers)),
         FaultKind::Stop(servers) => format!("Step {step} stopped {} on {on}.", list(servers)),
@@ -127,6 +132,7 @@ pub(super) fn fault_ended(fault: &Fault, has_several_cuts: bool) -> String {
     match &fault.kind {
         FaultKind::Cut(_) => format!("{} ended.", name_of_the_cut(fault, has_several_cuts)),
         FaultKind::Power => format!("{machines} had power again."),
+        FaultKind::Restart => format!("{machines} started again."),
         FaultKind::Link => format!("The link of {machines} came up."),
         FaultKind::Pause(servers) => format!("The pause of {} on {machines} ended.", list(servers)),
         FaultKind::Stop(servers) => format!("{} on {machines} was started again.", list(servers)),
@@ -243,12 +249,17 @@ fn effect_of_a_rule(cut: &Cut, machine: &str, rule: &PlannedRule) -> String {
     let peers = if peers.is_empty() { "some addresses".to_owned() } else { in_a_row(peers, "and") };
     let verb =
         if rule.flows == Flows::New && verb == "blocked" { "blocked, for new connections," } else { verb };
+    let way = match rule.direction {
+        Direction::In => "to",
+        Direction::Out => "from",
+        Direction::Both => "to and from",
+    };
     match (own, of_peers, rule.peers.is_empty()) {
         (Some(own), _, true) => format!("{verb} {own} of"),
         (Some(own), _, false) => format!("{verb} traffic with {peers} at {own} of"),
         (None, Some(port), true) => format!("{verb} traffic to {port} from"),
         (None, Some(port), false) => format!("{verb} traffic to {port} of {peers} from"),
-        (None, None, true) => format!("{verb} {traffic} on"),
+        (None, None, true) => format!("{verb} {traffic} {way}"),
         (None, None, false) => format!("{verb} {traffic} with {peers} on"),
     }
 }

@@ -104,7 +104,29 @@ fn only_the_machine_that_was_cut_off_comes_back_and_explains_the_reads() {
 fn stale_reads_name_the_standby_and_its_fault() {
     check(
         "standby-returns-late",
-        &["Why reads were up to", "pg1 lost its power.", "pg1, which did not stream"],
+        &["Why reads were up to", "pg1 went off.", "pg1, which did not stream"],
         &[],
     );
+}
+
+#[test]
+fn a_revert_gets_no_credit_for_an_outage_that_began_with_one() {
+    let absent = ["came back only after the cut was reverted", "224.0.0.18", "kept renewing"];
+    check("address-given-up-unheard", &["The cut of step 6 ended.", "Writes stopped.", "ARP table"], &absent);
+}
+
+#[test]
+fn time_alone_does_not_acquit_a_program_on_the_leader() {
+    check("program-with-a-late-effect", &["Step 1 began", "Step 3 began", "Only the time points to"], &[]);
+}
+
+#[test]
+fn a_cause_keeps_its_time_after_the_end_of_a_fault() {
+    let in_order = [
+        "pg2 lost its power.",
+        "etcd on dcs was started again.",
+        "+49.4 s",
+        "The leader key of pg3 expired.",
+    ];
+    check("key-expires-after-the-fault", &in_order, &[]);
 }

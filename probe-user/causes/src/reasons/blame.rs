@@ -33,8 +33,8 @@ pub(crate) struct Blame<'f> {
     pub(super) faults: Vec<&'f Fault>,
     /// The hit with which the harm began, if its cut had been in force for a while.
     pub(super) hit: Option<&'f FirstHit>,
-    /// Whether netsplit does not know that the harm needed what the faults took away.
-    pub(super) is_by_time_alone: bool,
+    /// The steps of those faults of which netsplit does not know that the harm needed what they took away.
+    pub(super) doubted: BTreeSet<usize>,
 }
 
 /// How closely a harm follows from the loss of a need.
@@ -117,6 +117,10 @@ impl<'a, 'f> Search<'a, 'f> {
         self.faults.iter().filter(|fault| fault.is_in_force(at)).collect()
     }
 
+    fn is_patroni(&self) -> bool {
+        self.run.environment.kind() == SystemKind::Patroni
+    }
+
     fn has_phase(&self, states: &[PhaseState]) -> bool {
         self.harm.kind != HarmKind::Outage
             || self.run.phases.iter().any(|phase| states.contains(&phase.seen.state))
@@ -148,7 +152,7 @@ impl<'a, 'f> Search<'a, 'f> {
                 && event.boot_ns > run.history.start(run.zero)
                 && self.is_near(event.boot_ns)
         });
-        let votes_on_each_write = run.environment.kind() != SystemKind::Patroni && !run.has_managers();
+        let votes_on_each_write = !self.is_patroni() && !run.has_managers();
         if has_store_changed || votes_on_each_write {
             needs.push((Need::EachVoter, Weight::Possible));
         }
@@ -164,7 +168,7 @@ impl<'a, 'f> Search<'a, 'f> {
         let lost_the_lead = self.has_phase(&[State::NoLeader, State::LeaderDown, State::LeaderReadOnly]);
         let commits_waited = self.has_phase(&[State::WaitsForStandby, State::LeaderStalled]);
         let is_vague = self.has_phase(&[State::Refused, State::Unknown]);
-        let is_patroni = self.run.environment.kind() == SystemKind::Patroni;
+        let is_patroni = self.is_patroni();
         if lost_the_lead || is_vague || commits_waited && !is_patroni {
             let votes_on_each_write = !is_patroni && !self.run.has_managers();
             needs.push((Need::Lead, if votes_on_each_write { Weight::AtOnce } else { Weight::Soon }));
@@ -181,7 +185,9 @@ impl<'a, 'f> Search<'a, 'f> {
             needs.extend(awaited.iter().map(|node| (Need::Stream((*node).to_owned()), Weight::AtOnce)));
         }
         if commits_waited || is_vague && may_wait && !is_patroni {
-            needs.push((Need::AnyStream, if commits_waited { Weight::AtOnce } else { Weight::Soon }));
+            // A system's file does not say whether its leader waits for a follower.
+            let is_certain = commits_waited && self.run.environment.kind() != SystemKind::Commands;
+            needs.push((Need::AnyStream, if is_certain { Weight::AtOnce } else { Weight::Possible }));
         }
         needs.extend(self.possible_needs());
         let mut blame = self.best(&cluster, &needs, self.harm.since);
@@ -302,7 +308,9 @@ impl<'a, 'f> Search<'a, 'f> {
             [(Need::Address(self.harm.holders.clone()), Weight::AtOnce), (Need::Unknown, Weight::Unknown)];
         let mut blame = self.best(&self.cluster(), &needs, self.harm.since);
         if self.harm.lead_lost.is_some() && self.run.setup.haproxy != Some(true) {
-            blame.faults.extend(self.for_the_takeover().faults);
+            let takeover = self.for_the_takeover();
+            blame.faults.extend(takeover.faults);
+            blame.doubted.extend(takeover.doubted);
         }
         blame
     }
@@ -332,15 +340,16 @@ impl<'a, 'f> Search<'a, 'f> {
         }
         let best_fit = all.iter().map(|(fit, _)| *fit).min();
         let mut blame = Blame::default();
+        let is_doubtful = matches!(best_fit, Some(Fit::MayHaveBegunWithIt | Fit::MayHaveFollowedIt));
         for (_, found) in all.into_iter().filter(|(fit, _)| Some(*fit) == best_fit) {
             blame.faults.extend(found.faults);
             blame.hit = blame.hit.or(found.hit);
         }
         if let Some(hit) = blame.hit {
             blame.faults.extend(self.behind(hit));
-        } else if matches!(best_fit, Some(Fit::MayHaveBegunWithIt | Fit::MayHaveFollowedIt)) {
-            blame.is_by_time_alone = true;
+        } else if is_doubtful {
             self.weigh_unknown_faults(cluster, &mut blame, begin);
+            blame.doubted = blame.faults.iter().map(|fault| fault.step).collect();
         }
         blame
     }
@@ -398,7 +407,7 @@ impl<'a, 'f> Search<'a, 'f> {
             _ if is_soon || ends_with_it => Fit::MayHaveFollowedIt,
             _ => return None,
         };
-        Some((fit, Blame { faults, hit, is_by_time_alone: false }))
+        Some((fit, Blame { faults, hit, doubted: BTreeSet::new() }))
     }
 
     /// The end of a fault can begin a harm, and a fault can have ended before the cluster reacts to it.
@@ -416,8 +425,13 @@ impl<'a, 'f> Search<'a, 'f> {
             }
             let faults = cluster.taking_away(need, &self.in_force(ended.until - MOMENT));
             if faults.iter().any(|fault| fault.step == ended.step) {
+                let is_prompt = begin.since(ended.until) <= TO_NOTICE;
                 let fit = match weight {
-                    _ if begin.since(ended.until) <= TO_NOTICE => Fit::BeganWithItsEnd,
+                    // The DCS and an address were seen to change. Of the return of another voter, only the time is known.
+                    _ if is_prompt && matches!(need, Need::EachVoter) && !self.is_patroni() => {
+                        Fit::MayHaveBegunWithIt
+                    }
+                    _ if is_prompt => Fit::BeganWithItsEnd,
                     Weight::AtOnce | Weight::Soon => Fit::FollowedItsEnd,
                     Weight::Possible | Weight::Unknown => Fit::MayHaveFollowedIt,
                 };

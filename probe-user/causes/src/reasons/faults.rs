@@ -7,7 +7,9 @@ use crate::{Run, phases::TO_NOTICE};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Server,
-    events::{Acted, Event, FaultEnded, LastingFault, NodeRole, ServerProcess, StepEffect, StepMark},
+    events::{
+        Acted, Answered, Event, FaultEnded, LastingFault, NodeRole, ServerProcess, StepEffect, StepMark,
+    },
     system::SystemKind,
 };
 use netsplit_record::{RESOLUTION, end_of_steps};
@@ -157,7 +159,9 @@ impl DoneAction<'_> {
             parts.push(Part::Database);
         }
         // A switchover ends the lead of a node that its step need not name.
-        if is_request
+        let moves_the_lead =
+            |answer: &Answered| ["switchover", "failover"].iter().any(|word| answer.request.contains(word));
+        if self.acted.request.as_ref().is_some_and(moves_the_lead)
             && let Some(old) = run.leader_at(from)
             && run.leader_at(until) != Some(old)
         {

@@ -9,7 +9,8 @@ use crate::{
 };
 use netsplit_model::{accept::Limit, clock::BootInstant, events::Watched};
 use netsplit_record::{
-    ClientHistory, Figures, HARMFUL_WAIT, Outage, OutageEnd, RESOLUTION, Read, TwoPrimaries, stale_reads,
+    ClientHistory, Figures, HARMFUL_WAIT, Outage, OutageEnd, RESOLUTION, Read, TwoPrimaries, WaitEnd,
+    stale_reads,
 };
 
 pub(crate) struct Harm<'r> {
@@ -148,9 +149,10 @@ impl<'r> Harm<'r> {
     fn unreplicated(run: &Run<'r>) -> Option<Self> {
         let worst = run.history.replication.as_ref()?.worst()?;
         let wait = worst.longest;
-        let end = (wait.end == netsplit_record::WaitEnd::Received).then_some(wait.until);
+        let is_whole = matches!(wait.end, WaitEnd::Received | WaitEnd::Promotion);
+        let end = (wait.end == WaitEnd::Received).then_some(wait.until);
         Some(Self {
-            size: Size::Time(wait.length()),
+            size: if is_whole { Size::Time(wait.length()) } else { Size::AtLeast(wait.length()) },
             is_minor: !worst.is_harm() && !run.breaks(Limit::UNREPLICATED, wait.length()),
             leader: Some(worst.primary.clone()),
             ..Self::new(

@@ -60,8 +60,8 @@ impl Timeline {
         if blame.faults.is_empty() && !faults.is_empty() {
             timeline.add(run, LineKind::NoFault, begin, None, words::no_fault_fits(&others));
         }
-        if blame.is_by_time_alone {
-            timeline.add(run, LineKind::Doubt, begin, None, words::only_the_time_fits(blame.faults.len()));
+        if !blame.doubted.is_empty() {
+            timeline.add(run, LineKind::Doubt, begin, None, words::only_the_time_fits(blame));
         }
         if let Some(text) = words::route_of_reads(run, harm) {
             timeline.add(run, LineKind::Missing, begin, None, text);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{
-    Fault, Harm, HarmKind,
+    Blame, Fault, Harm, HarmKind,
     cut::{Cut, FirstHit},
     faults::FaultKind,
     harms::Size,
@@ -100,8 +100,14 @@ pub(super) fn no_fault_fits(in_force: &[&Fault]) -> String {
     }
 }
 
-pub(super) fn only_the_time_fits(faults: usize) -> String {
-    format!("Only the time points to {}.", if faults == 1 { "this fault" } else { "these faults" })
+pub(super) fn only_the_time_fits(blame: &Blame<'_>) -> String {
+    let steps = in_a_row(blame.doubted.iter().map(|step| (step + 1).to_string()), "and");
+    match (blame.doubted.len(), blame.faults.len()) {
+        (1, 1) => "Only the time points to this fault.".to_owned(),
+        (doubted, all) if doubted == all => "Only the time points to these faults.".to_owned(),
+        (1, _) => format!("Only the time points to step {steps}."),
+        _ => format!("Only the time points to steps {steps}."),
+    }
 }
 
 pub(super) fn fault_began(run: &Run<'_>, fault: &Fault, has_several_cuts: bool) -> String {
@@ -246,7 +252,10 @@ fn effect_of_a_rule(cut: &Cut, machine: &str, rule: &PlannedRule) -> String {
         Protocol::Other => "traffic other than TCP, UDP and ICMP",
         Protocol::Any => "traffic",
     };
-    let peers = if peers.is_empty() { "some addresses".to_owned() } else { in_a_row(peers, "and") };
+    // The links are those of all rules together.
+    let are_its_own =
+        cut.rules.iter().all(|(own, other)| own != machine || other.peers == rule.peers) && !peers.is_empty();
+    let peers = if are_its_own { in_a_row(peers, "and") } else { "some addresses".to_owned() };
     let verb =
         if rule.flows == Flows::New && verb == "blocked" { "blocked, for new connections," } else { verb };
     let way = match rule.direction {
@@ -260,7 +269,11 @@ fn effect_of_a_rule(cut: &Cut, machine: &str, rule: &PlannedRule) -> String {
         (None, Some(port), true) => format!("{verb} traffic to {port} from"),
         (None, Some(port), false) => format!("{verb} traffic to {port} of {peers} from"),
         (None, None, true) => format!("{verb} {traffic} {way}"),
-        (None, None, false) => format!("{verb} {traffic} with {peers} on"),
+        (None, None, false) => match rule.direction {
+            Direction::In => format!("{verb} {traffic} from {peers} to"),
+            Direction::Out => format!("{verb} {traffic} to {peers} from"),
+            Direction::Both => format!("{verb} {traffic} with {peers} on"),
+        },
     }
 }
 

@@ -10,7 +10,7 @@ use crate::{
     news::News,
     phases::{self, PhaseWords},
     read_outage,
-    reasons::{Blame, Fault, Harm, Timeline, is_accepted, read_faults, shared},
+    reasons::{Blame, Fault, Harm, MadeFault, Timeline, is_accepted, read_faults, shared},
     recovery,
 };
 use netsplit_record::Figures;
@@ -34,6 +34,7 @@ pub struct Account {
 #[derive(Default)]
 pub struct Explanation {
     pub account: Account,
+    pub faults: Vec<MadeFault>,
     pub reasons: Vec<Reason>,
     /// The causes that the check has refused, without their advice.
     pub at_the_same_time: Vec<Cause>,
@@ -67,7 +68,8 @@ impl Explanation {
         }
         account.explained_first = failures.iter().copied().find(|subject| account.explains(*subject));
         account.sort_causes();
-        Self { account, reasons: shared(timelines), at_the_same_time: refused }
+        let made = faults.iter().map(|fault| MadeFault::new(run, fault)).collect();
+        Self { account, faults: made, reasons: shared(timelines), at_the_same_time: refused }
     }
 }
 

@@ -62,7 +62,7 @@ pub use run::{Run, Takeover, earlier, lasted, later, synchronous};
 pub use {
     closed::ClosedPaths,
     phases::StandbyReason,
-    reasons::{Condition, HarmKind, LineKind, Reason, ReasonLine},
+    reasons::{Condition, HarmKind, LineKind, MadeFault, Reason, ReasonLine},
     run::ELECTION,
     slow_stream::{STREAM_TIMEOUT, SlowStreams},
     unreplicated::Unreplicated,

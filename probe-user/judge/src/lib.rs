@@ -31,5 +31,5 @@ pub use netsplit_scenario as scenario;
 pub mod causes {
     pub use netsplit_causes::{Advice, Cause, Loss, Phase, PhaseState, Quote, Subject, Witness};
     #[doc(hidden)]
-    pub use netsplit_causes::{HarmKind, LineKind, Reason, ReasonLine, name};
+    pub use netsplit_causes::{HarmKind, LineKind, MadeFault, Reason, ReasonLine, name};
 }

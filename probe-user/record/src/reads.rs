@@ -1,12 +1,12 @@
 //! Finds the times in which a client's reads had no answer.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use crate::{Coverage, Outage, Unseen, Warning, operations::began};
+use crate::{Coverage, Outage, RESOLUTION, Unseen, View, Warning, operations::began};
 use netsplit_model::{
     clients::{ClientPlan, Does},
     clock::BootInstant,
-    events::{Checkpoint, ClientRead, Environment, Event, GapCause, Watched},
+    events::{Checkpoint, ClientRead, Environment, Event, EventKind, GapCause, NodeRole, Watched},
 };
 
 /// A reader begins a read at least once a second. One that begins none for this long does not work.
@@ -18,6 +18,9 @@ const USUAL_INTERRUPTIONS: usize = 2;
 /// Failed reads within this time are one interruption. A load balancer needs some seconds to take a server out.
 const ONE_INTERRUPTION: Duration = Duration::from_secs(5);
 
+/// Reads can fail for this long after a node went down or came back. pgbouncer waits 15 s after a failed login (`server_login_retry`).
+const AFTERMATH: Duration = Duration::from_secs(20);
+
 /// A client that reads, with all its sessions as one.
 #[derive(Clone, Debug)]
 pub struct Reader {
@@ -26,6 +29,8 @@ pub struct Reader {
     reads: Vec<Attempt>,
     /// The times in which it did not work, or was not seen.
     pub(crate) gaps: Vec<Unseen>,
+    /// The times in which the loss of a node explains a failed read.
+    explained: Vec<Range<BootInstant>>,
 }
 
 /// One read, with or without an answer.
@@ -47,7 +52,7 @@ impl Reader {
             let name = plan.name.clone();
             let reads = ordered.iter().filter_map(|event| Attempt::of(event, &name)).collect();
             let gaps = coverage.gaps(&[Watched::Client(name.clone())]).cloned().collect();
-            let mut reader = Self { name, reads, gaps };
+            let mut reader = Self { name, reads, gaps, explained: after_node_losses(ordered, end) };
             reader.add_silences(SILENCE + extra.unwrap_or_default(), end);
             readers.push(reader);
         }
@@ -88,7 +93,7 @@ impl Reader {
         self.reads.iter().rev().any(|read| read.is_answered && read.begin >= at)
     }
 
-    /// Returns a warning if its reads failed again and again after `start`.
+    /// Returns a warning if its reads failed again and again after `start`, and the loss of a node does not explain that.
     pub(crate) fn repeated_failures(&self, start: BootInstant) -> Option<Warning> {
         let is_seen = |read: &&Attempt| !self.gaps.iter().any(|gap| gap.overlaps(read.begin, read.end));
         let reads: Vec<_> = self.reads.iter().filter(|read| read.end > start).filter(is_seen).collect();
@@ -98,6 +103,9 @@ impl Reader {
         let mut interruptions: Vec<BootInstant> = Vec::new();
         for read in reads.iter().filter(|read| !read.is_answered) {
             failed += 1;
+            if self.explained.iter().any(|time| time.contains(&read.end)) {
+                continue;
+            }
             if interruptions.last().is_none_or(|begin| read.end.since(*begin) >= ONE_INTERRUPTION) {
                 interruptions.push(read.end);
             }
@@ -127,6 +135,29 @@ impl Reader {
         waits.extend(open);
         waits.into_iter().flat_map(|wait| wait.without(&self.gaps)).collect()
     }
+}
+
+/// Returns the times in which reads fail because a node is down, or just was. A proxy has to take such a node out soon. Without one, the
+/// reader goes on asking it.
+fn after_node_losses(ordered: &[&Event], end: BootInstant) -> Vec<Range<BootInstant>> {
+    let (mut view, mut down_since, mut losses) = (View::default(), BTreeMap::new(), Vec::new());
+    for event in ordered.iter().filter(|event| matches!(event.kind(), EventKind::Inside | EventKind::Role)) {
+        let Some(node) = &event.node else { continue };
+        view.take(event);
+        if view.inside.get(node) == Some(&None) || matches!(view.roles.of(node), Some(NodeRole::Down(_))) {
+            down_since.entry(node).or_insert(event.boot_ns);
+        } else if let Some(since) = down_since.remove(node) {
+            losses.push(since..event.boot_ns);
+        }
+    }
+    losses.extend(down_since.into_values().map(|since| since..end));
+    let has_proxy = ordered.iter().any(|event| event.kind() == EventKind::Server);
+    let mut times = Vec::new();
+    for Range { start, end } in losses {
+        times.push(start - RESOLUTION..if has_proxy { start + AFTERMATH } else { end });
+        times.push(end..end + AFTERMATH);
+    }
+    times
 }
 
 impl Attempt {

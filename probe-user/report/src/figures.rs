@@ -7,13 +7,15 @@ mod run;
 mod tests;
 mod worst;
 
+use std::time::Duration;
+
 use super::{
     Tone,
-    document::{Link, Tile},
+    document::{Link, Tile, Weight},
     text::capitalised,
 };
 use netsplit_judge::{
-    record::{Accepted, FigureKind, Figures, PlaceResult, WRITE_PAUSE},
+    record::{Accepted, FigureKind, Figures, HARMFUL_WAIT, PlaceResult, WRITE_PAUSE},
     verdict::figures::{InWords, all_rows},
 };
 
@@ -34,6 +36,20 @@ fn is_zero(row: &InWords<'_>) -> bool {
 /// Returns whether it is 2 s or more, and no limit says that this is acceptable.
 fn is_unjudged(row: &InWords<'_>) -> bool {
     row.figure.limit.is_none() && row.figure.value >= Some(WRITE_PAUSE.as_secs_f64())
+}
+
+pub(crate) fn weight(row: &InWords<'_>) -> Weight {
+    let severity = row.kind.row().severity;
+    let is_long = |least: Duration| row.figure.value >= Some(least.as_secs_f64());
+    match (row.figure.accepted, row.kind) {
+        (Accepted::No, _) => Weight::BreaksItsLimit(severity),
+        (Accepted::Unknown, _) => Weight::Undecided(severity),
+        _ if row.shows_harm() => Weight::Harm(severity),
+        (_, FigureKind::Outage) if is_long(WRITE_PAUSE) => Weight::Harm(severity),
+        (_, FigureKind::StaleReads) if is_long(HARMFUL_WAIT) => Weight::Harm(severity),
+        (_, kind) if FigureKind::MAIN.contains(&kind) => Weight::Main,
+        _ => Weight::Further,
+    }
 }
 
 fn tone(row: &InWords<'_>) -> Tone {
@@ -57,8 +73,18 @@ fn tone(row: &InWords<'_>) -> Tone {
 
 impl Tile {
     fn of(row: &InWords<'_>, note: String, needed: bool, link: Option<Link>) -> Self {
-        let (name, value) = (capitalised(row.name), vec![(row.value(), String::new())]);
-        Self { name, term: row.term, value, total: None, tone: tone(row), note, needed, link }
+        let (name, value) = (capitalised(row.name), row.value());
+        Self {
+            name,
+            term: row.term,
+            value,
+            limit: None,
+            weight: weight(row),
+            tone: tone(row),
+            note,
+            needed,
+            link,
+        }
     }
 
     fn add_note(&mut self, also: String) {
@@ -93,12 +119,6 @@ pub(super) fn of_find(figures: &Figures, directory: &str) -> Vec<Tile> {
             && let Some(places) = PlaceResult::in_words(&figures.places)
         {
             tile.add_note(places);
-        }
-        if row.is_about_lost_writes()
-            && let Some(lost) = losses::of_other_clients(figures)
-        {
-            tile.add_note(lost);
-            losses::add_other_clients(&mut tile, figures, &[figures], "in all");
         }
         tiles.push(tile);
     }

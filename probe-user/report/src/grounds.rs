@@ -37,9 +37,6 @@ pub(crate) fn sentences(result: &RunResult) -> Vec<(Tone, String)> {
     if let Some(gaps) = gaps_in_short(result) {
         sentences.push((Tone::Change, gaps));
     }
-    if result.verdict == RunVerdict::Pass && !result.not_checked.is_empty() {
-        sentences.push((Tone::Step, format!("Not checked: {}.", result.not_checked.join("; "))));
-    }
     sentences
 }
 

@@ -67,7 +67,7 @@ pub use directory::{ReportError, write_files};
 pub use exposition::exposition;
 pub use paint::Paint;
 #[doc(hidden)]
-pub use run::{before_summary, folded_closing};
+pub use run::{before_summary, first_screen};
 pub use run::{closing, details, main_timeline, terminal};
 #[doc(hidden)]
 pub use run_files::keep_first_result;

@@ -3,16 +3,16 @@
 
 use crate::{
     Tone, applications,
-    document::Tile,
+    document::{Tile, Weight},
     figures, grounds,
     timeline::signed,
     verdict::{
-        grave_harms, harm_without_results, has_results, left_behind, sentence, unmet, verdict_word,
-        warnings_in_words, word_of,
+        grave_harms, harm_without_results, has_results, left_behind, opening, sentence,
+        sentences_after_the_opening, unmet, verdict_word, warnings_in_words, word_of,
     },
 };
 use netsplit_judge::{
-    causes::{Advice, Cause, HarmKind, Phase, Quote, Reason, Subject},
+    causes::{Advice, Cause, HarmKind, LineKind, Phase, Quote, Reason, ReasonLine, Subject},
     record::{Accepted, Warning},
     verdict::{FIRST_RESULT, RunResult, RunVerdict, figures::accepted_because},
 };
@@ -28,9 +28,40 @@ const MOST_UNMET: usize = 2;
 /// Facts of the same moment share a line of a timeline, up to this many characters.
 const SHORT_LINE: usize = 160;
 
-/// The number of quoted lines, and of the problems at the end, in a folded summary.
-const MOST_FOLDED_QUOTES: usize = 2;
+/// The number of results, and of the problems at the end, on a first screen.
+const MOST_RESULTS: usize = 4;
 const MOST_FOLDED_PROBLEMS: usize = 3;
+
+/// How much a summary says, the most first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Detail {
+    Whole,
+    /// Four results, and for each timeline two quoted lines and one change.
+    FirstScreen,
+    /// One quoted line, and no changes of roles.
+    Short,
+    /// Only the lines that a harm follows from.
+    Shortest,
+}
+
+impl Detail {
+    fn most_quotes(self) -> usize {
+        match self {
+            Self::Whole => MOST_QUOTES,
+            Self::FirstScreen => 2,
+            Self::Short | Self::Shortest => 1,
+        }
+    }
+
+    fn shows(self, line: &ReasonLine) -> bool {
+        match line.kind {
+            _ if !line.evidence.is_empty() => true,
+            LineKind::Role | LineKind::Hit => self < Self::Short,
+            LineKind::Phase | LineKind::FaultEnded | LineKind::HarmEnded => self < Self::Shortest,
+            _ => true,
+        }
+    }
+}
 
 pub(crate) struct Summary<'r> {
     pub(crate) word: &'static str,
@@ -41,7 +72,12 @@ pub(crate) struct Summary<'r> {
     pub(crate) also: Vec<(Tone, String)>,
     /// What the run could not undo.
     pub(crate) left_behind: Vec<String>,
+    /// The results, the deciding one first.
     pub(crate) figures: Vec<Tile>,
+    /// The results that matter, but have no room.
+    pub(crate) further_figures: Vec<Tile>,
+    /// The number of things that the run has not checked.
+    pub(crate) unchecked: usize,
     /// The explanations, that of a failure first.
     pub(crate) why: Vec<Explanation<'r>>,
     /// How the cluster ended, and what netsplit did not see.
@@ -67,24 +103,36 @@ pub(crate) struct Note<'r> {
 }
 
 impl<'r> Summary<'r> {
-    pub(crate) fn of(result: &'r RunResult) -> Self {
+    pub(crate) fn new(result: &'r RunResult, detail: Detail) -> Self {
         let (word, tone) = verdict_word(result);
+        let (first, further) = match opening(result) {
+            Some(opening) if opening.is_complete => (opening.sentence, sentences_after_the_opening(result)),
+            Some(opening) => (opening.sentence, sentence(result)),
+            None => (sentence(result), String::new()),
+        };
         let mut summary = Self {
             word,
             tone,
-            sentence: sentence(result),
-            also: changed_verdict(result).into_iter().collect(),
+            sentence: first,
+            also: Vec::new(),
             left_behind: left_behind(result).collect(),
             figures: Vec::new(),
+            further_figures: Vec::new(),
+            unchecked: 0,
             why: Vec::new(),
             ending: Vec::new(),
         };
+        if !further.is_empty() {
+            summary.also.push((if tone == Tone::Good { Tone::Step } else { tone }, further));
+        }
+        summary.also.extend(changed_verdict(result));
         if !result.has_begun() {
             return summary;
         }
         if has_results(result) {
             summary.also.extend(of_expectations(result));
             summary.figures = figures::of_run(result);
+            summary.figures.sort_by_key(|tile| tile.weight);
         } else if let Some(harm) = harm_without_results(result) {
             summary.also.push((Tone::Bad, harm));
         }
@@ -92,13 +140,20 @@ impl<'r> Summary<'r> {
             summary.also.extend(applications::remarks(&result.figures));
         }
         summary.also.extend(warnings(result));
-        summary.why = why(result);
+        summary.why = why(result, detail);
         summary.ending = grounds::sentences(result);
+        if result.verdict == RunVerdict::Pass {
+            summary.unchecked = result.not_checked.len();
+        }
+        if detail > Detail::Whole {
+            summary.fold(detail);
+        }
         summary
     }
 
-    /// Leaves out what is minor. The verdict, the figures and all advice stay.
-    pub(crate) fn folded(mut self) -> Self {
+    fn fold(&mut self, detail: Detail) {
+        self.further_figures = self.figures.split_off(self.figures.len().min(MOST_RESULTS));
+        self.further_figures.retain(|tile| tile.weight < Weight::Main);
         for (_, sentence) in self.ending.iter_mut().filter(|(tone, _)| *tone == Tone::Bad) {
             // An unhealthy cluster has a clause for each problem of each node.
             if let Some((end, _)) = sentence.match_indices("; ").nth(MOST_FOLDED_PROBLEMS - 1) {
@@ -106,18 +161,26 @@ impl<'r> Summary<'r> {
                 sentence.replace_range(end.., &format!("; and {more} more."));
             }
         }
-        for explanation in &mut self.why {
-            explanation.keep_quotes(MOST_FOLDED_QUOTES);
+        if detail == Detail::Shortest {
+            self.ending.retain(|(tone, _)| *tone != Tone::Good);
         }
-        self
+        for explanation in &mut self.why {
+            explanation.keep_quotes(detail.most_quotes());
+        }
+        // The first sentence and the results have the harm of a single timeline.
+        if let [only] = &mut self.why[..]
+            && !self.figures.is_empty()
+        {
+            only.title = "Why";
+        }
     }
 }
 
 impl<'r> Explanation<'r> {
     /// Returns a timeline. It leaves out the advice that is `given` already.
-    pub(crate) fn of_reason(reason: &'r Reason, given: &[&Advice]) -> Self {
+    pub(crate) fn of_reason(reason: &'r Reason, given: &[&Advice], detail: Detail) -> Self {
         let mut notes = Vec::<Note<'r>>::new();
-        for line in &reason.lines {
+        for line in reason.lines.iter().filter(|line| detail.shows(line)) {
             let label = format!("{} s", signed(line.at_s));
             if let Some(last) = notes.last_mut()
                 && last.label == label
@@ -134,10 +197,18 @@ impl<'r> Explanation<'r> {
         if let Some(last) = notes.last_mut() {
             let is_new = |advice: &&Advice| given.iter().all(|other| other.setting != advice.setting);
             last.changes = reason.changes.iter().filter(is_new).collect();
+            if detail > Detail::Whole {
+                last.changes.truncate(1);
+            }
         }
         let mut explanation = Self { title: &reason.title, bar: &[], notes };
         explanation.keep_quotes(MOST_QUOTES);
         explanation
+    }
+
+    /// Counts its changes and its quoted lines.
+    pub(crate) fn count_attachments(&self) -> usize {
+        self.notes.iter().map(|note| note.changes.len() + note.evidence.len()).sum()
     }
 
     /// Keeps the first quotation of each line, then the second ones, and so on.
@@ -183,7 +254,7 @@ fn warnings(result: &RunResult) -> Vec<(Tone, String)> {
 }
 
 /// Returns the timelines, and the causes that none of them has. What explains a failure comes first.
-fn why(result: &RunResult) -> Vec<Explanation<'_>> {
+fn why(result: &RunResult, detail: Detail) -> Vec<Explanation<'_>> {
     let is_explained = |subject| has_results(result) || is_explained_without_results(result, subject);
     let mut reasons: Vec<_> = result.reasons.iter().collect();
     reasons.retain(|reason| !reason.is_minor && reason.harms().any(|harm| is_explained(harm.subject())));
@@ -191,12 +262,12 @@ fn why(result: &RunResult) -> Vec<Explanation<'_>> {
     let further = further_reasons(&mut reasons);
     let (mut timelines, mut given) = (Vec::new(), Vec::new());
     for reason in reasons {
-        let mut timeline = Explanation::of_reason(reason, &given);
+        let mut timeline = Explanation::of_reason(reason, &given, detail);
         let begins_with_it = |phase: &Phase| (phase.from_s - reason.from_s).abs() < 0.01;
         if reason.harm == HarmKind::Outage && result.phases.first().is_some_and(begins_with_it) {
             timeline.bar = &result.phases;
         }
-        given.extend(&reason.changes);
+        given.extend(timeline.notes.iter().flat_map(|note| note.changes.iter().copied()));
         timelines.push(timeline);
     }
 

@@ -89,7 +89,8 @@ impl<'r> Harm<'r> {
     pub(crate) fn others(run: &Run<'r>, figures: Option<&Figures>) -> Vec<Self> {
         let partial = figures.and_then(|figures| Self::partial_outage(run, figures));
         let roles = &run.history.roles;
-        let two_holders = roles.two_holders.iter().flatten().map(|(_, window)| window);
+        let reachable = run.history.two_reachable_holders();
+        let two_holders = reachable.iter().map(|(_, window)| window);
         let all = [
             Self::two_at_once(run, HarmKind::SplitBrain, roles.two_writable.iter()),
             Self::two_at_once(run, HarmKind::TwoHolders, two_holders),

@@ -13,7 +13,7 @@ mod needs;
 mod timeline;
 mod words;
 
-use crate::{Advice, Quote, Subject};
+use crate::{Advice, Quote, Run, Subject};
 pub(crate) use blame::Blame;
 pub use check::Condition;
 pub(crate) use check::is_accepted;
@@ -50,6 +50,22 @@ pub struct Reason {
     /// The settings that would have prevented or shortened it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Advice>,
+}
+
+/// A fault that a step of the run has made.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MadeFault {
+    /// The place of its step in the scenario, from 0.
+    pub step: usize,
+    /// What was done, as a clause.
+    pub what: String,
+}
+
+impl MadeFault {
+    pub(crate) fn new(run: &Run<'_>, fault: &Fault) -> Self {
+        Self { step: fault.step, what: words::fault_as_a_clause(run, fault) }
+    }
 }
 
 /// A kind of harm.

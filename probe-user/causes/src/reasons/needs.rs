@@ -1,7 +1,7 @@
 //! What clients, leaders and standbys need, and whether a set of faults takes that away.
 
 use super::faults::{Fault, FaultKind, Part};
-use crate::{Run, closed::with_majority};
+use crate::{Run, closed::with_majority, phases::TO_NOTICE};
 use netsplit_model::{
     clock::BootInstant,
     events::{HostRuns, PathUse},
@@ -100,8 +100,9 @@ impl<'r> Cluster<'r> {
         candidates.retain(|node| {
             !view.nofailover.contains(*node) && (synchronous.is_empty() || synchronous.contains(*node))
         });
-        let address = client.and_then(|client| run.address_of(client, at));
-        let holders = address.map(|(_, holders)| holders).unwrap_or_default();
+        let holders_at = |at| Some(run.address_of(client?, at)?.1).filter(|holders| !holders.is_empty());
+        // A holder that has lost its link can be gone a moment before its client notices.
+        let holders = holders_at(at).or_else(|| holders_at(at - TO_NOTICE)).unwrap_or_default();
         let mut proxies = Vec::new();
         if client.is_some_and(|client| !client.is_beside() && !run.chooses_its_node(client)) {
             let own_machines = hosts.iter().filter(|host| host.runs == HostRuns::Haproxy);

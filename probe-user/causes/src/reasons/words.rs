@@ -111,7 +111,20 @@ pub(super) fn only_the_time_fits(blame: &Blame<'_>) -> String {
 }
 
 pub(super) fn fault_began(run: &Run<'_>, fault: &Fault, has_several_cuts: bool) -> String {
-    let (step, machines) = (fault.step + 1, in_a_row(&fault.machines, "and"));
+    let step = format!("Step {}", fault.step + 1);
+    if let FaultKind::Other(what) = &fault.kind {
+        return format!("{step} began: {}.", as_code(what));
+    }
+    what_was_done(run, fault, &step, &name_of_the_cut(fault, has_several_cuts)) + "."
+}
+
+pub(super) fn fault_as_a_clause(run: &Run<'_>, fault: &Fault) -> String {
+    what_was_done(run, fault, "netsplit", "a cut")
+}
+
+/// `actor` is the subject for an action, and `cut_name` that for a cut.
+fn what_was_done(run: &Run<'_>, fault: &Fault, actor: &str, cut_name: &str) -> String {
+    let machines = in_a_row(&fault.machines, "and");
     let is_the_leader = fault.machines.len() == 1
         && run.leader_at(fault.from) == Some(&fault.machines[0])
         && !run.evidence.start.roles.has_peers();
@@ -119,17 +132,15 @@ pub(super) fn fault_began(run: &Run<'_>, fault: &Fault, has_several_cuts: bool) 
     let subject = if is_the_leader { format!("{on},") } else { on.clone() };
     let its = if fault.machines.len() == 1 { "its" } else { "their" };
     match &fault.kind {
-        FaultKind::Cut(cut) => {
-            format!("{} {}.", name_of_the_cut(fault, has_several_cuts), effect_of(run, fault, cut))
-        }
-        FaultKind::Power => format!("{subject} lost {its} power."),
-        FaultKind::Restart => format!("{subject} went off."),
-        FaultKind::Link => format!("A link of {subject} went down."),
-        FaultKind::Pause(servers) => format!("Step {step} paused {} on {on}.", list(servers)),
-        FaultKind::Stop(servers) => format!("Step {step} stopped {} on {on}.", list(servers)),
-        FaultKind::Kill(server) => format!("Step {step} killed {server} on {on}."),
-        FaultKind::Maintenance => format!("Step {step} switched maintenance mode on."),
-        FaultKind::Other(what) => format!("Step {step} began: {}.", as_code(what)),
+        FaultKind::Cut(cut) => format!("{cut_name} {}", effect_of(run, fault, cut)),
+        FaultKind::Power => format!("{subject} lost {its} power"),
+        FaultKind::Restart => format!("{subject} went off"),
+        FaultKind::Link => format!("{subject} lost a link"),
+        FaultKind::Pause(servers) => format!("{actor} paused {} on {on}", list(servers)),
+        FaultKind::Stop(servers) => format!("{actor} stopped {} on {on}", list(servers)),
+        FaultKind::Kill(server) => format!("{actor} killed {server} on {on}"),
+        FaultKind::Maintenance => format!("{actor} switched maintenance mode on"),
+        FaultKind::Other(what) => format!("{actor} ran the step {}", as_code(what)),
     }
 }
 

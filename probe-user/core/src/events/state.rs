@@ -57,8 +57,8 @@ impl State {
         match self {
             Self::Lead => "leads: leader key, primary, writable",
             Self::Well => "well: replica, read-only, served",
-            Self::Odd => "answers, but not as it should",
-            Self::Bad => "fails",
+            Self::Odd => "not as it should be",
+            Self::Bad => "harm to clients or data",
             Self::Gone => "not there",
             Self::Alarm => "two primaries, or two holders of an address",
             Self::Cut => "cut in force",

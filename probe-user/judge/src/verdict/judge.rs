@@ -66,6 +66,7 @@ fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decisi
         phases,
         losses,
         causes,
+        faults: findings.faults,
         reasons: findings.reasons,
         at_the_same_time: findings.at_the_same_time,
         explained_first,

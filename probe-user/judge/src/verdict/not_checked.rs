@@ -7,8 +7,8 @@ use netsplit_model::{
     cluster::Target,
     document::in_a_row,
     events::{
-        AppPlan, AppRounds, CutLinks, FaultEnded, Host, HostRuns, Hosts, LastingFault, NodeRole, PathUse,
-        PoolerState, ServerState,
+        AppPlan, AppRounds, CutLinks, Event, FaultEnded, HeldAddresses, Host, HostRuns, Hosts, LastingFault,
+        NodeRole, PathUse, PoolerState, ProxyView, ServerState, StoreMember,
     },
     system::SystemKind,
 };
@@ -55,11 +55,19 @@ fn unwatched_servers(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> 
     let mut all = Vec::new();
     let has_patroni = run.environment.is_some_and(|environment| environment.kind() == SystemKind::Patroni);
     let members = hosts(run).iter().filter(|host| host.with_etcd || host.runs == HostRuns::Etcd).count();
-    if has_patroni && members > 1 {
+    let is_member = |event: &Event| matches!(event.after(), Some(StoreMember::Follows | StoreMember::Leads));
+    if has_patroni && members > seen_machines(run, is_member).max(1) {
         all.push("whether each member of the DCS works, which `netsplit paths` tries".to_owned());
     }
-    if has_several_proxies(run) {
-        all.push("the state of each HAProxy but the first".to_owned());
+    let is_proxy = |event: &Event| event.after::<Option<ProxyView>>().is_some_and(Option::is_some);
+    if count_proxies(run) > seen_machines(run, is_proxy).max(1) {
+        all.push("the state of each HAProxy, because netsplit could not read all".to_owned());
+    }
+    let holds_an_address = |event: &Event| {
+        event.after::<Option<HeldAddresses>>().is_some_and(|held| held.iter().any(|held| !held.0.is_empty()))
+    };
+    if seen_machines(run, holds_an_address) > 0 {
+        all.push("whether another machine could take the virtual address over at the end".to_owned());
     }
     all.extend(unwatched_poolers(run, findings).map(str::to_owned));
     // A primary lists a standby for up to a minute after its end.
@@ -70,8 +78,14 @@ fn unwatched_servers(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> 
     all
 }
 
+/// Counts the machines that have such an event.
+fn seen_machines(run: &RecordedRun<'_>, is_meant: impl Fn(&Event) -> bool) -> usize {
+    let events = run.ordered.iter().filter(|event| is_meant(event));
+    events.filter_map(|event| event.node.as_ref()).collect::<BTreeSet<_>>().len()
+}
+
 /// Only the paths of a cut show an `HAProxy` on a node.
-fn has_several_proxies(run: &RecordedRun<'_>) -> bool {
+fn count_proxies(run: &RecordedRun<'_>) -> usize {
     let mut proxies = BTreeSet::new();
     for host in hosts(run).iter().filter(|host| host.runs == HostRuns::Haproxy) {
         proxies.insert(&host.name);
@@ -80,7 +94,7 @@ fn has_several_proxies(run: &RecordedRun<'_>) -> bool {
         let checks = links.paths.iter().flatten().filter(|path| path.used_for == PathUse::ProxyChecks);
         proxies.extend(checks.map(|path| &path.from));
     }
-    proxies.len() > 1
+    proxies.len()
 }
 
 fn unwatched_poolers(run: &RecordedRun<'_>, findings: &Findings) -> Option<&'static str> {

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Grounds, OtherCutRecord, RecordingResult};
-use netsplit_causes::{Cause, Loss, Phase, Reason, Subject};
+use netsplit_causes::{Cause, Loss, MadeFault, Phase, Reason, Subject};
 use netsplit_model::{
     events::{Acted, Environment, LeftBehind},
     proof::Edge,
@@ -85,6 +85,10 @@ pub struct RunResult {
     /// Why the results are as they are, or why an expectation failed. It has only the causes that the run's events show.
     #[serde(default)]
     pub causes: Vec<Cause>,
+    /// The faults that the steps have made, in their order.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub faults: Vec<MadeFault>,
     /// A timeline for each harm, from the faults that it depends on to its end. Outages come first, the longest first.
     #[serde(default)]
     pub reasons: Vec<Reason>,

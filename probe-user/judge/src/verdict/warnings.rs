@@ -8,6 +8,7 @@ use netsplit_model::{
     traffic::{CutUsage, EntryUse, RuleTraffic, SentProbe, WrittenCut, WrittenEntry, WrittenRule},
 };
 use netsplit_record::{CutByHand, EntryName, RuleName, Warning};
+use netsplit_scenario::StepKind;
 
 /// A rule that hit no real traffic on any node.
 #[derive(Debug)]
@@ -49,7 +50,11 @@ pub(super) fn of_run(run: &RecordedRun<'_>) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for first_rule in &cuts {
         let name = if cuts.len() > 1 { Some(first_rule.name.as_str()) } else { None };
-        warnings.extend(of_recorded_cut(run, &first_rule.cut, name));
+        let mut of_cut = of_recorded_cut(run, &first_rule.cut, name);
+        if may_be_idle(run, &first_rule.name) {
+            of_cut.retain(|warning| !matches!(warning, Warning::UnusedRule { .. }));
+        }
+        warnings.extend(of_cut);
     }
     // The runner and the agents record their doubts about a cut as troubles of that source.
     let of_cuts = run.ordered.iter().filter(|event| event.source == Source::Cut);
@@ -61,6 +66,12 @@ pub(super) fn of_run(run: &RecordedRun<'_>) -> Vec<Warning> {
         warnings.extend(others.into_iter().map(|cut| Warning::OtherCut { cut }));
     }
     warnings
+}
+
+/// Returns whether the step of a cut expects that its rules may meet no traffic.
+fn may_be_idle(run: &RecordedRun<'_>, name: &str) -> bool {
+    let mut steps = run.scenario.steps.iter();
+    steps.any(|step| matches!(&step.kind, StepKind::Apply(apply) if apply.name == name && !apply.must_hit))
 }
 
 /// Returns the warnings of the cut with this id. `name` tells it from other cuts.

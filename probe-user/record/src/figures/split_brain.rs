@@ -23,7 +23,9 @@ pub(super) fn split_brain((history, zero): (&History, Zero)) -> Figure {
 
 pub(super) fn two_holders((history, zero): (&History, Zero)) -> Option<Figure> {
     let roles = &history.roles;
-    let windows: Vec<_> = roles.two_holders.as_ref()?.iter().map(|(_, window)| window).collect();
+    roles.two_holders.as_ref()?;
+    let reachable = history.two_reachable_holders();
+    let windows: Vec<_> = reachable.iter().map(|(_, window)| window).collect();
     let machines = &roles.unseen_holders;
     let unseen = (!machines.is_empty()).then_some(OverlapBasis::AddressesUnseen { machines });
     let seen = overlap(&windows, unseen, OverlapBasis::StillHeld, history, zero);

@@ -2,6 +2,7 @@
 
 use std::{net::IpAddr, time::Duration};
 
+use super::servers::{ServerFailure, SharedServer};
 use crate::Unseen;
 use netsplit_model::{
     events::{CommandResult, NodeRole, PortState, RestState},
@@ -41,6 +42,12 @@ pub(super) enum Lack<'a> {
     SeveralHolders {
         address: IpAddr,
         machines: Vec<String>,
+    },
+    /// An `HAProxy` or a member of etcd that worked before the fault.
+    Server {
+        machine: String,
+        server: SharedServer,
+        failure: ServerFailure,
     },
     /// A gap hides whether something works.
     Unseen {

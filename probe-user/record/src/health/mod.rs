@@ -8,6 +8,7 @@ mod lack;
 mod patroni;
 mod pooler;
 mod recovery;
+mod servers;
 mod system;
 mod words;
 mod work;

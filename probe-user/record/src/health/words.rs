@@ -4,6 +4,7 @@ use std::{fmt, time::Duration};
 
 use super::{
     lack::{ClusterLack, Lack, NodeLack, Unsteady, WalStage},
+    servers::{ServerFailure, SharedServer},
     work::Unchecked,
 };
 use netsplit_model::{clock::in_seconds, document::in_a_row};
@@ -33,6 +34,14 @@ impl fmt::Display for Lack<'_> {
             }
             Self::SeveralHolders { address, machines } => {
                 write!(f, "{} hold the virtual address {address}", in_a_row(machines, "and"))
+            }
+            Self::Server { machine, server, failure } => {
+                let (server, without_leader) = match server {
+                    SharedServer::Proxy => ("HAProxy", "sends no writes to the leader"),
+                    SharedServer::StoreMember => ("etcd", "knows no leader"),
+                };
+                let what = if *failure == ServerFailure::Silent { "does not answer" } else { without_leader };
+                write!(f, "{server} on {machine} {what}")
             }
             Self::Unseen { gap } => write!(f, "{} is not seen: {}", gap.of, gap.why),
             Self::NoReadYet { client } => write!(f, "no read of the client `{client}` has had an answer yet"),
@@ -125,10 +134,6 @@ impl fmt::Display for Unchecked<'_> {
             Self::PausedBefore { node } => {
                 write!(f, "{node} only had to receive the WAL, because its replay was paused from the start")
             }
-            Self::OtherHolders { address } => write!(
-                f,
-                "netsplit does not see whether another machine could take the virtual address {address} over and serve clients"
-            ),
             Self::NotWatched { node } => write!(f, "netsplit does not see whether {node} has caught up"),
             Self::DidNotFollowBefore { node } => {
                 write!(

@@ -3,11 +3,12 @@
 //! Each standby must have replayed what the leader had after a moment, and each reader must have had an answer since. That is a fixed
 //! position, so a steady load does not keep a standby from reaching it. Only what worked before the fault is asked for.
 
-use std::{net::IpAddr, time::Duration};
+use std::time::Duration;
 
 use super::{
     lack::{Lack, NodeLack, WalStage},
     pooler::PoolerWork,
+    servers::{ServerWork, SharedServer, work_of_servers},
 };
 use crate::{
     AddressHolders, Coverage, Outage, RESOLUTION, Unseen, View, WRITE_PAUSE, checkpoint, first_fault,
@@ -50,7 +51,6 @@ pub(super) enum Unchecked<'a> {
     NotWatched { node: &'a str },
     DidNotFollowBefore { node: &'a str },
     PausedBefore { node: &'a str },
-    OtherHolders { address: IpAddr },
 }
 
 /// The moments that the work is judged by.
@@ -112,6 +112,7 @@ impl<'a> Work<'a> {
             work.add_pooler(ordered, node, moments);
         }
         work.add_addresses(ordered, moments);
+        work.add_servers(ordered, coverage, moments);
         for plan in ordered.iter().filter_map(|event| event.after::<ClientPlan>()) {
             if plan.does == Does::Write && plan.counts == Counts::Always && plan.sessions == [Session::New] {
                 work.add_new_connections(ordered, coverage, &plan.name, moments);
@@ -293,6 +294,33 @@ impl<'a> Work<'a> {
         }
     }
 
+    fn add_servers(&mut self, ordered: &[&Event], coverage: &Coverage, moments: Moments) {
+        let Moments { baseline, from, now } = moments;
+        let of_the_lead = || ordered.iter().copied().filter(|event| View::moves_the_lead(event.kind()));
+        let first = View::after(of_the_lead().take_while(|event| event.boot_ns <= baseline));
+        let last = View::after(of_the_lead());
+        for work in work_of_servers(ordered, baseline, [first.holder(), last.holder()]) {
+            let ServerWork { machine, server, failure, last_failure } = work;
+            let observer = match server {
+                SharedServer::Proxy => Watched::Node(machine.clone()),
+                SharedServer::StoreMember => Watched::Outside,
+            };
+            if let Some((failure, since)) = failure {
+                let lack = Lack::Server { machine, server, failure };
+                if now.since(since) >= STANDSTILL && !coverage.is_blind(&[observer], now) {
+                    self.lacks.push(lack);
+                } else {
+                    self.pending.push(lack);
+                }
+            } else if let Some((begin, end)) = last_failure
+                && end > from
+                && end.since(begin) >= STANDSTILL
+            {
+                self.works_since(end, coverage.earliest(&[observer], end));
+            }
+        }
+    }
+
     /// A virtual address that had one holder before the fault must have one again.
     fn add_addresses(&mut self, ordered: &[&Event], Moments { baseline, from, .. }: Moments) {
         let (before, after) = ordered.split_at(ordered.partition_point(|event| event.boot_ns <= baseline));
@@ -316,8 +344,9 @@ impl<'a> Work<'a> {
         let Some(last) = ordered.last() else { return };
         for (address, machines) in holders.now().filter(|(address, _)| held_once.contains(address)) {
             if machines.len() < 2 {
-                self.unchecked.push(Unchecked::OtherHolders { address });
-            } else if holders.open(last).any(|(shared, _)| shared == address) {
+                continue;
+            }
+            if holders.open(last).any(|(shared, _)| shared == address) {
                 self.lacks.push(Lack::SeveralHolders { address, machines });
             } else {
                 self.pending.push(Lack::SeveralHolders { address, machines });

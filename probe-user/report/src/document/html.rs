@@ -25,7 +25,6 @@ pub(crate) fn html(document: &Document) -> String {
         let plain = page::Section::new(section.id, section.heading, body);
         sections.push(match section.on_page {
             OnPage::Plain => plain,
-            OnPage::WithoutHeading => plain.bare(),
             OnPage::Open => plain.folded(true),
             OnPage::Folded => plain.folded(false),
         });
@@ -72,23 +71,15 @@ fn below(lines: &[Text]) -> Markup {
     html! { @for line in lines { " " div.below { (line) } } }
 }
 
-fn tile(Tile { name, term, value, tone, note, link, .. }: &Tile) -> Markup {
+fn tile(tile: &Tile) -> Markup {
+    let Tile { name, term, value, tone, link, .. } = tile;
     html! {
-        div class={ (tone.class()) @if value.len() > 1 { " several" } } {
+        div class=(tone.class()) {
             dt { (name) " (" (term) ")" }
-            dd.value {
-                @for (number, whose) in value {
-                    span.none[value.len() > 1 && is_zero(number)] { (Text::from(number).link(link.clone())) @if !whose.is_empty() { " " small { (whose) } " " } }
-                }
-            }
-            dd.note { (Text::with_code(note)) }
+            dd.value { (Text::from(value).link(link.clone())) }
+            dd.note { (tile.remarks()) }
         }
     }
-}
-
-/// Returns whether a number is 0, or at least 0. Among several numbers, such a one does not take the tile's colour.
-fn is_zero(number: &str) -> bool {
-    number.rsplit(' ').next() == Some("0")
 }
 
 fn table(table: &Table) -> Markup {

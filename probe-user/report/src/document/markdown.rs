@@ -68,9 +68,7 @@ fn table(table: &Table) -> String {
 }
 
 fn tile(tile: &Tile) -> String {
-    let numbers = tile.value.iter().map(|(number, whose)| Text::join([number, whose], " ").words());
-    let value = Text::from(Text::join(numbers, ", ").words()).strong();
-    row([format!("{} ({})", tile.name, tile.term).into(), value, Text::with_code(&tile.note)])
+    row([format!("{} ({})", tile.name, tile.term).into(), Text::from(&tile.value).strong(), tile.remarks()])
 }
 
 fn row(cells: impl IntoIterator<Item = Text>) -> String {

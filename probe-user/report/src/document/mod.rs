@@ -20,6 +20,7 @@ mod text;
 use maud::Markup;
 
 use crate::Tone;
+use netsplit_judge::record::Severity;
 pub(crate) use table::{Cell, Column, Table};
 pub(crate) use text::{Link, Text};
 
@@ -51,8 +52,6 @@ pub(crate) struct Section {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnPage {
     Plain,
-    /// Only screen readers get its heading.
-    WithoutHeading,
     /// Its heading can close it.
     Open,
     /// Its heading opens it.
@@ -90,6 +89,14 @@ pub(crate) enum Block {
     /// The main figures. The page shows them as large tiles.
     Figures(Vec<Tile>),
     Drawing(Drawing),
+}
+
+impl Tile {
+    /// Returns the limit and the note as one text.
+    fn remarks(&self) -> Text {
+        let limit = self.limit.iter().map(|limit| Text::from(format!("the limit is {limit}")));
+        Text::join(limit.chain([Text::with_code(&self.note)]), "; ")
+    }
 }
 
 impl Block {
@@ -170,16 +177,27 @@ pub(crate) struct Tile {
     pub name: String,
     /// The field's word for it, such as `RTO`.
     pub term: &'static str,
-    /// The value. That of lost writes can have several numbers, each with the clients that lost them.
-    pub value: Vec<(String, String)>,
-    /// The sum of several numbers of one run.
-    pub total: Option<String>,
+    pub value: String,
+    /// The limit, if the value comes near it or breaks it.
+    pub limit: Option<String>,
+    pub weight: Weight,
     pub tone: Tone,
     /// What the value rests on, or the run that it comes from.
     pub note: String,
     /// Whether a terminal shows the note: only if the value would mislead without it.
     pub needed: bool,
     pub link: Option<Link>,
+}
+
+/// How much a figure matters, the most first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Weight {
+    BreaksItsLimit(Severity),
+    Undecided(Severity),
+    Harm(Severity),
+    /// RTO, RPO and split brain, if they show no harm.
+    Main,
+    Further,
 }
 
 /// A chart or another picture.

@@ -109,19 +109,16 @@ impl Terminal {
         lines
     }
 
-    fn tile(self, Tile { name, term, value, total, tone, note, needed, .. }: &Tile) -> Vec<String> {
-        let (headline, parts) = match &value[..] {
-            [(number, _)] => (number.as_str(), &[][..]),
-            parts => (total.as_deref().unwrap_or("some"), parts),
-        };
-        let mut number = Text::from(format!("{headline:<16}"));
+    fn tile(self, Tile { name, term, value, limit, tone, note, needed, .. }: &Tile) -> Vec<String> {
+        let mut number = Text::from(format!("{value:<16}"));
         if *tone != Tone::Step {
             number = number.tone(*tone);
         }
-        let mut lines = vec![self.line("", &(Text::from(format!("{name:<25} ")) + number + "  " + *term))];
-        lines.extend(
-            parts.iter().map(|(number, whose)| self.line("    ", &format!("{number} {whose}").into())),
-        );
+        let mut line = Text::from(format!("{name:<25} ")) + number + "  " + *term;
+        if let Some(limit) = limit {
+            line = line + format!("; the limit is {limit}");
+        }
+        let mut lines = vec![self.line("", &line)];
         if *needed {
             lines.push(self.line("    ", &note.into()));
         }

@@ -6,55 +6,33 @@ use super::others;
 use crate::document::Tile;
 use netsplit_judge::{
     causes::Loss,
-    map::lost_writes,
-    record::{ClientResult, Figures},
-    verdict::{
-        RunResult,
-        figures::{InWords, lost_elsewhere},
-    },
+    record::ClientResult,
+    verdict::{RunResult, figures::InWords},
 };
 use netsplit_model::{clients::client_in_words, document::in_a_row};
 
-const HOW_TO_COUNT: &str =
-    "the verdict counts only the applications' writes, unless you set `lost_writes_anywhere` in [accept]";
+const HOW_TO_COUNT: &str = "`lost_writes_anywhere` in [accept] limits them";
 
-/// Adds the writes that other clients than the applications lost in one run. The total is that of the worst of `runs`.
-pub(super) fn add_other_clients(tile: &mut Tile, figures: &Figures, runs: &[&Figures], total_is: &str) {
-    let bound = if runs.iter().any(|run| run.lost_writes.is_open()) { "≥ " } else { "" };
-    let total = runs.iter().copied().map(lost_writes).fold(0.0, f64::max);
-    tile.total = Some(format!("{bound}{total} {total_is}"));
-    "from applications".clone_into(&mut tile.value[0].1);
-    tile.value.push((others::lost_writes(figures).to_string(), "from other clients".to_owned()));
-    tile.warn();
-}
-
-/// Says which clients lost those writes. Returns `None` if there are none.
-pub(super) fn of_other_clients(figures: &Figures) -> Option<String> {
-    if others::lost_writes(figures) == 0 { None } else { lost_elsewhere(figures) }
-}
-
-/// Divides the RPO of a run by its clients, if others than the applications lost writes. Returns a further tile if only rows that
-/// clients had read are gone.
+/// Says which clients have lost the writes of a run's RPO, unless those are only the applications. Returns a further tile for what the RPO
+/// leaves out.
 pub(super) fn by_clients(tile: &mut Tile, row: &InWords<'_>, result: &RunResult) -> Option<Tile> {
     let shares = shares(result);
-    let vanished = vanished_rows_in_words(result);
-    if shares.len() == 1 {
-        return tile.add_others(row, others::of_vanished_rows(&result.figures, vanished?));
-    }
-    tile.value = shares;
-    tile.total = Some(format!("{} in all", number(result, &result.clients)));
-    tile.warn();
-    if let Some(vanished) = vanished {
-        tile.add_note(vanished);
-    }
+    let mut notes = Vec::new();
     if others::lost_writes(&result.figures) > 0 {
-        tile.add_note(HOW_TO_COUNT.to_owned());
+        notes.extend([shares[1..].join(", "), HOW_TO_COUNT.to_owned()]);
+    } else if shares.len() > 1 {
+        tile.add_note(shares.join(", "));
     }
-    None
+    notes.extend(vanished_rows_in_words(result));
+    notes.retain(|note| !note.is_empty());
+    if notes.is_empty() {
+        return None;
+    }
+    tile.add_others(row, others::of_losses(&result.figures, notes.join("; ")))
 }
 
 /// Returns the number of the applications, and that of each other kind of client that lost writes.
-fn shares(result: &RunResult) -> Vec<(String, String)> {
+fn shares(result: &RunResult) -> Vec<String> {
     let (beside, on_routes): (Vec<_>, Vec<_>) = result.clients.iter().partition(|client| client.beside);
     let (counted, uncounted): (Vec<_>, Vec<_>) = on_routes.into_iter().partition(|client| client.counts);
     // A probe does not show what an application has lost.
@@ -63,16 +41,16 @@ fn shares(result: &RunResult) -> Vec<(String, String)> {
     } else {
         "from test clients that connect as applications do"
     };
-    let mut shares = vec![(number(result, counted), applications.to_owned())];
+    let mut shares = vec![format!("{} {applications}", number(result, counted))];
     let names: Vec<_> = losers(&uncounted).map(|client| client_in_words(&client.name)).collect();
     if !names.is_empty() {
-        shares.push((number(result, uncounted), format!("from {}", in_a_row(names, "and"))));
+        shares.push(format!("{} from {}", number(result, uncounted), in_a_row(names, "and")));
     }
     let nodes: BTreeSet<_> = losers(&beside).filter_map(|client| client.machine.as_deref()).collect();
     if let Some(first) = nodes.first() {
         let old = if nodes.len() == 1 && is_old_primary(first, result) { ", the old primary" } else { "" };
         let whose = format!("from a client on {} itself{old}", in_a_row(nodes, "and"));
-        shares.push((number(result, beside), whose));
+        shares.push(format!("{} {whose}", number(result, beside)));
     }
     shares
 }

@@ -1,12 +1,17 @@
 //! What clients met that the RTO and the RPO leave out.
 
 use super::is_zero;
-use crate::{Tone, document::Tile};
+use crate::{
+    Tone,
+    document::{Tile, Weight},
+};
 use netsplit_judge::{
-    record::{FigureKind, Figures, WRITE_PAUSE},
+    record::{FigureKind, Figures, Severity, WRITE_PAUSE},
     verdict::figures::{InWords, lost_elsewhere, waited_longer},
 };
 use netsplit_model::clock::in_seconds;
+
+const LOST_BY_OTHERS: &str = "Writes of others lost";
 
 /// Returns the longest wait that the RTO leaves out, in seconds.
 pub(super) fn longest_wait(figures: &Figures) -> f64 {
@@ -32,30 +37,33 @@ pub(super) fn met(kind: FigureKind, figures: &Figures) -> Option<Tile> {
             let wait = format!("{at_least}{}", in_seconds(longest_wait(figures)));
             Some(amber("Other clients waited", "not in the RTO", wait, waited_longer(figures)?))
         }
-        // The RPO's own tile has room for lost writes.
-        FigureKind::LostWrites if lost_writes(figures) == 0 => {
-            Some(of_vanished_rows(figures, lost_elsewhere(figures)?))
-        }
+        FigureKind::LostWrites => Some(of_losses(figures, lost_elsewhere(figures)?)),
         _ => None,
     }
 }
 
-pub(super) fn of_vanished_rows(figures: &Figures, note: String) -> Tile {
-    amber("Rows read and then lost", "not in the RPO", vanished_rows(figures).to_string(), note)
+/// Returns the tile of the lost writes that the RPO leaves out, or else that of the rows that were read and are gone.
+pub(super) fn of_losses(figures: &Figures, note: String) -> Tile {
+    let (name, number) = match lost_writes(figures) {
+        0 => ("Rows read and then lost", vanished_rows(figures).to_string()),
+        lost if figures.lost_writes.at_least => (LOST_BY_OTHERS, format!("at least {lost}")),
+        lost => (LOST_BY_OTHERS, lost.to_string()),
+    };
+    Tile { weight: Weight::Harm(Severity::WrongData), ..amber(name, "not in the RPO", number, note) }
 }
 
-fn amber(name: &str, term: &'static str, number: String, note: String) -> Tile {
-    let (name, value) = (name.to_owned(), vec![(number, String::new())]);
-    Tile { name, term, value, total: None, tone: Tone::Change, note, needed: true, link: None }
+fn amber(name: &str, term: &'static str, value: String, note: String) -> Tile {
+    let (name, weight) = (name.to_owned(), Weight::Harm(Severity::PartialOutage));
+    Tile { name, term, value, limit: None, weight, tone: Tone::Change, note, needed: true, link: None }
 }
 
 impl Tile {
     /// Adds what other clients met as a warning. If the figure itself shows no harm, it gets none, and `others` is returned as a
-    /// further tile.
+    /// further tile. So are lost writes, because the RPO has only one number.
     pub(super) fn add_others(&mut self, row: &InWords<'_>, others: Self) -> Option<Self> {
         let is_short_pause = row.kind == FigureKind::Outage
             && row.figure.value.is_some_and(|seconds| seconds < WRITE_PAUSE.as_secs_f64());
-        if is_zero(row) || is_short_pause {
+        if is_zero(row) || is_short_pause || row.is_about_lost_writes() {
             self.remove_green();
             return Some(others);
         }

@@ -16,7 +16,7 @@ use netsplit_judge::{
         figures::{InWords, all_rows, at_risk, harms, rows},
     },
 };
-use netsplit_model::clock::in_seconds;
+use netsplit_model::{clients::APP, clock::in_seconds};
 
 /// Returns the figures of one run. The three main ones link to their details on its page.
 pub(crate) fn of_run(result: &RunResult) -> Vec<Tile> {
@@ -25,6 +25,9 @@ pub(crate) fn of_run(result: &RunResult) -> Vec<Tile> {
         let notes = notes(result, &row);
         let link = OF_FIGURES.get(tiles.len()).map(|number| Link::Anchor(anchor(number)));
         let mut tile = Tile::of(&row, notes.join("; "), !notes.is_empty(), link);
+        if row.figure.value.is_some_and(|value| value > 0.0 || row.figure.accepted != Accepted::Yes) {
+            tile.limit = row.limit();
+        }
         if row.kind == FigureKind::Outage
             && let Some(waits) = others::met(row.kind, &result.figures)
         {
@@ -67,11 +70,6 @@ fn notes(result: &RunResult, row: &InWords<'_>) -> Vec<String> {
     if row.kind == FigureKind::Unreplicated && !has_risk_in_the_verdict(result) {
         notes.extend(at_risk(&result.figures));
     }
-    let limit_matters =
-        row.figure.value.is_some_and(|value| value > 0.0 || row.figure.accepted != Accepted::Yes);
-    if limit_matters && let Some(limit) = row.limit() {
-        notes.push(format!("the limit is {limit}"));
-    }
     if needs_its_basis(result, row) {
         notes.push(row.figure.rests_on.clone());
     } else if let Some(advice) = result.figures.advice().filter(|_| row.kind == FigureKind::Outage)
@@ -111,11 +109,17 @@ fn may_be_green(result: &RunResult, row: &InWords<'_>) -> bool {
         && !(row.kind == FigureKind::Outage && needed_help(&result.figures))
 }
 
-/// Names the client behind the RTO, and how its outage ended, unless the verdict or the reason of a lower bound says that.
+/// Names the client behind the RTO, and how its outage ended, unless that is the usual case, or the verdict or the reason of a lower bound says it.
 fn whose_outage(result: &RunResult) -> Option<String> {
     let client = result.figures.outage_of.as_ref()?;
     if result.figures.applications.iter().any(|application| application.name == *client) {
         return Some(format!("for the application {client}"));
+    }
+    if client == APP
+        && result.figures.applications.is_empty()
+        && result.figures.outage_end == Some(OutageEnd::Cluster)
+    {
+        return None;
     }
     let whose = client_by_name(result, client);
     Some(match &result.figures.outage_end {

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::{is_unjudged, is_zero, losses, others, run::repeats_the_rto};
+use super::{is_unjudged, is_zero, others, run::repeats_the_rto};
 use crate::{
     document::{Link, Tile},
     text::grouped,
@@ -50,13 +50,8 @@ pub(crate) fn worst<'r>(
         let samples: Vec<_> = runs.iter().map(|&run| Sample { run, row: rows(run.figures)[index] }).collect();
         let Some(worst) = first_worst(&samples, by_judgement) else { continue };
         let mut tile = of_main_figure(worst, &samples);
-        if let Some(run) = worst_for_other_clients(kind, &runs) {
-            if let Some(met) = run.others(kind) {
-                further.extend(tile.add_others(&worst.row, met));
-            }
-            if kind == FigureKind::LostWrites {
-                add_losses_of_other_clients(&mut tile, run, &runs);
-            }
+        if let Some(met) = worst_for_other_clients(kind, &runs).and_then(|run| run.others(kind)) {
+            further.extend(tile.add_others(&worst.row, met));
         }
         tiles.push(tile);
     }
@@ -120,13 +115,6 @@ fn worst_for_other_clients<'r>(kind: FigureKind, runs: &[Run<'r>]) -> Option<Run
         FigureKind::LostWrites => first_worst(runs, |one, other| lost(one).cmp(&lost(other))).copied(),
         _ => None,
     }
-}
-
-fn add_losses_of_other_clients(tile: &mut Tile, worst: Run<'_>, runs: &[Run<'_>]) {
-    let Some(lost) = losses::of_other_clients(worst.figures) else { return };
-    tile.add_note(format!("in {}, {lost}", worst.name));
-    let all: Vec<_> = runs.iter().map(|run| run.figures).collect();
-    losses::add_other_clients(tile, worst.figures, &all, "in one run");
 }
 
 /// Returns the worst run of each further figure that shows harm or stale reads, or is not known to be acceptable.

@@ -3,9 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use super::{CLIENTS, Lane, Record, Span, gaps};
+use super::{CLIENTS, Lane, Record, Span, Topic, gaps};
 use crate::system;
-use netsplit_judge::record::{ApplicationHistory, ClientHistory, History, WRITE_PAUSE, stale_reads};
+use netsplit_judge::{
+    causes::HarmKind,
+    record::{ApplicationHistory, ClientHistory, History, WRITE_PAUSE, stale_reads},
+};
 use netsplit_model::{
     clients::{APP, BESIDE, NEW_CONNECTIONS, PATIENT, READER, Session},
     clock::BootInstant,
@@ -22,7 +25,7 @@ pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
     for client in history.clients.iter().filter(is_shown) {
         let sessions = client.plan.as_ref().map_or(&[][..], |plan| &plan.sessions);
         for &session in sessions {
-            let spans = if client.writes.is_empty() {
+            let mut spans = if client.writes.is_empty() {
                 reads(record, history, client)
             } else {
                 writes(record, history, client, session)
@@ -32,8 +35,21 @@ pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
                 (_, Session::Kept) => format!("{}, open", label(&client.name)),
                 (_, Session::New) => format!("{}, new", label(&client.name)),
             };
+            let mut harm =
+                if client.writes.is_empty() { HarmKind::StaleReads } else { HarmKind::PartialOutage };
+            if !client.writes.is_empty() {
+                for lost in spans.iter_mut().filter(|span| span.state == State::Odd) {
+                    (lost.state, harm) = (State::Bad, HarmKind::LostWrites);
+                }
+            }
             if spans.iter().any(|span| span.state != State::Well) {
-                let mut lane = Lane { group: CLIENTS.to_owned(), name, spans, ..Lane::default() };
+                let mut lane = Lane {
+                    group: CLIENTS.to_owned(),
+                    name,
+                    spans,
+                    topic: Topic::Harm(harm),
+                    ..Lane::default()
+                };
                 gaps::cut_out(record, &mut lane, &Watched::Client(client.name.clone()));
                 lanes.push(lane);
             }
@@ -53,7 +69,13 @@ fn of_application(record: &Record<'_>, application: &ApplicationHistory) -> Lane
         if run[0].2 == State::Bad { "probes fail" } else { "works" }.to_owned()
     });
     let name = application.name().to_owned();
-    let mut lane = Lane { group: CLIENTS.to_owned(), name: name.clone(), spans, ..Lane::default() };
+    let mut lane = Lane {
+        group: CLIENTS.to_owned(),
+        name: name.clone(),
+        spans,
+        topic: Topic::Writes,
+        ..Lane::default()
+    };
     gaps::cut_out(record, &mut lane, &Watched::Client(name));
     lane
 }

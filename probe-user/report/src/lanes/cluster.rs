@@ -2,9 +2,12 @@
 
 use std::ptr;
 
-use super::{Band, BandKind, CLIENTS, CLUSTER, Lane, Record, track::Tracks};
+use super::{Band, BandKind, CLIENTS, CLUSTER, Lane, Record, Topic, track::Tracks};
 use crate::{kubernetes, system};
-use netsplit_judge::record::{AddressHolders, View, two_holders, two_primaries};
+use netsplit_judge::{
+    causes::HarmKind,
+    record::{AddressHolders, History, View, two_primaries},
+};
 use netsplit_model::events::{EventKind, LaneState, NodeRole, State, Writable};
 
 pub(crate) const LEADER: &str = "Leader";
@@ -12,7 +15,7 @@ pub(crate) const WRITABLE: &str = "Accepts writes";
 pub(super) const ADDRESS: &str = "Virtual address";
 
 /// Returns the cluster's lanes: events without a node, and states that depend on all nodes together.
-pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
+pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
     let mut view = View::default();
     let mut holders = AddressHolders::default();
     let mut tracks = Tracks::new(record, CLUSTER);
@@ -41,10 +44,34 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
             _ => {}
         }
     }
-    // Who accepts writes stands above the writes.
-    let placed =
-        |lane: Lane| if lane.name == WRITABLE { Lane { group: CLIENTS.to_owned(), ..lane } } else { lane };
-    tracks.lanes().map(placed).collect()
+    let mut lanes: Vec<_> = tracks.lanes().collect();
+    for lane in &mut lanes {
+        match lane.name.as_str() {
+            // Who accepts writes stands above the writes.
+            WRITABLE => (lane.group, lane.topic) = (CLIENTS.to_owned(), Topic::Harm(HarmKind::SplitBrain)),
+            LEADER => lane.topic = Topic::Leader,
+            ADDRESS => {
+                lane.topic = Topic::Route;
+                calm_harmless_holders(record, history, lane);
+            }
+            _ => {}
+        }
+    }
+    lanes
+}
+
+/// Makes two holders amber if that was a handover, or if clients could reach only one.
+fn calm_harmless_holders(record: &Record<'_>, history: &History, lane: &mut Lane) {
+    let harmful = history.two_reachable_holders();
+    for span in lane.spans.iter_mut().filter(|span| span.state == State::Alarm) {
+        let is_harm = harmful.iter().any(|(_, window)| {
+            record.zero.seconds(window.begin) < span.to_s
+                && span.from_s < record.zero.seconds(window.seen_until)
+        });
+        if !is_harm {
+            span.state = State::Odd;
+        }
+    }
 }
 
 fn led_by(view: &View) -> LaneState {
@@ -100,14 +127,14 @@ fn held_by(holders: &AddressHolders) -> LaneState {
 }
 
 /// Returns the times in which two or more nodes accepted writes, or held a virtual address.
-pub(super) fn bands(record: &Record<'_>) -> Vec<Band> {
+pub(super) fn bands(record: &Record<'_>, history: &History) -> Vec<Band> {
     let writable = two_primaries(record.events)
         .into_iter()
         .flatten()
         .map(|it| ("two writable primaries".to_owned(), it));
-    let holders = two_holders(record.events)
+    let holders = history
+        .two_reachable_holders()
         .into_iter()
-        .flatten()
         .map(|(address, it)| (format!("two holders of {address}"), it));
     writable
         .chain(holders)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Band, BandKind, CUT_OF, DONE, Lane, Plot, Point, Record, Span};
+use super::{Band, BandKind, CUT_OF, DONE, Lane, Plot, Point, Record, Span, Topic};
 use netsplit_judge::record::{CutByHand, hits};
 use netsplit_model::events::{Applied, Event, HitSummary, Reverted, State};
 
@@ -68,7 +68,7 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
         }
         let name = format!("{CUT_OF}{node}");
         let plot = if has_counters { Plot::Counter(thinned(points)) } else { Plot::default() };
-        Lane { group: DONE.to_owned(), name, spans: vec![span], plot, ..Lane::default() }
+        Lane { group: DONE.to_owned(), name, spans: vec![span], plot, topic: Topic::Fault, ..Lane::default() }
     };
     enforced(record).into_iter().map(lane).collect()
 }

@@ -20,7 +20,7 @@ mod track;
 mod writes;
 
 pub(crate) use model::{
-    Band, BandKind, Bin, CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Mark, Plot, Point, Span,
+    Band, BandKind, Bin, CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Mark, Plot, Point, Span, Topic,
 };
 
 pub(crate) use cluster::WRITABLE;
@@ -30,7 +30,7 @@ pub(crate) use marks::lane_of;
 use netsplit_judge::record::{Coverage, History, View, Zero, by_group, in_order, transitions, zero};
 use netsplit_model::{
     clients::APP,
-    events::{Environment, Event, NodeRole, OfKind, Payload, Writable},
+    events::{Environment, Event, NodeRole, OfKind, Payload, State, Writable},
     system::SystemKind,
 };
 
@@ -95,9 +95,9 @@ fn of_group(events: &[Event]) -> Lanes {
     let ordered = in_order(events);
     let system = ordered.iter().find_map(|event| event.after()).map(Environment::kind).unwrap_or_default();
     let record = Record { zero, system, coverage: Coverage::of(&ordered), events: &ordered };
-    let (mut rows, cluster): (Vec<_>, _) =
-        cluster::lanes(&record).into_iter().partition(|it| it.group == CLIENTS);
     let history = History::of(&ordered, zero);
+    let (mut rows, cluster): (Vec<_>, _) =
+        cluster::lanes(&record, &history).into_iter().partition(|it| it.group == CLIENTS);
     rows.extend(history.client(APP).and_then(|app| writes::lane(&record, app)));
     rows.extend(standbys::lanes(&record, &history));
     rows.extend(clients::lanes(&record, &history));
@@ -108,13 +108,18 @@ fn of_group(events: &[Event]) -> Lanes {
     for node in nodes(&ordered) {
         rows.extend(node::lanes(&record, &node));
     }
+    // Only harm is red. A server that fails is none, as long as clients do not notice.
+    let of_servers = rows.iter_mut().filter(|lane| lane.group != CLIENTS).flat_map(|lane| &mut lane.spans);
+    for span in of_servers.filter(|span| span.state == State::Bad) {
+        span.state = State::Odd;
+    }
     let (mut from_s, mut to_s) = (record.begin_s(), record.end_s());
     for span in rows.iter().flat_map(|lane| &lane.spans) {
         (from_s, to_s) = (from_s.min(span.from_s), to_s.max(span.to_s));
     }
     let mut bands = cut::bands(&record);
     bands.extend(scenario::bands(&record));
-    bands.extend(cluster::bands(&record));
+    bands.extend(cluster::bands(&record, &history));
     marks::place(&mut rows, &record, &transitions(events));
     marks::place_elections(&mut rows, &record);
     Lanes { rows, bands, from_s, to_s, system }

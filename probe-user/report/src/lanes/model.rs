@@ -1,6 +1,7 @@
 //! The parts of a lane.
 
 use crate::Tone;
+use netsplit_judge::causes::HarmKind;
 use netsplit_model::{events::State, system::SystemKind};
 
 /// The group of the lanes for the scenario's steps and the cuts.
@@ -10,6 +11,9 @@ pub(crate) const CUT_OF: &str = "Cut of ";
 /// The group of the lanes of the cluster as a whole.
 pub(crate) const CLUSTER: &str = "Cluster";
 pub(crate) const CLIENTS: &str = "Clients";
+
+/// The first screen has at most this many lanes about one thing.
+const MOST_OF_A_TOPIC: usize = 3;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Lanes {
@@ -35,6 +39,51 @@ pub(crate) struct Lane {
     /// The changes, in order.
     pub(crate) marks: Vec<Mark>,
     pub(crate) plot: Plot,
+    pub(crate) topic: Topic,
+}
+
+/// What a lane is about. That decides whether it stands on the first screen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Topic {
+    Fault,
+    /// The writes of the main client, or the probes of an application.
+    Writes,
+    Leader,
+    /// Where clients are sent.
+    Route,
+    Harm(HarmKind),
+    #[default]
+    Detail,
+}
+
+impl Lanes {
+    /// Returns the few lanes that show the faults and these harms, without their counts and marks.
+    pub(crate) fn main(&self, harms: &[HarmKind]) -> Self {
+        let is_about_the_route =
+            harms.iter().any(|harm| matches!(harm, HarmKind::Outage | HarmKind::TwoHolders));
+        let mut rows: Vec<Lane> = Vec::new();
+        for lane in &self.rows {
+            let is_shown = match lane.topic {
+                Topic::Fault | Topic::Writes | Topic::Leader => true,
+                Topic::Route => is_about_the_route && lane.spans.len() > 1,
+                Topic::Harm(harm) => harms.contains(&harm),
+                Topic::Detail => false,
+            };
+            let has_room = rows.iter().filter(|other| other.topic == lane.topic).count() < MOST_OF_A_TOPIC;
+            if is_shown && has_room {
+                let name = if lane.topic == Topic::Fault && !lane.name.starts_with(CUT_OF) {
+                    "Fault"
+                } else {
+                    &lane.name
+                };
+                let spans = lane.spans.iter().map(|span| Span { line: None, ..span.clone() }).collect();
+                let group = lane.group.clone();
+                rows.push(Lane { group, name: name.to_owned(), spans, topic: lane.topic, ..Lane::default() });
+            }
+        }
+        rows.sort_by_key(|lane| (lane.topic != Topic::Fault, lane.topic != Topic::Writes));
+        Self { rows, bands: Vec::new(), ..*self }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -1,6 +1,6 @@
 //! The scenario's steps, and its actions on the cluster.
 
-use super::{Band, BandKind, DONE, Lane, Record, Span};
+use super::{Band, BandKind, DONE, Lane, Record, Span, Topic};
 use netsplit_model::events::{Acted, FaultEnded, State, StepMark};
 
 /// Returns one lane with a span for each step. A step without an end lasts until the next one or the end of the record.
@@ -57,6 +57,7 @@ pub(super) fn action_lanes(record: &Record<'_>) -> Vec<Lane> {
                 group: DONE.to_owned(),
                 name: mark.what.clone(),
                 spans: vec![span],
+                topic: Topic::Fault,
                 ..Lane::default()
             }),
         }

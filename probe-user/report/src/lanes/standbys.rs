@@ -1,7 +1,10 @@
 //! The lanes of the two figures of the standbys: whether writes reached one, and whether reads had an answer.
 
-use super::{CLIENTS, Lane, Record, Span};
-use netsplit_judge::record::{History, Outage, UnreplicatedTime, WaitEnd};
+use super::{CLIENTS, Lane, Record, Span, Topic};
+use netsplit_judge::{
+    causes::HarmKind,
+    record::{History, Outage, UnreplicatedTime, WaitEnd},
+};
 use netsplit_model::{
     clients::APP,
     clients::READER,
@@ -28,8 +31,13 @@ pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
             Span { line: first.line, ..span(record, first.boot_ns, last.boot_ns, State::Well, "answered") };
         let name =
             if reader.name == READER { "Reads".to_owned() } else { format!("Reads of {}", reader.name) };
-        let mut lane =
-            Lane { group: CLIENTS.to_owned(), name, spans: filled(spans, &usual), ..Lane::default() };
+        let mut lane = Lane {
+            group: CLIENTS.to_owned(),
+            name,
+            spans: filled(spans, &usual),
+            topic: Topic::Harm(HarmKind::ReadOutage),
+            ..Lane::default()
+        };
         super::gaps::cut_out(record, &mut lane, &Watched::Client(reader.name.clone()));
         lanes.push(lane);
     }
@@ -49,7 +57,13 @@ fn replication(record: &Record<'_>, history: &History) -> Option<Lane> {
     }
     spans.sort_by(|one, other| one.from_s.total_cmp(&other.from_s));
     let spans = filled(spans.into_iter(), &usual);
-    Some(Lane { group: CLIENTS.to_owned(), name: "Writes on a standby".to_owned(), spans, ..Lane::default() })
+    Some(Lane {
+        group: CLIENTS.to_owned(),
+        name: "Writes on a standby".to_owned(),
+        spans,
+        topic: Topic::Harm(HarmKind::Unreplicated),
+        ..Lane::default()
+    })
 }
 
 fn of_time(record: &Record<'_>, time: &UnreplicatedTime) -> Span {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Lane, Record, Span, gaps};
+use super::{CLUSTER, Lane, Record, Span, Topic, gaps};
 use crate::lane_input::DerivedState;
 use netsplit_judge::record::watched_by;
 use netsplit_model::events::{Event, EventKind, LaneState, Watched};
@@ -39,11 +39,9 @@ impl<'r> Tracks<'r> {
         let fresh = || (Lane { group: self.group.to_owned(), name, ..Lane::default() }, None);
         let (Lane { spans, .. }, watched) = self.lanes.entry((about, key)).or_insert_with(fresh);
         // A lane of the cluster that follows from all nodes says itself when one of them is unknown.
-        if watched.is_none()
-            && event.kind() == about
-            && event.node.as_deref().is_none_or(|node| node == self.group)
-        {
-            *watched = watched_by(event);
+        if watched.is_none() && event.kind() == about {
+            let is_own = event.node.as_deref().is_none_or(|node| node == self.group);
+            *watched = watched_by(event).filter(|source| is_own || *source == Watched::Proxy);
         }
         // The time cannot be before the last known state.
         let at_s = since.map_or_else(|| self.record.at(event), |since| self.record.zero.seconds(since));
@@ -67,6 +65,9 @@ impl<'r> Tracks<'r> {
                 open.to_s = end_s;
             }
             lane.spans.retain(|span| !span.words.is_empty());
+            if watched == Some(Watched::Proxy) && lane.group == CLUSTER {
+                lane.topic = Topic::Route;
+            }
             if let Some(of) = watched.filter(|_| !lane.spans.is_empty()) {
                 gaps::cut_out(self.record, &mut lane, &of);
             }

@@ -1,6 +1,6 @@
 //! The client's writes by their outcome, and the times in which none was acknowledged.
 
-use super::{Bin, CLIENTS, Lane, Plot, Record, Span, gaps};
+use super::{Bin, CLIENTS, Lane, Plot, Record, Span, Topic, gaps};
 use netsplit_judge::record::{ClientHistory, Write};
 use netsplit_model::{
     clock::BootInstant,
@@ -35,8 +35,14 @@ pub(super) fn lane(record: &Record<'_>, client: &ClientHistory) -> Option<Lane> 
     }
     spans.extend(served(record, writes, from, last.end));
     let plot = Plot::Writes(bins(record, writes));
-    let mut lane =
-        Lane { group: CLIENTS.to_owned(), name: WRITES.to_owned(), spans, plot, ..Lane::default() };
+    let mut lane = Lane {
+        group: CLIENTS.to_owned(),
+        name: WRITES.to_owned(),
+        spans,
+        plot,
+        topic: Topic::Writes,
+        ..Lane::default()
+    };
     gaps::cut_out(record, &mut lane, &Watched::Client(client.name.clone()));
     Some(lane)
 }

@@ -45,6 +45,7 @@ pub(crate) struct Pin {
 }
 
 const WIDTH: f64 = 1100.0;
+const SMALL_WIDTH: f64 = 620.0;
 const LEFT: f64 = 150.0;
 const RIGHT: f64 = 1090.0;
 /// Half of the widest label on the axis.
@@ -105,6 +106,27 @@ pub(crate) fn chart(chart: &Chart<'_>) -> Markup {
             }
         }
     }
+}
+
+/// Returns a few lanes without buttons, as a link to the section with all. `None` if there are none.
+pub(crate) fn small_chart(lanes: &Lanes, section: &str) -> Option<Markup> {
+    lanes.rows.first()?;
+    let axis = Axis { from_s: lanes.from_s, to_s: lanes.to_s + 0.05, left: LEFT, right: SMALL_WIDTH - 4.0 };
+    let (panel, mut top, mut rows) = (Panel::default(), AXIS, Vec::new());
+    for lane in &lanes.rows {
+        rows.push(row(&panel, lane, None, axis, top));
+        top += SPAN + 2.0 * GAP;
+    }
+    let label = "The faults, the writes and the leader over time; the timeline says the same";
+    Some(html! {
+        figure.main-lanes {
+            svg viewBox={ "0 0 " (SMALL_WIDTH) " " (top) } role="img" aria-label=(label) {
+                g.axis { (ticks(axis, top)) }
+                @for one in &rows { (one) }
+            }
+            figcaption { "Red is harm. " a href={ "#" (section) } { "All lanes" } }
+        }
+    })
 }
 
 fn ticks(axis: Axis, height: f64) -> Markup {

@@ -13,6 +13,6 @@ mod shell;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use chart::{Chart, Panel, Pin, chart, shortened};
+pub(crate) use chart::{Chart, Panel, Pin, chart, shortened, small_chart};
 pub use plot::round_step;
 pub use shell::{Section, code, page, table};

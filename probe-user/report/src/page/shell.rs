@@ -22,8 +22,6 @@ pub struct Section {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Look {
     Plain,
-    /// Only screen readers get its heading.
-    Bare,
     /// Its heading opens and closes it.
     Folded {
         is_open: bool,
@@ -33,10 +31,6 @@ enum Look {
 impl Section {
     pub fn new(id: &'static str, title: &'static str, body: Markup) -> Self {
         Self { id, title, body, look: Look::Plain }
-    }
-
-    pub(crate) fn bare(self) -> Self {
-        Self { look: Look::Bare, ..self }
     }
 
     pub(crate) fn folded(self, is_open: bool) -> Self {
@@ -71,7 +65,7 @@ pub fn page(title: &str, header: &Markup, sections: &[Section]) -> String {
                 }
                 main id="main" tabindex="-1" {
                     @for Section { id, title, body, look } in sections {
-                        @let heading = html! { h2.unseen[*look == Look::Bare] id={ (id) "-heading" } { (title) } };
+                        @let heading = html! { h2 id={ (id) "-heading" } { (title) } };
                         section id=(id) aria-labelledby={ (id) "-heading" } {
                             @if let Look::Folded { is_open } = look {
                                 details open[*is_open] { summary { (heading) } (body) }

@@ -5,28 +5,32 @@ use crate::{
     document::{Block, Document, Link, OnPage, Section, Text},
     environment,
     lanes::{Lanes, lanes},
-    page::{Chart, Panel, Pin, chart},
-    summary::Summary,
+    page::{Chart, Panel, Pin, chart, small_chart},
+    summary::{Detail, Summary},
+    text::capitalised,
     trace,
-    verdict::has_results,
 };
 use netsplit_judge::{
+    causes::Reason,
     record::{Zero, ZeroFrom, in_order, zero},
     verdict::RunResult,
 };
 use netsplit_model::events::Event;
+
+pub(super) const WHOLE_SUMMARY: &str = "whole-summary";
+const PICTURE: &str = "picture";
 
 /// `events` are those that the result was judged by. Without them, the document has no picture and no links to events.
 pub(crate) fn document(result: &RunResult, events: &[Event]) -> Document {
     let ordered = in_order(events);
     let run = RunData { result, ordered: &ordered, zero: zero(events), lanes: lanes(events) };
     let mut sections = pictures(&run);
-    let on_page = if has_results(result) { OnPage::Open } else { OnPage::Folded };
-    sections.push(Section::new("expectations", "Expectations", expectations::blocks(&run)).on_page(on_page));
-    let asked =
-        Section::new("run", "What was asked, and how the results were measured", asked::blocks(result));
-    sections.push(asked.on_page(OnPage::Open));
+    let (first, whole) = (Summary::new(result, Detail::FirstScreen), Summary::new(result, Detail::Whole));
     let details = [
+        Section::new(WHOLE_SUMMARY, "All results, changes and messages", left_out(&first, &whole)),
+        Section::new("expectations", "Expectations", expectations::blocks(&run)),
+        Section::new("run", "What was asked, and how the results were measured", asked::blocks(result)),
+        Section::new(top::UNCHECKED, "Not checked", vec![not_checked(result)]),
         Section::new("clients", "Clients", clients::blocks(result)),
         Section::new("evidence", "Evidence", evidence::blocks(result)),
         Section::new(lines::ID, "Lines that were new in the outage", lines::blocks(&result.phases))
@@ -37,10 +41,36 @@ pub(crate) fn document(result: &RunResult, events: &[Event]) -> Document {
         Section::new("environment", "What it ran on", environment::blocks_of_run(result)),
         Section::new("events", "The events behind it", events::blocks(&run)).page_only(),
     ];
-    sections.extend(details.map(|section| section.on_page(OnPage::Folded)));
-    let mut summary = top::blocks(&Summary::of(result));
+    sections.extend(details);
+    let sections = sections.into_iter().map(|section| section.on_page(OnPage::Folded)).collect();
+    let mut summary = top::blocks(&first, main_lanes(&run));
     summary.push(environment::signature(result.environment.as_slice()));
     Document { title: top::title(result), subtitle: Text::prose(&result.title), summary, sections }
+}
+
+/// Returns the results, and the timelines, if the first screen lacks a part of them.
+fn left_out(first: &Summary<'_>, whole: &Summary<'_>) -> Vec<Block> {
+    let mut blocks = Vec::new();
+    if whole.figures.len() > first.figures.len() {
+        blocks.push(Block::Figures(whole.figures.clone()));
+    }
+    for (short, long) in first.why.iter().zip(&whole.why) {
+        if long.count_attachments() > short.count_attachments() {
+            blocks.extend(top::explanation(long));
+        }
+    }
+    blocks
+}
+
+fn not_checked(result: &RunResult) -> Block {
+    Block::list(result.not_checked.iter().map(|entry| Text::with_code(&capitalised(entry)) + "."))
+}
+
+/// Draws the faults, the writes, the leader, and the lanes of the run's harms.
+fn main_lanes(run: &RunData<'_>) -> Option<Block> {
+    let reasons = run.result.reasons.iter().filter(|reason| !reason.is_minor);
+    let harms: Vec<_> = reasons.flat_map(Reason::harms).collect();
+    Some(Block::drawing(small_chart(&run.lanes.main(&harms), PICTURE)?))
 }
 
 /// A run, with the data that its sections need.
@@ -75,13 +105,11 @@ pub(super) fn pin(index: usize) -> String {
 }
 
 fn pictures(run: &RunData<'_>) -> Vec<Section> {
-    let over_time = Section::new("picture", "The run as a picture", vec![chart_of(run)]);
-    let mut sections = vec![over_time.on_page(OnPage::WithoutHeading).page_only()];
+    let over_time = Section::new(PICTURE, "All lanes", vec![chart_of(run)]);
+    let mut sections = vec![over_time.page_only()];
     if let Some(drawings) = partition::section(run) {
         let shapes = Section::new("partition", "Who could reach whom", vec![Block::drawing(drawings)]);
-        // The shape of the fault comes first where it explains the figures.
-        let is_first = run.result.figures.places.iter().any(|place| place.is_site || place.stranded > 0.0);
-        sections.insert(usize::from(!is_first), shapes.page_only());
+        sections.push(shapes.page_only());
     }
     sections
 }

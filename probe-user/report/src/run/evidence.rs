@@ -6,7 +6,7 @@ use std::ptr;
 use super::top;
 use crate::{
     document::{Block, Column, Item, Table, Text},
-    summary::{Explanation, Summary, length},
+    summary::{Detail, Explanation, Summary, length},
     timeline::signed,
 };
 use netsplit_judge::{
@@ -25,13 +25,13 @@ pub(super) fn blocks(result: &RunResult) -> Vec<Block> {
         blocks.push(Block::heading("At the same time, but no cause"));
         blocks.push(Block::List(result.at_the_same_time.iter().map(cause).collect()));
     }
-    let shown = Summary::of(result).why;
+    let shown = Summary::new(result, Detail::Whole).why;
     for reason in result
         .reasons
         .iter()
         .filter(|reason| shown.iter().all(|other| !ptr::eq(other.title, reason.title.as_str())))
     {
-        blocks.extend(top::explanation(&Explanation::of_reason(reason, &[])));
+        blocks.extend(top::explanation(&Explanation::of_reason(reason, &[], Detail::Whole)));
     }
     blocks
 }

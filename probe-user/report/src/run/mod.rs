@@ -16,4 +16,4 @@ mod top;
 
 pub(crate) use document::document;
 pub(crate) use expectations::expectation;
-pub use terminal::{before_summary, closing, details, folded_closing, main_timeline, terminal};
+pub use terminal::{before_summary, closing, details, first_screen, main_timeline, terminal};

@@ -1,10 +1,13 @@
 //! The parts of a run's document that the command prints on a terminal.
 
-use super::{document::document, happened, top};
+use super::{
+    document::{WHOLE_SUMMARY, document},
+    happened, top,
+};
 use crate::{
     Paint,
     document::{Block, Text, terminal::Terminal},
-    summary::Summary,
+    summary::{Detail, Summary},
     text::trimmed,
     timeline::{Line, is_main, timeline, timeline_of},
 };
@@ -46,17 +49,23 @@ pub fn details(result: &RunResult, paint: Paint) -> String {
         return String::new();
     }
     let mut sections = document(result, &[]).sections;
-    sections.retain(|section| section.id != happened::ID);
+    sections.retain(|section| ![happened::ID, WHOLE_SUMMARY].contains(&section.id));
     on(paint).sections(&sections)
 }
 
 /// Returns the summary, after an empty line: the verdict, the figures, how the cluster ended, and the explanations.
 pub fn closing(result: &RunResult, paint: Paint) -> String {
-    on(paint).summary(&top::blocks(&Summary::of(result)))
+    summary(result, paint, Detail::Whole)
 }
 
-/// Returns the same without what is minor, for a summary that does not fit a screen.
+/// Returns the same without what is minor. It leaves more out if only that makes the text one that `fits`.
 #[doc(hidden)]
-pub fn folded_closing(result: &RunResult, paint: Paint) -> String {
-    on(paint).summary(&top::blocks(&Summary::of(result).folded()))
+pub fn first_screen(result: &RunResult, paint: Paint, fits: &dyn Fn(&str) -> bool) -> String {
+    let mut details = [Detail::FirstScreen, Detail::Short, Detail::Shortest].into_iter();
+    let fitting = details.find(|detail| fits(&summary(result, Paint::Plain, *detail)));
+    summary(result, paint, fitting.unwrap_or(Detail::Short))
+}
+
+fn summary(result: &RunResult, paint: Paint, detail: Detail) -> String {
+    on(paint).summary(&top::blocks(&Summary::new(result, detail), None))
 }

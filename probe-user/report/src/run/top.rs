@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::lines;
 use crate::{
     Tone,
-    document::{Block, Note, Text, Verdict},
+    document::{Block, Link, Note, Text, Verdict},
     summary::{self, Explanation, Summary, cited, length, proposed},
     verdict::{verdict_in_title, verdict_word},
 };
@@ -14,6 +14,9 @@ use netsplit_judge::{
     verdict::{RunResult, RunVerdict, figures::harms},
 };
 use netsplit_model::clock::in_seconds;
+
+/// The anchor of the list of what was not checked.
+pub(super) const UNCHECKED: &str = "not-checked";
 
 /// A part of the bar with a smaller share has no room for its name.
 const NAMED_FROM: f64 = 0.07;
@@ -24,7 +27,8 @@ pub(super) fn title(result: &RunResult) -> Text {
     Text::from(&result.scenario) + ": " + verdict_in_title(word, tone, &hidden_harm)
 }
 
-pub(super) fn blocks(summary: &Summary<'_>) -> Vec<Block> {
+/// `lanes` stand beside the timelines.
+pub(super) fn blocks(summary: &Summary<'_>, lanes: Option<Block>) -> Vec<Block> {
     let mut also: Vec<Text> =
         summary.also.iter().map(|(tone, line)| Text::with_code(line).tone(*tone)).collect();
     also.extend(summary.left_behind.iter().map(|line| Text::with_code(line).tone(Tone::Bad).strong()));
@@ -33,12 +37,22 @@ pub(super) fn blocks(summary: &Summary<'_>) -> Vec<Block> {
         Block::Verdict(Verdict { word: summary.word.to_owned(), tone: summary.tone, sentence, also }),
         Block::Figures(summary.figures.clone()),
     ];
+    if !summary.further_figures.is_empty() {
+        let each = summary.further_figures.iter().map(|tile| format!("{}: {}.", tile.name, tile.value));
+        blocks.push(Block::Paragraph(Text::join(each, " ").tone(Tone::Change)));
+    }
     for (tone, sentence) in &summary.ending {
         // A recovery is not green below harm.
         let is_plain = *tone == Tone::Good && summary.tone != Tone::Good;
         let sentence = Text::with_code(sentence);
         blocks.push(Block::Paragraph(if is_plain { sentence } else { sentence.tone(*tone) }));
     }
+    if summary.unchecked > 0 {
+        let things = if summary.unchecked == 1 { "thing" } else { "things" };
+        let words = format!("The details name {} {things} that netsplit does not check.", summary.unchecked);
+        blocks.push(Block::Paragraph(Text::from(words).small().link(Link::Anchor(UNCHECKED.to_owned()))));
+    }
+    blocks.extend(lanes);
     blocks.extend(summary.why.iter().flat_map(explanation));
     blocks
 }

@@ -1,6 +1,6 @@
 //! The sections below the table of a suite.
 
-use super::{document::Suite, environment, findings::names, run::Run, strips, table::run_tone, top};
+use super::{document::Suite, environment, findings::names, run::Run, table::run_tone, top};
 use crate::{
     Tone, applications,
     document::{Block, Column, Item, Section, Table, Text},
@@ -27,7 +27,7 @@ pub(super) fn sections(suite: &Suite<'_>) -> [Section; 8] {
         Section::new("left-out", "What was left out", vec![left_out(result)]),
         Section::new("environment", "What it ran on", vec![table_of_facts(&environment::rows(result))]),
         Section::new("runs", "Runs", runs(suite)),
-        Section::new("healing", "The cluster between scenarios", vec![healings(suite)]),
+        Section::new("healing", "The cluster between tests", vec![healings(suite)]),
         Section::new("labs", "Labs", vec![labs(result)]),
     ]
 }
@@ -115,9 +115,7 @@ fn runs(suite: &Suite<'_>) -> Vec<Block> {
         table.add([name, verdict(run), seconds(record.seconds), seconds(record.waiting_s), healing]);
     }
     let time = Text::from("Suite ") + Text::code(&suite.result.id) + ": " + time_spent(suite);
-    let mut blocks = vec![Block::Paragraph(time), Block::Table(table)];
-    blocks.extend(strips::drawing(&suite.runs).map(Block::drawing));
-    blocks
+    vec![Block::Paragraph(time), Block::Table(table)]
 }
 
 /// Says how long the suite took, and how the time was spent.
@@ -138,7 +136,7 @@ fn time_spent(suite: &Suite<'_>) -> String {
     let between_s: f64 = healings.map(|healing| healing.seconds).sum();
     if between_s > 0.0 {
         words = format!(
-            "{words} {between_s:.1} s of the waiting were for the cluster to come back between scenarios."
+            "{words} {between_s:.1} s of the waiting were for the cluster to come back between tests."
         );
     }
     words

@@ -2,8 +2,14 @@
 
 use std::{fs, path::Path};
 
-use super::{Runs, details, findings::findings, limits::Limits, run::Run, table, top};
-use crate::document::{Document, Section, Text};
+use super::{
+    Runs, details,
+    findings::{findings, items},
+    limits::Limits,
+    run::Run,
+    table, top,
+};
+use crate::document::{Block, Document, OnPage, Section, Text};
 use netsplit_judge::suite::{ScenarioRecord, SuiteResult};
 
 /// A suite, with all that is known of its runs.
@@ -36,8 +42,16 @@ impl<'r> Suite<'r> {
     pub(super) fn document(&self) -> Document {
         let findings = findings(self.result, &self.runs);
         let verdict = top::verdict(self, &findings);
-        let mut sections = vec![Section::new("table", "What happened in each row", table::blocks(self))];
+        let mut sections = vec![
+            Section::new(top::ALL_FINDINGS, "All findings", vec![Block::List(items(&findings))]),
+            Section::new(top::LIMITS, "Limits, and what was not checked", top::limits(self)),
+        ];
         sections.extend(details::sections(self));
+        sections = sections.into_iter().map(|section| section.on_page(OnPage::Folded)).collect();
+        sections.insert(
+            2,
+            Section::new("table", "What happened in each test", table::blocks(self)).on_page(OnPage::Open),
+        );
         Document {
             summary: top::blocks(self, &findings, &verdict),
             title: Text::from(&self.result.title) + ": " + verdict,

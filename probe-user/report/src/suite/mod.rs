@@ -10,8 +10,8 @@ mod findings;
 mod junit;
 mod limits;
 mod observation;
+mod picture;
 mod run;
-mod strips;
 mod table;
 mod terminal;
 #[cfg(test)]

@@ -56,7 +56,7 @@ pub(super) fn blocks(suite: &Suite<'_>) -> Vec<Block> {
     }
     for section in scenarios.chunk_by(|one, next| one.section == next.section) {
         let title = section[0].section.as_deref();
-        let mut table = Table { class: "rows", ..Table::new(title.unwrap_or("Scenarios"), COLUMNS).ruled() };
+        let mut table = Table { class: "rows", ..Table::new(title.unwrap_or("Tests"), COLUMNS).ruled() };
         for row in section {
             table.add(cells(suite, row));
         }
@@ -122,7 +122,7 @@ fn two_holders(figures: &Figures) -> Option<String> {
 /// The procedure's claim needs no click if the cluster contradicts it, or did not do what was expected.
 fn what_happened(suite: &Suite<'_>, row: &ScenarioRecord, figures: &[&Figures]) -> Cell {
     let Some(run) = suite.runs_of(row).find(|run| run.record.verdict == row.verdict) else {
-        return "The suite ended before this scenario.".into();
+        return "The suite ended before this test.".into();
     };
     let labelled = |label: &str, text: Text| Text::from(label).strong() + " " + text;
     let mut lines = vec![Text::with_code(&observation(run).unwrap_or_default())];

@@ -1,24 +1,33 @@
-//! The top of a suite's report: all that a person has to know before signing it. The findings come first.
+//! The top of a suite's report: all that a person has to know before signing it. It begins with a picture and the worst findings.
 
 use super::{
     document::Suite,
-    findings::{Finding, hidden_harm, items, names},
+    findings::{Finding, hidden_harm, in_short, items, names, split_off_the_worst},
+    picture::picture,
+    run::Run,
     table::{tone, tone_of},
 };
 use crate::{
     Tone, applications,
-    document::{Block, Text, Tile, Verdict},
+    document::{Block, Link, Text, Tile, Verdict},
     environment::signature,
     figures,
     text::{grouped, version_number},
-    verdict::{survivals, verdict_in_title, warnings_in_words},
+    verdict::{needed_help, survivals, verdict_in_title, warnings_in_words},
 };
 use netsplit_judge::{
-    record::FigureKind,
+    record::{Accepted, FigureKind},
     scenario::LabNeeds,
     suite::{SuiteResult, SuiteVerdict},
-    verdict::figures::waited_longer,
+    verdict::figures::{harms, waited_longer},
 };
+
+/// The anchors of two sections.
+pub(super) const ALL_FINDINGS: &str = "findings";
+pub(super) const LIMITS: &str = "limits";
+
+const MEANING_OF_SAFE: &str =
+    "A test can expect harm. A safe one has at most an outage that the cluster ends in time.";
 
 /// Returns the suite's verdict, with the harm that PASS would hide.
 pub(super) fn verdict(suite: &Suite<'_>, findings: &[Finding<'_>]) -> Text {
@@ -57,23 +66,59 @@ fn distinct<T: PartialEq>(values: impl IntoIterator<Item = T>) -> Vec<T> {
 }
 
 pub(super) fn blocks(suite: &Suite<'_>, findings: &[Finding<'_>], verdict: &Text) -> Vec<Block> {
-    let mut blocks = vec![Block::heading("Findings"), Block::List(items(findings))];
-    if findings.is_empty() && !suite.runs.is_empty() {
-        blocks.push(Block::paragraph("None: no row had an outage, lost writes or a split brain."));
+    let (word, tone, sentence) = (verdict.words(), tone_of_suite(suite), counts(suite).into());
+    let mut blocks = vec![Block::Verdict(Verdict { word, tone, sentence, also: beside_the_verdict(suite) })];
+    blocks.extend(picture(suite));
+    let (trouble, of_the_cluster): (Vec<_>, Vec<_>) =
+        findings.iter().partition(|finding| finding.is_trouble());
+    let (worst, others) = split_off_the_worst(of_the_cluster);
+    if !worst.is_empty() {
+        blocks.extend([Block::heading("The worst findings"), Block::List(items(worst))]);
+    } else if trouble.is_empty() && !suite.runs.is_empty() {
+        blocks.push(Block::paragraph("No test had an outage, lost writes or a split brain."));
     }
-    let (word, tone, sentence) = (verdict.words(), tone_of_suite(suite), counts(suite.result).into());
-    blocks.push(Block::Verdict(Verdict { word, tone, sentence, also: beside_the_verdict(suite) }));
+    if !others.is_empty() {
+        let label = Text::from("Further findings").link(Link::Anchor(ALL_FINDINGS.to_owned()));
+        blocks.push(Block::Paragraph(label + ": " + in_short(&others) + "."));
+    }
+    let warnings = warnings(suite);
+    if !trouble.is_empty() || !warnings.is_empty() {
+        blocks.extend([Block::heading("Trouble with the tests"), Block::List(items(trouble))]);
+        blocks.extend(warnings.into_iter().map(Block::Paragraph));
+    }
     blocks.push(Block::Figures(main_tiles(suite)));
-    blocks.extend(caveats(suite).into_iter().map(Block::Paragraph));
+    blocks.extend(limits_in_short(suite).map(Block::Paragraph));
     // The subtitle says what was tested.
     blocks.push(signature(&[]));
     blocks
 }
 
-/// Counts the rows by their verdicts.
-fn counts(result: &SuiteResult) -> String {
-    let totals = &result.totals;
-    let mut line = format!("{} of {} scenarios passed", totals.passed, totals.scenarios);
+/// Returns whether a run is known to have done no harm other than an outage that the cluster ended within its limit.
+fn is_safe(run: &Run<'_>) -> bool {
+    let Some(figures) = &run.figures else { return false };
+    let has_recovered = run.result.is_none_or(|result| result.grounds.recovery.holds == Accepted::Yes);
+    matches!(run.record.verdict, SuiteVerdict::Pass | SuiteVerdict::Fail)
+        && has_recovered
+        && figures.accepted() == Accepted::Yes
+        && figures.each().iter().all(|figure| !figure.is_open())
+        && harms(figures).is_empty()
+        && !needed_help(figures)
+}
+
+/// Counts the tests that went as expected, the safe ones, and those of each other verdict than PASS.
+fn counts(suite: &Suite<'_>) -> String {
+    let (result, totals) = (suite.result, &suite.result.totals);
+    let count = |holds: fn(&Run<'_>) -> bool| {
+        let tests = result.scenarios.iter().filter(|test| !test.runs.is_empty());
+        tests.filter(|test| suite.runs_of(test).all(holds)).count()
+    };
+    let expected = count(|run| {
+        matches!(run.record.verdict, SuiteVerdict::Pass | SuiteVerdict::NotAcceptable | SuiteVerdict::Unknown)
+    });
+    let (safe, all) = (count(is_safe), totals.scenarios);
+    let tests = if all == 1 { "test" } else { "tests" };
+    let were = if safe == 1 { "was" } else { "were" };
+    let mut line = format!("{expected} of {all} {tests} went as expected, and {safe} of {all} {were} safe");
     for (count, word) in [
         (totals.not_acceptable, "not acceptable"),
         (totals.unknown, "unknown"),
@@ -84,7 +129,7 @@ fn counts(result: &SuiteResult) -> String {
         (totals.not_run, "not run"),
     ] {
         if count > 0 {
-            line = format!("{line}, {count} {word}");
+            line = format!("{line}; {count} {word}");
         }
     }
     let unselected = result.left_out.iter().filter(|row| row.is_unselected()).count();
@@ -100,10 +145,10 @@ fn counts(result: &SuiteResult) -> String {
 
 fn beside_the_verdict(suite: &Suite<'_>) -> Vec<Text> {
     let SuiteResult { totals, repeat, reason, .. } = suite.result;
-    let mut lines = Vec::new();
+    let mut lines = vec![MEANING_OF_SAFE.to_owned()];
     if *repeat > 1 {
         lines.push(format!(
-            "{} of {} runs passed, each scenario to be run {repeat} times.",
+            "{} of {} runs passed, each test to be run {repeat} times.",
             totals.runs_passed, totals.runs
         ));
     }
@@ -140,9 +185,31 @@ fn main_tiles(suite: &Suite<'_>) -> Vec<Tile> {
     tiles
 }
 
-/// Returns the limits, the rows that loosen them, the warnings, and what was not checked or left out.
-fn caveats(suite: &Suite<'_>) -> Vec<Text> {
-    let label = |label: &str| Text::from(label).strong() + " ";
+fn label(words: &str) -> Text {
+    Text::from(words).strong() + " "
+}
+
+/// Counts the tests with looser limits, and what was not checked.
+fn limits_in_short(suite: &Suite<'_>) -> Option<Text> {
+    let loosened = suite.result.scenarios.iter().filter(|test| suite.limits.loosened_by(test).is_some());
+    let mut parts = Vec::new();
+    match loosened.count() {
+        0 => {}
+        1 => parts.push("1 test with looser limits".to_owned()),
+        count => parts.push(format!("{count} tests with looser limits")),
+    }
+    match not_checked(suite).len() {
+        0 => {}
+        1 => parts.push("1 thing that netsplit does not check".to_owned()),
+        count => parts.push(format!("{count} things that netsplit does not check")),
+    }
+    parts.first()?;
+    let words = format!("The details name {}.", parts.join(", and "));
+    Some(Text::from(words).link(Link::Anchor(LIMITS.to_owned())))
+}
+
+/// Returns the limits, the tests that loosen them, the labs that tests have chosen, and what was not checked.
+pub(super) fn limits(suite: &Suite<'_>) -> Vec<Block> {
     let mut lines = Vec::new();
     if let Some(limits) = suite.limits.in_words() {
         lines.push(label("Limits:") + limits + ".");
@@ -157,7 +224,14 @@ fn caveats(suite: &Suite<'_>) -> Vec<Text> {
     if !loosened.is_empty() {
         lines.push(label("Loosened:") + loosened + ".");
     }
-    let mut warnings = Vec::new();
+    lines.extend(chosen_labs(suite));
+    lines.extend(not_checked(suite));
+    lines.into_iter().map(Block::Paragraph).collect()
+}
+
+/// Returns the warnings of the runs, and the tests that do not fit the cluster.
+fn warnings(suite: &Suite<'_>) -> Vec<Text> {
+    let (mut lines, mut warnings) = (Vec::new(), Vec::new());
     for run in &suite.runs {
         let Some(figures) = &run.figures else { continue };
         let remarks = applications::remarks(figures).into_iter().map(|(_, remark)| remark);
@@ -170,8 +244,6 @@ fn caveats(suite: &Suite<'_>) -> Vec<Text> {
             label("Warning").tone(Tone::Change) + "in " + names(rows) + ": " + Text::with_code(&warning),
         );
     }
-    lines.extend(chosen_labs(suite));
-    lines.extend(not_checked(suite));
     let unfit = suite.result.left_out.iter().filter(|row| !row.is_unselected());
     for (reason, ids) in grouped(unfit.map(|row| (&row.reason, row.id.as_str()))) {
         lines.push(

@@ -10,6 +10,9 @@ use netsplit_judge::{
 use netsplit_model::document::in_a_row;
 
 pub(crate) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
+    if result.interrupted && result.verdict == RunVerdict::Error {
+        return ("INTERRUPTED", Tone::Change);
+    }
     let tone = match result.verdict {
         // A run that does not wait for the recovery can pass while the cluster is not healthy.
         RunVerdict::Pass if result.grounds.ended_unhealthy => Tone::Change,

@@ -23,13 +23,27 @@ pub(crate) const NO_LIMIT: &str = "No limit was set for it (`outage` in `[accept
 
 /// Returns the verdict's own line.
 pub(crate) fn sentence(result: &RunResult) -> String {
-    let finding = if is_ended_too_early(result) { seen_and_untried(result) } else { finding(result) };
-    let all: Vec<_> = survival(result).into_iter().chain([finding]).chain(hint(result)).collect();
+    sentences(result, true)
+}
+
+/// Returns the same without the verdict's reason, which an opening has given.
+pub(crate) fn sentences_after_the_opening(result: &RunResult) -> String {
+    sentences(result, false)
+}
+
+fn sentences(result: &RunResult, with_the_reason: bool) -> String {
+    let mut all = Vec::from_iter(survival(result));
+    if is_ended_too_early(result) {
+        all.push(seen_and_untried(result));
+    } else {
+        all.extend(finding(result, with_the_reason));
+    }
+    all.extend(hint(result));
     all.join(" ")
 }
 
 /// Says what has decided the verdict, and how the outage ended.
-fn finding(result: &RunResult) -> String {
+fn finding(result: &RunResult, with_the_reason: bool) -> Vec<String> {
     let mut sentences = Vec::new();
     if let Some(end) = end_in_the_verdict(result) {
         sentences.push(end_in_words(result, end));
@@ -44,8 +58,10 @@ fn finding(result: &RunResult) -> String {
     } else {
         0
     };
-    sentences.insert(place, Finding::of(result).to_string());
-    sentences.join(" ")
+    if with_the_reason {
+        sentences.insert(place, Finding::of(result).to_string());
+    }
+    sentences
 }
 
 fn end_in_words(result: &RunResult, end: &OutageEnd) -> String {

@@ -37,7 +37,7 @@ pub(super) fn are_decided(events: &[Event]) -> bool {
     if history.clients.iter().any(is_waiting) {
         growing.extend(&figures.stranded);
     }
-    if history.roles.two_holders.iter().flatten().any(|(_, window)| window.end.is_none()) {
+    if history.two_reachable_holders().iter().any(|(_, window)| window.end.is_none()) {
         growing.extend(&figures.two_holders);
     }
     if history.roles.two_writable.iter().any(|window| window.end.is_none()) {

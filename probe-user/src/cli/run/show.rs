@@ -12,7 +12,7 @@ use netsplit_judge::{
     suite::{SuiteResult, SuiteVerdict},
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_report::{Paint, closing, folded_closing, suite};
+use netsplit_report::{Paint, closing, first_screen, suite};
 
 /// Prints a result on stdout, and the paths of its reports on stderr. `draw` makes what stands before the summary.
 pub(in crate::cli) fn show(
@@ -30,19 +30,23 @@ pub(in crate::cli) fn show(
     Ok(())
 }
 
-/// Prints the summary of a run. Without `verbose`, it is folded if it does not fit a screen.
+/// Prints the first screen of a run, or with `verbose` its whole summary.
 pub(in crate::cli) fn print_closing(
     result: &RunResult,
     directory: &Path,
     verbose: bool,
 ) -> miette::Result<()> {
     const SCREEN: usize = 24;
-    let hint = format!("All details: `netsplit report {}`", shell_word(directory));
-    let folded = |paint| folded_closing(result, paint) + &hint;
-    if verbose || height(&closing(result, Paint::Plain)) <= SCREEN.max(height(&folded(Paint::Plain))) {
+    if verbose {
         return print_summary(|paint| closing(result, paint));
     }
-    print_summary(folded)
+    let hint = if result.has_begun() {
+        format!("All details: `netsplit report {}`", shell_word(directory))
+    } else {
+        String::new()
+    };
+    let fits = |summary: &str| height(&format!("{summary}{hint}")) <= SCREEN;
+    print_summary(|paint| first_screen(result, paint, &fits) + &hint)
 }
 
 /// Does the same as [`show`] for a suite.

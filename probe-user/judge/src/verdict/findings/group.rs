@@ -13,7 +13,7 @@ use crate::{
         steps::answers,
     },
 };
-use netsplit_causes::{Account, Cause, Explanation, Reason, Run, Subject};
+use netsplit_causes::{Account, Cause, Explanation, MadeFault, Reason, Run, Subject};
 use netsplit_model::clients::BESIDE;
 use netsplit_record::{
     Accepted, ClientResult, Figure, Figures, Group, History, Metrics, Outage, Transition, View,
@@ -29,6 +29,7 @@ pub(super) struct GroupFindings {
     pub(super) metrics: Metrics,
     pub(super) transitions: Vec<Transition>,
     pub(super) account: Account,
+    pub(super) faults: Vec<MadeFault>,
     pub(super) reasons: Vec<Reason>,
     pub(super) at_the_same_time: Vec<Cause>,
     /// The outages of a recording.
@@ -95,6 +96,7 @@ impl GroupFindings {
             expectations: Judgements::new(),
             transitions: Vec::new(),
             account: Account::default(),
+            faults: Vec::new(),
             reasons: Vec::new(),
             at_the_same_time: Vec::new(),
             outages: Vec::new(),
@@ -149,6 +151,7 @@ impl GroupFindings {
         let failures = Subject::of_failures(recovery, failed, &self.figures);
         Explanation {
             account: self.account,
+            faults: self.faults,
             reasons: self.reasons,
             at_the_same_time: self.at_the_same_time,
         } = Explanation::new(&explained, system, &failures, Some(&self.figures));

@@ -15,7 +15,9 @@ use super::{
 };
 use group::GroupFindings;
 use merge::NamedGroup;
-use netsplit_causes::{Account, Cause, HarmKind, Reason, Run, Subject, lasting_errors, of_applications};
+use netsplit_causes::{
+    Account, Cause, HarmKind, MadeFault, Reason, Run, Subject, lasting_errors, of_applications,
+};
 use netsplit_model::clients::APP;
 use netsplit_record::{AllClients, ClientResult, Figures, Group, Metrics, Transition, by_group};
 use netsplit_scenario::{Evidence, Judgement};
@@ -32,6 +34,7 @@ pub(super) struct Findings {
     pub(super) metrics: Metrics,
     pub(super) transitions: Vec<Transition>,
     pub(super) account: Account,
+    pub(super) faults: Vec<MadeFault>,
     pub(super) reasons: Vec<Reason>,
     pub(super) at_the_same_time: Vec<Cause>,
     /// The outages of a recording, in order of time.
@@ -62,6 +65,7 @@ impl Findings {
             metrics: found.metrics,
             transitions: found.transitions,
             account: found.account,
+            faults: found.faults,
             reasons: found.reasons,
             at_the_same_time: found.at_the_same_time,
             outages: found.outages,

@@ -5,7 +5,8 @@
 //! its fields describe neither the last check nor this one, so the row is skipped. Without a socket, the observer asks for
 //! the statistics page, from the network of `HAProxy`'s own machine. Without an answer, the servers' states are a gap.
 //!
-//! That holds for the first `HAProxy`. `views` reports which nodes each `HAProxy` has up.
+//! The observer begins with the first `HAProxy`. If that one stops answering, it goes on with another one that this process can read, and
+//! stays with that: an `HAProxy` that has just started has all servers up. `views` reports which nodes each `HAProxy` has up.
 
 mod rows;
 mod views;
@@ -46,7 +47,10 @@ const SERVERS: &str = "haproxy servers";
 
 /// The observer of the servers behind the proxies that the inventory names.
 pub(crate) struct Servers {
-    view: NamedStatistics,
+    /// The first `HAProxy`, and then the others.
+    proxies: Vec<NamedStatistics>,
+    /// The index of the one that answered last.
+    current: usize,
     seen: BTreeMap<(String, String), Subject<ServerState>>,
     nodes_up: Subject<Option<ProxyView>>,
     trouble: Subject<Trouble>,
@@ -60,8 +64,11 @@ impl Servers {
         let view = NamedStatistics::of(inventory)?;
         reporter.awaited().expect(SERVERS);
         let machine = views::first_machine(inventory, &view.statistics);
+        let mut proxies = vec![view];
+        proxies.extend(views::further_statistics(inventory).into_iter().map(|(_, statistics)| statistics));
         Some(Self {
-            view,
+            proxies,
+            current: 0,
             seen: BTreeMap::new(),
             nodes_up: reporter.optional(machine.as_deref(), Source::Haproxy),
             trouble: reporter.trouble(None, Source::Haproxy),
@@ -76,22 +83,40 @@ impl Servers {
 
     async fn look(&mut self) {
         let began = BootInstant::now();
-        match self.view.look().await {
+        let first = self.proxies[0].look().await;
+        self.nodes_up.saw(first.as_deref().ok().map(views::nodes_up));
+        match self.choose(first).await {
             Ok(servers) => {
                 self.trouble.forget();
-                let nodes_up = views::nodes_up(&servers);
                 self.tell(servers);
-                self.nodes_up.saw(nodes_up);
             }
             Err(error) => {
-                let why = format!("{}: {}", self.view.statistics, in_a_line(&error));
+                let why = format!("{}: {}", self.proxies[0].statistics, in_a_line(&error));
                 self.sight.lost(began, &why);
                 self.trouble.saw(why);
                 // After the gap, the states are reported even if they have not changed.
                 self.seen.clear();
-                self.nodes_up.saw(None);
             }
         }
+    }
+
+    /// Returns the servers of the current `HAProxy`, or else of any that answers. `first` is the answer of the first.
+    async fn choose(&mut self, first: io::Result<Vec<ListedServer>>) -> io::Result<Vec<ListedServer>> {
+        if self.current > 0
+            && let Ok(servers) = self.proxies[self.current].look().await
+        {
+            return Ok(servers);
+        }
+        if first.is_err() {
+            for (index, proxy) in self.proxies.iter().enumerate().skip(1) {
+                if let Ok(servers) = proxy.look().await {
+                    self.current = index;
+                    return Ok(servers);
+                }
+            }
+        }
+        self.current = 0;
+        first
     }
 
     fn tell(&mut self, servers: Vec<ListedServer>) {
@@ -108,7 +133,7 @@ impl Servers {
         }
         self.sight.regained();
         let proxies: BTreeSet<_> = self.seen.keys().map(|(proxy, _)| proxy).collect();
-        if proxies.len() == self.view.names.proxies.len() {
+        if proxies.len() == self.proxies[0].names.proxies.len() {
             self.reporter.awaited().seen(SERVERS);
         }
     }

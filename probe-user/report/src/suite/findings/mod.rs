@@ -19,7 +19,10 @@ use netsplit_judge::{
     },
 };
 
-pub(super) use words::{hidden_harm, items, names, state_in_short};
+pub(super) use words::{hidden_harm, in_short, items, names, state_in_short};
+
+/// The number of findings on the first screen.
+const MOST_ON_TOP: usize = 3;
 
 /// One kind of harm with one cause, and all runs that showed it.
 pub(super) struct Finding<'r> {
@@ -106,7 +109,40 @@ pub(super) fn findings<'r>(suite: &'r SuiteResult, runs: &'r [Run<'r>]) -> Vec<F
     findings
 }
 
+/// Returns the worst findings, and the others. Those that decide the verdict come first, and each kind has its turn before a second cause.
+pub(super) fn split_off_the_worst<'f, 'r>(
+    mut findings: Vec<&'f Finding<'r>>,
+) -> (Vec<&'f Finding<'r>>, Vec<&'f Finding<'r>>) {
+    findings.sort_by_key(|finding| !finding.fails_a_test());
+    let (mut first_of_a_kind, mut others) = (Vec::<&Finding<'r>>::new(), Vec::new());
+    for finding in findings {
+        if first_of_a_kind.iter().any(|first| first.kind == finding.kind) {
+            others.push(finding);
+        } else {
+            first_of_a_kind.push(finding);
+        }
+    }
+    first_of_a_kind.extend(others);
+    let others = first_of_a_kind.split_off(first_of_a_kind.len().min(MOST_ON_TOP));
+    (first_of_a_kind, others)
+}
+
 impl<'r> Finding<'r> {
+    /// Returns whether it is about netsplit, its machine or a test's file, and not about the cluster.
+    pub(super) fn is_trouble(&self) -> bool {
+        match self.kind {
+            Kind::NotPassed(Reverse(verdict)) => {
+                !matches!(verdict, SuiteVerdict::Fail | SuiteVerdict::NotAcceptable)
+            }
+            kind => matches!(kind, Kind::Unmeasured | Kind::LeftBehind),
+        }
+    }
+
+    fn fails_a_test(&self) -> bool {
+        self.broken_limit().is_some()
+            || matches!(self.kind, Kind::FailedExpectation | Kind::NoRecovery | Kind::NotPassed(_))
+    }
+
     fn worst(&self) -> &Case<'r> {
         self.cases
             .iter()

@@ -23,7 +23,7 @@ const MOST_DETAILS: usize = 3;
 const KEPT_KEY: &str = "the primary kept the leader key, so there was no failover";
 
 /// Returns an item for each finding. What a setting does stands only below the first finding that advises it.
-pub(in crate::suite) fn items(findings: &[Finding<'_>]) -> Vec<Item> {
+pub(in crate::suite) fn items<'f, 'r: 'f>(findings: impl IntoIterator<Item = &'f Finding<'r>>) -> Vec<Item> {
     let mut explained = Vec::new();
     let mut items = Vec::new();
     for finding in findings {
@@ -49,6 +49,22 @@ pub(in crate::suite) fn items(findings: &[Finding<'_>]) -> Vec<Item> {
         items.push(Item { text: Text::join([sentences(finding), named], " "), below });
     }
     items
+}
+
+/// Counts the tests of each kind of finding.
+pub(in crate::suite) fn in_short(findings: &[&Finding<'_>]) -> String {
+    let cases = findings.iter().flat_map(|finding| &finding.cases);
+    let by_kind = grouped(cases.map(|case| (case.kind, case)));
+    let each: Vec<_> = by_kind.into_iter().map(|(kind, cases)| headline(kind, count_tests(cases))).collect();
+    each.join("; ")
+}
+
+fn count_tests<'c, 'r: 'c>(cases: impl IntoIterator<Item = &'c Case<'r>>) -> usize {
+    grouped(cases.into_iter().map(|case| (&case.row.id, ()))).len()
+}
+
+fn headline(kind: Kind, tests: usize) -> String {
+    format!("{tests} {} {}", if tests == 1 { "test" } else { "tests" }, predicate(kind, tests == 1))
 }
 
 /// Names the harm for the title: all that is grave, or else the worst.
@@ -126,12 +142,14 @@ fn rows_and_details(finding: &Finding<'_>) -> (Text, Vec<Text>) {
 
 /// Says what happened in how many rows, how bad it was, and why.
 fn sentences(finding: &Finding<'_>) -> Text {
-    let count = grouped(finding.cases.iter().map(|case| (&case.row.id, ()))).len();
-    let rows = if count == 1 { "1 row".to_owned() } else { format!("{count} rows") };
+    let count = count_tests(&finding.cases);
     let is_bad =
         is_grave(finding.kind) || finding.broken_limit().is_some() || finding.kind == Kind::FailedExpectation;
-    let headline = format!("{rows} {}", predicate(finding.kind, count == 1));
-    let headline = Text::from(headline).strong().tone(if is_bad { Tone::Bad } else { Tone::Change });
+    let headline = Text::from(headline(finding.kind, count)).strong().tone(if is_bad {
+        Tone::Bad
+    } else {
+        Tone::Change
+    });
     let mut rest = amount(finding).map(|amount| format!(", {amount}")).unwrap_or_default();
     let why = match (finding.cause.and_then(cause_in_short), finding.worst().why.because) {
         (Some(cause), _) => format!(", because {cause}."),
@@ -145,7 +163,7 @@ fn sentences(finding: &Finding<'_>) -> Text {
     }
     let mut clients = finding.cases.iter().filter_map(Case::figures).flat_map(|figures| &figures.uncounted);
     if finding.kind == Kind::Figure(FigureKind::LostWrites) && clients.any(|client| client.lost_writes > 0) {
-        rest += " That includes test clients that the RPO and its limit leave out.";
+        rest += " That includes test clients for which the limit does not count.";
     }
     headline + Text::with_code(&rest)
 }
@@ -153,7 +171,7 @@ fn sentences(finding: &Finding<'_>) -> Text {
 fn predicate(kind: Kind, is_one: bool) -> String {
     let were = if is_one { "was" } else { "were" };
     let words = match kind {
-        Kind::Figure(FigureKind::LostWrites) => "lost acknowledged writes",
+        Kind::Figure(FigureKind::LostWrites) => "lost acknowledged data",
         Kind::Figure(FigureKind::SplitBrain) => "had two writable primaries",
         Kind::Figure(FigureKind::Outage) => "had an outage",
         Kind::Figure(FigureKind::Outages) => "had repeated outages",
@@ -190,16 +208,16 @@ fn amount(finding: &Finding<'_>) -> Option<String> {
     Some(match row.kind {
         FigureKind::LostWrites => {
             let bound = if row.figure.is_open() { "at least " } else { up_to };
-            format!("{bound}{:.0}{in_one}", worst.amount())
+            let writes = if worst.amount() < 2.0 { "write" } else { "writes" };
+            format!("{bound}{:.0} {writes}{in_one}", worst.amount())
         }
         _ if row.figure.value.is_none() => return None,
         FigureKind::Latency => format!("with a 99th percentile of {up_to}{}", row.value()),
         FigureKind::StaleReads => format!("{up_to}{} old", row.value()),
-        FigureKind::Outages
-        | FigureKind::StoredTwice
-        | FigureKind::FailedButStored
-        | FigureKind::Diverged => {
-            format!("{up_to}{}{in_one}", row.value())
+        FigureKind::Outages => format!("{up_to}{} times{in_one}", row.value()),
+        FigureKind::StoredTwice | FigureKind::FailedButStored | FigureKind::Diverged => {
+            let writes = if row.figure.value < Some(2.0) { "write" } else { "writes" };
+            format!("{up_to}{} {writes}{in_one}", row.value())
         }
         _ => format!("for {up_to}{}", row.value()),
     })

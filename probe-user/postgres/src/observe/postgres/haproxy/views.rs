@@ -25,22 +25,10 @@ pub(crate) struct FurtherProxy {
 impl FurtherProxy {
     /// Returns an observer for each further machine of `HAProxy` that this process can enter.
     pub(crate) fn all(reporter: &Reporter, inventory: &Inventory) -> Vec<Self> {
-        let inventory = inventory.with_lab_machines();
-        let Some(haproxy) = &inventory.haproxy else { return Vec::new() };
-        // `netsplit discover` names no machines if each node has an `HAProxy`.
-        let machines = if haproxy.on.is_empty() { &inventory.nodes } else { &haproxy.on };
-        let first = Statistics::of(&inventory);
+        let exists = inventory.with_lab_machines().haproxy.as_ref().is_some_and(|all| !all.on.is_empty());
         let mut all = Vec::new();
-        for machine in machines.iter().filter(|machine| is_here(&machine.transport)) {
-            if first.as_ref().is_some_and(|first| is_on(first, machine)) {
-                continue;
-            }
-            let Some(statistics) = statistics_on(machine, &inventory) else { continue };
-            all.push(Self {
-                view: NamedStatistics { statistics, names: Names::of(haproxy, &inventory.nodes) },
-                exists: !haproxy.on.is_empty(),
-                nodes_up: reporter.optional(Some(&machine.name), Source::Haproxy),
-            });
+        for (machine, view) in further_statistics(inventory) {
+            all.push(Self { view, exists, nodes_up: reporter.optional(Some(&machine), Source::Haproxy) });
         }
         all
     }
@@ -56,6 +44,25 @@ impl FurtherProxy {
             self.nodes_up.saw(servers.as_deref().map(nodes_up));
         }
     }
+}
+
+/// Returns the name and the statistics of each further machine of `HAProxy` that this process can enter.
+pub(super) fn further_statistics(inventory: &Inventory) -> Vec<(String, NamedStatistics)> {
+    let inventory = inventory.with_lab_machines();
+    let Some(haproxy) = &inventory.haproxy else { return Vec::new() };
+    // `netsplit discover` names no machines if each node has an `HAProxy`.
+    let machines = if haproxy.on.is_empty() { &inventory.nodes } else { &haproxy.on };
+    let first = Statistics::of(&inventory);
+    let mut all = Vec::new();
+    for machine in machines.iter().filter(|machine| is_here(&machine.transport)) {
+        if first.as_ref().is_some_and(|first| is_on(first, machine)) {
+            continue;
+        }
+        let Some(statistics) = statistics_on(machine, &inventory) else { continue };
+        let names = Names::of(haproxy, &inventory.nodes);
+        all.push((machine.name.clone(), NamedStatistics { statistics, names }));
+    }
+    all
 }
 
 pub(super) fn nodes_up(servers: &[ListedServer]) -> ProxyView {

@@ -84,6 +84,7 @@ impl Tile {
             note,
             needed,
             link,
+            is_lost_by_others: false,
         }
     }
 

@@ -38,9 +38,9 @@ pub(crate) enum Detail {
     Whole,
     /// Four results, and for each timeline two quoted lines and one change.
     FirstScreen,
-    /// One quoted line, and no changes of roles.
+    /// Without the first hit of a cut, the ends of faults and harms, and a recovery that went well.
     Short,
-    /// Only the lines that a harm follows from.
+    /// One quoted line, and only the lines that a harm follows from.
     Shortest,
 }
 
@@ -48,16 +48,18 @@ impl Detail {
     fn most_quotes(self) -> usize {
         match self {
             Self::Whole => MOST_QUOTES,
-            Self::FirstScreen => 2,
-            Self::Short | Self::Shortest => 1,
+            Self::FirstScreen | Self::Short => 2,
+            Self::Shortest => 1,
         }
     }
 
-    fn shows(self, line: &ReasonLine) -> bool {
+    fn shows(self, line: &ReasonLine, reason: &Reason) -> bool {
+        let is_a_cause = |line: &ReasonLine| matches!(line.kind, LineKind::Cause | LineKind::Missing);
         match line.kind {
             _ if !line.evidence.is_empty() => true,
-            LineKind::Role | LineKind::Hit => self < Self::Short,
-            LineKind::Phase | LineKind::FaultEnded | LineKind::HarmEnded => self < Self::Shortest,
+            LineKind::Phase if !reason.lines.iter().any(is_a_cause) => true,
+            LineKind::Hit | LineKind::FaultEnded | LineKind::HarmEnded => self < Self::Short,
+            LineKind::Role | LineKind::Phase => self < Self::Shortest,
             _ => true,
         }
     }
@@ -161,7 +163,7 @@ impl<'r> Summary<'r> {
                 sentence.replace_range(end.., &format!("; and {more} more."));
             }
         }
-        if detail == Detail::Shortest {
+        if detail >= Detail::Short {
             self.ending.retain(|(tone, _)| *tone != Tone::Good);
         }
         for explanation in &mut self.why {
@@ -180,7 +182,7 @@ impl<'r> Explanation<'r> {
     /// Returns a timeline. It leaves out the advice that is `given` already.
     pub(crate) fn of_reason(reason: &'r Reason, given: &[&Advice], detail: Detail) -> Self {
         let mut notes = Vec::<Note<'r>>::new();
-        for line in reason.lines.iter().filter(|line| detail.shows(line)) {
+        for line in reason.lines.iter().filter(|line| detail.shows(line, reason)) {
             let label = format!("{} s", signed(line.at_s));
             if let Some(last) = notes.last_mut()
                 && last.label == label

@@ -118,7 +118,7 @@ fn a_pass_with_harm_is_not_green() {
         page.contains("<span class=\"change\">PASS, with lost writes and a split brain</span>"),
         "{page}"
     );
-    assert!(page.contains("it did harm that the scenario allows: lost writes and a split brain."), "{page}");
+    assert!(page.contains("1 acknowledged write was lost and two nodes were writable for at least 22.0 s, which the test allows."), "{page}");
 }
 
 #[test]

@@ -150,13 +150,18 @@ impl Timeline {
         &mut lines[place]
     }
 
-    /// Adds an accepted cause at its first event within these seconds, and its advice.
+    /// Adds an accepted cause of these seconds, and its advice. It stands at its first event since their start, if the harm still lasted.
     pub(crate) fn add_cause(&mut self, cause: &Cause, from_s: f64, to_s: f64) {
         // A key that was kept is a state of the whole phase. Its event is only the last renewal.
         let is_a_state = cause.name == name::LEADER_KEPT_KEY;
+        let end_s = self.reason.to_s.max(to_s);
         let first =
-            cause.events.iter().find(|event| !is_a_state && (from_s..=to_s + 1.0).contains(&event.at_s));
-        let (at_s, event) = first.map_or((from_s, None), |event| (event.at_s.min(to_s), event.line));
+            cause.events.iter().find(|event| !is_a_state && (from_s..=end_s + 1.0).contains(&event.at_s));
+        let (at_s, event) = match first {
+            Some(event) if event.at_s <= to_s + 1.0 => (event.at_s.min(to_s), event.line),
+            Some(event) => (event.at_s.min(end_s), event.line),
+            None => (from_s, None),
+        };
         let line = |node, text: &String| {
             let (kind, text) = (LineKind::Cause, text.clone());
             ReasonLine { kind, at_s, node, event, text, evidence: Vec::new() }

@@ -118,8 +118,14 @@ pub(super) fn fault_began(run: &Run<'_>, fault: &Fault, has_several_cuts: bool) 
     what_was_done(run, fault, &step, &name_of_the_cut(fault, has_several_cuts)) + "."
 }
 
+/// A cut of many rules gets only its machines. Its timeline has the rest.
 pub(super) fn fault_as_a_clause(run: &Run<'_>, fault: &Fault) -> String {
-    what_was_done(run, fault, "netsplit", "a cut")
+    const LONGEST: usize = 70;
+    let clause = what_was_done(run, fault, "netsplit", "a cut");
+    if fault.cut().is_some() && clause.len() > LONGEST {
+        return format!("a cut began on {}", in_a_row(&fault.machines, "and"));
+    }
+    clause
 }
 
 /// `actor` is the subject for an action, and `cut_name` that for a cut.

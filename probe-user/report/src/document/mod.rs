@@ -187,6 +187,8 @@ pub(crate) struct Tile {
     /// Whether a terminal shows the note: only if the value would mislead without it.
     pub needed: bool,
     pub link: Option<Link>,
+    /// Whether it counts the lost writes that the RPO leaves out.
+    pub is_lost_by_others: bool,
 }
 
 /// How much a figure matters, the most first.

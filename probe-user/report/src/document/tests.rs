@@ -59,13 +59,24 @@ fn with_everywhere(words: &str, text: fn(&str) -> Text) -> (Document, usize) {
 
 fn with_a_tile(words: &str) -> Document {
     let value = words.to_owned();
-    let (limit, weight) = (Some(words.to_owned()), super::Weight::Main);
+    let (limit, weight) = (Some(words.to_owned()), Weight::Main);
     let (name, note, link) = (
         words.to_owned(),
         words.to_owned(),
         Some(Link::InFolder { folder: "finds", file: words.to_owned() }),
     );
-    let tile = Tile { name, term: "RTO", value, limit, weight, tone: Tone::Bad, note, needed: true, link };
+    let tile = Tile {
+        name,
+        term: "RTO",
+        value,
+        limit,
+        weight,
+        tone: Tone::Bad,
+        note,
+        needed: true,
+        link,
+        is_lost_by_others: false,
+    };
     Document { title: "a".into(), summary: vec![Block::Figures(vec![tile])], ..Document::default() }
 }
 

@@ -11,7 +11,7 @@ use netsplit_judge::{
 };
 use netsplit_model::clock::in_seconds;
 
-const LOST_BY_OTHERS: &str = "Writes of others lost";
+const LOST_BY_OTHERS: &str = "Lost by other clients";
 
 /// Returns the longest wait that the RTO leaves out, in seconds.
 pub(super) fn longest_wait(figures: &Figures) -> f64 {
@@ -49,12 +49,27 @@ pub(super) fn of_losses(figures: &Figures, note: String) -> Tile {
         lost if figures.lost_writes.at_least => (LOST_BY_OTHERS, format!("at least {lost}")),
         lost => (LOST_BY_OTHERS, lost.to_string()),
     };
-    Tile { weight: Weight::Harm(Severity::WrongData), ..amber(name, "not in the RPO", number, note) }
+    Tile {
+        weight: Weight::Harm(Severity::WrongData),
+        is_lost_by_others: lost_writes(figures) > 0,
+        ..amber(name, "not in the RPO", number, note)
+    }
 }
 
 fn amber(name: &str, term: &'static str, value: String, note: String) -> Tile {
     let (name, weight) = (name.to_owned(), Weight::Harm(Severity::PartialOutage));
-    Tile { name, term, value, limit: None, weight, tone: Tone::Change, note, needed: true, link: None }
+    Tile {
+        name,
+        term,
+        value,
+        limit: None,
+        weight,
+        tone: Tone::Change,
+        note,
+        needed: true,
+        link: None,
+        is_lost_by_others: false,
+    }
 }
 
 impl Tile {
@@ -64,6 +79,9 @@ impl Tile {
         let is_short_pause = row.kind == FigureKind::Outage
             && row.figure.value.is_some_and(|seconds| seconds < WRITE_PAUSE.as_secs_f64());
         if is_zero(row) || is_short_pause || row.is_about_lost_writes() {
+            if others.is_lost_by_others {
+                "Lost by applications".clone_into(&mut self.name);
+            }
             self.remove_green();
             return Some(others);
         }

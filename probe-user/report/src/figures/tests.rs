@@ -1,7 +1,7 @@
 //! Tests that a 0 is neither amber nor "worst".
 
 use super::{of_find, of_run, worst};
-use crate::{Tone, document::Tile, tests::html};
+use crate::{Tone, document::Tile};
 use netsplit_judge::{
     record::{Figure, Figures, Uncounted, story::Story},
     scenario::Scenario,
@@ -42,7 +42,7 @@ fn a_zero_that_is_a_lower_bound_says_so_without_a_colour() {
     run.figures.stored_twice = Some(figure(0.0, true, 0.0));
     for tiles in in_every_result(&run) {
         for (tile, value) in [(&tiles[2], "at least 0 s"), (&tiles[3], "at least 0")] {
-            assert_eq!((tile.value[0].0.as_str(), tile.tone, tile.needed), (value, Tone::Step, true));
+            assert_eq!((tile.value.as_str(), tile.tone, tile.needed), (value, Tone::Step, true));
             assert!(!tile.note.contains("worst") && !tile.note.contains("every run"), "{}", tile.note);
         }
     }
@@ -57,7 +57,7 @@ fn an_undecided_zero_hides_no_value_of_another_run() {
     };
     let runs = [("a", with(figure(0.0, true, 60.0))), ("b", with(figure(22.0, false, 60.0)))];
     let tile = &worst_of(&runs)[2];
-    assert_eq!((&*tile.value[0].0, &*tile.note), ("22.0 s", "worst in b; only a lower bound in 1 run"));
+    assert_eq!((&*tile.value, &*tile.note), ("22.0 s", "worst in b; only a lower bound in 1 run"));
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn the_number_of_other_clients_is_amber_in_place_of_a_zero() {
     run.figures.uncounted = vec![Uncounted { outage: Some(25.0), seen_then_lost: 3, ..other_client() }];
     for tiles in in_every_result(&run) {
         let amber = tiles.iter().filter(|tile| tile.tone == Tone::Change);
-        let amber: Vec<_> = amber.map(|tile| (&*tile.name, &*tile.value[0].0)).collect();
+        let amber: Vec<_> = amber.map(|tile| (&*tile.name, &*tile.value)).collect();
         assert_eq!(amber, [("Other clients waited", "25.0 s"), ("Rows read and then lost", "3")]);
         assert_eq!([tiles[0].tone, tiles[1].tone], [Tone::Step; 2]);
     }
@@ -81,14 +81,12 @@ fn writes_that_only_other_clients_lost_have_their_own_number() {
     let run =
         judged(&story.kept(10.0, |client, end| client != "beside-pg1" || end < 0.0).over(11.0, 1, None));
     for tiles in in_every_result(&run) {
-        let Tile { value, total, tone, .. } = &tiles[1];
-        assert_eq!((&*value[0].0, &*value[1].0, *tone), ("0", "10", Tone::Change));
-        assert!(total.as_ref().unwrap().starts_with("10 in "), "{total:?}");
+        let rpo = tiles.iter().find(|tile| tile.term == "RPO").unwrap();
+        assert_eq!((&*rpo.name, &*rpo.value, rpo.tone), ("Lost by applications", "0", Tone::Step));
+        let others = tiles.iter().find(|tile| tile.term == "not in the RPO").unwrap();
+        assert_eq!(
+            (&*others.name, &*others.value, others.tone),
+            ("Lost by other clients", "10", Tone::Change)
+        );
     }
-    let page = html(&run, &[]);
-    let (_, uncoloured) = page.split_once("<span class=\"none\">").unwrap();
-    assert!(
-        uncoloured.contains(">0</a> <small>from applications")
-            && !uncoloured.contains("<span class=\"none\">")
-    );
 }

@@ -113,7 +113,7 @@ fn writes_that_only_other_clients_lost_are_no_figure_of_zero() {
     let stored = include_str!("../../../tests/host/old_records/hunt/result.json");
     let text = terminal(&serde_json::from_str(stored).unwrap(), Paint::Plain, 120);
     assert!(
-        text.contains("Acknowledged writes lost  157 ") && text.contains("157 from other clients"),
+        text.contains("Lost by applications      0 ") && text.contains("Lost by other clients     157 "),
         "{text}"
     );
 }

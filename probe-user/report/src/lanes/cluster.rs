@@ -49,11 +49,7 @@ pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
         match lane.name.as_str() {
             // Who accepts writes stands above the writes.
             WRITABLE => (lane.group, lane.topic) = (CLIENTS.to_owned(), Topic::Harm(HarmKind::SplitBrain)),
-            LEADER => lane.topic = Topic::Leader,
-            ADDRESS => {
-                lane.topic = Topic::Route;
-                calm_harmless_holders(record, history, lane);
-            }
+            ADDRESS => calm_harmless_holders(record, history, lane),
             _ => {}
         }
     }

@@ -12,7 +12,7 @@ use netsplit_model::events::{
 /// Describes a picture in words, with everything that the drawing shows.
 fn printed(lanes: &Lanes) -> String {
     let mut text = String::new();
-    for Lane { group, name, spans, marks, plot } in &lanes.rows {
+    for Lane { group, name, spans, marks, plot, .. } in &lanes.rows {
         let _ = writeln!(text, "{group} | {name}");
         for span in spans {
             let line = span.line.map_or("?".to_owned(), |line| line.to_string());
@@ -116,28 +116,28 @@ fn each_state_has_its_words_on_a_lane() {
         (
             "pg1",
             "REST API",
-            "0.0-1.0 lead 200 primary running, 1.0-2.0 odd 503 replica running, 2.0-8.0 bad times out",
+            "0.0-1.0 lead 200 primary running, 1.0-2.0 odd 503 replica running, 2.0-8.0 odd times out",
         ),
-        ("pg1", "PostgreSQL, outside", "0.0-4.0 bad refused, 4.0-8.0 well accepts"),
+        ("pg1", "PostgreSQL, outside", "0.0-4.0 odd refused, 4.0-8.0 well accepts"),
         (
             "pg1",
             "Open session",
-            "1.0-2.0 well answers, 2.0-5.0 bad hangs: neither an answer nor an end, 5.0-8.0 gone no session: reset",
+            "1.0-2.0 well answers, 2.0-5.0 odd hangs: neither an answer nor an end, 5.0-8.0 gone no session: reset",
         ),
-        ("pg1", "PostgreSQL, inside", "1.0-2.0 bad stopped, 2.0-8.0 lead writable"),
+        ("pg1", "PostgreSQL, inside", "1.0-2.0 odd stopped, 2.0-8.0 lead writable"),
         (
             "pg1",
             "HAProxy sends",
-            "1.0-2.0 lead primary UP, 2.0-3.0 lead primary, replica UP, 3.0-4.0 well replica UP, 4.0-8.0 bad none: DOWN",
+            "1.0-2.0 lead primary UP, 2.0-3.0 lead primary, replica UP, 3.0-4.0 well replica UP, 4.0-8.0 odd none: DOWN",
         ),
         ("pg1", "Role in the DCS", "0.5-2.0 lead leader, 2.0-3.0 well replica, 3.0-8.0 gone no member key"),
-        (CLUSTER, "Leader key (DCS)", "0.5-1.0 lead pg1, 1.0-8.0 bad none"),
+        (CLUSTER, "Leader key (DCS)", "0.5-1.0 lead pg1, 1.0-8.0 odd none"),
         (
             CLIENTS,
             "Accepts writes",
             "1.0-2.0 bad none, 2.0-3.0 lead pg1, 3.0-4.0 alarm TWO WRITABLE PRIMARIES: pg1 and pg2, 4.0-8.0 lead pg1",
         ),
-        (CLUSTER, "etcd (DCS)", "5.0-6.0 well reachable, 6.0-8.0 bad unreachable: timed out"),
+        (CLUSTER, "etcd (DCS)", "5.0-6.0 well reachable, 6.0-8.0 odd unreachable: timed out"),
         ("pg3", "REST API", ""),
     ] {
         assert_eq!(spans(&story, group, name).join(", "), expected, "{group}, {name}");
@@ -207,7 +207,7 @@ fn a_step_that_never_ended_lasts_until_the_end_and_one_that_failed_says_why() {
     let lanes = lanes(&failed.writing(6.0, 7.0).events);
     let last =
         lanes.rows.iter().find(|lane| lane.group == DONE).and_then(|lane| lane.spans.last()).expect("a step");
-    assert_eq!((last.state, last.words.as_str()), (State::Bad, "apply x: no BPF"));
+    assert_eq!((last.state, last.words.as_str()), (State::Odd, "apply x: no BPF"));
 }
 
 #[test]

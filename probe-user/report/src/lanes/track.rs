@@ -60,14 +60,18 @@ impl<'r> Tracks<'r> {
     /// Returns the lanes that have a state. The last state of each lasts until the end of the record.
     pub(super) fn lanes(self) -> impl Iterator<Item = Lane> {
         let end_s = self.record.end_s();
-        self.lanes.into_values().filter_map(move |(mut lane, watched)| {
+        self.lanes.into_iter().filter_map(move |((about, _), (mut lane, watched))| {
             if let Some(open) = lane.spans.last_mut() {
                 open.to_s = end_s;
             }
             lane.spans.retain(|span| !span.words.is_empty());
-            if watched == Some(Watched::Proxy) && lane.group == CLUSTER {
-                lane.topic = Topic::Route;
-            }
+            lane.topic = match about {
+                _ if lane.group != CLUSTER => Topic::Detail,
+                EventKind::LeaderKey | EventKind::Role => Topic::Leader,
+                EventKind::Addresses => Topic::Route,
+                _ if watched == Some(Watched::Proxy) => Topic::Route,
+                _ => Topic::Detail,
+            };
             if let Some(of) = watched.filter(|_| !lane.spans.is_empty()) {
                 gaps::cut_out(self.record, &mut lane, &of);
             }

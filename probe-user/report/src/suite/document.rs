@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use super::{
     Runs, details,
-    findings::{findings, items},
+    findings::{findings, has_further_ones, items},
     limits::Limits,
     run::Run,
     table, top,
@@ -42,8 +42,9 @@ impl<'r> Suite<'r> {
     pub(super) fn document(&self) -> Document {
         let findings = findings(self.result, &self.runs);
         let verdict = top::verdict(self, &findings);
+        let all = if has_further_ones(&findings) { items(&findings) } else { Vec::new() };
         let mut sections = vec![
-            Section::new(top::ALL_FINDINGS, "All findings", vec![Block::List(items(&findings))]),
+            Section::new(top::ALL_FINDINGS, "All findings", vec![Block::List(all)]),
             Section::new(top::LIMITS, "Limits, and what was not checked", top::limits(self)),
         ];
         sections.extend(details::sections(self));

@@ -126,7 +126,7 @@ fn on_page(lines: &[TestLine<'_>], used: &[Mark], scale_s: f64) -> Markup {
                         (line.verdict()) " " (Text::from(&line.test.title).link(decided_by(line.test)))
                     }
                     span.outage-bar.needs-a-look[line.needs_a_look]
-                        style=(format!("width:{:.1}%", 100.0 * line.outage_s / scale_s)) {}
+                        style=(format!("width:{:.0}%", 100.0 * line.outage_s / scale_s)) {}
                     span.length { (line.outage) }
                     span title=(meanings.join(", ")) { (line.signs()) }
                 }

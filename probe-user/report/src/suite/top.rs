@@ -27,7 +27,7 @@ pub(super) const ALL_FINDINGS: &str = "findings";
 pub(super) const LIMITS: &str = "limits";
 
 const MEANING_OF_SAFE: &str =
-    "A test can expect harm. A safe one has at most an outage that the cluster ends in time.";
+    "A test can expect harm. A safe one had at most an outage that ended in time, and recovered.";
 
 /// Returns the suite's verdict, with the harm that PASS would hide.
 pub(super) fn verdict(suite: &Suite<'_>, findings: &[Finding<'_>]) -> Text {
@@ -175,13 +175,15 @@ pub(super) fn tiles(suite: &Suite<'_>) -> Vec<Tile> {
 /// The findings name the rows. So a terminal needs a note only for what a figure leaves out.
 fn main_tiles(suite: &Suite<'_>) -> Vec<Tile> {
     let mut tiles = tiles(suite);
-    tiles.truncate(FigureKind::MAIN.len());
+    let further = tiles.split_off(tiles.len().min(FigureKind::MAIN.len()));
     for (index, tile) in tiles.iter_mut().enumerate() {
         tile.needed = suite.runs.iter().flat_map(|run| &run.figures).any(|figures| {
             let is_outage = FigureKind::MAIN[index] == FigureKind::Outage;
             figures.each()[index].value.is_none() || is_outage && waited_longer(figures).is_some()
         });
     }
+    // Without it, an RPO of 0 would contradict a finding of lost writes.
+    tiles.extend(further.into_iter().filter(|tile| tile.is_lost_by_others));
     tiles
 }
 

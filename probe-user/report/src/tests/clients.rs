@@ -27,13 +27,16 @@ fn no_format_says_pass_without_the_writes_that_were_lost_beside_a_node() {
     for (text, lost) in [
         (&last_lines, in_the_tile),
         (&markdown(&result), in_the_tile),
-        (&html(&result, &events), ">10</a> <small>from a client on pg1 itself"),
+        (&html(&result, &events), "10 from a client on pg1 itself"),
         (&junit(&result).unwrap(), in_the_tile),
         (&in_a_line(&result.figures), "a client on pg1 itself LOST 10 acknowledged writes"),
     ] {
         assert!(text.contains(lost) && text.contains("lost_writes_anywhere"), "{text}");
     }
-    assert!(!last_lines.contains("beside-") && last_lines.contains(" 10 in all "), "{last_lines}");
+    assert!(
+        !last_lines.contains("beside-") && last_lines.contains("Lost by other clients     10 "),
+        "{last_lines}"
+    );
     insta::assert_snapshot!(last_lines);
     let numbers = exposition(&result).text(crate::prometheus::Dialect::OpenMetrics).unwrap();
     assert!(

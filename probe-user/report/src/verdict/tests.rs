@@ -209,7 +209,7 @@ fn an_undecided_outage_shows_its_advice_once() {
         assert_eq!(closing(&result, Paint::Plain).matches("came back only").count(), 1);
         for report in [terminal(&result, Paint::Plain), markdown(&result), html(&result, &story.events)] {
             assert_eq!(report.matches(advice).count(), 1, "{report}");
-            assert!(report.contains(&format!("the limit is 60.0 s; {advice}")), "{report}");
+            assert!(report.contains("the limit is 60.0 s"), "{report}");
         }
     }
 }

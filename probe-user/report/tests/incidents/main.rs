@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test ends where it fails")]
 
 mod drawn;
+mod first_screen;
 mod reasons;
 
 use std::{
@@ -13,7 +14,7 @@ use std::{
 
 use netsplit_judge::verdict::{RunResult, rebuild};
 use netsplit_model::events::Event;
-use netsplit_report::{Paint, closing, first_screen};
+use netsplit_report::{Paint, closing};
 use serde::Deserialize;
 
 /// The incidents whose reason the summary does not name.
@@ -142,7 +143,7 @@ fn the_summary_names_the_true_reason_and_no_false_one() {
     }
 
     for incident in all {
-        let folded = on_one_screen(&incident.result);
+        let folded = first_screen::printed(&incident.result);
         if let Some(advice) = incident.why.lines().find(|line| line.contains("Change:")) {
             assert!(folded.contains(advice), "{folded}");
         }
@@ -155,14 +156,4 @@ fn the_summary_names_the_true_reason_and_no_false_one() {
         let incident = Incident { why: why(&folded), ..incident };
         assert_eq!(incident.is_explained(), was_explained, "{}: {folded}", incident.name);
     }
-}
-
-/// Returns the lines that a text takes at 100 columns, if they continue below a label.
-fn height(text: &str) -> usize {
-    text.trim().lines().map(|line| 1 + line.chars().count().saturating_sub(100).div_ceil(80)).sum()
-}
-
-/// Returns what a run prints above its last line.
-fn on_one_screen(result: &RunResult) -> String {
-    first_screen(result, Paint::Plain, &|text| height(text) < 24)
 }

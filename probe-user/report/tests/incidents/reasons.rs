@@ -20,7 +20,7 @@ fn check(name: &str, in_order: &[&str], absent: &[&str]) {
 #[test]
 fn a_member_of_etcd_that_comes_back_explains_the_second_outage() {
     let in_order = [
-        "A link of pg1, the leader, went down.",
+        "pg1, the leader, lost a link.",
         "was still shutting down",
         "Why clients could not write for 2.4 s",
         "The link of pg1 came up.",
@@ -71,7 +71,7 @@ fn a_closed_health_check_explains_the_errors_of_a_proxy_that_is_not_watched() {
     check("pooled-check-from-the-holder", &["HAProxy's health check needs pg1 on port 8008"], &[]);
     let folder =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/incidents/reasons/pooled-check-from-the-holder");
-    assert!(super::judged(&folder).0.not_checked.concat().contains("each HAProxy but the first"));
+    assert!(super::judged(&folder).0.not_checked.concat().contains("each HAProxy, because"));
 }
 
 #[test]

@@ -320,7 +320,7 @@ pub(super) const PARTS: &[Part] = &[
     },
     Part {
         name: "stores",
-        what: "the procedure's rows that depend on the store, with Consul, ZooKeeper and Raft",
+        what: "the procedure's tests that depend on the store, with Consul, ZooKeeper and Raft",
         kind: Kind::Cluster,
         weight: Weight::Heavy,
         guards: Guards::Paths(&[

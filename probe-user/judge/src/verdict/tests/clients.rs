@@ -241,10 +241,7 @@ fn a_run_names_what_it_has_not_checked() {
     for (story, expected) in [
         (with(&nodes), None),
         (with(&[host("a", HostRuns::Etcd), host("b", HostRuns::Etcd)]), Some("each member of the DCS")),
-        (
-            with(&[host("a", HostRuns::Haproxy), host("b", HostRuns::Haproxy)]),
-            Some("each HAProxy but the first"),
-        ),
+        (with(&[host("a", HostRuns::Haproxy), host("b", HostRuns::Haproxy)]), Some("each HAProxy, because")),
         (with(&nodes).tell(9.0, "pg1", Source::Agent, power.clone()), Some("the disk cache of pg1")),
         (with(&nodes).tell(9.0, "pg2", Source::Agent, power), None),
         (cut().application(), Some("that its probe did not use")),

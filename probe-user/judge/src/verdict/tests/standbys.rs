@@ -248,9 +248,7 @@ fn a_virtual_address_must_have_one_holder_again() {
     let one = holds(both_from(1.0), -9.0, "pg1", true);
     let two = holds(one.clone(), 5.0, "pg2", true);
     let said = |story| json!(judged(story, "")).to_string();
-    assert!(
-        said(one).contains("does not see whether another machine could take the virtual address 10.0.0.9")
-    );
+    assert!(judged(one, "").not_checked.concat().contains("could take the virtual address over"));
     assert!(said(two.clone()).contains("pg1 and pg2 hold the virtual address 10.0.0.9"));
     assert_eq!(judged(two.clone(), "").grounds.healthy_after_s, None);
     assert_eq!(judged(holds(two, 50.0, "pg1", false), "").grounds.healthy_after_s, Some(30.0));

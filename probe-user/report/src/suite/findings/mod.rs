@@ -109,6 +109,11 @@ pub(super) fn findings<'r>(suite: &'r SuiteResult, runs: &'r [Run<'r>]) -> Vec<F
     findings
 }
 
+/// Returns whether the first screen has no room for all findings about the cluster.
+pub(super) fn has_further_ones(findings: &[Finding<'_>]) -> bool {
+    findings.iter().filter(|finding| !finding.is_trouble()).count() > MOST_ON_TOP
+}
+
 /// Returns the worst findings, and the others. Those that decide the verdict come first, and each kind has its turn before a second cause.
 pub(super) fn split_off_the_worst<'f, 'r>(
     mut findings: Vec<&'f Finding<'r>>,

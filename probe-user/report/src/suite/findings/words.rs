@@ -171,7 +171,7 @@ fn sentences(finding: &Finding<'_>) -> Text {
 fn predicate(kind: Kind, is_one: bool) -> String {
     let were = if is_one { "was" } else { "were" };
     let words = match kind {
-        Kind::Figure(FigureKind::LostWrites) => "lost acknowledged data",
+        Kind::Figure(FigureKind::LostWrites) => "lost acknowledged writes",
         Kind::Figure(FigureKind::SplitBrain) => "had two writable primaries",
         Kind::Figure(FigureKind::Outage) => "had an outage",
         Kind::Figure(FigureKind::Outages) => "had repeated outages",
@@ -208,8 +208,7 @@ fn amount(finding: &Finding<'_>) -> Option<String> {
     Some(match row.kind {
         FigureKind::LostWrites => {
             let bound = if row.figure.is_open() { "at least " } else { up_to };
-            let writes = if worst.amount() < 2.0 { "write" } else { "writes" };
-            format!("{bound}{:.0} {writes}{in_one}", worst.amount())
+            format!("{bound}{:.0} in one run", worst.amount())
         }
         _ if row.figure.value.is_none() => return None,
         FigureKind::Latency => format!("with a 99th percentile of {up_to}{}", row.value()),

@@ -42,15 +42,15 @@ fn rows_with_the_same_harm_and_cause_are_one_finding() {
         split_brain("other", 5.0, "a-new-cause"),
         split_brain("cut-2", 33.0, "no-watchdog"),
     ]);
-    insta::assert_snapshot!(shown.lines().take(8).collect::<Vec<_>>().join("\n").trim(), @r"
-    Findings
-      -  2 rows had two writable primaries, for up to 33.0 s, because no watchdog stopped the old primary. See cut-1, -2.
+    let findings = shown.lines().skip_while(|line| !line.contains("The worst findings"));
+    insta::assert_snapshot!(findings.take(5).collect::<Vec<_>>().join("\n").trim(), @r"
+    The worst findings
+      -  2 tests had two writable primaries, for up to 33.0 s, because no watchdog stopped the old primary. See cut-1, -2.
          Change: `watchdog.mode=required` resets it.
-      -  1 row had two writable primaries, for 5.0 s. It hung in other. See other.
+      -  1 test had two writable primaries, for 5.0 s. It hung in other. See other.
          Change: `watchdog.mode=required`, as above.
-
-    PASS, with a split brain  3 of 3 scenarios passed.
     ");
+    assert!(!shown.contains("Further findings"), "{shown}");
 }
 
 #[test]
@@ -59,11 +59,12 @@ fn harm_in_a_row_that_passed_is_in_the_title_and_the_worst_comes_first() {
     assert!(document(&result, &runs).title.words().ends_with(": PASS, with lost writes and a split brain"));
     let shown = summary(&result, &runs);
     let parts = [
-        "lost acknowledged writes",
+        "1 of 1 test went as expected, and 0 of 1 were safe.",
+        "25.0 s ████████████████ ✖ ‼",
+        "█ clients could not write, ✖ lost writes, ‼ split brain",
+        "lost acknowledged writes, 1 in one run",
         "two writable primaries",
         "had an outage",
-        "1 of 1 scenarios",
-        "Limits:",
     ];
     let places = parts.map(|part| shown.find(part).expect(part));
     assert!(places.is_sorted(), "{shown}");
@@ -94,15 +95,35 @@ fn an_outage_has_the_cause_of_an_earlier_phase_or_else_the_first_words_of_its_ow
 }
 
 #[test]
+fn the_bars_of_all_tests_have_one_scale() {
+    let lasting = |id, seconds| {
+        let mut result = quiet(id);
+        result.figures.outage.value = Some(seconds);
+        result
+    };
+    let (result, runs) = suite(vec![lasting("a", 40.0), lasting("b", 10.0), quiet("c")], Vec::new());
+    let page = document::html::html(&document(&result, &runs));
+    let (_, picture) = page.split_once("<figure class=\"tests\"").unwrap();
+    let widths = picture.split("style=\"width:").skip(1).map(|rest| rest.split_once('%').unwrap().0);
+    assert_eq!(widths.take(3).collect::<Vec<_>>(), ["100", "25", "0"]);
+}
+
+#[test]
 fn a_suite_without_findings_says_so() {
-    assert!(summary_of(vec![quiet("a")]).starts_with("\nFindings\nNone: no row had an outage"));
+    let mut result = quiet("a");
+    assert!(summary_of(vec![result.clone()]).contains("0 of 1 were safe"), "its recovery was not seen");
+    result.grounds.recovery.holds = Accepted::Yes;
+    let shown = summary_of(vec![result]);
+    assert!(shown.contains("1 of 1 was safe") && shown.contains("No test had an outage"), "{shown}");
 }
 
 #[test]
 fn an_unknown_figure_is_not_taken_for_no_harm() {
     let mut result = quiet("a");
     result.figures.lost_writes.value = None;
-    assert!(summary_of(vec![result]).contains("1 row passed with a result that is unknown. a: RPO: "));
+    let shown = summary_of(vec![result]);
+    assert!(shown.contains("1 test passed with a result that is unknown. a: RPO: "), "{shown}");
+    assert!(shown.contains("0 of 1 were safe"), "{shown}");
 }
 
 #[test]
@@ -112,7 +133,10 @@ fn each_row_that_did_not_pass_is_in_a_finding() {
         let mut result = quiet("a");
         (result.verdict, result.reason) = (verdict, Some("a reason".to_owned()));
         let shown = summary_of(vec![result]);
-        assert!(shown.starts_with("\nFindings\n  -  1 row ") && shown.contains("): a reason."), "{shown}");
+        let is_of_the_cluster = matches!(verdict, Fail | NotAcceptable);
+        let heading = if is_of_the_cluster { "The worst findings" } else { "Trouble with the tests" };
+        assert!(shown.contains(&format!("{heading}\n  -  1 test ")), "{shown}");
+        assert!(shown.contains("): a reason.") && shown.contains("0 of 1 were safe"), "{shown}");
     }
 }
 
@@ -121,7 +145,8 @@ fn a_cluster_that_did_not_recover_comes_before_a_split_brain() {
     let mut result = split_brain("a", 3.0, "no-watchdog");
     result.grounds.recovery.holds = Accepted::No;
     assert!(
-        summary_of(vec![result]).starts_with("\nFindings\n  -  1 row left a cluster that did not recover")
+        summary_of(vec![result])
+            .contains("The worst findings\n  -  1 test left a cluster that did not recover")
     );
 }
 
@@ -132,5 +157,5 @@ fn an_invalid_run_shows_no_outage_but_its_damage() {
     let (result, runs) = suite(vec![result], Vec::new());
     let page = document::html::html(&document(&result, &runs));
     assert!(!page.contains("25.0 s") && !page.contains("took over after"), "{page}");
-    assert!(page.contains("1 row had two writable primaries"), "{page}");
+    assert!(page.contains("1 test had two writable primaries"), "{page}");
 }

@@ -28,14 +28,14 @@ fn the_top_has_the_facts_and_each_row_that_did_not_pass() {
         "main (pg1, pg2, pg3)",
         "2026-09-21 14:13 UTC",
         "patroni 4.1.5",
-        "split brain at most 0 s",
         "Patroni 3.0.2 is not installed",
         "late-1",
-        "Loosened:",
-        "2 rows lost acknowledged writes",
+        "with looser limits",
+        "2 tests lost acknowledged writes",
     ] {
         assert!(top.contains(part), "{part}: {top}");
     }
+    assert!(rest.contains("split brain at most 0 s") && rest.contains("Loosened:"), "{rest}");
     assert!(rest.contains("<summary>pg2 took over after 22 s"), "{rest}");
     assert!(rest.contains("(not run):</strong> “iptables"), "{rest}");
 }
@@ -101,10 +101,7 @@ fn rows_that_were_not_selected_are_one_number() {
     });
     let (result, _) = suite(vec![run("a", "", &Story::failover())], rows.into());
     for report in [html(&result), markdown(&result)] {
-        assert!(
-            report.contains("passed; 2 more were not selected") && !report.contains("other-1"),
-            "{report}"
-        );
+        assert!(report.contains("safe; 2 more were not selected") && !report.contains("other-1"), "{report}");
     }
 }
 
@@ -144,7 +141,7 @@ fn every_format_names_what_was_left_out_and_why() {
         LeftOut { id: "log-1".to_owned(), title: String::new(), row: None, reason: reason.to_owned() };
     let (result, runs) = suite(vec![run("a", "", &Story::failover())], vec![left_out]);
     for report in for_people(&result) {
-        assert!(report.contains("1 of 1 scenarios passed; 1 more was left out and not tested"), "{report}");
+        assert!(report.contains("0 of 1 were safe; 1 more was left out and not tested"), "{report}");
     }
     let for_programs = [
         json(&result).expect("plain data"),
@@ -165,12 +162,13 @@ fn a_row_that_contradicts_the_procedure_says_so_beside_its_verdict() {
     assert_eq!(differs, [true, false, false, false]);
     assert!(markdown(&result).contains("<br>**DIFFERS**"));
     let page = html(&result);
-    let unfolded = page.split("<summary>").nth(1).and_then(|rest| rest.split_once("</summary>")).unwrap().0;
+    let (_, table) = page.split_once("<table").unwrap();
+    let unfolded = table.split("<summary>").nth(1).and_then(|rest| rest.split_once("</summary>")).unwrap().0;
     for part in ["pg2 took over after 22 s", "“No failover at all.”", "a new leader after the ttl"] {
         assert!(unfolded.contains(part), "{part}: {unfolded}");
     }
     let shown = terminal(&result, Paint::Plain, 150);
-    assert!(shown.contains("DIFFERS") && shown.contains("1 row differed from the procedure"), "{shown}");
+    assert!(shown.contains("DIFFERS") && shown.contains("1 test differed from the procedure"), "{shown}");
 }
 
 #[test]
@@ -202,7 +200,7 @@ fn an_outage_until_the_revert_is_not_called_acceptable_without_a_limit() {
         let result = RunResult::of("a", &scenario.expect("a good scenario"), &story.events);
         let report = markdown(&suite(vec![result], Vec::new()).0);
         assert!(report.contains(&format!("Reason: {expected}")), "{report}");
-        assert!(report.contains("1 row had an outage that the cluster did not end by itself"), "{report}");
+        assert!(report.contains("1 test had an outage that the cluster did not end by itself"), "{report}");
     }
 }
 

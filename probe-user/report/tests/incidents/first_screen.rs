@@ -1,0 +1,69 @@
+//! Tests what a recorded run prints: it fits a screen, begins with its fault, and is quiet if the cluster did well.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use netsplit_judge::verdict::{RunResult, RunVerdict};
+use netsplit_report::{Paint, first_screen};
+
+use super::judged;
+
+/// The lines of a screen, without the last one. That names the command for the details.
+const ROOM: usize = 23;
+
+/// Returns the lines that a text takes at 100 columns, if they continue below a label.
+fn height(text: &str) -> usize {
+    text.trim().lines().map(|line| 1 + line.chars().count().saturating_sub(100).div_ceil(80)).sum()
+}
+
+pub(super) fn printed(result: &RunResult) -> String {
+    first_screen(result, Paint::Plain, &|text| height(text) <= ROOM)
+}
+
+fn folder(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/incidents").join(name)
+}
+
+fn runs_in(name: &str) -> Vec<PathBuf> {
+    fs::read_dir(folder(name)).unwrap().map(|entry| entry.unwrap().path()).collect()
+}
+
+#[test]
+fn a_run_with_one_harm_fits_a_screen() {
+    let (mut count, mut too_long) = (0, Vec::new());
+    for run in ["records", "reasons", "drawn", "healthy"].into_iter().flat_map(runs_in) {
+        let (result, _) = judged(&run);
+        let reasons = result.reasons.iter().filter(|reason| !reason.is_minor);
+        if reasons.flat_map(|reason| reason.harms()).count() == 1 {
+            count += 1;
+            let text = printed(&result);
+            if height(&text) > ROOM {
+                too_long.push(format!("{}: {} lines{text}", run.display(), height(&text)));
+            }
+        }
+    }
+    assert!(count > 50 && too_long.is_empty(), "{count} runs\n{}", too_long.join("\n"));
+}
+
+#[test]
+fn a_crash_a_switchover_and_a_lost_standby_have_no_warning_and_no_gap() {
+    let runs = runs_in("healthy");
+    for layout in ["plain", "pooled", "address"] {
+        for fault in ["crash", "switchover", "standby"] {
+            let name = format!("{layout}-{fault}");
+            assert!(runs.iter().any(|run| run.to_string_lossy().contains(&name)), "no run of {name}");
+        }
+    }
+    for run in runs {
+        let (result, _) = judged(&run);
+        let text = printed(&result);
+        assert_eq!(result.verdict, RunVerdict::Pass, "{text}");
+        assert!(result.figures.warnings.is_empty() && result.grounds.gaps.is_empty(), "{text}");
+        assert!(result.grounds.unchecked_in_recovery.is_empty(), "{text}");
+        assert!(result.figures.each().iter().all(|figure| !figure.is_open()), "{text}");
+        // The first sentence stands alone above the results.
+        assert_eq!(text.trim().lines().nth(1), Some(""), "{text}");
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
-use crate::{History, Layout, TwoPrimaries, primaries::Holders};
+use crate::{History, TwoPrimaries, primaries::Holders};
 use netsplit_model::{
     clock::BootInstant,
     events::{Event, HeldAddresses},
@@ -67,17 +67,18 @@ impl History {
     pub fn two_reachable_holders(&self) -> Vec<(IpAddr, TwoPrimaries)> {
         let mut all = Vec::new();
         for (address, window) in self.roles.two_holders.iter().flatten() {
-            all.extend(reachable_parts(window, &self.layout).into_iter().map(|part| (*address, part)));
+            all.extend(reachable_parts(window, self).into_iter().map(|part| (*address, part)));
         }
         all
     }
 }
 
-fn reachable_parts(window: &TwoPrimaries, layout: &Layout) -> Vec<TwoPrimaries> {
-    let changes = layout.changes().into_iter().filter(|at| window.begin < *at && *at < window.seen_until);
+fn reachable_parts(window: &TwoPrimaries, history: &History) -> Vec<TwoPrimaries> {
+    let changes =
+        history.layout.changes().into_iter().filter(|at| window.begin < *at && *at < window.seen_until);
     let (mut parts, mut since) = (Vec::new(), None);
     for at in [window.begin].into_iter().chain(changes) {
-        if window.nodes.iter().filter(|machine| !is_isolated(machine, layout, at)).count() > 1 {
+        if window.nodes.iter().filter(|machine| is_reachable(machine, history, at)).count() > 1 {
             since.get_or_insert(at);
         } else if let Some(begin) = since.take() {
             parts.push(TwoPrimaries { begin, end: Some(at), seen_until: at, ..window.clone() });
@@ -90,10 +91,15 @@ fn reachable_parts(window: &TwoPrimaries, layout: &Layout) -> Vec<TwoPrimaries> 
     parts
 }
 
-/// Returns whether a cut stops all traffic to a machine from each other host of the run.
-fn is_isolated(machine: &str, layout: &Layout, at: BootInstant) -> bool {
-    let mut links = layout.links_at(at);
-    links.retain(|link| link.to == machine && link.traffic.is_none() && !link.partly && link.action.stops());
-    let mut others = layout.hosts.iter().filter(|host| host.name != machine);
-    !links.is_empty() && others.all(|host| links.iter().any(|link| link.from == host.name))
+/// A machine is reachable if a client with a route runs on it, or unless a cut stops all its traffic with each other host of the run.
+fn is_reachable(machine: &str, history: &History, at: BootInstant) -> bool {
+    let mut plans = history.counted().filter(|client| !client.is_beside()).flat_map(|client| &client.plan);
+    if plans.any(|plan| plan.machine.as_deref() == Some(machine)) {
+        return true;
+    }
+    let mut links = history.layout.links_at(at);
+    links.retain(|link| link.traffic.is_none() && !link.partly && link.action.stops());
+    let is_stopped = |from: &str, to: &str| links.iter().any(|link| link.from == from && link.to == to);
+    let mut others = history.layout.hosts.iter().filter(|host| host.name != machine);
+    links.is_empty() || !others.all(|host| is_stopped(&host.name, machine) && is_stopped(machine, &host.name))
 }

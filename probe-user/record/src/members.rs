@@ -62,7 +62,7 @@ impl MemberReturn {
         let fault_ended = end_of_last_fault(ordered)?;
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let nodes: Vec<_> = environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
-        let work = Work::since(ordered, &nodes, fault_ended);
+        let work = Work::of_members_since(ordered, &nodes, fault_ended);
         let listing = Listing::since(fault_ended, ordered)?;
         // A standby whose stream has stalled was away, although the servers have listed it all the time.
         let stalled = listing.first.filter(|_| work.has_failed() || work.since.is_some());

@@ -6,7 +6,9 @@ use crate::{Coverage, Outage, RESOLUTION, Unseen, View, Warning, operations::beg
 use netsplit_model::{
     clients::{ClientPlan, Does},
     clock::BootInstant,
-    events::{Checkpoint, ClientRead, Environment, Event, EventKind, GapCause, NodeRole, Watched},
+    events::{
+        Checkpoint, ClientRead, Environment, Event, EventKind, GapCause, NodeRole, ServerState, Watched,
+    },
 };
 
 /// A reader begins a read at least once a second. One that begins none for this long does not work.
@@ -18,8 +20,8 @@ const USUAL_INTERRUPTIONS: usize = 2;
 /// Failed reads within this time are one interruption. A load balancer needs some seconds to take a server out.
 const ONE_INTERRUPTION: Duration = Duration::from_secs(5);
 
-/// Reads can fail for this long after a node went down or came back. pgbouncer waits 15 s after a failed login (`server_login_retry`).
-const AFTERMATH: Duration = Duration::from_secs(20);
+/// pgbouncer refuses reads for this long after its node came back. It waits 15 s after a failed login (`server_login_retry`).
+const POOLER_RETRY: Duration = Duration::from_secs(20);
 
 /// A client that reads, with all its sessions as one.
 #[derive(Clone, Debug)]
@@ -137,8 +139,8 @@ impl Reader {
     }
 }
 
-/// Returns the times in which reads fail because a node is down, or just was. A proxy has to take such a node out soon. Without one, the
-/// reader goes on asking it.
+/// Returns the times in which reads fail because a node is down, or just was. That ends when the proxy has taken the node out. Without a proxy,
+/// the reader goes on asking it.
 fn after_node_losses(ordered: &[&Event], end: BootInstant) -> Vec<Range<BootInstant>> {
     let (mut view, mut down_since, mut losses) = (View::default(), BTreeMap::new(), Vec::new());
     for event in ordered.iter().filter(|event| matches!(event.kind(), EventKind::Inside | EventKind::Role)) {
@@ -147,15 +149,26 @@ fn after_node_losses(ordered: &[&Event], end: BootInstant) -> Vec<Range<BootInst
         if view.inside.get(node) == Some(&None) || matches!(view.roles.of(node), Some(NodeRole::Down(_))) {
             down_since.entry(node).or_insert(event.boot_ns);
         } else if let Some(since) = down_since.remove(node) {
-            losses.push(since..event.boot_ns);
+            losses.push((node, since..event.boot_ns));
         }
     }
-    losses.extend(down_since.into_values().map(|since| since..end));
-    let has_proxy = ordered.iter().any(|event| event.kind() == EventKind::Server);
+    losses.extend(down_since.into_iter().map(|(node, since)| (node, since..end)));
+    let has = |kind| ordered.iter().any(|event| event.kind() == kind);
+    let after_the_return = if has(EventKind::Pooler) { POOLER_RETRY } else { ONE_INTERRUPTION };
     let mut times = Vec::new();
-    for Range { start, end } in losses {
-        times.push(start - RESOLUTION..if has_proxy { start + AFTERMATH } else { end });
-        times.push(end..end + AFTERMATH);
+    for (node, Range { start, end }) in losses {
+        let is_taken_out = |event: &&&Event| {
+            event.node.as_ref() == Some(node)
+                && (start - RESOLUTION..end).contains(&event.boot_ns)
+                && event.after::<ServerState>().is_some_and(|server| !server.is_up())
+        };
+        let noticed = match ordered.iter().find(is_taken_out) {
+            Some(event) => event.boot_ns,
+            None if has(EventKind::Server) => start,
+            None => end,
+        };
+        times.push(start - RESOLUTION..noticed + ONE_INTERRUPTION);
+        times.push(end..end + after_the_return);
     }
     times
 }

@@ -42,6 +42,8 @@ pub(crate) enum Detail {
     Short,
     /// One quoted line, and only the lines that a harm follows from.
     Shortest,
+    /// For a single timeline: no results without harm, a note only for the deciding one, no quote beside a cause, and only the number of gaps.
+    Bare,
 }
 
 impl Detail {
@@ -49,7 +51,7 @@ impl Detail {
         match self {
             Self::Whole => MOST_QUOTES,
             Self::FirstScreen | Self::Short => 2,
-            Self::Shortest => 1,
+            Self::Shortest | Self::Bare => 1,
         }
     }
 
@@ -143,7 +145,7 @@ impl<'r> Summary<'r> {
         }
         summary.also.extend(warnings(result));
         summary.why = why(result, detail);
-        summary.ending = grounds::sentences(result);
+        summary.ending = grounds::sentences(result, detail);
         if result.verdict == RunVerdict::Pass {
             summary.unchecked = result.not_checked.len();
         }
@@ -165,6 +167,11 @@ impl<'r> Summary<'r> {
         }
         if detail >= Detail::Short {
             self.ending.retain(|(tone, _)| *tone != Tone::Good);
+        }
+        if detail == Detail::Bare {
+            let others = self.figures.split_off(self.figures.len().min(1));
+            let harmful = others.into_iter().filter(|tile| tile.weight < Weight::Main);
+            self.figures.extend(harmful.map(|tile| Tile { needed: false, ..tile }));
         }
         for explanation in &mut self.why {
             explanation.keep_quotes(detail.most_quotes());
@@ -204,7 +211,8 @@ impl<'r> Explanation<'r> {
             }
         }
         let mut explanation = Self { title: &reason.title, bar: &[], notes };
-        explanation.keep_quotes(MOST_QUOTES);
+        let has_a_cause = reason.lines.iter().any(|line| line.kind == LineKind::Cause);
+        explanation.keep_quotes(if detail == Detail::Bare && has_a_cause { 0 } else { MOST_QUOTES });
         explanation
     }
 

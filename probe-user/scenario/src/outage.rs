@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Check, Expression, Scenario, Scope, Step, StepKind, TimeOrigin};
+use crate::{Check, Expectation, Expression, Scenario, Scope, Step, StepKind, TimeOrigin};
 use netsplit_model::{accept::Accept, cluster::PatroniSetup};
 use netsplit_record::WRITE_PAUSE;
 
@@ -36,8 +36,8 @@ pub(crate) fn latest_moments<'s>(
 pub(crate) fn longest_outage(scenario: &Scenario, on: Scope, setup: &PatroniSetup) -> Duration {
     let schedule = Schedule::of(scenario, on, setup);
     let expectations = scenario.expectations.iter().filter(|expectation| expectation.when.holds(setup));
-    let checks: Vec<&Check> = expectations.map(|expectation| &expectation.check).collect();
-    match checks.iter().filter_map(|check| schedule.outage_limit(check)).min() {
+    let checks: Vec<&Check> = expectations.clone().map(|expectation| &expectation.check).collect();
+    match expectations.filter_map(|expectation| schedule.outage_limit(expectation)).min() {
         Some(strictest) => strictest,
         None => schedule.end_of_faults(&checks),
     }
@@ -65,8 +65,11 @@ impl<'s> Schedule<'s> {
     }
 
     /// Returns the longest outage that a condition allows. `None` if it does not limit every outage.
-    fn outage_limit(&self, check: &Check) -> Option<Duration> {
-        match check {
+    fn outage_limit(&self, expectation: &Expectation) -> Option<Duration> {
+        if let Some(span) = &expectation.unless_address_moves {
+            return self.deadline(&TimeOrigin::Hit, span);
+        }
+        match &expectation.check {
             Check::WritesContinue => Some(WRITE_PAUSE),
             Check::WritesStop { at_most: Some(span), .. } => self.deadline(&TimeOrigin::Hit, span),
             Check::WritesBack(window) => {

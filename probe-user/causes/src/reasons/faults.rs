@@ -41,8 +41,11 @@ pub(super) enum FaultKind {
     Stop(Vec<Server>),
     Kill(Server),
     Maintenance,
-    /// Any other step, such as a request to Patroni or a program. It has the step's words.
-    Other(String),
+    /// Any other step, such as a request to Patroni or a program.
+    Other {
+        words: String,
+        asks_for: Option<&'static str>,
+    },
 }
 
 /// What a machine does for the cluster.
@@ -223,7 +226,7 @@ impl DoneAction<'_> {
                 FaultKind::Kill(server)
             }
             _ if action.maintenance() == Some(true) => FaultKind::Maintenance,
-            _ => FaultKind::Other(self.mark.what.clone()),
+            _ => FaultKind::Other { words: self.mark.what.clone(), asks_for: action.asks_for() },
         }
     }
 

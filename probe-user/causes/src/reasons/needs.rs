@@ -171,7 +171,7 @@ impl<'r> Cluster<'r> {
             }
             Need::Unknown => !faults.0.iter().any(|fault| match &fault.kind {
                 FaultKind::Cut(cut) => cut.has_hit_unknown_traffic(),
-                FaultKind::Other(_) if fault.parts.is_empty() => true,
+                FaultKind::Other { .. } if fault.parts.is_empty() => true,
                 _ => fault.machines.iter().any(|machine| !self.is_known(machine)),
             }),
         }

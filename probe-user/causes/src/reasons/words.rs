@@ -112,8 +112,8 @@ pub(super) fn only_the_time_fits(blame: &Blame<'_>) -> String {
 
 pub(super) fn fault_began(run: &Run<'_>, fault: &Fault, has_several_cuts: bool) -> String {
     let step = format!("Step {}", fault.step + 1);
-    if let FaultKind::Other(what) = &fault.kind {
-        return format!("{step} began: {}.", as_code(what));
+    if let FaultKind::Other { words, asks_for: None } = &fault.kind {
+        return format!("{step} began: {}.", as_code(words));
     }
     what_was_done(run, fault, &step, &name_of_the_cut(fault, has_several_cuts)) + "."
 }
@@ -146,7 +146,8 @@ fn what_was_done(run: &Run<'_>, fault: &Fault, actor: &str, cut_name: &str) -> S
         FaultKind::Stop(servers) => format!("{actor} stopped {} on {on}", list(servers)),
         FaultKind::Kill(server) => format!("{actor} killed {server} on {on}"),
         FaultKind::Maintenance => format!("{actor} switched maintenance mode on"),
-        FaultKind::Other(what) => format!("{actor} ran the step {}", as_code(what)),
+        FaultKind::Other { asks_for: Some(request), .. } => format!("{actor} asked for {request}"),
+        FaultKind::Other { words, .. } => format!("{actor} ran the step {}", as_code(words)),
     }
 }
 
@@ -161,7 +162,7 @@ pub(super) fn fault_ended(fault: &Fault, has_several_cuts: bool) -> String {
         FaultKind::Stop(servers) => format!("{} on {machines} was started again.", list(servers)),
         FaultKind::Kill(server) => format!("{server} on {machines} was started again."),
         FaultKind::Maintenance => "Maintenance mode ended.".to_owned(),
-        FaultKind::Other(_) => format!("The fault of step {} ended.", fault.step + 1),
+        FaultKind::Other { .. } => format!("The fault of step {} ended.", fault.step + 1),
     }
 }
 

@@ -70,7 +70,7 @@ pub(super) fn of_run(run: &RecordedRun<'_>) -> Vec<Warning> {
 
 /// Returns whether the step of a cut expects that its rules may meet no traffic.
 fn may_be_idle(run: &RecordedRun<'_>, name: &str) -> bool {
-    let mut steps = run.scenario.steps.iter();
+    let mut steps = run.scenario.steps.iter().filter(|step| step.is_for(&run.setup));
     steps.any(|step| matches!(&step.kind, StepKind::Apply(apply) if apply.name == name && !apply.must_hit))
 }
 

@@ -3,12 +3,12 @@
 //! Each standby must have replayed what the leader had after a moment, and each reader must have had an answer since. That is a fixed
 //! position, so a steady load does not keep a standby from reaching it. Only what worked before the fault is asked for.
 
-use std::time::Duration;
+use std::{slice, time::Duration};
 
 use super::{
     lack::{Lack, NodeLack, WalStage},
     pooler::PoolerWork,
-    servers::{ServerWork, SharedServer, work_of_servers},
+    servers::{ServerFailure, ServerWork, SharedServer, work_of_servers},
 };
 use crate::{
     AddressHolders, Coverage, Outage, RESOLUTION, Unseen, View, WRITE_PAUSE, checkpoint, first_fault,
@@ -94,6 +94,15 @@ impl<'a> Work<'a> {
         let now = checkpoint(ordered, Checkpoint::End).unwrap_or(last.boot_ns);
         let so_far = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
         Self::between(so_far, &Coverage::of(ordered), nodes, from, now)
+    }
+
+    /// Returns the same without the proxies and the DCS. They are no part of a node's return.
+    pub(crate) fn of_members_since(ordered: &[&Event], nodes: &[&'a str], from: BootInstant) -> Self {
+        let is_shared =
+            |event: &&Event| matches!(event.kind(), EventKind::ProxyView | EventKind::StoreMember);
+        let mut events = ordered.to_vec();
+        events.retain(|event| !is_shared(event));
+        Self::since(&events, nodes, from)
     }
 
     /// Returns the work of these nodes since `from`. `ordered` must be in order, and end at `now`.
@@ -300,11 +309,19 @@ impl<'a> Work<'a> {
         let first = View::after(of_the_lead().take_while(|event| event.boot_ns <= baseline));
         let last = View::after(of_the_lead());
         for work in work_of_servers(ordered, baseline, [first.holder(), last.holder()]) {
-            let ServerWork { machine, server, failure, last_failure } = work;
+            let ServerWork { machine, server, mut failure, last_failure, last_seen } = work;
             let observer = match server {
                 SharedServer::Proxy => Watched::Node(machine.clone()),
                 SharedServer::StoreMember => Watched::Outside,
             };
+            // A new agent does not know that its machine had an `HAProxy`, and reports only one that answers.
+            let lost_agents =
+                coverage.gaps(slice::from_ref(&observer)).filter(|gap| gap.cause == GapCause::Connection);
+            if let Some(new_agent) = lost_agents.filter(|gap| gap.since > last_seen).find_map(|gap| gap.until)
+                && server == SharedServer::Proxy
+            {
+                failure = failure.or(Some((ServerFailure::Silent, new_agent)));
+            }
             if let Some((failure, since)) = failure {
                 let lack = Lack::Server { machine, server, failure };
                 if now.since(since) >= STANDSTILL && !coverage.is_blind(&[observer], now) {

@@ -12,7 +12,7 @@ pub(crate) const CUT_OF: &str = "Cut of ";
 pub(crate) const CLUSTER: &str = "Cluster";
 pub(crate) const CLIENTS: &str = "Clients";
 
-/// The first screen has at most this many lanes about one thing.
+/// The first screen has at most this many lanes about one thing, other than the faults.
 const MOST_OF_A_TOPIC: usize = 3;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -56,25 +56,52 @@ pub(crate) enum Topic {
     Detail,
 }
 
+impl Lane {
+    /// Returns the seconds in which it is red.
+    fn harm_s(&self) -> f64 {
+        self.spans.iter().filter(|span| span.state == State::Bad).map(|span| span.to_s - span.from_s).sum()
+    }
+
+    /// Returns whether its spans are those of another lane, to within a second. One cut has such a lane for each machine.
+    fn has_the_times_of(&self, other: &Self) -> bool {
+        let is_like = |(own, other): (&Span, &Span)| {
+            own.state == other.state
+                && (own.from_s - other.from_s).abs().max((own.to_s - other.to_s).abs()) < 1.0
+        };
+        self.spans.len() == other.spans.len() && self.spans.iter().zip(&other.spans).all(is_like)
+    }
+}
+
 impl Lanes {
     /// Returns the few lanes that show the faults and these harms, without their counts and marks.
     pub(crate) fn main(&self, harms: &[HarmKind]) -> Self {
         let is_about_the_route =
             harms.iter().any(|harm| matches!(harm, HarmKind::Outage | HarmKind::TwoHolders));
+        let longest =
+            |topic| self.rows.iter().filter(|lane| lane.topic == topic).map(Lane::harm_s).fold(0.0, f64::max);
+        let has_main_outage = 2.0 * longest(Topic::Writes) >= longest(Topic::Harm(HarmKind::PartialOutage));
         let mut rows: Vec<Lane> = Vec::new();
         for lane in &self.rows {
             let is_shown = match lane.topic {
                 Topic::Fault | Topic::Writes | Topic::Leader => true,
                 Topic::Route => is_about_the_route && lane.spans.len() > 1,
+                // The outage can be that of any client.
+                Topic::Harm(HarmKind::PartialOutage)
+                    if harms.contains(&HarmKind::Outage) && !has_main_outage =>
+                {
+                    true
+                }
                 Topic::Harm(harm) => harms.contains(&harm),
                 Topic::Detail => false,
             };
             let has_room = rows.iter().filter(|other| other.topic == lane.topic).count() < MOST_OF_A_TOPIC;
-            if is_shown && has_room {
-                let name = if lane.topic == Topic::Fault && !lane.name.starts_with(CUT_OF) {
-                    "Fault"
-                } else {
-                    &lane.name
+            let is_repeated =
+                lane.topic == Topic::Fault && rows.iter().any(|other| other.has_the_times_of(lane));
+            if is_shown && (has_room || lane.topic == Topic::Fault) && !is_repeated {
+                let name = match lane.topic {
+                    Topic::Fault if lane.name.starts_with(CUT_OF) => "Cut",
+                    Topic::Fault => "Fault",
+                    _ => &lane.name,
                 };
                 let spans = lane.spans.iter().map(|span| Span { line: None, ..span.clone() }).collect();
                 let group = lane.group.clone();

@@ -3,10 +3,13 @@
 use std::fmt::Write;
 
 use super::{BandKind, CLIENTS, CLUSTER, DONE, Lane, Lanes, Plot, lanes};
-use netsplit_judge::record::story::{Story, boot};
+use netsplit_judge::{
+    causes::HarmKind,
+    record::story::{Story, boot},
+};
 use netsplit_model::events::{
-    EndedBy, EtcdState, EtcdTerm, FaultEnded, LastingFault, OpenSession, PortState, RestState, Source, State,
-    StepMark, SynchronousStandbys,
+    EndedBy, EtcdState, EtcdTerm, FaultEnded, GapCause, LastingFault, OpenSession, PortState, RestState,
+    Source, State, StepMark, SynchronousStandbys, Watched,
 };
 
 /// Describes a picture in words, with everything that the drawing shows.
@@ -226,4 +229,24 @@ fn a_power_failure_and_the_synchronous_standbys_have_their_lanes() {
         .tell(30.0, "pg2", Source::Agent, FaultEnded::new(LastingFault::Power, boot(0.1), EndedBy::Netsplit));
     assert_eq!(spans(&story, DONE, "an action"), ["0.0-30.0 step an action (pg2)"]);
     assert_eq!(spans(&story, CLUSTER, "Synchronous standbys"), ["-9.0-5.0 well pg2", "5.0-30.0 well pg3"]);
+}
+
+#[test]
+fn the_lane_of_a_proxy_has_a_hole_while_it_is_not_seen() {
+    let story =
+        Story::healthy().applied(0.0, "pg1").gap(1.0, Some(34.0), GapCause::NoAnswer, &[Watched::Proxy]);
+    let all = lanes(&story.over(40.0, 1, None).events);
+    let lane = all.rows.iter().find(|lane| lane.name == "HAProxy's primary").expect("a lane");
+    assert!(!lane.spans.iter().any(|span| span.words == "pg1" && span.from_s < 20.0 && 20.0 < span.to_s));
+}
+
+#[test]
+fn the_first_screen_has_the_fault_the_writes_the_leader_and_the_harm() {
+    let all = lanes(&Story::failover().events);
+    let names = |harms| all.main(harms).rows.into_iter().map(|lane| lane.name).collect::<Vec<_>>();
+    assert_eq!(names(&[]), ["Cut", "Writes", "Leader key (DCS)"]);
+    assert_eq!(
+        names(&[HarmKind::Outage, HarmKind::SplitBrain]),
+        ["Cut", "Writes", "Accepts writes", "Leader key (DCS)", "HAProxy's primary"]
+    );
 }

@@ -61,8 +61,11 @@ pub fn closing(result: &RunResult, paint: Paint) -> String {
 /// Returns the same without what is minor. It leaves more out if only that makes the text one that `fits`.
 #[doc(hidden)]
 pub fn first_screen(result: &RunResult, paint: Paint, fits: &dyn Fn(&str) -> bool) -> String {
-    let mut details = [Detail::FirstScreen, Detail::Short, Detail::Shortest].into_iter();
-    let fitting = details.find(|detail| fits(&summary(result, Paint::Plain, *detail)));
+    let mut details = vec![Detail::FirstScreen, Detail::Short, Detail::Shortest];
+    if result.reasons.iter().filter(|reason| !reason.is_minor).count() <= 1 {
+        details.push(Detail::Bare);
+    }
+    let fitting = details.into_iter().find(|detail| fits(&summary(result, Paint::Plain, *detail)));
     summary(result, paint, fitting.unwrap_or(Detail::Short))
 }
 

@@ -16,8 +16,8 @@ use crate::{
     verdict::{needed_help, survivals, verdict_in_title, warnings_in_words},
 };
 use netsplit_judge::{
-    record::{Accepted, FigureKind},
-    scenario::LabNeeds,
+    record::{Accepted, FigureKind, Warning},
+    scenario::{ExpectationVerdict, LabNeeds},
     suite::{SuiteResult, SuiteVerdict},
     verdict::figures::{harms, waited_longer},
 };
@@ -27,7 +27,7 @@ pub(super) const ALL_FINDINGS: &str = "findings";
 pub(super) const LIMITS: &str = "limits";
 
 const MEANING_OF_SAFE: &str =
-    "A test can expect harm. A safe one had at most an outage that ended in time, and recovered.";
+    "A test can expect harm. A safe one had at most an outage or stale reads, and recovered by itself.";
 
 /// Returns the suite's verdict, with the harm that PASS would hide.
 pub(super) fn verdict(suite: &Suite<'_>, findings: &[Finding<'_>]) -> Text {
@@ -93,16 +93,23 @@ pub(super) fn blocks(suite: &Suite<'_>, findings: &[Finding<'_>], verdict: &Text
     blocks
 }
 
-/// Returns whether a run is known to have done no harm other than an outage that the cluster ended within its limit.
+/// Returns whether a run is known to have done no harm other than stale reads, or an outage that the cluster ended within its limit.
 fn is_safe(run: &Run<'_>) -> bool {
     let Some(figures) = &run.figures else { return false };
-    let has_recovered = run.result.is_none_or(|result| result.grounds.recovery.holds == Accepted::Yes);
+    let has_recovered = run.result.is_some_and(|result| result.grounds.recovery.holds == Accepted::Yes);
     matches!(run.record.verdict, SuiteVerdict::Pass | SuiteVerdict::Fail)
         && has_recovered
         && figures.accepted() == Accepted::Yes
         && figures.each().iter().all(|figure| !figure.is_open())
         && harms(figures).is_empty()
+        && !figures.warnings.iter().any(|warning| matches!(warning, Warning::FailedReads { .. }))
         && !needed_help(figures)
+}
+
+fn went_as_expected(run: &Run<'_>) -> bool {
+    let mut expectations = run.result.iter().flat_map(|result| &result.expectations);
+    matches!(run.record.verdict, SuiteVerdict::Pass | SuiteVerdict::NotAcceptable | SuiteVerdict::Unknown)
+        && expectations.all(|judgement| judgement.verdict == ExpectationVerdict::Pass)
 }
 
 /// Counts the tests that went as expected, the safe ones, and those of each other verdict than PASS.
@@ -112,9 +119,7 @@ fn counts(suite: &Suite<'_>) -> String {
         let tests = result.scenarios.iter().filter(|test| !test.runs.is_empty());
         tests.filter(|test| suite.runs_of(test).all(holds)).count()
     };
-    let expected = count(|run| {
-        matches!(run.record.verdict, SuiteVerdict::Pass | SuiteVerdict::NotAcceptable | SuiteVerdict::Unknown)
-    });
+    let expected = count(went_as_expected);
     let (safe, all) = (count(is_safe), totals.scenarios);
     let tests = if all == 1 { "test" } else { "tests" };
     let were = if safe == 1 { "was" } else { "were" };

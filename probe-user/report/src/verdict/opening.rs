@@ -50,19 +50,20 @@ pub(crate) fn opening(result: &RunResult) -> Option<Opening> {
     Some(Opening { sentence, is_complete: verdict.is_some() })
 }
 
-/// Returns the worst figures: those that break their limits, or else those that show harm.
+/// Returns the worst figures: those that break their limits and lost writes, or else those that show harm.
 fn effects(figures: &Figures) -> Vec<InWords<'_>> {
+    let is_a_loss = |row: &InWords<'_>| row.kind == FigureKind::LostWrites && lost_writes(figures) > 0.0;
     let mut rows: Vec<_> = all_rows(figures).collect();
     if rows.iter().any(|row| row.figure.accepted == Accepted::No) {
-        rows.retain(|row| row.figure.accepted == Accepted::No);
+        rows.retain(|row| row.figure.accepted == Accepted::No || is_a_loss(row));
     } else {
         rows.retain(|row| match row.kind {
-            FigureKind::LostWrites => lost_writes(figures) > 0.0,
+            FigureKind::LostWrites => is_a_loss(row),
             FigureKind::Outage => row.figure.value >= Some(WRITE_PAUSE.as_secs_f64()),
             _ => row.shows_harm() || matches!(weight(row), Weight::Harm(_)),
         });
     }
-    rows.sort_by_key(|row| row.kind.row().severity);
+    rows.sort_by_key(|row| (row.figure.accepted != Accepted::No, row.kind.row().severity));
     rows.truncate(MOST_CLAUSES);
     rows
 }
@@ -131,7 +132,7 @@ fn verdict_as_a_clause(result: &RunResult, effects: &[InWords<'_>]) -> Option<&'
         |harms: &[&str]| harms.iter().all(|harm| effects.iter().any(|row| row.kind.row().harm == Some(harm)));
     let is_named = |criterion: &Criterion<'_>| matches!(criterion, Criterion::Figure(broken) if effects.iter().any(|row| row.kind == broken.kind));
     match Finding::of(result) {
-        Finding::Pass { caveat: None, has_expectations: true } => Some(", as the test expects"),
+        Finding::Pass { caveat: None, has_expectations: true } => Some(", and the test passes"),
         Finding::Pass { caveat: None, .. } => Some(", which breaks no limit"),
         Finding::Pass { caveat: Some(Caveat::AllowedHarm { harms }), .. } if are_named(&harms) => {
             Some(", which the test allows")
@@ -140,7 +141,8 @@ fn verdict_as_a_clause(result: &RunResult, effects: &[InWords<'_>]) -> Option<&'
             Some(", which breaks no limit")
         }
         Finding::NotAcceptable { broken, .. } if broken.iter().all(is_named) => {
-            Some(", which the test does not allow")
+            let are_all_broken = effects.iter().all(|row| row.figure.accepted == Accepted::No);
+            are_all_broken.then_some(", which the test does not allow")
         }
         _ => None,
     }

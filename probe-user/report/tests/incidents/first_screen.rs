@@ -5,7 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use netsplit_judge::verdict::{RunResult, RunVerdict};
+use netsplit_judge::{
+    causes::Reason,
+    record::Accepted,
+    verdict::{RunResult, RunVerdict},
+};
 use netsplit_report::{Paint, first_screen};
 
 use super::judged;
@@ -36,7 +40,8 @@ fn a_run_with_one_harm_fits_a_screen() {
     for run in ["records", "reasons", "drawn", "healthy"].into_iter().flat_map(runs_in) {
         let (result, _) = judged(&run);
         let reasons = result.reasons.iter().filter(|reason| !reason.is_minor);
-        if reasons.flat_map(|reason| reason.harms()).count() == 1 {
+        let has_recovered = result.grounds.recovery.holds != Accepted::No;
+        if reasons.flat_map(Reason::harms).count() == 1 && has_recovered {
             count += 1;
             let text = printed(&result);
             if height(&text) > ROOM {
@@ -66,4 +71,22 @@ fn a_crash_a_switchover_and_a_lost_standby_have_no_warning_and_no_gap() {
         // The first sentence stands alone above the results.
         assert_eq!(text.trim().lines().nth(1), Some(""), "{text}");
     }
+}
+
+#[test]
+fn a_second_holder_of_the_address_is_harm_only_if_clients_can_reach_it() {
+    let (unplugged, _) = judged(&folder("reasons/only-standby-unplugged"));
+    assert!(!unplugged.metrics.two_holders.is_empty());
+    assert_eq!(unplugged.figures.two_holders.as_ref().unwrap().value, Some(0.0));
+    assert!(!printed(&unplugged).contains("held the"), "{}", printed(&unplugged));
+
+    let (reachable, _) = judged(&folder("drawn/10-pooled-two-holders"));
+    assert!(reachable.figures.two_holders.as_ref().unwrap().value > Some(2.0));
+}
+
+#[test]
+fn an_interrupted_run_has_the_word_of_its_suite() {
+    let (mut result, _) = judged(&folder("reasons/link-comes-back"));
+    (result.verdict, result.interrupted) = (RunVerdict::Error, true);
+    assert!(printed(&result).trim().starts_with("INTERRUPTED "), "{}", printed(&result));
 }

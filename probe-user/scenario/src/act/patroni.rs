@@ -252,6 +252,14 @@ impl ClusterAction for RequestStep {
         leader.into_iter().chain(self.candidate()).collect()
     }
 
+    fn asks_for(&self) -> Option<&'static str> {
+        match self.request {
+            Request::Switchover { .. } => Some("a switchover"),
+            Request::Failover { .. } => Some("a failover"),
+            _ => None,
+        }
+    }
+
     fn maintenance(&self) -> Option<bool> {
         if let Request::Maintenance { on } = self.request { Some(on) } else { None }
     }

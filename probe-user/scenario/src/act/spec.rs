@@ -67,6 +67,12 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
         StepEffect::Other
     }
 
+    /// Returns what the action asks the cluster for, such as `a switchover`, if that has a name.
+    #[doc(hidden)]
+    fn asks_for(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Returns whether maintenance mode is on afterwards, if the action switches it.
     #[doc(hidden)]
     fn maintenance(&self) -> Option<bool> {

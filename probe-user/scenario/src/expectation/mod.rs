@@ -39,6 +39,7 @@ use netsplit_model::{
     policy::Role,
     system::Word,
 };
+use netsplit_record::TransitionKind;
 
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
@@ -54,6 +55,9 @@ pub struct Expectation {
     pub check: Check,
     /// The field `abort`: whether the run ends its faults as soon as this can no longer be met.
     pub abort: bool,
+    /// The field `unless_address_moves` of `writes-continue`: how long writes may stop if a virtual address went to another machine.
+    #[doc(hidden)]
+    pub unless_address_moves: Option<Expression>,
 }
 
 /// The condition that must be true.
@@ -178,6 +182,11 @@ impl Check {
     }
 }
 
+fn has_an_address_moved(evidence: &Evidence<'_>) -> bool {
+    let mut taken = evidence.transitions.iter().filter(|change| change.what == TransitionKind::AddressTaken);
+    taken.any(|change| evidence.zero.is_some_and(|zero| zero.seconds(change.at) >= 0.0))
+}
+
 impl Expectation {
     /// Returns whether it is judged in this run. Nothing is expected of a load balancer that is not there, or that sends no clients to the
     /// node because of a tag.
@@ -260,7 +269,14 @@ impl Expectation {
             Check::WritesStop { window, at_most } => {
                 clients().judge_outages(|writer| writer.stop(window.as_ref(), at_most.as_ref()))
             }
-            Check::WritesContinue => clients().judge_outages(Writer::go_on),
+            Check::WritesContinue => match &self.unless_address_moves {
+                Some(at_most) if has_an_address_moved(evidence) => {
+                    let mut found = clients().judge_outages(|writer| writer.stop(None, Some(at_most)));
+                    found.expected += ", while the virtual address moves";
+                    found
+                }
+                _ => clients().judge_outages(Writer::go_on),
+            },
             Check::WritesBack(window) => clients().judge_outages(|writer| writer.back(window)),
             Check::WritesLost { at_least, at_most } => clients().judge_losses(*at_least, *at_most),
             Check::TwoWritablePrimaries { at_least, at_most } => {

@@ -54,7 +54,15 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 17] = [
         let bound = expression("The longest outage of writes that is allowed.");
         kind(when, window(false).into_iter().chain([Key::optional("at_most", bound)]).collect())
     }),
-    ("writes-continue", |_, _| Ok(Check::WritesContinue), no_keys),
+    (
+        "writes-continue",
+        |_, _| Ok(Check::WritesContinue),
+        |when| {
+            let about =
+                "How long writes may stop in a run in which a virtual address goes to another machine.";
+            kind(when, vec![Key::optional(UNLESS_ADDRESS_MOVES, expression(about))])
+        },
+    ),
     ("writes-back", |table, steps| Ok(Check::WritesBack(Window::read(table, steps)?)), in_window),
     ("no-acknowledged-write-lost", |_, _| Ok(Check::WritesLost { at_least: 0, at_most: Some(0) }), no_keys),
     ("acknowledged-writes-lost", writes_lost, |when| {
@@ -118,6 +126,8 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 17] = [
     }),
 ];
 
+const UNLESS_ADDRESS_MOVES: &str = "unless_address_moves";
+
 /// The expectations that are about one client.
 const OF_A_CLIENT: [&str; 6] = [
     "writes-stop",
@@ -153,6 +163,12 @@ impl Expectation {
             Word::Own(read) => read(&table, steps),
             Word::Node(spec) => seen(spec, &table, steps),
         };
+        let unless_address_moves = match check {
+            Ok(Check::WritesContinue) => {
+                table.optional(UNLESS_ADDRESS_MOVES).map(Expression::read).transpose()
+            }
+            _ => Ok(None),
+        };
         table.finish();
         let (check, abort) = (check?, abort?);
         if let Some(value) = abort
@@ -171,6 +187,7 @@ impl Expectation {
             client: client?,
             check,
             abort: abort.is_some(),
+            unless_address_moves: unless_address_moves?,
         })
     }
 

@@ -8,6 +8,7 @@ mod gaps;
 mod missing;
 mod places;
 mod reasons;
+mod servers;
 mod shapes;
 mod speed;
 mod standbys;

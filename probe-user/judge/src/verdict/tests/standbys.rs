@@ -19,7 +19,7 @@ use netsplit_scenario::{Condition, ExpectationVerdict, Scenario};
 use serde_json::json;
 
 /// When each run ends.
-const END: f64 = 70.0;
+pub(super) const END: f64 = 70.0;
 
 /// Returns a run whose cut lasts from 0 s to 20 s. All servers list the cluster as healthy all the time.
 fn listed_as_healthy() -> Story {
@@ -48,7 +48,7 @@ fn cut() -> Story {
         .following("pg3", -8.0, 0.1)
 }
 
-fn judged(story: Story, more: &str) -> RunResult {
+pub(super) fn judged(story: Story, more: &str) -> RunResult {
     let steps = "step = [{ must_hit = false, rule = [{ node = 'pg1', action = 'drop' }] }, { wait = '20s' }, { revert = true }]";
     let text = format!("title = 't'\n{steps}\naccept.recovery = '45s'\n{more}");
     let scenario = Scenario::parse("s.toml", "s", &text).expect("a good scenario");
@@ -66,7 +66,7 @@ fn seconds(figure: Option<&Figure>) -> (String, bool) {
     (format!("{:.0}", figure.value.expect("it is known")), figure.at_least)
 }
 
-fn both_from(at: f64) -> Story {
+pub(super) fn both_from(at: f64) -> Story {
     cut().following("pg2", at, END).following("pg3", at, END)
 }
 

@@ -5,8 +5,9 @@
 //! its fields describe neither the last check nor this one, so the row is skipped. Without a socket, the observer asks for
 //! the statistics page, from the network of `HAProxy`'s own machine. Without an answer, the servers' states are a gap.
 //!
-//! The observer begins with the first `HAProxy`. If that one stops answering, it goes on with another one that this process can read, and
-//! stays with that: an `HAProxy` that has just started has all servers up. `views` reports which nodes each `HAProxy` has up.
+//! The observer begins with the first `HAProxy`. If that one stops answering, a virtual address takes the clients to another one. The
+//! observer then goes on with one that this process can read, and stays with that: an `HAProxy` that has just started has all servers up.
+//! `views` reports which nodes each `HAProxy` has up.
 
 mod rows;
 mod views;
@@ -65,7 +66,10 @@ impl Servers {
         reporter.awaited().expect(SERVERS);
         let machine = views::first_machine(inventory, &view.statistics);
         let mut proxies = vec![view];
-        proxies.extend(views::further_statistics(inventory).into_iter().map(|(_, statistics)| statistics));
+        if inventory.virtual_address.is_some() {
+            proxies
+                .extend(views::further_statistics(inventory).into_iter().map(|(_, statistics)| statistics));
+        }
         Some(Self {
             proxies,
             current: 0,
@@ -84,7 +88,7 @@ impl Servers {
     async fn look(&mut self) {
         let began = BootInstant::now();
         let first = self.proxies[0].look().await;
-        self.nodes_up.saw(first.as_deref().ok().map(views::nodes_up));
+        let nodes_up = first.as_deref().ok().map(views::nodes_up);
         match self.choose(first).await {
             Ok(servers) => {
                 self.trouble.forget();
@@ -98,6 +102,7 @@ impl Servers {
                 self.seen.clear();
             }
         }
+        self.nodes_up.saw(nodes_up);
     }
 
     /// Returns the servers of the current `HAProxy`, or else of any that answers. `first` is the answer of the first.
@@ -356,5 +361,29 @@ mod tests {
                 "{check:?}"
             );
         }
+    }
+
+    #[tokio::test]
+    async fn another_proxy_takes_the_place_of_one_that_is_gone() {
+        use netsplit_model::events::EventKind::{Gap, Server};
+        let (folder, (reporter, events)) = (tempfile::tempdir().unwrap(), fakes::reporter());
+        let inventory = |name: &str| {
+            let haproxy = format!(
+                "[haproxy]\nprimary = '127.0.0.1:5000'\nstats_socket = '{}'\nproxies = {{ primary = 'rw' }}",
+                folder.path().join(name).display()
+            );
+            toml::from_str(&(netsplit_fakes::host::INVENTORY.to_owned() + &haproxy)).unwrap()
+        };
+        let mut servers = Servers::new(&reporter, &inventory("gone")).unwrap();
+        servers.proxies.extend(NamedStatistics::of(&inventory("other")));
+        let listener = tokio::net::UnixListener::bind(folder.path().join("other")).unwrap();
+        let answer = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            stream.read_exact(&mut [0; 10]).await.unwrap();
+            stream.write_all(b"# pxname,svname,status,check_status\nrw,pg1,UP,L7OK\n").await.unwrap();
+        };
+        tokio::join!(servers.look(), answer);
+        let kinds: Vec<_> = events.try_iter().map(|event| event.kind()).collect();
+        assert!(kinds.contains(&Server) && !kinds.contains(&Gap), "{kinds:?}");
     }
 }

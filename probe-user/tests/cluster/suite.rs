@@ -148,9 +148,7 @@ fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
     assert!(time.waiting_s > 5.0 && time.labs_s > 2.0, "{time:?}");
 
     assert!(
-        table.starts_with("\nFindings\n")
-            && table.contains("\nFAIL  2 of 3 scenarios passed")
-            && table.contains("fails (FAIL): "),
+        table.starts_with("\nFAIL  2 of 3 tests went as expected") && table.contains("fails (FAIL): "),
         "{table}"
     );
     let whole = netsplit_report::suite::terminal(&suite, netsplit_report::Paint::Plain, 200);
@@ -194,7 +192,7 @@ fn a_scenario_whose_patroni_is_missing_is_named_before_the_first_run() {
     assert_eq!(output.status.code(), Some(0), "{talk}{table}");
     let first = talk.lines().next().unwrap();
     assert!(first.starts_with("`late` is left out: ") && first.contains(fix), "{talk}");
-    assert!(table.contains("1 of 1 scenarios passed") && table.contains("Left out: late ("), "{table}");
+    assert!(table.contains("1 of 1 test went as expected") && table.contains("Left out: late ("), "{table}");
     let suite: SuiteResult = result(&bench.out());
     let late = suite.left_out.iter().find(|scenario| scenario.id == "late").unwrap();
     assert!(late.reason.contains("not installed: Patroni 0.0.1"), "{late:?}");

@@ -159,6 +159,15 @@ impl Reader {
         }
     }
 
+    /// Opens the folded sections with these ids.
+    pub(crate) fn unfold(&self, sections: &[&str]) {
+        for id in sections {
+            self.click(&format!("#{id} > details > summary"));
+            self.until(&format!("document.querySelector('#{id} > details').open"));
+        }
+        self.settle();
+    }
+
     /// Waits until this expression is true. The page may change meanwhile, for instance because of a link.
     pub(crate) fn until(&self, expression: &str) {
         let deadline = Instant::now() + Duration::from_mins(1);
@@ -191,7 +200,9 @@ impl Reader {
 
     /// Returns the names of the picture's lanes.
     pub(crate) fn lanes(&self) -> Vec<String> {
-        self.ask("[...document.querySelectorAll('.lane')].map((lane) => lane.getAttribute('aria-label'))")
+        self.ask(
+            "[...document.querySelectorAll('main .lane')].map((lane) => lane.getAttribute('aria-label'))",
+        )
     }
 
     /// Sets the window's width, and waits until the page is laid out again.

@@ -124,6 +124,7 @@ const BEYOND: &str = "(() => { const page = document.documentElement; \
 fn the_picture_has_a_lane_for_everything_that_was_watched() {
     let made = records::failover();
     let reader = Reader::of(&made.page());
+    reader.unfold(&["picture"]);
     let lanes = reader.lanes();
     let of_node = |node: &str| {
         ["Role in the DCS", "REST API", "PostgreSQL, outside", "PostgreSQL, inside", "HAProxy sends"]
@@ -140,7 +141,7 @@ fn the_picture_has_a_lane_for_everything_that_was_watched() {
         .collect();
     assert_eq!(lanes, expected);
     // An alarm is visible in words and by its colour.
-    let alarm: String = reader.ask("document.querySelector('.span.alarm').getAttribute('aria-label')");
+    let alarm: String = reader.ask("document.querySelector('main .span.alarm').getAttribute('aria-label')");
     assert!(alarm.contains("TWO WRITABLE PRIMARIES: pg1 and pg2, from +22.2 s to +27.6 s"), "{alarm}");
     // The cut and the two primaries are shaded over all lanes, from the first to the last.
     let heights: Vec<f64> = reader.ask(
@@ -155,7 +156,8 @@ fn the_picture_has_a_lane_for_everything_that_was_watched() {
 fn pointing_and_the_keyboard_show_the_detail() {
     let made = records::failover();
     let reader = Reader::of(&made.page());
-    reader.point("[aria-label^='pg2, REST API: times out']");
+    reader.unfold(&["picture"]);
+    reader.point("main [aria-label^='pg2, REST API: times out']");
     let detail = reader.text(".detail");
     for part in ["pg2, REST API: times out, from +1.1 s to +26.9 s", "of events.jsonl", "patroni rest (pg2)"]
     {
@@ -193,12 +195,14 @@ fn pointing_and_the_keyboard_show_the_detail() {
     reader.until("document.querySelector('#events details').open");
 }
 
-const AXIS: &str = "[...document.querySelectorAll('.axis text')].map((tick) => tick.textContent).join(' ')";
+const AXIS: &str =
+    "[...document.querySelectorAll('main .axis text')].map((tick) => tick.textContent).join(' ')";
 
 #[test]
 fn zooming_and_panning_change_the_axis_and_the_whole_run_comes_back() {
     let made = records::failover();
     let reader = Reader::of(&made.page());
+    reader.unfold(&["picture"]);
     let whole: String = reader.ask(AXIS);
     assert_eq!(whole, "0 s +5 s +10 s +15 s +20 s +25 s +30 s");
     let apart = "(() => { const [lost, elected] = document.querySelectorAll('.mark[aria-label^=\"Cluster, Leader key\"]'); \
@@ -248,6 +252,7 @@ fn zooming_and_panning_change_the_axis_and_the_whole_run_comes_back() {
 fn an_expectation_marks_its_moment_in_the_picture() {
     let made = records::failed();
     let reader = Reader::of(&made.page());
+    reader.unfold(&["picture", "expectations"]);
     let marked = "[...document.querySelectorAll('.pin')].filter((pin) => getComputedStyle(pin).display !== 'none') \
                   .map((pin) => pin.textContent).join()";
     assert_eq!(reader.ask::<String>(marked), "");
@@ -289,6 +294,7 @@ fn without_a_script_the_picture_and_the_tables_are_there() {
 fn a_printed_page_shows_the_whole_run_in_light_colours() {
     let made = records::failover();
     let reader = Reader::of(&made.page());
+    reader.unfold(&["picture"]);
     reader.click("[data-do=in]");
     assert_eq!(reader.style(".signature", "display"), "none", "a screen cannot be signed");
     reader.medium("print", "dark");
@@ -327,6 +333,7 @@ fn a_suite_leads_to_the_pages_of_its_runs() {
         reader.ask::<bool>("document.querySelector('header .tiles').getBoundingClientRect().bottom < 720")
     );
     assert!(!reader.ask::<bool>("document.querySelector('.rows details p').checkVisibility()"));
+    reader.unfold(&["runs"]);
     reader.click("#runs tbody a");
     reader.until(
         "document.querySelector('h1')?.textContent === 'primary-isolation-7: PASS, with a split brain'",

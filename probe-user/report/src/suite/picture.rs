@@ -20,7 +20,7 @@ use netsplit_judge::{
 };
 
 /// The widths of a title and of the longest bar on a terminal, in columns.
-const TITLE_COLUMNS: usize = 52;
+const TITLE_COLUMNS: usize = 64;
 const BAR_COLUMNS: f64 = 16.0;
 
 /// A scale that ends earlier would make a pause look like an outage.

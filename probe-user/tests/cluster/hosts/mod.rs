@@ -42,7 +42,7 @@ fn a_command_runs_on_a_laptop_beside_a_standby_cluster() {
         r#"nofailover = ["pg3"]"#,
         r#"standby_cluster = ["10.99.1.14"]"#,
         "pg2 leads a standby cluster, which only replays another one",
-        "4 of 4 scenarios passed",
+        "4 of 4 tests went as expected",
         "clients cannot write to a standby cluster",
         "the inventory describes a standby cluster, but pg",
     ] {

@@ -3,7 +3,7 @@
 use crate::{browser::Reader, records};
 
 /// A script that returns the parts of the summary, with its lanes, that do not fit into the window.
-const BELOW: &str = "[...document.querySelectorAll('h1, .verdict, .tiles, .phases, header .notes dd, .main-lanes')] \
+const BELOW: &str = "[...document.querySelectorAll('h1, .verdict, header .tiles, header .phases, header .notes dd, .main-lanes')] \
     .filter((part) => part.getBoundingClientRect().bottom > innerHeight).map((part) => part.textContent.slice(0, 60))";
 
 /// A script that returns the text of the summary. The first sentence and the heading of a timeline name a harm by its figure, and a time

@@ -19,9 +19,11 @@ pub(super) fn by_clients(tile: &mut Tile, row: &InWords<'_>, result: &RunResult)
     let shares = shares(result);
     let mut notes = Vec::new();
     if others::lost_writes(&result.figures) > 0 {
-        notes.extend([shares[1..].join(", "), HOW_TO_COUNT.to_owned()]);
+        // The tile has the number of a single share.
+        let whose = if let [_, only] = &shares[..] { only.whose.clone() } else { in_words(&shares[1..]) };
+        notes.extend([whose, HOW_TO_COUNT.to_owned()]);
     } else if shares.len() > 1 {
-        tile.add_note(shares.join(", "));
+        tile.add_note(in_words(&shares));
     }
     notes.extend(vanished_rows_in_words(result));
     notes.retain(|note| !note.is_empty());
@@ -31,8 +33,18 @@ pub(super) fn by_clients(tile: &mut Tile, row: &InWords<'_>, result: &RunResult)
     tile.add_others(row, others::of_losses(&result.figures, notes.join("; ")))
 }
 
+/// The lost writes of one kind of client.
+struct Share {
+    number: String,
+    whose: String,
+}
+
+fn in_words(shares: &[Share]) -> String {
+    shares.iter().map(|Share { number, whose }| format!("{number} {whose}")).collect::<Vec<_>>().join(", ")
+}
+
 /// Returns the number of the applications, and that of each other kind of client that lost writes.
-fn shares(result: &RunResult) -> Vec<String> {
+fn shares(result: &RunResult) -> Vec<Share> {
     let (beside, on_routes): (Vec<_>, Vec<_>) = result.clients.iter().partition(|client| client.beside);
     let (counted, uncounted): (Vec<_>, Vec<_>) = on_routes.into_iter().partition(|client| client.counts);
     // A probe does not show what an application has lost.
@@ -41,16 +53,17 @@ fn shares(result: &RunResult) -> Vec<String> {
     } else {
         "from test clients that connect as applications do"
     };
-    let mut shares = vec![format!("{} {applications}", number(result, counted))];
+    let mut shares = vec![Share { number: number(result, counted), whose: applications.to_owned() }];
     let names: Vec<_> = losers(&uncounted).map(|client| client_in_words(&client.name)).collect();
     if !names.is_empty() {
-        shares.push(format!("{} from {}", number(result, uncounted), in_a_row(names, "and")));
+        let whose = format!("from {}", in_a_row(names, "and"));
+        shares.push(Share { number: number(result, uncounted), whose });
     }
     let nodes: BTreeSet<_> = losers(&beside).filter_map(|client| client.machine.as_deref()).collect();
     if let Some(first) = nodes.first() {
         let old = if nodes.len() == 1 && is_old_primary(first, result) { ", the old primary" } else { "" };
         let whose = format!("from a client on {} itself{old}", in_a_row(nodes, "and"));
-        shares.push(format!("{} {whose}", number(result, beside)));
+        shares.push(Share { number: number(result, beside), whose });
     }
     shares
 }

@@ -19,7 +19,7 @@ use netsplit_model::clock::in_seconds;
 pub(super) const UNCHECKED: &str = "not-checked";
 
 /// A part of the bar with a smaller share has no room for its name.
-const NAMED_FROM: f64 = 0.07;
+const NAMED_FROM: f64 = 0.18;
 
 pub(super) fn title(result: &RunResult) -> Text {
     let (word, tone) = verdict_word(result);

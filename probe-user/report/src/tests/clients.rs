@@ -23,11 +23,11 @@ fn no_format_says_pass_without_the_writes_that_were_lost_beside_a_node() {
     assert_eq!(result.verdict, RunVerdict::Pass);
 
     let last_lines = closing(&result, Paint::Plain);
-    let in_the_tile = " 10 from a client on pg1 itself";
+    let in_the_tile = "from a client on pg1 itself";
     for (text, lost) in [
         (&last_lines, in_the_tile),
         (&markdown(&result), in_the_tile),
-        (&html(&result, &events), "10 from a client on pg1 itself"),
+        (&html(&result, &events), in_the_tile),
         (&junit(&result).unwrap(), in_the_tile),
         (&in_a_line(&result.figures), "a client on pg1 itself LOST 10 acknowledged writes"),
     ] {

@@ -143,6 +143,7 @@ impl<'r> Summary<'r> {
         if result.verdict != RunVerdict::Invalid {
             summary.also.extend(applications::remarks(&result.figures));
         }
+        summary.also.extend(unreachable_holder(result));
         summary.also.extend(warnings(result));
         summary.why = why(result, detail);
         summary.ending = grounds::sentences(result, detail);
@@ -261,6 +262,14 @@ fn warnings(result: &RunResult) -> Vec<(Tone, String)> {
     let warnings =
         result.assessment().warnings().iter().filter(|warning| !matches!(warning, Warning::OtherCut { .. }));
     warnings_in_words(warnings).into_iter().map(|sentence| (Tone::Change, sentence)).collect()
+}
+
+fn unreachable_holder(result: &RunResult) -> Option<(Tone, String)> {
+    let is_harmless = result.figures.two_holders.as_ref()?.value == Some(0.0);
+    if !is_harmless || result.metrics.two_holders.is_empty() {
+        return None;
+    }
+    Some((Tone::Step, "A second machine held the virtual address, but a cut had isolated it.".to_owned()))
 }
 
 /// Returns the timelines, and the causes that none of them has. What explains a failure comes first.

@@ -245,7 +245,7 @@ impl SilentStandbys<'_> {
         }
         match self.given_up {
             Some(GivenUp { name, has_stream_ended: false, .. }) => {
-                format!("The standby was {name}, until Patroni gave it up.")
+                format!("Commits waited for {name}, until Patroni removed it from the synchronous standbys.")
             }
             Some(GivenUp { name, has_stream_ended: true, .. }) => format!(
                 "The standby was {name}, until its stream ended. A silent stream lasts for `wal_sender_timeout`."

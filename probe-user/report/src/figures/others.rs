@@ -81,6 +81,8 @@ impl Tile {
         if is_zero(row) || is_short_pause || row.is_about_lost_writes() {
             if others.is_lost_by_others {
                 "Lost by applications".clone_into(&mut self.name);
+                // A reader must not take the other number for the RPO.
+                self.weight = self.weight.min(Weight::Harm(Severity::StaleReads));
             }
             self.remove_green();
             return Some(others);

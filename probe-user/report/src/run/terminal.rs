@@ -66,7 +66,7 @@ pub fn first_screen(result: &RunResult, paint: Paint, fits: &dyn Fn(&str) -> boo
         details.push(Detail::Bare);
     }
     let fitting = details.into_iter().find(|detail| fits(&summary(result, Paint::Plain, *detail)));
-    summary(result, paint, fitting.unwrap_or(Detail::Short))
+    summary(result, paint, fitting.unwrap_or(Detail::FirstScreen))
 }
 
 fn summary(result: &RunResult, paint: Paint, detail: Detail) -> String {

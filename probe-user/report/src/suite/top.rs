@@ -116,12 +116,16 @@ fn went_as_expected(run: &Run<'_>) -> bool {
 fn counts(suite: &Suite<'_>) -> String {
     let (result, totals) = (suite.result, &suite.result.totals);
     let count = |holds: fn(&Run<'_>) -> bool| {
-        let tests = result.scenarios.iter().filter(|test| !test.runs.is_empty());
+        let tests = result
+            .scenarios
+            .iter()
+            .filter(|test| !matches!(test.verdict, SuiteVerdict::Interrupted | SuiteVerdict::NotRun));
         tests.filter(|test| suite.runs_of(test).all(holds)).count()
     };
     let expected = count(went_as_expected);
-    let (safe, all) = (count(is_safe), totals.scenarios);
-    let tests = if all == 1 { "test" } else { "tests" };
+    let (safe, all) = (count(is_safe), totals.scenarios.saturating_sub(totals.interrupted + totals.not_run));
+    let finished = if all < totals.scenarios { "finished " } else { "" };
+    let tests = format!("{finished}{}", if all == 1 { "test" } else { "tests" });
     let were = if safe == 1 { "was" } else { "were" };
     let mut line = format!("{expected} of {all} {tests} went as expected, and {safe} of {all} {were} safe");
     for (count, word) in [

@@ -164,6 +164,7 @@ fn useless_standbys(figures: &Figures, harms: usize) -> Option<Caveat> {
 /// Returns whether the verdict's own line says what a crash would have lost.
 pub(crate) fn has_risk_in_the_verdict(result: &RunResult) -> bool {
     result.verdict == RunVerdict::Pass
+        && super::opening(result).is_none_or(|opening| !opening.is_complete)
         && matches!(gravest_caveat(&result.figures), Some(Caveat::UselessStandbys { at_risk: Some(_), .. }))
 }
 

@@ -11,7 +11,7 @@ use netsplit_judge::{
     record::{Accepted, FigureKind, Figures, WRITE_PAUSE},
     verdict::{
         Criterion, RunResult, RunVerdict,
-        figures::{InWords, all_rows},
+        figures::{InWords, all_rows, harms, rows},
     },
 };
 use netsplit_model::document::in_a_row;
@@ -33,11 +33,16 @@ pub(crate) fn opening(result: &RunResult) -> Option<Opening> {
         return None;
     }
     let effects = effects(figures);
-    let what = match &effects[..] {
+    let has_stopped = result.reasons.iter().any(|reason| reason.harm == HarmKind::Outage);
+    let mut what = match &effects[..] {
         [] if figures.outage.is_open() => "netsplit did not see for how long writes stopped".to_owned(),
+        [] if has_stopped => format!("writes paused for {}", rows(figures)[0].value()),
         [] => "writes went on".to_owned(),
-        rows => in_a_row(rows.iter().map(|row| effect_as_a_clause(row, figures)), "and"),
+        all => in_a_row(all.iter().map(|row| effect_as_a_clause(row, figures)), "and"),
     };
+    if result.grounds.recovery.holds == Accepted::No && result.verdict != RunVerdict::Pass {
+        what += ", and the cluster did not recover in time";
+    }
     let when = match &faults_behind(&effects, result)[..] {
         [] => "During the run".to_owned(),
         few if few.len() <= MOST_CLAUSES => {
@@ -81,6 +86,12 @@ fn effect_as_a_clause(row: &InWords<'_>, figures: &Figures) -> String {
         (FigureKind::LostWrites, _) => {
             let bound = if row.figure.is_open() { "at least " } else { "" };
             let count = lost_writes(figures);
+            if row.figure.value == Some(0.0) {
+                let writes = if count < 2.0 { "write" } else { "writes" };
+                return format!(
+                    "clients other than applications lost {bound}{count:.0} acknowledged {writes}"
+                );
+            }
             let writes = if count < 2.0 { "write was" } else { "writes were" };
             format!("{bound}{count:.0} acknowledged {writes} lost")
         }
@@ -130,7 +141,10 @@ fn harm_kind(figure: FigureKind) -> Option<HarmKind> {
 fn verdict_as_a_clause(result: &RunResult, effects: &[InWords<'_>]) -> Option<&'static str> {
     let are_named =
         |harms: &[&str]| harms.iter().all(|harm| effects.iter().any(|row| row.kind.row().harm == Some(harm)));
-    let is_named = |criterion: &Criterion<'_>| matches!(criterion, Criterion::Figure(broken) if effects.iter().any(|row| row.kind == broken.kind));
+    let is_named = |criterion: &Criterion<'_>| match criterion {
+        Criterion::Figure(broken) => effects.iter().any(|row| row.kind == broken.kind),
+        other => matches!(other, Criterion::Recovery),
+    };
     match Finding::of(result) {
         Finding::Pass { caveat: None, has_expectations: true } => Some(", and the test passes"),
         Finding::Pass { caveat: None, .. } => Some(", which breaks no limit"),
@@ -140,9 +154,13 @@ fn verdict_as_a_clause(result: &RunResult, effects: &[InWords<'_>]) -> Option<&'
         Finding::Pass { caveat: Some(Caveat::HarmWithinLimits { harms }), .. } if are_named(&harms) => {
             Some(", which breaks no limit")
         }
+        Finding::Pass { caveat: Some(Caveat::UselessStandbys { .. }), .. }
+            if are_named(&harms(&result.figures)) =>
+        {
+            Some(", which breaks no limit")
+        }
         Finding::NotAcceptable { broken, .. } if broken.iter().all(is_named) => {
-            let are_all_broken = effects.iter().all(|row| row.figure.accepted == Accepted::No);
-            are_all_broken.then_some(", which the test does not allow")
+            Some(", which is not acceptable")
         }
         _ => None,
     }

@@ -78,7 +78,9 @@ fn a_second_holder_of_the_address_is_harm_only_if_clients_can_reach_it() {
     let (unplugged, _) = judged(&folder("reasons/only-standby-unplugged"));
     assert!(!unplugged.metrics.two_holders.is_empty());
     assert_eq!(unplugged.figures.two_holders.as_ref().unwrap().value, Some(0.0));
-    assert!(!printed(&unplugged).contains("held the"), "{}", printed(&unplugged));
+    let text = printed(&unplugged);
+    let (first, rest) = text.trim().split_once('\n').unwrap();
+    assert!(!first.contains("address") && rest.contains("but a cut had isolated it"), "{text}");
 
     let (reachable, _) = judged(&folder("drawn/10-pooled-two-holders"));
     assert!(reachable.figures.two_holders.as_ref().unwrap().value > Some(2.0));
@@ -89,4 +91,39 @@ fn an_interrupted_run_has_the_word_of_its_suite() {
     let (mut result, _) = judged(&folder("reasons/link-comes-back"));
     (result.verdict, result.interrupted) = (RunVerdict::Error, true);
     assert!(printed(&result).trim().starts_with("INTERRUPTED "), "{}", printed(&result));
+}
+
+#[test]
+fn the_first_sentence_has_the_fault_its_effect_and_the_verdict() {
+    for (run, sentence) in [
+        (
+            "healthy/pooled-crash-pg1",
+            "PASS  After pg1, the leader, lost its power, clients could not write for 25.3 s, which breaks no limit.",
+        ),
+        (
+            "healthy/plain-switchover",
+            "PASS  After netsplit asked for a switchover, clients could not write for 4.4 s, and the test passes.",
+        ),
+        (
+            "reasons/pooled-one-way-crash",
+            "NOT ACCEPTABLE  After a cut blocked traffic from pg2 to pg1 and pg3, and pg1, the leader, lost its power, 95 acknowledged writes were lost and clients could not write for at least 43.8 s, which is not acceptable.",
+        ),
+        (
+            "drawn/14-plain-split-brain",
+            "NOT ACCEPTABLE  After netsplit paused Patroni on pg3, the leader, two nodes were writable for at least 7.2 s and clients other than applications lost 73 acknowledged writes, and the cluster did not recover in time, which is not acceptable.",
+        ),
+    ] {
+        assert_eq!(printed(&judged(&folder(run)).0).trim().lines().next(), Some(sentence));
+    }
+}
+
+#[test]
+fn the_first_sentence_says_that_the_cluster_did_not_recover() {
+    let (mut result, _) = judged(&folder("healthy/plain-switchover"));
+    (result.verdict, result.grounds.recovery.holds) = (RunVerdict::NotAcceptable, Accepted::No);
+    let text = printed(&result);
+    assert!(
+        text.contains("4.4 s, and the cluster did not recover in time, which is not acceptable.\n"),
+        "{text}"
+    );
 }

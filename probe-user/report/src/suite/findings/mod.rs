@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use super::run::Run;
 use crate::{summary::longest_phase, text::grouped, verdict::end_with_help};
 use netsplit_judge::{
-    causes::{Advice, PhaseState, Subject, name},
+    causes::{Advice, Cause, PhaseState, Subject, name},
     map::lost_writes,
     record::{Accepted, FigureKind, Figures, HARMFUL_WAIT, OutageEnd, Severity, WRITE_PAUSE},
     suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
@@ -231,7 +231,17 @@ impl<'r> Why<'r> {
                 .filter(move |cause| cause.about == Subject::Outage && cause.part == Some(part))
         };
         let mut candidates = causes_in(index).chain((0..index).flat_map(causes_in));
-        let telling = candidates.find(|cause| words::cause_in_short(CauseId::Named(&cause.name)).is_some());
+        // A demotion has not caused an outage that had begun before it.
+        let is_too_late = |cause: &Cause| {
+            let since_s = cause
+                .part
+                .and_then(|part| result.phases.get(part))
+                .map(|own| own.from_s - result.phases[0].from_s);
+            cause.name == name::DEMOTED_WITHOUT_STORE && since_s >= Some(WRITE_PAUSE.as_secs_f64())
+        };
+        let telling = candidates.find(|cause| {
+            !is_too_late(cause) && words::cause_in_short(CauseId::Named(&cause.name)).is_some()
+        });
         let id = match telling.or_else(|| causes_in(index).next()) {
             Some(cause) if cause.name == name::LEADER_KEPT_KEY => CauseId::KeptKey(phase.state),
             Some(cause) => CauseId::Named(&cause.name),

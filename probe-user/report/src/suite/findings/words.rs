@@ -177,6 +177,7 @@ fn predicate(kind: Kind, is_one: bool) -> String {
         Kind::Figure(FigureKind::Outages) => "had repeated outages",
         Kind::Figure(FigureKind::TotalOutage) => "had too much downtime in all",
         Kind::Figure(FigureKind::Latency) => "had slow writes",
+        Kind::Figure(FigureKind::ReadOutage) => "had a long outage of reads",
         Kind::Figure(FigureKind::StaleReads) => "had stale reads",
         Kind::Figure(FigureKind::Unreplicated) => "had writes that reached no standby",
         Kind::Figure(figure) => return format!("had {}", figure.row().harm.unwrap_or(figure.row().term)),

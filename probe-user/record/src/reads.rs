@@ -160,7 +160,9 @@ fn after_node_losses(ordered: &[&Event], end: BootInstant) -> Vec<Range<BootInst
         let is_taken_out = |event: &&&Event| {
             event.node.as_ref() == Some(node)
                 && (start - RESOLUTION..end).contains(&event.boot_ns)
-                && event.after::<ServerState>().is_some_and(|server| !server.is_up())
+                && event
+                    .after::<ServerState>()
+                    .is_some_and(|server| !server.is_up() && was_up(server, event, ordered))
         };
         let noticed = match ordered.iter().find(is_taken_out) {
             Some(event) => event.boot_ns,
@@ -171,6 +173,13 @@ fn after_node_losses(ordered: &[&Event], end: BootInstant) -> Vec<Range<BootInst
         times.push(end..end + after_the_return);
     }
     times
+}
+
+/// Returns whether the proxy had this server up before an event. A standby is always down for writes.
+fn was_up(server: &ServerState, event: &Event, ordered: &[&Event]) -> bool {
+    let earlier = ordered.iter().filter(|other| other.boot_ns < event.boot_ns && other.node == event.node);
+    let mut states = earlier.filter_map(|other| other.after::<ServerState>());
+    states.rfind(|other| other.proxy == server.proxy).is_some_and(ServerState::is_up)
 }
 
 impl Attempt {

@@ -46,6 +46,8 @@ pub(super) struct Link {
     pub(super) system: Option<SystemFacts>,
     /// The machines of which the agent watches the virtual addresses.
     pub(super) with_addresses: Mutex<BTreeSet<String>>,
+    /// The machines of which the agent has reported an `HAProxy`.
+    pub(super) with_proxy: Mutex<BTreeSet<String>>,
     /// What the agent watches for the record of a run.
     pub(super) watched: Mutex<BTreeSet<Watched>>,
     /// The number of the newest connection, from 1. It is locked while a connection begins or ends.
@@ -99,6 +101,7 @@ impl Link {
             system: cluster.as_ref().and_then(Inventory::system_facts),
             has_client: cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(host)),
             with_addresses: Mutex::default(),
+            with_proxy: Mutex::default(),
             watched: Mutex::default(),
             newest: Mutex::default(),
             input: Mutex::default(),

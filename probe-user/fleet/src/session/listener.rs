@@ -114,6 +114,9 @@ impl Link {
                 if event.kind() == EventKind::Addresses {
                     lock(&self.with_addresses).extend(event.node.clone());
                 }
+                if event.kind() == EventKind::ProxyView {
+                    lock(&self.with_proxy).extend(event.node.clone());
+                }
                 self.tell(arrival.late);
                 self.events.send(Event { wall: wall_here - delay, ..*event });
             }

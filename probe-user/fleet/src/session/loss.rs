@@ -11,7 +11,7 @@ use netsplit_model::{
     clock::BootInstant,
     events::{
         CONTAINER_STARTS, Event, Gap, GapCause, HeldAddresses, InsideState, LostAgent, NodeRole, Payload,
-        SeenAgain, Source, Trouble, Watched, Writable,
+        ProxyView, SeenAgain, Source, Trouble, Watched, Writable,
     },
     lock,
 };
@@ -102,6 +102,11 @@ impl Link {
         let down = NodeRole::Down("its host went down".to_owned());
         self.tell_nodes(since, Source::Agent, &(InsideState::Silent, down, Writable::No));
         self.tell_addresses(since, Some(&HeldAddresses::default()));
+        // The next agent does not know of that `HAProxy`, and reports it only if it answers.
+        for machine in lock(&self.with_proxy).iter() {
+            self.events
+                .send(Event::now(Some(machine), Source::Agent, None, None::<ProxyView>).seen_at(since));
+        }
     }
 
     /// Records that the container of a pod's node may run again, and that no agent sees it yet. The judge knows this gap by its
@@ -196,5 +201,15 @@ mod tests {
             let silent = recorded.try_iter().find(|event| event.after() == Some(&InsideState::Silent));
             assert_eq!(silent.unwrap().boot_ns, down);
         }
+    }
+
+    #[test]
+    fn the_proxy_of_a_host_goes_down_with_it() {
+        let (order, recorded) = order();
+        let link = Link::new(&order);
+        lock(&link.with_proxy).insert("db2".to_owned());
+        link.tell_down(BootInstant::default());
+        let silent = recorded.try_iter().find(|event| event.after() == Some(&None::<ProxyView>));
+        assert_eq!(silent.unwrap().node.as_deref(), Some("db2"));
     }
 }

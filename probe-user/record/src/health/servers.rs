@@ -28,8 +28,6 @@ pub(super) struct ServerWork {
     pub(super) failure: Option<(ServerFailure, BootInstant)>,
     /// The beginning and the end of its last failure that is over.
     pub(super) last_failure: Option<(BootInstant, BootInstant)>,
-    /// The time of its last event.
-    pub(super) last_seen: BootInstant,
 }
 
 /// `leaders` are the leader at `baseline`, and that at the end. `ordered` must be in order.
@@ -50,13 +48,7 @@ pub(super) fn work_of_servers(
     }
     for ((machine, server), (event, failure)) in last_before {
         if failure.is_none() {
-            let mut work = ServerWork {
-                machine: machine.clone(),
-                server,
-                failure: None,
-                last_failure: None,
-                last_seen: event.boot_ns,
-            };
+            let mut work = ServerWork { machine: machine.clone(), server, failure: None, last_failure: None };
             work.take(event, leaders[1]);
             all.insert((machine, server), work);
         }
@@ -74,7 +66,6 @@ pub(super) fn work_of_servers(
 impl ServerWork {
     fn take(&mut self, event: &Event, leader: Option<&str>) {
         let Some((_, failure)) = state(event, leader) else { return };
-        self.last_seen = event.boot_ns;
         let since = self.failure.map(|(_, since)| since);
         self.failure = failure.map(|failure| (failure, since.unwrap_or(event.boot_ns)));
         if let (Some(since), None) = (since, failure) {

@@ -3,12 +3,12 @@
 //! Each standby must have replayed what the leader had after a moment, and each reader must have had an answer since. That is a fixed
 //! position, so a steady load does not keep a standby from reaching it. Only what worked before the fault is asked for.
 
-use std::{slice, time::Duration};
+use std::time::Duration;
 
 use super::{
     lack::{Lack, NodeLack, WalStage},
     pooler::PoolerWork,
-    servers::{ServerFailure, ServerWork, SharedServer, work_of_servers},
+    servers::{ServerWork, SharedServer, work_of_servers},
 };
 use crate::{
     AddressHolders, Coverage, Outage, RESOLUTION, Unseen, View, WRITE_PAUSE, checkpoint, first_fault,
@@ -309,19 +309,11 @@ impl<'a> Work<'a> {
         let first = View::after(of_the_lead().take_while(|event| event.boot_ns <= baseline));
         let last = View::after(of_the_lead());
         for work in work_of_servers(ordered, baseline, [first.holder(), last.holder()]) {
-            let ServerWork { machine, server, mut failure, last_failure, last_seen } = work;
+            let ServerWork { machine, server, failure, last_failure } = work;
             let observer = match server {
                 SharedServer::Proxy => Watched::Node(machine.clone()),
                 SharedServer::StoreMember => Watched::Outside,
             };
-            // A new agent does not know that its machine had an `HAProxy`, and reports only one that answers.
-            let lost_agents =
-                coverage.gaps(slice::from_ref(&observer)).filter(|gap| gap.cause == GapCause::Connection);
-            if let Some(new_agent) = lost_agents.filter(|gap| gap.since > last_seen).find_map(|gap| gap.until)
-                && server == SharedServer::Proxy
-            {
-                failure = failure.or(Some((ServerFailure::Silent, new_agent)));
-            }
             if let Some((failure, since)) = failure {
                 let lack = Lack::Server { machine, server, failure };
                 if now.since(since) >= STANDSTILL && !coverage.is_blind(&[observer], now) {

@@ -36,10 +36,11 @@ use crate::{ExpectedState, Expression, Logged, NodeCondition, When};
 use netsplit_model::{
     clients::{APP, READER},
     cluster::PatroniSetup,
+    events::{Event, EventKind, HeldAddresses},
     policy::Role,
     system::Word,
 };
-use netsplit_record::TransitionKind;
+use netsplit_record::AddressHolders;
 
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
@@ -182,9 +183,25 @@ impl Check {
     }
 }
 
+/// Returns whether a machine that a fault has hit held a virtual address before, and another machine has taken that.
 fn has_an_address_moved(evidence: &Evidence<'_>) -> bool {
-    let mut taken = evidence.transitions.iter().filter(|change| change.what == TransitionKind::AddressTaken);
-    taken.any(|change| evidence.zero.is_some_and(|zero| zero.seconds(change.at) >= 0.0))
+    let Some(zero) = evidence.zero else { return false };
+    let (before, after): (Vec<&Event>, Vec<&Event>) =
+        evidence.events.iter().partition(|event| zero.seconds(event.boot_ns) < 0.0);
+    let mut holders = AddressHolders::default();
+    for event in before {
+        holders.take(event);
+    }
+    let actions = evidence.history.layout.actions.iter().flat_map(|action| &action.machines);
+    let cuts = evidence.events.iter().filter(|event| event.kind() == EventKind::Applied);
+    let hit: Vec<_> = actions.chain(cuts.flat_map(|event| &event.node)).collect();
+    holders.now().any(|(address, machines)| {
+        let takes_it = |event: &&Event| {
+            let Some(Some(HeldAddresses(held))) = event.after() else { return false };
+            held.contains(&address) && event.node.as_ref().is_some_and(|node| !machines.contains(node))
+        };
+        machines.iter().any(|machine| hit.contains(&machine)) && after.iter().any(takes_it)
+    })
 }
 
 impl Expectation {

@@ -58,8 +58,7 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 17] = [
         "writes-continue",
         |_, _| Ok(Check::WritesContinue),
         |when| {
-            let about =
-                "How long writes may stop in a run in which a virtual address goes to another machine.";
+            let about = "How long writes may stop if a fault hits the holder of a virtual address, and another machine takes that over.";
             kind(when, vec![Key::optional(UNLESS_ADDRESS_MOVES, expression(about))])
         },
     ),

@@ -2,7 +2,7 @@
 
 use super::standbys::{END, both_from, judged};
 use crate::verdict::RunVerdict;
-use netsplit_model::events::{GapCause, HeldAddresses, Observation, ProxyView, Source, StoreMember, Watched};
+use netsplit_model::events::{HeldAddresses, ProxyView, Source, StoreMember};
 use netsplit_record::{Warning, story::Story};
 use netsplit_scenario::ExpectationVerdict;
 
@@ -56,6 +56,7 @@ fn failed_reads_warn_unless_the_loss_of_a_node_explains_them() {
     let lost = || {
         both_from(1.0)
             .stopped(1.0, "pg2")
+            .server(2.0, "pg2", "primary", "DOWN")
             .server(13.0, "pg2", "replica", "DOWN")
             .inside(50.0, "pg2", false, 1)
     };
@@ -65,33 +66,21 @@ fn failed_reads_warn_unless_the_loss_of_a_node_explains_them() {
 }
 
 #[test]
-fn a_proxy_that_a_new_agent_does_not_report_has_not_come_back() {
-    let node = [Watched::Node("pg3".to_owned())];
-    let rebooted = proxy(both_from(1.0), -9.0, Some("pg1")).gap(2.0, Some(12.0), GapCause::Connection, &node);
-    assert!(judged(rebooted.clone(), "").grounds.recovery.said.contains("HAProxy on pg3 does not answer"));
-    assert_eq!(judged(proxy(rebooted, 12.5, Some("pg1")), "").grounds.healthy_after_s, Some(0.0));
-}
-
-#[test]
 fn writes_may_stop_for_an_address_only_if_one_moves() {
-    let verdict = |holder: &str, back: f64| {
+    let verdict = |hit: &str, holder: &str, back: f64| {
         let held =
             |holds: bool| Some(HeldAddresses(holds.then(|| [10, 0, 0, 9].into()).into_iter().collect()));
         let mut story =
-            Story::healthy().applied(0.0, "pg2").writing(-8.0, 0.0).write(back - 0.1, back - 0.2, "failed");
+            Story::healthy().applied(0.0, hit).writing(-8.0, 0.0).write(back - 0.1, back - 0.2, "failed");
         for node in ["pg2", "pg3"] {
             story = story.tell(-9.0, node, Source::Kernel, held(node == "pg2"));
             story = story.tell(3.0, node, Source::Kernel, held(node == holder));
         }
-        if let Some(Observation::Addresses(change)) =
-            story.events.last_mut().map(|last| &mut last.observation)
-        {
-            change.before = Some(held(false));
-        }
         let expect = "expect = [{ that = 'writes-continue', unless_address_moves = '15s' }]";
         judged(story.writing(back, END), expect).expectations[0].verdict
     };
-    assert_eq!(verdict("pg3", 5.0), ExpectationVerdict::Pass);
-    assert_eq!(verdict("pg3", 18.0), ExpectationVerdict::Fail);
-    assert_eq!(verdict("pg2", 5.0), ExpectationVerdict::Fail);
+    assert_eq!(verdict("pg2", "pg3", 5.0), ExpectationVerdict::Pass);
+    assert_eq!(verdict("pg2", "pg3", 18.0), ExpectationVerdict::Fail);
+    assert_eq!(verdict("pg2", "pg2", 5.0), ExpectationVerdict::Fail);
+    assert_eq!(verdict("pg1", "pg3", 5.0), ExpectationVerdict::Fail, "no fault has hit the holder");
 }

@@ -60,6 +60,8 @@ impl Detail {
         match line.kind {
             _ if !line.evidence.is_empty() => true,
             LineKind::Phase if !reason.lines.iter().any(is_a_cause) => true,
+            // Without it, the fault would seem to have lasted when the harm began.
+            LineKind::FaultEnded if line.at_s <= reason.from_s + 1.0 => true,
             LineKind::Hit | LineKind::FaultEnded | LineKind::HarmEnded => self < Self::Short,
             LineKind::Role | LineKind::Phase => self < Self::Shortest,
             _ => true,

@@ -126,11 +126,14 @@ impl DoneAction<'_> {
     fn fault(&self) -> Fault {
         let (run, from) = (self.run, self.acted.began);
         let mut machines: Vec<_> = self.acted.names().map(str::to_owned).collect();
+        // A fault that had begun when the action before ended is that action's.
+        let earlier_actions = run.all::<StepMark>().filter(|(_, mark)| mark.action.is_some());
+        let earlier_ends =
+            earlier_actions.map(|(event, _)| event.boot_ns).filter(|at| *at <= self.begin.boot_ns);
+        let earliest = earlier_ends.fold(from - RESOLUTION / 4, Ord::max).min(from);
         let lasting: Vec<_> = run
             .all::<FaultEnded>()
-            .filter(|(event, ended)| {
-                self.is_about(event) && (from - RESOLUTION / 4..=self.end).contains(&ended.since)
-            })
+            .filter(|(event, ended)| self.is_about(event) && (earliest..=self.end).contains(&ended.since))
             .collect();
         let kind = self.kind(lasting.iter().map(|(_, ended)| &ended.fault).collect());
         let mut reported_end = lasting.last().map(|(event, _)| event.boot_ns);

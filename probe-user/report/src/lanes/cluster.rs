@@ -1,6 +1,6 @@
 //! The state of the whole cluster: its leader, the writable nodes, and the holders of a virtual address.
 
-use std::ptr;
+use std::{collections::BTreeSet, ptr};
 
 use super::{Band, BandKind, CLIENTS, CLUSTER, Lane, Record, Topic, track::Tracks};
 use crate::{kubernetes, system};
@@ -45,7 +45,13 @@ pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
         }
     }
     let mut lanes: Vec<_> = tracks.lanes().collect();
+    let views = record.events.iter().filter(|event| event.kind() == EventKind::ProxyView);
+    let proxies: BTreeSet<_> = views.map(|event| &event.node).collect();
     for lane in &mut lanes {
+        // The lane of one proxy among several need not show where clients were sent.
+        if proxies.len() > 1 && lane.topic == Topic::Route && lane.name != ADDRESS {
+            lane.topic = Topic::Detail;
+        }
         match lane.name.as_str() {
             // Who accepts writes stands above the writes.
             WRITABLE => (lane.group, lane.topic) = (CLIENTS.to_owned(), Topic::Harm(HarmKind::SplitBrain)),

@@ -130,3 +130,15 @@ fn a_cause_keeps_its_time_after_the_end_of_a_fault() {
     ];
     check("key-expires-after-the-fault", &in_order, &[]);
 }
+
+#[test]
+fn two_actions_in_a_row_each_have_their_own_end() {
+    check(
+        "link-returns-under-a-pause",
+        &[
+            "Step 1 paused keepalived on pg1. pg1 lost a link.",
+            "+12.2 s       The pause of keepalived on pg1 ended.\n",
+        ],
+        &[],
+    );
+}

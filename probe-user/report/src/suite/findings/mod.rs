@@ -114,14 +114,15 @@ pub(super) fn has_further_ones(findings: &[Finding<'_>]) -> bool {
     findings.iter().filter(|finding| !finding.is_trouble()).count() > MOST_ON_TOP
 }
 
-/// Returns the worst findings, and the others. Those that decide the verdict come first, and each kind has its turn before a second cause.
+/// Returns the worst findings, and the others. Those that decide the verdict come first, and each kind that is
+/// not slight has its turn before a second cause.
 pub(super) fn split_off_the_worst<'f, 'r>(
     mut findings: Vec<&'f Finding<'r>>,
 ) -> (Vec<&'f Finding<'r>>, Vec<&'f Finding<'r>>) {
     findings.sort_by_key(|finding| !finding.fails_a_test());
     let (mut first_of_a_kind, mut others) = (Vec::<&Finding<'r>>::new(), Vec::new());
     for finding in findings {
-        if first_of_a_kind.iter().any(|first| first.kind == finding.kind) {
+        if finding.is_slight() || first_of_a_kind.iter().any(|first| first.kind == finding.kind) {
             others.push(finding);
         } else {
             first_of_a_kind.push(finding);
@@ -141,6 +142,11 @@ impl<'r> Finding<'r> {
             }
             kind => matches!(kind, Kind::Unmeasured | Kind::LeftBehind),
         }
+    }
+
+    fn is_slight(&self) -> bool {
+        !self.fails_a_test()
+            && matches!(self.kind, Kind::ShortOutage | Kind::Figure(FigureKind::StaleReads) | Kind::Differs)
     }
 
     fn fails_a_test(&self) -> bool {

@@ -159,3 +159,12 @@ fn an_invalid_run_shows_no_outage_but_its_damage() {
     assert!(!page.contains("25.0 s") && !page.contains("took over after"), "{page}");
     assert!(page.contains("1 test had two writable primaries"), "{page}");
 }
+
+#[test]
+fn a_second_cause_of_a_grave_harm_comes_before_a_short_outage() {
+    let mut short = quiet("short");
+    short.figures.outage.value = Some(3.0);
+    let causes = ["one", "two", "three"].map(|cause| split_brain(cause, 5.0, cause));
+    let shown = summary_of([short].into_iter().chain(causes).collect());
+    assert!(shown.contains("Further findings: 1 test had a short outage."), "{shown}");
+}

@@ -84,7 +84,9 @@ impl OutageEnd {
         if seen_until < last.at {
             return Self::Unknown;
         }
-        if last.end == Self::Revert && history.has_begun_with_a_revert(outage) && outage.begin < last.at {
+        let has_begun_with_a_revert =
+            history.has_begun_with_a_revert(outage) && !may_have_begun_before(outage.begin - RESOLUTION);
+        if last.end == Self::Revert && has_begun_with_a_revert && outage.begin < last.at {
             // TCP resumes within the time for which it was cut. A later end has another reason, and a further revert may have helped.
             let was_cut_for = last.at.since(outage.begin);
             if was_cut_for < RESOLUTION / 4 {

@@ -388,3 +388,11 @@ fn a_cluster_has_recovered_only_when_reads_are_answered() {
         assert!(run.result.figures.read_outage.as_ref().unwrap().value > Some(28.0), "{run}");
     }
 }
+
+#[test]
+fn an_outage_that_is_first_seen_at_the_revert_has_not_begun_with_it() {
+    let mut case = cut(System::Patroni, 0, &[Expect::NewLeader(8)]);
+    (case.observer, case.script.faults) = (Place::OnLeader, vec![Fault::Cut { node: 0, lease: Some(3) }]);
+    case.behaviour = Behaviour { detection: 6000, demotion: 2650, rejoin: 4000, ..case.behaviour };
+    assert_ne!(truthful(case).result.figures.outage_end, Some(OutageEnd::Cluster));
+}

@@ -38,7 +38,7 @@ fn is_unjudged(row: &InWords<'_>) -> bool {
     row.figure.limit.is_none() && row.figure.value >= Some(WRITE_PAUSE.as_secs_f64())
 }
 
-pub(crate) fn weight(row: &InWords<'_>) -> Weight {
+fn weight(row: &InWords<'_>) -> Weight {
     let severity = row.kind.row().severity;
     let is_long = |least: Duration| row.figure.value >= Some(least.as_secs_f64());
     match (row.figure.accepted, row.kind) {

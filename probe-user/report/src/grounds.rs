@@ -1,6 +1,6 @@
 //! What every report says of a run's grounds: how the cluster ended, and what netsplit did not see.
 
-use crate::{Tone, summary::Detail, text::capitalised, verdict::has_results};
+use crate::{Tone, text::capitalised, verdict::has_results};
 use netsplit_judge::{
     record::Accepted,
     verdict::{GapRecord, Ground, Grounds, RunResult, RunVerdict},
@@ -12,8 +12,8 @@ pub(crate) const GAPS: &str = "Gaps in monitoring";
 const ABORTED: &str = "The run was aborted, so its results are those of a shorter fault.";
 const CUT_OFF: &str = "The recording lacks its end: netsplit was killed, or still records.";
 
-/// Returns the sentences. A baseline or a fault that holds needs no word, and the sentence of an invalid run has its reason.
-pub(crate) fn sentences(result: &RunResult, detail: Detail) -> Vec<(Tone, String)> {
+/// Returns the sentences, other than that of the gaps. A baseline or a fault that holds needs no word, and the sentence of an invalid run has its reason.
+pub(crate) fn sentences(result: &RunResult) -> Vec<(Tone, String)> {
     let Grounds { baseline, fault, recovery, late_by_s, .. } = &result.grounds;
     let mut sentences = Vec::new();
     if result.aborted && has_results(result) {
@@ -34,9 +34,6 @@ pub(crate) fn sentences(result: &RunResult, detail: Detail) -> Vec<(Tone, String
     if has_results(result) || recovery.holds != Accepted::Yes {
         sentences.extend(in_words(recovery, Tone::Good));
     }
-    if let Some(gaps) = gaps_in_short(result, detail) {
-        sentences.push((Tone::Change, gaps));
-    }
     sentences
 }
 
@@ -53,13 +50,19 @@ fn in_words(ground: &Ground, if_it_holds: Tone) -> Option<(Tone, String)> {
     Some((tone, format!("{}.", capitalised(&ground.said))))
 }
 
+pub(crate) fn number_of_gaps(result: &RunResult) -> Option<String> {
+    match result.grounds.gaps.len() {
+        0 => None,
+        1 => Some("Monitoring had a gap.".to_owned()),
+        count => Some(format!("Monitoring had {count} gaps.")),
+    }
+}
+
 /// Names only the longest gap. An overloaded machine makes dozens.
-fn gaps_in_short(result: &RunResult, detail: Detail) -> Option<String> {
+pub(crate) fn gaps_in_short(result: &RunResult) -> Option<String> {
     let gaps = &result.grounds.gaps;
     let longest = gap_in_words(gaps.iter().max_by(|one, other| one.length_s().total_cmp(&other.length_s()))?);
     let mut sentence = match gaps.len() {
-        1 if detail == Detail::Bare => "Monitoring had a gap.".to_owned(),
-        count if detail == Detail::Bare => format!("Monitoring had {count} gaps."),
         1 => format!("Monitoring had a gap {longest}."),
         count => format!("Monitoring had {count} gaps, the longest {longest}."),
     };

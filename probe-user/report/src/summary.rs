@@ -148,7 +148,13 @@ impl<'r> Summary<'r> {
         summary.also.extend(unreachable_holder(result));
         summary.also.extend(warnings(result));
         summary.why = why(result, detail);
-        summary.ending = grounds::sentences(result, detail);
+        summary.ending = grounds::sentences(result);
+        let gaps = if detail == Detail::Bare {
+            grounds::number_of_gaps(result)
+        } else {
+            grounds::gaps_in_short(result)
+        };
+        summary.ending.extend(gaps.map(|gaps| (Tone::Change, gaps)));
         if result.verdict == RunVerdict::Pass {
             summary.unchecked = result.not_checked.len();
         }

@@ -9,6 +9,7 @@ mod ending;
 mod old_paths;
 mod other_cuts;
 mod places;
+mod reachable;
 mod read;
 mod unreplicated;
 mod unseen;

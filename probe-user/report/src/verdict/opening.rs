@@ -4,11 +4,10 @@ use super::{
     facts::{Caveat, Finding},
     has_results,
 };
-use crate::{document::Weight, figures::weight};
 use netsplit_judge::{
     causes::{HarmKind, MadeFault},
     map::lost_writes,
-    record::{Accepted, FigureKind, Figures, WRITE_PAUSE},
+    record::{Accepted, FigureKind, Figures, HARMFUL_WAIT, WRITE_PAUSE},
     verdict::{
         Criterion, RunResult, RunVerdict,
         figures::{InWords, all_rows, harms, rows},
@@ -65,7 +64,8 @@ fn effects(figures: &Figures) -> Vec<InWords<'_>> {
         rows.retain(|row| match row.kind {
             FigureKind::LostWrites => is_a_loss(row),
             FigureKind::Outage => row.figure.value >= Some(WRITE_PAUSE.as_secs_f64()),
-            _ => row.shows_harm() || matches!(weight(row), Weight::Harm(_)),
+            FigureKind::StaleReads => row.figure.value >= Some(HARMFUL_WAIT.as_secs_f64()),
+            _ => row.shows_harm(),
         });
     }
     rows.sort_by_key(|row| (row.figure.accepted != Accepted::No, row.kind.row().severity));

@@ -43,13 +43,9 @@ impl PlannedRule {
         Some(part)
     }
 
-    /// Returns whether the rule stops a protocol such as VRRP, or all TCP, from its peers. A cut between single hosts is no dead port of a
-    /// switch, unless it pulls a cable.
+    /// Returns whether the rule stops a protocol such as VRRP, or all TCP, from its peers.
     fn isolates(&self) -> bool {
-        let is_of_single_hosts = !self.peers.is_empty()
-            && self.peers.iter().all(|peer| peer.prefix_len() == peer.max_prefix_len());
-        (!is_of_single_hosts || self.narrowing.pulls_cable())
-            && self.action == Action::Drop
+        self.action == Action::Drop
             && self.narrowing.is_open()
             && self.ports.is_empty()
             && self.peer_ports.is_empty()
@@ -102,7 +98,6 @@ mod tests {
         for (more, last_part, can_claim) in [
             ("false, protocol = 'any'", "in any protocol from everyone: drop", true),
             ("false, protocol = 'other'", "in other protocols from everyone: drop", false),
-            ("false, protocol = 'any', peers = ['10.0.0.2']", "in any protocol from 10.0.0.2: drop", false),
             ("false, ports = [5432]", "in tcp 5432 from everyone: drop", false),
             ("true", "both ARP and neighbour discovery with everyone: drop", false),
             ("true, direction = 'in'", "in ARP and neighbour discovery from everyone: drop", true),

@@ -36,7 +36,7 @@ fn stalled_streams_failed_reads_and_a_frozen_replay_are_seen() {
     let (Reported { result, events, .. }, said, fresh) =
         run(lab.inventory(), &scenario, |over| every(PACE, over, has_a_new_row));
     second_try::if_spoiled(&result, RunVerdict::Pass);
-    assert!(said.contains("but no standby received the writes") && said.contains("--then crash"), "{said}");
+    assert!(said.contains("writes reached no standby for") && said.contains("--then crash"), "{said}");
     assert_near(
         result.figures.unreplicated.unwrap().value,
         longest_gap(fresh.iter().map(|(at, _)| *at)),

@@ -217,7 +217,7 @@ fn an_interrupted_suite_reports_what_it_has_and_leaves_no_lab() {
     assert_eq!(suite.verdict, SuiteVerdict::Interrupted);
     assert_eq!((verdict("quiet"), verdict("fails")), (SuiteVerdict::Pass, SuiteVerdict::Fail));
     assert_eq!((verdict("long"), verdict("late")), (SuiteVerdict::Interrupted, SuiteVerdict::NotRun));
-    assert!(table.contains("INTERRUPTED") && table.contains("1 interrupted, 1 not run"), "{table}");
+    assert!(table.contains("INTERRUPTED") && table.contains("1 interrupted; 1 not run"), "{table}");
     let last = read_journal(&out).unwrap().pop().unwrap();
     assert!(matches!(last, SuiteJournalEntry::Ended { interrupted: true, .. }), "{last:?} in {JOURNAL}");
 }

@@ -7,15 +7,14 @@ mod run;
 mod tests;
 mod worst;
 
-use std::time::Duration;
-
 use super::{
     Tone,
     document::{Link, Tile, Weight},
     text::capitalised,
+    verdict::is_noticed,
 };
 use netsplit_judge::{
-    record::{Accepted, FigureKind, Figures, HARMFUL_WAIT, PlaceResult, WRITE_PAUSE},
+    record::{Accepted, FigureKind, Figures, PlaceResult, WRITE_PAUSE},
     verdict::figures::{InWords, all_rows},
 };
 
@@ -40,13 +39,10 @@ fn is_unjudged(row: &InWords<'_>) -> bool {
 
 fn weight(row: &InWords<'_>) -> Weight {
     let severity = row.kind.row().severity;
-    let is_long = |least: Duration| row.figure.value >= Some(least.as_secs_f64());
     match (row.figure.accepted, row.kind) {
         (Accepted::No, _) => Weight::BreaksItsLimit(severity),
         (Accepted::Unknown, _) => Weight::Undecided(severity),
-        _ if row.shows_harm() => Weight::Harm(severity),
-        (_, FigureKind::Outage) if is_long(WRITE_PAUSE) => Weight::Harm(severity),
-        (_, FigureKind::StaleReads) if is_long(HARMFUL_WAIT) => Weight::Harm(severity),
+        _ if is_noticed(row) => Weight::Harm(severity),
         (_, kind) if FigureKind::MAIN.contains(&kind) => Weight::Main,
         _ => Weight::Further,
     }

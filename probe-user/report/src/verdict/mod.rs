@@ -16,7 +16,7 @@ pub(crate) use facts::{
     end_in_the_verdict, end_with_help, has_applications_in_the_verdict, has_open_outage,
     has_risk_in_the_verdict, needed_help,
 };
-pub(crate) use opening::opening;
+pub(crate) use opening::{is_noticed, opening};
 pub(crate) use short_cut::{is_ended_too_early, survivals};
 pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_in_title, verdict_word, word_of};
 pub(crate) use validity::{grave_harms, harm_without_results, has_results, has_results_in_a_suite, is_grave};

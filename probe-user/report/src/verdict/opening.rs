@@ -61,16 +61,21 @@ fn effects(figures: &Figures) -> Vec<InWords<'_>> {
     if rows.iter().any(|row| row.figure.accepted == Accepted::No) {
         rows.retain(|row| row.figure.accepted == Accepted::No || is_a_loss(row));
     } else {
-        rows.retain(|row| match row.kind {
-            FigureKind::LostWrites => is_a_loss(row),
-            FigureKind::Outage => row.figure.value >= Some(WRITE_PAUSE.as_secs_f64()),
-            FigureKind::StaleReads => row.figure.value >= Some(HARMFUL_WAIT.as_secs_f64()),
-            _ => row.shows_harm(),
-        });
+        rows.retain(|row| if row.kind == FigureKind::LostWrites { is_a_loss(row) } else { is_noticed(row) });
     }
     rows.sort_by_key(|row| (row.figure.accepted != Accepted::No, row.kind.row().severity));
     rows.truncate(MOST_CLAUSES);
     rows
+}
+
+/// Returns whether a figure shows harm, an outage or reads that were stale for long, whatever its limit allows.
+pub(crate) fn is_noticed(row: &InWords<'_>) -> bool {
+    let least = match row.kind {
+        FigureKind::Outage => WRITE_PAUSE,
+        FigureKind::StaleReads => HARMFUL_WAIT,
+        _ => return row.shows_harm(),
+    };
+    row.figure.value >= Some(least.as_secs_f64())
 }
 
 fn effect_as_a_clause(row: &InWords<'_>, figures: &Figures) -> String {
@@ -151,14 +156,10 @@ fn verdict_as_a_clause(result: &RunResult, effects: &[InWords<'_>]) -> Option<&'
         Finding::Pass { caveat: Some(Caveat::AllowedHarm { harms }), .. } if are_named(&harms) => {
             Some(", which the test allows")
         }
-        Finding::Pass { caveat: Some(Caveat::HarmWithinLimits { harms }), .. } if are_named(&harms) => {
-            Some(", which breaks no limit")
-        }
-        Finding::Pass { caveat: Some(Caveat::UselessStandbys { .. }), .. }
-            if are_named(&harms(&result.figures)) =>
-        {
-            Some(", which breaks no limit")
-        }
+        Finding::Pass {
+            caveat: Some(Caveat::HarmWithinLimits { .. } | Caveat::UselessStandbys { .. }),
+            ..
+        } if are_named(&harms(&result.figures)) => Some(", which breaks no limit"),
         Finding::NotAcceptable { broken, .. } if broken.iter().all(is_named) => {
             Some(", which is not acceptable")
         }

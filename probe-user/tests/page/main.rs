@@ -165,6 +165,10 @@ fn pointing_and_the_keyboard_show_the_detail() {
     }
     assert!(detail.contains("200 primary running → times out"), "{detail}");
 
+    // The focus scrolls the page. A part that came below the mouse would then take the detail.
+    let half: f64 = reader.ask("document.documentElement.clientWidth / 2");
+    reader.mouse(".scroll > svg", "mouseMoved", MouseInput { by: 4.0 - half, ..MouseInput::default() });
+
     // The picture is a single stop for Tab. The arrow keys lead on from there.
     let _: bool = reader.ask("(document.querySelector('.scroll').focus(), true)");
     reader.press("Tab", 0);

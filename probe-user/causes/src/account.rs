@@ -57,7 +57,7 @@ impl Explanation {
         let mut timelines = Vec::from_iter(outage.timeline(run, &faults));
         let ExplainedWait { mut account, mut refused, .. } = outage;
         timelines.extend(further_outages::add_to(&mut account, &mut refused, run, system, &faults));
-        timelines.extend(account.add_losses(run, system, &faults));
+        timelines.extend(account.add_losses(&mut refused, run, system, &faults));
         for (harm, blame) in others {
             let mut timeline = Timeline::new(run, &faults, harm, blame);
             timeline.add_own_causes(&mut account.causes);
@@ -68,6 +68,9 @@ impl Explanation {
         }
         account.explained_first = failures.iter().copied().find(|subject| account.explains(*subject));
         account.sort_causes();
+        for cause in &mut account.causes {
+            cause.lines.clear();
+        }
         let made = faults.iter().map(|fault| MadeFault::new(run, fault)).collect();
         Self { account, faults: made, reasons: shared(timelines), at_the_same_time: refused }
     }
@@ -101,7 +104,7 @@ impl<'r, 'f> ExplainedWait<'r, 'f> {
         let (mut account, mut refused) = (Account { phases, ..Account::default() }, Vec::new());
         for cause in find_causes(run, system) {
             if !is_accepted(run, &cause, &harms) {
-                refused.push(Cause { part: None, change: None, condition: None, ..cause });
+                refused.push(cause.without_claim());
                 continue;
             }
             if let Some(phase) = cause.part.and_then(|part| account.phases.get_mut(part)) {
@@ -193,33 +196,37 @@ impl Account {
 
     /// Adds each loss with the system's cause for it, or else with the cause that follows from roles and clients. Returns the timelines of
     /// the largest.
-    fn add_losses(&mut self, run: &Run<'_>, system: &dyn Explained, faults: &[Fault]) -> Vec<Timeline> {
-        let mut all = Vec::new();
-        for (part, lost) in losses::by_node(run).into_iter().enumerate() {
-            let mut loss = lost.in_words(run);
-            let of_system = system.lost(run, &lost).filter(|cause| run.is_in_time(cause));
-            if let Some(cause) = &of_system {
-                cause.add_to(&mut loss.because, &mut loss.changes);
-            }
-            let cause = of_system.clone().or_else(|| lost.cause(run));
-            self.causes.extend(cause.map(|cause| cause.in_part(Some(part))));
-            self.losses.push(loss);
-            all.push((lost, of_system));
-        }
-        all.sort_by_key(|(lost, _)| Reverse(lost.count()));
+    fn add_losses(
+        &mut self,
+        refused: &mut Vec<Cause>,
+        run: &Run<'_>,
+        system: &dyn Explained,
+        faults: &[Fault],
+    ) -> Vec<Timeline> {
         let mut timelines = Vec::new();
-        for (lost, cause) in all.iter().take(MOST_LOSSES) {
-            let harm = Harm::lost_writes(run, lost);
-            let mut timeline = Timeline::new(run, faults, &harm, &Blame::find(run, faults, &harm));
+        for (part, lost) in losses::by_node(run).into_iter().enumerate() {
+            let harm = Harm::lost_writes(run, &lost);
+            let blame = Blame::find(run, faults, &harm);
+            let mut of_system = system.lost(run, &lost).filter(|cause| run.is_in_time(cause));
+            let fails = |cause: &mut Cause| !is_accepted(run, cause, &[(&harm, &blame)]);
+            refused.extend(of_system.take_if(fails).map(Cause::without_claim));
+
+            let mut loss = lost.in_words(run);
+            let mut timeline = Timeline::new(run, faults, &harm, &blame);
             let at = lost.takeover.map_or(lost.last().end, |takeover| takeover.at);
             timeline.add(run, LineKind::Loss, at, lost.node.as_deref(), lost.in_one_line(run));
-            if let Some(cause) = cause {
+            if let Some(cause) = &of_system {
+                cause.add_to(&mut loss.because, &mut loss.changes);
                 timeline.add(run, LineKind::Cause, at, lost.node.as_deref(), cause.because.clone());
                 timeline.advise(&cause.change);
             }
-            timelines.push(timeline);
+            let cause = of_system.or_else(|| lost.cause(run));
+            self.causes.extend(cause.map(|cause| Cause { part: Some(part), condition: None, ..cause }));
+            self.losses.push(loss);
+            timelines.push((lost.count(), timeline));
         }
-        timelines
+        timelines.sort_by_key(|(count, _)| Reverse(*count));
+        timelines.into_iter().take(MOST_LOSSES).map(|(_, timeline)| timeline).collect()
     }
 
     fn explains(&self, subject: Subject) -> bool {

@@ -182,6 +182,6 @@ impl ServiceAstray<'_> {
                 shows: "a write is not acknowledged".to_owned(),
             },
         ];
-        Cause::new("service", Subject::Outage, what, because, events)
+        Cause::new("service", Subject::Outage, what, because, events).holding(&[leader], first.boot_ns..*end)
     }
 }

@@ -123,6 +123,9 @@ pub struct Cause {
     #[doc(hidden)]
     #[serde(skip)]
     pub condition: Option<Condition>,
+    /// The parts of `because`, if each is a line of a timeline. A result no longer has them.
+    #[serde(skip)]
+    lines: Vec<String>,
 }
 
 /// What a cause explains.
@@ -188,6 +191,7 @@ impl Cause {
             standbys: Vec::new(),
             has_a_reason: false,
             condition: None,
+            lines: Vec::new(),
         }
     }
 
@@ -217,6 +221,17 @@ impl Cause {
         Self { condition: Some(Condition { machines, time }), ..self }
     }
 
+    /// Adds facts to `because`. Each gets a line of its own in a timeline.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_lines(mut self, lines: impl IntoIterator<Item = String>) -> Self {
+        if self.lines.is_empty() && !self.because.is_empty() {
+            self.lines.push(self.because);
+        }
+        self.lines.extend(lines);
+        Self { because: self.lines.join(" "), ..self }
+    }
+
     /// Replaces its events.
     #[must_use]
     pub fn shown_by(self, events: Vec<Witness>) -> Self {
@@ -227,6 +242,11 @@ impl Cause {
     #[must_use]
     pub fn saying(self, what: String) -> Self {
         Self { what, ..self }
+    }
+
+    /// Returns it as something that only happened at the same time.
+    fn without_claim(self) -> Self {
+        Self { part: None, change: None, condition: None, lines: Vec::new(), ..self }
     }
 
     fn with_a_reason(self) -> Self {

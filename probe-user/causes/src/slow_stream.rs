@@ -124,6 +124,7 @@ impl SlowStreams<'_> {
         let because = "TCP doubles its pause after each lost attempt, so it can need as long as the cut to resume a stream.";
         let witness = Witness { line: self.last.line, at_s: run.zero.seconds(seen), shows: shows.to_owned() };
         Cause::new(NAME, Subject::Recovery, what, because.to_owned(), vec![witness])
+            .holding(&self.standbys, self.last.since..self.last.until)
     }
 
     /// Returns what the proposed timeouts do, and what they cost.

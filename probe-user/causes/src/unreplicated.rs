@@ -142,14 +142,9 @@ impl Unreplicated<'_> {
             at_s: run.zero.seconds(longest.acknowledged),
             shows: format!("{primary} acknowledges the write that waits longest for a standby"),
         };
-        Cause::new(
-            "unreplicated",
-            Subject::Replication,
-            what,
-            self.reasons(run).join(" "),
-            vec![acknowledged],
-        )
-        .holding(&[primary], longest.acknowledged..longest.until)
+        Cause::new("unreplicated", Subject::Replication, what, String::new(), vec![acknowledged])
+            .with_lines(self.reasons(run))
+            .holding(&[primary], longest.acknowledged..longest.until)
     }
 
     /// Returns a sentence for each kind of obstacle.
@@ -200,7 +195,6 @@ impl Unreplicated<'_> {
     }
 }
 
-fn with_how_to_try_a_crash(mut cause: Cause) -> Cause {
-    cause.because += " To try a crash at that point, repeat the command with `--then crash`.";
-    cause
+fn with_how_to_try_a_crash(cause: Cause) -> Cause {
+    cause.with_lines(["To try a crash at that point, repeat the command with `--then crash`.".to_owned()])
 }

@@ -88,4 +88,5 @@ fn describe(primary: &PrimaryWithoutKey<'_>, run: &Run<'_>) -> Cause {
         format!("Maintenance mode kept {node} writable without it: Patroni demotes no primary in that mode.");
     let events = vec![run.witness(gone, format!("the leader key of {node} is gone"))];
     Cause::new("maintenance-kept-primary", Subject::Outage, what, because, events)
+        .holding(&[node], gone.boot_ns..until)
 }

@@ -81,8 +81,8 @@ impl LedWithout<'_> {
             }
             Self::AfterTakeover { leader, at: None } => format!("{leader} took over without {them}."),
             Self::AtThatTime { leader, is_after_clean_up } => {
-                let when = if *is_after_clean_up { "That was after netsplit's clean-up. " } else { "" };
-                format!("{when}{leader} led at that time, and did not get {them}.")
+                let when = if *is_after_clean_up { ", after netsplit's clean-up" } else { "" };
+                format!("{leader} led at that time{when}, and did not get {them}.")
             }
             Self::Later { leader } => format!("{leader} later led without {them}."),
         }

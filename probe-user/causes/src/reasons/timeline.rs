@@ -166,8 +166,11 @@ impl Timeline {
             let (kind, text) = (LineKind::Cause, text.clone());
             ReasonLine { kind, at_s, node, event, text, evidence: Vec::new() }
         };
-        if cause.standbys.is_empty() && !cause.because.is_empty() {
+        if cause.standbys.is_empty() && cause.lines.is_empty() && !cause.because.is_empty() {
             self.push(line(None, &cause.because));
+        }
+        for text in &cause.lines {
+            self.push(line(None, text));
         }
         for standby in &cause.standbys {
             self.push(line(Some(standby.node.clone()), &standby.because));

@@ -16,6 +16,7 @@ struct NoFailover {
     leader: String,
     /// When the outage began.
     begin: BootInstant,
+    until: BootInstant,
     /// The place of the longest phase.
     phase: Option<usize>,
 }
@@ -38,7 +39,7 @@ impl NoFailover {
         if phase.is_some_and(|place| is_refused_by_the_leader(run, &run.phases[place])) {
             return None;
         }
-        Some(Self { leader, begin: outage.begin, phase })
+        Some(Self { leader, begin: outage.begin, until: outage.seen_until, phase })
     }
 
     fn describe(&self, run: &Run<'_>) -> Cause {
@@ -47,5 +48,6 @@ impl NoFailover {
             "No other node took over, although the outage was longer than a failover should take.".to_owned();
         let events = vec![witness_at(run, self.begin, "the outage begins")];
         Cause::new("no-failover", Subject::Outage, what, because, events)
+            .holding(&[&self.leader], self.begin..self.until)
     }
 }

@@ -93,5 +93,6 @@ impl NodeWithoutWrites<'_> {
         let events =
             vec![witness_at(run, wait.begin, format!("a write on {node} is not acknowledged in time"))];
         Cause::new("node-took-no-writes", Subject::Client, what, because, events)
+            .holding(&[node], wait.begin..wait.seen_until)
     }
 }

@@ -32,14 +32,9 @@ fn sentence(one: &DeviationRecord, result: &RunResult) -> String {
     }
 }
 
-/// Returns the observation after the expectation's name, unless the observation begins with that name.
+/// Returns the observation after the expectation's name.
 fn in_words(judged: &Judgement) -> String {
-    let name = judged.name.replace('-', " ");
-    if judged.observed.starts_with(&name) {
-        judged.observed.clone()
-    } else {
-        format!("{name}: {}", judged.observed)
-    }
+    format!("{}: {}", judged.name.replace('-', " "), judged.observed)
 }
 
 /// Returns the scenario's deviations for this cluster.
@@ -52,22 +47,4 @@ pub(super) fn recorded(scenario: &Scenario, setup: &Setup) -> Vec<DeviationRecor
         shown_by: deviation.shown_by.clone(),
     })
     .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use netsplit_scenario::ExpectationVerdict;
-
-    #[test]
-    fn a_name_is_not_repeated_before_its_result() {
-        for (name, observed, words) in [
-            ("leader-lost", "after 21.3 s", "leader lost: after 21.3 s"),
-            ("longest-outage", "longest outage: 25.0 s", "longest outage: 25.0 s"),
-        ] {
-            let (name, observed) = (name.to_owned(), observed.to_owned());
-            let judged = Judgement::new(name, ExpectationVerdict::Pass, String::new(), observed);
-            assert_eq!(in_words(&judged), words);
-        }
-    }
 }

@@ -31,7 +31,8 @@ pub(super) fn describe(
         sentences.push("No timeout helps while the DCS and a member are both gone.".to_owned());
     }
     let what = format!("{node} demoted itself at {}.", run.when(demotion.at));
-    Cause::new(name::DEMOTED_WITHOUT_STORE, Subject::Outage, what, sentences.join(" "), events)
+    Cause::new(name::DEMOTED_WITHOUT_STORE, Subject::Outage, what, String::new(), events)
+        .with_lines(sentences)
         .holding(&[node], demotion.at..demotion.at)
 }
 

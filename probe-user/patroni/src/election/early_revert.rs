@@ -11,6 +11,7 @@ pub(crate) fn reverted_during_the_promotion(run: &Run<'_>) -> Option<Cause> {
 struct EarlyRevert<'r> {
     /// The last takeover of the run. It is within the outage.
     takeover: Takeover<'r>,
+    outage_began: BootInstant,
     reverted: BootInstant,
 }
 
@@ -24,7 +25,7 @@ impl<'r> EarlyRevert<'r> {
         if is_of_the_clean_up || taken < outage.begin || reverted > later(taken, ELECTION) {
             return None;
         }
-        Some(Self { takeover, reverted })
+        Some(Self { takeover, outage_began: outage.begin, reverted })
     }
 }
 
@@ -38,4 +39,5 @@ fn describe(revert: &EarlyRevert<'_>, run: &Run<'_>) -> Cause {
         "To see whether clients need the revert, put the step `until = \"writing\"` before it.".to_owned();
     let events = vec![run.witness(event, format!("{new} takes the leader key"))];
     Cause::new("early-revert", Subject::Outage, what, because, events)
+        .holding(&[new], revert.outage_began..revert.reverted)
 }

@@ -39,6 +39,7 @@ pub(super) fn describe(absent: &AbsentNode<'_>, run: &Run<'_>) -> Cause {
     let role = if absent.is_stuck_primary { "The old primary " } else { "" };
     let what = format!("{role}{node} did not come back.");
     Cause::new(name, Subject::Recovery, what, sentences.join(" "), events)
+        .holding(&[node], run.evidence.end..run.evidence.end)
 }
 
 pub(super) fn advise(remedy: Remedy<'_>, run: &Run<'_>) -> Option<Advice> {

@@ -200,6 +200,7 @@ fn describe(facts: &LossInFailover<'_>, lost: &Lost<'_>, run: &Run<'_>) -> Cause
         }
     };
     Cause::new(name, Subject::LostWrites, lost.what(), because, events)
+        .holding(&[old, new], run.zero.at..event.boot_ns)
 }
 
 fn advise(remedy: Remedy<'_>, run: &Run<'_>) -> Option<Advice> {

@@ -52,6 +52,7 @@ fn describe(session: &KeptSession<'_>, run: &Run<'_>) -> Cause {
     let mut events = hang.witnesses(run);
     events.push(run.witness(marked_down, format!("HAProxy marks {node} DOWN")));
     Cause::new("proxy-keeps-sessions", Subject::Client, what, because, events)
+        .holding(&[node], hang.attempt.begin..hang.attempt.end)
 }
 
 fn advise_to_end_sessions(run: &Run<'_>) -> Option<Advice> {

@@ -5,6 +5,7 @@ use crate::command::{self, Varied};
 use netsplit_causes::{Advice, Cause, Run, Subject, later};
 use netsplit_model::{
     clients::{Session, client_in_words},
+    clock::BootInstant,
     cluster::lab_setting,
     events::{Event, PortState},
     libpq::Settings,
@@ -21,6 +22,8 @@ struct SilentHost<'r> {
     node: &'r str,
     /// The event that shows that connections to the node time out.
     timed_out: &'r Event,
+    /// When they no longer did.
+    answered: BootInstant,
 }
 
 impl<'r> SilentHost<'r> {
@@ -36,7 +39,16 @@ impl<'r> SilentHost<'r> {
                 && run.zero.at <= later(event.boot_ns, 2)
                 && event.boot_ns < hang.attempt.end
         })?;
-        Some(Self { hang, node: timed_out.node.as_deref()?, timed_out })
+        let node = timed_out.node.as_deref()?;
+        let mut later_states =
+            run.of::<PortState>(node).filter(|(event, _)| event.boot_ns > timed_out.boot_ns);
+        let answer = later_states.find(|(_, state)| **state != PortState::TimesOut);
+        Some(Self {
+            hang,
+            node,
+            timed_out,
+            answered: answer.map_or(run.evidence.end, |(event, _)| event.boot_ns),
+        })
     }
 }
 
@@ -51,7 +63,7 @@ fn has_a_connect_timeout(route: &Settings) -> bool {
 }
 
 fn describe(host: &SilentHost<'_>, run: &Run<'_>) -> Cause {
-    let SilentHost { hang, node, timed_out } = host;
+    let SilentHost { hang, node, timed_out, answered } = host;
     let client = client_in_words(&hang.client.name);
     let what = format!("A new connection of {client} hung for {}.", hang.length_in_words());
     let because = format!(
@@ -60,6 +72,7 @@ fn describe(host: &SilentHost<'_>, run: &Run<'_>) -> Cause {
     let mut events = hang.witnesses(run);
     events.push(run.witness(timed_out, format!("connections to {node} time out")));
     Cause::new("no-connect-timeout", Subject::Client, what, because, events)
+        .holding(&[node], timed_out.boot_ns..*answered)
 }
 
 fn advise_a_connect_timeout(run: &Run<'_>) -> Option<Advice> {

@@ -117,18 +117,16 @@ impl LonePrimary<'_> {
 fn describe(primary: &LonePrimary<'_>, crash_test: Option<CrashTest>, run: &Run<'_>) -> Cause {
     let node = &primary.writes.time.primary;
     let mut cause = primary.writes.cause(run);
+    let mut lines = Vec::new();
     if let Some(event) = primary.given_up {
-        let when = run.when(event.boot_ns);
-        cause.because = format!("{} Patroni gave up synchronous replication at {when}.", cause.because);
+        lines.push(format!("Patroni gave up synchronous replication at {}.", run.when(event.boot_ns)));
         cause.events.push(run.witness(event, format!("{node} has no synchronous standby")));
     }
     if primary.is_kept_by_failsafe {
-        cause.because = format!("{} `failsafe_mode` kept {node} writable without the DCS.", cause.because);
+        lines.push(format!("`failsafe_mode` kept {node} writable without the DCS."));
     }
-    if let Some(test) = crash_test {
-        cause.because = format!("{} {}", cause.because, test.in_words(node));
-    }
-    cause
+    lines.extend(crash_test.map(|test| test.in_words(node)));
+    cause.with_lines(lines)
 }
 
 impl CrashTest {
@@ -136,7 +134,7 @@ impl CrashTest {
         match self {
             Self::Command(command) => format!("To try a crash: `{command}`"),
             Self::CommandWithRoles(command) => format!(
-                "The file names nodes, and any node can lead a new lab. Write `@leader` for {primary}, and `@replica` for its standbys. Then try a crash: `{command}`"
+                "Any node can lead a new lab, so write `@leader` for {primary}, and `@replica` for its standbys. Then try a crash: `{command}`"
             ),
             Self::NewStep => {
                 "To try a crash, add a step with `power_off = true` and `node = \"@leader\"` in that time."

@@ -127,3 +127,19 @@ fn the_first_sentence_says_that_the_cluster_did_not_recover() {
         "{text}"
     );
 }
+
+#[test]
+fn a_line_of_a_timeline_has_one_sentence_or_two() {
+    let mut too_long = std::collections::BTreeSet::new();
+    for run in ["records", "reasons", "drawn", "healthy"].into_iter().flat_map(runs_in) {
+        let (result, _) = judged(&run);
+        for line in result.reasons.iter().flat_map(|reason| &reason.lines) {
+            // What a server has said does not count.
+            let own_words: String = line.text.split(['«', '»']).step_by(2).collect();
+            if own_words.matches(". ").count() > 1 {
+                too_long.insert(format!("{:?}: {}", line.kind, line.text));
+            }
+        }
+    }
+    assert!(too_long.is_empty(), "{too_long:#?}");
+}

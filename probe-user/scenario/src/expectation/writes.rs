@@ -119,7 +119,7 @@ impl<'e> Writer<'e> {
 
     /// Compares the longest outage with its limit. An outage within the limit proves nothing if one is not over, or if the clean-up ended one.
     fn compare_longest_outage(&self, longest_s: f64, limit: Duration, expected: String) -> Evaluation {
-        let observed = format!("longest outage: {longest_s:.1} s");
+        let observed = format!("{longest_s:.1} s without a write");
         let is_within_limit = longest_s <= limit.as_secs_f64();
         if let Some(open) = self.outages.last().filter(|last| last.end.is_none()) {
             let observed = format!("{observed}, and {}", OutageEnd::Nothing);

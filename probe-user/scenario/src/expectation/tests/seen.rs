@@ -296,12 +296,12 @@ fn writes_may_stop_for_a_while() {
     table(
         &Story::failover(),
         &[
-            (r#"that = "writes-stop"; at_most = "30s""#, Pass, "longest outage: 25.0 s"),
-            (r#"that = "writes-stop"; at_most = "ttl""#, Fail, "longest outage: 25.0 s"),
+            (r#"that = "writes-stop"; at_most = "30s""#, Pass, "25.0 s without a write"),
+            (r#"that = "writes-stop"; at_most = "ttl""#, Fail, "25.0 s without a write"),
             (
                 r#"that = "writes-stop"; within = "5s"; at_most = "30s""#,
                 Pass,
-                "after 0.0 s, longest outage: 25.0 s",
+                "after 0.0 s, 25.0 s without a write",
             ),
             (
                 r#"that = "writes-stop"; after = "revert"; within = "5s"; at_most = "30s""#,
@@ -315,7 +315,7 @@ fn writes_may_stop_for_a_while() {
 #[test]
 fn an_outage_that_is_not_over_may_become_too_long() {
     let again = Story::failover().write(60.5, 2.5, "failed");
-    let observed = "longest outage: 25.0 s, and clients still could not write when the run ended";
+    let observed = "25.0 s without a write, and clients still could not write when the run ended";
     table(
         &again,
         &[

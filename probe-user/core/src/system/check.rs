@@ -35,6 +35,19 @@ impl System {
         self.check_commands(report);
         self.check_shape(report);
         self.check_names(report);
+        for (key, command) in [("fenced", &self.fenced), ("links", &self.links), ("warnings", &self.warnings)]
+        {
+            if command.as_ref().is_some_and(|command| command.trim().is_empty()) {
+                report(
+                    format!("`{key}` is empty"),
+                    "write a command, or leave the key out",
+                    &format!("\n{key}"),
+                );
+            }
+        }
+        if self.fenced.is_some() && !self.fencing {
+            report("`fenced` needs `fencing`".to_owned(), "add `fencing = true`", "\nfenced");
+        }
         if let Some(nodes) = self.nodes.filter(|nodes| !(3..=9).contains(nodes)) {
             report(format!("a lab cannot have {nodes} nodes"), "write a number from 3 to 9", "nodes");
         }

@@ -258,6 +258,8 @@ impl Inventory {
                 roles: false,
                 writes: false,
                 reads: false,
+                fencing: false,
+                reports_fencing: false,
             });
         };
         // netsplit needs no commands for PostgreSQL.
@@ -272,6 +274,8 @@ impl Inventory {
             roles: by_sql || system.role.is_some(),
             writes: by_sql || system.write.is_some() || system.driver.is_some(),
             reads: by_sql || system.read.is_some(),
+            fencing: system.fencing,
+            reports_fencing: system.fenced.is_some(),
         })
     }
 }

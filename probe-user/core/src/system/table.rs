@@ -72,6 +72,22 @@ pub struct System {
     /// The command that succeeds on each node when the cluster is ready for a fault. A run waits for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<String>,
+    /// Whether the cluster may reset its nodes, or switch them off. A run then stays valid if that ends a fault.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fencing: bool,
+    /// With `fencing`: the command that prints `VICTIM BY` for each fencing that a node knows of. It runs on each node, once a second.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fenced: Option<String>,
+    /// For `netsplit paths`: the command that prints `PEER PORT up` or `PEER PORT down` for each link of a node, as the cluster itself sees it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub links: Option<String>,
+    /// For `netsplit doctor`: the command that prints a line for each setting of a node that makes a test unsafe or useless.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warnings: Option<String>,
     /// The command that makes what `write` needs, such as a table. It runs before the first write of each run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prepare: Option<String>,
@@ -147,6 +163,14 @@ pub struct SystemFacts {
     pub writes: bool,
     /// Whether netsplit has a way to read the writes back.
     pub reads: bool,
+    /// Whether the cluster may reset its nodes, or switch them off. Missing if not.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fencing: bool,
+    /// Whether netsplit has a way to see who fenced whom. Missing if not.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reports_fencing: bool,
 }
 
 impl SystemFacts {
@@ -228,6 +252,10 @@ impl System {
             read: None,
             lookup: None,
             ready: None,
+            fencing: false,
+            fenced: None,
+            links: None,
+            warnings: None,
             prepare: None,
             clean: None,
             timeout: None,

@@ -456,7 +456,9 @@ impl Agent for Fleet {
             Request::Describe => self.describe().map(Answer::Host),
             Request::NodeRoles => self.node_roles(stop).map(Answer::NodeRoles),
             Request::Roles if self.has_role_command => self.roles_by_commands(stop).map(Answer::Roles),
-            Request::ReadIds { ref node, .. } | Request::Survey { ref node, .. } => {
+            Request::ReadIds { ref node, .. }
+            | Request::Survey { ref node, .. }
+            | Request::Fenced { ref node, .. } => {
                 self.members.of(self.machines.get(node).unwrap_or(&Target::Local))?.agent.ask(request, stop)
             }
             // Without a login that works over the network, each node can still say its own role.

@@ -2,6 +2,7 @@
 
 mod absence;
 mod cuts;
+mod fencing;
 mod keeper;
 #[cfg(test)]
 mod tests;
@@ -27,6 +28,7 @@ use super::{
 };
 use absence::Absence;
 use cuts::HostCut;
+use fencing::Fence;
 use netsplit_model::cluster::Server;
 use netsplit_model::{
     agent::{Agent, Answer, Refused, Request, Reservation, StopCheck, TO_THE_END, Watching},
@@ -78,6 +80,7 @@ struct Connection {
     /// The things of which earlier agents have begun a gap, and have not ended it.
     open_gaps: Mutex<BTreeSet<Watched>>,
     absence: Mutex<Absence>,
+    fence: Mutex<Fence>,
     over: AtomicBool,
 }
 
@@ -191,6 +194,7 @@ impl Connection {
             scripts: Mutex::default(),
             open_gaps: Mutex::default(),
             absence: Mutex::default(),
+            fence: Mutex::default(),
             over: AtomicBool::new(false),
         }
     }
@@ -266,6 +270,10 @@ impl Agent for Remote {
             Request::EndClients => *lock(&connection.clients) = None,
             Request::EndWatch { .. } => *lock(&connection.watching) = None,
             Request::Reserve(run) => *lock(&connection.reserved) = Some(run.clone()),
+            Request::Fenced { at, .. } => {
+                connection.note_fencing(*at);
+                return Ok(Answer::Done);
+            }
             Request::PutBack => return Ok(Answer::PutBack(connection.put_back())),
             Request::Undo { script, .. } => return connection.undo_script(script).map(Answer::PutBack),
             Request::Revert(id) => return connection.revert(id).map(Answer::Parts),
@@ -298,7 +306,16 @@ impl Agent for Remote {
         if let Some((change, true)) = &change {
             lock(&connection.changes).entry(change.clone()).or_insert(false);
         }
-        let answer = connection.session().ask(request, stop)?;
+        let ends_the_run = matches!(request, Request::EndClients | Request::EndWatch { .. });
+        let answer = match connection.session().ask(request, stop) {
+            // The record says that the host is down, or that it was not seen.
+            Err(_) if ends_the_run && connection.may_be_fenced() && !self.answers() => {
+                connection.session().give_up();
+                connection.session().stays_lost();
+                Answer::Done
+            }
+            answer => answer?,
+        };
         if let Some((change, false)) = &change {
             lock(&connection.changes).remove(change);
         }

@@ -32,7 +32,7 @@ use netsplit_model::{
     clock::{BootInstant, wait_until},
     cluster::{Inventory, SshHost, Target},
     cut::CutId,
-    events::{ClockOffset, EventSink, Watched},
+    events::{ClockOffset, EventSink, SilentHost, Watched},
     lock,
     wire::{Hello, ToAgent},
 };
@@ -224,10 +224,17 @@ impl Session {
     pub(crate) fn was_reset(&self) -> Option<BootInstant> {
         let since = self.link.take_loss()?;
         self.link.tell_down(since);
+        self.link.tell_silent_host(&SilentHost::WentDown { learned: BootInstant::now() });
         if self.link.has_client {
             self.link.tell_lost(since);
         }
         Some(since)
+    }
+
+    /// Records after that that the host was only silent.
+    pub(crate) fn ran_on(&self) {
+        self.link.tell_silent_host(&SilentHost::RanOn);
+        self.link.tell_unseen();
     }
 
     /// Records after that since when the container of a pod may have run again.

@@ -241,6 +241,9 @@ pub enum Request {
     /// Send the cuts of other commands as events. [`Request::Watch`] includes that, except in a pod, where another agent has the privileges.
     #[doc(hidden)]
     WatchCuts,
+    /// The cluster has reported at this moment that it has fenced a node. If its host is silent, it counts as down.
+    #[doc(hidden)]
+    Fenced { node: String, at: BootInstant },
     /// Read whom a machine connects to, and change nothing. `connects` has the connection strings of its clients. Answer: its facts.
     #[doc(hidden)]
     ReadMachine { machine: Box<Node>, connects: Vec<String>, with_passwords: bool },

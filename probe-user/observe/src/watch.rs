@@ -11,7 +11,7 @@ use tokio::{sync::watch::Sender, task::LocalSet};
 
 use crate::{
     address::Addresses,
-    commands::{Group, Repeated, RoleObserver},
+    commands::{FencingObserver, Group, Repeated, RoleObserver},
     observers::{ObserveError, Observers, StopSignal},
     process::Processes,
     stall::Stalls,
@@ -177,6 +177,9 @@ impl Watcher {
             }
             if let Some(ready) = Repeated::ready(&reporter, inventory, node) {
                 observers.add(ready, Repeated::run);
+            }
+            if let Some(fencings) = FencingObserver::new(&reporter, inventory, node) {
+                observers.add(fencings, FencingObserver::run);
             }
             for process in Processes::all(&reporter, inventory, node) {
                 observers.add(process, Processes::run);

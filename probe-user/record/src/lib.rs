@@ -16,6 +16,7 @@ mod copies;
 mod coverage;
 mod dependents;
 mod digest;
+mod fencing;
 mod figures;
 mod groups;
 mod health;
@@ -85,6 +86,7 @@ pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseco
 pub use {
     copies::nodes_behind,
     dependents::{lost_dependents, outside_standbys},
+    fencing::{Fencing, FencingReport, fencing_reports, fencings},
     figures::{
         ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, Severity, WritesAtRisk,
     },

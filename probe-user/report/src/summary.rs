@@ -96,6 +96,8 @@ pub(crate) struct Explanation<'r> {
     /// The phases, if it is about the longest outage.
     pub(crate) bar: &'r [Phase],
     pub(crate) notes: Vec<Note<'r>>,
+    /// The lines of its reason, if it is a timeline.
+    lines: &'r [ReasonLine],
 }
 
 /// One line of an explanation.
@@ -148,6 +150,7 @@ impl<'r> Summary<'r> {
         summary.also.extend(unreachable_holder(result));
         summary.also.extend(warnings(result));
         summary.why = why(result, detail);
+        summary.also.extend(fencings_without_a_line(result, &summary.why));
         summary.ending = grounds::sentences(result);
         let gaps = if detail == Detail::Bare {
             grounds::number_of_gaps(result)
@@ -219,7 +222,7 @@ impl<'r> Explanation<'r> {
                 last.changes.truncate(1);
             }
         }
-        let mut explanation = Self { title: &reason.title, bar: &[], notes };
+        let mut explanation = Self { title: &reason.title, bar: &[], notes, lines: &reason.lines };
         let has_a_cause = reason.lines.iter().any(|line| line.kind == LineKind::Cause);
         explanation.keep_quotes(if detail == Detail::Bare && has_a_cause { 0 } else { MOST_QUOTES });
         explanation
@@ -272,6 +275,25 @@ fn warnings(result: &RunResult) -> Vec<(Tone, String)> {
     warnings_in_words(warnings).into_iter().map(|sentence| (Tone::Change, sentence)).collect()
 }
 
+/// Returns the fencings that none of the timelines tells.
+fn fencings_without_a_line(result: &RunResult, why: &[Explanation<'_>]) -> Vec<(Tone, String)> {
+    let told: Vec<_> = why.iter().flat_map(|explanation| explanation.lines).collect();
+    let mut sentences = Vec::new();
+    for fencing in &result.fencings {
+        let at_s = fencing.at_s;
+        let tells_it = |line: &&ReasonLine| {
+            line.kind == LineKind::Fencing
+                && line.node.as_ref() == Some(&fencing.node)
+                && (line.at_s - at_s).abs() < 0.01
+        };
+        if !told.iter().any(tells_it) {
+            let tone = if fencing.down_s.is_some() { Tone::Step } else { Tone::Change };
+            sentences.push((tone, format!("At {} s, {}.", signed(at_s), fencing.what)));
+        }
+    }
+    sentences
+}
+
 fn unreachable_holder(result: &RunResult) -> Option<(Tone, String)> {
     let is_harmless = result.figures.two_holders.as_ref()?.value == Some(0.0);
     if !is_harmless || result.metrics.two_holders.is_empty() {
@@ -312,7 +334,7 @@ fn why(result: &RunResult, detail: Detail) -> Vec<Explanation<'_>> {
     notes.extend(further);
     if !notes.is_empty() {
         let (place, title) = if comes_first { (0, "Why") } else { (timelines.len(), "Also") };
-        timelines.insert(place, Explanation { title, bar: &[], notes });
+        timelines.insert(place, Explanation { title, bar: &[], notes, lines: &[] });
     }
     timelines
 }

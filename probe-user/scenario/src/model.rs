@@ -70,7 +70,7 @@ impl Scenario {
     fn roles(&self, setup: &Setup) -> Vec<&Role> {
         let steps = self.steps.iter().filter(|step| step.is_for(setup)).flat_map(Step::roles);
         let expectations = self.expectations.iter().filter(|expectation| expectation.when.holds(setup));
-        steps.chain(expectations.filter_map(|expectation| expectation.check.node())).collect()
+        steps.chain(expectations.filter_map(Expectation::node)).collect()
     }
 }
 

@@ -19,7 +19,7 @@ impl PreparedScenario {
             check.step(&step_in_words(number, step), step, policy);
         }
         for expectation in self.expectations_for(cluster) {
-            for name in names(expectation.check.node()) {
+            for name in names(expectation.node()) {
                 check.require_machine(&format!("the expectation `{}`", expectation.name), name);
             }
         }

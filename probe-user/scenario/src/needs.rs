@@ -7,7 +7,7 @@ use crate::{
     PreparedScenario, Step, StepKind, Stretch, StretchEnd, Timing, Window, mistakes::step_in_words,
 };
 use netsplit_model::{
-    cluster::{Inventory, Server},
+    cluster::{Inventory, Server, Target},
     document::list_of,
     policy::{Policy, Role},
     system::Word,
@@ -29,6 +29,8 @@ pub enum Needs {
     OwnStart,
     /// The cluster must have a configuration store: that of Patroni, or the API server of Kubernetes.
     Store,
+    /// The cluster must fence its nodes, and netsplit must see their hosts go down.
+    Fencing,
     /// The step's nodes must be pods.
     Pod,
 }
@@ -49,7 +51,17 @@ impl Needs {
             }
             Self::Store if cluster.api_server().is_some() => None,
             Self::Store => Self::Patroni.lacking(cluster),
-            Self::Nothing | Self::Pod => None,
+            Self::Fencing if !cluster.is_fencing() => lacks(
+                "needs a cluster that fences its nodes",
+                "write `fencing = true` in [system], or leave it out",
+            ),
+            Self::Fencing if !cluster.nodes.iter().all(|node| matches!(node.transport, Target::Ssh(_))) => {
+                lacks(
+                    "needs to see a host go down",
+                    "reach each node by `ssh:`, from a machine that is no node",
+                )
+            }
+            Self::Nothing | Self::Pod | Self::Fencing => None,
             Self::Patroni if has_patroni => None,
             Self::Patroni => lacks("needs Patroni, which this cluster does not have", ELSEWHERE),
             Self::Postgres if profile.knows(Server::Postgres) => None,
@@ -242,9 +254,16 @@ impl PreparedScenario {
             let spans: Vec<_> = step.spans().collect();
             mistakes.extend(first_lack(&step_in_words(number, step), &needs, &spans, cluster));
         }
-        for Expectation { name, check, .. } in self.expectations_for(cluster) {
-            let part = format!("the expectation `{name}`");
-            mistakes.extend(first_lack(&part, &check.needs(), &check.spans(), cluster));
+        for expectation in self.expectations_for(cluster) {
+            let Expectation { name, check, fenced, .. } = expectation;
+            let needs =
+                if fenced.is_some() { [Needs::Fencing, of_roles(expectation.node())] } else { check.needs() };
+            mistakes.extend(first_lack(
+                &format!("the expectation `{name}`"),
+                &needs,
+                &check.spans(),
+                cluster,
+            ));
         }
         mistakes.extend(self.unknown_groups(cluster));
         mistakes.extend(self.unknown_ports(cluster));
@@ -266,7 +285,7 @@ impl PreparedScenario {
         let of_steps = self.steps_for(Some(cluster)).flat_map(|(_, step, policy)| {
             step.roles().into_iter().chain(policy.into_iter().flat_map(Policy::roles))
         });
-        let roles = of_steps.chain(self.scenario().expectations.iter().filter_map(|one| one.check.node()));
+        let roles = of_steps.chain(self.scenario().expectations.iter().filter_map(Expectation::node));
         let named = roles
             .flat_map(Role::entries)
             .filter_map(|role| if let Role::LeaderOf(group) = role { Some(group) } else { None });

@@ -147,6 +147,12 @@ impl<'a, 'f> Search<'a, 'f> {
             needs.push((Need::Address(Vec::from_iter(machines.collect::<BTreeSet<_>>())), Weight::Possible));
             needs.push((Need::Holder, Weight::AtOnce));
         }
+        for fencing in run.history.fencings.iter().filter(|fencing| self.is_near(fencing.at())) {
+            let is_the_leader = fencing.node == self.cluster().leader;
+            if is_the_leader || self.harm.kind == HarmKind::ReadOutage {
+                needs.push((Need::Member(fencing.node.clone()), Weight::Soon));
+            }
+        }
         let has_store_changed = run.evidence.events.iter().any(|event| {
             matches!(event.kind(), EventKind::EtcdTerm | EventKind::EtcdReachable)
                 && event.boot_ns > run.history.start(run.zero)

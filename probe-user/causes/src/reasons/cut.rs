@@ -94,10 +94,25 @@ impl Cut {
 
     /// Returns whether it closes a path, or hinders it severely. A port counts only if real traffic met the cut there.
     pub(super) fn closes(&self, from: &str, to: &str, used_for: PathUse) -> bool {
-        let mut paths = self.paths.iter().filter(|path| path.used_for == used_for && path.is_hit());
+        let mut paths = self.paths.iter().filter(|path| path.used_for == used_for);
         paths.any(|path| {
-            path.from == from && path.to == to && (self.was_met_at(path.port) || self.severs(from, to))
+            let is_closed = path.is_hit() && (self.was_met_at(path.port) || self.severs(from, to));
+            path.from == from && path.to == to && (is_closed || self.has_stopped_datagrams(path))
         })
+    }
+
+    /// A system's file does not say which of its ports have UDP. Real traffic that met a rule for UDP shows it.
+    fn has_stopped_datagrams(&self, path: &NeededPath) -> bool {
+        let ends = [&path.from, &path.to];
+        let is_an_end = |machine: &String| ends.contains(&machine) || machine.parse::<IpAddr>().is_ok();
+        let has_rule = self.rules.iter().any(|(machine, rule)| {
+            ends.contains(&machine) && rule.protocol == Protocol::Udp && rule.action.stops()
+        });
+        has_rule
+            && self
+                .hits()
+                .iter()
+                .any(|hit| hit.port == Some(path.port) && is_an_end(&hit.from) && is_an_end(&hit.to))
     }
 
     pub(super) fn spares_open_connections(&self) -> bool {

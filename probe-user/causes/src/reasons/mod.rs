@@ -135,6 +135,8 @@ pub enum LineKind {
     Loss,
     /// A machine's role changed.
     Role,
+    /// The cluster fenced a node.
+    Fencing,
     /// A fault ended.
     FaultEnded,
     /// The harm ended.

@@ -35,6 +35,8 @@ pub(super) enum Need {
     Address(Vec<String>),
     /// Each member of the DCS, or each node of a system that votes, runs and reaches the others.
     EachVoter,
+    /// This node runs and reaches each other one, so that the cluster has no reason to fence it.
+    Member(String),
     /// Nothing was done whose effect netsplit does not know.
     Unknown,
 }
@@ -168,6 +170,10 @@ impl<'r> Cluster<'r> {
                     !faults.take(one, part)
                         && voters.iter().all(|other| !faults.separate(one, other, used_for))
                 })
+            }
+            Need::Member(node) => {
+                let is_cut_from = |other: &String| faults.separate(node, other, PathUse::Peer);
+                !faults.take(node, Part::Manager) && !self.run.evidence.nodes.iter().any(is_cut_from)
             }
             Need::Unknown => !faults.0.iter().any(|fault| match &fault.kind {
                 FaultKind::Cut(cut) => cut.has_hit_unknown_traffic(),

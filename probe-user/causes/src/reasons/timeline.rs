@@ -72,6 +72,7 @@ impl Timeline {
                     run.zero.seconds(change.at.min(time.seen_until));
             }
         }
+        timeline.add_fencings(run, harm, blame);
         timeline.add_the_end(run, harm, blame);
         timeline
     }
@@ -90,7 +91,11 @@ impl Timeline {
                 words::fault_began(run, fault, has_several_cuts),
             )
             .event = fault.line;
-            if fault.has_ended && fault.until <= last_end {
+            let went_with_its_host = run.history.fencings.iter().any(|fencing| {
+                fault.is_on(&fencing.node)
+                    && fencing.down.is_some_and(|down| fault.until.since(down) < 3 * RESOLUTION)
+            });
+            if fault.has_ended && fault.until <= last_end && !went_with_its_host {
                 let at = fault.until.min(harm.time.seen_until);
                 self.add(run, LineKind::FaultEnded, at, node, words::fault_ended(fault, has_several_cuts));
             }
@@ -99,6 +104,18 @@ impl Timeline {
             // netsplit reads the counters once a second, so the harm can have been seen first.
             let at = hit.at.min(harm.time.begin.max(hit.earliest));
             self.add(run, LineKind::Hit, at, Some(&hit.from), words::first_hit(hit)).event = hit.line;
+        }
+    }
+
+    /// Adds the fencings between the first fault and the end of the harm. What a victim logs is its own wrong view, so it is not quoted.
+    fn add_fencings(&mut self, run: &Run<'_>, harm: &Harm<'_>, blame: &Blame<'_>) {
+        let from = blame.faults.iter().map(|fault| fault.from).fold(harm.since, Ord::min) - RESOLUTION;
+        for fencing in &run.history.fencings {
+            if (from..=harm.time.seen_until + RESOLUTION / 2).contains(&fencing.at()) {
+                let text = format!("{}.", fencing.in_words());
+                self.add(run, LineKind::Fencing, fencing.at(), Some(&fencing.node), text);
+                self.bystanders.push(fencing.node.clone());
+            }
         }
     }
 

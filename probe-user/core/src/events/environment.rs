@@ -78,7 +78,21 @@ impl Environment {
 
     /// Returns how long the run waits for a healthy cluster after all is put back; `None` if it does not wait.
     pub fn recovery(&self) -> Option<Duration> {
-        self.accept.as_ref()?.recovery(self.failover()).filter(|_| self.why_no_health().is_none())
+        self.recovery_by(self.accept.as_ref()?).filter(|_| self.why_no_health().is_none())
+    }
+
+    /// Returns that time under other limits. Without a limit, a cluster that fences also gets the time for a boot.
+    #[doc(hidden)]
+    pub fn recovery_by(&self, accept: &Accept) -> Option<Duration> {
+        const BOOT: Duration = Duration::from_mins(5);
+        let limit = accept.recovery(self.failover())?;
+        Some(if self.is_fencing() && accept.recovery.is_none() { limit + BOOT } else { limit })
+    }
+
+    /// Returns whether the cluster may reset its nodes, or switch them off.
+    #[doc(hidden)]
+    pub fn is_fencing(&self) -> bool {
+        self.system.as_ref().is_some_and(|system| system.fencing)
     }
 
     /// Returns what was known of Patroni's configuration.

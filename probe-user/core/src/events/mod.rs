@@ -17,6 +17,7 @@ mod environment;
 mod etcd;
 mod event;
 mod fault;
+mod fencing;
 mod gap;
 mod group;
 mod haproxy;
@@ -83,6 +84,7 @@ pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo};
 pub use {
     client::{ClientTrouble, LastWrite, NameLookUp, NodeBehind},
     environment::MadeFrom,
+    fencing::{KnownFencing, KnownFencings, SilentHost, TO_SWITCH_OFF},
     postgres::WalReplay,
     step::{Revision, StepEffect, StepEffects},
 };
@@ -303,6 +305,12 @@ kinds! {
     /// What the member of etcd on the machine `node` says of itself. netsplit looks once a second.
     #[doc(hidden)]
     StoreMember(StoreMember),
+    /// The fencings that `node` knows of. netsplit looks twice a second.
+    #[doc(hidden)]
+    Fencings(KnownFencings),
+    /// The host of `node` fell silent, although netsplit had not told it to go down.
+    #[doc(hidden)]
+    SilentHost(SilentHost),
 }
 
 /// A payload with its place in [`Observation`].

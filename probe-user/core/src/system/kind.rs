@@ -259,7 +259,6 @@ impl Inventory {
                 writes: false,
                 reads: false,
                 fencing: false,
-                reports_fencing: false,
             });
         };
         // netsplit needs no commands for PostgreSQL.
@@ -275,7 +274,6 @@ impl Inventory {
             writes: by_sql || system.write.is_some() || system.driver.is_some(),
             reads: by_sql || system.read.is_some(),
             fencing: system.fencing,
-            reports_fencing: system.fenced.is_some(),
         })
     }
 }

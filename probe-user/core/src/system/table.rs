@@ -76,7 +76,7 @@ pub struct System {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fencing: bool,
-    /// With `fencing`: the command that prints `VICTIM BY` for each fencing that a node knows of. It runs on each node, once a second.
+    /// With `fencing`: the command that prints `VICTIM BY` for each fencing that a node knows of. It runs on each node, twice a second.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fenced: Option<String>,
@@ -139,6 +139,7 @@ pub struct System {
 /// What a record says of a system that Patroni does not manage. It has no commands, because they can contain passwords.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct SystemFacts {
     /// The kind of the system.
     pub kind: SystemKind,
@@ -167,10 +168,6 @@ pub struct SystemFacts {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fencing: bool,
-    /// Whether netsplit has a way to see who fenced whom. Missing if not.
-    #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub reports_fencing: bool,
 }
 
 impl SystemFacts {
@@ -330,6 +327,12 @@ impl Inventory {
     /// Returns how long the cluster may take to notice that its leader is gone.
     pub fn detection(&self) -> Duration {
         self.system.as_ref().map_or_else(|| self.timings.ttl(), |system| system.failover.0)
+    }
+
+    /// Returns whether the cluster may reset its nodes, or switch them off.
+    #[doc(hidden)]
+    pub fn is_fencing(&self) -> bool {
+        self.system.as_ref().is_some_and(|system| system.fencing)
     }
 
     /// Returns why the nodes' roles cannot be known, or `None` if they can.

@@ -43,7 +43,7 @@ impl Absence {
 impl Connection {
     /// Adds to the reason why no agent can take the place of the old one whether the host is expected back.
     pub(super) fn why_absent(&self, old: &Session, refused: Refused) -> Refused {
-        let Some(pod) = self.order.host.pod() else { return self.perhaps_reset(refused) };
+        let Some(pod) = self.order.host.pod() else { return self.perhaps_reset(old, refused) };
         let has_cuts = self.order.duty == Some(Duty::Cut) && !lock(&self.cuts).is_empty();
         if has_cuts && old.has_ended() && is_same_pod(pod, &old.hello.boot) == Some(false) {
             self.end_cuts(old, Reverted::POD_GONE, old.lost_since().unwrap_or_else(BootInstant::now));
@@ -62,16 +62,24 @@ impl Connection {
         Refused { reason: RefusalReason::Host, said, cause: Some(Box::new(refused)) }
     }
 
-    /// If the host takes part in a run and has a watchdog, the refusal also says that the watchdog may have reset it.
-    fn perhaps_reset(&self, refused: Refused) -> Refused {
+    /// If the host takes part in a run, the refusal also says that its watchdog or the cluster may have reset it.
+    fn perhaps_reset(&self, old: &Session, refused: Refused) -> Refused {
         let has_watchdog =
             self.order.cluster.as_ref().is_some_and(|cluster| cluster.setup().watchdog == Some(true));
         // A started agent refuses for other reasons, such as an address that is not there.
-        if !self.order.runs || !has_watchdog || refused.reason != RefusalReason::Host {
+        if !self.order.runs
+            || !(has_watchdog || self.may_be_fenced())
+            || refused.reason != RefusalReason::Host
+        {
             return refused;
         }
-        let said =
-            format!("{} does not answer, and its watchdog may have reset it", self.order.host.host_name());
+        self.accept_fencing(old);
+        let why = match (has_watchdog, self.is_fenced()) {
+            (true, _) => "its watchdog may have reset it",
+            (false, true) => "the cluster has fenced it",
+            (false, false) => "the cluster may have fenced it",
+        };
+        let said = format!("{} does not answer, and {why}", self.order.host.host_name());
         Refused { reason: RefusalReason::Reset, said, cause: Some(Box::new(refused)) }
     }
 

@@ -101,7 +101,8 @@ impl Connection {
     /// Ends a cut on the host.
     pub(super) fn revert(&self, id: &CutId) -> Result<Vec<CutStatus>, Refused> {
         let ended = self.insist(&Request::Revert(id.clone())).map_err(|refused| {
-            let has_ended = lock(&self.absence).is_gone && !lock(&self.cuts).contains_key(id);
+            let is_gone = lock(&self.absence).is_gone;
+            let has_ended = (is_gone || self.is_fenced()) && !lock(&self.cuts).contains_key(id);
             let session = self.session();
             let may_return =
                 self.order.runs && !session.answers() && session.silence() < LONGEST_INTERRUPTION;

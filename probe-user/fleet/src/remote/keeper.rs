@@ -43,7 +43,7 @@ impl Connection {
             let old = self.session();
             if self.over.load(Ordering::Relaxed) {
                 return;
-            } else if !old.needs_connection() {
+            } else if !self.needs_connection(&old) {
                 if lost_since.take().is_some() && old.answers() {
                     *lock(&self.absence) = Absence::default();
                 }
@@ -61,12 +61,16 @@ impl Connection {
         }
     }
 
+    fn needs_connection(&self, old: &Session) -> bool {
+        old.needs_connection() || self.is_fenced()
+    }
+
     /// Tries one new connection. Requests do not wait for it, because the old one may come back meanwhile.
     fn attempt(&self, old: &Arc<Session>) -> Result<(), Refused> {
         let path = if old.has_ended() { Path::AsConfigured } else { Path::Own };
         let mut started = self.start_after(old, path)?;
         let _opening = lock(&self.opening);
-        if Arc::ptr_eq(old, &self.session()) && old.needs_connection() {
+        if Arc::ptr_eq(old, &self.session()) && self.needs_connection(old) {
             return self.go_on(old, started, false);
         }
         started.end();
@@ -120,6 +124,8 @@ impl Connection {
         // The agent that watches a pod says what has happened to it. If only the agent was lost, the record has a gap for that.
         match (reset, watched) {
             _ if self.order.duty == Some(Duty::Cut) => {}
+            // The result has each fencing.
+            (Some(_), Ok(())) if self.may_be_fenced() => {}
             (Some(what), Ok(())) if self.order.duty.is_none() => {
                 self.trouble(&format!(
                     "{what}; it is watched again, and counts as down from its last sign of life"
@@ -148,6 +154,7 @@ impl Connection {
             // The old agent may be alive. At the end of its connection, it would revert the run's cuts and undo its actions.
             let _ = new.ask(Request::KillAgent(old.hello.process), TO_THE_END);
         }
+        self.end_fencing(&old, &new);
         old.give_up();
         lock(&self.open_gaps).extend(old.open_gaps());
         // While the API server was away, a pod's container may have run for any time.

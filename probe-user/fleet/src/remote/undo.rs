@@ -56,6 +56,11 @@ impl Connection {
                 changes.retain(|_, is_orphaned| *is_orphaned);
                 undone
             }
+            // If the host boots, it starts its servers.
+            Err(_) if self.is_fenced() => {
+                *lock(&self.changes) = changes;
+                return PutBack::default();
+            }
             Err(refused) if refused.reason == RefusalReason::Reset => {
                 // If the host was reset, it starts its servers when it boots. Any host can switch maintenance mode off.
                 let servers = changes.extract_if(.., |change, _| *change != UndoableChange::Maintenance);

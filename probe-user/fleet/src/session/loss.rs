@@ -11,7 +11,7 @@ use netsplit_model::{
     clock::BootInstant,
     events::{
         CONTAINER_STARTS, Event, Gap, GapCause, HeldAddresses, InsideState, LostAgent, NodeRole, Payload,
-        ProxyView, SeenAgain, Source, Trouble, Watched, Writable,
+        ProxyView, SeenAgain, SilentHost, Source, Trouble, Watched, Writable,
     },
     lock,
 };
@@ -106,6 +106,13 @@ impl Link {
         for machine in lock(&self.with_proxy).iter() {
             self.events
                 .send(Event::now(Some(machine), Source::Agent, None, None::<ProxyView>).seen_at(since));
+        }
+    }
+
+    pub(super) fn tell_silent_host(&self, what: &SilentHost) {
+        let since = self.unreported();
+        for node in &self.nodes {
+            self.events.send(Event::now(Some(node), Source::Agent, None, what.clone()).seen_at(since));
         }
     }
 

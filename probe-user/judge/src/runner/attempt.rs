@@ -36,9 +36,6 @@ use netsplit_scenario::{
 /// How often a waiting step reads the record.
 pub(super) const GLANCE: Duration = Duration::from_millis(250);
 
-/// How long a host may take to boot after its watchdog has reset it. The firmware of a server may need ten minutes.
-const LONGEST_BOOT: Duration = Duration::from_mins(15);
-
 /// The time limits for reading the rows back: at the end of a complete run, and after a run that ended early, whose verdict does
 /// not depend on them.
 pub(super) const LAST_CHECK: Duration = Duration::from_secs(20);
@@ -84,6 +81,8 @@ pub(super) struct Attempt<'run> {
     /// The cuts in force. Dropping them reverts them, also in a panic. The agent restores everything else when it ends.
     pub(super) cuts: Cuts<'run>,
     pub(super) is_watched: bool,
+    /// Since when the run waits for a silent host.
+    pub(super) silent_since: Option<BootInstant>,
     /// For each group: how the controller reads the rows back, if it has seen that work.
     pub(super) readings: Vec<Option<Reading>>,
 }
@@ -115,6 +114,7 @@ impl<'run> Attempt<'run> {
             is_aborted: false,
             cuts: Cuts::new(agent, cluster, recorder),
             is_watched: false,
+            silent_since: None,
             readings: Vec::new(),
         }
     }
@@ -226,7 +226,7 @@ impl<'run> Attempt<'run> {
 
     /// Restores the cluster, and ends the observers, even if the attempt failed. Only a complete attempt waits for hosts that boot.
     pub(super) fn end(&mut self, is_complete: bool) -> Result<(), EarlyEnd> {
-        let mut restored = self.restore(if is_complete { LONGEST_BOOT } else { Duration::ZERO });
+        let mut restored = self.restore(is_complete);
         if is_complete && restored.is_ok() {
             self.sink.send(event(Checkpoint::PutBack));
             let is_aborted = self.is_aborted;
@@ -257,9 +257,9 @@ impl<'run> Attempt<'run> {
 
     /// Reverts all cuts, and undoes what actions changed. If there was anything to undo, the record has an extra step for it after the
     /// scenario's own.
-    fn restore(&mut self, patience: Duration) -> Result<(), EarlyEnd> {
+    fn restore(&mut self, waits_for_boots: bool) -> Result<(), EarlyEnd> {
         let (began, mut all) = (BootInstant::now(), PutBack::default());
-        let restored = self.until_booted(patience, |this| {
+        let restored = self.until_booted(waits_for_boots, |this| {
             let mut refusals = this.cuts.revert(None);
             let PutBack { done, failed, unknown } = this
                 .agent
@@ -273,7 +273,10 @@ impl<'run> Attempt<'run> {
             refusals.extend(unknown.map(|refused| (UNKNOWN.to_owned(), refused)));
             refusals
         });
-        let PutBack { done, mut failed, unknown } = all;
+        let PutBack { done, mut failed, mut unknown } = all;
+        if !self.prepared.scenario().steps.iter().any(|step| matches!(step.kind, StepKind::Act(_))) {
+            unknown.take_if(|_| self.inventory.is_fencing());
+        }
         failed.extend(unknown.map(|refused| LeftBehind {
             what: format!("{UNKNOWN}: {}", in_a_line(&refused)),
             node: None,
@@ -301,7 +304,7 @@ impl<'run> Attempt<'run> {
             StepKind::Wait(span) => self.wait(self.span(span)?, |_| false).map(|_| None),
             StepKind::Until(until) => self.until(until, self.longest(step)?),
             StepKind::Revert(name) => {
-                self.until_booted(LONGEST_BOOT, |this| this.cuts.revert(name.as_deref())).map(|()| None)
+                self.until_booted(true, |this| this.cuts.revert(name.as_deref())).map(|()| None)
             }
             StepKind::Act(act) => self.act(index, act).map(|()| None),
         }
@@ -359,33 +362,6 @@ impl<'run> Attempt<'run> {
         under_the_cut.map(|step| self.longest(step).unwrap_or(DEFAULT_LEASE)).sum::<Duration>()
             + watched
             + MARGIN
-    }
-
-    /// Calls `ask` until nothing fails. It returns what failed, each with the reason. Gives up after `patience`, or if something fails for
-    /// another reason than a host that its watchdog may have reset.
-    fn until_booted(
-        &mut self,
-        patience: Duration,
-        mut ask: impl FnMut(&mut Self) -> Vec<(String, Refused)>,
-    ) -> Result<(), EarlyEnd> {
-        let deadline = BootInstant::now() + patience;
-        let mut said = String::new();
-        loop {
-            let failed = ask(self);
-            let Some((_, refused)) = failed.first() else { return Ok(()) };
-            let may_boot = failed.iter().all(|(_, refused)| refused.reason == RefusalReason::Reset);
-            if !may_boot || BootInstant::now() >= deadline {
-                let failed = failed.iter().map(|(what, refused)| format!("{what}: {}", in_a_line(refused)));
-                return Err(EarlyEnd::Failed(failed.collect::<Vec<_>>().join("; ")));
-            }
-            let why = in_a_line(refused);
-            if said != why {
-                self.progress.notice(RunNotice::Waiting(&format!("waiting until all hosts answer: {why}")));
-                said = why;
-            }
-            self.nap(self.waits.pause)?;
-            self.live.look(self.progress);
-        }
     }
 
     fn until(&mut self, step: &UntilStep, mut within: Duration) -> Result<Option<String>, EarlyEnd> {
@@ -502,7 +478,7 @@ impl<'run> Attempt<'run> {
         });
     }
 
-    fn nap(&self, span: Duration) -> Result<(), EarlyEnd> {
+    pub(super) fn nap(&self, span: Duration) -> Result<(), EarlyEnd> {
         sleep(span);
         self.check_interrupt()
     }

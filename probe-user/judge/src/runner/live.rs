@@ -8,12 +8,14 @@ use std::{
 use super::silence;
 use crate::recorder::Recorder;
 use netsplit_model::{
-    agent::Agent,
+    agent::{Agent, Request, TO_THE_END},
     clock::BootInstant,
     events::{Applied, EdgeProbe, Event, EventKind},
     system::Word,
 };
-use netsplit_record::{Digest, FLAP, Transition, TransitionKind, fixed_zero, transitions_of_all};
+use netsplit_record::{
+    Digest, FLAP, Transition, TransitionKind, fencing_reports, fixed_zero, in_order, transitions_of_all,
+};
 
 /// A probe of a cut is in the record within this time.
 const PROBE: Duration = Duration::from_millis(1500);
@@ -90,6 +92,8 @@ pub(super) struct LiveEvents<'run> {
     pub(super) acted: Option<BootInstant>,
     /// The zero that the listener has got. It gets no other one.
     zero: Option<BootInstant>,
+    /// The number of fencings that were passed on.
+    fencings: usize,
 }
 
 impl<'run> LiveEvents<'run> {
@@ -102,6 +106,7 @@ impl<'run> LiveEvents<'run> {
             reported: HashSet::new(),
             acted: None,
             zero: None,
+            fencings: 0,
         }
     }
 
@@ -113,12 +118,28 @@ impl<'run> LiveEvents<'run> {
     /// Reads the new events, and reports their transitions.
     pub(super) fn look(&mut self, progress: &mut dyn RunListener) {
         let now = BootInstant::now();
-        self.digest.extend(self.recorder.events_since(self.digest.taken()), now);
+        let new = self.recorder.events_since(self.digest.taken());
+        let has_fencings = new.iter().any(|event| event.kind() == EventKind::Fencings);
+        self.digest.extend(new, now);
+        if has_fencings {
+            self.pass_on_fencings(progress);
+        }
         if progress.shows_changes() && now >= self.due {
             self.due = now + rest_after(self.events());
             self.report(progress, now);
         }
         progress.notice(RunNotice::Tick);
+    }
+
+    /// Tells the listener and the agent of each fencing that the cluster has newly reported.
+    fn pass_on_fencings(&mut self, progress: &mut dyn RunListener) {
+        for report in fencing_reports(&in_order(self.events())).into_iter().skip(self.fencings) {
+            self.fencings += 1;
+            let by = report.by.as_deref().unwrap_or("the cluster");
+            progress.notice(RunNotice::Phase(&format!("{by} reports that it has fenced {}", report.victim)));
+            // Only the agent of another host knows the request.
+            let _ = self.agent.ask(Request::Fenced { node: report.victim, at: report.at }, TO_THE_END);
+        }
     }
 
     fn report(&mut self, progress: &mut dyn RunListener, now: BootInstant) {

@@ -14,6 +14,7 @@ mod abort;
 mod actions;
 mod applications;
 mod attempt;
+mod boots;
 mod clients;
 mod cluster;
 mod commands;

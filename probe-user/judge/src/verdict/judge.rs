@@ -67,6 +67,7 @@ fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decisi
         losses,
         causes,
         faults: findings.faults,
+        fencings: super::fencing::records(&run),
         reasons: findings.reasons,
         at_the_same_time: findings.at_the_same_time,
         explained_first,

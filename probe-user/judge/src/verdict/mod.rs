@@ -9,6 +9,7 @@
 mod assessment;
 mod decision;
 mod deviation;
+mod fencing;
 pub mod figures;
 mod findings;
 mod grounds;

@@ -89,6 +89,10 @@ pub struct RunResult {
     #[doc(hidden)]
     #[serde(default)]
     pub faults: Vec<MadeFault>,
+    /// The nodes that the cluster has fenced, in order of time. Missing if there are none.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fencings: Vec<super::fencing::FencingRecord>,
     /// A timeline for each harm, from the faults that it depends on to its end. Outages come first, the longest first.
     #[serde(default)]
     pub reasons: Vec<Reason>,

@@ -9,6 +9,7 @@ pub use sources::{app, sources_of_lead, watched_by};
 
 use std::time::Duration;
 
+use crate::fencing::down_hosts;
 use netsplit_model::{
     clock::BootInstant,
     events::{Event, GapCause, Watched},
@@ -77,6 +78,7 @@ impl Coverage {
             coverage.take(event);
         }
         coverage.finish();
+        coverage.gaps.extend(hidden_hosts(ordered));
         coverage
     }
 
@@ -121,4 +123,19 @@ impl Coverage {
     pub fn late_since(&self, of: &[Watched], at: BootInstant) -> Option<BootInstant> {
         Some(self.earliest(of, at)).filter(|earliest| at.since(*earliest) >= RESOLUTION)
     }
+}
+
+/// Returns the times in which a step can have hidden a running host, until it was certain to be down.
+fn hidden_hosts(ordered: &[&Event]) -> Vec<Unseen> {
+    let hidden = down_hosts(ordered).into_iter().filter(|host| host.is_by_a_step);
+    hidden
+        .map(|host| Unseen {
+            of: Watched::Node(host.node.to_owned()),
+            since: host.since,
+            until: Some(host.latest),
+            cause: GapCause::NoAnswer,
+            why: "it fell silent with a step, and can have run on".to_owned(),
+            caught_up: false,
+        })
+        .collect()
 }

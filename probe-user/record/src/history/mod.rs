@@ -27,7 +27,7 @@ pub use unreplicated::{HARMFUL_WAIT, Replication, UnreplicatedTime, WaitEnd, Wri
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use crate::{MarkedTwice, Reader, TwoPrimaries, Unseen, Wal, Zero, copies::Divergence};
+use crate::{Fencing, MarkedTwice, Reader, TwoPrimaries, Unseen, Wal, Zero, copies::Divergence};
 use netsplit_model::{
     clients::Counts,
     clock::BootInstant,
@@ -54,6 +54,9 @@ pub struct History {
     pub roles: RoleHistory,
     /// The writes that only some nodes have. `None` if no nodes were compared.
     pub(crate) diverged: Option<Divergence>,
+    /// The nodes that the cluster has fenced.
+    #[doc(hidden)]
+    pub fencings: Vec<Fencing>,
     /// The times in which a cut was in force.
     pub cuts: Vec<(BootInstant, BootInstant)>,
     /// When the first cut or action began, and when the fault was over. `None` if nothing was done to the cluster. In a

@@ -28,7 +28,7 @@ impl RowLimits {
     fn of(run: &Run<'_>) -> Option<Self> {
         let environment = run.result?.environment.as_ref()?;
         let own = run.scenario.as_ref().map(|scenario| &scenario.accept).or(environment.accept.as_ref())?;
-        let recovery = Accept::default().recovery(environment.failover());
+        let recovery = environment.recovery_by(&Accept::default());
         Some(Self {
             scenario: run.row.id.clone(),
             in_force: own.or(environment.accept.as_ref().unwrap_or(own)),

@@ -5,6 +5,7 @@
 
 mod clients;
 mod evidence;
+mod fencing;
 mod freshness;
 mod gaps;
 mod keys;
@@ -24,6 +25,7 @@ mod writes;
 use clients::Selection;
 use evidence::FirstTime;
 pub use evidence::{Evaluation, Evidence, ExpectationVerdict, Judgement, uninterrupted};
+use fencing::ExpectedFencing;
 pub use freshness::Amount;
 pub use origin::TimeOrigin;
 use patroni::log;
@@ -59,6 +61,8 @@ pub struct Expectation {
     /// The field `unless_address_moves` of `writes-continue`: how long writes may stop if a virtual address went to another machine.
     #[doc(hidden)]
     pub unless_address_moves: Option<Expression>,
+    /// The fields of `fenced`. Its `check` is then [`Check::NewLeader`], which only holds its window.
+    pub(crate) fenced: Option<ExpectedFencing>,
 }
 
 /// The condition that must be true.
@@ -205,12 +209,18 @@ fn has_an_address_moved(evidence: &Evidence<'_>) -> bool {
 }
 
 impl Expectation {
+    /// Returns the role of the nodes that it is about, if it names one.
+    pub(crate) fn node(&self) -> Option<&Role> {
+        self.fenced.as_ref().map_or(self.check.node(), |fenced| Some(&fenced.node))
+    }
+
     /// Returns whether it is judged in this run. Nothing is expected of a load balancer that is not there, or that sends no clients to the
     /// node because of a tag.
     pub fn is_for(&self, setup: &PatroniSetup, evidence: &Evidence<'_>) -> bool {
         // The leader among peers is only the node that `app` writes to, and a client moves for any reason.
         let roles = &evidence.start.roles;
         let needs_a_leader = match self.check {
+            _ if self.fenced.is_some() => false,
             Check::LeaderUnchanged { .. } => true,
             Check::LeaderLost(_) | Check::NewLeader(_) => roles.written_to().is_none(),
             _ => false,
@@ -278,7 +288,10 @@ impl Expectation {
         let clients = || Selection::new(evidence, self.client.as_deref().unwrap_or(APP));
         match &self.check {
             Check::LeaderLost(window) => leader::lost(evidence, window),
-            Check::NewLeader(window) => leader::elected(evidence, window),
+            Check::NewLeader(window) => match &self.fenced {
+                Some(fenced) => fenced.evaluate(evidence, window),
+                None => leader::elected(evidence, window),
+            },
             Check::LeaderUnchanged { after, length } => leader::unchanged(evidence, after, length.as_ref()),
             Check::LeaderIs(node) => leader::is(evidence, node),
             Check::Seen(condition, timing) => seen::seen(evidence, condition, timing),

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{
-    Amount, Benign, Check, Expectation, TimeOrigin, Timing, Window,
+    Amount, Benign, Check, Expectation, ExpectedFencing, TimeOrigin, Timing, Window,
     keys::{after, conditions, time, window},
     origin::Named,
     patroni::log::{BENIGN, OTHER},
@@ -25,7 +25,7 @@ type Reader = fn(&Table<'_>, Named<'_>) -> Result<Check, Reported>;
 type Kinds = fn(Value) -> Vec<TableKind>;
 
 /// Every expectation except the conditions on a node: the word in `that`, its reader and its keys.
-const EXPECTATIONS: [(&str, Reader, Kinds); 17] = [
+const EXPECTATIONS: [(&str, Reader, Kinds); 18] = [
     ("leader-lost", |table, steps| Ok(Check::LeaderLost(Window::read(table, steps)?)), in_window),
     ("new-leader", |table, steps| Ok(Check::NewLeader(Window::read(table, steps)?)), in_window),
     (
@@ -47,6 +47,20 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 17] = [
         |when| {
             let about = "The node that must hold the leader key at the end of the run.";
             kind(when, vec![Key::required("node", Role::schema(about, Namer::Expectation))])
+        },
+    ),
+    (
+        FENCED,
+        |table, steps| Ok(Check::NewLeader(Window::read(table, steps)?)),
+        |when| {
+            let node = "The nodes of which one must be fenced. The default is every node.";
+            let most = "How many nodes may be fenced in the whole run. With 0, none has to be, and `within` says how long to watch.";
+            let own = [
+                Key::optional("node", Role::schema(node, Namer::Step)),
+Key::optional("on_two_nodes", Role::schema("The same, if the cluster has two nodes. Neither has a majority then. The default is `node`.", Namer::Step)),
+                Key::optional("at_most", integer(most, &(0..=i64::from(u16::MAX)))),
+            ];
+            kind(when, own.into_iter().chain(window(true)).collect())
         },
     ),
     ("member-back", |table, steps| Ok(Check::MemberBack(Window::read(table, steps)?)), in_window),
@@ -125,6 +139,7 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 17] = [
     }),
 ];
 
+const FENCED: &str = "fenced";
 const UNLESS_ADDRESS_MOVES: &str = "unless_address_moves";
 
 /// The expectations that are about one client.
@@ -168,6 +183,7 @@ impl Expectation {
             }
             _ => Ok(None),
         };
+        let fenced = (that.text()? == FENCED).then(|| ExpectedFencing::read(&table)).transpose();
         table.finish();
         let (check, abort) = (check?, abort?);
         if let Some(value) = abort
@@ -187,6 +203,7 @@ impl Expectation {
             check,
             abort: abort.is_some(),
             unless_address_moves: unless_address_moves?,
+            fenced: fenced?,
         })
     }
 

@@ -18,9 +18,22 @@ pub(super) fn gaps(evidence: &Evidence<'_>, zero: Zero) -> Vec<GapRecord> {
     let all = evidence.coverage.all();
     let mut listed: Vec<_> =
         all.iter().filter(|gap| gap.overlaps(from, to) && is_listed(gap, all, to)).collect();
+    listed.retain(|gap| !is_of_a_fenced_client(gap, evidence));
     listed.sort_by_key(|gap| (gap.since, &gap.why));
     let alike = listed.chunk_by(|gap, next| gap.since == next.since && gap.why == next.why);
     alike.map(|gaps| merge(gaps, zero)).collect()
+}
+
+/// The client beside a fenced node has gone down with its host. It has not missed anything.
+fn is_of_a_fenced_client(gap: &Unseen, evidence: &Evidence<'_>) -> bool {
+    let Watched::Client(name) = &gap.of else { return false };
+    let client = evidence.history.client(name).filter(|client| client.is_beside());
+    let machine = client.and_then(|client| client.plan.as_ref()?.machine.as_ref());
+    evidence
+        .history
+        .fencings
+        .iter()
+        .any(|fencing| Some(&fencing.node) == machine && fencing.down == Some(gap.since))
 }
 
 /// Returns whether a result lists this gap. It leaves out short gaps, unless they are stalls.

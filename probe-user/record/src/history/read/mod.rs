@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{ApplicationHistory, CutByHand, History, Layout, Replication, RoleHistory};
 use crate::{
     Coverage, Reader, Unseen, View, WRITE_PAUSE, Wal, Zero, ZeroFrom, checkpoint, clean_up, copies::diverged,
-    cut_ends, first_fault, put_back, recording,
+    cut_ends, fencings, first_fault, put_back, recording,
 };
 use netsplit_model::{
     clients::APP,
@@ -39,6 +39,7 @@ impl History {
             roles: RoleHistory::read(ordered, &coverage, zero),
             diverged: diverged(ordered),
             cuts: cuts(ordered),
+            fencings: fencings(ordered),
             clean_up: clean_up(ordered),
             fault: if recording(ordered).is_some() { Some((zero.at, end)) } else { fault(ordered) },
             peers: peers_before(ordered, zero.at),

@@ -32,7 +32,7 @@ pub(super) fn fault(run: &Run<'_>, event: &Event, ended: &FaultEnded) -> Fault<'
 
 /// Returns what to blame if this end came too early. Returns `None` if the scenario allows such an end at any time.
 fn early_end(run: &Run<'_>, ended: &FaultEnded, node: &str, end: BootInstant) -> Option<EarlyEnd> {
-    let is_supervised = run.setup.watchdog == Some(true) || run.setup.probed;
+    let is_supervised = run.allows_resets || run.setup.probed;
     let mut meanwhile =
         run.table.steps.iter().filter(|step| ended.since < step.begin && step.begin <= end + SLACK);
     let may_be_by_a_step =

@@ -109,7 +109,8 @@ impl<'r> Cut<'r> {
         match end.why {
             Reverted::RESET | Reverted::POD_GONE if self.was_node_acted_on(end.at) => None,
             // That is the cluster's own reaction to the cut.
-            Reverted::RESET if self.run.setup.watchdog == Some(true) => None,
+            Reverted::RESET if self.run.allows_resets => None,
+            Reverted::RESET if self.run.is_described => Some(EarlyEnd::PerhapsFenced),
             Reverted::RESET => Some(EarlyEnd::HostReset),
             Reverted::POD_GONE => Some(EarlyEnd::PodGone),
             Reverted::LEASE => Some(EarlyEnd::TimeLimit),

@@ -13,7 +13,9 @@ use super::{
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
     cluster::Setup,
-    events::{Applied, Event, FaultEnded, OrphanedActions, Payload, Reverted, StepMark, Unenforced},
+    events::{
+        Applied, Environment, Event, FaultEnded, OrphanedActions, Payload, Reverted, StepMark, Unenforced,
+    },
 };
 use netsplit_record::{Accepted, RESOLUTION, outdated_cuts, setup};
 use netsplit_scenario::{Evidence, Scenario};
@@ -86,6 +88,10 @@ fn seconds(span: Duration) -> String {
 struct Run<'r> {
     table: Timetable<'r>,
     setup: Setup,
+    /// Whether a watchdog or the cluster may reset a host.
+    allows_resets: bool,
+    /// Whether `[system]` describes the cluster.
+    is_described: bool,
     /// The events that say where a cut is not in force.
     not_in_force: Vec<&'r Event>,
 }
@@ -96,7 +102,15 @@ impl<'r> Run<'r> {
         let not_in_force = events
             .filter(|event| event.after::<Reverted>().is_some() || event.after::<Unenforced>().is_some())
             .collect();
-        Self { table: Timetable::of(scenario, evidence), setup: setup(&evidence.events), not_in_force }
+        let setup = setup(&evidence.events);
+        let environment = evidence.events.iter().find_map(|event| event.after::<Environment>());
+        Self {
+            table: Timetable::of(scenario, evidence),
+            allows_resets: setup.watchdog == Some(true) || environment.is_some_and(Environment::is_fencing),
+            is_described: environment.is_some_and(|environment| environment.described_failover().is_some()),
+            setup,
+            not_in_force,
+        }
     }
 
     /// Returns the cuts and the faults of actions in the order of the record, and then the maintenance modes.
@@ -141,6 +155,8 @@ enum EarlyEnd {
     AgentGone,
     OtherCommand,
     HostReset,
+    /// The same, in a system that could say `fencing = true`.
+    PerhapsFenced,
     PodGone,
     TimeLimit,
     ProcessEnded,
@@ -154,6 +170,9 @@ impl EarlyEnd {
             Self::AgentGone => "netsplit lost its agent there",
             Self::OtherCommand => "another command has ended it",
             Self::HostReset => "its host was reset",
+            Self::PerhapsFenced => {
+                "its host was reset. If the cluster may fence its nodes, write `fencing = true` in [system]"
+            }
             Self::PodGone => "its pod went away",
             Self::TimeLimit => "its time limit ended",
             Self::ProcessEnded => "the process has ended",

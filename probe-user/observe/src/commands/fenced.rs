@@ -1,0 +1,47 @@
+//! Asks a node which fencings it knows of.
+
+use std::time::Duration;
+
+use super::observe;
+use crate::subject::{Reporter, Subject, poll};
+use netsplit_host::Shell;
+use netsplit_model::{
+    cluster::{Inventory, Node},
+    events::{KnownFencings, Source},
+};
+
+const PERIOD: Duration = Duration::from_millis(500);
+
+pub(crate) struct FencingObserver {
+    shell: Shell,
+    command: String,
+    timeout: Duration,
+    nodes: Vec<Node>,
+    state: Subject<KnownFencings>,
+}
+
+impl FencingObserver {
+    /// Returns `None` if the system has no `fenced`.
+    pub(crate) fn new(reporter: &Reporter, cluster: &Inventory, node: &Node) -> Option<Self> {
+        let system = cluster.system.as_ref()?;
+        Some(Self {
+            command: system.fenced.clone()?,
+            shell: Shell::on(cluster, node),
+            timeout: system.patience(),
+            nodes: cluster.nodes.clone(),
+            state: reporter.subject(Some(&node.name), Source::System),
+        })
+    }
+
+    pub(crate) async fn run(mut self) {
+        poll(PERIOD, async || {
+            let known = match observe(&self.shell, &self.command, self.timeout).await {
+                Ok(ended) if ended.code == 0 => KnownFencings::read(&ended.output, &self.nodes),
+                Ok(ended) => KnownFencings::Unknown(ended.why()),
+                Err(no_result) => KnownFencings::Unknown(no_result.to_string()),
+            };
+            self.state.saw(known);
+        })
+        .await;
+    }
+}

@@ -348,13 +348,14 @@ impl Agent for Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
+        let was_given_up = self.link.is_given_up() && self.has_ended();
         lock(&self.link.state).is_closed = true;
         // The agent sees the end of its input, undoes everything, and ends. Its last events arrive before that.
         drop(lock(&self.link.input).take());
         let end = Instant::now() + LAST_WORDS;
         let limit = end.saturating_duration_since(Instant::now());
         wait_until(limit, Duration::from_millis(10), || !self.listens() || self.link.is_silent());
-        if self.listens() {
+        if self.listens() && !was_given_up {
             tracing::warn!(
                 "{} does not end its session; its leases end the cuts that are left",
                 self.link.host

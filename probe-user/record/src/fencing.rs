@@ -162,3 +162,78 @@ fn is_with_a_step(ordered: &[&Event], last_sign: BootInstant) -> bool {
             && (action.began - BETWEEN_SIGNS..=event.boot_ns + BETWEEN_SIGNS).contains(&last_sign)
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        Coverage, in_order,
+        story::{Story, boot},
+    };
+    use netsplit_model::{
+        cluster::{Inventory, Timings},
+        events::{Observation, Source, Watched},
+        system::System,
+    };
+
+    /// Returns a run of a cluster that fences. All nodes know of one old fencing of pg1, and the baseline is at 0.
+    fn begun() -> Story {
+        let mut system = System::postgres(Duration::from_secs(30));
+        system.fencing = true;
+        let cluster = Inventory { system: Some(system), ..Inventory::new("", Timings::none(), Vec::new()) };
+        let mut story = Story::default().environment(-9.0);
+        if let Observation::Environment(environment) = &mut story.events[0].observation {
+            environment.after.system = cluster.system_facts();
+        }
+        let story = ["pg1", "pg2", "pg3"].iter().fold(story, |story, node| knows(story, -5.0, node, "pg1 pg2"));
+        story.checked(0.0, Checkpoint::Baseline)
+    }
+
+    fn knows(story: Story, at: f64, node: &str, lines: &str) -> Story {
+        story.tell(at, node, Source::System, KnownFencings::read(&lines.replace(',', "\n"), &[]))
+    }
+
+    fn goes_down(story: Story, at: f64, node: &str) -> Story {
+        story.tell(at, node, Source::Agent, SilentHost::WentDown { learned: boot(at + 30.0) })
+    }
+
+    fn told(story: &Story) -> Vec<String> {
+        fencings(&in_order(&story.events)).iter().map(Fencing::in_words).collect()
+    }
+
+    #[test]
+    fn only_what_no_node_has_known_is_new() {
+        let mut story = goes_down(begun(), 10.0, "pg1");
+        for (at, node) in [(10.5, "pg2"), (11.0, "pg3")] {
+            story = knows(story, at, node, "pg1 pg2,pg1 pg2");
+        }
+        // After its boot, pg1 first knows of nothing, and then learns both from its peers.
+        let story = knows(knows(story, 40.0, "pg1", ""), 42.0, "pg1", "pg1 pg2,pg1 pg2");
+        assert_eq!(told(&story), ["pg2 fenced pg1"]);
+        assert_eq!(fencings(&in_order(&story.events))[0].at(), boot(10.0));
+    }
+
+    #[test]
+    fn a_report_and_a_reset_can_each_come_alone() {
+        let kept_running = knows(begun(), 10.0, "pg2", "pg1 pg2,pg3 pg2");
+        assert_eq!(told(&kept_running), ["pg2 fenced pg3, as the cluster says, but netsplit did not see pg3 go down"]);
+        let ran_on = goes_down(kept_running, 9.0, "pg3").tell(9.0, "pg3", Source::Agent, SilentHost::RanOn);
+        assert_eq!(fencings(&in_order(&ran_on.events))[0].down, None);
+        assert_eq!(told(&goes_down(begun(), 10.0, "pg3")), ["pg3 was reset, and no node reported a fencing"]);
+    }
+
+    #[test]
+    fn a_host_that_fell_silent_with_a_step_is_unknown_until_its_fencing() {
+        let silent = goes_down(begun().acted(2.0, 2.2, "pg3"), 1.8, "pg3");
+        assert_eq!(told(&silent), [""; 0], "the step can have reset it");
+        let story = knows(silent, 15.0, "pg2", "pg1 pg2,pg3 pg2");
+        let ordered = in_order(&story.events);
+        assert_eq!(fencings(&ordered)[0].at(), boot(15.0));
+        let coverage = Coverage::of(&ordered);
+        let is_blind = |at| coverage.is_blind(&[Watched::State("pg3".to_owned())], boot(at));
+        assert_eq!([1.0, 3.0, 14.0, 16.0].map(is_blind), [false, true, true, false]);
+
+        let later = goes_down(begun().acted(2.0, 2.2, "pg3"), 9.0, "pg3");
+        assert_eq!(Coverage::of(&in_order(&later.events)).all(), []);
+    }
+}

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::{
     ActionStep, ExpectedState, PreparedScenario, Scope, StepContext, StepKind,
-    outage::{latest_moments, longest_outage},
+    outage::{longest_faults, longest_outage},
 };
 use netsplit_model::{
     cluster::{Inventory, Node, PatroniSetup, Target},
@@ -70,14 +70,13 @@ impl Briefing {
         let outage = possible.iter().map(|setup| longest_outage(scenario, scope, setup)).max();
 
         let setup = cluster.setup();
-        let steps = scenario.steps.iter().filter(|step| step.is_for(&setup));
-        let at_most = latest_moments(steps, scope, &scenario.accept).into_iter().max();
+        let at_most = longest_faults(scenario, scope, &setup);
 
         Self {
             id: scenario.id.clone(),
             title: scenario.title.clone(),
             outage_s: outage.unwrap_or_default().as_secs_f64(),
-            at_most_s: at_most.unwrap_or_default().as_secs_f64(),
+            at_most_s: at_most.as_secs_f64(),
             steps: brief_steps(prepared, cluster, roles, &possible),
             commands: commands(prepared, cluster, roles),
         }

@@ -7,7 +7,7 @@ use netsplit_model::{accept::Accept, cluster::PatroniSetup};
 use netsplit_record::WRITE_PAUSE;
 
 /// Returns the latest moments at which each of these steps begins, and at which the last one ends, counted from the first step.
-pub(crate) fn latest_moments<'s>(
+fn latest_moments<'s>(
     steps: impl IntoIterator<Item = &'s Step>,
     on: Scope,
     accept: &Accept,
@@ -41,6 +41,16 @@ pub(crate) fn longest_outage(scenario: &Scenario, on: Scope, setup: &PatroniSetu
         Some(strictest) => strictest,
         None => schedule.end_of_faults(&checks),
     }
+}
+
+/// Returns how long the faults can last, from the first step on. A cut that no step reverts stays until the expectations are decided.
+pub(crate) fn longest_faults(scenario: &Scenario, on: Scope, setup: &PatroniSetup) -> Duration {
+    let steps = scenario.steps.iter().filter(|step| step.is_for(setup));
+    let of_steps = latest_moments(steps, on, &scenario.accept).into_iter().max().unwrap_or_default();
+    let expectations = scenario.expectations.iter().filter(|expectation| expectation.when.holds(setup));
+    let checks: Vec<&Check> = expectations.map(|expectation| &expectation.check).collect();
+    let schedule = Schedule::of(scenario, on, setup);
+    of_steps + schedule.end_of_faults(&checks).saturating_sub(schedule.moments[schedule.steps.len()])
 }
 
 /// The steps of a scenario from the first one that disturbs the cluster, with their latest times. All times count from that step.

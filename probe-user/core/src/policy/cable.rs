@@ -7,6 +7,7 @@ use ipnet::IpNet;
 use super::{
     Action, Direction, Exception, Exceptions, Plan, PlannedRule, Protocol, except::Names, narrow::Cable,
 };
+use crate::cluster::Inventory;
 
 impl PlannedRule {
     /// Returns the rules of a plan for this one.
@@ -61,14 +62,22 @@ impl PlannedRule {
     }
 }
 
+impl Inventory {
+    /// Returns the virtual address, if a node that is cut off may claim it. A cluster that fences moves it only when that node is down.
+    #[doc(hidden)]
+    pub fn claimable_address(&self) -> Option<IpAddr> {
+        self.virtual_address.filter(|_| !self.is_fencing())
+    }
+}
+
 impl Plan {
     /// Returns a warning if the plan isolates a node that can still claim a virtual address.
     #[doc(hidden)]
     pub fn lets_claim(&self, address: IpAddr) -> Option<String> {
         let mut rules = self.nodes.iter().flat_map(|node| &node.rules);
-        // A cut of VRRP alone isolates no node.
-        let is_only_vrrp = rules.clone().all(|rule| rule.protocol == Protocol::Other);
-        if is_only_vrrp || !rules.clone().any(PlannedRule::isolates) || rules.any(|rule| rule.hides(address))
+        // A cut of VRRP or of UDP alone isolates no node.
+        let spares_tcp = rules.clone().all(|rule| matches!(rule.protocol, Protocol::Other | Protocol::Udp));
+        if spares_tcp || !rules.clone().any(PlannedRule::isolates) || rules.any(|rule| rule.hides(address))
         {
             return None;
         }
@@ -98,6 +107,7 @@ mod tests {
         for (more, last_part, can_claim) in [
             ("false, protocol = 'any'", "in any protocol from everyone: drop", true),
             ("false, protocol = 'other'", "in other protocols from everyone: drop", false),
+            ("false, protocol = 'udp'", "in udp from everyone: drop", false),
             ("false, ports = [5432]", "in tcp 5432 from everyone: drop", false),
             ("true", "both ARP and neighbour discovery with everyone: drop", false),
             ("true, direction = 'in'", "in ARP and neighbour discovery from everyone: drop", true),

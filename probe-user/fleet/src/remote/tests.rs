@@ -12,10 +12,11 @@ use netsplit_model::{
     clock::BootInstant,
     cut::{Cut, CutStatus},
     events::{
-        ClientReady, Event, Gap, GapCause, InsideState, LostAgent, OfKind, Reverted, SeenAgain, Source,
+        ClientReady, Event, Gap, GapCause, InsideState, LostAgent, OfKind, Reverted, SeenAgain, SilentHost, Source,
         Trouble,
     },
     policy::Roles,
+    system::System,
     wire::{FromAgent, Joined},
 };
 
@@ -69,8 +70,13 @@ fn trouble(number: u64) -> FromAgent {
 impl Run {
     /// Starts the observers, the client beside pg1 and the cut. With `has_app`, `app` and the outside view are on db1, too.
     fn begin(has_app: bool) -> Self {
+        Self::begin_on(has_app, None)
+    }
+
+    fn begin_on(has_app: bool, system: Option<System>) -> Self {
         let (mut order, recorded) = order();
         let cluster = order.cluster.as_mut().unwrap();
+        cluster.system = system;
         cluster.nodes[0].socket_dir = Some("/run/postgresql".into());
         if !has_app {
             cluster.observer = Some(netsplit_model::cluster::Observer { transport: Target::Local });
@@ -292,4 +298,45 @@ fn a_connection_that_watches_nothing_more_records_no_loss() {
     run.first.end();
     run.end();
     assert_eq!(run.events, []);
+}
+
+/// Returns a run whose host is silent, and of which the cluster has reported the fencing.
+fn fenced() -> Run {
+    let mut system = System::postgres(LONG);
+    system.fencing = true;
+    let mut run = Run::begin_on(false, Some(system));
+    run.first.is_cut_off.store(true, Ordering::Relaxed);
+    run.ask(Request::Fenced { node: "pg1".to_owned(), at: run.alive }).unwrap();
+    run.wait_for::<Reverted>();
+    run
+}
+
+#[test]
+fn a_fenced_host_is_down_and_need_not_come_back() {
+    let mut run = fenced();
+    assert_eq!(run.ask(Request::Revert(cut())).unwrap_err().reason, RefusalReason::NoSuchCut);
+    assert!(matches!(run.ask(Request::PutBack), Ok(Answer::PutBack(undone)) if undone.unknown.is_none()));
+    assert!(run.ask(Request::EndWatch { last_check: Duration::ZERO }).is_ok());
+    run.end();
+    assert_eq!(run.all::<Reverted>()[0].why, Reverted::RESET);
+    assert_eq!(run.all::<InsideState>(), [&InsideState::Silent]);
+    assert!(matches!(run.since_alive(), SilentHost::WentDown { .. }));
+    assert!(run.all::<Gap>().iter().all(|gap| !gap.of.contains(&pg1())));
+}
+
+#[test]
+fn a_fenced_host_that_answers_without_a_boot_was_only_unseen_and_loses_its_cut() {
+    let mut run = fenced();
+    let (sender, reverted) = mpsc::channel();
+    let (_agent, started) = FakeAgent::start("first", Joined::Gone, move |agent, request| {
+        if let Request::Revert(id) = request {
+            sender.send(id.clone()).unwrap();
+        }
+        with_cuts(vec![CutStatus::sample()])(agent, request)
+    });
+    lock(&run.next).push_back(started);
+    assert_eq!(reverted.recv_timeout(LONG).unwrap(), cut());
+    run.end();
+    assert_eq!(run.all::<SilentHost>().last(), Some(&&SilentHost::RanOn));
+    assert!(run.all::<Gap>().iter().any(|gap| gap.of.contains(&pg1())));
 }

@@ -83,7 +83,7 @@ impl Located {
                 "netsplit's clients run on {node}, so they also lose {way} until the cut ends; `from` in [client] names a host outside the cluster"
             )
         });
-        let claimed = cluster.virtual_address.and_then(|address| self.plan.lets_claim(address));
+        let claimed = cluster.claimable_address().and_then(|address| self.plan.lets_claim(address));
         self.roles
             .unknown_ways()
             .into_iter()

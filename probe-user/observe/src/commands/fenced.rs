@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::observe;
 use crate::subject::{Reporter, Subject, poll};
-use netsplit_host::Shell;
+use netsplit_host::{Ended, Shell};
 use netsplit_model::{
     cluster::{Inventory, Node},
     events::{KnownFencings, Source},
@@ -35,10 +35,9 @@ impl FencingObserver {
 
     pub(crate) async fn run(mut self) {
         poll(PERIOD, async || {
-            let known = match observe(&self.shell, &self.command, self.timeout).await {
-                Ok(ended) if ended.code == 0 => KnownFencings::read(&ended.output, &self.nodes),
-                Ok(ended) => KnownFencings::Unknown(ended.why()),
-                Err(no_result) => KnownFencings::Unknown(no_result.to_string()),
+            let known = match Ended::output(observe(&self.shell, &self.command, self.timeout).await) {
+                Ok(output) => KnownFencings::read(&output, &self.nodes),
+                Err(why) => KnownFencings::Unknown(why),
             };
             self.state.saw(known);
         })

@@ -57,7 +57,13 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 18] = [
             let most = "How many nodes may be fenced in the whole run. With 0, none has to be, and `within` says how long to watch.";
             let own = [
                 Key::optional("node", Role::schema(node, Namer::Step)),
-Key::optional("on_two_nodes", Role::schema("The same, if the cluster has two nodes. Neither has a majority then. The default is `node`.", Namer::Step)),
+                Key::optional(
+                    "on_two_nodes",
+                    Role::schema(
+                        "The same, if the cluster has two nodes. Neither has a majority then. The default is `node`.",
+                        Namer::Step,
+                    ),
+                ),
                 Key::optional("at_most", integer(most, &(0..=i64::from(u16::MAX)))),
             ];
             kind(when, own.into_iter().chain(window(true)).collect())

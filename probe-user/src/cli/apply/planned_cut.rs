@@ -65,7 +65,7 @@ impl<'a> PlannedCut<'a> {
     pub(super) fn warn_of_addresses(&self) -> AddressSurvey {
         let cluster = self.cluster.as_ref();
         let survey = self.args.policy.survey_addresses(self.policy, &self.plan, cluster, &self.roles);
-        if let Some(address) = cluster.and_then(|cluster| cluster.virtual_address)
+        if let Some(address) = cluster.and_then(Inventory::claimable_address)
             && let Some(warning) = self.plan.lets_claim(address)
         {
             say(&warning);

@@ -159,7 +159,7 @@ fn roles_now(cluster: &Inventory) -> Result<Roles, Refused> {
 /// Returns the keys of the commands in `[system]` that a run uses.
 fn commands_of(cluster: &Inventory) -> Vec<&'static str> {
     let Some(system) = &cluster.system else { return Vec::new() };
-    let System { role, ready, prepare, lookup, write, driver, read, clean, .. } = system;
+    let System { role, ready, fenced, prepare, lookup, write, driver, read, clean, .. } = system;
     let of_clients = [
         ("prepare", prepare),
         ("lookup", lookup),
@@ -169,7 +169,7 @@ fn commands_of(cluster: &Inventory) -> Vec<&'static str> {
         ("clean", clean),
     ];
     let of_clients = of_clients.into_iter().filter(|_| cluster.why_no_client().is_none());
-    let all = [("role", role), ("ready", ready)].into_iter().chain(of_clients);
+    let all = [("role", role), ("ready", ready), ("fenced", fenced)].into_iter().chain(of_clients);
     all.filter_map(|(key, command)| command.as_ref().map(|_| key)).collect()
 }
 
@@ -362,6 +362,7 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     let follow =
         "Steps for a role, such as `@leader`, follow it. After a failover, they can affect any node.";
     lines.extend(dry_run.why_no_roles().is_none().then(|| follow.to_owned()));
+    lines.extend(cluster.is_fencing().then(|| "The cluster may reset its nodes, or switch them off. netsplit switches none on.".to_owned()));
     let cannot = if cluster.patroni.standby_cluster.is_some() { "read" } else { "write" };
     lines.push(format!(
         "Clients may be unable to {cannot} for up to about {}, if the cluster behaves as the scenarios expect.",

@@ -185,7 +185,8 @@ mod tests {
         if let Observation::Environment(environment) = &mut story.events[0].observation {
             environment.after.system = cluster.system_facts();
         }
-        let story = ["pg1", "pg2", "pg3"].iter().fold(story, |story, node| knows(story, -5.0, node, "pg1 pg2"));
+        let story =
+            ["pg1", "pg2", "pg3"].iter().fold(story, |story, node| knows(story, -5.0, node, "pg1 pg2"));
         story.checked(0.0, Checkpoint::Baseline)
     }
 
@@ -216,7 +217,10 @@ mod tests {
     #[test]
     fn a_report_and_a_reset_can_each_come_alone() {
         let kept_running = knows(begun(), 10.0, "pg2", "pg1 pg2,pg3 pg2");
-        assert_eq!(told(&kept_running), ["pg2 fenced pg3, as the cluster says, but netsplit did not see pg3 go down"]);
+        assert_eq!(
+            told(&kept_running),
+            ["pg2 fenced pg3, as the cluster says, but netsplit did not see pg3 go down"]
+        );
         let ran_on = goes_down(kept_running, 9.0, "pg3").tell(9.0, "pg3", Source::Agent, SilentHost::RanOn);
         assert_eq!(fencings(&in_order(&ran_on.events))[0].down, None);
         assert_eq!(told(&goes_down(begun(), 10.0, "pg3")), ["pg3 was reset, and no node reported a fencing"]);

@@ -284,7 +284,7 @@ fn fencings_without_a_line(result: &RunResult, why: &[Explanation<'_>]) -> Vec<(
         let tells_it = |line: &&ReasonLine| {
             line.kind == LineKind::Fencing
                 && line.node.as_ref() == Some(&fencing.node)
-                && (line.at_s - at_s).abs() < 0.01
+                && (line.at_s - at_s).abs() < 1.0
         };
         if !told.iter().any(tells_it) {
             let tone = if fencing.down_s.is_some() { Tone::Step } else { Tone::Change };

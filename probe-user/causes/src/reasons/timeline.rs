@@ -50,6 +50,7 @@ impl Timeline {
             Self { reason, clauses: vec![words::harm_as_a_clause(harm)], begin_s: f64::MIN, bystanders };
         let has_several_cuts = faults.iter().filter(|fault| fault.cut().is_some()).count() > 1;
         timeline.add_faults(run, harm, blame, has_several_cuts);
+        timeline.add_fencings(run, harm, blame);
         // The first attempt that fails can have begun a moment before the fault.
         let begins = blame.faults.iter().map(|fault| fault.from);
         let begin = begins.filter(|at| at.since(time.begin) < RESOLUTION / 4).fold(time.begin, Ord::max);
@@ -72,7 +73,6 @@ impl Timeline {
                     run.zero.seconds(change.at.min(time.seen_until));
             }
         }
-        timeline.add_fencings(run, harm, blame);
         timeline.add_the_end(run, harm, blame);
         timeline
     }
@@ -113,7 +113,10 @@ impl Timeline {
         for fencing in &run.history.fencings {
             if (from..=harm.time.seen_until + RESOLUTION / 2).contains(&fencing.at()) {
                 let text = format!("{}.", fencing.in_words());
-                self.add(run, LineKind::Fencing, fencing.at(), Some(&fencing.node), text);
+                // The attempt that fails first has begun a moment earlier.
+                let is_at_its_start = fencing.at().since(harm.time.begin) < RESOLUTION / 4;
+                let at = if is_at_its_start { fencing.at().min(harm.time.begin) } else { fencing.at() };
+                self.add(run, LineKind::Fencing, at, Some(&fencing.node), text);
                 self.bystanders.push(fencing.node.clone());
             }
         }

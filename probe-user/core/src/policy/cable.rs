@@ -77,8 +77,7 @@ impl Plan {
         let mut rules = self.nodes.iter().flat_map(|node| &node.rules);
         // A cut of VRRP or of UDP alone isolates no node.
         let spares_tcp = rules.clone().all(|rule| matches!(rule.protocol, Protocol::Other | Protocol::Udp));
-        if spares_tcp || !rules.clone().any(PlannedRule::isolates) || rules.any(|rule| rule.hides(address))
-        {
+        if spares_tcp || !rules.clone().any(PlannedRule::isolates) || rules.any(|rule| rule.hides(address)) {
             return None;
         }
         Some(format!(

@@ -12,8 +12,8 @@ use netsplit_model::{
     clock::BootInstant,
     cut::{Cut, CutStatus},
     events::{
-        ClientReady, Event, Gap, GapCause, InsideState, LostAgent, OfKind, Reverted, SeenAgain, SilentHost, Source,
-        Trouble,
+        ClientReady, Event, Gap, GapCause, InsideState, LostAgent, OfKind, Reverted, SeenAgain, SilentHost,
+        Source, Trouble,
     },
     policy::Roles,
     system::System,

@@ -362,7 +362,9 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     let follow =
         "Steps for a role, such as `@leader`, follow it. After a failover, they can affect any node.";
     lines.extend(dry_run.why_no_roles().is_none().then(|| follow.to_owned()));
-    lines.extend(cluster.is_fencing().then(|| "The cluster may reset its nodes, or switch them off. netsplit switches none on.".to_owned()));
+    lines.extend(cluster.is_fencing().then(|| {
+        "The cluster may reset its nodes, or switch them off. netsplit switches none on.".to_owned()
+    }));
     let cannot = if cluster.patroni.standby_cluster.is_some() { "read" } else { "write" };
     lines.push(format!(
         "Clients may be unable to {cannot} for up to about {}, if the cluster behaves as the scenarios expect.",

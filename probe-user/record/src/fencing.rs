@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crate::{first_fault, marks::checkpoint};
 use netsplit_model::{
-    clock::BootInstant,
+    clock::{BootInstant, in_seconds},
     events::{
         Checkpoint, Environment, Event, KnownFencings, SilentHost, StepEffect, StepEffects, StepMark,
         TO_SWITCH_OFF,
@@ -21,6 +21,8 @@ pub struct Fencing {
     pub report: Option<FencingReport>,
     /// The last sign of life of its host, if netsplit saw that go down.
     pub down: Option<BootInstant>,
+    /// Whether it has no report, although a node stayed up that would know of one. The host can have reset itself.
+    pub is_doubtful: bool,
 }
 
 /// The first time that a node has told of a fencing.
@@ -28,18 +30,28 @@ pub struct Fencing {
 pub struct FencingReport {
     pub victim: String,
     pub by: Option<String>,
+    /// How many fencings with these two nodes the node knew of then.
+    pub number: usize,
     pub at: BootInstant,
 }
 
-/// A host that went down without netsplit's doing.
+/// A host that went down.
 pub(crate) struct DownHost<'e> {
     pub(crate) node: &'e str,
     /// Its last sign of life.
     pub(crate) since: BootInstant,
     /// When it was certain to be down.
     pub(crate) latest: BootInstant,
-    /// Whether it fell silent with a step whose effect netsplit does not know. That can have hidden the host, or reset it.
-    pub(crate) is_by_a_step: bool,
+    pub(crate) by: DownBy,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DownBy {
+    /// netsplit has rebooted it.
+    Reboot,
+    /// It fell silent with a step whose effect netsplit does not know. That can have hidden the host, or reset it.
+    Step,
+    Other,
 }
 
 impl Fencing {
@@ -63,6 +75,10 @@ impl Fencing {
             None => format!("{node} was fenced"),
         };
         match self.down {
+            Some(down) if down.since(report.at) > TO_SWITCH_OFF => {
+                let late = in_seconds(down.since(report.at).as_secs_f64());
+                format!("{reported}, but {node} went down only {late} after the cluster had reported that")
+            }
             Some(_) => reported,
             None => format!("{reported}, as the cluster says, but netsplit did not see {node} go down"),
         }
@@ -74,10 +90,10 @@ pub fn fencings(ordered: &[&Event]) -> Vec<Fencing> {
     if !ordered.iter().find_map(|event| event.after()).is_some_and(Environment::is_fencing) {
         return Vec::new();
     }
-    let mut reports = fencing_reports(ordered);
-    let mut all = Vec::new();
-    for host in down_hosts(ordered) {
-        // The cluster can fence a node again while it boots, and it reports a node that has reset itself only later.
+    let (mut reports, hosts) = (fencing_reports(ordered), down_hosts(ordered));
+    let mut own_reports = Vec::new();
+    for host in &hosts {
+        // The cluster can fence a node again while it boots.
         let back = next_answer(ordered, host.node, host.since);
         let is_of_it = |report: &mut FencingReport| {
             report.victim == host.node
@@ -85,16 +101,38 @@ pub fn fencings(ordered: &[&Event]) -> Vec<Fencing> {
                 && back.is_none_or(|back| report.at <= back)
         };
         let own: Vec<_> = reports.extract_if(.., is_of_it).collect();
-        let report = own.into_iter().next();
-        if report.is_some() || !host.is_by_a_step {
-            all.push(Fencing { node: host.node.to_owned(), report, down: Some(host.since) });
+        own_reports.push(own.into_iter().next());
+    }
+    let has_a_witness = nodes_that_answer(ordered).any(|node| hosts.iter().all(|host| host.node != node));
+    let mut all = Vec::new();
+    for (host, mut report) in hosts.iter().zip(own_reports) {
+        // A switch can act long after its answer, and a node that has reset itself can be back before the cluster reports that.
+        if report.is_none() && host.by == DownBy::Other {
+            report = reports
+                .iter()
+                .position(|report| report.victim == host.node)
+                .map(|place| reports.remove(place));
+        }
+        if report.is_some() || host.by == DownBy::Other {
+            let is_doubtful = report.is_none() && has_a_witness;
+            all.push(Fencing { node: host.node.to_owned(), report, down: Some(host.since), is_doubtful });
         }
     }
     for report in reports {
-        all.push(Fencing { node: report.victim.clone(), report: Some(report), down: None });
+        all.push(Fencing {
+            node: report.victim.clone(),
+            report: Some(report),
+            down: None,
+            is_doubtful: false,
+        });
     }
     all.sort_by_key(Fencing::at);
     all
+}
+
+fn nodes_that_answer<'e>(ordered: &[&'e Event]) -> impl Iterator<Item = &'e str> {
+    let answers = ordered.iter().filter(|event| matches!(event.after(), Some(KnownFencings::Known(_))));
+    answers.filter_map(|event| event.node.as_deref())
 }
 
 /// Returns the fencings that are new since the baseline.
@@ -104,17 +142,20 @@ pub fn fencing_reports(ordered: &[&Event]) -> Vec<FencingReport> {
     let Some(baseline) = checkpoint(ordered, Checkpoint::Baseline).or(first_fault(ordered)) else {
         return Vec::new();
     };
-    let (mut most, mut is_first) = (BTreeMap::new(), true);
+    let mut most_known = BTreeMap::new();
+    // If `fenced` fails at the baseline, the first answer of any node takes its place.
+    let mut is_first = true;
     let mut reports = Vec::new();
     for event in ordered {
         let Some(KnownFencings::Known(all)) = event.after() else { continue };
         let is_old = std::mem::take(&mut is_first) || event.boot_ns <= baseline;
         for known in all {
-            let most = most.entry((&known.victim, &known.by)).or_insert(0);
+            let most = most_known.entry((&known.victim, &known.by)).or_insert(0);
             if known.times > *most && !is_old {
                 reports.push(FencingReport {
                     victim: known.victim.clone(),
                     by: known.by.clone(),
+                    number: known.times,
                     at: event.boot_ns,
                 });
             }
@@ -143,8 +184,10 @@ pub(crate) fn down_hosts<'e>(ordered: &[&'e Event]) -> Vec<DownHost<'e>> {
                 let reports = fencing_reports(ordered).into_iter().filter(|report| report.victim == node);
                 let latest =
                     reports.map(|report| report.at).filter(|at| *at >= since).fold(learned, Ord::min);
-                all.push(DownHost { node, since, latest, is_by_a_step: is_with_a_step(ordered, since) });
+                let by = if is_with_a_step(ordered, node, since) { DownBy::Step } else { DownBy::Other };
+                all.push(DownHost { node, since, latest, by });
             }
+            SilentHost::Rebooted => all.push(DownHost { node, since, latest: since, by: DownBy::Reboot }),
             SilentHost::RanOn => all.retain(|host| host.node != node || host.since != since),
         }
     }
@@ -152,14 +195,17 @@ pub(crate) fn down_hosts<'e>(ordered: &[&'e Event]) -> Vec<DownHost<'e>> {
 }
 
 /// Returns whether a host's last sign of life came just before or during an action that can cut a host off, such as `exec` or `link`.
-fn is_with_a_step(ordered: &[&Event], last_sign: BootInstant) -> bool {
+fn is_with_a_step(ordered: &[&Event], node: &str, last_sign: BootInstant) -> bool {
     let effects = ordered.iter().find_map(|event| event.after::<StepEffects>());
     ordered.iter().any(|event| {
         let Some(mark) = event.after::<StepMark>() else { return false };
         let Some(action) = &mark.action else { return false };
-        matches!(mark.effect(effects), StepEffect::Other | StepEffect::Machines { .. })
-            && action.request.is_none()
-            && (action.began - BETWEEN_SIGNS..=event.boot_ns + BETWEEN_SIGNS).contains(&last_sign)
+        let can_hide_it = match mark.effect(effects) {
+            StepEffect::Program => true,
+            StepEffect::Machines { are_off: true, .. } => action.names().any(|name| name == node),
+            _ => false,
+        };
+        can_hide_it && (action.began - BETWEEN_SIGNS..=event.boot_ns + BETWEEN_SIGNS).contains(&last_sign)
     })
 }
 
@@ -198,6 +244,36 @@ mod tests {
         story.tell(at, node, Source::Agent, SilentHost::WentDown { learned: boot(at + 30.0) })
     }
 
+    fn with_a_program() -> Story {
+        let effects = StepEffects { steps: vec![StepEffect::Program] };
+        begun().tell(1.0, "", Source::Scenario, effects).acted(2.0, 2.2, "pg3")
+    }
+
+    #[test]
+    fn a_report_belongs_to_a_reset_long_before_or_after_it() {
+        let report = |story, at| knows(story, at, "pg2", "pg1 pg2,pg3 pg2");
+        let late_switch = goes_down(report(begun(), 10.0), 35.0, "pg3");
+        assert_eq!(
+            told(&late_switch),
+            ["pg2 fenced pg3, but pg3 went down only 25.0 s after the cluster had reported that"]
+        );
+        let back_first = report(knows(goes_down(begun(), 10.0, "pg3"), 30.0, "pg3", ""), 40.0);
+        assert_eq!(told(&back_first), ["pg2 fenced pg3"]);
+        let rebooted = begun().tell(5.0, "pg3", Source::Agent, SilentHost::Rebooted);
+        assert_eq!(told(&rebooted), [""; 0]);
+        assert_eq!(told(&report(rebooted, 15.0)), ["pg2 fenced pg3"]);
+    }
+
+    #[test]
+    fn a_reset_without_a_report_is_doubtful_if_a_node_stayed_up() {
+        let doubts = |story: &Story| {
+            fencings(&in_order(&story.events)).iter().map(|it| it.is_doubtful).collect::<Vec<_>>()
+        };
+        let two = goes_down(goes_down(begun(), 10.0, "pg1"), 10.0, "pg2");
+        assert_eq!(doubts(&two), [true, true]);
+        assert_eq!(doubts(&goes_down(two, 10.0, "pg3")), [false; 3]);
+    }
+
     fn told(story: &Story) -> Vec<String> {
         fencings(&in_order(&story.events)).iter().map(Fencing::in_words).collect()
     }
@@ -228,7 +304,7 @@ mod tests {
 
     #[test]
     fn a_host_that_fell_silent_with_a_step_is_unknown_until_its_fencing() {
-        let silent = goes_down(begun().acted(2.0, 2.2, "pg3"), 1.8, "pg3");
+        let silent = goes_down(with_a_program(), 1.8, "pg3");
         assert_eq!(told(&silent), [""; 0], "the step can have reset it");
         let story = knows(silent, 15.0, "pg2", "pg1 pg2,pg3 pg2");
         let ordered = in_order(&story.events);
@@ -237,7 +313,7 @@ mod tests {
         let is_blind = |at| coverage.is_blind(&[Watched::State("pg3".to_owned())], boot(at));
         assert_eq!([1.0, 3.0, 14.0, 16.0].map(is_blind), [false, true, true, false]);
 
-        let later = goes_down(begun().acted(2.0, 2.2, "pg3"), 9.0, "pg3");
+        let later = goes_down(with_a_program(), 9.0, "pg3");
         assert_eq!(Coverage::of(&in_order(&later.events)).all(), []);
     }
 }

@@ -29,8 +29,6 @@ pub enum Needs {
     OwnStart,
     /// The cluster must have a configuration store: that of Patroni, or the API server of Kubernetes.
     Store,
-    /// The cluster must fence its nodes, and netsplit must see their hosts go down.
-    Fencing,
     /// The step's nodes must be pods.
     Pod,
 }
@@ -51,17 +49,7 @@ impl Needs {
             }
             Self::Store if cluster.api_server().is_some() => None,
             Self::Store => Self::Patroni.lacking(cluster),
-            Self::Fencing if !cluster.is_fencing() => lacks(
-                "needs a cluster that fences its nodes",
-                "write `fencing = true` in [system], or leave it out",
-            ),
-            Self::Fencing if !cluster.nodes.iter().all(|node| matches!(node.transport, Target::Ssh(_))) => {
-                lacks(
-                    "needs to see a host go down",
-                    "reach each node by `ssh:`, from a machine that is no node",
-                )
-            }
-            Self::Nothing | Self::Pod | Self::Fencing => None,
+            Self::Nothing | Self::Pod => None,
             Self::Patroni if has_patroni => None,
             Self::Patroni => lacks("needs Patroni, which this cluster does not have", ELSEWHERE),
             Self::Postgres if profile.knows(Server::Postgres) => None,
@@ -239,6 +227,17 @@ fn first_lack(part: &str, needs: &[Needs], spans: &[&Expression], cluster: &Inve
     Some(Impossible { why, fix: fix.to_owned() })
 }
 
+fn lack_of_fencing(part: &str, cluster: &Inventory) -> Option<Impossible> {
+    let (what, fix) = if !cluster.is_fencing() {
+        ("needs a cluster that fences its nodes", "write `fencing = true` in [system], or leave it out")
+    } else if cluster.nodes.iter().any(|node| !matches!(node.transport, Target::Ssh(_))) {
+        ("needs to see a host go down", "reach each node by `ssh:`, from a machine that is no node")
+    } else {
+        return None;
+    };
+    Some(Impossible { why: format!("{part} {what}"), fix: fix.to_owned() })
+}
+
 impl PreparedScenario {
     /// Returns the steps and expectations that this kind of cluster does not have.
     pub(crate) fn foreign_parts(&self, cluster: &Inventory) -> Vec<Impossible> {
@@ -256,14 +255,13 @@ impl PreparedScenario {
         }
         for expectation in self.expectations_for(cluster) {
             let Expectation { name, check, fenced, .. } = expectation;
-            let needs =
-                if fenced.is_some() { [Needs::Fencing, of_roles(expectation.node())] } else { check.needs() };
-            mistakes.extend(first_lack(
-                &format!("the expectation `{name}`"),
-                &needs,
-                &check.spans(),
-                cluster,
-            ));
+            let part = format!("the expectation `{name}`");
+            let mut needs = check.needs();
+            if fenced.is_some() {
+                needs = [Needs::Nothing, of_roles(expectation.node())];
+                mistakes.extend(lack_of_fencing(&part, cluster));
+            }
+            mistakes.extend(first_lack(&part, &needs, &check.spans(), cluster));
         }
         mistakes.extend(self.unknown_groups(cluster));
         mistakes.extend(self.unknown_ports(cluster));

@@ -48,7 +48,7 @@ fn effects<'a>(run: &Run<'a>, subject: Subject, harms: &[(&'a Harm<'a>, &'a Blam
     match subject {
         Subject::Client => {
             for client in &run.history.clients {
-                effects.extend(client.waits().into_iter().map(|(_, wait)| Effect::Wait(client, wait.begin)));
+                effects.extend(client.stops().into_iter().map(|wait| Effect::Wait(client, wait.begin)));
             }
         }
         Subject::Recovery => {

@@ -93,7 +93,7 @@ impl Timeline {
             .event = fault.line;
             let went_with_its_host = run.history.fencings.iter().any(|fencing| {
                 fault.is_on(&fencing.node)
-                    && fencing.down.is_some_and(|down| fault.until.since(down) < 3 * RESOLUTION)
+                    && fencing.down.is_some_and(|down| (down..down + 3 * RESOLUTION).contains(&fault.until))
             });
             if fault.has_ended && fault.until <= last_end && !went_with_its_host {
                 let at = fault.until.min(harm.time.seen_until);

@@ -24,6 +24,7 @@ impl StepMark {
                 StepEffect::Machines { are_off: false, names_a_site }
             }
             ["power" | "reboot" | "link", ..] => StepEffect::Machines { are_off: true, names_a_site },
+            ["run" | "exec", ..] => StepEffect::Program,
             _ => StepEffect::Other,
         }
     }

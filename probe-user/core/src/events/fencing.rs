@@ -1,4 +1,4 @@
-//! The fencings that a node knows of, and a host that went down without netsplit's doing.
+//! The fencings that a node knows of, and what became of a silent host.
 
 use std::time::Duration;
 
@@ -79,7 +79,7 @@ impl KnownFencing {
     }
 }
 
-/// What became of a host that fell silent, although netsplit had not told it to go down. The event has the time of its last sign of life.
+/// What became of a host that fell silent. The event has the time of its last sign of life.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SilentHost {
@@ -88,6 +88,8 @@ pub enum SilentHost {
         /// When netsplit learned that, in nanoseconds since boot.
         learned: BootInstant,
     },
+    /// netsplit had told it to go down.
+    Rebooted,
     /// It has answered again without a boot, so the event before this one was wrong.
     RanOn,
 }
@@ -95,7 +97,7 @@ pub enum SilentHost {
 impl Payload for SilentHost {
     fn in_words(&self) -> String {
         match self {
-            Self::WentDown { .. } => "its host went down",
+            Self::WentDown { .. } | Self::Rebooted => "its host went down",
             Self::RanOn => "its host was silent, but ran on",
         }
         .to_owned()

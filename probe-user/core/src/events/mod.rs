@@ -308,7 +308,7 @@ kinds! {
     /// The fencings that `node` knows of. netsplit looks twice a second.
     #[doc(hidden)]
     Fencings(KnownFencings),
-    /// The host of `node` fell silent, although netsplit had not told it to go down.
+    /// The host of `node` fell silent. A pod has no such event.
     #[doc(hidden)]
     SilentHost(SilentHost),
 }

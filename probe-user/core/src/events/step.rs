@@ -119,6 +119,8 @@ pub enum StepEffect {
     },
     /// netsplit undoes the scenario's actions.
     Undo,
+    /// It runs a command of the user, which can do anything.
+    Program,
     /// It does none of these.
     Other,
 }

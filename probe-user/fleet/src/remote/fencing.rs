@@ -42,7 +42,8 @@ impl Connection {
     pub(super) fn accept_fencing(&self, old: &Session) {
         let mut fence = lock(&self.fence);
         let Fence::Reported(at) = *fence else { return };
-        if old.last_alive() > at + TO_SWITCH_OFF || BootInstant::now() - old.silence() > at + TO_SWITCH_OFF {
+        let last_message = BootInstant::now() - old.silence();
+        if last_message > at + TO_SWITCH_OFF {
             return;
         }
         *fence = Fence::Down(lock(&self.cuts).keys().cloned().collect());

@@ -37,6 +37,7 @@ const LAST_CALL: Duration = Duration::from_millis(50);
 /// What the threads of a session share.
 pub(super) struct Link {
     pub(super) host: String,
+    pub(super) is_pod: bool,
     pub(super) events: EventSink,
     /// The nodes on the host.
     pub(super) nodes: Vec<String>,
@@ -96,6 +97,7 @@ impl Link {
         let own = cluster.iter().flat_map(|cluster| &cluster.nodes).filter(|node| node.transport == *host);
         Self {
             host: host.host_name(),
+            is_pod: host.pod().is_some(),
             events: events.clone(),
             nodes: own.map(|node| node.name.clone()).collect(),
             system: cluster.as_ref().and_then(Inventory::system_facts),

@@ -30,7 +30,10 @@ impl Link {
         self.tell_late();
         let meaning = lock(&self.state).meaning_of_disconnect();
         match meaning {
-            Disconnect::ServersDown => self.tell_down(self.last()),
+            Disconnect::ServersDown => {
+                self.tell_down(self.last());
+                self.tell_silent_host(&SilentHost::Rebooted);
+            }
             Disconnect::ServersUnseen => self.tell_unseen(),
             Disconnect::Lost => *lock(&self.lost) = Some(self.last()),
             Disconnect::Harmless => {}
@@ -111,7 +114,7 @@ impl Link {
 
     pub(super) fn tell_silent_host(&self, what: &SilentHost) {
         let since = self.unreported();
-        for node in &self.nodes {
+        for node in self.nodes.iter().filter(|_| !self.is_pod) {
             self.events.send(Event::now(Some(node), Source::Agent, None, what.clone()).seen_at(since));
         }
     }

@@ -81,8 +81,8 @@ pub(super) struct Attempt<'run> {
     /// The cuts in force. Dropping them reverts them, also in a panic. The agent restores everything else when it ends.
     pub(super) cuts: Cuts<'run>,
     pub(super) is_watched: bool,
-    /// Since when the run waits for a silent host.
-    pub(super) silent_since: Option<BootInstant>,
+    /// Whether a silent host has had its time to boot. The run does not wait for it again.
+    pub(super) has_given_up_a_host: bool,
     /// For each group: how the controller reads the rows back, if it has seen that work.
     pub(super) readings: Vec<Option<Reading>>,
 }
@@ -114,7 +114,7 @@ impl<'run> Attempt<'run> {
             is_aborted: false,
             cuts: Cuts::new(agent, cluster, recorder),
             is_watched: false,
-            silent_since: None,
+            has_given_up_a_host: false,
             readings: Vec::new(),
         }
     }
@@ -293,7 +293,10 @@ impl<'run> Attempt<'run> {
             let error = said(&failed.iter().map(ToString::to_string).collect::<Vec<_>>());
             self.mark(StepMark { phase: "end".to_owned(), error, left_behind: failed, ..mark });
         }
-        restored
+        if let Some(failed) = restored? {
+            self.sink.send(event(Trouble(failed)));
+        }
+        Ok(())
     }
 
     /// Runs a step. Returns a note if the step went on without the event that it waited for.
@@ -303,9 +306,7 @@ impl<'run> Attempt<'run> {
             StepKind::Apply(apply) => self.apply(index, apply).map(|()| None),
             StepKind::Wait(span) => self.wait(self.span(span)?, |_| false).map(|_| None),
             StepKind::Until(until) => self.until(until, self.longest(step)?),
-            StepKind::Revert(name) => {
-                self.until_booted(true, |this| this.cuts.revert(name.as_deref())).map(|()| None)
-            }
+            StepKind::Revert(name) => self.until_booted(true, |this| this.cuts.revert(name.as_deref())),
             StepKind::Act(act) => self.act(index, act).map(|()| None),
         }
     }

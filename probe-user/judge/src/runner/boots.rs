@@ -20,28 +20,28 @@ impl Attempt<'_> {
     /// Calls `ask` until nothing fails. It returns what failed, each with the reason. Only a host that may have been reset is asked again,
     /// and only if the run `waits`.
     ///
-    /// A cluster that fences may leave a host off. The run then goes on without it, and the verdict says what is unknown.
+    /// A cluster that fences may leave a host off. The run then goes on without it, and this returns what has failed.
     pub(super) fn until_booted(
         &mut self,
         waits: bool,
         mut ask: impl FnMut(&mut Self) -> Vec<(String, Refused)>,
-    ) -> Result<(), EarlyEnd> {
+    ) -> Result<Option<String>, EarlyEnd> {
+        let patience = if self.has_given_up_a_host { Duration::ZERO } else { self.time_for_a_boot() };
+        let deadline = BootInstant::now() + patience;
         let mut said = String::new();
         loop {
             let failed = ask(self);
-            let Some((_, refused)) = failed.first() else {
-                self.silent_since = None;
-                return Ok(());
-            };
-            let may_boot = waits && failed.iter().all(|(_, refused)| refused.reason == RefusalReason::Reset);
-            let since = *self.silent_since.get_or_insert_with(BootInstant::now);
-            let is_late = BootInstant::now() >= since + self.time_for_a_boot();
-            if may_boot && is_late && self.inventory.is_fencing() {
-                return Ok(());
+            self.has_given_up_a_host = false;
+            let Some((_, refused)) = failed.first() else { return Ok(None) };
+            let all: Vec<_> =
+                failed.iter().map(|(what, refused)| format!("{what}: {}", in_a_line(refused))).collect();
+            if !waits || failed.iter().any(|(_, refused)| refused.reason != RefusalReason::Reset) {
+                return Err(EarlyEnd::Failed(all.join("; ")));
             }
-            if !may_boot || is_late {
-                let failed = failed.iter().map(|(what, refused)| format!("{what}: {}", in_a_line(refused)));
-                return Err(EarlyEnd::Failed(failed.collect::<Vec<_>>().join("; ")));
+            if BootInstant::now() >= deadline {
+                self.has_given_up_a_host = true;
+                let all = all.join("; ");
+                return if self.inventory.is_fencing() { Ok(Some(all)) } else { Err(EarlyEnd::Failed(all)) };
             }
             let why = in_a_line(refused);
             if said != why {

@@ -60,7 +60,7 @@ impl Attempt<'_> {
     pub(super) fn wait_for_recovery(&mut self) -> Result<(), EarlyEnd> {
         let environment = self.live.events().iter().find_map(Event::after::<Environment>);
         let limit = environment.and_then(Environment::recovery);
-        let Some(limit) = limit else { return Ok(()) };
+        let Some(limit) = limit.filter(|_| !self.has_given_up_a_host) else { return Ok(()) };
         let from = put_back(&in_order(self.live.events())).unwrap_or_else(BootInstant::now);
         let nodes = self.inventory.names();
         let states = |events: &[Event], at| -> Vec<_> {

@@ -92,8 +92,8 @@ pub(super) struct LiveEvents<'run> {
     pub(super) acted: Option<BootInstant>,
     /// The zero that the listener has got. It gets no other one.
     zero: Option<BootInstant>,
-    /// The number of fencings that were passed on.
-    fencings: usize,
+    /// The fencings that were passed on, each by its two nodes and its number.
+    fencings: HashSet<(String, Option<String>, usize)>,
 }
 
 impl<'run> LiveEvents<'run> {
@@ -106,7 +106,7 @@ impl<'run> LiveEvents<'run> {
             reported: HashSet::new(),
             acted: None,
             zero: None,
-            fencings: 0,
+            fencings: HashSet::new(),
         }
     }
 
@@ -133,8 +133,11 @@ impl<'run> LiveEvents<'run> {
 
     /// Tells the listener and the agent of each fencing that the cluster has newly reported.
     fn pass_on_fencings(&mut self, progress: &mut dyn RunListener) {
-        for report in fencing_reports(&in_order(self.events())).into_iter().skip(self.fencings) {
-            self.fencings += 1;
+        for report in fencing_reports(&in_order(self.events())) {
+            // An earlier report of the same fencing can arrive later.
+            if !self.fencings.insert((report.victim.clone(), report.by.clone(), report.number)) {
+                continue;
+            }
             let by = report.by.as_deref().unwrap_or("the cluster");
             progress.notice(RunNotice::Phase(&format!("{by} reports that it has fenced {}", report.victim)));
             // Only the agent of another host knows the request.

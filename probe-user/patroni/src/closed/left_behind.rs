@@ -60,5 +60,5 @@ fn describe(left_behind: &LeftBehind<'_>, run: &Run<'_>) -> Cause {
     let because = format!("{} the WAL of {} {}.", paths.who_needs(), takeover.new, paths.on_ports());
     let events = vec![run.witness(takeover.event, format!("{} takes the leader key", takeover.new))];
     Cause::new("cannot-follow", Subject::Outage, what, because, events)
-        .holding(&[takeover.new], takeover.event.boot_ns..*at)
+        .holding(&[takeover.new], run.zero.at..*at)
 }

@@ -86,5 +86,5 @@ fn describe(refused: &RefusedSwitchover<'_>, run: &Run<'_>) -> Cause {
     let what = format!("The {} failed.", refused.kind);
     let events = vec![run.witness(refused.event, format!("Patroni answers {}", refused.status))];
     Cause::new("switchover-refused", Subject::Outage, what, because, events)
-        .holding(&[], refused.event.boot_ns..refused.event.boot_ns)
+        .holding(&[], run.zero.at..refused.event.boot_ns)
 }

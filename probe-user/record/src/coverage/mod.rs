@@ -9,7 +9,7 @@ pub use sources::{app, sources_of_lead, watched_by};
 
 use std::time::Duration;
 
-use crate::fencing::down_hosts;
+use crate::fencing::{DownBy, down_hosts};
 use netsplit_model::{
     clock::BootInstant,
     events::{Event, GapCause, Watched},
@@ -127,7 +127,7 @@ impl Coverage {
 
 /// Returns the times in which a step can have hidden a running host, until it was certain to be down.
 fn hidden_hosts(ordered: &[&Event]) -> Vec<Unseen> {
-    let hidden = down_hosts(ordered).into_iter().filter(|host| host.is_by_a_step);
+    let hidden = down_hosts(ordered).into_iter().filter(|host| host.by == DownBy::Step);
     hidden
         .map(|host| Unseen {
             of: Watched::Node(host.node.to_owned()),

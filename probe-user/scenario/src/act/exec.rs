@@ -7,6 +7,7 @@ use super::{
 use netsplit_model::{
     agent::{Operation, Scripts},
     document::{Reported, Table, Value},
+    events::StepEffect,
     schema::{Key, some_text},
 };
 
@@ -51,6 +52,10 @@ fn quoted(script: &str) -> String {
 }
 
 impl ClusterAction for Exec {
+    fn effect(&self, _: bool) -> StepEffect {
+        StepEffect::Program
+    }
+
     fn in_words(&self, place: &str) -> String {
         let undo = self.0.undo.as_ref().map(|undo| format!(", with the undo {}", quoted(undo)));
         format!("exec {}{place}{}", quoted(&self.0.exec), undo.unwrap_or_default())

@@ -8,6 +8,7 @@ use netsplit_model::{
     agent::Operation,
     application::leaves_in_background,
     document::{Reported, Table},
+    events::StepEffect,
     schema::{Key, some_of, text},
 };
 
@@ -45,6 +46,10 @@ fn keys() -> Vec<Key> {
 }
 
 impl ClusterAction for RunProgram {
+    fn effect(&self, _: bool) -> StepEffect {
+        StepEffect::Program
+    }
+
     fn in_words(&self, place: &str) -> String {
         format!("run {}{place}", self.0.join(" "))
     }

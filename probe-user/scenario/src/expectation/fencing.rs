@@ -1,5 +1,7 @@
 //! The expectation `fenced`.
 
+use std::collections::BTreeSet;
+
 use super::{Evaluation, Evidence, ExpectationVerdict, Window, gaps::Sighting};
 use netsplit_model::{
     document::{Reported, Table, in_a_row},
@@ -29,31 +31,14 @@ impl ExpectedFencing {
     }
 
     pub(super) fn evaluate(&self, evidence: &Evidence<'_>, window: &Window) -> Evaluation {
-        let mut found = match self.at_most {
-            Some(0) => none_is_fenced(evidence, window),
-            _ => self.one_is_fenced(evidence, window),
-        };
-        let Some(most) = self.at_most else { return found };
-        if most > 0 {
-            found.expected = format!("{}, and at most {most} in all", found.expected);
-        }
-        let mut victims: Vec<_> = seen_fencings(evidence).map(|fencing| &fencing.node).collect();
-        victims.sort();
-        victims.dedup();
-        if victims.len() > most {
-            let all: Vec<_> = seen_fencings(evidence).map(Fencing::in_words).collect();
-            return Evaluation::met(false, found.expected, all.join("; "));
-        }
-        if found.verdict != ExpectationVerdict::Pass {
-            return found;
-        }
-        // A host that stays silent can have been fenced, too.
-        let others = evidence.nodes.iter().filter(|node| !victims.contains(node));
-        let others: Vec<_> = others.cloned().map(Watched::Node).collect();
-        let unconfirmed = evidence.history.fencings.iter().find(|fencing| !victims.contains(&&fencing.node));
-        match unconfirmed {
-            Some(fencing) => Evaluation::unknown(found.expected, format!("unknown: {}", fencing.in_words())),
-            None => evidence.hidden_at_the_end(&others, &found.expected).unwrap_or(found),
+        match self.at_most {
+            None => self.one_is_fenced(evidence, window),
+            Some(0) => unless_more_are_fenced(none_is_fenced(evidence, window), evidence, 0),
+            Some(most) => {
+                let found = self.one_is_fenced(evidence, window);
+                let expected = format!("{}, and at most {most} in all", found.expected);
+                unless_more_are_fenced(Evaluation { expected, ..found }, evidence, most)
+            }
         }
     }
 
@@ -72,11 +57,10 @@ impl ExpectedFencing {
         let is_meant =
             |fencing: &&Fencing| nodes.contains(&fencing.node) && fencing.at() + RESOLUTION >= bounds.from;
         let sources: Vec<_> = nodes.iter().cloned().map(Watched::Node).collect();
-        if let Some(fencing) = seen_fencings(evidence).find(is_meant) {
+        if let Some(fencing) = seen_fencings(evidence).filter(|fencing| !fencing.is_doubtful).find(is_meant) {
             let at = fencing.at().max(bounds.from);
-            let mut found = window.judge(&what, evidence, bounds, &[], Some(Sighting { earliest: at, at }));
-            found.observed = format!("{} {}", fencing.in_words(), found.observed);
-            return found;
+            let found = window.judge(&what, evidence, bounds, &[], Some(Sighting { earliest: at, at }));
+            return Evaluation { observed: format!("{}, {}", found.observed, fencing.in_words()), ..found };
         }
         let found = window.judge(&what, evidence, bounds, &sources, None);
         if let Some(fencing) = evidence.history.fencings.iter().find(is_meant) {
@@ -90,6 +74,26 @@ impl ExpectedFencing {
             _ => found,
         }
     }
+}
+
+/// Returns `found`, unless more than `most` nodes went down, or may have.
+fn unless_more_are_fenced(found: Evaluation, evidence: &Evidence<'_>, most: usize) -> Evaluation {
+    let victims: BTreeSet<_> = seen_fencings(evidence).map(|fencing| &fencing.node).collect();
+    if victims.len() > most {
+        let all: Vec<_> = seen_fencings(evidence).map(Fencing::in_words).collect();
+        return Evaluation::met(false, found.expected, all.join("; "));
+    }
+    if found.verdict != ExpectationVerdict::Pass {
+        return found;
+    }
+    if let Some(unconfirmed) =
+        evidence.history.fencings.iter().find(|fencing| !victims.contains(&fencing.node))
+    {
+        return Evaluation::unknown(found.expected, format!("unknown: {}", unconfirmed.in_words()));
+    }
+    let others = evidence.nodes.iter().filter(|node| !victims.contains(node));
+    let others: Vec<_> = others.cloned().map(Watched::Node).collect();
+    evidence.hidden_at_the_end(&others, &found.expected).unwrap_or(found)
 }
 
 fn none_is_fenced(evidence: &Evidence<'_>, window: &Window) -> Evaluation {

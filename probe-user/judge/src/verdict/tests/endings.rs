@@ -96,7 +96,7 @@ fn each_step_has_its_effect_and_an_older_record_has_it_in_words() {
         ("link = 'down', interface = 'up', node = 'pg1'", machines(true, false)),
         ("link = 'up', interface = 'eth1', node = 'pg1'", machines(false, false)),
         ("link = 'up', node = 'pg1'", machines(false, false)),
-        ("run = ['reboot']", StepEffect::Other),
+        ("run = ['reboot']", StepEffect::Program),
     ] {
         let text = format!(
             "title = 't'\nexpect = []\nstep = [{{ rule = [{{ node = 'pg1', action = 'drop' }}] }}, {{ {keys} }}]"

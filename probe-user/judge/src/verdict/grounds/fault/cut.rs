@@ -107,6 +107,7 @@ impl<'r> Cut<'r> {
     /// Returns what to blame if this end came too early. Returns `None` if the scenario allows such an end at any time.
     fn early_end(&self, end: End<'_>) -> Option<EarlyEnd> {
         match end.why {
+            Reverted::RESET if self.run.ran_on.contains(&self.node()) => Some(EarlyEnd::AgentGone),
             Reverted::RESET | Reverted::POD_GONE if self.was_node_acted_on(end.at) => None,
             // That is the cluster's own reaction to the cut.
             Reverted::RESET if self.run.allows_resets => None,

@@ -14,7 +14,8 @@ use netsplit_model::{
     clock::{BootInstant, in_seconds},
     cluster::Setup,
     events::{
-        Applied, Environment, Event, FaultEnded, OrphanedActions, Payload, Reverted, StepMark, Unenforced,
+        Applied, Environment, Event, FaultEnded, OrphanedActions, Payload, Reverted, SilentHost, StepMark,
+        Unenforced,
     },
 };
 use netsplit_record::{Accepted, RESOLUTION, outdated_cuts, setup};
@@ -92,6 +93,8 @@ struct Run<'r> {
     allows_resets: bool,
     /// Whether `[system]` describes the cluster.
     is_described: bool,
+    /// The nodes whose host was taken for down, but ran on. It has kept its cuts until it answered again.
+    ran_on: Vec<&'r str>,
     /// The events that say where a cut is not in force.
     not_in_force: Vec<&'r Event>,
 }
@@ -103,12 +106,14 @@ impl<'r> Run<'r> {
             .filter(|event| event.after::<Reverted>().is_some() || event.after::<Unenforced>().is_some())
             .collect();
         let setup = setup(&evidence.events);
+        let ran_on = evidence.events.iter().filter(|event| event.after() == Some(&SilentHost::RanOn));
         let environment = evidence.events.iter().find_map(|event| event.after::<Environment>());
         Self {
             table: Timetable::of(scenario, evidence),
             allows_resets: setup.watchdog == Some(true) || environment.is_some_and(Environment::is_fencing),
             is_described: environment.is_some_and(|environment| environment.described_failover().is_some()),
             setup,
+            ran_on: ran_on.filter_map(|event| event.node.as_deref()).collect(),
             not_in_force,
         }
     }

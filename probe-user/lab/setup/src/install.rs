@@ -6,7 +6,7 @@ use std::{
     thread,
 };
 
-use crate::{IMAGE, Needs, SetupError, System, apt, extra_postgres, find, image, program::Stop};
+use crate::{Needs, SetupError, System, apt, extra_postgres, find, program::Stop};
 
 /// Installs [`Needs`]. It prints nothing itself, and catches no signals.
 #[derive(Clone, Copy)]
@@ -46,9 +46,9 @@ impl Installer<'_> {
                 (self.say)(&format!("installing {} into {} …", venv.what, venv.folder.display()));
                 running.push(scope.spawn(move || note(venv.make(stop))));
             }
-            if needs.image {
-                (self.say)(&format!("installing a Debian into {IMAGE}; this takes a minute …"));
-                running.push(scope.spawn(move || note(image::make(stop))));
+            for image in &needs.images {
+                (self.say)(&format!("installing a Debian into {}; this takes a minute …", image.folder));
+                running.push(scope.spawn(move || note(image.make(stop))));
             }
             let ended =
                 running.into_iter().map(|one| one.join().unwrap_or_else(|panic| resume_unwind(panic)));
@@ -100,7 +100,7 @@ mod tests {
     #[test]
     fn hosts_need_debian_12() {
         let mut needs = without_patroni();
-        needs.image = true;
+        needs.images.insert(&crate::image::PATRONI);
         assert!(matches!(check(&needs, System::Debian, true), Err(SetupError::NotBookworm)));
         assert!(check(&needs, System::Bookworm, true).is_ok());
     }

@@ -24,6 +24,8 @@ mod venv;
 
 pub use error::SetupError;
 pub use image::IMAGE;
+#[doc(hidden)]
+pub use image::PACEMAKER_IMAGE;
 pub use install::Installer;
 pub use needs::Needs;
 pub use postgres::with_postgres_version;

@@ -3,7 +3,9 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use crate::{
-    IMAGE, SetupError, System, extra_postgres, find, image, patroni, postgres,
+    SetupError, System, extra_postgres, find,
+    image::{self, Image},
+    patroni, postgres,
     servers::{Rpm, SERVERS, Server, TOOLS},
     venv::{self, PYTHON, Venv},
 };
@@ -17,8 +19,7 @@ pub struct Needs {
     /// The same packages for RHEL and Fedora, as far as labs need them.
     rpms: Vec<Rpm>,
     pub(crate) venvs: Vec<Venv>,
-    /// Whether the Debian for hosts is missing.
-    pub(crate) image: bool,
+    pub(crate) images: BTreeSet<&'static Image>,
     /// The major versions of PostgreSQL that only some labs run.
     pub(crate) postgres: BTreeSet<u32>,
 }
@@ -58,12 +59,22 @@ impl Needs {
 
     /// Adds what `netsplit lab hosts` needs besides the servers.
     pub fn hosts(&mut self) {
+        self.image(&image::PATRONI);
+    }
+
+    /// Adds all that `netsplit lab hosts --system pacemaker` needs.
+    #[doc(hidden)]
+    pub fn pacemaker_hosts(&mut self) {
+        self.image(&image::PACEMAKER);
+    }
+
+    fn image(&mut self, image: &'static Image) {
         for (program, package) in image::TOOLS {
             self.program(program, &[package]);
         }
-        if !image::is_complete() {
-            self.name("a Debian that is booted as hosts (800 MB)");
-            self.image = true;
+        if !image.is_complete() {
+            self.name(image.what);
+            self.images.insert(image);
         }
     }
 
@@ -117,7 +128,11 @@ impl Needs {
 
     /// Checks that all of it can work on a system, also if an operator installs it by hand.
     pub fn suit(&self, system: System) -> Result<(), SetupError> {
-        if self.image && system != System::Bookworm { Err(SetupError::NotBookworm) } else { Ok(()) }
+        if !self.images.is_empty() && system != System::Bookworm {
+            Err(SetupError::NotBookworm)
+        } else {
+            Ok(())
+        }
     }
 
     /// Says what is missing, and which commands install it on a system.
@@ -141,9 +156,9 @@ impl Needs {
             commands.push(format!("{folder}/bin/pip install '{}'", packages.join("' '")));
         }
         commands.extend(self.postgres.iter().copied().flat_map(extra_postgres::commands));
-        if self.image {
-            let packages = image::PACKAGES.join(",");
-            commands.push(format!("mmdebstrap --variant=minbase --include={packages} bookworm {IMAGE}"));
+        for image in &self.images {
+            let (packages, folder) = (image.packages().join(","), image.folder);
+            commands.push(format!("mmdebstrap --variant=minbase --include={packages} bookworm {folder}"));
         }
         commands
     }

@@ -74,6 +74,9 @@ pub enum LabError {
     NotHealed,
     #[error("there is no Debian that can be booted as hosts in {}", .0.display())]
     NoImage(PathBuf),
+    #[doc(hidden)]
+    #[error("there is no Debian with Pacemaker that can be booted as hosts in {}", .0.display())]
+    NoPacemakerImage(PathBuf),
     #[error("`{command}` failed: {said}")]
     Refused { command: String, said: String },
     #[error("the host {0} has ended")]
@@ -105,6 +108,9 @@ impl LabError {
                 folder.display()
             ),
             Self::NoImage(_) => "`netsplit lab setup --hosts` makes it on Debian 12 (800 MB)".to_owned(),
+            Self::NoPacemakerImage(_) => {
+                "`netsplit lab setup --hosts --system pacemaker` makes it on Debian 12 (600 MB)".to_owned()
+            }
             Self::Exists(name) => {
                 format!(
                     "look at it with `netsplit lab status{0}`, or remove it with `netsplit lab down{0}`",

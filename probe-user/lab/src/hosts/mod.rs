@@ -9,8 +9,11 @@
 //!
 //! `world.sh` says how they are made. Everything is in namespaces and in memory. Several programs can have hosts at the same time.
 
+mod pacemaker;
 mod playbook;
 
+#[doc(hidden)]
+pub use pacemaker::Pacemaker;
 pub use playbook::{Playbook, patroni};
 
 use std::{
@@ -47,12 +50,17 @@ impl BootedHosts {
     /// Boots the hosts, and waits until the operator can log in to each. The laptop has the `netsplit` of the folder `programs`, and the
     /// folder `policies`.
     pub fn up(programs: &Path, policies: &Path) -> Result<Self, LabError> {
-        if !rustix::process::geteuid().is_root() {
-            return Err(LabError::NotRoot);
-        }
+        check_root()?;
         if !Path::new(IMAGE).exists() {
             return Err(LabError::NoImage(IMAGE.into()));
         }
+        let hosts = Self::start_world(IMAGE, programs, policies, "")?;
+        hosts.boot(&Self::ALL)?;
+        Ok(hosts)
+    }
+
+    /// Makes the laptop and the network, but boots no host. `world.sh` runs the script `addition` in its own shell.
+    fn start_world(image: &str, programs: &Path, policies: &Path, addition: &str) -> Result<Self, LabError> {
         let start = |source| LabError::Start { daemon: "unshare".to_owned(), source };
         let mut world = Command::new("unshare")
             .args([
@@ -66,7 +74,8 @@ impl BootedHosts {
                 include_str!("world.sh"),
                 "sh",
             ])
-            .args([Path::new(IMAGE), programs, policies])
+            .args([Path::new(image), programs, policies])
+            .arg(addition)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             // A signal for the caller's whole group must not reach it, because it removes its cgroups at the end.
@@ -81,7 +90,6 @@ impl BootedHosts {
         if said != "ready\n" {
             return Err(LabError::Refused { command: "world.sh".to_owned(), said: "see above".to_owned() });
         }
-        hosts.boot(&Self::ALL)?;
         Ok(hosts)
     }
 
@@ -182,6 +190,14 @@ pub fn address(host: &str) -> Ipv4Addr {
     Ipv4Addr::new(10, 99, 1, number)
 }
 
+fn check_root() -> Result<(), LabError> {
+    if rustix::process::geteuid().is_root() { Ok(()) } else { Err(LabError::NotRoot) }
+}
+
+fn write(file: &Path, text: &str) -> Result<(), LabError> {
+    fs::write(file, text).map_err(LabError::file("write", file))
+}
+
 fn children(pid: u32) -> Vec<u32> {
     let pids = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
     pids.split_whitespace().filter_map(|pid| pid.parse().ok()).collect()
@@ -199,8 +215,11 @@ fn output(command: &mut Command) -> Result<String, LabError> {
     Err(LabError::Refused { command: words.join(" "), said })
 }
 
-fn wait_until(what: &str, mut done: impl FnMut() -> bool) -> Result<(), LabError> {
-    let patience = Duration::from_mins(1);
+fn wait_until(what: &str, done: impl FnMut() -> bool) -> Result<(), LabError> {
+    wait_at_most(Duration::from_mins(1), what, done)
+}
+
+fn wait_at_most(patience: Duration, what: &str, mut done: impl FnMut() -> bool) -> Result<(), LabError> {
     let deadline = Instant::now() + patience;
     loop {
         let asked = Instant::now();

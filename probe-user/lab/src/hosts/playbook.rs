@@ -16,7 +16,7 @@ use rcgen::{
 };
 use serde_json::{Value, json};
 
-use super::{BootedHosts, address, output, wait_until};
+use super::{BootedHosts, address, output, wait_until, write};
 use crate::{
     LabError, Settings,
     patroni::{servers::Servers, watchdog},
@@ -232,10 +232,6 @@ impl BootedHosts {
         write(&self.file(host, "/etc/orders/host.crt")?, &certificate)?;
         write(&self.file(host, "/etc/orders/host.key")?, &key)
     }
-}
-
-fn write(file: &Path, text: &str) -> Result<(), LabError> {
-    fs::write(file, text).map_err(LabError::file("write", file))
 }
 
 /// Signs the certificates of all hosts.

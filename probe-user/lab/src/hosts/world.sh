@@ -1,10 +1,11 @@
-# Hosts with systemd and sshd, and a laptop: `sh world.sh IMAGE PROGRAMS POLICIES`. Each line of standard input names a host to boot.
+# Hosts with systemd and sshd, and a laptop: `sh world.sh IMAGE PROGRAMS POLICIES ADDITION`. Each line of standard input names a host
+# to boot. ADDITION is a script that runs in this shell before the first boot. It may be empty, and it may replace `run_host`.
 #
 # This is the first process of a PID namespace, in a mount and a network namespace of its own. All that it makes is in these
 # namespaces and in memory, except cgroups. It ends when its standard input ends, and the kernel then ends everything else. So
 # nothing remains, however netsplit or a test ends.
 set -eu
-image=$1 programs=$2 policies=$3
+image=$1 programs=$2 policies=$3 addition=$4
 hosts="pg1 pg2 pg3 ha"
 
 # A cgroup is visible on the whole machine. The number of the network namespace makes its name unique.
@@ -70,19 +71,29 @@ printf '127.0.0.1 localhost\n10.99.1.11 pg1\n10.99.1.12 pg2\n10.99.1.13 pg3\n10.
 cd /run
 umount common/root
 
-# One network.
+# Plugs a machine into a network: `add_link MACHINE INTERFACE BRIDGE PORT SUBNET`. It gets the same addresses each time.
+add_link() {
+    case $1 in
+        laptop) number=10 ;;
+        ha) number=14 ;;
+        *) number=1${1#pg} ;;
+    esac
+    ip link add "$4" type veth peer name "$2" address "02:00:00:99:0$5:$number" netns "$1"
+    ip link set "$4" master "$3" up
+    ip -n "$1" address add "10.99.$5.$number/24" dev "$2"
+    ip -n "$1" link set "$2" up
+}
+
+# Gives a machine a new network namespace, with a link to the network that all machines share.
+connect() {
+    ip netns add "$1"
+    ip -n "$1" link set lo up
+    add_link "$1" eth0 bridge "$1" 1
+}
+
 ip link add bridge type bridge
 ip link set bridge up
-number=10
-for machine in laptop $hosts; do
-    ip netns add "$machine"
-    ip link add "$machine" type veth peer name eth0 netns "$machine"
-    ip link set "$machine" master bridge up
-    ip -n "$machine" address add "10.99.1.$number/24" dev eth0
-    ip -n "$machine" link set eth0 up
-    ip -n "$machine" link set lo up
-    number=$((number + 1))
-done
+for machine in laptop $hosts; do connect "$machine"; done
 
 # Makes a host's disk, and tells its key to the laptop.
 install_host() {
@@ -96,8 +107,8 @@ install_host() {
     echo "$1 $(cut -d ' ' -f 1,2 "$1/root/etc/ssh/ssh_host_ed25519_key.pub")" >> laptop/root/home/me/.ssh/known_hosts
 }
 
-# Runs a host until it is powered off. It has cgroups of its own, because systemd takes all processes in its cgroup for its own.
-run_host() {
+# Moves this shell into a host's cgroups. Each host has its own, because systemd takes all processes in its cgroup for its own.
+join_cgroups() {
     for hierarchy in $hierarchies; do
         mkdir -p "$hierarchy/$group/$1"
         # `cpuset` takes no process before it was set up, and systemd does not use it.
@@ -107,18 +118,28 @@ run_host() {
             [ ! -e "$hierarchy/$group/${share%=*}" ] || echo "${share#*=}" > "$hierarchy/$group/${share%=*}"
         done
     done
-    # Nor can it be started from /tmp there.
+}
+
+# Boots a host once, and returns when it ends: `boot_host HOST OPTION`, with an option for systemd-nspawn. Returns 133 for a reboot.
+boot_host() {
+    # No program can be started from /tmp on pg2.
     tmp=mode=1777
     [ "$1" != pg2 ] || tmp=mode=1777,noexec
-    # systemd-nspawn ends with 133 when the host reboots.
+    systemd-nspawn --quiet --boot --register=no --keep-unit --link-journal=no --resolv-conf=off --timezone=off \
+        --directory="/run/$1/root" --machine="$1" --network-namespace-path="/run/netns/$1" --tmpfs="/tmp:$tmp" \
+        --capability=all --system-call-filter="bpf perf_event_open" "$2"
+}
+
+# Runs a host until it is powered off.
+run_host() {
+    join_cgroups "$1"
     while
-        systemd-nspawn --quiet --boot --register=no --keep-unit --link-journal=no --resolv-conf=off --timezone=off \
-            --directory="/run/$1/root" --machine="$1" --network-namespace-path="/run/netns/$1" --tmpfs="/tmp:$tmp" \
-            --capability=all --system-call-filter="bpf perf_event_open" --bind-ro=/var/lib/netsplit/patroni
+        boot_host "$1" --bind-ro=/var/lib/netsplit/patroni
         [ $? = 133 ]
     do :; done
 }
 
+eval "$addition"
 touch laptop/root/home/me/.ssh/known_hosts
 chown -R 1000:1000 laptop/root/home/me/.ssh
 echo ready

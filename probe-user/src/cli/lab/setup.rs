@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use miette::IntoDiagnostic;
 
-use super::{ExitCode, print, say, system};
+use super::{ExitCode, hosts::PACEMAKER, print, say, system};
 use crate::{
     cli::{examples, interrupt::Interrupt},
     error::HostCannot,
@@ -23,7 +23,8 @@ use netsplit_model::cluster::lab_setting;
   netsplit lab setup --patroni 4.0.6
   netsplit lab setup --postgres 16
   netsplit lab setup --system redis-sentinel
-  netsplit lab setup --hosts")]
+  netsplit lab setup --hosts
+  netsplit lab setup --hosts --system pacemaker")]
 pub(super) struct Args {
     /// Install this version of Patroni, instead of those that the examples need. Versions are installed side by side.
     #[arg(long, value_name = "VERSION", value_parser = patroni::version)]
@@ -34,9 +35,11 @@ pub(super) struct Args {
     #[arg(long, value_name = "VERSION", value_parser = postgres_major)]
     postgres: Vec<u32>,
     /// Install the `packages` of this file with a table `[system]`, or of the shipped system with this name, instead of Patroni's lab.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["patroni", "postgres", "hosts"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["patroni", "postgres"])]
     system: Option<PathBuf>,
     /// Also install the Debian that `netsplit lab hosts` boots (800 MB). Needs Debian 12.
+    ///
+    /// With `--system pacemaker`, install only the Debian that `netsplit lab hosts --system pacemaker` boots (600 MB).
     #[arg(long)]
     hosts: bool,
     /// Print what is missing and the commands that install it, but install nothing.
@@ -72,7 +75,8 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         say(&format!("installed: {}", needs.names().join(", ")));
     }
     if let Some(file) = &args.system {
-        say(&format!("next: netsplit lab up --system {}", examples::shell_word(file)));
+        let verb = if args.hosts { "hosts" } else { "up" };
+        say(&format!("next: netsplit lab {verb} --system {}", examples::shell_word(file)));
         return Ok(ExitCode::Success);
     }
     let (folder, demo) = (examples::FOLDER, examples::DEMO);
@@ -84,7 +88,17 @@ impl Args {
     fn needs(&self) -> miette::Result<Needs> {
         let mut needs = Needs::default();
         if let Some(file) = &self.system {
-            needs.system(&system::load(file)?.packages, &[]);
+            if !self.hosts {
+                needs.system(&system::load(file)?.packages, &[]);
+            } else if file.as_os_str() == PACEMAKER {
+                needs.pacemaker_hosts();
+            } else {
+                miette::bail!(
+                    help = format!("write `--system {PACEMAKER}`, or leave out `--hosts`"),
+                    "`netsplit lab hosts` cannot make a cluster of `{}`",
+                    file.display()
+                );
+            }
             return Ok(needs);
         }
         needs.servers(self.patroni.as_deref());
@@ -104,12 +118,15 @@ fn postgres_major(text: &str) -> Result<u32, String> {
 
 fn report(error: SetupError, args: &Args) -> miette::Report {
     let help = match &error {
-        SetupError::NoApt { .. } if args.system.is_some() => {
+        SetupError::NoApt { .. } if args.system.is_some() && !args.hosts => {
             Some("`netsplit lab up --system` works with the same programs from any source".to_owned())
         }
         SetupError::NotRoot { .. } => Some("run it with sudo, or as root in a virtual machine".to_owned()),
         SetupError::NoApt { .. } => {
             Some("then run `netsplit lab setup` again; it installs the rest".to_owned())
+        }
+        SetupError::NotBookworm if args.system.is_some() => {
+            Some("run it in a virtual machine with Debian 12".to_owned())
         }
         SetupError::NotBookworm => Some("leave out `--hosts`; `netsplit lab up` does not need it".to_owned()),
         SetupError::Ended { program, .. } if program == "pip" => {

@@ -17,7 +17,6 @@ use netsplit_lab::{
     LabError, Options, Settings,
     hosts::{BootedHosts, Pacemaker, Playbook},
 };
-use netsplit_model::document::list_of;
 
 /// The only value of `--system` for hosts.
 pub(super) const PACEMAKER: &str = "pacemaker";
@@ -132,7 +131,7 @@ fn boot(
 ) -> miette::Result<BootedHosts> {
     let own = env::current_exe().into_diagnostic()?;
     let programs = own.parent().unwrap_or(Path::new("/"));
-    say(&format!("booting {} …", list_of(names.iter().copied(), "and")));
+    say(&format!("booting {} …", names.join(", ")));
     // The laptop gets the folder with the operator's own examples, or else new ones.
     let own_examples = fs::canonicalize(examples::FOLDER).ok().filter(|folder| folder.is_dir());
     let hosts = up(programs, own_examples.as_deref().unwrap_or(Path::new(""))).map_err(report)?;

@@ -60,6 +60,8 @@ pub(crate) enum Group {
     Stores,
     /// The Debian that `netsplit lab hosts` boots.
     Hosts,
+    /// The Debian that `netsplit lab hosts --system pacemaker` boots.
+    Pacemaker,
     /// podman, which runs the nodes of a test's cluster as containers.
     Containers,
     /// Docker, whose containers a test cuts.
@@ -152,6 +154,7 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
             Group::Versions => [16, 18].into_iter().for_each(|major| needs.postgres(major)),
             Group::Stores => stores(&mut all),
             Group::Hosts => needs.hosts(),
+            Group::Pacemaker => needs.pacemaker_hosts(),
             Group::Containers => containers(needs),
             Group::Pods => pods(&mut all),
             Group::Tests => tests(needs),

@@ -6,6 +6,7 @@ mod cluster;
 mod cuts;
 mod datagrams;
 mod discovered;
+mod pacemaker;
 mod recording;
 mod sudo;
 mod virtual_address;

@@ -5,7 +5,7 @@
 mod cluster;
 
 pub use cluster::{etcd, standbys};
-pub use netsplit_lab::hosts::{Playbook, address};
+pub use netsplit_lab::hosts::{Pacemaker, Playbook, address};
 
 use std::{
     fs,
@@ -26,6 +26,12 @@ use crate::{
     harness::{poll_until, run},
     second_try,
 };
+
+const POLICIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../policies");
+
+fn programs() -> &'static Path {
+    Path::new(env!("CARGO_BIN_EXE_netsplit")).parent().unwrap()
+}
 
 #[derive(Debug)]
 pub struct Hosts(hosts::BootedHosts);
@@ -56,9 +62,14 @@ impl Hosts {
 
     /// Boots hosts that the laptop reaches directly, so that each of them can reboot alone.
     pub fn without_jump_host() -> Self {
-        let programs = Path::new(env!("CARGO_BIN_EXE_netsplit")).parent().unwrap();
-        let policies = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../policies"));
-        Self(second_try::started(hosts::BootedHosts::up(programs, policies)))
+        Self(second_try::started(hosts::BootedHosts::up(programs(), Path::new(POLICIES))))
+    }
+
+    /// Boots the hosts of a cluster of Pacemaker, and waits until pg1 leads and the cluster is whole.
+    pub fn with_pacemaker(cluster: Pacemaker) -> Self {
+        let hosts = second_try::started(cluster.boot(programs(), Path::new(POLICIES)));
+        second_try::started(cluster.start(&hosts));
+        Self(hosts)
     }
 
     /// Starts the cluster `orders`, and waits until pg2 leads two standbys.

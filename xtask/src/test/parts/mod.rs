@@ -210,6 +210,19 @@ pub(super) const PARTS: &[Part] = &[
         work: Work::Tests("binary(cluster) & test(/^hosts::discovered::a_hardened/)"),
     },
     Part {
+        name: "pacemaker",
+        what: "a cluster of Pacemaker that fences its hosts",
+        kind: Kind::Cluster,
+        weight: Weight::Heavy,
+        guards: Guards::Paths(&[
+            "probe-user/lab/src/hosts",
+            "probe-user/tests/cluster/hosts/pacemaker.rs",
+            "probe-user/tests/harness/hosts",
+        ]),
+        needs: &[Privileges, TOOLS, Debian12, Installed(Group::Pacemaker)],
+        work: Work::Tests("binary(cluster) & test(/^hosts::pacemaker::/)"),
+    },
+    Part {
         name: "hosts",
         what: "all else on hosts with systemd and sshd",
         kind: Kind::Cluster,

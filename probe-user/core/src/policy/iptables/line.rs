@@ -4,6 +4,7 @@ use probe_ebpf::decode::tcp_flag::{ACK, FIN, RST, SYN};
 
 use super::{
     options::{Given, NEGATABLE, Options, other_table, target},
+    shell::{program, words_before_program},
     values::{self, Family, wrong},
 };
 use crate::policy::{
@@ -60,33 +61,6 @@ impl Line {
     }
 }
 
-/// Splits a line at each `;` and `&&` outside its quotes and its comment, as a shell does.
-pub(super) fn commands(line: &str) -> Vec<&str> {
-    let (mut commands, mut begin) = (Vec::new(), 0);
-    let mut quote = None;
-    let mut characters = line.char_indices();
-    while let Some((place, character)) = characters.next() {
-        match (quote, character) {
-            (None | Some('"'), '\\') => drop(characters.next()),
-            (Some(open), _) if open == character => quote = None,
-            (None, '"' | '\'') => quote = Some(character),
-            (None, '#') if place == begin || line[..place].ends_with(char::is_whitespace) => break,
-            (None, ';') => {
-                commands.push(&line[begin..place]);
-                begin = place + 1;
-            }
-            (None, '&') if line[place..].starts_with("&&") => {
-                commands.push(&line[begin..place]);
-                begin = place + 2;
-                characters.next();
-            }
-            _ => {}
-        }
-    }
-    commands.push(&line[begin..]);
-    commands
-}
-
 /// Reads a line; `None` if it says nothing about packets, as a comment does.
 pub(super) fn read(text: &str) -> Result<Option<Line>, Wrong> {
     if let Some(odd) = text
@@ -106,12 +80,7 @@ pub(super) fn read(text: &str) -> Result<Option<Line>, Wrong> {
         [table] if table.starts_with('*') => return Err(other_table(&table[1..])),
         [chain, policy, ..] if chain.starts_with(':') => words = vec!["-P", &chain[1..], policy],
         _ => {
-            let is_counter = |word: &str| word.starts_with('[') && word.ends_with(']');
-            let before = words
-                .iter()
-                .take_while(|word| matches!(program(word), "$" | "sudo") || is_counter(word))
-                .count();
-            words.drain(..before);
+            words.drain(..words_before_program(&words));
             family = match words.first().map(|word| program(word)) {
                 Some("iptables" | "iptables-nft" | "iptables-legacy") => Some(Family::V4),
                 Some("ip6tables" | "ip6tables-nft" | "ip6tables-legacy") => Some(Family::V6),
@@ -121,11 +90,6 @@ pub(super) fn read(text: &str) -> Result<Option<Line>, Wrong> {
         }
     }
     Options::read(&words)?.line(family)
-}
-
-/// Returns a program's name without its folder.
-fn program(word: &str) -> &str {
-    word.rsplit('/').next().unwrap_or(word)
 }
 
 impl Options {

@@ -6,6 +6,7 @@
 mod line;
 mod options;
 mod print;
+mod shell;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -34,8 +35,12 @@ fn too_entangled() -> Wrong {
 pub(super) fn rules(texts: &[&str], close_sockets: bool) -> Result<Vec<Rule>, Vec<(usize, Wrong)>> {
     let (mut lines, mut mistakes) = (Vec::new(), Vec::new());
     for (number, text) in texts.iter().enumerate() {
-        for text in text.replace("\\\r\n", " ").replace("\\\n", " ").lines().flat_map(line::commands) {
-            match line::read(text) {
+        let commands = shell::commands(text).unwrap_or_else(|wrong| {
+            mistakes.push((number, wrong));
+            Vec::new()
+        });
+        for command in commands {
+            match line::read(&command) {
                 Ok(line) => lines.extend(line),
                 Err(wrong) => mistakes.push((number, wrong)),
             }

@@ -55,10 +55,24 @@ fn a_line_can_have_several_commands() {
     for line in [
         format!("{first}; {second}"),
         format!("{first};{second};"),
+        format!("> sudo -n {first}; \\ \r\n  sudo -u root -- {second}\r\n"),
+        format!("{first} &&\n{second}"),
+        format!("# it's a comment \\\n{first} \\\n && {second}"),
+        format!("sudo sh -c '{first}; {second}'"),
+        format!("$ sudo /bin/bash -c \"{first} && \\\n{second}\""),
         format!("sudo {first} && sudo {second} # and; {first}"),
         format!("{first} -m comment --comment \"a; \\\" && b\" ; {second} -m comment --comment 'c;\\'"),
     ] {
         assert_eq!(rules(&[&line], false).ok(), both, "{line}");
+    }
+}
+
+#[test]
+fn other_operators_of_the_shell_are_refused_by_name() {
+    for operator in ["||", "|", "&"] {
+        let text = file(&[&format!("iptables -A INPUT -j DROP {operator} iptables -A OUTPUT -j DROP")]);
+        let refused = drawn(&parse("p.toml", &text).expect_err(operator));
+        assert!(refused.contains(&format!("cannot read the shell's `{operator}`")), "{refused}");
     }
 }
 

@@ -258,6 +258,18 @@ mod tests {
     }
 
     #[test]
+    fn a_named_port_of_udp_is_not_cut_as_tcp_without_a_warning() {
+        let system = "system = { kind = 'postgres', failover = '5s', ports = { ring = 53 } }";
+        let text =
+            format!("{system}\nnode = [{{ name = 'pg1', transport = 'ssh:db2', address = '10.0.0.2' }}]");
+        let cluster = Inventory::parse(&text, "i.toml").unwrap();
+        let said =
+            |keys| unused_ports(&policy(keys), Some(&cluster), &[], &|on, lookup| Ok(answer(on, lookup)));
+        assert!(said("ports = ['ring']")[0].ends_with("only for UDP; add `protocol = \"udp\"`."));
+        assert_eq!(said("ports = ['ring']\nprotocol = 'udp'"), [""; 0]);
+    }
+
+    #[test]
     fn a_machine_that_does_not_answer_is_named() {
         let ask = |on: &Target, lookup: &Lookup| {
             if on.to_string() == "ssh:db2" { Err("down".to_owned()) } else { Ok(answer(on, lookup)) }

@@ -72,7 +72,7 @@ impl fmt::Display for Reason<'_> {
                 };
                 write!(
                     f,
-                    "the cut `{cut}` hit {hit}; check its ports, peers and direction, or, if the path is idle, {if_idle}"
+                    "the cut `{cut}` hit {hit}; check its protocol, ports, peers and direction, or, if the path is idle, {if_idle}"
                 )
             }
             Self::NotAsExpected { expectations } => write!(f, "{NOT_AS_EXPECTED}{}", expectations.join(", ")),

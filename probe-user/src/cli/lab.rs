@@ -14,7 +14,7 @@ use std::ffi::OsString;
 pub(super) use choice::{LabChoice, Preset};
 use clap::Subcommand;
 pub(super) use like::LikeArgs;
-pub(super) use system::{SystemArgs, load as load_system};
+pub(super) use system::{SystemArgs, load_for_check as load_system};
 use up::Name;
 
 use super::{

@@ -134,6 +134,10 @@ fn the_summary_names_the_true_reason_and_no_false_one() {
 
     let shipped = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../policies/systems")).unwrap();
     for file in shipped.map(|entry| entry.unwrap().path()) {
+        // Incidents are recorded on labs of network namespaces.
+        if !fs::read_to_string(&file).unwrap().contains("\nstart ") {
+            continue;
+        }
         let system = file.file_stem().unwrap();
         assert!(
             all.iter().any(|incident| *system == *incident.truth.system),

@@ -68,9 +68,32 @@ impl SystemArgs {
     }
 }
 
-/// Reads the file of a system. If there is no such file, a bare name means a shipped system.
+/// Reads the file of a system for a lab. If there is no such file, a bare name means a shipped system.
 pub(in crate::cli) fn load(file: &Path) -> miette::Result<System> {
+    if let Some(system) = of_hosts(file) {
+        let name = system.name.unwrap_or_default();
+        miette::bail!(
+            help = format!(
+                "`netsplit lab hosts --system {name}` makes hosts with it; for your own, write an inventory with \
+                 `netsplit discover ssh:HOST… --system {name}`, and name that with `--cluster`"
+            ),
+            "the servers of `{name}` have no `start`, so a lab of network namespaces cannot run them"
+        );
+    }
     load_by(file, SystemFile::load)
+}
+
+/// Does the same for `netsplit check`, which makes no lab.
+pub(in crate::cli) fn load_for_check(file: &Path) -> miette::Result<System> {
+    of_hosts(file).map_or_else(|| load(file), Ok)
+}
+
+/// Returns a shipped system, or a copy of one, whose servers run only on whole hosts.
+fn of_hosts(file: &Path) -> Option<System> {
+    let system = load_by(file, SystemFile::load_without_lab).ok()?;
+    let (name, text) = examples::systems().find(|(name, _)| system.name.as_deref() == Some(name))?;
+    let starts = !system.lab_nodes.is_empty() || system.server.values().any(|server| server.start.is_some());
+    (!starts && SystemFile::parse(text, name).is_err()).then_some(system)
 }
 
 pub(in crate::cli) fn load_by(
@@ -89,7 +112,7 @@ pub(in crate::cli) fn load_by(
             file.display()
         );
     };
-    let mut system = SystemFile::parse(text, name)?;
+    let mut system = SystemFile::parse_for_either(text, name)?;
     system.name.get_or_insert_with(|| name.to_owned());
     Ok(system)
 }
@@ -100,8 +123,8 @@ mod tests {
 
     #[test]
     fn each_shipped_system_is_short_and_is_found_by_its_name() {
-        assert_eq!(examples::systems().count(), 6);
-        for (name, text) in examples::systems() {
+        assert_eq!(examples::systems().count(), 7);
+        for (name, text) in examples::systems().filter(|(name, _)| *name != "pacemaker") {
             let system = load(Path::new(name)).expect(name);
             assert_eq!(system.name.as_deref(), Some(name));
             assert!(
@@ -116,5 +139,15 @@ mod tests {
     fn an_unknown_name_gets_the_list_of_shipped_systems() {
         let refused = load(Path::new("nothing")).expect_err("no such system");
         assert!(refused.help().is_some_and(|help| help.to_string().contains("`redis-sentinel`")));
+    }
+
+    #[test]
+    fn a_system_without_start_points_to_the_lab_of_hosts() {
+        let copy = concat!(env!("CARGO_MANIFEST_DIR"), "/../policies/systems/pacemaker.toml");
+        for file in ["pacemaker", copy].map(Path::new) {
+            let help = load(file).expect_err("no lab").help().expect("a fix").to_string();
+            assert!(help.starts_with("`netsplit lab hosts --system pacemaker`"), "{help}");
+            assert!(load_for_check(file).expect("a system").fencing);
+        }
     }
 }

@@ -41,7 +41,7 @@ impl Kind {
             Self::Scenario => Scenario::parse("x.toml", "x", text).err(),
             Self::Suite => SuiteFile::parse("suite.toml", text, None).err(),
             Self::Inventory => Inventory::parse(text, "x.toml").err(),
-            Self::System => SystemFile::parse(text, "x.toml").err(),
+            Self::System => SystemFile::parse_for_either(text, "x.toml").err(),
         };
         let problems = rejected.iter().flat_map(Rejected::problems);
         problems.map(|one| (one.message().to_owned(), one.fix().unwrap_or_default().to_owned())).collect()

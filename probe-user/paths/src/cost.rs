@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
+    finding::Finding,
     need::{Need, Purpose},
     settings::Settings,
     store_peers::StorePeers,
@@ -112,6 +113,7 @@ impl Costs<'_> {
             Purpose::SystemPort(name) => format!(
                 "When {from} next needs the port `{name}` of {to}, as after a failover, it cannot connect."
             ),
+            Purpose::SystemLink(_) => of_link(need),
             Purpose::SystemClient(name) => {
                 format!("Clients on {from} cannot turn to {to} on the port `{name}` ({port}).")
             }
@@ -258,5 +260,14 @@ impl Costs<'_> {
             );
         }
         format!("While {to} leads {store}, the member on {from} cannot connect to its leader.")
+    }
+}
+
+fn of_link(need: &Need) -> String {
+    let Need { from, to, .. } = need;
+    if matches!(need.finding, Some(Finding::LinkDown { has_other: true, .. })) {
+        format!("{from} and {to} depend on their other links.")
+    } else {
+        format!("{from} has no working link to {to} on this port.")
     }
 }

@@ -96,6 +96,8 @@ pub enum Purpose {
     ProxyChecksOthers,
     Reads,
     SystemPort(Word),
+    /// `links` of `[system]` reports on the port, which may have a name.
+    SystemLink(Option<Word>),
     /// `[system]` does not say which of its ports clients use.
     SystemClient(Word),
 }
@@ -225,7 +227,8 @@ impl fmt::Display for Purpose {
             Self::LogicalSlots => "logical slots",
             Self::Restart => "a restart",
             Self::Rewind | Self::OwnTimeline => "pg_rewind",
-            Self::SystemPort(name) | Self::SystemClient(name) => name.as_str(),
+            Self::SystemPort(name) | Self::SystemLink(Some(name)) | Self::SystemClient(name) => name.as_str(),
+            Self::SystemLink(None) => "a link between the nodes",
         })
     }
 }

@@ -6,7 +6,7 @@ use crate::{
     cluster::KnownCluster,
     hops::all_hops,
     list::proxies::is_down,
-    need::{Carries, Need},
+    need::{Carries, Need, Purpose},
     result::{Warning, WarningKind},
     settings::Settings,
 };
@@ -18,9 +18,8 @@ pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
         all.push(Warning::new(WarningKind::Primary, "netsplit sees no single primary now.".to_owned()));
     }
     let is_isolated = |machine: &&String| {
-        let incoming = needs
-            .iter()
-            .filter(|need| need.to == **machine && need.from != need.to && need.attempt.is_some());
+        let incoming =
+            needs.iter().filter(|need| need.to == **machine && need.from != need.to && is_tried(need));
         let sources: BTreeSet<_> = incoming.clone().map(|need| &need.from).collect();
         sources.len() > 1 && incoming.clone().all(Need::is_closed)
     };
@@ -31,6 +30,12 @@ pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
         all.push(Warning::new(WarningKind::Isolated, text));
     }
     all
+}
+
+/// Returns whether netsplit tries a connection, or the system's own server does.
+fn is_tried(need: &Need) -> bool {
+    let is_reported = need.finding.is_none() || need.is_closed();
+    need.attempt.is_some() || matches!(need.purpose, Purpose::SystemLink(_)) && is_reported
 }
 
 /// Names the logins of applications that no server has judged.

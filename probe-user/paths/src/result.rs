@@ -76,7 +76,7 @@ pub struct PathResult {
     pub from: String,
     /// The machine of the server.
     pub to: String,
-    /// The server's TCP port. 0 if it is unknown.
+    /// The server's port. 0 if it is unknown.
     pub port: u16,
     /// Whether a new connection works.
     pub state: PathState,

@@ -17,6 +17,8 @@ pub struct MachineFacts {
     /// The TCP sockets that listen.
     pub listening: Vec<SocketAddr>,
     pub udp_ports: Vec<u16>,
+    /// On a node of a system with `links`: what that command has printed, or why it has failed.
+    pub links: Option<Result<String, String>>,
     /// The servers that are seen not to run: those of `[system]`, or else all that a cluster under Patroni can have.
     pub stopped: Vec<Server>,
     /// The addresses that this machine finds for the names in the other fields.

@@ -121,6 +121,13 @@ pub(crate) enum Finding {
     /// A RST came from a port that may be closed in the node's present role.
     RoleUnknown,
     OnlyUdp,
+    /// `links` reports these links as down. `has_other` says whether another one to the same peer is up.
+    LinkDown {
+        labels: Vec<String>,
+        has_other: bool,
+    },
+    LinksFailed(String),
+    LinkUnreported,
     /// A firewall admits clients only at the address that moves.
     OnlyAtEntry,
 }
@@ -151,7 +158,9 @@ impl Finding {
     fn class(&self) -> Option<(PathState, Cause)> {
         Some(match self {
             Self::Dropped | Self::LargePacketsLost => (PathState::TimedOut, Cause::Network),
-            Self::Silent | Self::Stalled | Self::LoginStalled => (PathState::TimedOut, Cause::Unknown),
+            Self::Silent | Self::Stalled | Self::LoginStalled | Self::LinkDown { .. } => {
+                (PathState::TimedOut, Cause::Unknown)
+            }
             Self::Rejected | Self::ResetOnTheWay => (PathState::Refused, Cause::Network),
             Self::Reset | Self::Closed | Self::ClosedByProxy => (PathState::Refused, Cause::Unknown),
             Self::NotListening { .. } | Self::ClientDown(_) => (PathState::Refused, Cause::ServerDown),
@@ -206,6 +215,8 @@ impl Finding {
             | Self::ForeignAddress(_)
             | Self::RoleUnknown
             | Self::OnlyUdp
+            | Self::LinksFailed(_)
+            | Self::LinkUnreported
             | Self::PoolerUnread
             | Self::PoolerLineUnread(_)
             | Self::NoSecondLogin(_)

@@ -183,6 +183,10 @@ impl Finding {
                 format!("a TCP reset came, and it is unknown whether {to} listens on the port")
             }
             Self::OnlyUdp => format!("port {port} is one of UDP"),
+            Self::LinkDown { labels, .. } if labels.is_empty() => format!("{from} reports the link as down"),
+            Self::LinkDown { labels, .. } => format!("{from} reports {} as down", listed(labels)),
+            Self::LinksFailed(why) => format!("`links` on {from} {why}"),
+            Self::LinkUnreported => format!("`links` on {from} says nothing of {to} and port {port}"),
             Self::OnlyAtEntry => {
                 "clients reach no machine at its own address, only at the one that follows a failover"
                     .to_owned()
@@ -313,7 +317,14 @@ impl Finding {
                 "correct that address or name; if it is right, make it the machine's `address`"
             }
             Self::RoleUnknown => "let netsplit enter that machine",
-            Self::OnlyUdp => "check it by hand: netsplit tries only TCP",
+            Self::OnlyUdp => {
+                "netsplit tries only TCP; check it by hand, or let `links` in [system] ask the server"
+            }
+            Self::LinkDown { .. } => {
+                "check the firewalls, the network and the servers at both ends; one blocked direction can take a link down for both"
+            }
+            Self::LinksFailed(_) => "start the node's servers; if they run, correct `links` in [system]",
+            Self::LinkUnreported => "give the nodes the names that `links` prints, or check the port by hand",
             Self::OnlyAtEntry => "compare the machines' firewalls by hand, or try a switchover",
         };
         fix.to_owned()

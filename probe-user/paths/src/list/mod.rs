@@ -2,6 +2,7 @@
 
 mod clients;
 mod entries;
+mod links;
 mod nodes;
 mod own;
 pub(crate) mod proxies;
@@ -10,7 +11,11 @@ mod store;
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
-    cluster::KnownCluster, failed_logins::guard, finding::Finding, logins::with_logins, need::Need,
+    cluster::KnownCluster,
+    failed_logins::guard,
+    finding::Finding,
+    logins::with_logins,
+    need::{Need, Purpose},
     settings::Settings,
 };
 
@@ -20,6 +25,11 @@ const SPACING: Duration = Duration::from_millis(30);
 pub fn needs(cluster: &KnownCluster) -> Vec<Need> {
     let settings = Settings::of(cluster);
     let mut all = nodes::of_system(cluster);
+    for link in links::needs(cluster) {
+        let is_same = |need: &Need| (&need.from, &need.to, need.port) == (&link.from, &link.to, link.port);
+        all.retain(|need| !(matches!(need.purpose, Purpose::SystemPort(_)) && is_same(need)));
+        all.push(link);
+    }
     if cluster.has_patroni() {
         all.extend(nodes::of_patroni(cluster, &settings));
         all.extend(store::needs(cluster, &settings));

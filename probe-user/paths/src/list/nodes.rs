@@ -11,7 +11,7 @@ use netsplit_model::{
     paths::{ClientCertificate, Credentials, Endpoint, Handshake, HbaLogin},
 };
 
-fn pairs(cluster: &KnownCluster) -> impl Iterator<Item = (&Node, &Node)> {
+pub(super) fn pairs(cluster: &KnownCluster) -> impl Iterator<Item = (&Node, &Node)> {
     let nodes = &cluster.inventory.nodes;
     nodes.iter().flat_map(|from| nodes.iter().filter(|to| to.name != from.name).map(move |to| (from, to)))
 }

@@ -3,6 +3,7 @@
 mod costs;
 mod failed_logins;
 mod findings;
+mod links;
 mod lists;
 mod logins;
 mod poolers;

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, io};
 
 use super::{checks, names::resolve_all, notes::Notes, patroni, pooler, server, store};
 use crate::{access::Access, discover::haproxy::haproxies, system::has_patroni};
-use netsplit_host::{Process, ProcessError, addresses_held, block_on, within};
+use netsplit_host::{Process, ProcessError, Shell, addresses_held, block_on, within};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::{Inventory, Node, Server},
@@ -26,6 +26,7 @@ pub fn read_machine(
     let mut facts = within(&machine.transport, || read_inside(cluster, machine, connects))
         .map_err(|error| Refused::because(RefusalReason::Namespace, &error))?
         .map_err(|error| Refused::because(RefusalReason::Host, &error))?;
+    facts.links = links(cluster, machine);
     if !with_passwords {
         for host in facts.routes.iter_mut().flatten().flat_map(|route| &mut route.logins).flatten() {
             host.password = None;
@@ -66,6 +67,13 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
     }
     facts.names = resolve_all(&machine.transport, hosts_in(&facts));
     Ok(facts)
+}
+
+/// Runs `links` of `[system]` on a node.
+fn links(cluster: &Inventory, machine: &Node) -> Option<Result<String, String>> {
+    let system = cluster.system.as_ref()?;
+    let shell = Shell::on(cluster, cluster.node(&machine.name)?);
+    Some(shell.succeed(system.links.as_ref()?, system.patience(), &|| false))
 }
 
 fn stopped(cluster: &Inventory, machine: &Node) -> Vec<Server> {

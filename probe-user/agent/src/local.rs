@@ -36,7 +36,7 @@ use netsplit_model::{
     proof::PlannedEdge,
 };
 use netsplit_observe::{ObserveError, connections, read_ids};
-use netsplit_postgres::{PATRONI, discover_chosen, read_machine, try_paths};
+use netsplit_postgres::{PATRONI, describe_machine, discover_chosen, read_machine, try_paths};
 
 /// The agent of this machine.
 ///
@@ -331,6 +331,7 @@ impl Local {
             Request::Discover(target) => {
                 Ok(Answer::Discovered(Box::new(discover_for(self.cluster().ok(), &target)?)))
             }
+            Request::DiscoverMachine(target) => Ok(Answer::FoundMachine(Box::new(describe_machine(&target)))),
             Request::DiscoverChosen(target, choice) => {
                 Ok(Answer::Discovered(Box::new(discover_chosen(&target, &choice)?)))
             }

@@ -474,6 +474,7 @@ impl Agent for Fleet {
             }
             Request::Identify(ref target)
             | Request::Discover(ref target)
+            | Request::DiscoverMachine(ref target)
             | Request::DiscoverChosen(ref target, _) => self.members.of(target)?.agent.ask(request, stop),
             Request::ReadMachine { ref machine, .. } | Request::TryPaths { ref machine, .. } => {
                 self.members.of(&machine.transport)?.agent.ask(request, stop)

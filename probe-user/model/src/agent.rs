@@ -21,6 +21,8 @@ pub use connection::{Connection, Side, Transport};
 pub use discovered::{
     Discovered, FoundHaproxy, FoundInPod, FoundPatroni, FoundPgbouncer, PatroniChoice, Survey,
 };
+#[doc(hidden)]
+pub use discovered::{FoundMachine, FoundPostgres};
 pub use refusal::{RefusalReason, Refused};
 
 use std::{
@@ -250,6 +252,9 @@ pub enum Request {
     /// Make these connections from a machine, at the same time. Answer: the outcomes of each.
     #[doc(hidden)]
     TryPaths { machine: Box<Node>, attempts: Vec<Attempt> },
+    /// Describe a machine of a system that a file describes. Answer: what was found.
+    #[doc(hidden)]
+    DiscoverMachine(Target),
     /// Read from the kernel whom the rules of all cuts have hit. Answer: their tables.
     #[doc(hidden)]
     Traffic,
@@ -292,6 +297,8 @@ pub enum Answer {
     Tried(Vec<Vec<Tried>>),
     #[doc(hidden)]
     Traffic(CutTraffic),
+    #[doc(hidden)]
+    FoundMachine(Box<FoundMachine>),
 }
 
 /// A command of a scenario, and a node on which it runs.

@@ -2,6 +2,7 @@
 
 pub(crate) mod endpoints;
 pub(crate) mod haproxy;
+pub(crate) mod machine;
 mod node;
 mod pod;
 pub(crate) mod setup;

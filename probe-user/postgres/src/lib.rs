@@ -19,6 +19,8 @@ mod tests_of_moves;
 #[doc(hidden)]
 pub use access::probe_client;
 pub use act::PATRONI;
+#[doc(hidden)]
+pub use discover::machine::describe_machine;
 pub use discover::{discover, discover_chosen, discover_machine};
 pub use examine::judge_log;
 pub use observe::{

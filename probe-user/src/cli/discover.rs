@@ -38,6 +38,7 @@ use netsplit_model::{cluster::InventoryFile, system::SystemFile};
   netsplit discover compose:demo
   netsplit discover compose:shop --system mine.toml
   netsplit discover ssh:r1 ssh:r2 ssh:r3 --system mine.toml
+  netsplit discover ssh:db1 ssh:db2 --system pacemaker
   netsplit discover pods:shop/cluster-name=orders
   netsplit discover pod:shop/orders-0")]
 pub(super) struct Args {
@@ -47,7 +48,7 @@ pub(super) struct Args {
     /// The inventory to write; `-` prints it
     #[arg(long, value_name = "FILE", default_value = "inventory.toml")]
     out: PathBuf,
-    /// Replace the file if it exists. Keep its `[accept]`, `[client]`, `[[clients]]`, `[site]` and `virtual_address` if it is about the same cluster
+    /// Replace the file if it exists. Keep its `[accept]`, `[client]`, `[[clients]]`, `[observer]`, `[site]` and `virtual_address` if it is about the same cluster
     #[arg(long)]
     force: bool,
     /// The Patroni to take if a host has several: its scope, `SCOPE/GROUP` for Citus, its member's name, its configuration file or its

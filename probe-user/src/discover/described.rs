@@ -1,28 +1,32 @@
 //! Finds the nodes of a system that a file describes.
 
-use std::{
-    collections::BTreeMap,
-    net::{IpAddr, Ipv4Addr},
-};
+mod addresses;
+mod outside;
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, net::IpAddr};
 
 use miette::miette;
 
 use super::{
     Context, DescribedSystem, Named, Query, compose, pods::nodes_in_pods, search::DiscoveredCluster,
 };
-use crate::{
-    agents::{discover, refused},
-    words::listed,
-};
+use crate::{agents::refused, words::listed};
 use netsplit_agent::host::Process;
 use netsplit_model::{
-    agent::{Agent, Request, TO_THE_END},
-    cluster::{Inventory, Node, Target, Timings},
+    agent::{FoundMachine, FoundPostgres, Refused, Request, TO_THE_END},
+    cluster::{Client, Inventory, Node, Server, Target, Timings},
     events::NodeRole,
     system::System,
 };
 
-const LOGIN: &str = "netsplit needs a login that works over the network:\n[postgres]\nuser = \"postgres\"\npassword = \"PASSWORD\"\ndatabase = \"postgres\"";
+/// A target, and what it says about itself.
+struct Machine {
+    name: String,
+    target: Target,
+    seen: FoundMachine,
+}
 
 pub(super) fn find(
     query: &Query,
@@ -32,8 +36,6 @@ pub(super) fn find(
 ) -> miette::Result<DiscoveredCluster> {
     let DescribedSystem { file, system } = described;
     let (had_witnesses, system) = (!system.witnesses.is_empty(), without_lab(system.clone()));
-    let cluster =
-        |nodes| Inventory { system: Some(system.clone()), ..Inventory::new("", Timings::none(), nodes) };
     let mut found = DiscoveredCluster::default();
     let (mut nodes, kubernetes) = nodes_in_pods(query, &mut found.unknown, context.notify)?;
     let mut targets: Vec<_> = query.targets.iter().filter_map(Named::without_kubectl).cloned().collect();
@@ -45,33 +47,19 @@ pub(super) fn find(
     let mut machines = Vec::new();
     for target in targets {
         context.notify(&format!("asking {target}"));
-        let node = Node::new(&name_of(&target), target.clone(), Ipv4Addr::LOCALHOST.into());
-        let seen = discover(&*agent_for(&target, &cluster(vec![node.clone()]), context)?, &target)
-            .map_err(refused)?;
-        found.way_in.extend(seen.way_in);
-        machines.push((node, seen.addresses));
+        let seen = ask(&target, context).map_err(refused)?;
+        found.way_in.extend(&seen.way_in);
+        machines.push(Machine { name: name_of(&target), target, seen });
     }
     found.way_in.dedup();
-    for (place, (node, _)) in machines.iter().enumerate() {
-        match &addresses_of(place, &machines)[..] {
-            [] => context.notify(&format!("leaving out {}: it has no address of its own", node.transport)),
-            [address, others @ ..] => {
-                if !others.is_empty() {
-                    let unknown = format!(
-                        "whether the other nodes reach {} at {address}: it also has {}",
-                        node.name,
-                        listed(others, ", ")
-                    );
-                    found.notes.push((node.name.clone(), format!("Not found out: {unknown}.")));
-                    found.unknown.push(unknown);
-                }
-                nodes.push(Node { address: *address, ..node.clone() });
-            }
-        }
+    if system.fenced.is_some() || system.links.is_some() {
+        name_by_hosts(&mut machines);
     }
+    nodes.extend(nodes_on(&machines, &system, &mut found, context));
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
     nodes.dedup_by(|one, other| one.transport == other.transport);
-    let mut all = Inventory { kubernetes, ..cluster(nodes) };
+    let mut all =
+        Inventory { kubernetes, system: Some(system.clone()), ..Inventory::new("", Timings::none(), nodes) };
     let roles = leave_out_strangers(&mut all, &guessed, &mut found.unknown, context);
     if all.nodes.is_empty() {
         let help = "`role` has to print a role in each node, or [system.server] has to name a program that runs there";
@@ -91,19 +79,108 @@ pub(super) fn find(
     found.unknown.extend(
         had_witnesses.then(|| "which nodes have no data: name them as `witnesses` in [system]".to_owned()),
     );
-    if system.profile().has("[postgres]") {
+    machines.retain(|machine| all.nodes.iter().any(|node| node.transport == machine.target));
+    let has_sql = system.profile().has("[postgres]");
+    if has_sql || system.fencing {
+        addresses::describe_virtual(&machines, &system, &mut found, context);
+    }
+    if has_sql {
+        describe_postgres(&mut all, found.virtual_address);
         all.postgres = old.as_ref().and_then(|old| old.postgres.clone());
-        found.notes.extend(all.postgres.is_none().then(|| ("[postgres]".to_owned(), LOGIN.to_owned())));
-        found.unknown.extend(
-            all.postgres.is_none().then(|| "the login for PostgreSQL: fill in [postgres]".to_owned()),
-        );
     }
     found.notes.push(("[system]".to_owned(), format!("The system, from {}.", file.display())));
     found.cluster = Some(all);
     if let Some(old) = old {
         found.keep_old_tables(old, context.notify);
     }
+    if system.fencing {
+        outside::place_observer(&mut found, context);
+    }
+    if has_sql {
+        outside::describe_login(&mut found, context);
+    }
     Ok(found)
+}
+
+fn ask(target: &Target, context: &Context<'_>) -> Result<FoundMachine, Refused> {
+    let request = Request::DiscoverMachine(target.clone());
+    let seen: Box<FoundMachine> = context.hosts.known(target, None)?.call(request, TO_THE_END)?;
+    Ok(*seen)
+}
+
+/// Gives each host its own name, without the domain, because the system's commands print that. Names that are not unique stay unused.
+fn name_by_hosts(machines: &mut [Machine]) {
+    let mut names = Vec::new();
+    for machine in &*machines {
+        let host_name = machine.seen.host_name.as_deref().and_then(|name| name.split('.').next());
+        names.push(host_name.filter(|name| !name.is_empty()).unwrap_or(&machine.name).to_owned());
+    }
+    for (machine, name) in machines.iter_mut().zip(&names) {
+        if names.iter().filter(|other| *other == name).count() == 1 {
+            machine.name.clone_from(name);
+        }
+    }
+}
+
+/// Makes a node of each machine that has an address of its own.
+fn nodes_on(
+    machines: &[Machine],
+    system: &System,
+    found: &mut DiscoveredCluster,
+    context: &Context<'_>,
+) -> Vec<Node> {
+    let mut nodes = Vec::new();
+    for (place, machine) in machines.iter().enumerate() {
+        let own = addresses::own(place, machines);
+        let Some((address, others)) = own.split_first() else {
+            context.notify(&format!("leaving out {}: it has no address of its own", machine.target));
+            continue;
+        };
+        if !others.is_empty() {
+            let unknown = format!(
+                "whether the other nodes reach {} at {address}: it also has {}",
+                machine.name,
+                listed(others, ", ")
+            );
+            found.notes.push((machine.name.clone(), format!("Not found out: {unknown}.")));
+            found.unknown.push(unknown);
+        }
+        let mut node = Node::new(&machine.name, machine.target.clone(), *address);
+        if let Some(postgres) = machine.postgres(system) {
+            node.postgres_port = postgres.port;
+            node.socket_dir.clone_from(&postgres.socket_dir);
+        }
+        nodes.push(node);
+    }
+    nodes
+}
+
+/// Gives the port `postgres` the number that all nodes use, and lets the client write to the virtual address.
+fn describe_postgres(cluster: &mut Inventory, virtual_address: Option<IpAddr>) {
+    let Some(port) = cluster.nodes.first().map(|node| node.postgres_port) else { return };
+    if let Some(address) = virtual_address {
+        cluster.client = Some(Client { connect: format!("host={address} port={port}"), from: None });
+    }
+    // A node has a `socket_dir` if its PostgreSQL was found.
+    if cluster.nodes.iter().all(|node| node.socket_dir.is_some() && node.postgres_port == port)
+        && let Some(system) = &mut cluster.system
+        && let Ok(name) = Server::Postgres.word().parse()
+    {
+        system.ports.entry(name).and_modify(|named| *named = port);
+    }
+}
+
+impl Machine {
+    /// Returns the system's PostgreSQL: the only one, or the one that has a port of the system.
+    fn postgres(&self, system: &System) -> Option<&FoundPostgres> {
+        if !system.profile().knows(Server::Postgres) {
+            return None;
+        }
+        match &self.seen.postgres[..] {
+            [only] => Some(only),
+            all => all.iter().find(|postgres| system.ports.values().any(|port| *port == postgres.port)),
+        }
+    }
 }
 
 /// Removes what only a lab uses.
@@ -125,42 +202,6 @@ fn name_of(target: &Target) -> String {
         Target::Container(name) | Target::Netns(name) => name.clone(),
         _ => "this-machine".to_owned(),
     }
-}
-
-fn agent_for(target: &Target, cluster: &Inventory, context: &Context<'_>) -> miette::Result<Box<dyn Agent>> {
-    if target.is_here() {
-        return Ok(context.hosts.here(cluster));
-    }
-    context.hosts.known(target, Some(cluster)).map_err(refused)
-}
-
-/// Returns the addresses by which the others may reach a machine, the most likely first: the one nearest to an address of another machine.
-fn addresses_of(place: usize, machines: &[(Node, Vec<IpAddr>)]) -> Vec<IpAddr> {
-    let others =
-        machines.iter().enumerate().filter(|(other, _)| *other != place).flat_map(|(_, (_, all))| all);
-    let is_usable = |address: &&IpAddr| match address {
-        IpAddr::V4(address) => !address.is_loopback() && !address.is_link_local(),
-        IpAddr::V6(address) => !address.is_loopback() && !address.is_unicast_link_local(),
-    };
-    // Many hosts have the same address on a bridge of their own.
-    let mut own: Vec<_> = machines[place]
-        .1
-        .iter()
-        .filter(is_usable)
-        .filter(|it| others.clone().all(|other| other != *it))
-        .copied()
-        .collect();
-    let bits = |address: IpAddr| match address {
-        IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
-        IpAddr::V6(address) => address.to_bits(),
-    };
-    if own.iter().any(IpAddr::is_ipv4) {
-        own.retain(IpAddr::is_ipv4);
-    }
-    own.sort_by_key(|address| {
-        others.clone().map(|other| (bits(*address) ^ bits(*other)).checked_ilog2()).min()
-    });
-    own
 }
 
 /// Leaves out the containers of a project in which `role` prints no role, and no server of the system runs. Returns the roles that it saw.
@@ -204,25 +245,4 @@ fn leave_out_strangers(
         }
     }
     roles
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_machine_is_reached_at_its_own_address_near_the_others() {
-        let machine = |addresses: &str| {
-            let node = Node::new("a", Target::Local, Ipv4Addr::LOCALHOST.into());
-            (node, addresses.split(' ').map(|it| it.parse().unwrap()).collect())
-        };
-        let machines = [
-            machine("127.0.0.1 172.17.0.1 192.168.7.9 10.0.0.1 fe80::1 fd00::1"),
-            machine("127.0.0.1 172.17.0.1 10.0.0.2"),
-            machine("::1 fe80::3 fd00::3"),
-            machine("127.0.0.1"),
-        ];
-        let found = [0, 1, 2, 3].map(|place| listed(addresses_of(place, &machines), " "));
-        assert_eq!(found, ["10.0.0.1 192.168.7.9", "10.0.0.2", "fd00::3", ""]);
-    }
 }

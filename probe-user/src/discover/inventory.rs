@@ -46,13 +46,18 @@ impl DiscoveredCluster {
         pods::keep_old_keys(cluster, &old);
         keep_old_store(cluster, &old);
         cluster.accept = old.accept;
+        cluster.observer = old.observer;
         cluster.virtual_address = old.virtual_address;
         cluster.clients = old.clients;
         let found = cluster.client.take();
         if let (Some(old), Some(found)) = (&old.client, &found)
-            && old != found
+            && old.connect != found.connect
         {
-            let route = if cluster.haproxy.is_some() { "HAProxy" } else { "the Service" };
+            let route = match (&cluster.haproxy, &cluster.kubernetes) {
+                (Some(_), _) => "HAProxy",
+                (None, Some(_)) => "the Service",
+                (None, None) => "the virtual address",
+            };
             notify(&format!(
                 "keeping [client] as it was; through {route}, it would be: connect = \"{}\"",
                 found.connect

@@ -7,7 +7,6 @@ use crate::error::HostCannot;
 use netsplit_model::{
     agent::{Agent, Answer, Discovered, RefusalReason, Refused, Request, StopCheck},
     cluster::{Node, Timings},
-    system::SystemFile,
 };
 
 /// The answers of the nodes that are up.
@@ -92,19 +91,4 @@ fn named_targets_have_to_answer_and_to_be_of_one_cluster() {
     assert_eq!(mixed.to_string(), "db2 belongs to the cluster `billing`, and the first node to `shop`");
     assert!(!mixed.is::<HostCannot>());
     assert!(find(&naming(&[1, 3]), None, &context).unwrap_err().is::<HostCannot>());
-}
-
-#[test]
-fn a_described_system_has_a_node_for_each_target_with_an_address() {
-    let hosts =
-        &FakeHosts(vec![answer("", 1), Discovered { addresses: Vec::new(), ..answer("", 2) }, answer("", 3)]);
-    let text = "[system]\nkind = 'commands'\nfailover = '5s'\nserver.s.start = 's'";
-    let mut system = SystemFile::parse(text, "mine.toml").unwrap();
-    system.server.clear();
-    let query =
-        Query { system: Some(DescribedSystem { file: "mine.toml".into(), system }), ..naming(&[3, 2, 1]) };
-    let found = find(&query, None, &Context { hosts, notify: &|_| () }).unwrap();
-    let cluster = Inventory::parse(&found.inventory, "found.toml").unwrap();
-    let nodes: Vec<_> = cluster.nodes.iter().map(|node| format!("{} {}", node.name, node.address)).collect();
-    assert_eq!(nodes, ["db1 192.0.2.1", "db3 192.0.2.3"]);
 }

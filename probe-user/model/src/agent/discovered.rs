@@ -74,6 +74,37 @@ impl Discovered {
     }
 }
 
+/// What a machine says about itself, if a file describes its system.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoundMachine {
+    /// The name of a host. A container and a network namespace have none.
+    pub host_name: Option<String>,
+    /// The addresses at which other hosts can reach it.
+    pub addresses: Vec<IpAddr>,
+    /// The one of them that its name leads to.
+    pub named: Option<IpAddr>,
+    /// Those that were added to an interface that has another one. They may move to another machine.
+    pub added: Vec<IpAddr>,
+    /// The one that vip-manager or keepalived has given to it.
+    pub virtual_address: Option<IpAddr>,
+    /// The address at which SSH has entered it.
+    pub entry: Option<IpAddr>,
+    /// The operator's way to this host, by SSH.
+    pub way_in: Vec<Protected>,
+    /// Each PostgreSQL that runs there.
+    pub postgres: Vec<FoundPostgres>,
+}
+
+/// A PostgreSQL that runs on a machine.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoundPostgres {
+    pub port: u16,
+    pub socket_dir: Option<PathBuf>,
+    pub is_primary: bool,
+}
+
 /// What a node says for a twin. Only values from a list of harmless ones leave its host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

@@ -114,6 +114,9 @@ impl Inventory {
                 add(about, "[[haproxy.on]]\n", toml::to_string(&Machine::from(machine))?);
             }
         }
+        if let Some(observer) = &self.observer {
+            add("netsplit watches the cluster from this host.", "[observer]\n", toml::to_string(observer)?);
+        }
         if let Some(client) = &self.client {
             let about = format!(
                 "netsplit's client writes as your applications do. `dbname` and `user` can be added, and `from = \"{}\"` says where \
@@ -143,15 +146,21 @@ impl Inventory {
             add(note, "", String::new());
         }
         let client = remark_or("[client]", &CLIENT.replace(HOST, self.any_place()));
+        Ok(text + &self.hints(&client))
+    }
+
+    /// Returns the comments about the tables that the inventory lacks. `client` is the one about `[client]`.
+    fn hints(&self, client: &str) -> String {
         let has_postgres = self.profile().has("[postgres]");
+        let mut text = String::new();
         for (is_known, hint) in [
             (self.observer.is_some(), OBSERVER.replace(HOST, self.any_place())),
-            (self.client.is_some() || !has_postgres, format!("\n{}", comment(&client))),
+            (self.client.is_some() || !has_postgres, format!("\n{}", comment(client))),
             (self.haproxy.is_some() || self.kubernetes.is_some() || !has_postgres, HAPROXY.to_owned()),
         ] {
             text.push_str(if is_known { "" } else { &hint });
         }
-        Ok(text)
+        text
     }
 
     /// Returns the lines of each node's table. A key means the same in all nodes, so only its first line has an explanation.

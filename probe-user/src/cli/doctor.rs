@@ -1,5 +1,6 @@
 //! `netsplit doctor`.
 
+mod fencing;
 mod health;
 mod text;
 
@@ -98,6 +99,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
         findings.extend(of_cluster);
         findings.extend(without_leader(cluster, &*agent).filter(|_| away.is_empty()));
         findings.extend(away.iter().map(|(host, why)| unreachable(host, why)));
+        findings.extend(fencing::check(cluster, &*agent));
         health::check(cluster, &*agent, &events, &mut findings);
         let tried = crate::paths::check(KnownCluster::new(cluster), &*agent, &away);
         name_closed_route(&tried, &mut findings);

@@ -124,3 +124,13 @@ fn a_query_for_roles_brings_the_commands_that_are_missing_and_the_login() {
     );
     assert!(!format!("{:?}", parsed.without_passwords()).contains("hidden"));
 }
+
+#[test]
+fn a_password_is_masked_in_each_command() {
+    let commands =
+        ["ready", "fenced", "links", "warnings"].map(|key| format!("{key} = 'ask -p hunter2-secret'\n"));
+    let keys = "kind = 'commands'\nfencing = true\nenv = { DB_PASSWORD = 'hunter2-secret' }";
+    let kept = cluster(&format!("{keys}\n{}", commands.concat())).without_passwords();
+    let text = format!("{kept:?}");
+    assert!(text.contains("ask -p") && !text.contains("hunter2"), "{text}");
+}

@@ -47,6 +47,10 @@ impl CheckResult {
     /// The name of the check whether Patroni is in maintenance mode.
     pub const MAINTENANCE: &str = "maintenance mode";
 
+    /// The name of a line that `warnings` of `[system]` has printed, and of a similar finding of netsplit.
+    #[doc(hidden)]
+    pub const WARNING: &str = "warning";
+
     /// The name of the check whether the user may delete a pod.
     pub const DELETE_POD: &str = "delete the pod";
 

@@ -19,7 +19,7 @@ use netsplit_model::{
     system::{RunNumber, System},
 };
 
-/// The time limit for `prepare`, `read`, `clean`, and the first write of a driver.
+/// The time limit for `prepare`, `read`, `clean`, `warnings`, and the first write of a driver.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A `write` that takes longer than this hides the stalls that a driver shows.
@@ -49,7 +49,7 @@ pub(super) fn dependents(cluster: &Inventory, node: &Node) -> Option<CheckResult
     (!found.is_empty()).then(|| CheckResult::fails(CheckResult::DEPENDENTS, Ability::Missing, seen, fix))
 }
 
-/// `ready` is about all groups, so it runs only with the first.
+/// `ready`, `fenced` and `warnings` are about all groups, so they run only with the first.
 fn of_group(cluster: &Inventory, system: &System, is_first: bool) -> Vec<CheckResult> {
     let roles = node_roles(cluster);
     let (writer, has_client) = (Roles::said_by(&roles).leader, cluster.why_no_client().is_none());
@@ -57,7 +57,11 @@ fn of_group(cluster: &Inventory, system: &System, is_first: bool) -> Vec<CheckRe
     let of_nodes = at_once(here, |node| {
         let role = roles.get(&node.name);
         let mut found = Vec::from_iter(role.map(of_role));
-        found.extend(is_first.then(|| ready(cluster, system, node)).flatten());
+        if is_first {
+            found.extend(ready(cluster, system, node));
+            found.extend(fenced(cluster, system, node));
+            found.extend(warnings(cluster, system, node));
+        }
         if has_client && (role == Some(&NodeRole::Leader) || writer.as_ref() == Some(&node.name)) {
             found.extend(write_and_read(cluster, system, node));
         }
@@ -89,6 +93,35 @@ fn ready(cluster: &Inventory, system: &System, node: &Node) -> Option<CheckResul
         result.map(|_| "succeeds".to_owned()),
         "a run begins only when it succeeds on each node",
     ))
+}
+
+fn fenced(cluster: &Inventory, system: &System, node: &Node) -> Option<CheckResult> {
+    let printed = Shell::on(cluster, node).succeed(system.fenced.as_ref()?, system.patience(), &|| false);
+    let checked =
+        printed.and_then(|text| match text.lines().find(|line| line.split_whitespace().count() == 1) {
+            Some(line) => Err(format!("prints `{}`, which is not `VICTIM BY`", line.trim())),
+            None => Ok("succeeds".to_owned()),
+        });
+    Some(judged("fenced", checked, "without it, a run does not see who fenced whom"))
+}
+
+/// Returns a finding for each line that `warnings` prints.
+fn warnings(cluster: &Inventory, system: &System, node: &Node) -> Vec<CheckResult> {
+    let Some(command) = &system.warnings else { return Vec::new() };
+    let printed = Shell::on(cluster, node).succeed(command, COMMAND_TIMEOUT, &|| false);
+    match printed {
+        Ok(text) if !text.trim().is_empty() => {
+            text.lines().map(str::trim).filter(|line| !line.is_empty()).map(warning).collect()
+        }
+        _ => {
+            let result = printed.map(|_| "prints none".to_owned());
+            vec![judged("warnings", result, "without it, the system's own settings are not checked")]
+        }
+    }
+}
+
+fn warning(line: &str) -> CheckResult {
+    CheckResult { verdict: Ability::Lacking, ..CheckResult::works(CheckResult::WARNING, line.to_owned()) }
 }
 
 fn lookup(cluster: &Inventory, system: &System) -> Option<CheckResult> {
@@ -246,6 +279,9 @@ mod tests {
             ("role = 'sleep 9'", "did not end within 3 s"),
             ("role = 'echo leader'\nwrite = 'true'\nread = 'true'", "does not print the id"),
             ("role = 'echo leader'\nwrite = 'true'\nread = 'echo OK'", "printed `OK`, which is no id"),
+            ("fencing = true\nfenced = 'no-such-tool'", "no-such-tool: not found"),
+            ("fencing = true\nfenced = 'echo a b; echo c'", "prints `c`, which is not `VICTIM BY`"),
+            ("warnings = 'echo denied >&2; false'", "denied"),
         ] {
             let all = findings(commands);
             assert!(
@@ -253,5 +289,13 @@ mod tests {
                 "{commands}: {all:?}"
             );
         }
+    }
+
+    #[test]
+    fn each_line_of_warnings_is_a_finding() {
+        let warning = |line: &str| ("warning".to_owned(), Ability::Lacking, line.to_owned());
+        assert_eq!(findings("warnings = 'echo one; echo; echo two'"), ["one", "two"].map(warning));
+        let quiet = findings("fencing = true\nfenced = 'echo a b 12:00'\nwarnings = 'true'");
+        assert_eq!(quiet.iter().map(|one| one.1).collect::<Vec<_>>(), [Ability::Works; 2]);
     }
 }

@@ -35,7 +35,11 @@ pub(super) fn summary(
     let mut text = format!("{state} to {job}: {passed} of {all} checks passed. `-v` lists all.\n");
     for (effect, problems) in [(cannot, missing), ("a command fails", failed), ("lacking", lacking)] {
         for problem in problems {
-            let _ = writeln!(text, "\n{effect}: {problem}");
+            let _ = if problem.what == CheckResult::WARNING {
+                writeln!(text, "\nwarning: {}: {}", problem.place, problem.seen)
+            } else {
+                writeln!(text, "\n{effect}: {problem}")
+            };
             if let Some(fix) = &problem.fix {
                 let _ = writeln!(text, "  fix: {fix}");
             }
@@ -98,5 +102,14 @@ mod tests {
         assert!(summary(&findings[..2], true, |_| false).starts_with("Ready, with limits,"));
         assert!(summary(&findings[..2], true, |_| true).starts_with("Not ready"));
         assert_eq!(summary(&findings[..1], false, |_| false).lines().count(), 1);
+    }
+
+    #[test]
+    fn a_warning_is_shown_once_for_all_nodes_that_say_it() {
+        let seen = CheckResult::works(CheckResult::WARNING, "fencing is off".to_owned());
+        let findings =
+            ["db1", "db2"].map(|node| CheckResult { verdict: Ability::Lacking, ..seen.clone().of(node) });
+        let text = summary(&findings, true, |_| false);
+        assert!(text.ends_with("lists all.\n\nwarning: db1, db2: fencing is off\n"), "{text}");
     }
 }

@@ -44,24 +44,56 @@ pub(crate) fn first_processes(
         }
     }
     let has_systemd = is_own(&node.transport) && Path::new("/run/systemd/system").is_dir();
-    let first = match spec.service() {
-        Some(unit) if has_systemd => first_of_unit(&unit, is_there),
+    let mut first = match spec.service() {
+        Some(unit) if has_systemd => first_of_unit(&unit, spec.program.as_deref(), is_there),
         _ => first_of_programs(&program_names(&server, spec), is_there),
     };
+    if server == Server::Postgres {
+        first.retain(|pid| !only_prints(&arguments(*pid)) && begin_of(*pid).is_some());
+    }
     first.into_iter().map(below_shells).collect()
 }
 
-/// Returns the oldest first process of a unit. If the name stands for further units, their first processes follow.
-fn first_of_unit(unit: &str, is_there: &dyn Fn(u32) -> bool) -> Vec<u32> {
+/// Returns whether `postgres` with these arguments prints a setting or its version, and ends. `pg_ctl status` runs it so.
+fn only_prints(arguments: &[String]) -> bool {
+    arguments.iter().any(|word| ["-C", "-V", "--version"].contains(&word.as_str()))
+}
+
+/// A process of a unit whose parent is not in that unit.
+struct FirstProcess {
+    pid: u32,
+    unit: String,
+    begin: u64,
+    /// Whether it runs the `program` that the inventory names.
+    is_named: bool,
+}
+
+/// Returns the server's process in a unit. If the name stands for further units, their first processes follow.
+fn first_of_unit(unit: &str, program: Option<&str>, is_there: &dyn Fn(u32) -> bool) -> Vec<u32> {
     let in_unit =
         pids().filter(|pid| unit_of(*pid).is_some_and(|actual| stands_for(unit, &actual)) && is_there(*pid));
-    let mut first = without_children(&in_unit.collect::<Vec<_>>());
-    first.sort_by_key(|pid| begin_of(*pid));
-    let Some(&oldest) = first.first() else { return first };
-    // systemd also runs helpers in the unit, such as that of `ExecStop`.
-    let unit_of_oldest = unit_of(oldest);
-    first.retain(|pid| *pid == oldest || unit_of(*pid).is_some_and(|unit| Some(unit) != unit_of_oldest));
-    first
+    let mut first = Vec::new();
+    for pid in without_children(&in_unit.collect::<Vec<_>>()) {
+        // The process may have ended since.
+        if let (Some(unit), Some(begin)) = (unit_of(pid), begin_of(pid)) {
+            first.push(FirstProcess {
+                pid,
+                unit,
+                begin,
+                is_named: program.is_some_and(|program| runs(pid, program)),
+            });
+        }
+    }
+    without_helpers(first)
+}
+
+/// Keeps the oldest process of the named program, or else the oldest one, and those of other units. A unit also has helpers, such as that of
+/// `ExecStop`, and daemons that its server has started.
+fn without_helpers(mut first: Vec<FirstProcess>) -> Vec<u32> {
+    first.sort_by_key(|process| (!process.is_named, process.begin));
+    let Some(server) = first.first() else { return Vec::new() };
+    let kept = first.iter().filter(|process| process.pid == server.pid || process.unit != server.unit);
+    kept.map(|process| process.pid).collect()
 }
 
 fn first_of_programs(programs: &[&str], is_there: &dyn Fn(u32) -> bool) -> Vec<u32> {
@@ -78,12 +110,12 @@ fn program_names<'a>(server: &'a Server, spec: &'a ServerSpec) -> Vec<&'a str> {
     }
 }
 
-/// Returns the processes whose parent is not among them.
+/// Returns the processes whose parent is not among them, and that have not ended.
 fn without_children(processes: &[u32]) -> Vec<u32> {
     processes
         .iter()
         .copied()
-        .filter(|pid| parent_of(pid).is_none_or(|parent| !processes.contains(&parent)))
+        .filter(|pid| parent_of(pid).is_some_and(|parent| !processes.contains(&parent)))
         .collect()
 }
 
@@ -127,4 +159,26 @@ fn the_unit_postgresql_stands_for_the_main_cluster_of_any_version() {
     }
     assert!(!stands_for("postgresql.service", "postgresql@17-shop-main.service"));
     assert!(!stands_for("postgresql@15-main.service", "postgresql@17-main.service"));
+}
+
+#[test]
+fn a_unit_can_have_an_older_daemon_than_its_server() {
+    let process = |pid: u32, unit: &str, is_named| FirstProcess {
+        pid,
+        unit: unit.to_owned(),
+        begin: pid.into(),
+        is_named,
+    };
+    assert_eq!(without_helpers(vec![process(7, "a", false), process(9, "a", true)]), [9]);
+    assert_eq!(
+        without_helpers(vec![process(9, "a", false), process(8, "b", false), process(7, "a", false)]),
+        [7, 8]
+    );
+}
+
+#[test]
+fn a_process_that_has_ended_or_only_prints_is_no_server() {
+    assert_eq!(without_children(&[std::process::id(), u32::MAX]), [std::process::id()]);
+    assert!(only_prints(&["postgres", "-C", "data_directory", "-D", "/etc/pg"].map(str::to_owned)));
+    assert!(!only_prints(&["postgres", "-D", "/etc/pg", "-c", "fsync=off"].map(str::to_owned)));
 }

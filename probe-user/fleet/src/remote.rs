@@ -17,7 +17,7 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
     thread::{self, JoinHandle},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use super::{
@@ -42,6 +42,9 @@ use undo::SentScript;
 
 /// How long a host that reboots may take to answer a connection.
 const ATTEMPT: Duration = Duration::from_secs(3);
+
+/// An event is in the record, and the runner has read it, within this time.
+const TO_RECORD: Duration = Duration::from_secs(2);
 
 /// Starts another agent on the host.
 type Start = Box<dyn Fn(Path) -> Result<Started, Refused> + Send + Sync>;
@@ -81,6 +84,8 @@ struct Connection {
     open_gaps: Mutex<BTreeSet<Watched>>,
     absence: Mutex<Absence>,
     fence: Mutex<Fence>,
+    /// When the session was last replaced, and how long the old one had been silent then.
+    replaced: Mutex<Option<(Instant, Duration)>>,
     over: AtomicBool,
 }
 
@@ -195,6 +200,7 @@ impl Connection {
             open_gaps: Mutex::default(),
             absence: Mutex::default(),
             fence: Mutex::default(),
+            replaced: Mutex::default(),
             over: AtomicBool::new(false),
         }
     }
@@ -252,7 +258,12 @@ impl Connection {
 
 impl Agent for Remote {
     fn silence_of(&self, _: &str) -> Duration {
-        self.connection.session().silence()
+        // The record may not have the end of the old session yet.
+        let replaced = *lock(&self.connection.replaced);
+        match replaced {
+            Some((at, silence)) if at.elapsed() < TO_RECORD => silence + at.elapsed(),
+            _ => self.connection.session().silence(),
+        }
     }
 
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {

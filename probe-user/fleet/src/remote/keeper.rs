@@ -166,6 +166,7 @@ impl Connection {
             old.may_run_since(absence.down_until(since));
         }
         let why = was_reset.then(|| self.why_cuts_ended(&old, &new));
+        *lock(&self.replaced) = Some((Instant::now(), old.silence()));
         *lock(&self.session) = Arc::new(new);
         match why {
             Some(why) => self.end_cuts(&old, why, lost),

@@ -1,6 +1,8 @@
 //! The cluster of `netsplit lab hosts --system pacemaker`, which fences its hosts.
 
-use std::time::Duration;
+use std::{fs, time::Duration};
+
+use netsplit_judge::verdict::{RunResult, RunVerdict};
 
 use crate::{
     harness::{output_of, poll_until},
@@ -49,6 +51,24 @@ impl Cluster {
         log.lines().map(|line| line.split_once(' ').unwrap().1.to_owned()).collect()
     }
 
+    /// Adds the lab's login to the inventory that `discover` has written.
+    fn fill_in_the_login(&self) {
+        let path = self.hosts.on_laptop("inventory.toml");
+        let login = "\n[postgres]\nuser = \"postgres\"\npassword = \"netsplit\"\ndatabase = \"postgres\"\n";
+        fs::write(&path, fs::read_to_string(&path).unwrap() + login).unwrap();
+    }
+
+    /// Returns the fencings of the power log, each as `BY fenced VICTIM`.
+    fn fencings(&self) -> Vec<String> {
+        let asked = self.power_log().into_iter().filter(|line| line.contains(" asks: reboot "));
+        asked.map(|line| line.replace("asks: reboot", "fenced")).collect()
+    }
+
+    fn run(&self, scenario: &str, out: &str) -> RunResult {
+        output_of(&mut self.hosts.netsplit(&["run", scenario, "--cluster", "inventory.toml", "--yes", "--out", out]));
+        self.hosts.result(out)
+    }
+
     fn boot_id(&self, host: &str) -> String {
         self.on_laptop("ssh", &[host, "cat /proc/sys/kernel/random/boot_id"])
     }
@@ -72,4 +92,53 @@ fn a_fenced_primary_loses_its_power_and_returns_as_a_standby() {
     assert_eq!(cluster.sql("pg1", "select pg_is_in_recovery()"), "t");
     assert_ne!(cluster.boot_id("pg1"), first_boot);
     assert_eq!(cluster.hosts.on("pg1", &["nft", "list", "tables"]), "");
+}
+
+#[test]
+fn the_guide_runs_the_suite_and_names_the_fencings_of_the_power_log() {
+    let cluster = Cluster::up(3);
+    let guide = include_str!("../../../../docs/pacemaker.md");
+    let commands: Vec<_> = guide.lines().filter_map(|line| line.strip_prefix("$ netsplit ")).collect();
+    assert_eq!(commands.len(), 4);
+    for command in commands {
+        let words: Vec<_> = command.split(" #").next().unwrap().split_whitespace().collect();
+        let ran = output_of(&mut cluster.hosts.netsplit(&words));
+        assert_eq!(ran.code, Some(0), "{command}: {ran:?}");
+        if words[0] == "discover" {
+            cluster.fill_in_the_login();
+        }
+    }
+    let folders = fs::read_dir(cluster.hosts.on_laptop("fencing")).unwrap().map(|entry| entry.unwrap().path());
+    let mut runs: Vec<RunResult> = folders
+        .filter(|folder| folder.join("events.jsonl").exists())
+        .map(|folder| cluster.hosts.result(&format!("fencing/{}", folder.file_name().unwrap().display())))
+        .collect();
+    runs.sort_by_key(|run| run.started);
+    let told: Vec<_> = runs.iter().flat_map(|run| &run.fencings).map(|fencing| fencing.what.clone()).collect();
+    assert_eq!((told.len(), told), (9, cluster.fencings()));
+    for run in &runs {
+        assert_eq!(run.figures.split_brain.value, Some(0.0), "{}", run.scenario);
+        assert!(run.figures.warnings.is_empty(), "{}: {:?}", run.scenario, run.figures.warnings);
+    }
+}
+
+#[test]
+fn two_nodes_fence_each_other_unless_one_has_to_wait() {
+    let cluster = Cluster::up(2);
+    cluster.on_laptop("netsplit", &["discover", "ssh:pg1", "ssh:pg2", "--system", "pacemaker"]);
+    cluster.fill_in_the_login();
+    let test = "policies/pacemaker/drop-both.toml";
+
+    let delayed = cluster.run(test, "delayed");
+    assert_eq!(delayed.verdict, RunVerdict::Pass, "{:?}", delayed.reason);
+    assert_eq!(cluster.fencings(), ["pg1 fenced pg2"]);
+    assert_eq!(delayed.fencings[0].what, "pg1 fenced pg2");
+
+    cluster.on_laptop("ssh", &["pg1", "sudo crm_attribute --name priority-fencing-delay --update 0"]);
+    let earlier_lines = cluster.power_log().len();
+    let raced = cluster.run(test, "raced");
+    // On a busy machine, one node can still win.
+    let lost_power = cluster.power_log()[earlier_lines..].iter().filter(|line| line.ends_with(" is off") && !line.starts_with("refused")).count();
+    assert_eq!(raced.fencings.len(), lost_power, "{:?}", raced.fencings);
+    assert_eq!(raced.verdict == RunVerdict::Fail, lost_power == 2, "{:?}", raced.reason);
 }

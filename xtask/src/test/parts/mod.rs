@@ -211,11 +211,15 @@ pub(super) const PARTS: &[Part] = &[
     },
     Part {
         name: "pacemaker",
-        what: "a cluster of Pacemaker that fences its hosts",
+        what: "the network tests of Pacemaker, on two and on three nodes",
         kind: Kind::Cluster,
         weight: Weight::Heavy,
         guards: Guards::Paths(&[
+            "probe-user/fleet",
             "probe-user/lab/src/hosts",
+            "policies/pacemaker",
+            "policies/systems/pacemaker.toml",
+            "docs/pacemaker.md",
             "probe-user/tests/cluster/hosts/pacemaker.rs",
             "probe-user/tests/harness/hosts",
         ]),

@@ -23,6 +23,8 @@ pub struct Fencing {
     pub down: Option<BootInstant>,
     /// Whether it has no report, although a node stayed up that would know of one. The host can have reset itself.
     pub is_doubtful: bool,
+    /// Whether the host was back before the report came, as it can be after its watchdog has reset it.
+    pub was_back: bool,
 }
 
 /// The first time that a node has told of a fencing.
@@ -58,7 +60,7 @@ impl Fencing {
     /// Returns when it happened. A host can fall silent long before its fencing, as when it has crashed.
     pub fn at(&self) -> BootInstant {
         match (self.down, &self.report) {
-            (Some(down), Some(report)) if report.at.since(down) > TO_SWITCH_OFF => report.at,
+            (Some(down), Some(report)) if report.at.since(down) > TO_SWITCH_OFF && !self.was_back => report.at,
             (Some(down), _) => down,
             (None, report) => report.as_ref().map(|report| report.at).unwrap_or_default(),
         }
@@ -79,6 +81,7 @@ impl Fencing {
                 let late = in_seconds(down.since(report.at).as_secs_f64());
                 format!("{reported}, but {node} went down only {late} after the cluster had reported that")
             }
+            Some(_) if self.was_back => format!("{reported}, and the cluster reported that only when {node} was back"),
             Some(_) => reported,
             None => format!("{reported}, as the cluster says, but netsplit did not see {node} go down"),
         }
@@ -115,7 +118,9 @@ pub fn fencings(ordered: &[&Event]) -> Vec<Fencing> {
         }
         if report.is_some() || host.by == DownBy::Other {
             let is_doubtful = report.is_none() && has_a_witness;
-            all.push(Fencing { node: host.node.to_owned(), report, down: Some(host.since), is_doubtful });
+            let back = next_answer(ordered, host.node, host.since);
+            let was_back = report.as_ref().zip(back).is_some_and(|(report, back)| back < report.at);
+            all.push(Fencing { node: host.node.to_owned(), report, down: Some(host.since), is_doubtful, was_back });
         }
     }
     for report in reports {
@@ -123,7 +128,7 @@ pub fn fencings(ordered: &[&Event]) -> Vec<Fencing> {
             node: report.victim.clone(),
             report: Some(report),
             down: None,
-            is_doubtful: false,
+            is_doubtful: false, was_back: false,
         });
     }
     all.sort_by_key(Fencing::at);
@@ -165,11 +170,11 @@ pub fn fencing_reports(ordered: &[&Event]) -> Vec<FencingReport> {
     reports
 }
 
-/// Returns when a new agent on a node first told of its fencings.
+/// Returns when a new agent on a node first ran `fenced`.
 fn next_answer(ordered: &[&Event], node: &str, down: BootInstant) -> Option<BootInstant> {
     let mut later =
         ordered.iter().filter(|event| event.boot_ns > down && event.node.as_deref() == Some(node));
-    later.find(|event| matches!(event.after(), Some(KnownFencings::Known(_)))).map(|event| event.boot_ns)
+    later.find(|event| event.after::<KnownFencings>().is_some()).map(|event| event.boot_ns)
 }
 
 pub(crate) fn down_hosts<'e>(ordered: &[&'e Event]) -> Vec<DownHost<'e>> {
@@ -258,7 +263,8 @@ mod tests {
             ["pg2 fenced pg3, but pg3 went down only 25.0 s after the cluster had reported that"]
         );
         let back_first = report(knows(goes_down(begun(), 10.0, "pg3"), 30.0, "pg3", ""), 40.0);
-        assert_eq!(told(&back_first), ["pg2 fenced pg3"]);
+        assert_eq!(told(&back_first), ["pg2 fenced pg3, and the cluster reported that only when pg3 was back"]);
+        assert_eq!(fencings(&in_order(&back_first.events))[0].at(), boot(10.0));
         let rebooted = begun().tell(5.0, "pg3", Source::Agent, SilentHost::Rebooted);
         assert_eq!(told(&rebooted), [""; 0]);
         assert_eq!(told(&report(rebooted, 15.0)), ["pg2 fenced pg3"]);

@@ -50,7 +50,7 @@ impl KnownFencings {
 }
 
 /// A cluster can know a node by its address, or by its host's name with or without a domain.
-fn name_in_the_inventory(word: &str, nodes: &[Node]) -> String {
+pub fn name_in_the_inventory(word: &str, nodes: &[Node]) -> String {
     let short = |name: &str| name.split('.').next().unwrap_or_default().to_lowercase();
     let is_named = |node: &&Node| node.name == word || node.address.to_string() == word;
     let is_its_host = |node: &&Node| {

@@ -84,7 +84,7 @@ pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo};
 pub use {
     client::{ClientTrouble, LastWrite, NameLookUp, NodeBehind},
     environment::MadeFrom,
-    fencing::{KnownFencing, KnownFencings, SilentHost, TO_SWITCH_OFF},
+    fencing::{KnownFencing, KnownFencings, SilentHost, TO_SWITCH_OFF, name_in_the_inventory},
     postgres::WalReplay,
     step::{Revision, StepEffect, StepEffects},
 };

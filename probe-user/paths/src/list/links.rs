@@ -8,7 +8,7 @@ use crate::{
     finding::Finding,
     need::{Need, Purpose},
 };
-use netsplit_model::{paths::MachineFacts, system::System};
+use netsplit_model::{events::name_in_the_inventory, paths::MachineFacts, system::System};
 
 /// A line `PEER PORT up|down [LABEL]`.
 struct Link {
@@ -37,8 +37,13 @@ pub(super) fn needs(cluster: &KnownCluster) -> Vec<Need> {
     // Each pair of nodes needs a port of `[system]`. It needs another port only if a line says so.
     let reported: BTreeSet<u16> = answers.values().flatten().flatten().map(|link| link.port).collect();
     let mut of_each_pair: BTreeSet<u16> = system.ports.values().copied().collect();
-    of_each_pair
-        .retain(|port| reported.contains(port) || cluster.all_facts().any(|facts| is_udp(facts, *port)));
+    // A port at which no node takes TCP can be that of a link. An attempt by TCP would say nothing of it.
+    let has_tcp = |port: u16| cluster.inventory.nodes.iter().any(|node| cluster.listens(&node.name, port));
+    let is_a_stranger = |port: &u16| !system.ports.values().any(|named| named == port);
+    let has_moved = !reported.is_empty() && reported.iter().all(is_a_stranger);
+    of_each_pair.retain(|port| {
+        reported.contains(port) || has_moved && !has_tcp(*port) || cluster.all_facts().any(|facts| is_udp(facts, *port))
+    });
 
     let (mut all, no_answer) = (Vec::new(), Ok(Vec::new()));
     for (from, to) in pairs(cluster) {
@@ -75,20 +80,19 @@ fn read_line(line: &str, cluster: &KnownCluster, system: &System) -> Option<Link
     let [peer, port, state @ ("up" | "down"), ref label @ ..] = words[..] else { return None };
     let named = system.ports.iter().find(|(name, _)| name.as_str() == port).map(|(_, port)| *port);
     Some(Link {
-        peer: node_called(peer, cluster).unwrap_or(peer).to_owned(),
+        peer: node_called(peer, cluster),
         port: named.or(port.parse().ok())?,
         is_up: state == "up",
         label: label.join(" "),
     })
 }
 
-/// Returns the node with this address or name. The name may have a domain that the inventory leaves out.
-fn node_called<'c>(word: &str, cluster: &'c KnownCluster) -> Option<&'c str> {
-    let node = match word.parse() {
-        Ok(address) => cluster.machine_at(address),
-        Err(_) => cluster.machine(word).or_else(|| cluster.machine(word.split('.').next()?)),
-    };
-    Some(&node?.name)
+/// Returns the name of the node with this address, also a further one, or with this host.
+fn node_called(word: &str, cluster: &KnownCluster) -> String {
+    match word.parse().ok().and_then(|address| cluster.machine_at(address)) {
+        Some(node) => node.name.clone(),
+        None => name_in_the_inventory(word, &cluster.inventory.nodes),
+    }
 }
 
 /// Returns `None` if each link to the peer on this port is up.

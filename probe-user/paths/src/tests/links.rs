@@ -66,3 +66,14 @@ fn a_link_without_an_answer_is_unknown() {
         }
     }
 }
+
+#[test]
+fn a_named_port_that_the_links_do_not_use_is_unknown() {
+    let mut world = with_rings(Ok(""));
+    for node in ["db1", "db2", "db3"] {
+        world.on(node).udp_ports = vec![5415];
+        world.on(node).links = Some(Ok("db1 5415 up\ndb2 5415 up\ndb3 5415 up".to_owned()));
+    }
+    let path = world.first();
+    assert_eq!((path.state, path.port), (PathState::Unknown, 5405));
+}

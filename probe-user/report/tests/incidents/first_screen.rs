@@ -26,7 +26,7 @@ pub(super) fn printed(result: &RunResult) -> String {
     first_screen(result, Paint::Plain, &|text| height(text) <= ROOM)
 }
 
-fn folder(name: &str) -> PathBuf {
+pub(super) fn folder(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/incidents").join(name)
 }
 

@@ -65,7 +65,15 @@ impl Cluster {
     }
 
     fn run(&self, scenario: &str, out: &str) -> RunResult {
-        output_of(&mut self.hosts.netsplit(&["run", scenario, "--cluster", "inventory.toml", "--yes", "--out", out]));
+        output_of(&mut self.hosts.netsplit(&[
+            "run",
+            scenario,
+            "--cluster",
+            "inventory.toml",
+            "--yes",
+            "--out",
+            out,
+        ]));
         self.hosts.result(out)
     }
 
@@ -108,13 +116,15 @@ fn the_guide_runs_the_suite_and_names_the_fencings_of_the_power_log() {
             cluster.fill_in_the_login();
         }
     }
-    let folders = fs::read_dir(cluster.hosts.on_laptop("fencing")).unwrap().map(|entry| entry.unwrap().path());
+    let folders =
+        fs::read_dir(cluster.hosts.on_laptop("fencing")).unwrap().map(|entry| entry.unwrap().path());
     let mut runs: Vec<RunResult> = folders
         .filter(|folder| folder.join("events.jsonl").exists())
         .map(|folder| cluster.hosts.result(&format!("fencing/{}", folder.file_name().unwrap().display())))
         .collect();
     runs.sort_by_key(|run| run.started);
-    let told: Vec<_> = runs.iter().flat_map(|run| &run.fencings).map(|fencing| fencing.what.clone()).collect();
+    let told: Vec<_> =
+        runs.iter().flat_map(|run| &run.fencings).map(|fencing| fencing.what.clone()).collect();
     assert_eq!((told.len(), told), (9, cluster.fencings()));
     for run in &runs {
         assert_eq!(run.figures.split_brain.value, Some(0.0), "{}", run.scenario);
@@ -138,7 +148,10 @@ fn two_nodes_fence_each_other_unless_one_has_to_wait() {
     let earlier_lines = cluster.power_log().len();
     let raced = cluster.run(test, "raced");
     // On a busy machine, one node can still win.
-    let lost_power = cluster.power_log()[earlier_lines..].iter().filter(|line| line.ends_with(" is off") && !line.starts_with("refused")).count();
+    let lost_power = cluster.power_log()[earlier_lines..]
+        .iter()
+        .filter(|line| line.ends_with(" is off") && !line.starts_with("refused"))
+        .count();
     assert_eq!(raced.fencings.len(), lost_power, "{:?}", raced.fencings);
     assert_eq!(raced.verdict == RunVerdict::Fail, lost_power == 2, "{:?}", raced.reason);
 }

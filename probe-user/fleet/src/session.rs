@@ -348,18 +348,20 @@ impl Agent for Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        let was_given_up = self.link.is_given_up() && self.has_ended();
         lock(&self.link.state).is_closed = true;
         // The agent sees the end of its input, undoes everything, and ends. Its last events arrive before that.
         drop(lock(&self.link.input).take());
         let end = Instant::now() + LAST_WORDS;
         let limit = end.saturating_duration_since(Instant::now());
         wait_until(limit, Duration::from_millis(10), || !self.listens() || self.link.is_silent());
-        if self.listens() && !was_given_up {
-            tracing::warn!(
-                "{} does not end its session; its leases end the cuts that are left",
-                self.link.host
-            );
+        if self.listens() {
+            // A fenced host is silent as a matter of course, and the run itself names a cut that it could not revert.
+            if !self.link.system.as_ref().is_some_and(|system| system.fencing) {
+                tracing::warn!(
+                    "{} does not end its session; its leases end the cuts that are left",
+                    self.link.host
+                );
+            }
             // Its last events are missing, and the record has to say so.
             *lock(&self.link.lost) = Some(self.link.last());
         }

@@ -60,7 +60,9 @@ impl Fencing {
     /// Returns when it happened. A host can fall silent long before its fencing, as when it has crashed.
     pub fn at(&self) -> BootInstant {
         match (self.down, &self.report) {
-            (Some(down), Some(report)) if report.at.since(down) > TO_SWITCH_OFF && !self.was_back => report.at,
+            (Some(down), Some(report)) if report.at.since(down) > TO_SWITCH_OFF && !self.was_back => {
+                report.at
+            }
             (Some(down), _) => down,
             (None, report) => report.as_ref().map(|report| report.at).unwrap_or_default(),
         }
@@ -81,7 +83,9 @@ impl Fencing {
                 let late = in_seconds(down.since(report.at).as_secs_f64());
                 format!("{reported}, but {node} went down only {late} after the cluster had reported that")
             }
-            Some(_) if self.was_back => format!("{reported}, and the cluster reported that only when {node} was back"),
+            Some(_) if self.was_back => {
+                format!("{reported}, and the cluster reported that only when {node} was back")
+            }
             Some(_) => reported,
             None => format!("{reported}, as the cluster says, but netsplit did not see {node} go down"),
         }
@@ -120,7 +124,13 @@ pub fn fencings(ordered: &[&Event]) -> Vec<Fencing> {
             let is_doubtful = report.is_none() && has_a_witness;
             let back = next_answer(ordered, host.node, host.since);
             let was_back = report.as_ref().zip(back).is_some_and(|(report, back)| back < report.at);
-            all.push(Fencing { node: host.node.to_owned(), report, down: Some(host.since), is_doubtful, was_back });
+            all.push(Fencing {
+                node: host.node.to_owned(),
+                report,
+                down: Some(host.since),
+                is_doubtful,
+                was_back,
+            });
         }
     }
     for report in reports {
@@ -128,7 +138,8 @@ pub fn fencings(ordered: &[&Event]) -> Vec<Fencing> {
             node: report.victim.clone(),
             report: Some(report),
             down: None,
-            is_doubtful: false, was_back: false,
+            is_doubtful: false,
+            was_back: false,
         });
     }
     all.sort_by_key(Fencing::at);
@@ -263,7 +274,10 @@ mod tests {
             ["pg2 fenced pg3, but pg3 went down only 25.0 s after the cluster had reported that"]
         );
         let back_first = report(knows(goes_down(begun(), 10.0, "pg3"), 30.0, "pg3", ""), 40.0);
-        assert_eq!(told(&back_first), ["pg2 fenced pg3, and the cluster reported that only when pg3 was back"]);
+        assert_eq!(
+            told(&back_first),
+            ["pg2 fenced pg3, and the cluster reported that only when pg3 was back"]
+        );
         assert_eq!(fencings(&in_order(&back_first.events))[0].at(), boot(10.0));
         let rebooted = begun().tell(5.0, "pg3", Source::Agent, SilentHost::Rebooted);
         assert_eq!(told(&rebooted), [""; 0]);

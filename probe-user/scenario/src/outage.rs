@@ -6,6 +6,9 @@ use crate::{Check, Expectation, Expression, Scenario, Scope, Step, StepKind, Tim
 use netsplit_model::{accept::Accept, cluster::PatroniSetup};
 use netsplit_record::WRITE_PAUSE;
 
+/// The part of a lease beyond the longest time that the scenario can take.
+pub const LEASE_MARGIN: Duration = Duration::from_secs(30);
+
 /// Returns the latest moments at which each of these steps begins, and at which the last one ends, counted from the first step.
 fn latest_moments<'s>(
     steps: impl IntoIterator<Item = &'s Step>,
@@ -50,7 +53,9 @@ pub(crate) fn longest_faults(scenario: &Scenario, on: Scope, setup: &PatroniSetu
     let expectations = scenario.expectations.iter().filter(|expectation| expectation.when.holds(setup));
     let checks: Vec<&Check> = expectations.map(|expectation| &expectation.check).collect();
     let schedule = Schedule::of(scenario, on, setup);
-    of_steps + schedule.end_of_faults(&checks).saturating_sub(schedule.moments[schedule.steps.len()])
+    let watched = schedule.end_of_faults(&checks).saturating_sub(schedule.moments[schedule.steps.len()]);
+    // A window can begin late, so only the cut's lease is a bound.
+    if watched.is_zero() { of_steps } else { of_steps + watched + LEASE_MARGIN }
 }
 
 /// The steps of a scenario from the first one that disturbs the cluster, with their latest times. All times count from that step.

@@ -78,6 +78,6 @@ mod tests {
         assert!(parts("anywhere/New.java", true).contains(&"java"));
         assert!(parts("probe-user/cut/src/lib.rs", true).contains(&"cuts"));
         assert_eq!(parts("probe-user/cut/src/lib.rs", false), ["kernels", "container-cuts"]);
-        assert_eq!(parts("probe-user/fleet/src/lib.rs", false), ["ssh", "hosts", "pods"]);
+        assert_eq!(parts("probe-user/fleet/src/lib.rs", false), ["ssh", "pacemaker", "hosts", "pods"]);
     }
 }

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::Lost;
 use crate::Run;
 use netsplit_model::clock::BootInstant;
-use netsplit_record::{FLAP, TransitionKind, View, Write};
+use netsplit_record::{ClientHistory, FLAP, RESOLUTION, TransitionKind, View, Write};
 
 /// An acknowledged write of a client whose rows were read back.
 struct CheckedWrite<'r> {
-    client: &'r str,
+    client: &'r ClientHistory,
     write: &'r Write,
     is_lost: bool,
 }
@@ -39,9 +39,9 @@ pub(crate) fn by_node<'r>(run: &Run<'r>) -> Vec<Lost<'r>> {
         while let Some(event) = events.next_if(|event| event.boot_ns <= write.end) {
             view.take(event);
         }
-        let node = acknowledged_by(write, &view);
+        let node = acknowledged_by(run, client, write, &view);
         if is_lost {
-            losses.add_lost(node, client, write);
+            losses.add_lost(node, &client.name, write);
             continue;
         }
         losses.close_before(node.as_deref(), write);
@@ -61,19 +61,36 @@ fn checked_writes<'r>(run: &Run<'r>) -> Vec<CheckedWrite<'r>> {
         let Some(lost_ids) = run.history.lost_by(client) else { continue };
         for write in client.acknowledged() {
             let is_lost = lost_ids.binary_search(&write.id).is_ok();
-            writes.push(CheckedWrite { client: &client.name, write, is_lost });
+            writes.push(CheckedWrite { client, write, is_lost });
         }
     }
     writes
 }
 
-/// Returns the node that the write names, or else the only writable one.
-fn acknowledged_by(write: &Write, view: &View) -> Option<String> {
+/// Returns the node that the write names, or else the only writable one. Of two such nodes, it is the one with the client's virtual address.
+fn acknowledged_by(run: &Run<'_>, client: &ClientHistory, write: &Write, view: &View) -> Option<String> {
     if write.node.is_some() {
         return write.node.clone();
     }
+    // A fenced host can still have answered after its last sign of life.
+    let mut downs = run.history.fencings.iter().filter_map(|fencing| fencing.down);
+    let just_down = downs.find(|down| (*down..*down + RESOLUTION / 2).contains(&write.end));
     let mut writable = view.writable();
-    if writable.len() == 1 { writable.pop() } else { None }
+    if writable.len() == 1 && just_down.is_none() {
+        return writable.pop();
+    }
+    if run.setup.haproxy == Some(true) {
+        return None;
+    }
+    let holders_at = |at| Some(run.address_of(client, at)?.1).filter(|holders| !holders.is_empty());
+    let holders = holders_at(write.end).or_else(|| holders_at(just_down? - RESOLUTION / 4));
+    match holders {
+        Some(mut holders) if holders.len() == 1 => {
+            holders.pop().filter(|holder| just_down.is_some() || writable.contains(holder))
+        }
+        None if writable.len() == 1 => writable.pop(),
+        _ => None,
+    }
 }
 
 /// The groups of lost writes so far.

@@ -1,12 +1,15 @@
 //! The fencings that a node knows of, and what became of a silent host.
 
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Payload;
-use crate::{clock::BootInstant, cluster::Node};
+use crate::{
+    clock::BootInstant,
+    cluster::{Node, Target},
+};
 
 /// A power switch can confirm its order this long before the host is off.
 pub const TO_SWITCH_OFF: Duration = Duration::from_secs(5);
@@ -54,8 +57,8 @@ pub fn name_in_the_inventory(word: &str, nodes: &[Node]) -> String {
     let short = |name: &str| name.split('.').next().unwrap_or_default().to_lowercase();
     let is_named = |node: &&Node| node.name == word || node.address.to_string() == word;
     let is_its_host = |node: &&Node| {
-        word.parse::<std::net::IpAddr>().is_err()
-            && [short(&node.name), short(&node.transport.host_name())].contains(&short(word))
+        let is_its_target = matches!(&node.transport, Target::Ssh(ssh) if short(&ssh.host) == short(word));
+        word.parse::<IpAddr>().is_err() && (is_its_target || short(&node.name) == short(word))
     };
     let mut hosts = nodes.iter().filter(is_its_host);
     let only_host = hosts.next().filter(|_| hosts.next().is_none());

@@ -29,8 +29,8 @@ use netsplit_model::{
 };
 use netsplit_record::{blind_spots, in_any_group, in_order, setup};
 use netsplit_scenario::{
-    ActionStep, ApplyStep, Check, Condition, Evidence, Expectation, Expression, PreparedScenario, Scope,
-    Step, StepContext, StepKind, UntilStep,
+    ActionStep, ApplyStep, Check, Condition, Evidence, Expectation, Expression, LEASE_MARGIN,
+    PreparedScenario, Scope, Step, StepContext, StepKind, UntilStep,
 };
 
 /// How often a waiting step reads the record.
@@ -46,9 +46,6 @@ pub(super) const ARRIVAL: Duration = Duration::from_secs(2);
 
 /// What is said if a host that may still have to be restored does not answer.
 const UNKNOWN: &str = "it is unknown what is left to undo";
-
-/// The part of a lease beyond the longest time that the scenario can take.
-const MARGIN: Duration = Duration::from_secs(30);
 
 /// Why a run ended before its last step.
 #[derive(Debug, thiserror::Error)]
@@ -204,7 +201,7 @@ impl<'run> Attempt<'run> {
         self.progress.notice(RunNotice::Waiting(&what));
         self.extra_step(what, |this| {
             // Each window ends by itself. The first hit can move their beginning, so the time above is no limit.
-            while !this.wait(MARGIN, |events| open(events).is_none())? {}
+            while !this.wait(LEASE_MARGIN, |events| open(events).is_none())? {}
             Ok(())
         })
     }
@@ -362,7 +359,7 @@ impl<'run> Attempt<'run> {
         // A span that is not known yet depends on the length of an earlier cut.
         under_the_cut.map(|step| self.longest(step).unwrap_or(DEFAULT_LEASE)).sum::<Duration>()
             + watched
-            + MARGIN
+            + LEASE_MARGIN
     }
 
     fn until(&mut self, step: &UntilStep, mut within: Duration) -> Result<Option<String>, EarlyEnd> {

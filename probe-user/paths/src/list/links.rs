@@ -42,7 +42,9 @@ pub(super) fn needs(cluster: &KnownCluster) -> Vec<Need> {
     let is_a_stranger = |port: &u16| !system.ports.values().any(|named| named == port);
     let has_moved = !reported.is_empty() && reported.iter().all(is_a_stranger);
     of_each_pair.retain(|port| {
-        reported.contains(port) || has_moved && !has_tcp(*port) || cluster.all_facts().any(|facts| is_udp(facts, *port))
+        reported.contains(port)
+            || has_moved && !has_tcp(*port)
+            || cluster.all_facts().any(|facts| is_udp(facts, *port))
     });
 
     let (mut all, no_answer) = (Vec::new(), Ok(Vec::new()));

@@ -59,3 +59,19 @@ fn without_the_key_a_reset_is_invalid_and_the_message_names_the_key() {
     assert_eq!(result.verdict, RunVerdict::Invalid, "{text}");
     assert!(text.contains("`fencing = true`"), "{text}");
 }
+
+#[test]
+fn a_promotion_before_the_fencing_has_worked_is_a_split_brain() {
+    let (result, text) = run("promotes-before-the-fencing");
+    assert!((0.5..1.5).contains(&result.figures.split_brain.value.unwrap()), "{text}");
+    // pg1 held the virtual address until it lost its power.
+    assert!(result.losses.iter().all(|loss| loss.node.as_deref() == Some("pg1")), "{:#?}", result.losses);
+    assert!(!result.losses.is_empty());
+}
+
+#[test]
+fn a_fence_agent_that_does_nothing_fails_the_test() {
+    let (result, text) = run("agent-lies");
+    assert_eq!(result.verdict, RunVerdict::Fail, "{text}");
+    assert!(text.contains("it went on answering, so check the fence agent"), "{text}");
+}

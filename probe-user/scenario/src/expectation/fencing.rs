@@ -64,6 +64,12 @@ impl ExpectedFencing {
         }
         let found = window.judge(&what, evidence, bounds, &sources, None);
         if let Some(fencing) = evidence.history.fencings.iter().find(is_meant) {
+            // The window is over, and the node was seen all the time.
+            if fencing.down.is_none() && found.verdict == ExpectationVerdict::Fail {
+                let observed =
+                    format!("{}; it went on answering, so check the fence agent", fencing.in_words());
+                return Evaluation { observed, ..found };
+            }
             let unconfirmed = format!("unknown: {}", fencing.in_words());
             return Evaluation::unknown(found.expected, unconfirmed).open(evidence, bounds.to());
         }

@@ -12,6 +12,10 @@ const CONDITIONS: &[(&str, &str)] = &[
     ("leader-lost", "The leader key is lost, or moves to another node."),
     ("new-leader", "Another node than `@leader` leads."),
     (
+        "fenced",
+        "The cluster fences one of these nodes, and netsplit sees its host go down. It needs `fencing = true` in `[system]`.",
+    ),
+    (
         "member-back",
         "The nodes that were cut or acted upon serve again after the last revert or action: by their member key, REST \
          API, HAProxy and `ready`, and a standby streams. The standbys have replayed what the leader had then, and reads are answered.",

@@ -46,15 +46,18 @@ pub(crate) fn longest_outage(scenario: &Scenario, on: Scope, setup: &PatroniSetu
     }
 }
 
-/// Returns how long the faults can last, from the first step on. A cut that no step reverts stays until the expectations are decided.
+/// Returns how long the faults can last, from the first step on. An action, and a cut that no step reverts, stay until the expectations are
+/// decided.
 pub(crate) fn longest_faults(scenario: &Scenario, on: Scope, setup: &PatroniSetup) -> Duration {
     let steps = scenario.steps.iter().filter(|step| step.is_for(setup));
     let of_steps = latest_moments(steps, on, &scenario.accept).into_iter().max().unwrap_or_default();
     let expectations = scenario.expectations.iter().filter(|expectation| expectation.when.holds(setup));
     let checks: Vec<&Check> = expectations.map(|expectation| &expectation.check).collect();
     let schedule = Schedule::of(scenario, on, setup);
-    let watched = schedule.end_of_faults(&checks).saturating_sub(schedule.moments[schedule.steps.len()]);
-    // A window can begin late, so only the cut's lease is a bound.
+    let has_an_action = schedule.steps.iter().any(|step| matches!(step.kind, StepKind::Act(_)));
+    let end = if has_an_action { schedule.end_of_watch(&checks) } else { schedule.end_of_faults(&checks) };
+    let watched = end.saturating_sub(schedule.moments[schedule.steps.len()]);
+    // A window can begin late, so only the lease is a bound.
     if watched.is_zero() { of_steps } else { of_steps + watched + LEASE_MARGIN }
 }
 
@@ -101,10 +104,12 @@ impl<'s> Schedule<'s> {
 
     /// Returns when the last step ends. If a cut is still in force then, it stays until these conditions are decided.
     fn end_of_faults(&self, checks: &[&Check]) -> Duration {
+        if self.leaves_a_cut() { self.end_of_watch(checks) } else { self.moments[self.steps.len()] }
+    }
+
+    /// Returns when the last step has ended, and these conditions are decided.
+    fn end_of_watch(&self, checks: &[&Check]) -> Duration {
         let mut end = self.moments[self.steps.len()];
-        if !self.leaves_a_cut() {
-            return end;
-        }
         for check in checks {
             if !check.follows_the_revert()
                 && let Some((origin, span)) = check.watched_for()
@@ -234,6 +239,25 @@ timeout = '30s'
                 let outage = longest_outage(&scenario, Scope::with(Timings::DEFAULT), &setup);
                 assert!(outage <= Duration::from_mins(3), "{}: {outage:?}", scenario.id);
             }
+        }
+    }
+
+    #[test]
+    fn a_fault_that_no_step_ends_stays_until_the_expectations_are_decided() {
+        let scope = Scope { timings: Timings::FAST, failover: Duration::ZERO, cut: None };
+        let cut = "{ rule = [{ node = 'pg1', action = 'drop' }] }";
+        let action = "{ exec = 'true', node = 'pg1', timeout = '5s' }";
+        for (steps, seconds) in
+            [(cut.to_owned(), 330), (format!("{cut}, {{ revert = true }}"), 0), (action.to_owned(), 330)]
+        {
+            let text =
+                format!("title = 't'\nstep = [{steps}]\nexpect = [{{ that = 'fenced', within = '300s' }}]");
+            let scenario = Scenario::parse("s.toml", "s", &text).unwrap();
+            assert_eq!(
+                longest_faults(&scenario, scope, &PatroniSetup::default()).as_secs(),
+                seconds,
+                "{steps}"
+            );
         }
     }
 }

@@ -75,3 +75,10 @@ fn a_fence_agent_that_does_nothing_fails_the_test() {
     assert_eq!(result.verdict, RunVerdict::Fail, "{text}");
     assert!(text.contains("it went on answering, so check the fence agent"), "{text}");
 }
+
+#[test]
+fn two_nodes_that_fence_each_other_fail_also_after_a_long_boot() {
+    let (result, text) = run("two-fence-each-other");
+    assert_eq!(result.verdict, RunVerdict::Fail, "{text}");
+    assert!(text.contains("pg1 and pg2 were reset, as when nodes fence each other"), "{text}");
+}

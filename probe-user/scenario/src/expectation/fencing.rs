@@ -87,6 +87,12 @@ fn unless_more_are_fenced(found: Evaluation, evidence: &Evidence<'_>, most: usiz
     let victims: BTreeSet<_> = seen_fencings(evidence).map(|fencing| &fencing.node).collect();
     if victims.len() > most {
         let all: Vec<_> = seen_fencings(evidence).map(Fencing::in_words).collect();
+        if victims.len() > 1
+            && seen_fencings(evidence).all(|fencing| fencing.report.is_none() && !fencing.is_doubtful)
+        {
+            let observed = format!("{} were reset, as when nodes fence each other", in_a_row(victims, "and"));
+            return Evaluation::met(false, found.expected, observed);
+        }
         return Evaluation::met(false, found.expected, all.join("; "));
     }
     if found.verdict != ExpectationVerdict::Pass {

@@ -57,7 +57,10 @@ fn is_reached(cluster: &Inventory, node: &Node, context: &Context<'_>) -> bool {
         let ports = cluster.system.iter().flat_map(|system| system.ports.values());
         ports.map(|port| attempt(*port, Handshake::Nothing)).collect()
     };
-    try_from(&Target::Local, attempts, context).contains(&Outcome::Open)
+    let outcomes = try_from(&Target::Local, attempts, context);
+    // A system's ports can all be of UDP. A reset then shows that the node is reached.
+    outcomes.contains(&Outcome::Open)
+        || !cluster.profile().knows(Server::Postgres) && outcomes.contains(&Outcome::Reset)
 }
 
 /// Says what to fill in, unless the inventory has a login, or netsplit's usual one works.

@@ -5,7 +5,7 @@ use netsplit_model::{
     clock::{BootInstant, in_seconds},
     events::{Checkpoint, GapCause, Watched},
 };
-use netsplit_record::{Accepted, RESOLUTION, Unseen, Zero, checkpoint};
+use netsplit_record::{Accepted, RESOLUTION, Unseen, Zero, checkpoint, went_down_with_its_node};
 use netsplit_scenario::Evidence;
 
 /// The number of reasons that the words name.
@@ -24,16 +24,10 @@ pub(super) fn gaps(evidence: &Evidence<'_>, zero: Zero) -> Vec<GapRecord> {
     alike.map(|gaps| merge(gaps, zero)).collect()
 }
 
-/// The client beside a fenced node has gone down with its host. It has not missed anything.
 fn is_of_a_fenced_client(gap: &Unseen, evidence: &Evidence<'_>) -> bool {
     let Watched::Client(name) = &gap.of else { return false };
-    let client = evidence.history.client(name).filter(|client| client.is_beside());
-    let machine = client.and_then(|client| client.plan.as_ref()?.machine.as_ref());
-    evidence
-        .history
-        .fencings
-        .iter()
-        .any(|fencing| Some(&fencing.node) == machine && fencing.down == Some(gap.since))
+    let history = &evidence.history;
+    history.client(name).is_some_and(|client| went_down_with_its_node(client, gap, &history.fencings))
 }
 
 /// Returns whether a result lists this gap. It leaves out short gaps, unless they are stalls.

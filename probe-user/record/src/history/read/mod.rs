@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ApplicationHistory, CutByHand, History, Layout, Replication, RoleHistory};
 use crate::{
-    Coverage, Reader, Unseen, View, WRITE_PAUSE, Wal, Zero, ZeroFrom, checkpoint, clean_up, copies::diverged,
-    cut_ends, fencings, first_fault, put_back, recording,
+    ClientHistory, Coverage, Fencing, Reader, Unseen, View, WRITE_PAUSE, Wal, Zero, ZeroFrom, checkpoint,
+    clean_up, copies::diverged, cut_ends, fencings, first_fault, put_back, recording,
 };
 use netsplit_model::{
     clients::APP,
@@ -23,6 +23,13 @@ use netsplit_model::{
     },
     system::SystemFacts,
 };
+
+/// Returns whether the client beside a fenced node has this gap because it went down with that host. It has then missed nothing.
+pub fn went_down_with_its_node(client: &ClientHistory, gap: &Unseen, fencings: &[Fencing]) -> bool {
+    let machine = client.plan.as_ref().and_then(|plan| plan.machine.as_ref());
+    client.is_beside()
+        && fencings.iter().any(|fencing| Some(&fencing.node) == machine && fencing.down == Some(gap.since))
+}
 
 impl History {
     /// `ordered` must be in order. `zero` is the run's zero.
@@ -54,7 +61,9 @@ impl History {
             ..Self::default()
         };
         for client in &mut history.clients {
-            let long = client.gaps.iter().find(|gap| gap.is_long() && gap.end() > zero.at);
+            let mut gaps =
+                client.gaps.iter().filter(|gap| !went_down_with_its_node(client, gap, &history.fencings));
+            let long = gaps.find(|gap| gap.is_long() && gap.end() > zero.at);
             client.unseen = long.map(|gap| gap.why.clone());
         }
         for event in ordered {

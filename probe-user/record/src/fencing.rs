@@ -1,6 +1,6 @@
 //! The fencings of a run: what the cluster reported, and which hosts went down.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{cell::LazyCell, collections::BTreeMap, time::Duration};
 
 use crate::{first_fault, marks::checkpoint};
 use netsplit_model::{
@@ -45,6 +45,8 @@ pub(crate) struct DownHost<'e> {
     /// When it was certain to be down.
     pub(crate) latest: BootInstant,
     pub(crate) by: DownBy,
+    /// When a new agent on it first ran `fenced`.
+    back: Option<BootInstant>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -101,11 +103,10 @@ pub fn fencings(ordered: &[&Event]) -> Vec<Fencing> {
     let mut own_reports = Vec::new();
     for host in &hosts {
         // The cluster can fence a node again while it boots.
-        let back = next_answer(ordered, host.node, host.since);
         let is_of_it = |report: &mut FencingReport| {
             report.victim == host.node
                 && host.since <= report.at + TO_SWITCH_OFF
-                && back.is_none_or(|back| report.at <= back)
+                && host.back.is_none_or(|back| report.at <= back)
         };
         let own: Vec<_> = reports.extract_if(.., is_of_it).collect();
         own_reports.push(own.into_iter().next());
@@ -122,8 +123,7 @@ pub fn fencings(ordered: &[&Event]) -> Vec<Fencing> {
         }
         if report.is_some() || host.by == DownBy::Other {
             let is_doubtful = report.is_none() && has_a_witness;
-            let back = next_answer(ordered, host.node, host.since);
-            let was_back = report.as_ref().zip(back).is_some_and(|(report, back)| back < report.at);
+            let was_back = report.as_ref().zip(host.back).is_some_and(|(report, back)| back < report.at);
             all.push(Fencing {
                 node: host.node.to_owned(),
                 report,
@@ -181,7 +181,6 @@ pub fn fencing_reports(ordered: &[&Event]) -> Vec<FencingReport> {
     reports
 }
 
-/// Returns when a new agent on a node first ran `fenced`.
 fn next_answer(ordered: &[&Event], node: &str, down: BootInstant) -> Option<BootInstant> {
     let mut later =
         ordered.iter().filter(|event| event.boot_ns > down && event.node.as_deref() == Some(node));
@@ -190,20 +189,23 @@ fn next_answer(ordered: &[&Event], node: &str, down: BootInstant) -> Option<Boot
 
 pub(crate) fn down_hosts<'e>(ordered: &[&'e Event]) -> Vec<DownHost<'e>> {
     let mut all = Vec::<DownHost<'e>>::new();
+    let reports = LazyCell::new(|| fencing_reports(ordered));
     for event in ordered {
         let (Some(node), Some(silent)) = (event.node.as_deref(), event.after::<SilentHost>()) else {
             continue;
         };
-        let since = event.boot_ns;
+        let (since, back) = (event.boot_ns, next_answer(ordered, node, event.boot_ns));
         match *silent {
             SilentHost::WentDown { learned } => {
-                let reports = fencing_reports(ordered).into_iter().filter(|report| report.victim == node);
+                let reports = reports.iter().filter(|report| report.victim == node);
                 let latest =
                     reports.map(|report| report.at).filter(|at| *at >= since).fold(learned, Ord::min);
                 let by = if is_with_a_step(ordered, node, since) { DownBy::Step } else { DownBy::Other };
-                all.push(DownHost { node, since, latest, by });
+                all.push(DownHost { node, since, latest, by, back });
             }
-            SilentHost::Rebooted => all.push(DownHost { node, since, latest: since, by: DownBy::Reboot }),
+            SilentHost::Rebooted => {
+                all.push(DownHost { node, since, latest: since, by: DownBy::Reboot, back })
+            }
             SilentHost::RanOn => all.retain(|host| host.node != node || host.since != since),
         }
     }

@@ -10,7 +10,6 @@ use netsplit_model::{
     agent::{RefusalReason, Refused},
     causes::in_a_line,
     clock::BootInstant,
-    events::{Environment, Event},
 };
 
 /// How long a host may take to boot after its watchdog has reset it. The firmware of a server may need ten minutes.
@@ -58,7 +57,6 @@ impl Attempt<'_> {
         if !self.inventory.is_fencing() {
             return LONGEST_BOOT;
         }
-        let environment = self.live.events().iter().find_map(Event::after::<Environment>);
-        environment.and_then(Environment::recovery).unwrap_or(self.inventory.failover())
+        self.time_for_recovery().unwrap_or(self.inventory.failover())
     }
 }

@@ -56,11 +56,15 @@ impl Attempt<'_> {
         Ok(())
     }
 
+    pub(super) fn time_for_recovery(&self) -> Option<Duration> {
+        self.live.events().iter().find_map(Event::after::<Environment>)?.recovery()
+    }
+
     /// Waits until the cluster is healthy, as long as `[accept]` allows. The verdict judges the result.
     pub(super) fn wait_for_recovery(&mut self) -> Result<(), EarlyEnd> {
-        let environment = self.live.events().iter().find_map(Event::after::<Environment>);
-        let limit = environment.and_then(Environment::recovery);
-        let Some(limit) = limit.filter(|_| !self.has_given_up_a_host) else { return Ok(()) };
+        let Some(limit) = self.time_for_recovery().filter(|_| !self.has_given_up_a_host) else {
+            return Ok(());
+        };
         let from = put_back(&in_order(self.live.events())).unwrap_or_else(BootInstant::now);
         let nodes = self.inventory.names();
         let states = |events: &[Event], at| -> Vec<_> {

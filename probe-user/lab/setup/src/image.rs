@@ -39,7 +39,7 @@ const COMMON_PACKAGES: &[&str] = &[
     "postgresql-15",
 ];
 
-/// A Debian for the hosts of one kind of cluster. Each kind has its own, so that nobody waits for the packages of another kind.
+/// A Debian for the hosts of one kind of cluster. It has only the packages of that kind, so it is made sooner.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Image {
     pub(crate) folder: &'static str,

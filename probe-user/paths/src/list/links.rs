@@ -34,19 +34,8 @@ pub(super) fn needs(cluster: &KnownCluster) -> Vec<Need> {
     if answers.is_empty() {
         return Vec::new();
     }
-    // Each pair of nodes needs a port of `[system]`. It needs another port only if a line says so.
-    let reported: BTreeSet<u16> = answers.values().flatten().flatten().map(|link| link.port).collect();
-    let mut of_each_pair: BTreeSet<u16> = system.ports.values().copied().collect();
-    // A port at which no node takes TCP can be that of a link. An attempt by TCP would say nothing of it.
-    let has_tcp = |port: u16| cluster.inventory.nodes.iter().any(|node| cluster.listens(&node.name, port));
-    let is_a_stranger = |port: &u16| !system.ports.values().any(|named| named == port);
-    let has_moved = !reported.is_empty() && reported.iter().all(is_a_stranger);
-    of_each_pair.retain(|port| {
-        reported.contains(port)
-            || has_moved && !has_tcp(*port)
-            || cluster.all_facts().any(|facts| is_udp(facts, *port))
-    });
-
+    let reported = answers.values().flatten().flatten().map(|link| link.port).collect();
+    let of_each_pair = ports_of_each_pair(cluster, system, &reported);
     let (mut all, no_answer) = (Vec::new(), Ok(Vec::new()));
     for (from, to) in pairs(cluster) {
         let answer = answers.get(&from.name).unwrap_or(&no_answer);
@@ -60,6 +49,20 @@ pub(super) fn needs(cluster: &KnownCluster) -> Vec<Need> {
         }
     }
     all
+}
+
+/// Returns the ports of `[system]` that belong to links. Each pair of nodes needs them, and another port only if a line says so.
+fn ports_of_each_pair(cluster: &KnownCluster, system: &System, reported: &BTreeSet<u16>) -> BTreeSet<u16> {
+    let mut ports: BTreeSet<u16> = system.ports.values().copied().collect();
+    let has_moved = !reported.is_empty() && reported.is_disjoint(&ports);
+    // A port at which no node takes TCP can be that of a link. An attempt by TCP would say nothing of it.
+    let has_tcp = |port: u16| cluster.inventory.nodes.iter().any(|node| cluster.listens(&node.name, port));
+    ports.retain(|port| {
+        reported.contains(port)
+            || has_moved && !has_tcp(*port)
+            || cluster.all_facts().any(|facts| is_udp(facts, *port))
+    });
+    ports
 }
 
 fn is_udp(facts: &MachineFacts, port: u16) -> bool {

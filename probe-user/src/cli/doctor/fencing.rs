@@ -8,7 +8,7 @@ use netsplit_model::{
 };
 
 pub(super) fn check(cluster: &Inventory, agent: &dyn Agent) -> Vec<CheckResult> {
-    if cluster.system.as_ref().is_none_or(|system| !system.fencing) {
+    if !cluster.is_fencing() {
         return Vec::new();
     }
     let here: Box<FoundMachine> =

@@ -23,7 +23,7 @@ use netsplit_host::{
 };
 use netsplit_model::{
     agent::{
-        ActionRequest, Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, UndoScript,
+        ActionRequest, Operation, Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, UndoScript,
         Watching,
     },
     clients::ClusterIdentity,
@@ -216,8 +216,12 @@ impl Local {
     }
 
     fn act(&self, action: &ActionRequest, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
-        let done =
-            act::perform(action, self.cluster()?, self.services.as_ref(), &self.until_end, stop, PATRONI);
+        let member = match &action.operation {
+            Operation::Patroni(request) => request.members.first(),
+            _ => action.node.as_ref(),
+        };
+        let cluster = self.cluster()?.cluster_of(member.map_or("", String::as_str));
+        let done = act::perform(action, &cluster, self.services.as_ref(), &self.until_end, stop, PATRONI);
         Ok(Answer::Outcome(done?))
     }
 
@@ -323,7 +327,7 @@ impl Local {
                 Ok(Answer::Decisions(explain::decide(&node, &packets, choice)?))
             }
             Request::ReadMachine { machine, connects, with_passwords } => {
-                let facts = read_machine(self.cluster()?, &machine, &connects, with_passwords)?;
+                let facts = read_machine(&self.cluster()?.cluster_of(&machine.name), &machine, &connects, with_passwords)?;
                 Ok(Answer::Machine(Box::new(facts)))
             }
             Request::TryPaths { machine, attempts } => try_paths(&machine, &attempts).map(Answer::Tried),

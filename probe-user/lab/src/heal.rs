@@ -20,7 +20,7 @@ impl Lab {
         let plain = Options::default();
         Options {
             name: self.layout().name().clone(),
-            timings: self.inventory().timings,
+            timings: self.first_cluster().timings,
             local: facts.map_or(plain.local, |facts| facts.local),
             etcd: self.etcd_members(),
             watchdog: self.has_watchdog(),

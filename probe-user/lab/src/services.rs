@@ -98,12 +98,15 @@ impl ServiceManager for LabServices {
         Ok(lab.switch(host, on)?)
     }
 
-    fn patronictl(&self, _: &Node, arguments: &[String]) -> Result<Command, Failure> {
+    fn patronictl(&self, node: &Node, arguments: &[String]) -> Result<Command, Failure> {
         if self.has_system() {
             return Err(format!("the lab `{}` has no Patroni", self.0).into());
         }
         let arguments: Vec<OsString> = arguments.iter().map(OsString::from).collect();
-        Ok(Lab::open(&self.0)?.command(LabMachine::Mon, "patronictl".as_ref(), &arguments)?)
+        let lab = Lab::open(&self.0)?;
+        // Each site of a pair has its own configuration.
+        let host = if lab.inventory().is_pair() { &node.name } else { LabMachine::Mon.name() };
+        Ok(lab.command_for(host, "patronictl".as_ref(), &arguments)?)
     }
 
     fn variables(&self, node: &Node) -> Result<BTreeMap<String, String>, Failure> {

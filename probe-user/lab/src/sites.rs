@@ -1,6 +1,6 @@
 //! The sites of a lab.
 
-use crate::{Layout, Options, layout::Machine, patroni::Shape};
+use crate::{Layout, Options, layout::Machine, patroni::{Shape, of_cluster, with_cluster}};
 use netsplit_model::{
     cluster::{
         Site, Sites,
@@ -64,8 +64,15 @@ impl Options {
             machines: site.servers().map(|machine| machine.name.to_owned()).collect(),
             from: site.client.map(|host| layout.on(host).target),
             connect: site.proxy.map(|proxy| self.settings.route(&Shape::of(self), proxy)),
+            ..Site::default()
         };
-        sites.iter().map(|site| (site.name, described(site))).collect()
+        let whole = |site: &LabSite| match site.nodes.first() {
+            Some(node) if self.is_pair() => {
+                with_cluster(described(site), of_cluster(&layout, self, &Shape::of(self).cluster_of(*node)))
+            }
+            _ => described(site),
+        };
+        sites.iter().map(|site| (site.name, whole(site))).collect()
     }
 }
 

@@ -20,15 +20,15 @@ use netsplit_model::{
 pub struct Reporter {
     sink: EventSink,
     awaited: Awaited,
-    /// The group that it reports on, unless that is the first.
-    group: Option<Word>,
+    /// The group or the site that it reports on, in words.
+    part: Option<String>,
     /// Set if another agent goes on with the run.
     pub(crate) handed_over: Arc<OnceLock<()>>,
 }
 
 impl Reporter {
     pub fn new(sink: EventSink) -> Self {
-        Self { sink, awaited: Awaited::default(), group: None, handed_over: Arc::default() }
+        Self { sink, awaited: Awaited::default(), part: None, handed_over: Arc::default() }
     }
 
     /// Returns whether another agent goes on with the run, and needs the clients' rows.
@@ -45,12 +45,27 @@ impl Reporter {
             }
             all.send(if event.is_of_one_group() { event.in_group(group) } else { event });
         });
-        Self { sink, group: Some(group), ..self.clone() }
+        Self { sink, part: Some(format!("the group {group}")), ..self.clone() }
+    }
+
+    /// Returns the reporter for the observers of one site's own cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_site(&self, site: Word) -> Self {
+        let all = self.sink.clone();
+        let sink = EventSink::to(move |mut event| {
+            if let Observation::Trouble(trouble) = &mut event.observation {
+                trouble.after.0.insert_str(0, &format!("site {site}: "));
+                return all.send(event);
+            }
+            all.send(event.in_site(site));
+        });
+        Self { sink, part: Some(format!("the site {site}")), ..self.clone() }
     }
 
     /// Returns the name under which the watch waits for something of this reporter.
     pub(crate) fn own(&self, name: &str) -> String {
-        self.group.map_or_else(|| name.to_owned(), |group| format!("{name} in the group {group}"))
+        self.part.as_ref().map_or_else(|| name.to_owned(), |part| format!("{name} in {part}"))
     }
 
     /// Returns a subject that must be seen before the watch is ready.

@@ -99,9 +99,15 @@ impl Watcher {
         inventory: &Inventory,
         observers: Observers,
     ) -> Result<(), ObserveError> {
-        let reporter = self.reporter.clone();
         self.stalls.watch([Watched::Outside]);
-        self.spawn(inventory.observed_from(), async move |mut stop| {
+        self.look_from(inventory.observed_from(), observers)
+    }
+
+    /// Starts observers at a place.
+    #[doc(hidden)]
+    pub fn look_from(&mut self, place: &Target, observers: Observers) -> Result<(), ObserveError> {
+        let reporter = self.reporter.clone();
+        self.spawn(place, async move |mut stop| {
             observers.attend(&reporter, stop.asked()).await;
         })
     }
@@ -181,7 +187,7 @@ impl Watcher {
             if let Some(fencings) = FencingObserver::new(&reporter, inventory, node) {
                 observers.add(fencings, FencingObserver::run);
             }
-            for process in Processes::all(&reporter, inventory, node) {
+            for process in Processes::all(&reporter, &inventory.cluster_of(&node.name), node) {
                 observers.add(process, Processes::run);
             }
         }

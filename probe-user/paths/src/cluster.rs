@@ -9,7 +9,8 @@ use std::{
 use crate::{list::proxies::backends_on, need::Need};
 use netsplit_model::{
     clients::Does,
-    cluster::{HaproxyBackend, Inventory, Node, Server, Target},
+    cluster::{HaproxyBackend, Inventory, Node, Server, StandbySection, Target},
+    system::Word,
     paths::{ClientRoute, Endpoint, MachineFacts, Member, PatroniFacts, Pooler, PostgresFacts},
 };
 
@@ -25,6 +26,8 @@ pub struct KnownCluster {
     backends: OnceLock<BTreeMap<String, Vec<HaproxyBackend>>>,
     /// Whether the clients' logins are tried with their passwords.
     pub completes_logins: bool,
+    /// If it is one site of a pair: how it would replay the other one. Its machines and facts are still those of both.
+    pub(crate) as_standby: Option<StandbySection>,
 }
 
 #[derive(Clone, PartialEq)]
@@ -58,7 +61,26 @@ impl KnownCluster {
             facts: BTreeMap::new(),
             backends: OnceLock::new(),
             completes_logins: false,
+            as_standby: None,
         }
+    }
+
+    /// Returns each site of a pair as a cluster under Patroni, without clients.
+    pub(crate) fn sites(&self) -> Vec<(Word, Self)> {
+        let mut all = Vec::new();
+        for ((name, site), (_, inventory)) in self.inventory.paired_sites().zip(self.inventory.site_clusters()) {
+            let own = Self {
+                inventory,
+                machines: self.machines.clone(),
+                clients: BTreeMap::new(),
+                facts: self.facts.clone(),
+                backends: OnceLock::new(),
+                completes_logins: self.completes_logins,
+                as_standby: Some(self.inventory.standby_section(site)),
+            };
+            all.push((name, own));
+        }
+        all
     }
 
     pub fn machines(&self) -> &[Node] {

@@ -10,6 +10,7 @@ use crate::{
     addresses,
     cluster::KnownCluster,
     cost::Costs,
+    drill,
     finding::Finding,
     logins::wrong_arrival,
     need::{Carries, Need, Purpose},
@@ -25,7 +26,22 @@ use netsplit_model::{
 };
 
 /// `outcomes` returns what the attempt of a need has met.
-pub fn judge(
+pub fn judge(cluster: &KnownCluster, needs: Vec<Need>, outcomes: &dyn Fn(&Need) -> Vec<Tried>) -> PathsResult {
+    let (of_sites, of_whole): (Vec<_>, _) = needs.into_iter().partition(|need| need.is_of_a_site);
+    let mut result = judge_one(cluster, of_whole, outcomes);
+    let sites = cluster.sites();
+    for (_, site) in &sites {
+        let is_own = |need: &&Need| cluster.inventory.cluster_of(&need.from).nodes == site.inventory.nodes;
+        let own = judge_one(site, of_sites.iter().filter(is_own).cloned().collect(), outcomes);
+        result.add_site(own);
+    }
+    if let [one, other] = &sites[..] {
+        drill::judge([one, other], &mut result);
+    }
+    result
+}
+
+fn judge_one(
     cluster: &KnownCluster,
     mut needs: Vec<Need>,
     outcomes: &dyn Fn(&Need) -> Vec<Tried>,
@@ -72,6 +88,7 @@ pub fn judge(
         primary: settings.primary.clone(),
         paths: by_path.into_values().map(|needs| path(needs, &costs)).collect(),
         could_take_over: takeover.map(|takeover| takeover.able),
+        drill: None,
         warnings,
         not_checked: left_out,
     }

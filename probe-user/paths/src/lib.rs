@@ -9,6 +9,7 @@ mod access;
 mod addresses;
 mod cluster;
 mod cost;
+mod drill;
 mod failed_logins;
 mod finding;
 mod hops;
@@ -29,6 +30,7 @@ mod tests;
 #[doc(hidden)]
 pub use {
     cluster::KnownCluster,
+    drill::Drill,
     in_a_run::of_inventory,
     judge::judge,
     list::needs,

@@ -23,6 +23,8 @@ pub struct Need {
     pub(crate) carries: Carries,
     /// The login that the connection is for, even if netsplit leaves that out.
     pub(crate) login: Option<HbaLogin>,
+    /// Whether a server needs it whose site is one cluster of a pair.
+    pub(crate) is_of_a_site: bool,
 }
 
 /// Whose logins a connection carries.
@@ -120,6 +122,7 @@ impl Need {
             finding: None,
             carries: Carries::Nothing,
             login: None,
+            is_of_a_site: false,
         }
     }
 
@@ -133,6 +136,7 @@ impl Need {
             finding: Some(finding),
             carries: Carries::Nothing,
             login: None,
+            is_of_a_site: false,
         }
     }
 
@@ -184,6 +188,11 @@ impl Need {
 }
 
 impl Purpose {
+    /// Returns whether a node can need it of another cluster.
+    pub(crate) fn is_between_clusters(self) -> bool {
+        matches!(self, Self::StandbySource | Self::Rewind)
+    }
+
     pub(crate) fn is_replication(self) -> bool {
         matches!(self, Self::Replication | Self::Cascade | Self::CascadeFallback)
     }

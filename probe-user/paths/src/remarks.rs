@@ -14,7 +14,12 @@ use netsplit_model::{clients::Does, cluster::Store, document::in_a_row, paths::P
 
 pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Vec<Warning> {
     let mut all = Vec::new();
-    if cluster.has_patroni() && settings.primary.is_none() {
+    let is_primary = |node: &&String| cluster.postgres(node).is_some_and(|postgres| postgres.is_primary);
+    let primaries: Vec<_> = settings.nodes.iter().filter(is_primary).collect();
+    if primaries.len() > 1 {
+        let text = format!("Several nodes are primaries: {}.", in_a_row(primaries, "and"));
+        all.push(Warning::new(WarningKind::Primary, text));
+    } else if (cluster.has_patroni() || cluster.inventory.is_pair()) && settings.primary.is_none() {
         all.push(Warning::new(WarningKind::Primary, "netsplit sees no single primary now.".to_owned()));
     }
     let is_isolated = |machine: &&String| {
@@ -78,7 +83,11 @@ pub(crate) fn logins_not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<
 /// `unused` has the ports that a host of clients reaches on no node.
 pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &[Need]) -> Vec<String> {
     let mut all = Vec::new();
-    if cluster.clients.is_empty() || cluster.stand_in().is_some() {
+    let has_patroni = cluster.has_patroni() || cluster.inventory.is_pair();
+    if settings.is_standby_cluster() && cluster.as_standby.is_none() {
+        all.push("the way back from the other cluster; give `netsplit discover` a node of each".to_owned());
+    }
+    if cluster.as_standby.is_none() && (cluster.clients.is_empty() || cluster.stand_in().is_some()) {
         all.push(
             "the hosts of your applications; name them with `from` in [client] or [[clients]]".to_owned(),
         );
@@ -103,7 +112,7 @@ pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &
     if cluster.has_patroni() && cluster.patronis().all(|patroni| patroni.members.is_empty()) {
         all.push("whether the inventory has all members; no leader has listed them".to_owned());
     }
-    if !cluster.has_patroni() && cluster.all_facts().any(|facts| facts.postgres.is_some()) {
+    if !has_patroni && cluster.all_facts().any(|facts| facts.postgres.is_some()) {
         all.push("whether pg_hba.conf admits the cluster manager's own logins".to_owned());
     }
     if settings.setup.store == Some(Store::Consul) {
@@ -112,7 +121,7 @@ pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &
     if cluster.inventory.citus_group.is_some() {
         all.push("the connections to the other groups of Citus".to_owned());
     }
-    all.push(if cluster.has_patroni() {
+    all.push(if has_patroni {
         "Patroni's passwords, `peer` and `ident`, edits that it has not reloaded, and certificates without a named CA".to_owned()
     } else {
         "the system's own access lists, large packets, and resets where nothing listens yet".to_owned()

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::need::Purpose;
+use crate::{drill::Drill, need::Purpose};
 
 /// What `paths --format json` prints.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
@@ -18,6 +18,9 @@ pub struct PathsResult {
     pub paths: Vec<PathResult>,
     /// The standbys that could take over now. `null` without Patroni, or without a single primary.
     pub could_take_over: Option<Vec<String>>,
+    /// Whether the standby site could take over, and give the primary back. Missing unless the inventory has two clusters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub drill: Option<Drill>,
     /// What would hinder a failover, and is no closed path. Examples are maintenance mode, and two holders of a virtual address.
     #[schemars(with = "Vec<String>")]
     pub warnings: Vec<Warning>,
@@ -46,6 +49,7 @@ pub enum WarningKind {
     Pooler,
     /// A standby could not take over for another reason.
     Takeover,
+    Drill,
 }
 
 impl Warning {
@@ -56,7 +60,7 @@ impl Warning {
 
 impl WarningKind {
     /// Each kind, with its label in the metrics.
-    pub const WORDS: [(Self, &str); 9] = [
+    pub const WORDS: [(Self, &str); 10] = [
         (Self::Primary, "primary"),
         (Self::Isolated, "isolated"),
         (Self::VirtualAddress, "virtual-address"),
@@ -66,6 +70,7 @@ impl WarningKind {
         (Self::Timeline, "timeline"),
         (Self::Pooler, "pooler"),
         (Self::Takeover, "takeover"),
+        (Self::Drill, "drill"),
     ];
 }
 
@@ -170,5 +175,25 @@ impl PathsResult {
 
     pub fn unknown(&self) -> Vec<&PathResult> {
         self.paths.iter().filter(|path| path.state == PathState::Unknown).collect()
+    }
+}
+
+impl PathsResult {
+    /// Adds the result of one site of a pair.
+    pub(crate) fn add_site(&mut self, site: Self) {
+        if site.primary.is_some() && site.primary == self.primary {
+            self.could_take_over = site.could_take_over;
+        }
+        self.paths.extend(site.paths);
+        for warning in site.warnings {
+            if self.warnings.iter().all(|known| known.text != warning.text) {
+                self.warnings.push(warning);
+            }
+        }
+        for what in site.not_checked {
+            if !self.not_checked.contains(&what) {
+                self.not_checked.insert(0, what);
+            }
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::cluster::KnownCluster;
 use netsplit_model::{
@@ -28,6 +28,8 @@ pub(crate) struct Settings {
     pub(crate) upstream: BTreeMap<String, String>,
     /// The servers that a standby cluster replays.
     pub(crate) sources: Vec<Endpoint>,
+    /// The servers that the primary site of a pair would replay after its demotion.
+    pub(crate) way_back: Vec<Endpoint>,
 }
 
 impl Settings {
@@ -53,13 +55,17 @@ impl Settings {
                 .parse()
                 .unwrap_or(USUAL_MAXIMUM_LAG),
             sources: dynamic.map(replayed_servers).unwrap_or_default(),
+            way_back: Vec::new(),
             setup,
             nodes,
             primary,
             nosync: BTreeSet::new(),
             upstream: BTreeMap::new(),
         };
-        settings.checks_timeline &= settings.sources.is_empty() && settings.setup.standby_cluster.is_none();
+        settings.checks_timeline &= !settings.is_standby_cluster();
+        if let Some(section) = cluster.as_standby.as_ref().filter(|_| settings.sources.is_empty()) {
+            settings.way_back = replayed_servers(&Map::from_iter([("standby_cluster".to_owned(), json!(section))]));
+        }
         settings.add_tags(cluster);
         settings
     }
@@ -90,11 +96,13 @@ impl Settings {
             || self.nodes.iter().any(|own| own == node) && !self.setup.nofailover.contains(node)
     }
 
+    pub(crate) fn is_standby_cluster(&self) -> bool {
+        !self.sources.is_empty() || self.setup.standby_cluster.is_some()
+    }
+
     /// Patroni ignores `synchronous_mode` in a standby cluster.
     pub(crate) fn is_synchronous(&self) -> bool {
-        self.setup.synchronous == Some(true)
-            && self.sources.is_empty()
-            && self.setup.standby_cluster.is_none()
+        self.setup.synchronous == Some(true) && !self.is_standby_cluster()
     }
 
     pub(crate) fn has_failsafe(&self) -> bool {
@@ -116,7 +124,7 @@ impl Settings {
 /// Returns the node that Patroni or PostgreSQL calls the primary, if there is exactly one.
 fn only_primary(cluster: &KnownCluster, nodes: &[String]) -> Option<String> {
     let mut primaries = nodes.iter().filter(|node| {
-        cluster.member(node).any(|member| member.is_leader)
+        cluster.has_patroni() && cluster.member(node).any(|member| member.is_leader)
             || cluster.postgres(node).is_some_and(|postgres| postgres.is_primary)
     });
     match (primaries.next(), primaries.next()) {

@@ -1,12 +1,12 @@
 //! PostgreSQL as a kind of system, under Patroni or under another manager.
 
-use std::{cell::OnceCell, collections::BTreeMap, net::SocketAddr};
+use std::{borrow::Cow, cell::OnceCell, collections::BTreeMap, net::SocketAddr};
 
 use crate::{
     access::{Access, only_host, route},
     examine,
     observe::{
-        observers::{inside, outside_of},
+        observers::{inside, outside_of, outside_of_site},
         patroni::{
             log::{NodeLog, follow, read_to_the_end},
             roles::{roles_now, store_leader},
@@ -155,6 +155,9 @@ impl Observed for Postgres<'_> {
                 outside_of(&reporter, cluster, access, watching != Watching::Run)?,
             )?;
         }
+        for (name, site) in cluster.site_clusters().iter().filter(|(_, site)| is_here(site.observed_from())) {
+            watcher.look_from(site.observed_from(), outside_of_site(&reporter.of_site(*name), site)?)?;
+        }
         if let Some(app) = app {
             watcher.start_app(cluster, |stop| app.run(stop))?;
         }
@@ -181,7 +184,10 @@ impl Observed for Postgres<'_> {
         if self.whole.witnesses().contains(&node.name) {
             return Ok(Examined::default());
         }
-        examine::node(&self.cluster, node, self.access())
+        match self.cluster.cluster_of(&node.name) {
+            Cow::Owned(site) => examine::node(&site, node, &Access::of(&site)),
+            Cow::Borrowed(cluster) => examine::node(cluster, node, self.access()),
+        }
     }
 
     fn examine(&self, findings: &mut Vec<CheckResult>, identity: Identity<'_>) -> Result<(), ObserveError> {

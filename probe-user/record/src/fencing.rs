@@ -204,7 +204,7 @@ pub(crate) fn down_hosts<'e>(ordered: &[&'e Event]) -> Vec<DownHost<'e>> {
                 all.push(DownHost { node, since, latest, by, back });
             }
             SilentHost::Rebooted => {
-                all.push(DownHost { node, since, latest: since, by: DownBy::Reboot, back })
+                all.push(DownHost { node, since, latest: since, by: DownBy::Reboot, back });
             }
             SilentHost::RanOn => all.retain(|host| host.node != node || host.since != since),
         }

@@ -29,6 +29,7 @@ mod metrics;
 mod moves;
 mod operations;
 mod overlap;
+mod pair;
 pub mod patroni;
 mod primaries;
 mod reads;
@@ -90,7 +91,7 @@ pub use {
     figures::{
         ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, Severity, WritesAtRisk,
     },
-    health::{ClusterLack, WorkInWords},
+    health::{ClusterLack, WorkInWords, replays},
     history::{
         ActionDone, ApplicationHistory, CutByHand, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd,
         Place, STEADY, Stops,
@@ -101,6 +102,10 @@ pub use {
     },
     marks::recording,
     members::MemberReturn,
+    pair::{
+        LostParts, PairResult, Rebuilt, RebuiltNode, SiteAtEnd, SiteMove, SiteRole, leaders_of_sites, paired_sites,
+        record_of_site,
+    },
     reads::Reader,
     rules::rules_in_words,
     wal::{Stall, Wal},

@@ -88,6 +88,7 @@ impl View {
                 | EventKind::Pod
                 | EventKind::Service
                 | EventKind::KubernetesUnseen
+                | EventKind::InSite
         )
     }
 
@@ -112,6 +113,12 @@ impl View {
                     self.standby_cluster = role == "standby_leader";
                 }
                 self.list = Some(list.after.0.clone());
+            }
+            // Each site has its own leader key and list. What Patroni says of one member fits into the view of both.
+            Observation::InSite(own) => {
+                if let (Some(node), Observation::Rest(_) | Observation::MemberKey(_)) = (&event.node, &*own.after.event) {
+                    self.take_of(node.clone(), &own.after.event);
+                }
             }
             observation if Self::holds(observation.kind()) => {
                 if let Some(node) = event.node.clone() {

@@ -16,7 +16,8 @@ const CUT_OFF: &str = "The recording lacks its end: netsplit was killed, or stil
 pub(crate) fn sentences(result: &RunResult) -> Vec<(Tone, String)> {
     let Grounds { baseline, fault, recovery, late_by_s, .. } = &result.grounds;
     let mut sentences = Vec::new();
-    if result.aborted && has_results(result) {
+    let has_stopped = result.pair.as_ref().is_some_and(|pair| pair.stopped_because.is_some());
+    if result.aborted && !has_stopped && has_results(result) {
         sentences.push((Tone::Change, ABORTED.to_owned()));
     }
     if let Some(recording) = &result.recording {

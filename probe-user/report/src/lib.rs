@@ -41,6 +41,7 @@ mod numbers;
 #[doc(hidden)]
 pub mod page;
 mod paint;
+mod pair;
 #[doc(hidden)]
 pub mod paths;
 pub mod prometheus;

@@ -11,7 +11,7 @@ use crate::{
     exposition::count,
     prometheus::{Exposition, Labels},
 };
-use netsplit_paths::{Cause, PathResult, PathState, PathsResult, WarningKind, takeover_in_words};
+use netsplit_paths::{Drill, Cause, PathResult, PathState, PathsResult, WarningKind, takeover_in_words};
 
 /// The most rows of the matrix. A larger cluster gets only the list.
 const MOST_MACHINES: usize = 14;
@@ -48,10 +48,23 @@ fn document(result: &PathsResult, most_findings: usize, width: u16) -> Document 
     if let Some(able) = &result.could_take_over {
         summary.push(answer(takeover_in_words(able).into(), Tone::Step));
     }
+    summary.extend(result.drill.as_ref().map(drill));
     summary.extend(matrix_within(result, width));
     summary.push(not_checked(result));
     let sections = vec![Section::new("paths", "All paths", vec![all_paths(result)])];
     Document { summary, sections, ..Document::default() }
+}
+
+fn drill(drill: &Drill) -> Block {
+    let (tone, mut words) = match drill.could_work {
+        Some(true) => (Tone::Step, "A drill could work today.".to_owned()),
+        Some(false) => (Tone::Bad, "A drill could not work today.".to_owned()),
+        None => (Tone::Change, "It is unknown whether a drill could work today.".to_owned()),
+    };
+    if let (Some(standby), Some(primary), Some(bytes)) = (drill.standby_site, drill.primary_site, drill.behind_bytes) {
+        words = format!("{words} Site {standby} is {bytes} bytes of WAL behind site {primary}.");
+    }
+    answer(words.into(), tone)
 }
 
 fn answer(sentence: Text, tone: Tone) -> Block {

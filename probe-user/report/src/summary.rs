@@ -4,7 +4,7 @@
 use crate::{
     Tone, applications,
     document::{Tile, Weight},
-    figures, grounds,
+    figures, grounds, pair,
     timeline::signed,
     verdict::{
         grave_harms, harm_without_results, has_results, left_behind, opening, sentence,
@@ -143,6 +143,9 @@ impl<'r> Summary<'r> {
             summary.figures.sort_by_key(|tile| tile.weight);
         } else if let Some(harm) = harm_without_results(result) {
             summary.also.push((Tone::Bad, harm));
+        }
+        if let Some(pair) = &result.pair {
+            summary.also.extend(pair::story(pair).into_iter().chain(pair::state_left(pair)));
         }
         if result.verdict != RunVerdict::Invalid {
             summary.also.extend(applications::remarks(&result.figures));

@@ -208,7 +208,7 @@ fn action_on_hosts(
     cluster: &Inventory,
     roles: &Roles,
 ) -> Option<Vec<BriefAction>> {
-    let Some(role) = &act.node else {
+    let Some(role) = act.node.as_ref().or(act.action.changes_site().map(|(_, site)| site)) else {
         return Some(vec![BriefAction { node: None, target: Target::Local, what: words.to_owned() }]);
     };
     let context = StepContext::new(cluster, roles);

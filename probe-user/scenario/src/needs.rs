@@ -51,19 +51,23 @@ impl Needs {
             Self::Store => Self::Patroni.lacking(cluster),
             Self::Nothing | Self::Pod => None,
             Self::Patroni if has_patroni => None,
+            Self::Patroni if cluster.is_pair() => lacks(
+                "needs one cluster under Patroni, but the inventory has two",
+                "leave it out, or use the inventory of one site, which `netsplit discover` writes for the nodes of that site",
+            ),
             Self::Patroni => lacks("needs Patroni, which this cluster does not have", ELSEWHERE),
             Self::Postgres if profile.knows(Server::Postgres) => None,
             Self::Postgres => {
                 lacks("needs PostgreSQL, which netsplit does not watch in this cluster", ELSEWHERE)
             }
-            Self::OwnStart if has_patroni => lacks(
+            Self::OwnStart if has_patroni || cluster.is_pair() => lacks(
                 "cannot be done, because PostgreSQL is started by Patroni",
                 "leave the step out, or write start = \"patroni\" if Patroni was stopped",
             ),
             Self::OwnStart => Self::Server(Server::Postgres).lacking(cluster),
             Self::Server(server) | Self::Process(server) if described().any(|it| it == server) => None,
             Self::Server(server) if has_patroni && profile.knows(server) => None,
-            Self::Process(Server::Postgres | Server::Patroni) if has_patroni => None,
+            Self::Process(Server::Postgres | Server::Patroni) if has_patroni || cluster.is_pair() => None,
             Self::Server(Server::Haproxy) if profile.knows(Server::Haproxy) && cluster.haproxy.is_some() => {
                 None
             }
@@ -238,12 +242,30 @@ fn lack_of_fencing(part: &str, cluster: &Inventory) -> Option<Impossible> {
     Some(Impossible { why: format!("{part} {what}"), fix: fix.to_owned() })
 }
 
+fn lack_of_a_pair(part: &str, cluster: &Inventory) -> Impossible {
+    let fix = match cluster.lab {
+        Some(_) => "make the lab with `--set cluster.standby_site=true`",
+        None => "give `netsplit discover` a node of each cluster",
+    };
+    Impossible { why: format!("{part} needs a primary cluster and its standby cluster"), fix: fix.to_owned() }
+}
+
 impl PreparedScenario {
     /// Returns the steps and expectations that this kind of cluster does not have.
     pub(crate) fn foreign_parts(&self, cluster: &Inventory) -> Vec<Impossible> {
         let mut mistakes = Vec::new();
         for (number, step, policy) in self.steps_for(Some(cluster)) {
             let mut needs = step.needs().to_vec();
+            if let StepKind::Act(act) = &step.kind {
+                if act.action.changes_site().is_some() && !cluster.is_pair() {
+                    mistakes.push(lack_of_a_pair(&step_in_words(number, step), cluster));
+                    continue;
+                }
+                // A request goes to the Patroni of one site.
+                if cluster.is_pair() && needs[0] == Needs::Patroni && act.action.maintenance().is_none() {
+                    needs[0] = Needs::Nothing;
+                }
+            }
             // Under Patroni, a role without a node makes another kind of cluster necessary, and is no mistake.
             if let Some(policy) = policy
                 && !cluster.profile().knows(Server::Patroni)

@@ -138,6 +138,14 @@ impl LabNeeds {
     }
 
     fn unmet_needs(&self, inventory: &Inventory) -> Vec<UnmetNeed> {
+        if inventory.is_pair() && self.needs_patroni() {
+            let mut unmet = Vec::new();
+            for (_, site) in inventory.site_clusters() {
+                unmet.extend(self.unmet_needs(&site));
+            }
+            unmet.dedup_by(|one, other| one.what == other.what);
+            return unmet;
+        }
         if self.needs_patroni() && !inventory.profile().knows(Server::Patroni) {
             let what = "its [lab] describes a cluster under Patroni, but this cluster has no Patroni";
             return vec![UnmetNeed::new(what)];

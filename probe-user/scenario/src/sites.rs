@@ -1,10 +1,32 @@
 //! Steps that name a site.
 
-use crate::{ActionStep, Impossible, Needs, PreparedScenario, Step, StepContext, mistakes::step_in_words};
+use std::collections::BTreeSet;
+
+use crate::{ActionStep, Impossible, Needs, PreparedScenario, Step, StepContext, StepKind, mistakes::step_in_words};
 use netsplit_model::{
-    cluster::{Inventory, Sites},
-    policy::{Policy, Role},
+    cluster::{Inventory, Site, SiteChange, Sites},
+    policy::{Policy, Role, Roles},
+    system::Word,
 };
+
+impl<'a> StepContext<'a> {
+    /// Returns the site that a role means, which must be one of two clusters.
+    #[doc(hidden)]
+    pub fn paired_site(&self, role: &Role) -> Result<(Word, &'a Site), String> {
+        let name = self.roles.site_name(role, self.inventory)?;
+        let site = self.inventory.paired_sites().find(|(own, _)| *own == name);
+        site.ok_or_else(|| format!("the site `{name}` is no cluster of its own"))
+    }
+
+    /// Returns the node that acts for such a site: its leader, or else its first node.
+    #[doc(hidden)]
+    pub fn node_of_site(&self, role: &Role) -> Result<String, String> {
+        let (name, site) = self.paired_site(role)?;
+        let first = || self.inventory.names().into_iter().find(|node| site.has(node));
+        let leader = self.roles.of_sites.get(&name).map(String::as_str).filter(|leader| site.has(leader));
+        leader.or_else(first).map(str::to_owned).ok_or_else(|| format!("the site `{name}` has no node"))
+    }
+}
 
 impl ActionStep {
     /// Returns the machines that the action is done to for one entry of its `node`, at least one.
@@ -24,6 +46,7 @@ impl ActionStep {
         }
         names.retain(|name| match self.action.server() {
             Some(server) => cluster.all_servers_on(name).contains(&server),
+            None if self.action.changes_site().is_some() => cluster.node(name).is_some(),
             None => self.action.needs() == Needs::Nothing || cluster.node(name).is_some(),
         });
         if names.is_empty() {
@@ -35,6 +58,23 @@ impl ActionStep {
 }
 
 impl PreparedScenario {
+    /// Returns the sites that are primary clusters when all steps have run. `None` if no step changes a site, or if the primary is unknown.
+    #[doc(hidden)]
+    pub fn primary_sites_at_end(&self, cluster: &Inventory, roles: &Roles) -> Option<BTreeSet<Word>> {
+        let mut primaries = None;
+        for (_, step, _) in self.steps_for(Some(cluster)) {
+            let StepKind::Act(act) = &step.kind else { continue };
+            let Some((change, site)) = act.action.changes_site() else { continue };
+            let first = roles.site_name(&Role::FirstSite, cluster).ok()?;
+            let (site, primaries) = (roles.site_name(site, cluster).ok()?, primaries.get_or_insert(BTreeSet::from([first])));
+            match change {
+                SiteChange::Promote => primaries.insert(site),
+                SiteChange::Demote => primaries.remove(&site),
+            };
+        }
+        primaries
+    }
+
     /// Returns the steps that name a site, and that can never be done with these sites.
     #[doc(hidden)]
     pub fn mistakes_with_sites(&self, cluster: &Inventory, sites: &Sites) -> Vec<Impossible> {

@@ -283,6 +283,7 @@ mod tests {
                 primary: Some(primary.to_owned()),
                 paths: vec![path.clone()],
                 could_take_over: None,
+                drill: None,
                 warnings: Vec::new(),
                 not_checked: Vec::new(),
             };

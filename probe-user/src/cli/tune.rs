@@ -110,6 +110,11 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
         LabChoice { preset: args.lab, twin, patroni: args.patroni.clone(), settings, ..LabChoice::default() };
     // No lab of the user has this name, so a later call may remove the labs that a killed one has left.
     let mut options = choice.options(args.name.with(&format!("{:06x}", fastrand::u32(..1 << 24))))?;
+    miette::ensure!(
+        !options.is_pair(),
+        help = "leave out `--set cluster.standby_site=true`",
+        "`tune` finds the timings of one cluster, but the lab would have two"
+    );
     warn_of_settings(&options);
     let question = question(args, twin, &options)?;
     if question.today.smallest_change(&question.goal, Bounds::NONE).is_none() {

@@ -133,6 +133,12 @@ impl DiscoveredCluster {
 
     pub(super) fn in_words(&self) -> String {
         let Some(cluster) = &self.cluster else { return "nothing".to_owned() };
+        if cluster.is_pair() {
+            let of_site = |(name, site): (_, Inventory)| {
+                format!("site {name}: {}", Self { cluster: Some(site), ..Self::default() }.in_words())
+            };
+            return listed(cluster.site_clusters().into_iter().map(of_site), "; ");
+        }
         let service = cluster.kubernetes.as_ref().and_then(|table| table.service.as_ref());
         let service = service.map(|name| format!(", the Service {name}")).unwrap_or_default();
         let nodes = format!("`{}`, {} {}", full_name(cluster), cluster.nodes.len(), cluster.profile().nodes);

@@ -7,6 +7,7 @@ mod described;
 mod haproxy;
 mod inventory;
 mod named;
+mod pair;
 mod places;
 mod pods;
 mod search;
@@ -74,6 +75,7 @@ pub(crate) fn find(
     };
     found.describe_shared_hosts(context.notify);
     found.describe_store(context.notify);
+    let sites = if found.sites.is_empty() { sites } else { found.pair_with_keys_of(&sites) };
     let inventory = found.written(&query.targets)? + &found.kept_sites(&sites)?;
     // netsplit may have asked a host twice.
     let mut distinct = BTreeSet::new();
@@ -99,12 +101,14 @@ fn find_postgres(
     let of_store = found.ask_named(&hosts, query.patroni.as_deref(), old.as_ref(), context)?;
     if let Some(pods) = &pods {
         pods.complete(&mut found, context.notify);
+        found.readdress_servers();
+        found.look_for_unlisted(context);
     } else {
-        found.look_for_peers(context);
-        found.look_for_others(context);
+        found.look_for_nodes(context);
     }
-    found.readdress_servers();
-    found.look_for_unlisted(context);
+    if let Some(other) = found.other_cluster(context)? {
+        return pair::join([found, other], query, old, context);
+    }
     found.look_for_etcd(context);
     if let Some(cluster) = &mut found.cluster {
         inventory::add_store_machines(cluster, &of_store);

@@ -69,6 +69,11 @@ impl DiscoveredCluster {
                 _ => {}
             }
             let (target, seen) = self.at_own_address(target, seen, &choice, context);
+            if let Some(why) = self.why_not_a_member(&seen.cluster, seen.refusal.is_none()) {
+                self.strangers.push(target);
+                self.named_stranger.get_or_insert(why);
+                continue;
+            }
             if seen.cluster.nodes.is_empty() {
                 self.others.push(target);
             }

@@ -17,7 +17,7 @@ use netsplit_model::{
     agent::{Discovered, FoundHaproxy, FoundPatroni, FoundPgbouncer, PatroniChoice},
     at_once,
     causes::in_a_line,
-    cluster::{Inventory, Node, Protected, Target},
+    cluster::{Inventory, Node, Protected, Sites, Target},
 };
 
 /// What the nodes said so far.
@@ -52,6 +52,16 @@ pub(super) struct DiscoveredCluster {
     /// What the file says about nodes, by their names, and about tables.
     pub(super) notes: Vec<(String, String)>,
     pub(super) unknown: Vec<String>,
+    /// The nodes that Patroni has not listed.
+    pub(super) traced: BTreeSet<String>,
+    /// The nodes that netsplit could not ask, each with its line of `unknown`.
+    pub(super) unasked: Vec<(String, String)>,
+    /// The hosts on which the search has met a Patroni of another cluster.
+    pub(super) strangers: Vec<Target>,
+    /// Why a target that the operator has named is no node of this cluster.
+    pub(super) named_stranger: Option<miette::Report>,
+    /// The two sites, if the cluster is a pair.
+    pub(super) sites: Sites,
 }
 
 impl DiscoveredCluster {
@@ -86,15 +96,10 @@ impl DiscoveredCluster {
 
     /// Adds a node, and the cluster as this node sees it. `refusal` says why it does not see the members or their settings.
     fn add_node(&mut self, own: Node, seen: &Inventory, refusal: Option<String>) -> miette::Result<()> {
-        let cluster = self.cluster.get_or_insert_with(|| seen.clone());
-        let (one, other) = (cluster.scope_and_group(), seen.scope_and_group());
-        if one != other {
-            return Err(miette!(
-                help = "name nodes of one cluster; each cluster has an inventory of its own",
-                "{} belongs to the cluster `{other}`, and the first node to `{one}`",
-                own.name
-            ));
+        if let Some(why) = self.why_not_a_member(seen, refusal.is_none()) {
+            return Err(why);
         }
+        let cluster = self.cluster.get_or_insert_with(|| seen.clone());
         let mut asked = Vec::new();
         if refusal.is_none() && !self.is_listed {
             self.is_listed = true;
@@ -125,10 +130,36 @@ impl DiscoveredCluster {
         Ok(())
     }
 
+    /// Returns why a node is one of another cluster. A standby cluster can have the scope of the cluster that it replays.
+    pub(super) fn why_not_a_member(&self, seen: &Inventory, has_settings: bool) -> Option<miette::Report> {
+        let (cluster, name) = (self.cluster.as_ref()?, &seen.nodes.first()?.name);
+        let (one, other) = (cluster.scope_and_group(), seen.scope_and_group());
+        let help = "name nodes of one cluster, or of a cluster and its standby cluster";
+        if one != other {
+            return Some(miette!(help = help, "{name} belongs to the cluster `{other}`, and the first node to `{one}`"));
+        }
+        let differs = cluster.patroni.standby_cluster.is_some() != seen.patroni.standby_cluster.is_some();
+        (differs && has_settings && self.is_listed && !self.lists(name))
+            .then(|| miette!(help = help, "{name} belongs to another cluster with the scope `{one}`"))
+    }
+
+    /// Returns whether Patroni has listed a node.
+    fn lists(&self, name: &str) -> bool {
+        !self.traced.contains(name) && self.cluster.as_ref().is_some_and(|cluster| cluster.node(name).is_some())
+    }
+
     /// Returns a node whose inside is known.
-    fn first_asked(&self) -> Option<Node> {
+    pub(super) fn first_asked(&self) -> Option<Node> {
         let mut nodes = self.cluster.iter().flat_map(|cluster| &cluster.nodes);
         nodes.find(|node| self.asked.contains(&node.name)).cloned()
+    }
+
+    /// Looks for all nodes of a cluster on hosts.
+    pub(super) fn look_for_nodes(&mut self, context: &Context<'_>) {
+        self.look_for_peers(context);
+        self.look_for_others(context);
+        self.readdress_servers();
+        self.look_for_unlisted(context);
     }
 
     /// Looks for nodes on the machines that PostgreSQL, `HAProxy` and etcd name, until Patroni's REST API on one lists the members.
@@ -206,10 +237,15 @@ impl DiscoveredCluster {
             };
             match seen.cluster.nodes.first() {
                 // A node of another cluster counts as not found.
-                Some(node) if node.name == name => return self.add(seen).map_err(|_| why),
+                Some(node) if node.name == name => {
+                    let added = self.add(seen);
+                    self.strangers.extend(added.is_err().then(|| target.clone()));
+                    return added.map_err(|_| why);
+                }
                 Some(_) => {}
                 None if seen.patronis.is_empty() => "Patroni does not run there".clone_into(&mut why),
                 None => {
+                    self.strangers.push(target.clone());
                     let others = listed(&seen.patronis, " and ");
                     why = format!("its Patroni does not run there, only {others}");
                 }
@@ -225,7 +261,9 @@ impl DiscoveredCluster {
                 node.transport = transport.clone();
             }
         }
-        self.unknown.push(format!("what only {name} itself can say, such as its `socket_dir`: {why}"));
+        let unknown = format!("what only {name} itself can say, such as its `socket_dir`: {why}");
+        self.unasked.push((name.clone(), unknown.clone()));
+        self.unknown.push(unknown);
         let comment = format!(
             "netsplit could not ask this node ({why}). Run `netsplit discover` again with all nodes as targets and `--force`."
         );
@@ -252,6 +290,7 @@ impl DiscoveredCluster {
             if let Some(cluster) = &mut self.cluster
                 && cluster.node(&name).is_none()
             {
+                self.traced.insert(name.clone());
                 cluster.nodes.push(node.clone());
                 cluster.nodes.sort_by(|one, other| one.name.cmp(&other.name));
             }

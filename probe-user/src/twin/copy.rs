@@ -239,8 +239,7 @@ mod tests {
         survey.round_trips = [100, 12_300, 400].map(|it| Some(Duration::from_micros(it))).into();
         let east = netsplit_model::cluster::Site {
             machines: vec![cluster.nodes[1].name.clone()],
-            from: None,
-            connect: None,
+            ..Default::default()
         };
         let member = |name: &str, timeouts| store::Member { name: name.to_owned(), timeouts };
         let twin = twin(Seen {

@@ -77,6 +77,12 @@ impl Original {
     pub(crate) fn load(file: &Path) -> miette::Result<Self> {
         let InventoryFile { inventory: written, sites } = InventoryFile::load(file)?;
         miette::ensure!(
+            !written.is_pair(),
+            help = "use the inventory of the primary cluster alone; `--set cluster.standby_site=true` makes the lab of a pair",
+            "only one cluster can have a lab copy, but {} describes two",
+            file.display()
+        );
+        miette::ensure!(
             written.profile().knows(Server::Patroni),
             help = "`--system FILE` makes the lab of another system",
             "only a cluster under Patroni can have a lab copy, and {} describes another system",

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Certificates, Client, EtcdEndpoints, HaproxyEndpoints, InventoryFile, Kubernetes, LabFacts, LogLocation,
-    Node, Observer, PatroniSetup, Postgres, Protected, Sites, SshHost, Target, Timings,
+    Node, Observer, PatroniSetup, Postgres, Protected, Site, Sites, SshHost, Target, Timings,
 };
 use crate::{accept::Accept, clients::DeclaredClient, cluster::Server, secrets::Secrets, system::System};
 use netsplit_text::{
@@ -158,10 +158,11 @@ impl Inventory {
         }
         let mut file = toml::Table::try_from(self)?;
         file.remove("namespace");
+        let has_rest_api = self.nodes.iter().any(|node| node.rest_port != 8008);
         let nodes = file.get_mut("node").and_then(toml::Value::as_array_mut).into_iter().flatten();
         for node in nodes.filter_map(toml::Value::as_table_mut) {
             node.retain(|key, value| {
-                key != "rest_port" && (key, value.as_integer()) != ("postgres_port", Some(5432))
+                (key != "rest_port" || has_rest_api) && (key, value.as_integer()) != ("postgres_port", Some(5432))
             });
         }
         toml::to_string_pretty(&file)
@@ -185,6 +186,7 @@ impl Inventory {
         for password in of_postgres.chain(self.etcd.login.iter_mut().map(|login| &mut login.password)) {
             "(not kept)".clone_into(password);
         }
+        self.system.iter_mut().flat_map(|system| system.sites.values_mut()).for_each(Site::forget_login);
         // A command or a URL can have them, too.
         secrets.in_data(Self { system: self.system.map(System::without_secrets), ..self })
     }
@@ -196,7 +198,11 @@ impl Inventory {
         // An agent gets only its own clients, when they start. Their connection strings can have passwords.
         let mut seen = Self { clients: Vec::new(), ..self.clone() };
         let on_haproxy = seen.haproxy.iter_mut().flat_map(|haproxy| &mut haproxy.on);
-        let machines = seen.nodes.iter_mut().chain(&mut seen.etcd.on).chain(on_haproxy);
+        let sites = seen.system.iter_mut().flat_map(|system| system.sites.values_mut());
+        let of_sites = sites.flat_map(|Site { etcd, haproxy, .. }| {
+            etcd.on.iter_mut().chain(haproxy.iter_mut().flat_map(|haproxy| &mut haproxy.on))
+        });
+        let machines = seen.nodes.iter_mut().chain(&mut seen.etcd.on).chain(on_haproxy).chain(of_sites);
         let places = machines.map(|machine| &mut machine.transport);
         let observer = seen.observer.iter_mut().map(|observer| &mut observer.transport);
         let client = seen.client.iter_mut().filter_map(|client| client.from.as_mut());
@@ -309,6 +315,10 @@ impl Inventory {
             }
         }
         self.check_store(&report);
+        for (_, site) in self.site_clusters() {
+            site.check_timings(&report);
+            site.check_store(&report);
+        }
         let page = self.haproxy.iter().filter_map(|haproxy| haproxy.stats_url.as_ref());
         for url in page.filter(|url| HttpEndpoint::parse(url).scheme != Some("http")) {
             let help = "write it like `http://127.0.0.1:7000/`";

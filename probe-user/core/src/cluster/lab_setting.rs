@@ -47,6 +47,9 @@ pub const ROUND_TRIP: &str = "cluster.round_trip";
 /// The number of sites, or the number of nodes in each, such as `2+2+0`.
 #[doc(hidden)]
 pub const SITES: &str = "cluster.sites";
+/// Whether the lab has a primary cluster in the site `a`, and its standby cluster in the site `b`.
+#[doc(hidden)]
+pub const STANDBY_SITE: &str = "cluster.standby_site";
 /// The beginning of a key with the machines of one site, as in `cluster.site.east=pg1+pg3+dcs`. Such keys replace [`SITES`].
 #[doc(hidden)]
 pub const SITE: &str = "cluster.site.";
@@ -224,7 +227,7 @@ fn check_own(key: &str, value: &str) -> Result<(), String> {
         ["cluster", "round_trip", "sites"] => {
             (round_trip_ms(value).is_some(), "write whole milliseconds, from `0ms` to `500ms`")
         }
-        ["cluster", "pgbouncer" | "names"] => (value.parse::<bool>().is_ok(), "write `true` or `false`"),
+        ["cluster", "pgbouncer" | "names" | "standby_site"] => (value.parse::<bool>().is_ok(), "write `true` or `false`"),
         ["cluster", "etcd"] => (
             are_machines(&value.split('+').collect::<Vec<_>>()),
             "name the machine of each member, as in `pg1+pg2+dcs` or `dcs+dcs2+dcs3`",
@@ -234,7 +237,7 @@ fn check_own(key: &str, value: &str) -> Result<(), String> {
         }
         _ => {
             return Err(format!(
-                "use `{LAYOUT}`, `{NODES}`, `{ETCD}`, `{SITES}`, `{PGBOUNCER}`, `{NAMES}`, `{POSTGRES}`, `{ROUND_TRIP}`, `{ROUND_TRIP}.pg1.pg2`, `{ROUTE}` or `{CONNECT_TIMEOUT}`"
+                "use `{LAYOUT}`, `{NODES}`, `{ETCD}`, `{SITES}`, `{STANDBY_SITE}`, `{PGBOUNCER}`, `{NAMES}`, `{POSTGRES}`, `{ROUND_TRIP}`, `{ROUND_TRIP}.pg1.pg2`, `{ROUTE}` or `{CONNECT_TIMEOUT}`"
             ));
         }
     };

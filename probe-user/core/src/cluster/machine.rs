@@ -12,7 +12,9 @@ impl Inventory {
     /// Returns the nodes, then the other machines that the inventory names. A machine with several servers comes once.
     pub fn machines(&self) -> Vec<&Node> {
         let mut all: Vec<&Node> = self.nodes.iter().collect();
-        for machine in self.etcd.on.iter().chain(self.haproxy.iter().flat_map(|haproxy| &haproxy.on)) {
+        let of_sites = self.paired_sites().flat_map(|(_, site)| site.own_machines());
+        let proxies = self.haproxy.iter().flat_map(|haproxy| &haproxy.on);
+        for machine in self.etcd.on.iter().chain(of_sites).chain(proxies) {
             if !all.iter().any(|known| Machine::from(*known) == Machine::from(machine)) {
                 all.push(machine);
             }
@@ -130,6 +132,9 @@ impl Inventory {
 
     /// Returns the servers that the inventory has on a machine.
     pub fn servers_on(&self, machine: &str) -> Vec<Server> {
+        if let Cow::Owned(site) = self.cluster_of(machine) {
+            return site.servers_on(machine);
+        }
         if let Some(node) = self.node(machine).filter(|_| !self.profile().knows(Server::Patroni)) {
             return self.described_servers(node);
         }
@@ -144,6 +149,9 @@ impl Inventory {
     /// cluster has a virtual address, each node and each machine of `HAProxy` can have keepalived.
     #[doc(hidden)]
     pub fn all_servers_on(&self, machine: &str) -> Vec<Server> {
+        if let Cow::Owned(site) = self.cluster_of(machine) {
+            return site.all_servers_on(machine);
+        }
         let mut all = self.servers_on(machine);
         let can_hold_the_address = self.node(machine).is_some() || all.contains(&Server::Haproxy);
         if self.virtual_address.is_some() && can_hold_the_address && !all.contains(&Server::KEEPALIVED) {

@@ -10,6 +10,7 @@ pub mod lab_setting;
 mod machine;
 mod misplaced;
 mod node;
+mod pair;
 mod patroni;
 mod protected;
 pub(crate) mod site;
@@ -29,6 +30,8 @@ pub use kubernetes::{Kubernetes, Pod};
 pub use machine::SSH_PORT;
 pub use misplaced::Misplaced;
 pub use node::{LogLocation, Node, Server};
+#[doc(hidden)]
+pub use pair::{SiteChange, StandbySection};
 pub use patroni::{
     dynamic::is_truthy,
     setup::{

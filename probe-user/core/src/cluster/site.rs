@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, fs, io, path::Path};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Inventory, InventoryError, Node, Target, without_password};
+use super::{
+    Certificates, EtcdEndpoints, HaproxyEndpoints, Inventory, InventoryError, Node, PatroniSetup, StandbySection,
+    Target, Timings, without_password,
+};
 use crate::{
     clients::{DeclaredClient, Does, OnTimeout, Patience, Session},
     secrets::{KNOWN, Secrets},
@@ -30,6 +33,31 @@ pub struct Site {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1))]
     pub connect: Option<String>,
+    /// Patroni's `scope`, if the site is a cluster of its own. Two such sites are a primary cluster and its standby cluster. The keys below are
+    /// only for them.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub scope: String,
+    /// Patroni's `namespace`. The default is `/service/`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    /// Patroni's timings in this site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timings: Option<Timings>,
+    /// Patroni's settings in this site, as far as they are known.
+    #[serde(default, skip_serializing_if = "PatroniSetup::is_unknown")]
+    pub patroni: PatroniSetup,
+    /// How the site reaches the other one after `demote`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standby_cluster: Option<StandbySection>,
+    /// The files for TLS connections to the site's Patroni and etcd. The default is `[tls]`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<Certificates>,
+    /// The members of the site's configuration store. `store` is another name of this table.
+    #[serde(default, alias = "store", skip_serializing_if = "EtcdEndpoints::is_empty")]
+    pub etcd: EtcdEndpoints,
+    /// An `HAProxy` that leads only to this site. One that leads to both sites is `[haproxy]`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub haproxy: Option<HaproxyEndpoints>,
 }
 
 impl Site {
@@ -90,9 +118,12 @@ impl SiteTables {
 }
 
 impl InventoryFile {
-    /// Adds the clients of the sites to a cluster.
+    /// Adds the clients and the clusters of the sites to an inventory.
     pub fn new(mut inventory: Inventory, sites: Sites) -> Self {
         inventory.remove_clients_of(&sites);
+        if !sites.is_empty() {
+            inventory.take_clusters_of(&sites);
+        }
         inventory.clients.extend(sites.iter().filter_map(|(name, site)| site.client(*name)));
         Self { inventory, sites }
     }
@@ -128,6 +159,9 @@ impl InventoryFile {
         let write = |source| InventoryError::Write { path: path.to_owned(), source };
         let mut inventory = self.inventory.clone();
         inventory.remove_clients_of(&self.sites);
+        if !self.sites.is_empty() {
+            inventory.take_clusters_of(&Sites::new());
+        }
         let text = inventory.to_toml().and_then(|text| Ok(text + &SiteTables::text(&self.sites)?));
         let text = text.map_err(|error| write(io::Error::other(error)))?;
         let draft = path.with_extension("toml.new");
@@ -142,7 +176,8 @@ impl InventoryFile {
         for connect in self.sites.values_mut().filter_map(|site| site.connect.as_mut()) {
             *connect = secrets.in_data(without_password(connect));
         }
-        Self { inventory: self.inventory.without_passwords(), ..self }
+        self.sites.values_mut().for_each(Site::forget_login);
+        Self { inventory: self.inventory.without_passwords(), sites: secrets.in_data(self.sites) }
     }
 }
 
@@ -165,10 +200,14 @@ impl Inventory {
     /// Returns what is wrong with these sites. The inventory must not have their clients yet.
     #[doc(hidden)]
     pub fn mistakes_of_sites(&self, sites: &Sites) -> Vec<SiteMistake> {
-        let cluster = self.with_lab_machines();
+        let mut cluster = self.with_lab_machines().into_owned();
+        cluster.take_clusters_of(sites);
+        let mut mistakes = cluster.mistakes_of_pair(sites);
+        if !mistakes.is_empty() {
+            return mistakes;
+        }
         let machines = cluster.machines();
         let mut site_of_member = BTreeMap::new();
-        let mut mistakes = Vec::new();
         for (&name, site) in sites {
             mistakes.extend(no_machines(name, site));
             mistakes.extend(unknown_machines(name, site, &machines));

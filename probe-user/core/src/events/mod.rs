@@ -23,6 +23,7 @@ mod group;
 mod haproxy;
 mod kind;
 mod kubernetes;
+mod pair;
 mod patroni;
 mod pgbouncer;
 mod places;
@@ -85,6 +86,7 @@ pub use {
     client::{ClientTrouble, LastWrite, NameLookUp, NodeBehind},
     environment::MadeFrom,
     fencing::{KnownFencing, KnownFencings, SilentHost, TO_SWITCH_OFF, name_in_the_inventory},
+    pair::{InSite, PairedSite},
     postgres::WalReplay,
     step::{Revision, StepEffect, StepEffects},
 };
@@ -311,6 +313,12 @@ kinds! {
     /// The host of `node` fell silent. A pod has no such event.
     #[doc(hidden)]
     SilentHost(SilentHost),
+    /// A site that is a cluster of its own. There is one such event for each, before the first step.
+    #[doc(hidden)]
+    PairedSite(PairedSite),
+    /// An event of the Patroni, the store or the `HAProxy` of such a site.
+    #[doc(hidden)]
+    InSite(InSite),
 }
 
 /// A payload with its place in [`Observation`].

@@ -121,6 +121,10 @@ pub enum StepEffect {
     Undo,
     /// It runs a command of the user, which can do anything.
     Program,
+    /// It makes a site a primary cluster.
+    Promote,
+    /// It makes a site a standby cluster.
+    Demote,
     /// It does none of these.
     Other,
 }

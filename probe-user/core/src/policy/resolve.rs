@@ -196,6 +196,7 @@ fn possible_roles(cluster: &Inventory) -> Vec<Roles> {
                 store_leader: Some(leader.clone()),
                 of_groups: cluster.groups().iter().map(|group| (*group, old_leader.clone())).collect(),
                 groups_on: BTreeMap::new(),
+                of_sites: BTreeMap::new(),
             }));
         }
     }

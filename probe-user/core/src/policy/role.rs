@@ -79,6 +79,9 @@ pub enum Role {
     /// `@other-site`: one site that did not have the leader when the run's first cut or action began.
     #[doc(hidden)]
     OtherSite,
+    /// `@first-site`: the site that had the leader when the run's first cut or action began.
+    #[doc(hidden)]
+    FirstSite,
     /// `@replica:N`: the standby in this place, from 1, in the order of `@any-replica` and `@other-replica`.
     #[doc(hidden)]
     NthReplica(NonZero<u8>),
@@ -106,7 +109,7 @@ pub enum Namer {
 use Namer::{Action, Expectation, Policy, Step};
 
 /// The roles with their words, and the places that can name them.
-const WORDS: [(&str, Role, &[Namer]); 18] = [
+const WORDS: [(&str, Role, &[Namer]); 19] = [
     ("@leader", Role::Leader, &[Policy, Action, Step, Expectation]),
     ("@old-leader", Role::OldLeader, &[Action, Step, Expectation]),
     ("@new-leader", Role::NewLeader, &[Action, Step, Expectation]),
@@ -121,6 +124,7 @@ const WORDS: [(&str, Role, &[Namer]); 18] = [
     ("@source", Role::Source, &[Policy]),
     ("@dns", Role::Dns, &[Policy]),
     ("@leader-site", Role::LeaderSite, &[Policy, Step]),
+    ("@first-site", Role::FirstSite, &[Policy, Step]),
     ("@other-site", Role::OtherSite, &[Policy, Step]),
     // Where a policy can name these two depends on the key.
     ("*", Role::All, &[Step, Expectation]),
@@ -233,7 +237,7 @@ impl Role {
     /// Returns whether the role means a whole site.
     #[doc(hidden)]
     pub fn is_site(&self) -> bool {
-        matches!(self, Self::Site(_) | Self::LeaderSite | Self::OtherSite)
+        matches!(self, Self::Site(_) | Self::LeaderSite | Self::FirstSite | Self::OtherSite)
     }
 
     /// Returns whether it can only be a rule's peer, and needs no inventory.
@@ -330,6 +334,10 @@ pub struct Roles {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub groups_on: BTreeMap<String, BTreeSet<Word>>,
+    /// In a run on two clusters, the member that holds the leader key of each site.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub of_sites: BTreeMap<Word, String>,
     /// The machine that leads etcd. It is missing if etcd was not asked, or gave no clear answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_leader: Option<String>,
@@ -418,6 +426,7 @@ impl Roles {
             }
             Role::Site(_)
             | Role::LeaderSite
+            | Role::FirstSite
             | Role::OtherSite
             | Role::ClientOf(_)
             | Role::FurtherAddresses

@@ -41,6 +41,7 @@ impl Secrets {
             .chain(&inventory.etcd.endpoints);
         addresses.for_each(|address| self.add_connect(address));
         inventory.system.iter().for_each(|system| self.add_system(system));
+        inventory.site_clusters().iter().for_each(|(_, site)| self.add_inventory(site));
     }
 
     pub fn add_system(&mut self, system: &System) {

@@ -35,6 +35,7 @@ pub(super) fn measures(on: Option<&Environment>) -> Vec<Measure> {
 
 /// Refuses the factors that this cluster does not have.
 pub fn check_factors(factors: &[Factor], cluster: &Inventory) -> Result<(), VariantError> {
+    let cluster = &*cluster.cluster_of(cluster.names().first().unwrap_or(&""));
     factors.iter().try_for_each(|factor| judged(cluster.kind()).check_factor(factor, cluster))
 }
 

@@ -25,6 +25,9 @@ impl Disturbed {
         act: &ActionStep,
         context: &StepContext<'_>,
     ) -> Result<Vec<Option<String>>, String> {
+        if let Some((_, site)) = act.action.changes_site() {
+            return Ok(vec![Some(context.node_of_site(site)?)]);
+        }
         let Some(node) = &act.node else { return Ok(vec![None]) };
         let mut all = Vec::new();
         for role in node.entries() {

@@ -23,7 +23,7 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     clock::{BootInstant, sleep, wait_until},
-    cluster::{Inventory, Setup},
+    cluster::{Inventory, Setup, SiteChange},
     cut::DEFAULT_LEASE,
     events::{Acted, Answered, Checkpoint, Event, EventSink, LeftBehind, OfKind, Source, StepMark, Trouble},
 };
@@ -56,6 +56,9 @@ pub(super) enum EarlyEnd {
     Failed(String),
     #[error("aborted, because {0} can no longer be met")]
     Aborted(String),
+    /// The next steps would harm a pair of clusters. The run ends as an aborted one does.
+    #[error("{0}")]
+    Stopped(String),
 }
 
 pub(super) struct Attempt<'run> {
@@ -144,6 +147,12 @@ impl<'run> Attempt<'run> {
                 self.sink.send(event(Checkpoint::Aborted));
                 self.sink.send(event(Trouble(format!("the run was {aborted}"))));
                 self.progress.notice(RunNotice::Waiting(&aborted.to_string()));
+                Ok(())
+            }
+            Err(EarlyEnd::Stopped(why)) => {
+                self.is_aborted = true;
+                self.sink.send(event(Checkpoint::Aborted));
+                self.progress.notice(RunNotice::Waiting(&format!("no further step runs: {why}")));
                 Ok(())
             }
             other => other,
@@ -399,6 +408,11 @@ impl<'run> Attempt<'run> {
         let roles = self.roles_for(act.node.iter().flat_map(Role::entries))?;
         let rest = self.rest_of_scenario(index, None) + timeout;
         let context = StepContext { rest, ..StepContext::new(self.inventory, &roles) };
+        let site = act.action.changes_site().map(|(change, site)| Ok((change, context.paired_site(site)?.0)));
+        let site = site.transpose().map_err(EarlyEnd::Failed)?;
+        if let Some((SiteChange::Demote, site)) = site {
+            self.check_before_demotion(site)?;
+        }
         let nodes = self.disturbed.nodes(act, &context).map_err(EarlyEnd::Failed)?;
         let (node, several) = match nodes.as_slice() {
             [only] => (only.clone(), Vec::new()),
@@ -425,8 +439,12 @@ impl<'run> Attempt<'run> {
             Ok(ActionOutcome { said, request }) => {
                 acted.outcome = Some(said);
                 acted.request = request;
-                let crash = acted.request.as_ref().and_then(Answered::crash);
-                crash.map_or(Ok(()), |crash| Err(EarlyEnd::Failed(crash)))
+                if let Some(crash) = acted.request.as_ref().and_then(Answered::crash) {
+                    return Err(EarlyEnd::Failed(crash));
+                }
+                // A site whose Patroni does not run changes only when that starts.
+                let (began, runs) = (acted.began, acted.request.as_ref().is_some_and(|it| it.status.is_some()));
+                site.filter(|_| runs).map_or(Ok(()), |site| self.wait_for_site(site, began, timeout))
             }
             Err(refused) => {
                 // Without such a node, nothing was done.

@@ -25,6 +25,7 @@ mod grounds;
 mod kept;
 mod live;
 mod moves;
+mod pair;
 mod preamble;
 mod reading;
 mod recording;

@@ -3,8 +3,8 @@
 use super::{attempt::event, cluster::Cluster, environment::environment};
 use netsplit_model::{
     agent::{Agent, HostFacts, Request, StopCheck, TO_THE_END},
-    cluster::Inventory,
-    events::{Configured, EventSink, Hosts, MadeFrom, Revision, StepEffects},
+    cluster::{Inventory, SiteChange},
+    events::{Configured, EventSink, Hosts, MadeFrom, PairedSite, Revision, StepEffects},
 };
 use netsplit_scenario::{PreparedScenario, Step};
 
@@ -32,7 +32,15 @@ pub(super) fn write(
         None => inventory.clone(),
     };
 
-    sink.send(event(environment(prepared.scenario(), &in_force, facts)));
+    sink.send(event(environment(prepared.scenario(), &in_force, facts.clone())));
+    for ((site, written), (_, own)) in inventory.paired_sites().zip(inventory.site_clusters()) {
+        sink.send(event(PairedSite {
+            site,
+            environment: Box::new(environment(prepared.scenario(), &own, facts.clone())),
+            to_promote: inventory.command_for(SiteChange::Promote, written),
+            to_demote: inventory.command_for(SiteChange::Demote, written),
+        }));
+    }
     sink.send(event(Hosts { hosts: inventory.hosts(&cluster.connect.sites()) }));
     sink.send(event(Revision::CURRENT));
     let steps = prepared.scenario().steps.iter().map(Step::effect).collect();

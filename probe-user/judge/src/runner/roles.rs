@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use netsplit_model::{clock::BootInstant, events::Event, policy::Roles};
-use netsplit_record::{View, in_order, leaders_of_groups, new_leader};
+use netsplit_record::{View, in_order, leaders_of_groups, leaders_of_sites, new_leader};
 
 /// The moment at which something was first done to the cluster, and the roles then.
 #[derive(Clone, Debug)]
@@ -25,6 +25,7 @@ pub(super) fn roles_now(events: &[Event], at_start: &mut Option<RolesAtStart>) -
     roles.new_leader = new_leader(&ordered, at_start.at, at_start.leader.as_deref());
     (roles.old_leader, roles.old_sync) = (at_start.leader.clone(), at_start.sync.clone());
     roles.of_groups = leaders_of_groups(&ordered);
+    roles.of_sites = leaders_of_sites(&ordered);
     roles
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::grounds::{Done, Timetable};
 use netsplit_model::{
     clock::BootInstant,
-    cluster::Server,
+    cluster::{Server, SiteChange},
     events::{EndedBy, FaultEnded},
 };
 use netsplit_record::{
@@ -95,6 +95,11 @@ impl<'r> Ended<'r> {
         let (action, acted) = (step.cluster_action()?, step.action?);
         acted.outcome.as_ref()?;
         let by_step = OutageEnd::Step { step: step.what.to_owned() };
+        if let Some((change, _)) = action.changes_site() {
+            let at = step.begin.max(self.outage.begin + Duration::from_nanos(1));
+            let is_in_it = step.begin < self.back && self.outage.begin < step.end;
+            return (change == SiteChange::Promote && is_in_it).then_some(Intervention { at, end: by_step });
+        }
         if step.restores() {
             return self.by_repair(step, step.begin, by_step);
         }

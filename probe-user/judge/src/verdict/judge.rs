@@ -68,6 +68,7 @@ fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decisi
         causes,
         faults: findings.faults,
         fencings: super::fencing::records(&run),
+        pair: findings.pair,
         reasons: findings.reasons,
         at_the_same_time: findings.at_the_same_time,
         explained_first,

@@ -93,6 +93,10 @@ pub struct RunResult {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fencings: Vec<super::fencing::FencingRecord>,
+    /// What became of a primary cluster and its standby cluster. Missing for any other cluster.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pair: Option<netsplit_record::PairResult>,
     /// A timeline for each harm, from the faults that it depends on to its end. Outages come first, the longest first.
     #[serde(default)]
     pub reasons: Vec<Reason>,

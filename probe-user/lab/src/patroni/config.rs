@@ -15,6 +15,12 @@ use netsplit_model::cluster::{LocalConnection, Timings, merge};
 /// The cluster's name in the DCS.
 pub(crate) const SCOPE: &str = "netsplit";
 
+/// The name of the cluster in the second site of a pair.
+pub(crate) const SECOND_SCOPE: &str = "netsplit-b";
+
+/// The permanent slot from which one site of a pair replays the other.
+pub(crate) const SLOT: &str = "other_site";
+
 /// The prefix of its keys.
 pub(crate) const NAMESPACE: &str = "/service/";
 
@@ -120,17 +126,26 @@ impl Config {
                 json!({"postgresql": {"parameters": {"max_wal_senders": 3 * nodes, "max_replication_slots": 3 * nodes}}}),
             );
         }
+        let cluster = shape.cluster_of(host);
+        if shape.is_pair {
+            merge(&mut dcs, json!({"slots": {SLOT: {"type": "physical", "cluster_type": "primary"}}}));
+        }
+        if cluster.scope == SECOND_SCOPE {
+            let sources: Vec<_> = shape.sites[0].nodes.iter().map(|node| shape.host(*node)).collect();
+            let section = json!({"host": sources.join(","), "port": 5432, "primary_slot_name": SLOT});
+            merge(&mut dcs, json!({"standby_cluster": section}));
+        }
         options.settings.change(&mut dcs);
         merge(&mut dcs, json!(hurried(options.timings)));
         Self {
-            scope: SCOPE,
+            scope: cluster.scope,
             namespace: NAMESPACE,
             name: host.name,
             restapi: RestApi {
                 listen: "0.0.0.0:8008".to_owned(),
                 connect_address: format!("{}:8008", shape.host(host)),
             },
-            etcd3: Etcd { hosts: etcd::addresses(&shape) },
+            etcd3: Etcd { hosts: etcd::addresses(&cluster) },
             bootstrap: Bootstrap {
                 dcs,
                 // The data need not survive a crash of the machine, so the first sync to disk would only take time.
@@ -185,9 +200,9 @@ impl Config {
 }
 
 impl CtlConfig {
-    /// Returns the configuration, which is the same for every machine.
+    /// Returns the configuration, which is the same for every machine of a cluster.
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { scope: SCOPE, namespace: NAMESPACE, etcd3: Etcd { hosts: etcd::addresses(shape) } }
+        Self { scope: shape.scope, namespace: NAMESPACE, etcd3: Etcd { hosts: etcd::addresses(shape) } }
     }
 }
 
@@ -233,6 +248,11 @@ fn pg_hba(shape: &Shape) -> Vec<String> {
 
 pub(crate) fn config_file(layout: &Layout, host: Machine) -> PathBuf {
     layout.on(host).home.join("patroni.yml")
+}
+
+/// Returns the file with which `patronictl` finds a cluster.
+pub(crate) fn ctl_file(layout: &Layout, cluster: &Shape) -> PathBuf {
+    if cluster.scope == SCOPE { layout.patronictl_config() } else { layout.root().join("patronictl-b.yml") }
 }
 
 pub(crate) fn daemon(layout: &Layout, servers: &Servers, host: Machine) -> Daemon {

@@ -84,7 +84,9 @@ impl Startup<'_, '_> {
         if self.shape.has_names {
             self.write_files_for_names()?;
         }
-        self.write_json(&layout.patronictl_config(), &config::CtlConfig::new(self.shape))?;
+        for cluster in self.shape.clusters() {
+            self.write_json(&config::ctl_file(layout, &cluster), &config::CtlConfig::new(&cluster))?;
+        }
         self.shape.proxies().into_iter().try_for_each(|host| {
             self.write(
                 &layout.on(host).home.join("haproxy.cfg"),
@@ -121,36 +123,14 @@ impl Startup<'_, '_> {
         // If Patroni finds no etcd, it sleeps for five seconds.
         self.wait(StartupStage::Etcd, async || etcd_is_ready(&probe, &shape.etcd).await).await?;
 
-        let setup = self.options.settings.setup();
-        let synchronous = setup.synchronous == Some(true);
-        // If the first site has several nodes, it gets the leader and its synchronous standby, as most main sites have them.
-        let main = shape.sites.first().map(|site| site.nodes.as_slice()).filter(|nodes| nodes.len() > 1);
-        let main = main.filter(|nodes| nodes.iter().all(|node| !setup.nofailover.contains(node.name)));
-        self.start_nodes(main.unwrap_or(&shape.nodes))?;
-        self.wait(StartupStage::Leader, async || has_leader(&probe.cluster().await.unwrap_or_default()))
-            .await?;
-        if let Some(main) = main {
-            self.wait(StartupStage::Replicas, async || {
-                streams(&probe.cluster().await.unwrap_or_default(), main)
-            })
-            .await?;
-            let others: Vec<_> = shape.nodes.iter().copied().filter(|node| !main.contains(node)).collect();
-            self.start_nodes(&others)?;
+        let clusters = shape.clusters();
+        for cluster in &clusters {
+            self.start_leader(cluster).await?;
         }
-        let settled = config::settled(self.options);
-        self.wait(StartupStage::Replicas, async || {
-            let view = probe.cluster().await.unwrap_or_default();
-            streams(&view, &shape.nodes)?;
-            if let Some(seen) = view.problems(&shape.nodes, synchronous).pop() {
-                return Err(Pending { seen, blame: ("patroni", LabMachine::Pg1.into()) });
-            }
-            probe.configure(LabMachine::Pg1.into(), &settled).await.then_some(()).ok_or_else(|| Pending {
-                seen: "Patroni does not take its timings".to_owned(),
-                blame: ("patroni", LabMachine::Pg1.into()),
-            })
-        })
-        .await?;
-
+        for cluster in &clusters {
+            self.wait_for_replicas(cluster).await?;
+        }
+        let probe = Probe::new(&clusters[0]);
         self.check_version(&probe).await?;
 
         // Started last, so that its first check already finds every server in its final state.
@@ -162,13 +142,48 @@ impl Startup<'_, '_> {
         }
         let stage =
             if shape.virtual_address.is_some() { StartupStage::Health } else { StartupStage::Haproxy };
+        let mut without_reads = self.options.settings.setup().noloadbalance;
+        for standby in &clusters[1..] {
+            let view = Probe::new(standby).cluster().await.unwrap_or_default();
+            without_reads.extend(view.leader().map(|leader| leader.name.clone()));
+        }
         self.wait(stage, async || {
             let view = probe.cluster().await.unwrap_or_default();
             let leader = view.leader().map_or("no node", |leader| &leader.name);
-            shape
-                .proxies()
-                .into_iter()
-                .try_for_each(|host| haproxy_is_ready(layout, host, leader, &setup.noloadbalance))
+            shape.proxies().into_iter().try_for_each(|host| haproxy_is_ready(layout, host, leader, &without_reads))
+        })
+        .await
+    }
+
+    /// Starts the nodes of a cluster, and returns when one of them leads.
+    async fn start_leader(&mut self, cluster: &Shape) -> Result<(), LabError> {
+        let (probe, setup) = (Probe::new(cluster), self.options.settings.setup());
+        // If the first site has several nodes, it gets the leader and its synchronous standby, as most main sites have them.
+        let main = cluster.sites.first().map(|site| site.nodes.as_slice());
+        let main = main.filter(|nodes| nodes.len() > 1 && !self.shape.is_pair);
+        let main = main.filter(|nodes| nodes.iter().all(|node| !setup.nofailover.contains(node.name)));
+        self.start_nodes(main.unwrap_or(&cluster.nodes))?;
+        self.wait(StartupStage::Leader, async || has_leader(&probe.cluster().await.unwrap_or_default())).await?;
+        let Some(main) = main else { return Ok(()) };
+        self.wait(StartupStage::Replicas, async || streams(&probe.cluster().await.unwrap_or_default(), main)).await?;
+        let others: Vec<_> = cluster.nodes.iter().copied().filter(|node| !main.contains(node)).collect();
+        self.start_nodes(&others)
+    }
+
+    /// Waits until the replicas of a cluster stream, and gives it its final settings.
+    async fn wait_for_replicas(&mut self, cluster: &Shape) -> Result<(), LabError> {
+        let (probe, settled) = (Probe::new(cluster), config::settled(self.options));
+        let (synchronous, first) = (self.options.settings.setup().synchronous == Some(true), cluster.nodes[0]);
+        self.wait(StartupStage::Replicas, async || {
+            let view = probe.cluster().await.unwrap_or_default();
+            streams(&view, &cluster.nodes)?;
+            if let Some(seen) = view.problems(&cluster.nodes, synchronous && view.has_primary()).pop() {
+                return Err(Pending { seen, blame: ("patroni", first) });
+            }
+            probe.configure(first, &settled).await.then_some(()).ok_or_else(|| Pending {
+                seen: "Patroni does not take its timings".to_owned(),
+                blame: ("patroni", first),
+            })
         })
         .await
     }
@@ -293,7 +308,7 @@ async fn etcd_is_ready(probe: &Probe, hosts: &[Machine]) -> Result<(), Pending> 
 
 fn has_leader(view: &LabView) -> Result<(), Pending> {
     match view.leader() {
-        Some(leader) if leader.state == "running" => Ok(()),
+        Some(leader) if ["running", "streaming"].contains(&&*leader.state) => Ok(()),
         leader => {
             let host =
                 leader.and_then(|leader| Machine::named(&leader.name)).unwrap_or(LabMachine::Pg1.into());
@@ -308,7 +323,7 @@ fn streams(view: &LabView, nodes: &[Machine]) -> Result<(), Pending> {
     }
     let well = |host: &Machine| {
         view.members.iter().any(|member| {
-            member.name == host.name && (member.role == "leader" || view.streaming.contains(&member.name))
+            member.name == host.name && (view.leader() == Some(member) || view.streaming.contains(&member.name))
         })
     };
     let late = nodes.iter().copied().find(|host| !well(host)).unwrap_or(LabMachine::Pg1.into());

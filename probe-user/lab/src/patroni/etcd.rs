@@ -29,7 +29,7 @@ pub(crate) fn member(layout: &Layout, servers: &Servers, shape: &Shape, host: Ma
         ("--advertise-client-urls", format!("http://{known_as}:{CLIENT_PORT}")),
         ("--listen-peer-urls", format!("http://{}:{PEER_PORT}", host.address)),
         ("--initial-advertise-peer-urls", format!("http://{known_as}:{PEER_PORT}")),
-        ("--initial-cluster", initial_cluster(shape)),
+        ("--initial-cluster", initial_cluster(&shape.cluster_of(host))),
         ("--initial-cluster-token", layout.name().to_string()),
         ("--initial-cluster-state", "new".to_owned()),
         ("--heartbeat-interval", shape.etcd_timeouts.heartbeat_ms.to_string()),

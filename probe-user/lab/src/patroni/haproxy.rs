@@ -69,6 +69,7 @@ defaults
 ",
         socket.display()
     );
+    let preferred = shape.cluster_of(host).nodes;
     let mut resolvers = "";
     if shape.has_names {
         let _ = write!(text, "\nresolvers lab\n    nameserver dns {}:53\n", Machine::DNS.address);
@@ -88,9 +89,10 @@ listen {proxy}
 "
         );
         for host in &shape.nodes {
+            let backup = if preferred.contains(host) { "" } else { " backup" };
             let _ = writeln!(
                 text,
-                "    server {host} {}:{} maxconn 100 check port 8008{resolvers}",
+                "    server {host} {}:{} maxconn 100 check port 8008{resolvers}{backup}",
                 shape.host(*host),
                 shape.port()
             );

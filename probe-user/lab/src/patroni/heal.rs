@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::{
-    config::SUPERUSER, etcd, haproxy, health::Probe, keepalived, machines::around_the_cluster, pgbouncer,
+    Shape, config::{self, SUPERUSER}, etcd, pair, haproxy, health::Probe, keepalived, machines::around_the_cluster, pgbouncer,
 };
 use crate::{
     Lab, LabError, LabMachine, LabView, create::BEAT, layout::Machine, lifecycle, network, processes,
@@ -37,6 +37,9 @@ impl Lab {
             network::runtime()?.block_on(async {
                 let probe = Probe::new(&self.shape());
                 self.start_missing(&probe, &mut repaired).await?;
+                if let [first, second] = &self.shape().clusters()[..] {
+                    return self.heal_pair([first, second], (began, patience), repaired, stop).await;
+                }
                 let mut paused = false;
                 let mut written = None;
                 let mut has_taken_address = false;
@@ -55,7 +58,7 @@ impl Lab {
                         has_taken_address = true;
                         repaired.extend(keepalived::take_from_several(self.layout(), &self.shape())?);
                     }
-                    let mut problems = self.problems(&probe, view.as_ref()).await;
+                    let mut problems = self.problems(&probe, view.as_ref(), None).await;
                     if let Some(view) = view.filter(|_| problems.is_empty()) {
                         let behind = behind(&probe, &view, &mut written).await;
                         if let Ok(hosts) = &behind
@@ -65,13 +68,7 @@ impl Lab {
                             reconnected = true;
                             self.reconnect(hosts)?;
                         }
-                        problems = match behind {
-                            Ok(hosts) => hosts
-                                .iter()
-                                .map(|host| format!("{host} lacks what the leader has written"))
-                                .collect(),
-                            Err(why) => vec![why],
-                        };
+                        problems = behind.map_or_else(|why| vec![why], |hosts| lacking_wal(&hosts));
                     }
                     if problems.is_empty() {
                         if self.inventory().virtual_address.is_some() {
@@ -91,6 +88,55 @@ impl Lab {
                 }
             })
         })?
+    }
+
+    /// Waits until the first site is the primary, and the second one replays it.
+    async fn heal_pair(
+        &self,
+        [first, second]: [&Shape; 2],
+        (began, patience): (Instant, Duration),
+        mut repaired: Vec<String>,
+        stop: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Healed, LabError> {
+        let (of_all, of_first, of_second) = (Probe::new(&self.shape()), Probe::new(first), Probe::new(second));
+        let (mut is_new, mut written) = (false, None);
+        loop {
+            if stop() {
+                return Err(LabError::NotHealed);
+            }
+            let (primary, standby) = (of_first.cluster().await, of_second.cluster().await);
+            for (view, probe) in [(&primary, &of_first), (&standby, &of_second)] {
+                if view.as_ref().is_some_and(|view| view.paused) && end_maintenance(probe).await {
+                    repaired.push("ended maintenance mode".to_owned());
+                }
+            }
+            let mut problems = self.problems(&of_first, primary.as_ref(), standby.as_ref()).await;
+            problems.extend(standby.clone().unwrap_or_default().problems(&second.nodes, false));
+            problems.extend(pair::problem_of_roles(&[&primary, &standby].map(|it| it.clone().unwrap_or_default())));
+            if let Some(view) = primary.filter(|_| problems.is_empty()) {
+                let behind = behind(&of_all, &view, &mut written).await;
+                problems = behind.map_or_else(|why| vec![why], |hosts| lacking_wal(&hosts));
+            }
+            let has_changed_roles =
+                of_first.is_standby_cluster().await == Some(true) || of_second.is_standby_cluster().await == Some(false);
+            if problems.is_empty() && !has_changed_roles {
+                if is_new {
+                    of_second.configure(second.nodes[0], &config::settled(&self.options())).await;
+                }
+                return Ok(Healed { took: began.elapsed(), repaired });
+            }
+            if !is_new && (has_changed_roles || began.elapsed() > pair::TO_CATCH_UP) {
+                is_new = self.make_standby_site_anew(first, second).await?;
+                self.start_missing(&of_all, &mut Vec::new()).await?;
+                repaired.extend(is_new.then(|| "made the site b anew, as a standby of the site a".to_owned()));
+                written = None;
+            }
+            if began.elapsed() > patience {
+                let name = self.layout().name().clone();
+                return Err(LabError::Unhealthy { name, waited_s: patience.as_secs(), problems });
+            }
+            tokio::time::sleep(BEAT).await;
+        }
     }
 
     /// Makes standbys connect to the leader again. Otherwise a connection that was cut waits for TCP's next attempt, for half a minute or
@@ -140,8 +186,8 @@ impl Lab {
         Ok(())
     }
 
-    /// Returns what differs from the state after [`Lab::up`], in words.
-    async fn problems(&self, probe: &Probe, view: Option<&LabView>) -> Vec<String> {
+    /// Returns what differs from the state after [`Lab::up`], in words. `standby` is the standby cluster, if the lab has one.
+    async fn problems(&self, probe: &Probe, view: Option<&LabView>, standby: Option<&LabView>) -> Vec<String> {
         let mut problems = Vec::new();
         for host in &self.shape().etcd {
             if !probe.etcd_is_ready(&etcd::endpoint(*host)).await {
@@ -152,7 +198,9 @@ impl Lab {
             None => problems.push("no Patroni answers".to_owned()),
             Some(view) => {
                 problems.extend(view.paused.then(|| "Patroni is in maintenance mode".to_owned()));
-                let synchronous = self.inventory().patroni.synchronous == Some(true);
+                let mut without_reads = self.first_cluster().patroni.noloadbalance.clone();
+                without_reads.extend(standby.and_then(LabView::leader).map(|leader| leader.name.clone()));
+                let synchronous = self.first_cluster().patroni.synchronous == Some(true);
                 problems.extend(view.problems(&probe.nodes, synchronous));
                 let leader = view.leader().map_or("no node", |leader| &leader.name);
                 if let Some(follows) = self.shape().virtual_address {
@@ -162,11 +210,7 @@ impl Lab {
                 for host in self.shape().proxies() {
                     let servers =
                         haproxy::servers(&self.layout().on(host).haproxy_socket()).unwrap_or_default();
-                    problems.extend(haproxy::problems(
-                        &servers,
-                        leader,
-                        &self.inventory().patroni.noloadbalance,
-                    ));
+                    problems.extend(haproxy::problems(&servers, leader, &without_reads));
                 }
             }
         }
@@ -206,6 +250,10 @@ async fn behind(
         }
     }
     Ok(behind)
+}
+
+fn lacking_wal(hosts: &[Machine]) -> Vec<String> {
+    hosts.iter().map(|host| format!("{host} lacks what the leader has written")).collect()
 }
 
 /// Ends maintenance mode through the first Patroni that accepts the request. Returns whether one did.

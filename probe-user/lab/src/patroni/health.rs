@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Shape, haproxy, keepalived};
+use super::{Shape, haproxy, keepalived, pair};
 use crate::{HostStatus, Lab, LabError, LabMachine, LabStatus, layout::Machine, network::runtime};
 use netsplit_agent::host::within;
-use netsplit_model::events::{MemberKey, Streaming};
+use netsplit_model::{cluster::replayed_hosts, events::{MemberKey, Streaming}};
 use netsplit_record::View;
 
 /// A member as Patroni lists it (`GET /cluster`).
@@ -39,7 +39,12 @@ pub struct LabView {
 impl LabView {
     /// Returns the member that holds the leader key.
     pub fn leader(&self) -> Option<&MemberView> {
-        self.members.iter().find(|member| member.role == "leader")
+        self.members.iter().find(|member| ["leader", "standby_leader"].contains(&&*member.role))
+    }
+
+    /// Returns whether its leader is not that of a standby cluster.
+    pub(crate) fn has_primary(&self) -> bool {
+        self.leader().is_some_and(|leader| leader.role == "leader")
     }
 
     /// Returns whether a leader runs and every other node streams from it on its timeline, in a lab with three nodes.
@@ -198,6 +203,16 @@ impl Probe {
         answer.is_ok_and(|answer| answer.status().is_success())
     }
 
+    /// Returns whether the first Patroni that answers has a `standby_cluster` (`GET /config`).
+    pub(crate) async fn is_standby_cluster(&self) -> Option<bool> {
+        for host in &self.nodes {
+            if let Some(dynamic) = self.get(&format!("http://{}:8008/config", host.address)).await {
+                return Some(replayed_hosts(&dynamic).is_some());
+            }
+        }
+        None
+    }
+
     pub(crate) async fn post(&self, url: &str, body: &serde_json::Value) -> Option<serde_json::Value> {
         self.http.post(url).json(body).send().await.ok()?.json().await.ok()
     }
@@ -225,10 +240,20 @@ impl Lab {
     /// Reads the state of every machine, Patroni's list and `HAProxy`'s view.
     pub(crate) fn patroni_status(&self) -> Result<LabStatus, LabError> {
         let shape = self.shape();
-        let view = self.view_from_observer(&shape)?;
+        let clusters = shape.clusters();
+        let mut views = clusters.iter().map(|it| self.view_from_observer(it)).collect::<Result<Vec<_>, _>>()?;
+        let is_healthy = views.iter().zip(&clusters).all(|(view, it)| view.problems(&it.nodes, false).is_empty());
+        let mut problems = self.missing_daemons();
+        problems.extend(pair::problem_of_roles(&views));
+        // The primary comes first.
+        views.sort_by_key(|view| !view.has_primary());
+        let view = LabView {
+            members: views.iter().flat_map(|view| view.members.clone()).collect(),
+            paused: views.iter().any(|view| view.paused),
+            streaming: Vec::new(),
+        };
         let hosts = shape.machines().into_iter().map(|host| self.patroni_host_status(host, &view)).collect();
         let holders = keepalived::holders(self.layout(), &shape);
-        let mut problems = self.missing_daemons();
         if let Some(follows) = shape.virtual_address {
             let leader = view.leader().map_or("no node", |leader| &leader.name);
             problems.extend(keepalived::problem(&holders, follows, leader));
@@ -243,7 +268,7 @@ impl Lab {
             leader: view.leader().map(|leader| leader.name.clone()),
             patroni: self.options().patroni,
             paused: view.paused,
-            healthy: view.problems(&shape.nodes, false).is_empty() && problems.is_empty(),
+            healthy: is_healthy && problems.is_empty(),
             problems,
             hosts,
             haproxy: servers.unwrap_or_default(),

@@ -8,14 +8,26 @@ use std::{
 use super::{Shape, config, etcd, haproxy, pgbouncer};
 use crate::{LabMachine, Layout, Options, layout::Machine};
 use netsplit_model::cluster::{
-    EtcdEndpoints, HaproxyEndpoints, Inventory, LabFacts, LogLocation, Node, Observer, PatroniSetup, Postgres,
+    EtcdEndpoints, HaproxyEndpoints, Inventory, LabFacts, LogLocation, Node, Observer, PatroniSetup, Postgres, Timings,
 };
+use netsplit_model::system::System;
 
-/// Returns a lab's inventory.
+/// Returns a lab's inventory. The sites of a pair have its tables of Patroni.
 pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
     let shape = Shape::of(options);
+    let Inventory { nodes, observer, postgres, client, haproxy, lab, .. } = match of_cluster(layout, options, &shape) {
+        pair if shape.is_pair => pair,
+        one => return one,
+    };
+    let mut system = System::postgres(options.timings.failover());
+    system.name = Some("two clusters".to_owned());
+    Inventory { system: Some(system), observer, postgres, client, haproxy, lab, ..Inventory::new("", Timings::none(), nodes) }
+}
+
+/// Returns the inventory of one cluster under Patroni.
+pub(crate) fn of_cluster(layout: &Layout, options: &Options, shape: &Shape) -> Inventory {
     let entry = IpAddr::from(shape.entry(LabMachine::Ha.into()).address);
-    let nodes = shape.nodes.iter().map(|&host| postgres_node(layout, &shape, host)).collect();
+    let nodes = shape.nodes.iter().map(|&host| postgres_node(layout, shape, host)).collect();
     Inventory {
         namespace: config::NAMESPACE.to_owned(),
         observer: Some(Observer { transport: layout.target(LabMachine::Mon) }),
@@ -29,10 +41,10 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
             haproxy: shape.proxies().is_empty().then_some(false),
             ..options.settings.setup()
         },
-        client: options.settings.client(&shape),
-        etcd: etcd_endpoints(layout, &shape),
+        client: options.settings.client(shape),
+        etcd: etcd_endpoints(layout, shape),
         virtual_address: shape.virtual_address.is_some().then_some(entry),
-        haproxy: haproxy_endpoints(layout, &shape, entry),
+        haproxy: haproxy_endpoints(layout, shape, entry),
         lab: Some(LabFacts {
             name: layout.name().to_string(),
             local: options.local,
@@ -41,7 +53,7 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
             set: options.settings.texts(),
             tags: options.settings.tags.iter().map(ToString::to_string).collect(),
         }),
-        ..Inventory::new(config::SCOPE, options.timings, nodes)
+        ..Inventory::new(shape.scope, options.timings, nodes)
     }
 }
 

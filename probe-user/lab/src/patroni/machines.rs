@@ -1,6 +1,7 @@
 //! The machines of Patroni's lab: their processes, their power, and commands on them.
 
 use std::{
+    borrow::Cow,
     ffi::{OsStr, OsString},
     process::Command,
 };
@@ -14,7 +15,7 @@ use super::{
 use crate::{
     EtcdMembers, Lab, LabError, LabMachine, Layout, Options, layout::Machine, lifecycle, network, processes,
 };
-use netsplit_model::cluster::{Node, Target, lab_setting};
+use netsplit_model::cluster::{Inventory, Node, Target, lab_setting};
 
 /// The processes of one machine. `None` if the machine does not have the server, or it is not running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -195,8 +196,13 @@ impl Lab {
         Servers::locate(&options.patroni, options.settings.value(lab_setting::POSTGRES))
     }
 
+    /// Returns the inventory of the lab's cluster, or of the first of two. They have the same settings.
+    pub(crate) fn first_cluster(&self) -> Cow<'_, Inventory> {
+        self.inventory().cluster_of(LabMachine::Pg1.name())
+    }
+
     pub(crate) fn has_watchdog(&self) -> bool {
-        self.inventory().patroni.watchdog == Some(true)
+        self.first_cluster().patroni.watchdog == Some(true)
     }
 
     pub(crate) fn etcd_members(&self) -> EtcdMembers {
@@ -231,6 +237,8 @@ impl Lab {
         words.push(program.to_owned());
         let mut machine = Node::new(host.name, place.target, host.address.into());
         machine.dir = Some(place.home).filter(|home| home.is_dir());
+        let cluster = self.shape().cluster_of(host);
+        let endpoints: Vec<_> = cluster.etcd.iter().copied().map(etcd::endpoint).collect();
         let mut command = Command::new(&words[0]);
         command
             .args(&words[1..])
@@ -240,9 +248,9 @@ impl Lab {
             .env("PGUSER", login.username)
             .env("PGPASSWORD", login.password)
             .env("PGDATABASE", "postgres")
-            .env("PATRONICTL_CONFIG_FILE", self.layout().patronictl_config())
+            .env("PATRONICTL_CONFIG_FILE", config::ctl_file(self.layout(), &cluster))
             .env("ETCDCTL_API", "3")
-            .env("ETCDCTL_ENDPOINTS", self.inventory().etcd.endpoints.join(","));
+            .env("ETCDCTL_ENDPOINTS", endpoints.join(","));
         if self.shape().nodes.contains(&host) {
             command.env("PGHOST", self.layout().on(host).socket_dir()).env("PGPORT", "5432");
         } else {

@@ -1,6 +1,6 @@
 //! Which machines Patroni's lab has, and what runs on each.
 
-use super::{dnsmasq, haproxy, pgbouncer};
+use super::{config, dnsmasq, haproxy, pgbouncer};
 use crate::{
     EtcdMembers, LabMachine, Options, Settings,
     layout::Machine,
@@ -8,7 +8,7 @@ use crate::{
 };
 use netsplit_model::cluster::lab_setting::{
     ETCD, EtcdTimeouts, LAYOUT, NAMES, NODE_NAMES, NODES, PGBOUNCER, ROUND_TRIP, ROUTE, SITE,
-    SITES_ROUND_TRIP,
+    SITES_ROUND_TRIP, STANDBY_SITE, sizes_of_sites,
 };
 use netsplit_model::system::Word;
 use std::{collections::BTreeMap, net::Ipv4Addr};
@@ -36,13 +36,21 @@ pub(crate) struct Shape {
     /// Whether the programs know each other by names.
     pub has_names: bool,
     pub sites: Vec<LabSite>,
+    /// Whether each of its two sites is a cluster. The second one begins as a standby cluster of the first.
+    pub is_pair: bool,
+    /// Patroni's name of the cluster.
+    pub scope: &'static str,
 }
 
 impl Shape {
     pub(crate) fn of(options: &Options) -> Self {
         let (value, texts) = (|key| options.settings.value(key), options.settings.texts());
         let count = value(NODES).and_then(|it| it.parse().ok());
-        let sizes = sites::sizes(&texts, count);
+        let is_pair = value(STANDBY_SITE) == Some("true");
+        let mut sizes = sites::sizes(&texts, count);
+        if is_pair && sizes.is_empty() {
+            sizes = sizes_of_sites("2", count.or(Some(4))).unwrap_or_default();
+        }
         let count = if sizes.is_empty() { count.unwrap_or(3) } else { sizes.iter().sum() };
         let nodes: Vec<_> = Machine::postgres().take(count.into()).collect();
         let is_pooled = options.settings.is_pooled();
@@ -66,12 +74,33 @@ impl Shape {
             },
             has_names: value(NAMES) == Some("true"),
             sites: Vec::new(),
+            is_pair,
+            scope: config::SCOPE,
         };
         shape.sites = if sizes.is_empty() { named_sites(&texts) } else { shape.shared_by(&sizes) };
         for (site, proxy) in shape.sites.iter_mut().zip(Machine::proxies()) {
             site.proxy = site.client.map(|_| proxy);
         }
         shape
+    }
+
+    /// Returns the lab's clusters, each with only its own nodes and members of etcd.
+    pub(crate) fn clusters(&self) -> Vec<Self> {
+        if !self.is_pair {
+            return vec![self.clone()];
+        }
+        let cluster = |(site, scope): (&LabSite, _)| {
+            let etcd = self.etcd.iter().copied().filter(|member| site.machines().any(|own| own == *member));
+            Self { nodes: site.nodes.clone(), etcd: etcd.collect(), is_pair: false, scope, ..self.clone() }
+        };
+        self.sites.iter().zip([config::SCOPE, config::SECOND_SCOPE]).map(cluster).collect()
+    }
+
+    /// Returns the cluster of a machine's site, or else the first one.
+    pub(crate) fn cluster_of(&self, machine: Machine) -> Self {
+        let place = self.sites.iter().position(|site| site.machines().any(|own| own == machine));
+        let mut clusters = self.clusters();
+        clusters.swap_remove(place.filter(|place| *place < clusters.len()).unwrap_or(0))
     }
 
     /// Gives the nodes to sites of these sizes. Each site gets a machine of etcd, first those without a node.
@@ -144,6 +173,12 @@ impl Shape {
         if self.virtual_address.is_some() {
             return Err(format!(
                 "a virtual address cannot move between sites; leave out the sites, or `{LAYOUT}=pooled` and `{ROUTE}=address`"
+            ));
+        }
+        let is_whole = |cluster: &Self| !cluster.nodes.is_empty() && !cluster.etcd.is_empty();
+        if self.is_pair && (self.sites.len() != 2 || !self.clusters().iter().all(is_whole)) {
+            return Err(format!(
+                "`{STANDBY_SITE}` needs two sites, each with a node and a member of etcd; leave out the other settings of sites and of etcd"
             ));
         }
         let count: u8 = sites::sizes(&settings.texts(), settings.value(NODES).and_then(|it| it.parse().ok()))

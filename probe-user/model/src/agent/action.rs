@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::Refused;
 use netsplit_core::{
-    cluster::Server,
+    cluster::{Server, SiteChange, StandbySection},
     events::{Answered, LeftBehind},
 };
 
@@ -69,6 +69,9 @@ pub enum Operation {
     /// Fail if a server does not run, and change nothing.
     #[doc(hidden)]
     FindServer(Server),
+    /// Change `standby_cluster` in the site of the node. The action does not wait for Patroni to follow.
+    #[doc(hidden)]
+    ChangeSite(SiteChange, StandbySection),
 }
 
 /// The scripts for `sh` of a step `exec`.

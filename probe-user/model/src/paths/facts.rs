@@ -6,6 +6,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use netsplit_core::cluster::{StandbySection, replayed_hosts};
 use serde_json::{Map, Value};
 
 use super::{ClientRoute, Endpoint, FailedLogin, Fingerprint, HbaLine, HbaLogin, Pooler};
@@ -64,6 +65,24 @@ pub struct PatroniFacts {
     pub has_callback: bool,
     pub rest: RestAccess,
     pub store: StoreClient,
+}
+
+/// The key of [`PatroniFacts::dynamic`] with the permanent physical slots that the cluster has as a primary one.
+pub const PRIMARY_SLOTS: &str = "slots_of_a_primary";
+
+impl PatroniFacts {
+    /// Returns the names in [`PRIMARY_SLOTS`], if the dynamic configuration is known.
+    pub fn slots_of_a_primary(&self) -> Option<Vec<&str>> {
+        Some(self.dynamic.as_ref()?.get(PRIMARY_SLOTS)?.as_array()?.iter().filter_map(Value::as_str).collect())
+    }
+
+    /// Returns how the cluster replays another one, if it is known to be a standby cluster.
+    pub fn standby_section(&self) -> Option<StandbySection> {
+        let dynamic = self.dynamic.as_ref().filter(|dynamic| replayed_hosts(dynamic).is_some())?;
+        let text = |key: &str| dynamic["standby_cluster"][key].as_str().map(str::to_owned);
+        let port = dynamic["standby_cluster"]["port"].to_string().trim_matches('"').parse().ok();
+        Some(StandbySection { host: text("host"), port, primary_slot_name: text("primary_slot_name") })
+    }
 }
 
 /// What a Patroni publishes about its node.
@@ -150,6 +169,9 @@ pub struct PostgresFacts {
     pub is_receiving: bool,
     /// The bytes of WAL that each of its standbys lacks.
     pub lags: BTreeMap<String, u64>,
+    pub physical_slots: Vec<String>,
+    /// The standbys of a primary that have WAL which it has not written.
+    pub standbys_beyond: Vec<String>,
     /// The valid lines of `pg_hba.conf`, as it is on the disk.
     pub lines: Vec<HbaLine>,
     /// The first line with which PostgreSQL would not start, in words.

@@ -9,7 +9,7 @@ mod note;
 
 pub use attempt::{Arrival, Attempt, Credentials, Handshake, Outcome, Tried};
 pub use endpoint::Endpoint;
-pub use facts::{
+pub use facts::{PRIMARY_SLOTS, 
     CheckAnswer, ClientCertificate, LocalLogin, MachineFacts, Member, NodeStatus, PatroniFacts,
     PostgresFacts, ProxyChecks, RestAccess, ServerCheck, StoreClient, StoreMember,
 };

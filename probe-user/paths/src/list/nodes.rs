@@ -50,9 +50,14 @@ pub(super) fn of_patroni(cluster: &KnownCluster, settings: &Settings) -> Vec<Nee
     }
     for node in &settings.nodes {
         if settings.can_lead(node) {
-            for source in &settings.sources {
+            for source in settings.sources.iter().chain(&settings.way_back) {
                 let to = cluster.name_of(source, node);
                 all.push(replication(cluster, node, &to, source.clone(), Purpose::StandbySource));
+                // Each site of a pair can be the old primary.
+                let rewind = cluster.patroni(node).and_then(|patroni| patroni.rewind.clone());
+                if let Some(login) = rewind.filter(|_| cluster.as_standby.is_some()) {
+                    all.push(Need::new(node, &to, source.clone(), Purpose::Rewind, Handshake::Login(login)));
+                }
             }
         }
         for (name, member) in cluster.patronis().flat_map(|patroni| &patroni.members) {

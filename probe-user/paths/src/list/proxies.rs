@@ -212,6 +212,8 @@ fn wrong_check(
     match check.answer {
         CheckAnswer::Broken => Some(Finding::BrokenCheck(check.status.clone())),
         _ if !has_primary || !is_in_use => None,
+        // `/primary` rightly refuses a standby leader.
+        CheckAnswer::OtherRole if settings.is_standby_cluster() => None,
         CheckAnswer::OtherRole => is_primary.then(|| Finding::BrokenCheck(check.status.clone())),
         CheckAnswer::Passes => (!is_primary).then(|| Finding::StandbyGetsWriters(backend.name.clone())),
     }

@@ -237,7 +237,8 @@ pub fn probe_client() -> reqwest::ClientBuilder {
 /// Reads the configuration of a Patroni on this machine, preferably of the one on this host itself. If the first node's container is
 /// stopped, the next node has the same logins. The inventory of a lab has all of them.
 fn config_here(cluster: &Inventory) -> Option<Result<PatroniConfig, ConfigError>> {
-    let is_used = |node: &&Node| cluster.lab.is_none() && has_patroni(cluster) && is_here(&node.transport);
+    let has_patroni = has_patroni(cluster) || cluster.is_pair();
+    let is_used = |node: &&Node| cluster.lab.is_none() && has_patroni && is_here(&node.transport);
     let mut here: Vec<&Node> = cluster.nodes.iter().filter(is_used).collect();
     here.sort_by_key(|node| !is_own(&node.transport));
     let mut configs = here.into_iter().map(PatroniConfig::of);

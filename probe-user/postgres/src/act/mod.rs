@@ -4,13 +4,14 @@ mod maintenance;
 mod output;
 mod patronictl;
 mod rest;
+mod site;
 
 use reqwest::Method;
 
 use crate::access::Access;
 use netsplit_act::{ActError, ActionContext, ClusterManager, Undone};
 use netsplit_model::{
-    agent::{ActionOutcome, PatroniChange, PatroniRequest, Via},
+    agent::{ActionOutcome, Operation, PatroniChange, PatroniRequest, Via},
     cluster::{Inventory, Node},
     events::Answered,
 };
@@ -21,6 +22,14 @@ pub const PATRONI: &dyn ClusterManager = &Patroni;
 struct Patroni;
 
 impl ClusterManager for Patroni {
+    fn perform(&self, operation: &Operation, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+        match operation {
+            Operation::Patroni(request) => ask(request, context),
+            Operation::ChangeSite(change, section) => site::change(*change, section, context),
+            _ => Err(ActError::Impossible("this version does not know the action".to_owned())),
+        }
+    }
+
     fn ask(&self, request: &PatroniRequest, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
         ask(request, context)
     }

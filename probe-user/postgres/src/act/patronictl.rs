@@ -72,7 +72,7 @@ fn succession(
 
 /// Returns the `patronictl` that belongs to the first member that has one and can be managed, or else the one in `PATH`. It also returns
 /// where that has to run.
-fn command(
+pub(super) fn command(
     arguments: &[String],
     members: &[&Node],
     context: &ActionContext<'_>,

@@ -72,7 +72,7 @@ pub(super) async fn get(access: &Access, node: &Node, path: &str, timeout: Durat
     client(access)?.get(access.rest(node).url(path)).timeout(timeout).send().await?.json().await
 }
 
-async fn send(
+pub(super) async fn send(
     access: &Access,
     url: &str,
     method: &Method,

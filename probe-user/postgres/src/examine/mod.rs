@@ -54,6 +54,9 @@ pub(crate) fn cluster(
     for view in views {
         findings.extend(view?);
     }
+    for (name, site) in cluster.site_clusters().iter().filter(|(_, site)| is_here(site.observed_from())) {
+        findings.extend(view_from(&format!("site {name}"), site.observed_from(), site, &Access::of(site))?);
+    }
     if is_here(cluster.written_from()) {
         let own_cluster = OwnCluster::new(cluster, access, identity());
         match within(cluster.written_from(), || block_on(client(cluster, access, &own_cluster))?) {

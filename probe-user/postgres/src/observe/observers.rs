@@ -1,5 +1,7 @@
 //! Which observers a cluster of PostgreSQL has.
 
+use std::future;
+
 use super::{
     patroni::{etcd, rest, rounds::Rounds},
     postgres::{
@@ -7,13 +9,26 @@ use super::{
         port::PortObserver, stopping::ShutdownObserver,
     },
 };
-use crate::{access::Access, store_timeouts, system::has_patroni};
+use crate::{access::Access, examine::configured, store_timeouts, system::has_patroni};
 use netsplit_host::{is_here, is_own};
 use netsplit_model::{
     cluster::{Inventory, Node},
     events::{EtcdTimeout, Source, Watched},
 };
 use netsplit_observe::{InsideObservers, ObserveError, Observers, Reporter};
+
+/// Returns the observers of one site's Patroni and store, which use the network.
+pub(crate) fn outside_of_site(reporter: &Reporter, site: &Inventory) -> Result<Observers, ObserveError> {
+    let (mut observers, access) = (Observers::default(), Access::of(site));
+    of_patroni(&mut observers, reporter, site, &access, false)?;
+    observers.add((reporter.clone(), site.clone(), access), async |(reporter, site, access)| {
+        if let Some(configured) = configured(&site, &access).await {
+            reporter.send(None, Source::Patroni, configured);
+        }
+        future::pending::<()>().await;
+    });
+    Ok(observers)
+}
 
 /// Returns the observers that use the network, with or without that of the leader key's lease.
 pub(crate) fn outside_of(
@@ -73,6 +88,12 @@ pub(crate) fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access
     }
     if has_patroni(inventory) && !inventory.etcd_urls().is_empty() {
         report_etcd_timeouts(reporter, inventory);
+    }
+    for (name, site) in inventory.paired_sites().filter(|(_, site)| site.haproxy.is_some()) {
+        let cluster = inventory.cluster_of(&site.machines[0]);
+        if let Some(servers) = haproxy::Servers::new(&reporter.of_site(name), &cluster) {
+            inside.observers.add(servers, haproxy::Servers::run);
+        }
     }
     inside
 }

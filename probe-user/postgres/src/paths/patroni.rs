@@ -18,7 +18,7 @@ use netsplit_model::{
     endpoint::HttpEndpoint,
     paths::{
         ClientCertificate, Endpoint, Fingerprint, HbaLogin, LocalLogin, MachineFacts, Member, NodeStatus,
-        PatroniFacts, RestAccess,
+        PRIMARY_SLOTS, PatroniFacts, RestAccess,
     },
 };
 
@@ -63,8 +63,9 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
         .map_or(cluster.timings, |dynamic| cluster.timings.configured(dynamic));
     // Without its store, Patroni would log a traceback for the other requests.
     let has_store = has_seen_store(status, timings.loop_wait + 2);
-    if has_store && dynamic.is_none() {
-        dynamic = get(api, "/config").await;
+    if has_store {
+        // The file can be older than the configuration in force.
+        dynamic = get(api, "/config").await.filter(Value::is_object).or(dynamic);
     }
     let listed = if has_store && own.is_leader { get(api, "/cluster").await } else { None };
     let logins = rewind::logins(config, dynamic.as_ref().unwrap_or(&Value::Null));
@@ -112,10 +113,8 @@ fn node_status(status: &Value, ttl: u64) -> NodeStatus {
 
 /// A standby copies each permanent logical slot from the primary, with the login that would rewind it.
 pub(super) fn login_for_slots(config: &PatroniConfig, dynamic: &Value) -> Option<HbaLogin> {
-    let keys = ["permanent_replication_slots", "permanent_slots", "slots"];
-    let slots = keys.iter().find_map(|key| dynamic[key].as_object())?;
     let is_logical = |slot: &Value| slot["type"] != "physical" && slot["plugin"].is_string();
-    if dynamic["postgresql"]["use_slots"] == false || !slots.values().any(is_logical) {
+    if !permanent_slots(dynamic)?.values().any(is_logical) {
         return None;
     }
     rewind::login_of_rewind(config, dynamic)
@@ -170,8 +169,21 @@ fn tags(member: &Value) -> Map<String, Value> {
 fn settings(dynamic: &Value) -> Map<String, Value> {
     let mut kept: Map<_, _> = SETTINGS.iter().map(|key| ((*key).to_owned(), dynamic[key].clone())).collect();
     let source = &dynamic["standby_cluster"];
-    kept.insert("standby_cluster".to_owned(), json!({"host": source["host"], "port": source["port"]}));
+    kept.insert("standby_cluster".to_owned(), json!({"host": source["host"], "port": source["port"], "primary_slot_name": source["primary_slot_name"]}));
+    kept.insert(PRIMARY_SLOTS.to_owned(), json!(slots_of_a_primary(dynamic)));
     kept
+}
+
+/// Returns the permanent physical slots that Patroni keeps while the cluster is a primary one.
+fn slots_of_a_primary(dynamic: &Value) -> Vec<&String> {
+    let is_physical = |slot: &Value| slot["type"] == "physical" || slot["type"].is_null() && slot["plugin"].is_null();
+    let slots = permanent_slots(dynamic).into_iter().flatten();
+    slots.filter(|(_, slot)| is_physical(slot) && slot["cluster_type"] != "standby").map(|(name, _)| name).collect()
+}
+
+fn permanent_slots(dynamic: &Value) -> Option<&Map<String, Value>> {
+    let keys = ["permanent_replication_slots", "permanent_slots", "slots"];
+    keys.iter().find_map(|key| dynamic[key].as_object()).filter(|_| dynamic["postgresql"]["use_slots"] != false)
 }
 
 pub(super) fn rest_access(config: &PatroniConfig, version: Option<&str>) -> RestAccess {

@@ -57,6 +57,9 @@ const QUERY: &str = "
         'is_receiving', EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
         'lags', (SELECT coalesce(json_object_agg(application_name, greatest(own_end - flush_lsn, 0)::bigint), '{}')
             FROM pg_stat_replication, wal WHERE flush_lsn IS NOT NULL),
+        'physical_slots', array(SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical'),
+        'standbys_beyond', array(SELECT application_name FROM pg_stat_replication
+            WHERE CASE WHEN NOT pg_is_in_recovery() THEN greatest(flush_lsn, replay_lsn) > pg_current_wal_lsn() END),
         'lines', array(SELECT row_to_json(rules) FROM rules WHERE error IS NULL AND type IS NOT NULL),
         'hba_mistake', (SELECT concat_ws(': ', 'line ' || line_number, error) FROM rules WHERE type IS NULL LIMIT 1),
         'is_hba_changed', (SELECT hba_changed >= date_trunc('second', pg_conf_load_time()) FROM files),

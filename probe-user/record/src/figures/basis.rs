@@ -165,6 +165,7 @@ pub(super) enum OverlapBasis<'a> {
     ApiServerUnseen,
     StillMarked,
     UntilRevert,
+    UntilStep { step: &'a str },
     UntilCleanUp,
 }
 

@@ -2,7 +2,7 @@
 
 use super::{Figure, basis::OverlapBasis};
 use crate::{History, MarkedTwice, PrimaryMark, TwoPrimaries, Zero, milliseconds};
-use netsplit_model::{clock::BootInstant, events::Watched};
+use netsplit_model::{clock::BootInstant, events::{StepEffect, Watched}};
 
 pub(super) fn split_brain((history, zero): (&History, Zero)) -> Figure {
     let roles = &history.roles;
@@ -67,6 +67,10 @@ fn overlap(
     }
     let lasts =
         |at: &BootInstant| windows.iter().any(|window| window.begin < *at && *at <= window.seen_until);
+    let mut demotions = history.layout.actions.iter().filter(|action| action.effect == StepEffect::Demote);
+    if let Some(step) = demotions.rfind(|action| action.is_answered && lasts(&action.began)) {
+        return Err(Figure::at_least(seconds, OverlapBasis::UntilStep { step: &step.what }));
+    }
     if history.reverts.iter().any(lasts) {
         return Err(Figure::at_least(seconds, OverlapBasis::UntilRevert));
     }

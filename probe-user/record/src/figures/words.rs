@@ -198,6 +198,7 @@ impl fmt::Display for OverlapBasis<'_> {
             Self::ApiServerUnseen => f.write_str("the API server was not watched all the time"),
             Self::StillMarked => f.write_str("it was still so when the run ended"),
             Self::UntilRevert => f.write_str("it ended only after the cut was reverted"),
+            Self::UntilStep { step } => write!(f, "it ended only after the step `{step}`"),
             Self::UntilCleanUp => {
                 f.write_str("it lasted when the steps ended, and netsplit then ended the fault")
             }

@@ -86,6 +86,7 @@ pub enum ClusterLack {
     EtcdSilent,
     NoPrimaryInProxy { leader: String, kind: SystemKind },
     NoSynchronousStandby,
+    NoStandbyLeader,
     SeveralWritable { nodes: Vec<String> },
     WritableInStandbyCluster { node: String },
     WritableWithoutKey { node: String, leader: String },
@@ -100,6 +101,7 @@ impl ClusterLack {
             | Self::LeaderKeyUnread
             | Self::LeaderKeyFree
             | Self::EtcdSilent
+            | Self::NoStandbyLeader
             | Self::NoSynchronousStandby => Vec::new(),
             Self::SeveralLeaders { nodes } | Self::SeveralWritable { nodes } => nodes.iter_mut().collect(),
             Self::LeaderOutsideInventory { leader }

@@ -17,5 +17,5 @@ pub use baseline::lacks_for_a_fault;
 pub use hopeless::Hopeless;
 pub use lack::ClusterLack;
 pub use recovery::{Health, WorkInWords, health};
-pub use system::lacks_now;
+pub use system::{lacks_now, replays};
 pub(crate) use work::{STANDSTILL, Work};

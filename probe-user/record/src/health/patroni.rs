@@ -5,7 +5,7 @@ use super::{
     system::Healthy,
 };
 use crate::View;
-use netsplit_model::events::{Inside, NodeRole, PortState, Streaming, WalReceiver};
+use netsplit_model::events::{Inside, NodeRole, PortState, RestState, Streaming, WalReceiver};
 
 /// How Patroni lists a PostgreSQL that replays another one. Before version 3.0.4, it lists it as `running`.
 const REPLAYING: [&str; 2] = ["streaming", "in archive recovery"];
@@ -41,6 +41,9 @@ impl Healthy for Postgres {
     /// Each PostgreSQL accepts clients, and each standby streams. A standby has its manager's name on the primary, so only its own word counts.
     fn node_lacks<'a>(&self, view: &'a View, node: &'a str) -> Vec<Lack<'a>> {
         let mut lacks = view.lacks_of_role(node);
+        if lacks.is_empty() {
+            lacks.extend(view.lacks_of_member(node).into_iter().map(|lack| Lack::of_node(node, lack)));
+        }
         if let Some(port) = view.ports.get(node).filter(|port| **port != PortState::Accepts) {
             lacks.push(Lack::of_node(node, NodeLack::Port(port)));
         }
@@ -99,22 +102,33 @@ impl View {
         lacks
     }
 
-    fn node_lacks(&self, node: &str, leader: Option<&str>) -> Vec<NodeLack<'_>> {
-        let (key, rest) = (self.members.get(node), self.rest.get(node));
-        if key.is_none() && rest.is_none() && !self.inside.contains_key(node) {
-            return vec![NodeLack::NotSeenYet];
-        }
+    /// Returns whether the node's Patroni says that it leads a standby cluster.
+    pub(crate) fn is_standby_leader(&self, node: &str) -> bool {
+        matches!(self.rest.get(node), Some(RestState::Answers { role, .. }) if role == "standby_leader")
+    }
+
+    /// Returns what the node's member key and its Patroni lack, as far as they are watched.
+    fn lacks_of_member(&self, node: &str) -> Vec<NodeLack<'_>> {
         let mut lacks = Vec::new();
-        match key {
+        match self.members.get(node) {
             Some(None) => lacks.push(NodeLack::MemberKeyGone),
             Some(Some(key)) if key.state != "running" && !REPLAYING.contains(&&*key.state) => {
                 lacks.push(NodeLack::MemberNotRunning { state: &key.state });
             }
             _ => {}
         }
-        if let Some(rest) = rest.filter(|rest| rest.status() != Some(200)) {
+        if let Some(rest) = self.rest.get(node).filter(|rest| rest.status() != Some(200)) {
             lacks.push(NodeLack::Rest(rest));
         }
+        lacks
+    }
+
+    fn node_lacks(&self, node: &str, leader: Option<&str>) -> Vec<NodeLack<'_>> {
+        let (key, rest) = (self.members.get(node), self.rest.get(node));
+        if key.is_none() && rest.is_none() && !self.inside.contains_key(node) {
+            return vec![NodeLack::NotSeenYet];
+        }
+        let mut lacks = self.lacks_of_member(node);
         if let Some(port) = self.ports.get(node).filter(|port| **port != PortState::Accepts) {
             lacks.push(NodeLack::Port(port));
         }

@@ -6,7 +6,7 @@ use super::{
     words::in_words,
     work::Work,
 };
-use crate::{Coverage, View, app, writing};
+use crate::{Coverage, View, app, put_back, writing};
 use netsplit_model::{
     clients::APP,
     events::{CommandResult, Event, GapCause, NodeRole},
@@ -27,6 +27,22 @@ pub fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
         lacks.extend(work.unseen.map(|gap| Lack::Unseen { gap }));
     }
     in_words(&lacks)
+}
+
+/// Returns what keeps these standbys from replaying their leader after these events: nothing, if they do. The error says what has yet to
+/// show it.
+pub fn replays(ordered: &[&Event], standbys: &[String]) -> Result<Vec<String>, Vec<String>> {
+    let view = View::after(ordered.iter().copied());
+    let nodes: Vec<_> = standbys.iter().map(String::as_str).collect();
+    let mut lacks: Vec<_> = nodes.iter().flat_map(|node| rules(view.kind).node_lacks(&view, node)).collect();
+    let mut work = match put_back(ordered) {
+        Some(from) => Work::of_members_since(ordered, &nodes, from),
+        None => Work::since_the_last_change(ordered, &view, &nodes),
+    };
+    let is_of_a_node = |lack: &Lack<'_>| matches!(lack, Lack::Node { .. });
+    work.pending.retain(is_of_a_node);
+    lacks.extend(work.lacks.into_iter().filter(is_of_a_node));
+    if lacks.is_empty() && !work.pending.is_empty() { Err(in_words(&work.pending)) } else { Ok(in_words(&lacks)) }
 }
 
 /// Returns the lack of a fresh acknowledged write, if a client writes.
@@ -50,6 +66,10 @@ pub(super) trait Healthy {
         let of_roles = match view.roles.leaders()[..] {
             [] if !view.roles.is_empty() && !view.roles.iter().any(|(_, role)| role.takes_writes()) => {
                 Some(ClusterLack::NoLeader)
+            }
+            // Without Patroni's own kind, only a pair of clusters has answers of Patroni.
+            [_] if !view.rest.is_empty() && !view.rest.keys().any(|node| view.is_standby_leader(node)) => {
+                Some(ClusterLack::NoStandbyLeader)
             }
             [] | [_] => None,
             ref several => Some(ClusterLack::SeveralLeaders {

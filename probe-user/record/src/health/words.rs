@@ -73,6 +73,7 @@ impl fmt::Display for ClusterLack {
             Self::NoPrimaryInProxy { leader, kind } => {
                 write!(f, "{leader} {}, but HAProxy has no primary", kind.profile().lead.does)
             }
+            Self::NoStandbyLeader => f.write_str("no Patroni says that it leads the standby site"),
             Self::NoSynchronousStandby => f.write_str("no standby is synchronous"),
             Self::SeveralWritable { nodes } => write!(f, "{} are writable", nodes.join(" and ")),
             Self::WritableInStandbyCluster { node } => {

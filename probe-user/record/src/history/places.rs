@@ -37,6 +37,8 @@ pub struct ActionDone {
     pub effect: StepEffect,
     /// The step in words.
     pub what: String,
+    /// Whether a server has answered its request.
+    pub is_answered: bool,
 }
 
 impl ActionDone {
@@ -45,6 +47,7 @@ impl ActionDone {
         let action = mark.action.as_ref()?;
         Some(Self {
             began: action.began,
+            is_answered: action.request.is_some(),
             machines: action.names().map(str::to_owned).collect(),
             effect: mark.effect(effects),
             what: mark.what.clone(),

@@ -3,12 +3,12 @@
 use std::{collections::BTreeSet, ptr};
 
 use super::{Band, BandKind, CLIENTS, CLUSTER, Lane, Record, Topic, track::Tracks};
-use crate::{kubernetes, system};
+use crate::{kubernetes, lane_input::DerivedState, system};
 use netsplit_judge::{
     causes::HarmKind,
-    record::{AddressHolders, History, View, two_primaries},
+    record::{AddressHolders, History, SiteRole, View, paired_sites, two_primaries},
 };
-use netsplit_model::events::{EventKind, LaneState, NodeRole, State, Writable};
+use netsplit_model::events::{EventKind, LaneState, NodeRole, PairedSite, State, Writable};
 
 pub(crate) const LEADER: &str = "Leader";
 pub(crate) const WRITABLE: &str = "Accepts writes";
@@ -20,8 +20,14 @@ pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
     let mut holders = AddressHolders::default();
     let mut tracks = Tracks::new(record, CLUSTER);
     let mut elections = system::store_elections(record.events).into_iter().peekable();
+    let sites = paired_sites(record.events);
     for event in record.events {
         view.take(event);
+        for site in sites.iter().filter(|_| View::holds(event.kind())) {
+            let shown = role_of_site(&view, site);
+            let state = DerivedState::new(EventKind::PairedSite, &format!("Site {}", site.site), shown);
+            tracks.derive(event, Some(DerivedState { key: site.site.to_string(), ..state }));
+        }
         if let Some(election) = elections.next_if(|election| ptr::eq(election.event, *event)) {
             tracks.derive(event, election.state(&view));
         }
@@ -74,6 +80,18 @@ fn calm_harmless_holders(record: &Record<'_>, history: &History, lane: &mut Lane
             span.state = State::Odd;
         }
     }
+}
+
+fn role_of_site(view: &View, site: &PairedSite) -> LaneState {
+    let role = view.role_of_site(&site.environment.nodes);
+    let state = match role {
+        SiteRole::Primary => State::Lead,
+        SiteRole::Standby => State::Well,
+        SiteRole::ReadOnly => State::Odd,
+        SiteRole::Down => State::Bad,
+        SiteRole::Unknown => return LaneState::nothing(),
+    };
+    LaneState::new(state, role.word())
 }
 
 fn led_by(view: &View) -> LaneState {

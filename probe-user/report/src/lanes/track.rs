@@ -67,7 +67,7 @@ impl<'r> Tracks<'r> {
             lane.spans.retain(|span| !span.words.is_empty());
             lane.topic = match about {
                 _ if lane.group != CLUSTER => Topic::Detail,
-                EventKind::LeaderKey | EventKind::Role => Topic::Leader,
+                EventKind::LeaderKey | EventKind::Role | EventKind::PairedSite => Topic::Leader,
                 EventKind::Addresses => Topic::Route,
                 _ if watched == Some(Watched::Proxy) => Topic::Route,
                 _ => Topic::Detail,

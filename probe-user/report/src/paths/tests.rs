@@ -21,6 +21,7 @@ fn result(nodes: usize, state_of: fn(usize, usize) -> PathState) -> PathsResult 
     };
     let pairs = (1..=nodes).flat_map(|from| (1..=nodes).map(move |to| (from, to)));
     PathsResult {
+        drill: None,
         schema: "",
         cluster: "a \"b\"".to_owned(),
         primary: Some("db1".to_owned()),

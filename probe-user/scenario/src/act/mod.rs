@@ -10,6 +10,7 @@ mod pod;
 mod process;
 mod reboot;
 mod run;
+mod site;
 mod spec;
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::{
-    ClusterAction, exec, link, patroni, pod, process, reboot, run,
+    ClusterAction, exec, link, patroni, pod, process, reboot, run, site,
     spec::{ActionSpec, NodeField},
 };
 use crate::Expression;
@@ -16,7 +16,7 @@ use netsplit_model::{
 };
 
 /// Every action.
-const ACTIONS: [ActionSpec; 19] = [
+const ACTIONS: [ActionSpec; 21] = [
     run::RUN,
     process::KILL,
     process::PAUSE,
@@ -29,6 +29,8 @@ const ACTIONS: [ActionSpec; 19] = [
     patroni::REINITIALISE,
     patroni::REINITIALIZE,
     patroni::MAINTENANCE,
+    site::PROMOTE,
+    site::DEMOTE,
     reboot::CLEAN,
     reboot::POWER,
     reboot::POWER_OFF,

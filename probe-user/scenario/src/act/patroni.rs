@@ -217,13 +217,14 @@ impl ClusterAction for RequestStep {
             body["candidate"] = json!(candidate);
             arguments.extend(["--candidate", candidate]);
         }
+        let cluster = context.inventory.cluster_of(context.node.or(leader.as_deref()).unwrap_or_default());
         // In a Citus cluster, `patronictl` would ask for the group.
         let group = context.inventory.citus_group.map(|group| group.to_string());
         arguments.extend(group.iter().flat_map(|group| ["--group", group.as_str()]));
-        let arguments = [command, &context.inventory.scope].into_iter().chain(arguments);
+        let arguments = [command, &cluster.scope].into_iter().chain(arguments);
         let arguments = arguments.map(str::to_owned).collect();
         // A request without a node goes to the leader, or to another member if the leader does not answer, as with `patronictl`.
-        let mut members = context.node.map_or_else(|| context.inventory.names(), |node| vec![node]);
+        let mut members = context.node.map_or_else(|| cluster.names(), |node| vec![node]);
         members.sort_by_key(|member| Some(*member) != leader.as_deref());
         let change = match self.request {
             Request::Switchover { .. } | Request::Failover { .. } => {

@@ -5,7 +5,7 @@ use std::{fmt, time::Duration};
 use crate::{Expression, Needs};
 use netsplit_model::{
     agent::Operation,
-    cluster::{Inventory, Server},
+    cluster::{Inventory, Server, SiteChange},
     document::{Reported, Table},
     events::StepEffect,
     policy::{Role, Roles},
@@ -76,6 +76,12 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
     /// Returns whether maintenance mode is on afterwards, if the action switches it.
     #[doc(hidden)]
     fn maintenance(&self) -> Option<bool> {
+        None
+    }
+
+    /// Returns the site that the action promotes or demotes, if it does that.
+    #[doc(hidden)]
+    fn changes_site(&self) -> Option<(SiteChange, &Role)> {
         None
     }
 

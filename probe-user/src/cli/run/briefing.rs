@@ -311,8 +311,9 @@ pub(super) fn agreed<'p>(
     let roles = roles.with_sites(connector.sites());
     let scenarios: Vec<_> = scenarios.collect();
     rehearse_all(&scenarios, cluster, cutting, &roles, agent)?;
+    let sites = sites_at_end(&scenarios, cluster, &roles);
     let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles).with(&connector.applications, cluster);
-    for line in summary(&dry_run, cluster) {
+    for line in summary(&dry_run, cluster).into_iter().chain(sites) {
         say(&line);
     }
     if yes {
@@ -324,6 +325,28 @@ pub(super) fn agreed<'p>(
             "netsplit did not make this cluster, and an operator can agree only on a terminal"
         )
     })
+}
+
+/// Says which site is the primary after each scenario that promotes or demotes one.
+fn sites_at_end(scenarios: &[&PreparedScenario], cluster: &Inventory, roles: &Roles) -> Vec<String> {
+    let mut by_state: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for prepared in scenarios {
+        let Some(primaries) = prepared.primary_sites_at_end(cluster, roles) else { continue };
+        let state = match primaries.iter().collect::<Vec<_>>()[..] {
+            [] => "no site is the primary".to_owned(),
+            [only] => format!("site {only} is the primary"),
+            _ => "both sites are primaries".to_owned(),
+        };
+        by_state.entry(state).or_default().push(&prepared.scenario().id);
+    }
+    let mut lines = Vec::new();
+    for (state, ids) in &by_state {
+        let of = if by_state.len() > 1 { format!(" of {}", listed(ids, ", ")) } else { String::new() };
+        lines.push(format!("At the end{of}, {state}."));
+    }
+    let stop = "netsplit does not undo `promote` and `demote`. A run that stops early says which state it has left.";
+    lines.extend((!lines.is_empty()).then(|| stop.to_owned()));
+    lines
 }
 
 /// Returns a line for each different step that cuts or acts, with the machines that it means now.

@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use toml::Value;
 
-use crate::cluster::{EtcdEndpoints, HaproxyEndpoints, Inventory, node::Machine};
+use crate::{cluster::{EtcdEndpoints, HaproxyEndpoints, Inventory, Node, Sites, node::Machine}, system::System};
 use netsplit_text::{schema, visible::visible};
 
 /// The target in the hints below.
@@ -79,7 +79,8 @@ impl Inventory {
             add("Runs show which machines hold this address.", "", line("virtual_address", address)?);
         }
         if let Some(system) = &self.system {
-            add(&remark_or("[system]", "Patroni does not manage this cluster."), "", line("system", system)?);
+            let system = System { sites: Sites::new(), ..system.clone() };
+            add(&remark_or("[system]", "Patroni does not manage this cluster."), "", line("system", &system)?);
         } else {
             let about = remark_or("[timings]", "Patroni's dynamic configuration, in seconds.");
             add(&about, "[timings]\n", described(&self.timings)?);
@@ -166,8 +167,8 @@ impl Inventory {
     /// Returns the lines of each node's table. A key means the same in all nodes, so only its first line has an explanation.
     fn lines_of_nodes(&self) -> Result<Vec<String>, toml::ser::Error> {
         let mut explained = BTreeSet::new();
-        let lines_of = |node| {
-            let lines = described_without(node, self.profile().unused_keys)?;
+        let lines_of = |node: &Node| {
+            let lines = described_without(node, self.cluster_of(&node.name).profile().unused_keys)?;
             let is_new = |line: &&str| !line.starts_with('#') || explained.insert((*line).to_owned());
             Ok(lines.lines().filter(is_new).map(|line| line.to_owned() + "\n").collect())
         };

@@ -21,6 +21,12 @@ impl Roles {
         self.site_of(role, cluster).map(|(_, site)| site).map_err(|why| (why.to_string(), why.fix()))
     }
 
+    /// Returns the name of that site.
+    #[doc(hidden)]
+    pub fn site_name(&self, role: &Role, cluster: &Inventory) -> Result<Word, String> {
+        self.site_of(role, cluster).map(|(name, _)| name).map_err(|why| format!("{why}; {}", why.fix()))
+    }
+
     pub(in crate::policy) fn site_of(&self, role: &Role, cluster: &Inventory) -> Result<(Word, &Site), Why> {
         let mut sites = self.sites.iter().map(|(name, site)| (*name, site));
         if self.sites.is_empty() {
@@ -39,7 +45,7 @@ impl Roles {
             _ => self.old_leader.as_ref().or(self.leader.as_ref()),
         };
         let leader = leader.ok_or_else(|| Why::NoLeader { role: role.clone() })?;
-        if *role == Role::LeaderSite {
+        if matches!(role, Role::LeaderSite | Role::FirstSite) {
             return sites
                 .find(|(_, site)| site.has(leader))
                 .ok_or_else(|| Why::LeaderInNoSite { leader: leader.clone() });

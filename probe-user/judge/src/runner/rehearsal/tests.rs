@@ -79,7 +79,7 @@ fn every_shipped_scenario_is_accepted_with_the_inventory_of_discover() {
     let mut cluster = discovered();
     cluster.patroni.standby_cluster = Some(vec!["10.0.1.1".parse().unwrap()]);
     let site = |(name, node): (&str, &Node)| {
-        (name.parse().unwrap(), Site { machines: vec![node.name.clone()], from: None, connect: None })
+        (name.parse().unwrap(), Site { machines: vec![node.name.clone()], ..Site::default() })
     };
     let sites: Sites = ["a", "b", "c"].into_iter().zip(&cluster.nodes).map(site).collect();
     let roles = || roles().with_sites(sites.clone());

@@ -5,6 +5,7 @@
 mod expectations;
 mod group;
 mod merge;
+mod site;
 
 use super::{
     Grounds, GroupResult, interventions,
@@ -19,7 +20,7 @@ use netsplit_causes::{
     Account, Cause, HarmKind, MadeFault, Reason, Run, Subject, lasting_errors, of_applications,
 };
 use netsplit_model::clients::APP;
-use netsplit_record::{AllClients, ClientResult, Figures, Group, Metrics, Transition, by_group};
+use netsplit_record::{PairResult, AllClients, ClientResult, Figures, Group, Metrics, Transition, by_group};
 use netsplit_scenario::{Evidence, Judgement};
 
 /// The findings of a whole run.
@@ -39,6 +40,7 @@ pub(super) struct Findings {
     pub(super) at_the_same_time: Vec<Cause>,
     /// The outages of a recording, in order of time.
     pub(super) outages: Vec<OutageRecord>,
+    pub(super) pair: Option<PairResult>,
 }
 
 impl Findings {
@@ -47,6 +49,10 @@ impl Findings {
         let mut evidence = Evidence::new(&groups[0].events, run.timings);
         let first = GroupFindings::judge(run, &groups[0], &mut evidence, &groups);
         let (mut found, groups) = with_other_groups(run, first, &groups);
+        let pair = run.zero.and_then(|zero| PairResult::of(&run.ordered, &evidence.history, zero));
+        if pair.as_ref().is_some_and(|pair| pair.moves.is_empty()) {
+            site::explain_by_the_primary_site(&mut found, run, &evidence);
+        }
         add_applications(&mut found, run, &evidence);
         add_first_outage(&mut found);
         found.outages.sort_by(|left, right| left.from_s.total_cmp(&right.from_s));
@@ -69,6 +75,7 @@ impl Findings {
             reasons: found.reasons,
             at_the_same_time: found.at_the_same_time,
             outages: found.outages,
+            pair,
         }
     }
 }

@@ -1,0 +1,93 @@
+//! Waits for a site after `promote` and `demote`, and stops a drill that would leave no primary.
+
+use std::time::Duration;
+
+use super::{
+    attempt::{Attempt, EarlyEnd},
+    live::RunNotice,
+};
+use netsplit_model::{
+    clock::{BootInstant, in_seconds},
+    cluster::SiteChange,
+    events::{Event, PairedSite},
+    system::Word,
+};
+use netsplit_record::{SiteRole, View, in_order, paired_sites, replays};
+
+/// A standby shows within this time whether it gets further.
+const TO_SHOW_WORK: Duration = Duration::from_secs(10);
+
+/// A site and the other one, after some events.
+struct Seen<'e> {
+    ordered: Vec<&'e Event>,
+    own: (&'e PairedSite, SiteRole),
+    other: (&'e PairedSite, SiteRole),
+}
+
+impl<'e> Seen<'e> {
+    fn after(events: &'e [Event], name: Word) -> Option<Self> {
+        let ordered = in_order(events);
+        let (view, sites) = (View::after(ordered.iter().copied()), paired_sites(&ordered));
+        let find = |is_own| {
+            let site = *sites.iter().find(|site| (site.site == name) == is_own)?;
+            Some((site, view.role_of_site(&site.environment.nodes)))
+        };
+        Some(Self { own: find(true)?, other: find(false)?, ordered })
+    }
+
+    fn why_not_replaying(&self, standby: &PairedSite, primary: &PairedSite) -> Option<String> {
+        let (Ok(lacks) | Err(lacks)) = replays(&self.ordered, &standby.environment.nodes);
+        let (standby, primary) = (standby.site, primary.site);
+        (!lacks.is_empty()).then(|| format!("site {standby} does not replay site {primary} ({})", lacks.join("; ")))
+    }
+
+    /// After the demotion of the only primary, the other site has to take over with all its data.
+    fn why_not_to_demote(&self) -> Option<String> {
+        let is_the_only_primary = self.own.1 == SiteRole::Primary && self.other.1 != SiteRole::Primary;
+        is_the_only_primary.then(|| self.why_not_replaying(self.other.0, self.own.0)).flatten()
+    }
+
+    fn why_not_changed(&self, change: SiteChange) -> Option<String> {
+        let ((site, role), (other, role_of_other)) = (self.own, self.other);
+        let wanted = if change == SiteChange::Promote { SiteRole::Primary } else { SiteRole::Standby };
+        if role != wanted {
+            return Some(format!("the role of site {} is {}, not {}", site.site, role.word(), wanted.word()));
+        }
+        let has_to_replay = change == SiteChange::Demote && role_of_other == SiteRole::Primary;
+        has_to_replay.then(|| self.why_not_replaying(site, other)).flatten()
+    }
+}
+
+impl Attempt<'_> {
+    pub(super) fn check_before_demotion(&mut self, site: Word) -> Result<(), EarlyEnd> {
+        let why = self.wait_while(TO_SHOW_WORK, |events| Seen::after(events, site)?.why_not_to_demote())?;
+        why.map_or(Ok(()), |why| Err(EarlyEnd::Stopped(format!("site {site} is the only primary, and {why}"))))
+    }
+
+    pub(super) fn wait_for_site(
+        &mut self,
+        (change, site): (SiteChange, Word),
+        began: BootInstant,
+        timeout: Duration,
+    ) -> Result<(), EarlyEnd> {
+        let left = (began + timeout).since(BootInstant::now());
+        if let Some(why) = self.wait_while(left, |events| Seen::after(events, site)?.why_not_changed(change))? {
+            return Err(EarlyEnd::Stopped(format!("after {}, {why}", in_seconds(timeout.as_secs_f64()))));
+        }
+        if let Some(Seen { own, other, .. }) = Seen::after(self.live.events(), site) {
+            let [own, other] = [own, other].map(|(site, role)| format!("site {}: {}", site.site, role.word()));
+            self.progress.notice(RunNotice::Waiting(&format!("{own}; {other}")));
+        }
+        Ok(())
+    }
+
+    /// Waits until there is no reason any more. Returns the reason that is left when the time is over.
+    fn wait_while(
+        &mut self,
+        within: Duration,
+        reason: impl Fn(&[Event]) -> Option<String>,
+    ) -> Result<Option<String>, EarlyEnd> {
+        let is_over = self.wait(within, |events| reason(events).is_none())?;
+        Ok(if is_over { None } else { reason(self.live.events()) })
+    }
+}

@@ -1,0 +1,124 @@
+//! Whether the standby site of a pair could take over today, and give the primary back.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::{
+    cluster::KnownCluster,
+    result::{PathState, PathsResult, Warning, WarningKind},
+    settings::Settings,
+};
+use netsplit_model::{paths::PatroniFacts, system::Word};
+
+/// What `netsplit paths` finds for a drill.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize)]
+pub struct Drill {
+    /// The site with the primary. `null` unless exactly one site is a standby cluster.
+    pub primary_site: Option<Word>,
+    /// The site that is a standby cluster. `null` unless exactly one is.
+    pub standby_site: Option<Word>,
+    /// The bytes of WAL that the standby site's leader lacks. `null` if that is unknown.
+    pub behind_bytes: Option<u64>,
+    /// Whether the paths between the sites are open in both directions, and nothing else was found against a drill. `null` if that is unknown.
+    pub could_work: Option<bool>,
+}
+
+/// One site, with its leader as far as that is known.
+struct Side<'c> {
+    name: Word,
+    cluster: &'c KnownCluster,
+    leader: Option<String>,
+}
+
+impl<'c> Side<'c> {
+    fn new((name, cluster): &'c (Word, KnownCluster)) -> Self {
+        Self { name: *name, cluster, leader: Settings::of(cluster).primary }
+    }
+
+    fn patroni(&self) -> Option<&'c PatroniFacts> {
+        self.cluster.patroni(self.leader.as_ref()?).filter(|patroni| patroni.dynamic.is_some())
+    }
+
+    fn has(&self, machine: &str) -> bool {
+        self.cluster.inventory.node(machine).is_some()
+    }
+}
+
+/// Adds the drill, and a warning for each obstacle that is no closed path.
+pub(crate) fn judge(sites: [&(Word, KnownCluster); 2], result: &mut PathsResult) {
+    let [one, other] = sites.map(Side::new);
+    let mut drill = Drill { primary_site: None, standby_site: None, behind_bytes: None, could_work: None };
+    let is_standby = |side: &Side<'_>| side.patroni().map(|patroni| patroni.standby_section().is_some());
+    let (primary, standby) = match (is_standby(&one), is_standby(&other)) {
+        (Some(false), Some(true)) => (one, other),
+        (Some(true), Some(false)) => (other, one),
+        (first, second) => {
+            result.drill = Some(Drill { could_work: first.and(second).map(|_| false), ..drill });
+            return;
+        }
+    };
+    (drill.primary_site, drill.standby_site) = (Some(primary.name), Some(standby.name));
+    let mut obstacles = of_settings(&primary, &standby);
+    obstacles.extend(of_settings(&standby, &primary));
+    let stream = behind(&primary, &standby);
+    match &stream {
+        Some(Ok(bytes)) => drill.behind_bytes = Some(*bytes),
+        Some(Err(why)) => obstacles.push(why.clone()),
+        None => {}
+    }
+    // A path to a name or a proxy that netsplit does not know can lead to the other site, too.
+    let leaves = |side: &Side<'_>, from: &str, to: &str| side.has(from) && !side.has(to);
+    let between = result.paths.iter().filter(|path| {
+        path.purpose.is_between_clusters() && [&primary, &standby].iter().any(|side| leaves(side, &path.from, &path.to))
+    });
+    let states: Vec<_> = between.map(|path| path.state).collect();
+    let is_paused = result.warnings.iter().any(|warning| warning.kind == WarningKind::Maintenance);
+    if !obstacles.is_empty() || is_paused || states.iter().any(|state| state.is_closed()) {
+        drill.could_work = Some(false);
+    } else if stream.is_some() && !states.contains(&PathState::Unknown) {
+        drill.could_work = Some(true);
+    }
+    result.warnings.extend(obstacles.into_iter().map(|text| Warning::new(WarningKind::Drill, text)));
+    result.drill = Some(drill);
+}
+
+/// Returns what keeps a site from replaying the other one, now or after its demotion.
+fn of_settings(site: &Side<'_>, other: &Side<'_>) -> Vec<String> {
+    let (Some(own), Some(of_other)) = (site.patroni(), other.patroni()) else { return Vec::new() };
+    let (name, other_name, in_force) = (site.name, other.name, own.standby_section());
+    let mut obstacles = Vec::new();
+    if in_force.is_none() && own.rewind.is_none() {
+        obstacles.push(format!("Patroni would not rewind site {name} after a failover to site {other_name}: set `use_pg_rewind`."));
+    }
+    let Some(slot) = in_force.as_ref().or(site.cluster.as_standby.as_ref()).and_then(|it| it.primary_slot_name.as_ref()) else {
+        return obstacles;
+    };
+    let postgres = other.leader.as_ref().and_then(|leader| other.cluster.postgres(leader));
+    let needs = if in_force.is_some() { "needs" } else { "would need" };
+    if of_other.slots_of_a_primary().is_some_and(|slots| !slots.contains(&slot.as_str())) {
+        obstacles.push(format!(
+            "Site {name} {needs} the slot `{slot}`, which Patroni does not keep for a primary in site {other_name}: add it to `slots` there."
+        ));
+    } else if in_force.is_some() && postgres.is_some_and(|postgres| !postgres.physical_slots.contains(slot)) {
+        obstacles.push(format!("Site {name} needs the slot `{slot}`, which the primary does not have."));
+    }
+    obstacles
+}
+
+/// Returns the bytes that the standby leader lacks, or why it does not follow. `None` if that is unknown.
+fn behind(primary: &Side<'_>, standby: &Side<'_>) -> Option<Result<u64, String>> {
+    let (name, leader) = (standby.name, standby.leader.as_ref()?);
+    let of_primary = primary.cluster.postgres(primary.leader.as_ref()?)?;
+    if of_primary.standbys_beyond.contains(leader) {
+        return Some(Err(format!("Site {name} has WAL that the primary has not written, so it cannot follow: copy it anew.")));
+    }
+    let position = |side: &Side<'_>| side.patroni()?.status.as_ref()?.position;
+    let by_positions = || Some(position(primary)?.saturating_sub(position(standby)?));
+    let bytes = of_primary.lags.get(leader).copied().or_else(by_positions)?;
+    // A site that names no host replays only the archive.
+    let has_to_stream = standby.patroni()?.standby_section()?.host.is_some();
+    if has_to_stream && !standby.cluster.postgres(leader)?.is_receiving {
+        return Some(Err(format!("The leader of site {name} does not stream, and is {bytes} bytes behind.")));
+    }
+    Some(Ok(bytes))
+}

@@ -23,8 +23,8 @@ use netsplit_host::{
 };
 use netsplit_model::{
     agent::{
-        ActionRequest, Operation, Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, UndoScript,
-        Watching,
+        ActionRequest, Agent, Answer, HostFacts, Operation, RefusalReason, Refused, Request, StopCheck,
+        UndoScript, Watching,
     },
     clients::ClusterIdentity,
     clock::BootInstant,
@@ -327,7 +327,12 @@ impl Local {
                 Ok(Answer::Decisions(explain::decide(&node, &packets, choice)?))
             }
             Request::ReadMachine { machine, connects, with_passwords } => {
-                let facts = read_machine(&self.cluster()?.cluster_of(&machine.name), &machine, &connects, with_passwords)?;
+                let facts = read_machine(
+                    &self.cluster()?.cluster_of(&machine.name),
+                    &machine,
+                    &connects,
+                    with_passwords,
+                )?;
                 Ok(Answer::Machine(Box::new(facts)))
             }
             Request::TryPaths { machine, attempts } => try_paths(&machine, &attempts).map(Answer::Tried),

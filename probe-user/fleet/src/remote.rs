@@ -206,7 +206,10 @@ impl Connection {
     }
 
     fn has_patroni(&self) -> bool {
-        self.order.cluster.as_ref().is_none_or(|cluster| cluster.profile().knows(Server::Patroni) || cluster.is_pair())
+        self.order
+            .cluster
+            .as_ref()
+            .is_none_or(|cluster| cluster.profile().knows(Server::Patroni) || cluster.is_pair())
     }
 
     fn session(&self) -> Arc<Session> {

@@ -53,7 +53,8 @@ impl Lab {
 
     /// Returns the lab as that of a `[system]`, or `None` if it is Patroni's.
     pub(crate) fn of_system(&self) -> Option<SystemLab<'_>> {
-        (self.inventory.system.is_some() && !self.inventory.is_pair()).then(|| SystemLab::new(&self.layout, self.inventory.clone()))
+        (self.inventory.system.is_some() && !self.inventory.is_pair())
+            .then(|| SystemLab::new(&self.layout, self.inventory.clone()))
     }
 
     /// Removes the lab: every process in its namespaces, the namespaces, and its state.

@@ -1,6 +1,10 @@
 //! The sites of a lab.
 
-use crate::{Layout, Options, layout::Machine, patroni::{Shape, of_cluster, with_cluster}};
+use crate::{
+    Layout, Options,
+    layout::Machine,
+    patroni::{Shape, of_cluster, with_cluster},
+};
 use netsplit_model::{
     cluster::{
         Site, Sites,

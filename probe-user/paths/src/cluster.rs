@@ -10,8 +10,8 @@ use crate::{list::proxies::backends_on, need::Need};
 use netsplit_model::{
     clients::Does,
     cluster::{HaproxyBackend, Inventory, Node, Server, StandbySection, Target},
-    system::Word,
     paths::{ClientRoute, Endpoint, MachineFacts, Member, PatroniFacts, Pooler, PostgresFacts},
+    system::Word,
 };
 
 pub struct KnownCluster {
@@ -68,7 +68,9 @@ impl KnownCluster {
     /// Returns each site of a pair as a cluster under Patroni, without clients.
     pub(crate) fn sites(&self) -> Vec<(Word, Self)> {
         let mut all = Vec::new();
-        for ((name, site), (_, inventory)) in self.inventory.paired_sites().zip(self.inventory.site_clusters()) {
+        for ((name, site), (_, inventory)) in
+            self.inventory.paired_sites().zip(self.inventory.site_clusters())
+        {
             let own = Self {
                 inventory,
                 machines: self.machines.clone(),

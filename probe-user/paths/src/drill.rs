@@ -69,7 +69,8 @@ pub(crate) fn judge(sites: [&(Word, KnownCluster); 2], result: &mut PathsResult)
     // A path to a name or a proxy that netsplit does not know can lead to the other site, too.
     let leaves = |side: &Side<'_>, from: &str, to: &str| side.has(from) && !side.has(to);
     let between = result.paths.iter().filter(|path| {
-        path.purpose.is_between_clusters() && [&primary, &standby].iter().any(|side| leaves(side, &path.from, &path.to))
+        path.purpose.is_between_clusters()
+            && [&primary, &standby].iter().any(|side| leaves(side, &path.from, &path.to))
     });
     let states: Vec<_> = between.map(|path| path.state).collect();
     let is_paused = result.warnings.iter().any(|warning| warning.kind == WarningKind::Maintenance);
@@ -88,9 +89,13 @@ fn of_settings(site: &Side<'_>, other: &Side<'_>) -> Vec<String> {
     let (name, other_name, in_force) = (site.name, other.name, own.standby_section());
     let mut obstacles = Vec::new();
     if in_force.is_none() && own.rewind.is_none() {
-        obstacles.push(format!("Patroni would not rewind site {name} after a failover to site {other_name}: set `use_pg_rewind`."));
+        obstacles.push(format!(
+            "Patroni would not rewind site {name} after a failover to site {other_name}: set `use_pg_rewind`."
+        ));
     }
-    let Some(slot) = in_force.as_ref().or(site.cluster.as_standby.as_ref()).and_then(|it| it.primary_slot_name.as_ref()) else {
+    let Some(slot) =
+        in_force.as_ref().or(site.cluster.as_standby.as_ref()).and_then(|it| it.primary_slot_name.as_ref())
+    else {
         return obstacles;
     };
     let postgres = other.leader.as_ref().and_then(|leader| other.cluster.postgres(leader));
@@ -110,7 +115,9 @@ fn behind(primary: &Side<'_>, standby: &Side<'_>) -> Option<Result<u64, String>>
     let (name, leader) = (standby.name, standby.leader.as_ref()?);
     let of_primary = primary.cluster.postgres(primary.leader.as_ref()?)?;
     if of_primary.standbys_beyond.contains(leader) {
-        return Some(Err(format!("Site {name} has WAL that the primary has not written, so it cannot follow: copy it anew.")));
+        return Some(Err(format!(
+            "Site {name} has WAL that the primary has not written, so it cannot follow: copy it anew."
+        )));
     }
     let position = |side: &Side<'_>| side.patroni()?.status.as_ref()?.position;
     let by_positions = || Some(position(primary)?.saturating_sub(position(standby)?));

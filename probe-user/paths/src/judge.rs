@@ -26,7 +26,11 @@ use netsplit_model::{
 };
 
 /// `outcomes` returns what the attempt of a need has met.
-pub fn judge(cluster: &KnownCluster, needs: Vec<Need>, outcomes: &dyn Fn(&Need) -> Vec<Tried>) -> PathsResult {
+pub fn judge(
+    cluster: &KnownCluster,
+    needs: Vec<Need>,
+    outcomes: &dyn Fn(&Need) -> Vec<Tried>,
+) -> PathsResult {
     let (of_sites, of_whole): (Vec<_>, _) = needs.into_iter().partition(|need| need.is_of_a_site);
     let mut result = judge_one(cluster, of_whole, outcomes);
     let sites = cluster.sites();

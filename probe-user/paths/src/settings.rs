@@ -64,7 +64,8 @@ impl Settings {
         };
         settings.checks_timeline &= !settings.is_standby_cluster();
         if let Some(section) = cluster.as_standby.as_ref().filter(|_| settings.sources.is_empty()) {
-            settings.way_back = replayed_servers(&Map::from_iter([("standby_cluster".to_owned(), json!(section))]));
+            settings.way_back =
+                replayed_servers(&Map::from_iter([("standby_cluster".to_owned(), json!(section))]));
         }
         settings.add_tags(cluster);
         settings

@@ -103,8 +103,8 @@ pub use {
     marks::recording,
     members::MemberReturn,
     pair::{
-        LostParts, PairResult, Rebuilt, RebuiltNode, SiteAtEnd, SiteMove, SiteRole, leaders_of_sites, paired_sites,
-        record_of_site,
+        LostParts, PairResult, Rebuilt, RebuiltNode, SiteAtEnd, SiteMove, SiteRole, leaders_of_sites,
+        paired_sites, record_of_site,
     },
     reads::Reader,
     rules::rules_in_words,

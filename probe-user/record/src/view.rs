@@ -116,7 +116,9 @@ impl View {
             }
             // Each site has its own leader key and list. What Patroni says of one member fits into the view of both.
             Observation::InSite(own) => {
-                if let (Some(node), Observation::Rest(_) | Observation::MemberKey(_)) = (&event.node, &*own.after.event) {
+                if let (Some(node), Observation::Rest(_) | Observation::MemberKey(_)) =
+                    (&event.node, &*own.after.event)
+                {
                     self.take_of(node.clone(), &own.after.event);
                 }
             }

@@ -9,7 +9,10 @@ pub(crate) fn story(pair: &PairResult) -> Vec<(Tone, String)> {
     let mut lines = Vec::new();
     for (place, one) in pair.moves.iter().enumerate() {
         let name = if place % 2 == 0 { "Failover" } else { "Fail-back" };
-        lines.push((Tone::Step, format!("{name} to site {} at {} s: {}.", one.to, signed(one.at_s), cost(one))));
+        lines.push((
+            Tone::Step,
+            format!("{name} to site {} at {} s: {}.", one.to, signed(one.at_s), cost(one)),
+        ));
     }
     for (how, words) in [(Rebuilt::Rewound, "rewound"), (Rebuilt::Copied, "made a new copy of")] {
         let nodes = pair.rebuilt.iter().filter(|node| node.how == how);
@@ -27,9 +30,14 @@ pub(crate) fn story(pair: &PairResult) -> Vec<(Tone, String)> {
 fn cost(one: &SiteMove) -> String {
     let rto = match one.outage_s {
         Some(seconds) if one.at_least => format!("RTO at least {}", in_seconds(seconds)),
-        Some(seconds) if seconds > 0.0 => format!("RTO {}", in_seconds(seconds)),
-        Some(_) => "no outage".to_owned(),
+        Some(seconds) => format!("RTO {}", in_seconds(seconds)),
         None => "RTO unknown".to_owned(),
+    };
+    let rto = match &one.longest_wait {
+        Some((client, seconds)) => {
+            format!("{rto} for both sites together, and {} for the client `{client}`", in_seconds(*seconds))
+        }
+        None => rto,
     };
     match one.lost {
         Some(LostParts { lacked, afterwards, .. }) if lacked + afterwards > 0 => format!(
@@ -45,11 +53,29 @@ pub(crate) fn state_left(pair: &PairResult) -> Vec<(Tone, String)> {
     let (primaries, others): (Vec<_>, Vec<_>) = pair.sites.iter().partition(|site| site.is_meant_to_write);
     let mut lines = match (&primaries[..], &others[..]) {
         ([primary], [standby]) => vec![primary_and_standby(primary, standby)],
-        ([], _) => with_commands("Both sites are standby clusters, so none takes writes. Choose one to promote.", "promote", &others),
-        _ => with_commands("Both sites are primary clusters. Choose one to demote: it loses the writes that only it has.", "demote", &primaries),
+        ([], _) => with_commands(
+            "Both sites are standby clusters, so none takes writes. Choose one to promote.",
+            "promote",
+            &others,
+        ),
+        _ => with_commands(
+            "Both sites are primary clusters. Choose one to demote: it loses the writes that only it has.",
+            "demote",
+            &primaries,
+        ),
     };
+    if let (Some(number), Some(stuck)) =
+        (pair.twin_timeline, others.iter().find(|site| site.replays == Some(false)))
+    {
+        let why = format!(
+            "Each site has written its own timeline {number}, and Patroni rewinds only if the numbers differ."
+        );
+        lines.push((Tone::Change, format!("{why} Copy site {} anew.", stuck.name)));
+    }
     if let (Some(step), None) = (&pair.unfinished, &pair.stopped_because) {
-        let doubt = format!("The step `{step}` had begun, and can have changed that since. `netsplit doctor` shows the roles.");
+        let doubt = format!(
+            "The step `{step}` had begun, and can have changed that since. `netsplit doctor` shows the roles."
+        );
         lines.push((Tone::Change, doubt));
     }
     lines
@@ -63,7 +89,9 @@ fn primary_and_standby(primary: &SiteAtEnd, standby: &SiteAtEnd) -> (Tone, Strin
     let (tone, second) = match (standby.replays, standby.role) {
         (Some(true), _) => (Tone::Step, format!("site {} replayed it", standby.name)),
         (Some(false), _) => (Tone::Bad, format!("site {} did not replay it", standby.name)),
-        (None, SiteRole::Standby) => (Tone::Change, format!("it is unknown whether site {} replayed it", standby.name)),
+        (None, SiteRole::Standby) => {
+            (Tone::Change, format!("it is unknown whether site {} replayed it", standby.name))
+        }
         (None, role) => (Tone::Change, format!("the standby site {} was {}", standby.name, role.word())),
     };
     (tone, format!("At the end, {first}, and {second}."))
@@ -73,7 +101,10 @@ fn with_commands(state: &str, verb: &str, sites: &[&SiteAtEnd]) -> Vec<(Tone, St
     let mut lines = vec![(Tone::Bad, state.to_owned())];
     for site in sites {
         let nodes = in_a_row(&site.nodes, "or");
-        lines.push((Tone::Change, format!("To {verb} site {}, run on {nodes}: `{}`", site.name, site.to_change)));
+        lines.push((
+            Tone::Change,
+            format!("To {verb} site {}, run on {nodes}: `{}`", site.name, site.to_change),
+        ));
     }
     lines
 }

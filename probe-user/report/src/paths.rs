@@ -11,7 +11,7 @@ use crate::{
     exposition::count,
     prometheus::{Exposition, Labels},
 };
-use netsplit_paths::{Drill, Cause, PathResult, PathState, PathsResult, WarningKind, takeover_in_words};
+use netsplit_paths::{Cause, Drill, PathResult, PathState, PathsResult, WarningKind, takeover_in_words};
 
 /// The most rows of the matrix. A larger cluster gets only the list.
 const MOST_MACHINES: usize = 14;
@@ -61,7 +61,9 @@ fn drill(drill: &Drill) -> Block {
         Some(false) => (Tone::Bad, "A drill could not work today.".to_owned()),
         None => (Tone::Change, "It is unknown whether a drill could work today.".to_owned()),
     };
-    if let (Some(standby), Some(primary), Some(bytes)) = (drill.standby_site, drill.primary_site, drill.behind_bytes) {
+    if let (Some(standby), Some(primary), Some(bytes)) =
+        (drill.standby_site, drill.primary_site, drill.behind_bytes)
+    {
         words = format!("{words} Site {standby} is {bytes} bytes of WAL behind site {primary}.");
     }
     answer(words.into(), tone)

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::{ActionStep, Impossible, Needs, PreparedScenario, Step, StepContext, StepKind, mistakes::step_in_words};
+use crate::{
+    ActionStep, Impossible, Needs, PreparedScenario, Step, StepContext, StepKind, mistakes::step_in_words,
+};
 use netsplit_model::{
     cluster::{Inventory, Site, SiteChange, Sites},
     policy::{Policy, Role, Roles},
@@ -66,7 +68,8 @@ impl PreparedScenario {
             let StepKind::Act(act) = &step.kind else { continue };
             let Some((change, site)) = act.action.changes_site() else { continue };
             let first = roles.site_name(&Role::FirstSite, cluster).ok()?;
-            let (site, primaries) = (roles.site_name(site, cluster).ok()?, primaries.get_or_insert(BTreeSet::from([first])));
+            let (site, primaries) =
+                (roles.site_name(site, cluster).ok()?, primaries.get_or_insert(BTreeSet::from([first])));
             match change {
                 SiteChange::Promote => primaries.insert(site),
                 SiteChange::Demote => primaries.remove(&site),

@@ -2,7 +2,11 @@
 
 use std::{net::IpAddr, time::Duration};
 
-use super::{Context, Query, search::DiscoveredCluster, unlisted::{is_same, slot_of}};
+use super::{
+    Context, Query,
+    search::DiscoveredCluster,
+    unlisted::{is_same, slot_of},
+};
 use netsplit_model::{
     agent::{FoundHaproxy, Request, TO_THE_END},
     cluster::{Inventory, InventoryFile, Node, PatroniSetup, Site, Sites, StandbySection, Timings},
@@ -21,7 +25,9 @@ impl DiscoveredCluster {
         if asked.is_some_and(|asked| asked.is_ok()) && other.named_stranger.is_none() {
             // The operator may know that a name or an archive leads to the other cluster.
             let replays = |standby: &Self, primary: &Self| {
-                let is_its_source = |sources: &Vec<IpAddr>| named.is_some() || sources.iter().any(|it| primary.has_address(*it));
+                let is_its_source = |sources: &Vec<IpAddr>| {
+                    named.is_some() || sources.iter().any(|it| primary.has_address(*it))
+                };
                 primary.sources().is_none() && standby.sources().is_some_and(is_its_source)
             };
             if replays(self, &other) || replays(&other, self) {
@@ -50,7 +56,9 @@ impl DiscoveredCluster {
     /// Forgets the nodes that only a proxy has named, and that are those of the other cluster.
     fn forget_nodes_of(&mut self, other: &Self) {
         let mut foreign = self.nodes().to_vec();
-        foreign.retain(|node| !self.asked.contains(&node.name) && other.nodes().iter().any(|own| is_same(own, node)));
+        foreign.retain(|node| {
+            !self.asked.contains(&node.name) && other.nodes().iter().any(|own| is_same(own, node))
+        });
         for Node { name, .. } in foreign.iter().filter(|node| self.traced.contains(&node.name)) {
             self.cluster.iter_mut().for_each(|cluster| cluster.nodes.retain(|node| node.name != *name));
             self.notes.retain(|(about, _)| about != name);
@@ -62,7 +70,8 @@ impl DiscoveredCluster {
     fn patroni(&self, context: &Context<'_>) -> Option<PatroniFacts> {
         let (node, cluster) = (self.first_asked()?, self.cluster.as_ref()?);
         let agent = context.hosts.known(&node.transport, Some(cluster)).ok()?;
-        let request = Request::ReadMachine { machine: Box::new(node), connects: Vec::new(), with_passwords: false };
+        let request =
+            Request::ReadMachine { machine: Box::new(node), connects: Vec::new(), with_passwords: false };
         agent.call::<Box<MachineFacts>>(request, TO_THE_END).ok()?.patroni?.ok()
     }
 
@@ -94,7 +103,9 @@ pub(super) fn join(
     let [mut primary, mut standby] = both;
     primary.forget_nodes_of(&standby);
     standby.forget_nodes_of(&primary);
-    if let Some(twice) = primary.nodes().iter().find(|node| standby.nodes().iter().any(|it| it.name == node.name)) {
+    if let Some(twice) =
+        primary.nodes().iter().find(|node| standby.nodes().iter().any(|it| it.name == node.name))
+    {
         miette::bail!(
             help = "give each member of the two clusters a name of its own, or discover each cluster alone",
             "both clusters have a member `{}`",
@@ -109,7 +120,10 @@ pub(super) fn join(
         found.look_for_etcd(context);
         found.readdress_servers();
         for haproxy in found.haproxies.drain(..) {
-            if !haproxies.iter().any(|it| it.machine.transport == haproxy.machine.transport && it.file == haproxy.file) {
+            if !haproxies
+                .iter()
+                .any(|it| it.machine.transport == haproxy.machine.transport && it.file == haproxy.file)
+            {
                 haproxies.push(haproxy);
             }
         }
@@ -133,7 +147,8 @@ pub(super) fn join(
         pair.sites.insert(name, site_of(name, cluster, section, &mut taken));
         pair.notes.extend(found.notes.into_iter().filter(|(about, _)| !about.starts_with('[')));
         pair.unknown.extend(found.unknown);
-        pair.way_in.extend(found.way_in.into_iter().filter(|way| !pair.way_in.contains(way)).collect::<Vec<_>>());
+        pair.way_in
+            .extend(found.way_in.into_iter().filter(|way| !pair.way_in.contains(way)).collect::<Vec<_>>());
     }
     let whole = Inventory { system: Some(system), ..Inventory::new("", Timings::none(), all_nodes) };
     pair.cluster = Some(InventoryFile::new(whole, pair.sites.clone()).inventory);
@@ -169,7 +184,11 @@ fn site_of(name: Word, mut cluster: Inventory, section: StandbySection, taken: &
 }
 
 /// Returns how the primary site would replay the standby site, and how that one replays it. The way back takes a permanent slot of the standby site.
-fn standby_sections(patroni: Option<&PatroniFacts>, standby: &DiscoveredCluster, unknown: &mut Vec<String>) -> [StandbySection; 2] {
+fn standby_sections(
+    patroni: Option<&PatroniFacts>,
+    standby: &DiscoveredCluster,
+    unknown: &mut Vec<String>,
+) -> [StandbySection; 2] {
     let in_force = patroni.and_then(PatroniFacts::standby_section).unwrap_or_default();
     let slots = patroni.and_then(PatroniFacts::slots_of_a_primary).unwrap_or_default();
     let is_of_a_member = |slot: &&str| standby.nodes().iter().any(|node| slot_of(&node.name) == *slot);

@@ -136,7 +136,10 @@ impl DiscoveredCluster {
         let (one, other) = (cluster.scope_and_group(), seen.scope_and_group());
         let help = "name nodes of one cluster, or of a cluster and its standby cluster";
         if one != other {
-            return Some(miette!(help = help, "{name} belongs to the cluster `{other}`, and the first node to `{one}`"));
+            return Some(miette!(
+                help = help,
+                "{name} belongs to the cluster `{other}`, and the first node to `{one}`"
+            ));
         }
         let differs = cluster.patroni.standby_cluster.is_some() != seen.patroni.standby_cluster.is_some();
         (differs && has_settings && self.is_listed && !self.lists(name))
@@ -145,7 +148,8 @@ impl DiscoveredCluster {
 
     /// Returns whether Patroni has listed a node.
     fn lists(&self, name: &str) -> bool {
-        !self.traced.contains(name) && self.cluster.as_ref().is_some_and(|cluster| cluster.node(name).is_some())
+        !self.traced.contains(name)
+            && self.cluster.as_ref().is_some_and(|cluster| cluster.node(name).is_some())
     }
 
     /// Returns a node whose inside is known.

@@ -7,6 +7,7 @@ use crate::error::HostCannot;
 use netsplit_model::{
     agent::{Agent, Answer, Discovered, RefusalReason, Refused, Request, StopCheck},
     cluster::{Node, Timings},
+    paths::{MachineFacts, PRIMARY_SLOTS, PatroniFacts},
 };
 
 /// The answers of the nodes that are up.
@@ -15,6 +16,17 @@ struct FakeHosts(Vec<Discovered>);
 
 impl Agent for FakeHosts {
     fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+        if let Request::ReadMachine { .. } = request {
+            let dynamic = serde_json::json!({
+                "standby_cluster": {"host": "192.0.2.1", "port": "5432", "primary_slot_name": "dr"},
+                PRIMARY_SLOTS: ["backup", "dr"],
+            });
+            let patroni = PatroniFacts { dynamic: dynamic.as_object().cloned(), ..PatroniFacts::default() };
+            return Ok(Answer::Machine(Box::new(MachineFacts {
+                patroni: Some(Ok(patroni)),
+                ..MachineFacts::default()
+            })));
+        }
         let (Request::Discover(target) | Request::DiscoverChosen(target, _)) = &request else {
             panic!("unexpected: {request:?}")
         };
@@ -91,4 +103,29 @@ fn named_targets_have_to_answer_and_to_be_of_one_cluster() {
     assert_eq!(mixed.to_string(), "db2 belongs to the cluster `billing`, and the first node to `shop`");
     assert!(!mixed.is::<HostCannot>());
     assert!(find(&naming(&[1, 3]), None, &context).unwrap_err().is::<HostCannot>());
+}
+
+#[test]
+fn a_cluster_and_its_standby_cluster_are_one_inventory_with_any_scopes() {
+    for scope in ["shop-dr", "shop"] {
+        let mut standby = answer(scope, 4);
+        standby.cluster.nodes.truncate(1);
+        standby.cluster.patroni.standby_cluster = Some(vec![[192, 0, 2, 1].into()]);
+        let hosts = &FakeHosts(vec![answer("shop", 1), answer("shop", 2), answer("shop", 3), standby]);
+        let context = Context { hosts, notify: &|_| () };
+        let found = find(&naming(&[4, 1]), None, &context).unwrap();
+        let mut file = InventoryFile::parse(&found.inventory, "found.toml").unwrap();
+        let sites = file.sites.iter().map(|(name, site)| {
+            let slot = site.standby_cluster.clone().unwrap().primary_slot_name.unwrap();
+            format!("{name} {} {} {slot}", site.scope, site.machines.join("+"))
+        });
+        assert_eq!(
+            sites.collect::<Vec<_>>(),
+            ["a shop db1+db2+db3 dr".to_owned(), format!("b {scope} db4 dr")]
+        );
+
+        file.sites.values_mut().for_each(|site| site.connect = Some("host=192.0.2.9".to_owned()));
+        let again = find(&naming(&[1, 4]), Some(file.clone()), &context).unwrap();
+        assert_eq!(InventoryFile::parse(&again.inventory, "found.toml").unwrap().sites, file.sites);
+    }
 }

@@ -19,6 +19,7 @@ mod compare;
 mod compose;
 mod containers;
 mod deployed;
+mod drill;
 mod fixture;
 mod hosts;
 mod hunt;

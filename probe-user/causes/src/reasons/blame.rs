@@ -295,7 +295,13 @@ impl<'a, 'f> Search<'a, 'f> {
         let mut blame = self.for_the_takeover();
         let time = self.harm.time;
         let in_force = self.in_force(time.begin + time.length().min(2 * SLACK) / 2);
-        blame.faults.extend(self.cluster().taking_away(&Need::AnyStream, &in_force));
+        let cluster = self.cluster();
+        blame.faults.extend(cluster.taking_away(&Need::AnyStream, &in_force));
+        // The standbys in the old site do not save a write.
+        let promoted: Vec<_> = blame.faults.iter().filter(|fault| fault.is_a_promotion()).collect();
+        for node in promoted.iter().flat_map(|fault| fault.machines.clone()).collect::<Vec<_>>() {
+            blame.faults.extend(cluster.taking_away(&Need::Stream(node), &in_force));
+        }
         blame
     }
 
@@ -305,7 +311,12 @@ impl<'a, 'f> Search<'a, 'f> {
         let mut needs =
             vec![(Need::Database(cluster.leader.clone()), Weight::AtOnce), (Need::Lead, Weight::Soon)];
         needs.extend(self.possible_needs());
-        self.best(&cluster, &needs, self.harm.lead_lost.unwrap_or(self.harm.time.seen_until))
+        let lead_lost = self.harm.lead_lost.unwrap_or(self.harm.time.seen_until);
+        let mut blame = self.best(&cluster, &needs, lead_lost);
+        // A standby site takes over only after its promotion.
+        let promotions = self.faults.iter().filter(|fault| fault.is_a_promotion());
+        blame.faults.extend(promotions.filter(|fault| fault.is_in_force(lead_lost)));
+        blame
     }
 
     /// Without a proxy, the address follows the leader. A second machine then wants it only after a takeover.

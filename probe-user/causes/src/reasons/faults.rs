@@ -6,11 +6,12 @@ use super::cut::Cut;
 use crate::{Run, phases::TO_NOTICE};
 use netsplit_model::{
     clock::BootInstant,
-    cluster::Server,
+    cluster::{Server, SiteChange},
     events::{
         Acted, Answered, Event, FaultEnded, LastingFault, NodeRole, ServerProcess, StepEffect, StepMark,
     },
     system::SystemKind,
+    system::Word,
 };
 use netsplit_record::{RESOLUTION, end_of_steps};
 use netsplit_scenario::{ActionStep, StepKind};
@@ -41,6 +42,8 @@ pub(super) enum FaultKind {
     Stop(Vec<Server>),
     Kill(Server),
     Maintenance,
+    /// `promote` or `demote`.
+    Site(SiteChange, Word),
     /// Any other step, such as a request to Patroni or a program.
     Other {
         words: String,
@@ -74,6 +77,10 @@ impl Fault {
 
     pub(super) fn takes(&self, machine: &str, part: Part) -> bool {
         self.is_on(machine) && (self.parts.contains(&part) || self.parts.contains(&Part::Machine))
+    }
+
+    pub(super) fn is_a_promotion(&self) -> bool {
+        matches!(self.kind, FaultKind::Site(SiteChange::Promote, _))
     }
 
     pub(super) fn cut(&self) -> Option<&Cut> {
@@ -155,6 +162,7 @@ impl DoneAction<'_> {
                 servers.iter().map(|server| self.part_of(*server, until)).collect()
             }
             FaultKind::Kill(server) => vec![self.part_of(*server, until)],
+            FaultKind::Site(SiteChange::Promote, _) => Vec::new(),
             _ if is_request => vec![Part::Database],
             _ => Vec::new(),
         };
@@ -220,6 +228,10 @@ impl DoneAction<'_> {
             }
         }
         let action = &self.step.action;
+        let site = self.acted.names().find_map(|node| self.run.history.layout.site_of(node));
+        if let Some(((change, _), site)) = action.changes_site().zip(site) {
+            return FaultKind::Site(change, site);
+        }
         match (action.effect(false), action.server()) {
             _ if !paused.is_empty() => FaultKind::Pause(paused),
             (StepEffect::Kill, Some(server)) => FaultKind::Kill(server),

@@ -210,6 +210,10 @@ impl<'r> Cluster<'r> {
 
     fn can_lead(&self, node: &str, faults: Faults<'_>) -> bool {
         let (voters, part, used_for) = self.voters();
+        // The sites of a pair do not vote on each other.
+        if self.run.history.layout.is_pair {
+            return !faults.take(node, Part::Manager);
+        }
         if !self.is_patroni() {
             // A leader outlives the managers, as long as the others reach it.
             let part = if part == Part::Manager { Part::Machine } else { part };

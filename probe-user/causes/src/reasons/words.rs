@@ -11,7 +11,7 @@ use super::{
 use crate::Run;
 use netsplit_model::{
     clock::in_seconds,
-    cluster::Server,
+    cluster::{Server, SiteChange},
     document::in_a_row,
     policy::{Action, Direction, Flows, PlannedRule, PortRange, Protocol},
     system::SystemKind,
@@ -146,6 +146,8 @@ fn what_was_done(run: &Run<'_>, fault: &Fault, actor: &str, cut_name: &str) -> S
         FaultKind::Stop(servers) => format!("{actor} stopped {} on {on}", list(servers)),
         FaultKind::Kill(server) => format!("{actor} killed {server} on {on}"),
         FaultKind::Maintenance => format!("{actor} switched maintenance mode on"),
+        FaultKind::Site(SiteChange::Promote, site) => format!("{actor} promoted site {site}"),
+        FaultKind::Site(SiteChange::Demote, site) => format!("{actor} demoted site {site}"),
         FaultKind::Other { asks_for: Some(request), .. } => format!("{actor} asked for {request}"),
         FaultKind::Other { words, .. } => format!("{actor} ran the step {}", as_code(words)),
     }
@@ -162,7 +164,9 @@ pub(super) fn fault_ended(fault: &Fault, has_several_cuts: bool) -> String {
         FaultKind::Stop(servers) => format!("{} on {machines} was started again.", list(servers)),
         FaultKind::Kill(server) => format!("{server} on {machines} was started again."),
         FaultKind::Maintenance => "Maintenance mode ended.".to_owned(),
-        FaultKind::Other { .. } => format!("The fault of step {} ended.", fault.step + 1),
+        FaultKind::Site(..) | FaultKind::Other { .. } => {
+            format!("The fault of step {} ended.", fault.step + 1)
+        }
     }
 }
 

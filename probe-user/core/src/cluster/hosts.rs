@@ -18,7 +18,13 @@ impl Inventory {
             let has_etcd = cluster.all_servers_on(&machine.name).contains(&Server::Etcd);
             let runs = if cluster.node(&machine.name).is_some() {
                 HostRuns::Node
-            } else if cluster.cluster_of(&machine.name).etcd.on.iter().any(|member| member.name == machine.name) {
+            } else if cluster
+                .cluster_of(&machine.name)
+                .etcd
+                .on
+                .iter()
+                .any(|member| member.name == machine.name)
+            {
                 HostRuns::Etcd
             } else {
                 HostRuns::Haproxy

@@ -162,7 +162,8 @@ impl Inventory {
         let nodes = file.get_mut("node").and_then(toml::Value::as_array_mut).into_iter().flatten();
         for node in nodes.filter_map(toml::Value::as_table_mut) {
             node.retain(|key, value| {
-                (key != "rest_port" || has_rest_api) && (key, value.as_integer()) != ("postgres_port", Some(5432))
+                (key != "rest_port" || has_rest_api)
+                    && (key, value.as_integer()) != ("postgres_port", Some(5432))
             });
         }
         toml::to_string_pretty(&file)

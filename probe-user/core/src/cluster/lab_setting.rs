@@ -227,7 +227,9 @@ fn check_own(key: &str, value: &str) -> Result<(), String> {
         ["cluster", "round_trip", "sites"] => {
             (round_trip_ms(value).is_some(), "write whole milliseconds, from `0ms` to `500ms`")
         }
-        ["cluster", "pgbouncer" | "names" | "standby_site"] => (value.parse::<bool>().is_ok(), "write `true` or `false`"),
+        ["cluster", "pgbouncer" | "names" | "standby_site"] => {
+            (value.parse::<bool>().is_ok(), "write `true` or `false`")
+        }
         ["cluster", "etcd"] => (
             are_machines(&value.split('+').collect::<Vec<_>>()),
             "name the machine of each member, as in `pg1+pg2+dcs` or `dcs+dcs2+dcs3`",

@@ -147,7 +147,8 @@ impl Inventory {
             SiteChange::Demote => format!("standby_cluster={}", json!(self.standby_section(site))),
         });
         let quoted = |word: &String| {
-            let is_plain = word.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_=/.".contains(letter));
+            let is_plain =
+                word.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_=/.".contains(letter));
             if is_plain { word.clone() } else { format!("'{}'", word.replace('\'', r"'\''")) }
         };
         words.iter().map(quoted).collect::<Vec<_>>().join(" ")
@@ -160,24 +161,40 @@ impl Inventory {
             mistakes.push(SiteMistake { value, why, fix: fix.to_owned() });
         };
         for (name, site) in sites {
-            let mut report = |why: &str, fix| report(format!("site.{name}"), format!("the site `{name}` {why}"), fix);
+            let mut report =
+                |why: &str, fix| report(format!("site.{name}"), format!("the site `{name}` {why}"), fix);
             if !site.is_a_cluster() {
                 if site.has_keys_of_a_cluster() {
-                    report("has keys of a cluster, but no `scope`", "copy `scope` from Patroni's configuration there");
+                    report(
+                        "has keys of a cluster, but no `scope`",
+                        "copy `scope` from Patroni's configuration there",
+                    );
                 }
             } else if self.kind() != SystemKind::Postgres {
                 let fix = "write [system] with kind = \"postgres\" and `failover`, and move Patroni's tables into the sites";
                 report("has a `scope`, but the inventory is not one of two clusters", fix);
             } else if self.paired_sites().count() != 2 {
-                report("has a `scope`, and exactly two sites must have one", "describe a primary cluster and one standby cluster");
+                report(
+                    "has a `scope`, and exactly two sites must have one",
+                    "describe a primary cluster and one standby cluster",
+                );
             } else if site.timings.is_none_or(|timings| timings.ttl == 0 || timings.loop_wait == 0) {
-                report("lacks Patroni's `timings`", "copy `ttl`, `loop_wait` and `retry_timeout` from `patronictl show-config`");
+                report(
+                    "lacks Patroni's `timings`",
+                    "copy `ttl`, `loop_wait` and `retry_timeout` from `patronictl show-config`",
+                );
             } else if !self.nodes.iter().any(|node| site.has(&node.name)) {
                 report("has a `scope`, but no node", "name its nodes in `machines`");
             } else if site.patroni.standby_cluster.is_some() {
-                report("has `standby_cluster` in `patroni`", "leave it out: netsplit sees which site is the standby");
+                report(
+                    "has `standby_cluster` in `patroni`",
+                    "leave it out: netsplit sees which site is the standby",
+                );
             } else if let Some(machine) = site.own_machines().find(|machine| !site.has(&machine.name)) {
-                report(&format!("has `{}` in its tables, but not in `machines`", machine.name), "add it there");
+                report(
+                    &format!("has `{}` in its tables, but not in `machines`", machine.name),
+                    "add it there",
+                );
             }
         }
         for node in self.nodes.iter().filter(|_| self.paired_sites().count() == 2) {
@@ -227,11 +244,16 @@ timings = { ttl = 20, loop_wait = 2, retry_timeout = 5 }
         assert_eq!(pair.cluster_of("b1").timings.ttl, 20);
         assert_eq!(pair.servers_on("ea"), [Server::Etcd]);
         assert_eq!(pair.servers_on("b1"), [Server::Patroni, Server::Postgres]);
-        let sections: Vec<_> =
-            pair.paired_sites().map(|(_, site)| serde_json::to_string(&pair.standby_section(site)).unwrap()).collect();
+        let sections: Vec<_> = pair
+            .paired_sites()
+            .map(|(_, site)| serde_json::to_string(&pair.standby_section(site)).unwrap())
+            .collect();
         assert_eq!(
             sections,
-            [r#"{"host":"10.2.0.1","port":5433,"primary_slot_name":"dr"}"#, r#"{"host":"10.1.0.1,10.1.0.2","port":5432}"#]
+            [
+                r#"{"host":"10.2.0.1","port":5433,"primary_slot_name":"dr"}"#,
+                r#"{"host":"10.1.0.1,10.1.0.2","port":5432}"#
+            ]
         );
     }
 

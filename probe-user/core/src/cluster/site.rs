@@ -6,8 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Certificates, EtcdEndpoints, HaproxyEndpoints, Inventory, InventoryError, Node, PatroniSetup, StandbySection,
-    Target, Timings, without_password,
+    Certificates, EtcdEndpoints, HaproxyEndpoints, Inventory, InventoryError, Node, PatroniSetup,
+    StandbySection, Target, Timings, without_password,
 };
 use crate::{
     clients::{DeclaredClient, Does, OnTimeout, Patience, Session},

@@ -48,8 +48,12 @@ pub(crate) fn check_sight(what: &str, cluster: &Inventory, is_lab: bool) -> Resu
     };
     if cluster.is_pair() {
         return Err(Refusal {
-            why: format!("a {what} works on one cluster, but `{name}` has a primary cluster and its standby cluster"),
-            fix: "use the inventory or the lab of one cluster; `netsplit run policies/dr-drill` tests the pair".to_owned(),
+            why: format!(
+                "a {what} works on one cluster, but `{name}` has a primary cluster and its standby cluster"
+            ),
+            fix:
+                "use the inventory or the lab of one cluster; `netsplit run policies/dr-drill` tests the pair"
+                    .to_owned(),
         });
     }
     if let Some(why) = cluster.why_no_roles() {

@@ -443,7 +443,8 @@ impl<'run> Attempt<'run> {
                     return Err(EarlyEnd::Failed(crash));
                 }
                 // A site whose Patroni does not run changes only when that starts.
-                let (began, runs) = (acted.began, acted.request.as_ref().is_some_and(|it| it.status.is_some()));
+                let (began, runs) =
+                    (acted.began, acted.request.as_ref().is_some_and(|it| it.status.is_some()));
                 site.filter(|_| runs).map_or(Ok(()), |site| self.wait_for_site(site, began, timeout))
             }
             Err(refused) => {

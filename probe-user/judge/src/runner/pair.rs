@@ -8,8 +8,8 @@ use super::{
 };
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
-    cluster::SiteChange,
-    events::{Event, PairedSite},
+    cluster::{Server, SiteChange},
+    events::{Event, NodeRole, PairedSite, ServerProcess},
     system::Word,
 };
 use netsplit_record::{SiteRole, View, in_order, paired_sites, replays};
@@ -38,7 +38,7 @@ impl<'e> Seen<'e> {
     fn why_not_replaying(&self, standby: &PairedSite, primary: &PairedSite) -> Option<String> {
         let (Ok(lacks) | Err(lacks)) = replays(&self.ordered, &standby.environment.nodes);
         let (standby, primary) = (standby.site, primary.site);
-        (!lacks.is_empty()).then(|| format!("site {standby} does not replay site {primary} ({})", lacks.join("; ")))
+        lacks.first().map(|lack| format!("site {standby} does not replay site {primary} ({lack})"))
     }
 
     /// After the demotion of the only primary, the other site has to take over with all its data.
@@ -47,21 +47,41 @@ impl<'e> Seen<'e> {
         is_the_only_primary.then(|| self.why_not_replaying(self.other.0, self.own.0)).flatten()
     }
 
-    fn why_not_changed(&self, change: SiteChange) -> Option<String> {
+    /// A primary gives its key up before it has sent its last WAL to the other site. It ends only afterwards.
+    fn why_not_shut_down(&self, began: BootInstant) -> Option<String> {
+        let (before, since) =
+            self.ordered.split_at(self.ordered.partition_point(|event| event.boot_ns <= began));
+        let has_ended = |event: &Event| {
+            event.after::<ServerProcess>().is_some_and(|process| process.server == Server::Postgres)
+                || event.after() == Some(&NodeRole::Follower)
+        };
+        let mut primaries = View::after(before.iter().copied()).writable();
+        primaries.retain(|node| self.own.0.environment.nodes.contains(node));
+        primaries
+            .retain(|node| !since.iter().any(|event| event.node.as_ref() == Some(node) && has_ended(event)));
+        primaries.first().map(|node| format!("PostgreSQL on {node} has not ended"))
+    }
+
+    fn why_not_changed(&self, change: SiteChange, began: BootInstant) -> Option<String> {
         let ((site, role), (other, role_of_other)) = (self.own, self.other);
         let wanted = if change == SiteChange::Promote { SiteRole::Primary } else { SiteRole::Standby };
         if role != wanted {
             return Some(format!("the role of site {} is {}, not {}", site.site, role.word(), wanted.word()));
         }
-        let has_to_replay = change == SiteChange::Demote && role_of_other == SiteRole::Primary;
-        has_to_replay.then(|| self.why_not_replaying(site, other)).flatten()
+        match (change, role_of_other) {
+            (SiteChange::Promote, _) => None,
+            (SiteChange::Demote, SiteRole::Primary) => self.why_not_replaying(site, other),
+            (SiteChange::Demote, _) => self.why_not_shut_down(began),
+        }
     }
 }
 
 impl Attempt<'_> {
     pub(super) fn check_before_demotion(&mut self, site: Word) -> Result<(), EarlyEnd> {
         let why = self.wait_while(TO_SHOW_WORK, |events| Seen::after(events, site)?.why_not_to_demote())?;
-        why.map_or(Ok(()), |why| Err(EarlyEnd::Stopped(format!("site {site} is the only primary, and {why}"))))
+        why.map_or(Ok(()), |why| {
+            Err(EarlyEnd::Stopped(format!("site {site} is the only primary, and {why}")))
+        })
     }
 
     pub(super) fn wait_for_site(
@@ -71,12 +91,15 @@ impl Attempt<'_> {
         timeout: Duration,
     ) -> Result<(), EarlyEnd> {
         let left = (began + timeout).since(BootInstant::now());
-        if let Some(why) = self.wait_while(left, |events| Seen::after(events, site)?.why_not_changed(change))? {
+        if let Some(why) =
+            self.wait_while(left, |events| Seen::after(events, site)?.why_not_changed(change, began))?
+        {
             return Err(EarlyEnd::Stopped(format!("after {}, {why}", in_seconds(timeout.as_secs_f64()))));
         }
         if let Some(Seen { own, other, .. }) = Seen::after(self.live.events(), site) {
-            let [own, other] = [own, other].map(|(site, role)| format!("site {}: {}", site.site, role.word()));
-            self.progress.notice(RunNotice::Waiting(&format!("{own}; {other}")));
+            let mut roles = [own, other].map(|(site, role)| format!("site {}: {}", site.site, role.word()));
+            roles.sort();
+            self.progress.notice(RunNotice::Waiting(&roles.join("; ")));
         }
         Ok(())
     }

@@ -97,7 +97,9 @@ impl<'r> Ended<'r> {
         let by_step = OutageEnd::Step { step: step.what.to_owned() };
         if let Some((change, _)) = action.changes_site() {
             let at = step.begin.max(self.outage.begin + Duration::from_nanos(1));
-            let is_in_it = step.begin < self.back && self.outage.begin < step.end;
+            let site_of = |node: &str| self.evidence.history.layout.site_of(node);
+            let leads = self.leader.as_deref().and_then(site_of) == acted.names().find_map(site_of);
+            let is_in_it = leads && step.begin < self.back && self.outage.begin < step.end;
             return (change == SiteChange::Promote && is_in_it).then_some(Intervention { at, end: by_step });
         }
         if step.restores() {

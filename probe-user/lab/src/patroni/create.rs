@@ -150,7 +150,10 @@ impl Startup<'_, '_> {
         self.wait(stage, async || {
             let view = probe.cluster().await.unwrap_or_default();
             let leader = view.leader().map_or("no node", |leader| &leader.name);
-            shape.proxies().into_iter().try_for_each(|host| haproxy_is_ready(layout, host, leader, &without_reads))
+            shape
+                .proxies()
+                .into_iter()
+                .try_for_each(|host| haproxy_is_ready(layout, host, leader, &without_reads))
         })
         .await
     }
@@ -163,9 +166,11 @@ impl Startup<'_, '_> {
         let main = main.filter(|nodes| nodes.len() > 1 && !self.shape.is_pair);
         let main = main.filter(|nodes| nodes.iter().all(|node| !setup.nofailover.contains(node.name)));
         self.start_nodes(main.unwrap_or(&cluster.nodes))?;
-        self.wait(StartupStage::Leader, async || has_leader(&probe.cluster().await.unwrap_or_default())).await?;
+        self.wait(StartupStage::Leader, async || has_leader(&probe.cluster().await.unwrap_or_default()))
+            .await?;
         let Some(main) = main else { return Ok(()) };
-        self.wait(StartupStage::Replicas, async || streams(&probe.cluster().await.unwrap_or_default(), main)).await?;
+        self.wait(StartupStage::Replicas, async || streams(&probe.cluster().await.unwrap_or_default(), main))
+            .await?;
         let others: Vec<_> = cluster.nodes.iter().copied().filter(|node| !main.contains(node)).collect();
         self.start_nodes(&others)
     }
@@ -173,7 +178,8 @@ impl Startup<'_, '_> {
     /// Waits until the replicas of a cluster stream, and gives it its final settings.
     async fn wait_for_replicas(&mut self, cluster: &Shape) -> Result<(), LabError> {
         let (probe, settled) = (Probe::new(cluster), config::settled(self.options));
-        let (synchronous, first) = (self.options.settings.setup().synchronous == Some(true), cluster.nodes[0]);
+        let (synchronous, first) =
+            (self.options.settings.setup().synchronous == Some(true), cluster.nodes[0]);
         self.wait(StartupStage::Replicas, async || {
             let view = probe.cluster().await.unwrap_or_default();
             streams(&view, &cluster.nodes)?;
@@ -323,7 +329,8 @@ fn streams(view: &LabView, nodes: &[Machine]) -> Result<(), Pending> {
     }
     let well = |host: &Machine| {
         view.members.iter().any(|member| {
-            member.name == host.name && (view.leader() == Some(member) || view.streaming.contains(&member.name))
+            member.name == host.name
+                && (view.leader() == Some(member) || view.streaming.contains(&member.name))
         })
     };
     let late = nodes.iter().copied().find(|host| !well(host)).unwrap_or(LabMachine::Pg1.into());

@@ -7,7 +7,13 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::{
-    Shape, config::{self, SUPERUSER}, etcd, pair, haproxy, health::Probe, keepalived, machines::around_the_cluster, pgbouncer,
+    Shape,
+    config::{self, SUPERUSER},
+    etcd, haproxy,
+    health::Probe,
+    keepalived,
+    machines::around_the_cluster,
+    pair, pgbouncer,
 };
 use crate::{
     Lab, LabError, LabMachine, LabView, create::BEAT, layout::Machine, lifecycle, network, processes,
@@ -98,7 +104,8 @@ impl Lab {
         mut repaired: Vec<String>,
         stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<Healed, LabError> {
-        let (of_all, of_first, of_second) = (Probe::new(&self.shape()), Probe::new(first), Probe::new(second));
+        let (of_all, of_first, of_second) =
+            (Probe::new(&self.shape()), Probe::new(first), Probe::new(second));
         let (mut is_new, mut written) = (false, None);
         loop {
             if stop() {
@@ -112,13 +119,15 @@ impl Lab {
             }
             let mut problems = self.problems(&of_first, primary.as_ref(), standby.as_ref()).await;
             problems.extend(standby.clone().unwrap_or_default().problems(&second.nodes, false));
-            problems.extend(pair::problem_of_roles(&[&primary, &standby].map(|it| it.clone().unwrap_or_default())));
+            problems.extend(pair::problem_of_roles(
+                &[&primary, &standby].map(|it| it.clone().unwrap_or_default()),
+            ));
             if let Some(view) = primary.filter(|_| problems.is_empty()) {
                 let behind = behind(&of_all, &view, &mut written).await;
                 problems = behind.map_or_else(|why| vec![why], |hosts| lacking_wal(&hosts));
             }
-            let has_changed_roles =
-                of_first.is_standby_cluster().await == Some(true) || of_second.is_standby_cluster().await == Some(false);
+            let has_changed_roles = of_first.is_standby_cluster().await == Some(true)
+                || of_second.is_standby_cluster().await == Some(false);
             if problems.is_empty() && !has_changed_roles {
                 if is_new {
                     of_second.configure(second.nodes[0], &config::settled(&self.options())).await;
@@ -128,7 +137,8 @@ impl Lab {
             if !is_new && (has_changed_roles || began.elapsed() > pair::TO_CATCH_UP) {
                 is_new = self.make_standby_site_anew(first, second).await?;
                 self.start_missing(&of_all, &mut Vec::new()).await?;
-                repaired.extend(is_new.then(|| "made the site b anew, as a standby of the site a".to_owned()));
+                repaired
+                    .extend(is_new.then(|| "made the site b anew, as a standby of the site a".to_owned()));
                 written = None;
             }
             if began.elapsed() > patience {
@@ -187,7 +197,12 @@ impl Lab {
     }
 
     /// Returns what differs from the state after [`Lab::up`], in words. `standby` is the standby cluster, if the lab has one.
-    async fn problems(&self, probe: &Probe, view: Option<&LabView>, standby: Option<&LabView>) -> Vec<String> {
+    async fn problems(
+        &self,
+        probe: &Probe,
+        view: Option<&LabView>,
+        standby: Option<&LabView>,
+    ) -> Vec<String> {
         let mut problems = Vec::new();
         for host in &self.shape().etcd {
             if !probe.etcd_is_ready(&etcd::endpoint(*host)).await {

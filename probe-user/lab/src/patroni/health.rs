@@ -7,7 +7,10 @@ use serde::{Deserialize, Serialize};
 use super::{Shape, haproxy, keepalived, pair};
 use crate::{HostStatus, Lab, LabError, LabMachine, LabStatus, layout::Machine, network::runtime};
 use netsplit_agent::host::within;
-use netsplit_model::{cluster::replayed_hosts, events::{MemberKey, Streaming}};
+use netsplit_model::{
+    cluster::replayed_hosts,
+    events::{MemberKey, Streaming},
+};
 use netsplit_record::View;
 
 /// A member as Patroni lists it (`GET /cluster`).
@@ -241,8 +244,10 @@ impl Lab {
     pub(crate) fn patroni_status(&self) -> Result<LabStatus, LabError> {
         let shape = self.shape();
         let clusters = shape.clusters();
-        let mut views = clusters.iter().map(|it| self.view_from_observer(it)).collect::<Result<Vec<_>, _>>()?;
-        let is_healthy = views.iter().zip(&clusters).all(|(view, it)| view.problems(&it.nodes, false).is_empty());
+        let mut views =
+            clusters.iter().map(|it| self.view_from_observer(it)).collect::<Result<Vec<_>, _>>()?;
+        let is_healthy =
+            views.iter().zip(&clusters).all(|(view, it)| view.problems(&it.nodes, false).is_empty());
         let mut problems = self.missing_daemons();
         problems.extend(pair::problem_of_roles(&views));
         // The primary comes first.

@@ -8,20 +8,30 @@ use std::{
 use super::{Shape, config, etcd, haproxy, pgbouncer};
 use crate::{LabMachine, Layout, Options, layout::Machine};
 use netsplit_model::cluster::{
-    EtcdEndpoints, HaproxyEndpoints, Inventory, LabFacts, LogLocation, Node, Observer, PatroniSetup, Postgres, Timings,
+    EtcdEndpoints, HaproxyEndpoints, Inventory, LabFacts, LogLocation, Node, Observer, PatroniSetup,
+    Postgres, Timings,
 };
 use netsplit_model::system::System;
 
 /// Returns a lab's inventory. The sites of a pair have its tables of Patroni.
 pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
     let shape = Shape::of(options);
-    let Inventory { nodes, observer, postgres, client, haproxy, lab, .. } = match of_cluster(layout, options, &shape) {
-        pair if shape.is_pair => pair,
-        one => return one,
-    };
+    let Inventory { nodes, observer, postgres, client, haproxy, lab, .. } =
+        match of_cluster(layout, options, &shape) {
+            pair if shape.is_pair => pair,
+            one => return one,
+        };
     let mut system = System::postgres(options.timings.failover());
     system.name = Some("two clusters".to_owned());
-    Inventory { system: Some(system), observer, postgres, client, haproxy, lab, ..Inventory::new("", Timings::none(), nodes) }
+    Inventory {
+        system: Some(system),
+        observer,
+        postgres,
+        client,
+        haproxy,
+        lab,
+        ..Inventory::new("", Timings::none(), nodes)
+    }
 }
 
 /// Returns the inventory of one cluster under Patroni.

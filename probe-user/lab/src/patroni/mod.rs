@@ -25,6 +25,6 @@ pub use health::{LabView, MemberView};
 pub(crate) use inventory::{inventory, of_cluster};
 pub use machines::Pids;
 pub(crate) use machines::kill_managers;
+pub(crate) use pair::with_cluster;
 pub use settings::{Setting, Settings};
 pub(crate) use shape::Shape;
-pub(crate) use pair::with_cluster;

@@ -29,7 +29,10 @@ pub(crate) fn with_cluster(site: Site, alone: Inventory) -> Site {
         scope: alone.scope,
         timings: Some(alone.timings),
         patroni: alone.patroni,
-        standby_cluster: Some(StandbySection { primary_slot_name: Some(config::SLOT.to_owned()), ..StandbySection::default() }),
+        standby_cluster: Some(StandbySection {
+            primary_slot_name: Some(config::SLOT.to_owned()),
+            ..StandbySection::default()
+        }),
         etcd,
         ..site
     }
@@ -45,11 +48,16 @@ impl Options {
 
 impl Lab {
     /// Makes the first site the primary again, and the second one a new copy of it. That repairs every state that a drill can leave.
-    pub(super) async fn make_standby_site_anew(&self, first: &Shape, second: &Shape) -> Result<bool, LabError> {
+    pub(super) async fn make_standby_site_anew(
+        &self,
+        first: &Shape,
+        second: &Shape,
+    ) -> Result<bool, LabError> {
         let probe = Probe::new(first);
         let mut is_promoted = false;
         for node in &first.nodes {
-            is_promoted = is_promoted || probe.configure(*node, &json!({"standby_cluster": Value::Null})).await;
+            is_promoted =
+                is_promoted || probe.configure(*node, &json!({"standby_cluster": Value::Null})).await;
         }
         if !is_promoted {
             return Ok(false);
@@ -57,7 +65,8 @@ impl Lab {
         let servers = second.nodes.iter().chain(&second.etcd).map(|host| self.layout().on(*host));
         for place in servers {
             processes::kill_all(std::slice::from_ref(&place.target))?;
-            for folder in [place.data_dir(), place.home.join("etcd")].iter().filter(|folder| folder.exists()) {
+            for folder in [place.data_dir(), place.home.join("etcd")].iter().filter(|folder| folder.exists())
+            {
                 fs::remove_dir_all(folder).map_err(LabError::file("remove", folder))?;
             }
         }

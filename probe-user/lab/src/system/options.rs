@@ -26,7 +26,8 @@ impl SystemOptions {
 
     /// Returns the options with which the lab of this inventory was made, unless it is Patroni's.
     pub(crate) fn of(inventory: &Inventory) -> Option<Self> {
-        let (mut system, set) = (inventory.system.clone().filter(|_| !inventory.is_pair())?, inventory.lab.as_ref()?.set.clone());
+        let (mut system, set) =
+            (inventory.system.clone().filter(|_| !inventory.is_pair())?, inventory.lab.as_ref()?.set.clone());
         if system.nodes.is_none()
             && (inventory.nodes.len() != usize::from(Self::USUAL_NODES)
                 || inventory.nodes.iter().any(|it| !it.server.is_empty()))

@@ -5,8 +5,8 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use serde::{Deserialize, Serialize};
 use netsplit_core::cluster::{StandbySection, replayed_hosts};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{ClientRoute, Endpoint, FailedLogin, Fingerprint, HbaLine, HbaLogin, Pooler};
@@ -73,7 +73,9 @@ pub const PRIMARY_SLOTS: &str = "slots_of_a_primary";
 impl PatroniFacts {
     /// Returns the names in [`PRIMARY_SLOTS`], if the dynamic configuration is known.
     pub fn slots_of_a_primary(&self) -> Option<Vec<&str>> {
-        Some(self.dynamic.as_ref()?.get(PRIMARY_SLOTS)?.as_array()?.iter().filter_map(Value::as_str).collect())
+        Some(
+            self.dynamic.as_ref()?.get(PRIMARY_SLOTS)?.as_array()?.iter().filter_map(Value::as_str).collect(),
+        )
     }
 
     /// Returns how the cluster replays another one, if it is known to be a standby cluster.

@@ -9,9 +9,9 @@ mod note;
 
 pub use attempt::{Arrival, Attempt, Credentials, Handshake, Outcome, Tried};
 pub use endpoint::Endpoint;
-pub use facts::{PRIMARY_SLOTS, 
-    CheckAnswer, ClientCertificate, LocalLogin, MachineFacts, Member, NodeStatus, PatroniFacts,
-    PostgresFacts, ProxyChecks, RestAccess, ServerCheck, StoreClient, StoreMember,
+pub use facts::{
+    CheckAnswer, ClientCertificate, LocalLogin, MachineFacts, Member, NodeStatus, PRIMARY_SLOTS,
+    PatroniFacts, PostgresFacts, ProxyChecks, RestAccess, ServerCheck, StoreClient, StoreMember,
 };
 pub use hba::{HbaLine, HbaLogin};
 pub use login::{ClientLogin, ClientRoute, HostLogin, Password, PooledDatabase, Pooler, PoolerTls, Trust};

@@ -1,6 +1,7 @@
 //! Lists and judges made-up clusters.
 
 mod costs;
+mod drill;
 mod failed_logins;
 mod findings;
 mod links;

@@ -61,7 +61,9 @@ pub(super) fn change(
 fn patch(change: SiteChange, section: &StandbySection, dynamic: &Map<String, Value>) -> Map<String, Value> {
     let (new, former) = match (change, replayed_hosts(dynamic).is_some()) {
         (SiteChange::Promote, true) => (Value::Null, dynamic["standby_cluster"].clone()),
-        (SiteChange::Demote, false) => (dynamic.get(FORMER).cloned().unwrap_or_else(|| json!(section)), Value::Null),
+        (SiteChange::Demote, false) => {
+            (dynamic.get(FORMER).cloned().unwrap_or_else(|| json!(section)), Value::Null)
+        }
         _ => return Map::new(),
     };
     Map::from_iter([("standby_cluster".to_owned(), new), (FORMER.to_owned(), former)])
@@ -82,22 +84,30 @@ async fn by_rest(
         let dynamic = match rest::send(access, &url, &Method::GET, &Value::Null, ANSWER_TIMEOUT).await {
             Ok((200, text)) if let Ok(Value::Object(dynamic)) = serde_json::from_str(&text) => dynamic,
             failed => {
-                why = failed.map_or_else(|error| in_a_line(&error), |(status, _)| format!("{url} answers {status}"));
+                why = failed
+                    .map_or_else(|error| in_a_line(&error), |(status, _)| format!("{url} answers {status}"));
                 continue;
             }
         };
         if dynamic.get("pause") == Some(&json!(true)) {
-            let why = format!("`{scope}` is in maintenance mode, so Patroni would not follow: end it with `patronictl resume`");
+            let why = format!(
+                "`{scope}` is in maintenance mode, so Patroni would not follow: end it with `patronictl resume`"
+            );
             return Err(Failure::Final(ActError::Impossible(why)));
         }
         let patch = Value::from(patch(change, section, &dynamic));
         // The section can have a command with a password, and the answer has the whole configuration.
         let answer = Answered { request: format!("PATCH {url}"), ..Answered::default() };
         if patch == json!({}) {
-            return Ok(outcome(format!("`{scope}` had that role already"), Answered { status: Some(200), ..answer }));
+            return Ok(outcome(
+                format!("`{scope}` had that role already"),
+                Answered { status: Some(200), ..answer },
+            ));
         }
         match rest::send(access, &url, &Method::PATCH, &patch, ANSWER_TIMEOUT).await {
-            Ok((200, _)) => return Ok(outcome(in_words(change, scope), Answered { status: Some(200), ..answer })),
+            Ok((200, _)) => {
+                return Ok(outcome(in_words(change, scope), Answered { status: Some(200), ..answer }));
+            }
             Ok((status @ (401 | 403), text)) => {
                 let why = format!("Patroni on {} refuses the change with {status}: {text}", node.name);
                 return Err(Failure::Final(ActError::Impossible(why)));
@@ -110,7 +120,11 @@ async fn by_rest(
 }
 
 /// A site that was stopped must be a standby cluster before it starts, or it would take writes.
-fn through_the_store(section: &StandbySection, node: &Node, context: &ActionContext<'_>) -> Result<ActionOutcome, Failure> {
+fn through_the_store(
+    section: &StandbySection,
+    node: &Node,
+    context: &ActionContext<'_>,
+) -> Result<ActionOutcome, Failure> {
     let scope = &context.cluster.scope;
     let mut last = rewind::dynamic(node).and_then(|dynamic| dynamic.as_object().cloned()).unwrap_or_default();
     // That file can be out of date, so the section is written in any case.
@@ -123,9 +137,11 @@ fn through_the_store(section: &StandbySection, node: &Node, context: &ActionCont
     let request = format!("patronictl edit-config {scope}");
     let program = Program { command, words: request.clone() };
     let ended = within(&place, || program.succeed(context.timeout, context.stop));
-    ended.map_err(|error| Failure::Final(error.into()))?.map_err(|error| Failure::NotYet(in_a_line(&error)))?;
+    ended
+        .map_err(|error| Failure::Final(error.into()))?
+        .map_err(|error| Failure::NotYet(in_a_line(&error)))?;
     let said = format!("{}, which counts when its Patroni starts", in_words(SiteChange::Demote, scope));
-    Ok(outcome(said, Answered { request, exit: Some(0), ..Answered::default() }))
+    Ok(outcome(said, Answered { request, exit: Some(0), expected_exit: Some(0), ..Answered::default() }))
 }
 
 fn in_words(change: SiteChange, scope: &str) -> String {
@@ -146,14 +162,16 @@ mod tests {
 
     #[test]
     fn a_site_that_was_promoted_gets_its_whole_section_back() {
-        let section = StandbySection { host: Some("a1,a2".to_owned()), port: Some(5432), primary_slot_name: None };
+        let section =
+            StandbySection { host: Some("a1,a2".to_owned()), port: Some(5432), primary_slot_name: None };
         let changed = |change, mut dynamic: Value| {
             let patch = patch(change, &section, dynamic.as_object().unwrap());
             merge(&mut dynamic, patch.into());
             dynamic.as_object_mut().unwrap().retain(|_, value| !value.is_null());
             dynamic
         };
-        let standby = json!({"ttl": 30, "standby_cluster": {"host": "vip", "restore_command": "fetch %f %p"}});
+        let standby =
+            json!({"ttl": 30, "standby_cluster": {"host": "vip", "restore_command": "fetch %f %p"}});
         let promoted = changed(SiteChange::Promote, standby.clone());
         assert_eq!(promoted.get("standby_cluster"), None);
         assert_eq!(changed(SiteChange::Promote, promoted.clone()), promoted);

@@ -176,14 +176,20 @@ fn settings(dynamic: &Value) -> Map<String, Value> {
 
 /// Returns the permanent physical slots that Patroni keeps while the cluster is a primary one.
 fn slots_of_a_primary(dynamic: &Value) -> Vec<&String> {
-    let is_physical = |slot: &Value| slot["type"] == "physical" || slot["type"].is_null() && slot["plugin"].is_null();
+    let is_physical =
+        |slot: &Value| slot["type"] == "physical" || slot["type"].is_null() && slot["plugin"].is_null();
     let slots = permanent_slots(dynamic).into_iter().flatten();
-    slots.filter(|(_, slot)| is_physical(slot) && slot["cluster_type"] != "standby").map(|(name, _)| name).collect()
+    slots
+        .filter(|(_, slot)| is_physical(slot) && slot["cluster_type"] != "standby")
+        .map(|(name, _)| name)
+        .collect()
 }
 
 fn permanent_slots(dynamic: &Value) -> Option<&Map<String, Value>> {
     let keys = ["permanent_replication_slots", "permanent_slots", "slots"];
-    keys.iter().find_map(|key| dynamic[key].as_object()).filter(|_| dynamic["postgresql"]["use_slots"] != false)
+    keys.iter()
+        .find_map(|key| dynamic[key].as_object())
+        .filter(|_| dynamic["postgresql"]["use_slots"] != false)
 }
 
 pub(super) fn rest_access(config: &PatroniConfig, version: Option<&str>) -> RestAccess {

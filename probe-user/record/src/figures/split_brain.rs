@@ -2,7 +2,10 @@
 
 use super::{Figure, basis::OverlapBasis};
 use crate::{History, MarkedTwice, PrimaryMark, TwoPrimaries, Zero, milliseconds};
-use netsplit_model::{clock::BootInstant, events::{StepEffect, Watched}};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{StepEffect, Watched},
+};
 
 pub(super) fn split_brain((history, zero): (&History, Zero)) -> Figure {
     let roles = &history.roles;

@@ -42,7 +42,11 @@ pub fn replays(ordered: &[&Event], standbys: &[String]) -> Result<Vec<String>, V
     let is_of_a_node = |lack: &Lack<'_>| matches!(lack, Lack::Node { .. });
     work.pending.retain(is_of_a_node);
     lacks.extend(work.lacks.into_iter().filter(is_of_a_node));
-    if lacks.is_empty() && !work.pending.is_empty() { Err(in_words(&work.pending)) } else { Ok(in_words(&lacks)) }
+    if lacks.is_empty() && !work.pending.is_empty() {
+        Err(in_words(&work.pending))
+    } else {
+        Ok(in_words(&lacks))
+    }
 }
 
 /// Returns the lack of a fresh acknowledged write, if a client writes.

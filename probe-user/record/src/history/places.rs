@@ -19,6 +19,8 @@ use netsplit_model::{
 #[derive(Clone, Debug, Default)]
 pub struct Layout {
     pub hosts: Vec<Host>,
+    /// Whether its sites are a primary cluster and its standby cluster.
+    pub is_pair: bool,
     pub cuts: Vec<LinksCut>,
     pub actions: Vec<ActionDone>,
     /// When another node began to lead, or none did.
@@ -107,11 +109,24 @@ impl Place<'_> {
 }
 
 impl Layout {
+    /// Returns whether a step has taken the power or the link of the client's host.
+    pub(crate) fn was_switched_off(&self, client: &ClientHistory) -> bool {
+        let Some(host) = self.host_of(client) else { return false };
+        let is_off =
+            |action: &&ActionDone| matches!(action.effect, StepEffect::Machines { are_off: true, .. });
+        self.actions.iter().filter(is_off).any(|action| action.machines.contains(&host.name))
+    }
+
+    pub fn site_of(&self, machine: &str) -> Option<Word> {
+        self.hosts.iter().find(|host| host.name == machine)?.site
+    }
+
     pub(super) fn read(ordered: &[&Event]) -> Self {
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let mut layout = Self {
             failover: environment.map(Environment::failover).unwrap_or_default(),
             extra_pause: environment.map(Environment::extra_pause).unwrap_or_default(),
+            is_pair: !crate::paired_sites(ordered).is_empty(),
             ..Self::default()
         };
         let Some(Hosts { hosts }) = ordered.iter().find_map(|event| event.after()) else { return layout };

@@ -1,13 +1,18 @@
 //! What a run did to a pair: when the primary moved, what each move cost, and how the sites ended.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{SiteRole, paired_sites};
-use crate::{ActionDone, History, RESOLUTION, View, Zero, checkpoint, health::replays, milliseconds};
+use crate::{
+    ActionDone, ClientHistory, History, Outage, RESOLUTION, Unseen, View, Zero, checkpoint, health::replays,
+    milliseconds,
+};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Checkpoint, Event, LogEntry, PairedSite, StepEffect, StepEffects, StepMark},
+    events::{Checkpoint, Event, InsideState, LogEntry, PairedSite, StepEffect, StepEffects, StepMark},
     system::Word,
 };
 
@@ -21,6 +26,8 @@ pub struct PairResult {
     pub moves: Vec<SiteMove>,
     /// The nodes whose Patroni logged a rewind or a new copy.
     pub rebuilt: Vec<RebuiltNode>,
+    /// The number of a timeline that each site has written on its own.
+    pub twin_timeline: Option<u32>,
     /// A `promote` or `demote` that did not reach its end, in words. It can take effect after the run.
     pub unfinished: Option<String>,
     /// Why that step stopped the run, if it did.
@@ -59,6 +66,9 @@ pub struct SiteMove {
     pub outage_s: Option<f64>,
     /// Whether that is only a lower bound, because of a gap, or because writes did not come back.
     pub at_least: bool,
+    /// The client that waited longest, with its seconds, if that is more than the RTO. With clients in both sites, the RTO counts only the
+    /// time in which none could write.
+    pub longest_wait: Option<(String, f64)>,
     /// The writes that the old site had acknowledged, and that are lost. `null` if the rows were not read back.
     pub lost: Option<LostParts>,
 }
@@ -116,6 +126,7 @@ impl PairResult {
             sites: sites.iter().map(|site| at_end(site, so_far, &terms, history)).collect(),
             moves: (1..terms.len()).map(|place| site_move(&terms, place, history, zero)).collect(),
             rebuilt: ordered.iter().filter_map(|event| rebuilt(event, zero)).collect(),
+            twin_timeline: twin_timeline(ordered, &sites),
             unfinished,
             stopped_because: stopped_because.flatten(),
         })
@@ -143,7 +154,10 @@ fn terms<'e>(ordered: &[&Event], sites: &[&'e PairedSite]) -> Vec<Term<'e>> {
     terms
 }
 
-fn changes_of<'h>(site: &'h PairedSite, history: &'h History) -> impl DoubleEndedIterator<Item = &'h ActionDone> {
+fn changes_of<'h>(
+    site: &'h PairedSite,
+    history: &'h History,
+) -> impl DoubleEndedIterator<Item = &'h ActionDone> {
     history.layout.actions.iter().filter(|action| {
         matches!(action.effect, StepEffect::Promote | StepEffect::Demote)
             && action.is_answered
@@ -166,7 +180,10 @@ fn at_end(site: &PairedSite, ordered: &[&Event], terms: &[Term<'_>], history: &H
         nodes: nodes.clone(),
         role,
         is_meant_to_write,
-        replays: follows_a_primary.then(|| replays(ordered, nodes).ok()).flatten().map(|lacks| lacks.is_empty()),
+        replays: follows_a_primary
+            .then(|| replays(ordered, nodes).ok())
+            .flatten()
+            .map(|lacks| lacks.is_empty()),
         to_change: if is_meant_to_write { site.to_demote.clone() } else { site.to_promote.clone() },
     }
 }
@@ -176,23 +193,44 @@ fn site_move(terms: &[Term<'_>], place: usize, history: &History, zero: Zero) ->
     let next = terms.get(place + 1).map_or(BootInstant { ns: u64::MAX }, |next| next.since);
     // A client can find the new primary before an observer does.
     let (from, until) = (new.since - RESOLUTION, next - RESOLUTION);
-    let (mut outage_s, mut at_least) = (None::<f64>, false);
-    for client in history.behind_the_rto().filter(|client| !client.writes.is_empty() && !client.is_beside()) {
-        let longest = outage_s.get_or_insert(0.0);
-        for outage in client.stops().iter().filter(|outage| (from..until).contains(&outage.seen_until)) {
-            *longest = longest.max(milliseconds(zero.seconds(outage.seen_until) - zero.seconds(outage.begin)));
-            at_least |= outage.end.is_none();
-        }
-        at_least |= client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(old.since.max(history.start(zero)), until));
-    }
-    let demotion = changes_of(old.site, history).rfind(|action| (old.since..new.since).contains(&action.began));
-    let fault = if place == 1 { history.start(zero) } else { demotion.map_or(new.since, |action| action.began) };
+    let is_a_writer = |client: &&ClientHistory| !client.writes.is_empty() && !client.is_beside();
+    let stops = |client: &ClientHistory| {
+        let mut all = client.stops();
+        all.retain(|outage| (from..until).contains(&outage.seen_until));
+        all
+    };
+    let longest = |client: &ClientHistory| {
+        let seconds =
+            |outage: &Outage| milliseconds(zero.seconds(outage.seen_until) - zero.seconds(outage.begin));
+        stops(client).iter().map(seconds).fold(0.0, f64::max)
+    };
+    let is_hidden = |gap: &Unseen| {
+        gap.is_long() && gap.overlaps(old.since.max(history.start(zero)), new.since + RESOLUTION)
+    };
+    let mut of_rto = history.behind_the_rto().filter(is_a_writer);
+    let outage_s = of_rto.clone().map(longest).reduce(f64::max);
+    let at_least = of_rto
+        .any(|client| stops(client).iter().any(|it| it.end.is_none()) || client.gaps.iter().any(is_hidden));
+    // A client that has lost its own power waits for that, and not for the move.
+    let was_on = |client: &&ClientHistory| !history.layout.was_switched_off(client);
+    let waits = history
+        .counted()
+        .filter(is_a_writer)
+        .filter(was_on)
+        .map(|client| (client.name.clone(), longest(client)));
+    let longest_wait = waits.max_by(|one, other| one.1.total_cmp(&other.1));
+    let demotion =
+        changes_of(old.site, history).rfind(|action| (old.since..new.since).contains(&action.began));
+    let fault =
+        if place == 1 { history.start(zero) } else { demotion.map_or(new.since, |action| action.began) };
     SiteMove {
         from: old.site.site,
         to: new.site.site,
         at_s: zero.seconds(new.since),
         outage_s,
         at_least,
+        longest_wait: longest_wait
+            .filter(|(_, seconds)| outage_s.is_some_and(|rto| *seconds > rto + RESOLUTION.as_secs_f64())),
         lost: lost_parts(old, fault, next, history),
     }
 }
@@ -212,6 +250,22 @@ fn lost_parts(old: &Term<'_>, fault: BootInstant, next: BootInstant, history: &H
     parts
 }
 
+/// A promotion always begins a new timeline. So two sites write one with the same number only if one has missed the other's.
+fn twin_timeline(ordered: &[&Event], sites: &[&PairedSite]) -> Option<u32> {
+    let written_by = |site: &PairedSite| {
+        let own = ordered
+            .iter()
+            .filter(|event| event.node.as_ref().is_some_and(|it| site.environment.nodes.contains(it)));
+        let timelines = own.filter_map(|event| match event.after()? {
+            InsideState::Answers(inside) if inside.writable() => Some(inside.timeline),
+            _ => None,
+        });
+        timelines.collect::<BTreeSet<u32>>()
+    };
+    let [one, other] = sites else { return None };
+    written_by(one).intersection(&written_by(other)).max().copied()
+}
+
 fn rebuilt(event: &Event, zero: Zero) -> Option<RebuiltNode> {
     let how = match event.after::<LogEntry>()?.text.as_str() {
         "pg_rewind exit code=0" => Rebuilt::Rewound,
@@ -225,7 +279,9 @@ fn rebuilt(event: &Event, zero: Zero) -> Option<RebuiltNode> {
 fn unfinished_step(ordered: &[&Event]) -> Option<(String, Option<String>)> {
     let effects = ordered.iter().find_map(|event| event.after::<StepEffects>());
     let mut marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
-    let last = marks.rfind(|mark| matches!(mark.effect(effects), StepEffect::Promote | StepEffect::Demote))?;
+    let last =
+        marks.rfind(|mark| matches!(mark.effect(effects), StepEffect::Promote | StepEffect::Demote))?;
     let has_stopped = checkpoint(ordered, Checkpoint::Aborted).is_some();
-    (last.begins() || last.error.is_some()).then(|| (last.what.clone(), last.error.clone().filter(|_| has_stopped)))
+    (last.begins() || last.error.is_some())
+        .then(|| (last.what.clone(), last.error.clone().filter(|_| has_stopped)))
 }

@@ -11,10 +11,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::View;
 use netsplit_model::{
-    events::{
-        Change, Configured, Environment, Event, InSite, LeaderKey, NodeRole, Observation, OfKind, PairedSite, Source,
-    },
     cluster::Timings,
+    events::{
+        Change, Configured, Environment, Event, InSite, LeaderKey, NodeRole, Observation, OfKind, PairedSite,
+        Source,
+    },
     system::Word,
 };
 
@@ -89,7 +90,8 @@ impl View {
 pub fn record_of_site(events: &[Event], site: &PairedSite) -> Vec<Event> {
     let own = |event: &'_ Event| event.after::<InSite>().filter(|own| own.site == site.site).cloned();
     let mut environment = Environment::clone(&site.environment);
-    let configured = events.iter().filter_map(own).find_map(|own| own.after::<Configured>().map(Configured::typed));
+    let configured =
+        events.iter().filter_map(own).find_map(|own| own.after::<Configured>().map(Configured::typed));
     if let Some(dynamic) = configured {
         environment.timings = Timings::in_force(&dynamic, environment.patroni.version.as_deref());
         environment.patroni = environment.patroni.configured(&dynamic);
@@ -101,7 +103,9 @@ pub fn record_of_site(events: &[Event], site: &PairedSite) -> Vec<Event> {
         let observation = match &event.observation {
             Observation::InSite(_) if let Some(own) = own(event) => *own.event,
             Observation::InSite(_) | Observation::PairedSite(_) | Observation::Role(_) => continue,
-            Observation::Environment(_) => Environment::observation(Change { before: None, after: environment.clone() }),
+            Observation::Environment(_) => {
+                Environment::observation(Change { before: None, after: environment.clone() })
+            }
             _ if is_of_other_site => continue,
             shared => shared.clone(),
         };

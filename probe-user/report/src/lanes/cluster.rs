@@ -8,7 +8,9 @@ use netsplit_judge::{
     causes::HarmKind,
     record::{AddressHolders, History, SiteRole, View, paired_sites, two_primaries},
 };
-use netsplit_model::events::{EventKind, LaneState, NodeRole, PairedSite, State, Writable};
+use netsplit_model::events::{
+    EventKind, InSite, LaneState, LeaderKey, NodeRole, PairedSite, Payload, State, Writable,
+};
 
 pub(crate) const LEADER: &str = "Leader";
 pub(crate) const WRITABLE: &str = "Accepts writes";
@@ -27,6 +29,13 @@ pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
             let shown = role_of_site(&view, site);
             let state = DerivedState::new(EventKind::PairedSite, &format!("Site {}", site.site), shown);
             tracks.derive(event, Some(DerivedState { key: site.site.to_string(), ..state }));
+        }
+        if let Some(own) = event.after::<InSite>()
+            && let Some(shown) = own.after::<Option<LeaderKey>>().and_then(Payload::shown)
+        {
+            let state =
+                DerivedState::new(EventKind::InSite, &format!("Leader key of site {}", own.site), shown);
+            tracks.derive(event, Some(DerivedState { key: own.site.to_string(), ..state }));
         }
         if let Some(election) = elections.next_if(|election| ptr::eq(election.event, *event)) {
             tracks.derive(event, election.state(&view));

@@ -35,7 +35,7 @@ pub(super) const DEMOTE: ActionSpec = ActionSpec {
     key: "demote",
     example: "demote = \"@first-site\"",
     node: NodeField::Absent,
-    timeout: "2 * failover + 60s",
+    timeout: "2 * failover + 2m",
     read: |table| read(table, "demote", SiteChange::Demote),
     keys: || {
         let about = "The site that becomes a standby cluster of the other one, such as `@first-site`. The step waits until it takes no \
@@ -44,7 +44,11 @@ pub(super) const DEMOTE: ActionSpec = ActionSpec {
     },
 };
 
-fn read(table: &Table<'_>, key: &'static str, change: SiteChange) -> Result<Box<dyn ClusterAction>, Reported> {
+fn read(
+    table: &Table<'_>,
+    key: &'static str,
+    change: SiteChange,
+) -> Result<Box<dyn ClusterAction>, Reported> {
     let help = "write \"@first-site\", \"@other-site\" or \"@site:NAME\"";
     let value = table.required(key, help)?;
     let word = value.text()?;
@@ -76,13 +80,6 @@ impl ClusterAction for ChangeSite {
             SiteChange::Promote => StepEffect::Promote,
             SiteChange::Demote => StepEffect::Demote,
         }
-    }
-
-    fn asks_for(&self) -> Option<&'static str> {
-        Some(match self.change {
-            SiteChange::Promote => "the promotion of a site",
-            SiteChange::Demote => "the demotion of a site",
-        })
     }
 
     fn roles(&self) -> Vec<&Role> {

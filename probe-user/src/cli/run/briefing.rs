@@ -344,7 +344,8 @@ fn sites_at_end(scenarios: &[&PreparedScenario], cluster: &Inventory, roles: &Ro
         let of = if by_state.len() > 1 { format!(" of {}", listed(ids, ", ")) } else { String::new() };
         lines.push(format!("At the end{of}, {state}."));
     }
-    let stop = "netsplit does not undo `promote` and `demote`. A run that stops early says which state it has left.";
+    let stop =
+        "netsplit does not undo `promote` and `demote`. A run that stops early says which state it has left.";
     lines.extend((!lines.is_empty()).then(|| stop.to_owned()));
     lines
 }

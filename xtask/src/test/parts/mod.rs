@@ -385,6 +385,22 @@ pub(super) const PARTS: &[Part] = &[
         work: Work::Tests("binary(cluster) & test(/^(systems|shapes|sites|map|lab::system)::/)"),
     },
     Part {
+        name: "drill",
+        what: "the disaster-recovery drill of two clusters, beside independent writers",
+        kind: Kind::Cluster,
+        weight: Weight::Heavy,
+        guards: Guards::Paths(&[
+            "policies/dr-drill",
+            "probe-user/lab/src/patroni",
+            "probe-user/postgres/src/act",
+            "probe-user/record/src/pair",
+            "probe-user/judge/src/runner/pair.rs",
+            "probe-user/tests/cluster/drill.rs",
+        ]),
+        needs: &[Privileges, TOOLS, Installed(Group::Servers)],
+        work: Work::Tests("binary(cluster) & test(/^drill::/)"),
+    },
+    Part {
         name: "labs",
         what: "all else on labs: actions, observers, many runs, the tutorial",
         kind: Kind::Cluster,

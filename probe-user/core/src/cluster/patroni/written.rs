@@ -9,7 +9,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use toml::Value;
 
-use crate::{cluster::{EtcdEndpoints, HaproxyEndpoints, Inventory, Node, Sites, node::Machine}, system::System};
+use crate::{
+    cluster::{EtcdEndpoints, HaproxyEndpoints, Inventory, Node, Sites, node::Machine},
+    system::System,
+};
 use netsplit_text::{schema, visible::visible};
 
 /// The target in the hints below.
@@ -80,7 +83,11 @@ impl Inventory {
         }
         if let Some(system) = &self.system {
             let system = System { sites: Sites::new(), ..system.clone() };
-            add(&remark_or("[system]", "Patroni does not manage this cluster."), "", line("system", &system)?);
+            add(
+                &remark_or("[system]", "Patroni does not manage this cluster."),
+                "",
+                line("system", &system)?,
+            );
         } else {
             let about = remark_or("[timings]", "Patroni's dynamic configuration, in seconds.");
             add(&about, "[timings]\n", described(&self.timings)?);

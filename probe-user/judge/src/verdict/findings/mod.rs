@@ -20,7 +20,7 @@ use netsplit_causes::{
     Account, Cause, HarmKind, MadeFault, Reason, Run, Subject, lasting_errors, of_applications,
 };
 use netsplit_model::clients::APP;
-use netsplit_record::{PairResult, AllClients, ClientResult, Figures, Group, Metrics, Transition, by_group};
+use netsplit_record::{AllClients, ClientResult, Figures, Group, Metrics, PairResult, Transition, by_group};
 use netsplit_scenario::{Evidence, Judgement};
 
 /// The findings of a whole run.

@@ -7,14 +7,20 @@ use netsplit_record::{by_group, paired_sites, record_of_site};
 use netsplit_scenario::Evidence;
 
 /// Explains a run in which the primary stayed in its site as a run on that cluster alone. What only the whole record shows is kept.
-pub(super) fn explain_by_the_primary_site(found: &mut GroupFindings, run: &RecordedRun<'_>, whole: &Evidence<'_>) {
+pub(super) fn explain_by_the_primary_site(
+    found: &mut GroupFindings,
+    run: &RecordedRun<'_>,
+    whole: &Evidence<'_>,
+) {
     let Some(leader) = whole.start.holder() else { return };
     let sites = paired_sites(&run.ordered);
-    let Some(site) = sites.iter().find(|site| site.environment.nodes.iter().any(|node| node == leader)) else {
+    let Some(site) = sites.iter().find(|site| site.environment.nodes.iter().any(|node| node == leader))
+    else {
         return;
     };
     // The record has no gaps for the observer of a site, which a fault may have cut off from the store.
-    let mut own = run.ordered.iter().filter_map(|event| event.after::<InSite>()).filter(|own| own.site == site.site);
+    let mut own =
+        run.ordered.iter().filter_map(|event| event.after::<InSite>()).filter(|own| own.site == site.site);
     if own.any(|own| own.after::<EtcdState>().is_some_and(|state| *state != EtcdState::Reachable)) {
         return;
     }

@@ -154,7 +154,10 @@ fn begins_record(line: &str) -> bool {
 
 /// Returns the logs of etcd in Patroni's lab, which has a folder for each machine.
 fn of_store(cluster: &Inventory) -> Vec<ServerLog> {
-    let node = cluster.nodes.first().filter(|_| cluster.lab.is_some() && (cluster.system.is_none() || cluster.is_pair()));
+    let node = cluster
+        .nodes
+        .first()
+        .filter(|_| cluster.lab.is_some() && (cluster.system.is_none() || cluster.is_pair()));
     let machines = node.and_then(|node| fs::read_dir(node.data_dir.as_ref()?.ancestors().nth(2)?).ok());
     let log = |machine: fs::DirEntry| {
         let file = Some(machine.path().join("etcd.log")).filter(|file| file.exists())?;

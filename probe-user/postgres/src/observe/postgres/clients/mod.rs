@@ -198,7 +198,8 @@ impl Setting<'_> {
                     table.resumed = (self.order.restarts > 0).then(|| plan.name.clone());
                 }
                 let operations = Operations::new(self.reporter, &plan.name, session, Arc::clone(&last_id));
-                let mut writer = Writer::new(operations, &self.own, way.clone(), table.clone());
+                let mut writer =
+                    Writer::new(operations, &self.own.on(&client.route), way.clone(), table.clone());
                 writer.patience = plan.timeout;
                 writer.waits_for_its_node = is_beside;
                 writer.late = match plan.on_timeout {

@@ -23,7 +23,7 @@ use crate::{
 };
 use netsplit_host::{address_in_inventory, block_on, within};
 use netsplit_model::{
-    clients::ClusterIdentity,
+    clients::{ClusterIdentity, Route},
     cluster::{Inventory, Node},
 };
 use netsplit_observe::ObserveError;
@@ -42,6 +42,10 @@ pub(crate) struct OwnCluster {
     /// Asked instead of the Patronis, if there are none.
     members: Option<Members>,
     nodes: Vec<Node>,
+    /// The scopes of a pair. Its two clusters have one system identifier.
+    scopes: Vec<String>,
+    /// Whether the sessions go to the Unix socket of a node.
+    is_beside_a_node: bool,
 }
 
 /// A server of that cluster, as a session sees it.
@@ -91,7 +95,14 @@ impl OwnCluster {
             members: Members::of(inventory, access),
             patronis: inventory.nodes.iter().map(|node| access.rest(node)).collect(),
             nodes: inventory.nodes.clone(),
+            scopes: inventory.paired_sites().map(|(_, site)| site.scope.clone()).collect(),
+            is_beside_a_node: false,
         }
+    }
+
+    /// Returns the same for a client with this route.
+    pub(super) fn on(&self, route: &Route) -> Self {
+        Self { is_beside_a_node: matches!(route, Route::Beside(_)), ..self.clone() }
     }
 
     pub(super) fn known(&self) -> Option<ClusterIdentity> {
@@ -131,7 +142,8 @@ impl OwnCluster {
         };
         let server = ClusterIdentity::of_sql(number, name);
         let node = address.and_then(|address| self.node_at(address));
-        if !own.includes(&server, node.is_some()) {
+        let is_known = node.is_some() || self.is_beside_a_node || self.scopes.contains(&server.name);
+        if !own.includes(&server, is_known) {
             return Err(Unproven::Foreign { server, address: address.map(str::to_owned), own: own.clone() });
         }
         Ok(Reached { database: database.to_owned(), node, is_writable: read_only == "off" })
@@ -203,6 +215,10 @@ mod tests {
         let reached = |node| Ok(Reached { database: "db".to_owned(), node, is_writable: true });
         assert_eq!(judge("-1", "shop", Some("127.0.0.1")), reached(Some("node1".to_owned())));
         assert_eq!(judge("-1", "shop", None), reached(None));
+        assert!(judge("-1", "shop-dr", None).is_err());
+        let at_its_socket = OwnCluster { is_beside_a_node: true, ..own.clone() };
+        let of_a_standby_cluster = [Some("-1"), Some("shop-dr"), Some("db"), None, Some("off")];
+        assert_eq!(at_its_socket.judge(identity, of_a_standby_cluster), reached(None));
         assert_eq!(
             judge("7", "billing", Some("10.92.0.1")).unwrap_err().to_string(),
             "it reaches another cluster: `billing` (system identifier 7) at 10.92.0.1, and not `shop` (system identifier \

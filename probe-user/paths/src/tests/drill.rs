@@ -1,0 +1,132 @@
+//! A primary cluster and its standby cluster.
+
+use serde_json::json;
+
+use crate::{KnownCluster, Need, PathsResult, judge, needs};
+use netsplit_model::{
+    cluster::Inventory,
+    paths::{HbaLogin, MachineFacts, Member, Outcome, PRIMARY_SLOTS, PatroniFacts, PostgresFacts, Tried},
+};
+
+const PAIR: &str = "system = { kind = 'postgres', failover = '30s' }
+node = [{ name = 'a1', transport = 'ssh:a1', address = '10.1.0.1' }, { name = 'b1', transport = 'ssh:b1', address = '10.2.0.1' }]
+[site.a]
+machines = ['a1']
+scope = 'shop'
+timings = { ttl = 30, loop_wait = 10, retry_timeout = 10 }
+standby_cluster = { primary_slot_name = 'back' }
+[site.b]
+machines = ['b1']
+scope = 'shop-dr'
+timings = { ttl = 30, loop_wait = 10, retry_timeout = 10 }
+";
+
+#[derive(Clone)]
+struct Node {
+    patroni: PatroniFacts,
+    postgres: PostgresFacts,
+}
+
+fn healthy() -> [Node; 2] {
+    let login = |database: Option<&str>| HbaLogin {
+        user: "patroni".to_owned(),
+        database: database.map(str::to_owned),
+        ..HbaLogin::default()
+    };
+    let node = |section, slot: &str, postgres| Node {
+        patroni: PatroniFacts {
+            own: Member { is_leader: true, ..Member::default() },
+            dynamic: json!({"standby_cluster": section, PRIMARY_SLOTS: [slot]}).as_object().cloned(),
+            replication: Some(login(None)),
+            rewind: Some(login(Some("postgres"))),
+            ..PatroniFacts::default()
+        },
+        postgres,
+    };
+    let primary = PostgresFacts {
+        is_primary: true,
+        lags: [("b1".to_owned(), 4096)].into(),
+        physical_slots: vec!["dr".to_owned()],
+        ..PostgresFacts::default()
+    };
+    let standby = PostgresFacts { is_receiving: true, ..PostgresFacts::default() };
+    [
+        node(json!(null), "dr", primary),
+        node(json!({"host": "10.1.0.1", "primary_slot_name": "dr"}), "back", standby),
+    ]
+}
+
+/// All attempts succeed, except those from `cut_off` to the other site.
+fn result(nodes: [Node; 2], cut_off: &str) -> PathsResult {
+    let mut cluster = KnownCluster::new(&Inventory::parse(PAIR, "x.toml").unwrap());
+    for (name, Node { patroni, postgres }) in ["a1", "b1"].into_iter().zip(nodes) {
+        cluster.learn(
+            name,
+            Ok(MachineFacts {
+                patroni: Some(Ok(patroni)),
+                postgres: Some(Ok(postgres)),
+                ..MachineFacts::default()
+            }),
+        );
+    }
+    let outcomes = |need: &Need| {
+        let is_cut = need.from == cut_off && need.to != cut_off;
+        vec![Tried::from(if is_cut { Outcome::Silence } else { Outcome::Open })]
+    };
+    judge(&cluster, needs(&cluster), &outcomes)
+}
+
+#[test]
+fn a_drill_needs_the_paths_in_both_directions() {
+    let open = result(healthy(), "");
+    let drill = open.drill.unwrap();
+    assert_eq!(
+        (drill.could_work, drill.behind_bytes, open.primary.as_deref()),
+        (Some(true), Some(4096), Some("a1"))
+    );
+    assert!(open.warnings.is_empty(), "{:?}", open.warnings);
+    for site in ["a1", "b1"] {
+        assert_eq!(result(healthy(), site).drill.unwrap().could_work, Some(false), "{site}");
+    }
+}
+
+#[test]
+fn each_obstacle_that_is_no_path_has_a_warning() {
+    type Change = fn(&mut [Node; 2]);
+    let cases: [(Change, &str); 7] = [
+        (|[a, _]| a.postgres.physical_slots.clear(), "which the primary does not have"),
+        (
+            |[a, _]| a.patroni.dynamic.as_mut().unwrap()[PRIMARY_SLOTS] = json!([]),
+            "Site b needs the slot `dr`",
+        ),
+        (
+            |[_, b]| b.patroni.dynamic.as_mut().unwrap()[PRIMARY_SLOTS] = json!([]),
+            "Site a would need the slot `back`",
+        ),
+        (|[a, _]| a.patroni.rewind = None, "would not rewind site a"),
+        (|[_, b]| b.postgres.is_receiving = false, "does not stream"),
+        (
+            |[a, _]| a.postgres.standbys_beyond.push("b1".to_owned()),
+            "has WAL that the primary has not written",
+        ),
+        (|[a, b]| *b = a.clone(), "Several nodes are primaries: a1 and b1"),
+    ];
+    for (change, said) in cases {
+        let mut nodes = healthy();
+        change(&mut nodes);
+        let found = result(nodes, "");
+        assert!(
+            found.warnings.iter().any(|warning| warning.text.contains(said)),
+            "{said}: {:?}",
+            found.warnings
+        );
+        assert_eq!(found.drill.unwrap().could_work, Some(false), "{said}");
+    }
+}
+
+#[test]
+fn a_site_whose_configuration_is_unread_leaves_it_unknown() {
+    let mut nodes = healthy();
+    nodes[1].patroni.dynamic = None;
+    assert_eq!(result(nodes, "").drill.unwrap().could_work, None);
+}

@@ -48,6 +48,8 @@ pub struct Fleet {
     members: Arc<FleetMembers>,
     /// Where the outside view is taken from.
     observer: Target,
+    /// In a pair: for each node, the place from which its site is watched.
+    site_observers: BTreeMap<String, Target>,
     /// Where the client writes, if there is one.
     client: Option<Target>,
     /// The names and targets of the inventory's machines.
@@ -89,6 +91,7 @@ impl Fleet {
             in_pods,
             logs: Mutex::default(),
             observer: Target::Local,
+            site_observers: BTreeMap::new(),
             client: None,
             machines: BTreeMap::new(),
             patronis: Vec::new(),
@@ -109,6 +112,10 @@ impl Fleet {
     /// Notes the facts of the inventory that decide which host gets a request.
     fn read_inventory(&mut self, cluster: &Inventory) {
         self.observer = cluster.observed_from().clone();
+        for (_, site) in cluster.site_clusters() {
+            self.site_observers
+                .extend(site.nodes.iter().map(|node| (node.name.clone(), site.observed_from().clone())));
+        }
         if cluster.why_no_client().is_none() {
             self.client = Some(cluster.written_from().clone());
         }
@@ -270,7 +277,10 @@ impl Fleet {
         let member = match &act.operation {
             // A program of the scenario runs where the scenario does.
             Operation::Run(_) => self.members.0.iter().find(|member| member.host.is_none()),
-            Operation::Patroni(request) if request.via == Via::Rest => Some(self.members.of(&self.observer)?),
+            Operation::Patroni(request) if request.via == Via::Rest => {
+                let of_its_site = request.members.first().and_then(|member| self.site_observers.get(member));
+                Some(self.members.of(of_its_site.unwrap_or(&self.observer))?)
+            }
             Operation::Patroni(request) => {
                 let first = request.members.iter().find_map(|name| self.machines.get(name));
                 first.map(|target| self.members.of(target)).transpose()?

@@ -1,7 +1,7 @@
 //! Runs a program with a time limit.
 
 use std::{
-    io::{self, Read},
+    io::{self, Read, Write},
     os::unix::process::CommandExt,
     path::PathBuf,
     process::{Child, Command, ExitStatus, Stdio},
@@ -61,8 +61,31 @@ impl Program {
 
     /// Runs it, and returns an error if it fails.
     pub fn succeed(self, limit: Duration, stop: &dyn Fn() -> bool) -> Result<ProgramOutput, ProgramError> {
+        self.succeed_with(Stdio::null(), limit, stop)
+    }
+
+    /// Does the same, and gives the program a short input.
+    #[doc(hidden)]
+    pub fn succeed_reading(
+        self,
+        input: &str,
+        limit: Duration,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<ProgramOutput, ProgramError> {
+        let pipe =
+            io::pipe().and_then(|(reader, mut writer)| writer.write_all(input.as_bytes()).map(|()| reader));
+        let reader = pipe.map_err(|source| ProgramError::Start { command: self.words.clone(), source })?;
+        self.succeed_with(reader.into(), limit, stop)
+    }
+
+    fn succeed_with(
+        self,
+        input: Stdio,
+        limit: Duration,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<ProgramOutput, ProgramError> {
         let command = self.words.clone();
-        let ended = self.run(limit, stop)?;
+        let ended = self.run_with(input, limit, stop)?;
         if ended.status.success() {
             return Ok(ended);
         }
@@ -72,9 +95,18 @@ impl Program {
 
     /// Runs it, and returns its result even if it fails.
     pub fn run(self, limit: Duration, stop: &dyn Fn() -> bool) -> Result<ProgramOutput, ProgramError> {
+        self.run_with(Stdio::null(), limit, stop)
+    }
+
+    fn run_with(
+        self,
+        input: Stdio,
+        limit: Duration,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<ProgramOutput, ProgramError> {
         let Self { mut command, words } = self;
         let mut child = command
-            .stdin(Stdio::null())
+            .stdin(input)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()

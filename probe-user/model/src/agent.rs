@@ -14,7 +14,7 @@ pub use action::{
     Signal, Via,
 };
 #[doc(hidden)]
-pub use action::{Scripts, UndoScript};
+pub use action::{Scripts, SiteRequest, UndoScript};
 pub use check::{Ability, CheckResult};
 #[doc(hidden)]
 pub use connection::{Connection, Side, Transport};

@@ -118,6 +118,11 @@ impl KnownCluster {
         self.inventory.profile().knows(Server::Patroni)
     }
 
+    /// Returns the same, and also `true` for a pair.
+    pub(crate) fn has_any_patroni(&self) -> bool {
+        self.has_patroni() || self.inventory.is_pair()
+    }
+
     pub(crate) fn patroni(&self, node: &str) -> Option<&PatroniFacts> {
         self.facts(node)?.patroni.as_ref()?.as_ref().ok()
     }

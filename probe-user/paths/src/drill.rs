@@ -5,7 +5,8 @@ use serde::Serialize;
 
 use crate::{
     cluster::KnownCluster,
-    result::{PathState, PathsResult, Warning, WarningKind},
+    need::Purpose,
+    result::{PathResult, PathState, PathsResult, Warning, WarningKind},
     settings::Settings,
 };
 use netsplit_model::{paths::PatroniFacts, system::Word};
@@ -67,10 +68,11 @@ pub(crate) fn judge(sites: [&(Word, KnownCluster); 2], result: &mut PathsResult)
         None => {}
     }
     // A path to a name or a proxy that netsplit does not know can lead to the other site, too.
-    let leaves = |side: &Side<'_>, from: &str, to: &str| side.has(from) && !side.has(to);
-    let between = result.paths.iter().filter(|path| {
-        path.purpose.is_between_clusters()
-            && [&primary, &standby].iter().any(|side| leaves(side, &path.from, &path.to))
+    let leaves = |path: &PathResult, side: &Side<'_>| side.has(&path.from) && !side.has(&path.to);
+    let between = result.paths.iter().filter(|path| match path.purpose {
+        Purpose::StandbySource | Purpose::Rewind => leaves(path, &primary) || leaves(path, &standby),
+        Purpose::ProxyWrites | Purpose::ProxyChecksPrimary | Purpose::ListedNode => standby.has(&path.to),
+        _ => false,
     });
     let states: Vec<_> = between.map(|path| path.state).collect();
     let is_paused = result.warnings.iter().any(|warning| warning.kind == WarningKind::Maintenance);
@@ -88,6 +90,10 @@ fn of_settings(site: &Side<'_>, other: &Side<'_>) -> Vec<String> {
     let (Some(own), Some(of_other)) = (site.patroni(), other.patroni()) else { return Vec::new() };
     let (name, other_name, in_force) = (site.name, other.name, own.standby_section());
     let mut obstacles = Vec::new();
+    if own.status.as_ref().is_some_and(|status| !status.has_store) {
+        obstacles
+            .push(format!("The leader of site {name} does not reach its store, so it would take no change."));
+    }
     if in_force.is_none() && own.rewind.is_none() {
         obstacles.push(format!(
             "Patroni would not rewind site {name} after a failover to site {other_name}: set `use_pg_rewind`."
@@ -113,19 +119,31 @@ fn of_settings(site: &Side<'_>, other: &Side<'_>) -> Vec<String> {
 /// Returns the bytes that the standby leader lacks, or why it does not follow. `None` if that is unknown.
 fn behind(primary: &Side<'_>, standby: &Side<'_>) -> Option<Result<u64, String>> {
     let (name, leader) = (standby.name, standby.leader.as_ref()?);
-    let of_primary = primary.cluster.postgres(primary.leader.as_ref()?)?;
-    if of_primary.standbys_beyond.contains(leader) {
+    let (own, of_primary) =
+        (standby.cluster.postgres(leader)?, primary.cluster.postgres(primary.leader.as_ref()?)?);
+    if own.system_identifier != of_primary.system_identifier {
+        return Some(Err(format!(
+            "Site {name} is no copy of site {}: their system identifiers differ.",
+            primary.name
+        )));
+    }
+    // It can stream from any node of the primary site.
+    let mut sources =
+        primary.cluster.inventory.nodes.iter().filter_map(|node| primary.cluster.postgres(&node.name));
+    if sources.clone().any(|source| source.standbys_beyond.contains(leader)) {
         return Some(Err(format!(
             "Site {name} has WAL that the primary has not written, so it cannot follow: copy it anew."
         )));
     }
-    let position = |side: &Side<'_>| side.patroni()?.status.as_ref()?.position;
-    let by_positions = || Some(position(primary)?.saturating_sub(position(standby)?));
-    let bytes = of_primary.lags.get(leader).copied().or_else(by_positions)?;
-    // A site that names no host replays only the archive.
-    let has_to_stream = standby.patroni()?.standby_section()?.host.is_some();
-    if has_to_stream && !standby.cluster.postgres(leader)?.is_receiving {
-        return Some(Err(format!("The leader of site {name} does not stream, and is {bytes} bytes behind.")));
+    if !own.is_receiving {
+        return Some(Err(format!(
+            "The leader of site {name} does not stream, and no run begins without that."
+        )));
     }
-    Some(Ok(bytes))
+    let position = |side: &Side<'_>| side.patroni()?.status.as_ref()?.position;
+    let by_positions = || {
+        sources.find(|source| source.lags.contains_key(leader))?;
+        Some(position(primary)?.saturating_sub(position(standby)?))
+    };
+    of_primary.lags.get(leader).copied().or_else(by_positions).map(Ok)
 }

@@ -188,11 +188,6 @@ impl Need {
 }
 
 impl Purpose {
-    /// Returns whether a node can need it of another cluster.
-    pub(crate) fn is_between_clusters(self) -> bool {
-        matches!(self, Self::StandbySource | Self::Rewind)
-    }
-
     pub(crate) fn is_replication(self) -> bool {
         matches!(self, Self::Replication | Self::Cascade | Self::CascadeFallback)
     }

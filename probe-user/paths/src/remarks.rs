@@ -19,7 +19,7 @@ pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
     if primaries.len() > 1 {
         let text = format!("Several nodes are primaries: {}.", in_a_row(primaries, "and"));
         all.push(Warning::new(WarningKind::Primary, text));
-    } else if (cluster.has_patroni() || cluster.inventory.is_pair()) && settings.primary.is_none() {
+    } else if cluster.has_any_patroni() && settings.primary.is_none() {
         all.push(Warning::new(WarningKind::Primary, "netsplit sees no single primary now.".to_owned()));
     }
     let is_isolated = |machine: &&String| {
@@ -83,7 +83,7 @@ pub(crate) fn logins_not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<
 /// `unused` has the ports that a host of clients reaches on no node.
 pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &[Need]) -> Vec<String> {
     let mut all = Vec::new();
-    let has_patroni = cluster.has_patroni() || cluster.inventory.is_pair();
+    let has_patroni = cluster.has_any_patroni();
     if settings.is_standby_cluster() && cluster.as_standby.is_none() {
         all.push("the way back from the other cluster; give `netsplit discover` a node of each".to_owned());
     }

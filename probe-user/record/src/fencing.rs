@@ -25,6 +25,8 @@ pub struct Fencing {
     pub is_doubtful: bool,
     /// Whether the host was back before the report came, as it can be after its watchdog has reset it.
     pub was_back: bool,
+    /// Whether its host fell silent with a step, and can have run on until the fencing.
+    pub was_hidden: bool,
 }
 
 /// The first time that a node has told of a fencing.
@@ -130,6 +132,7 @@ pub fn fencings(ordered: &[&Event]) -> Vec<Fencing> {
                 down: Some(host.since),
                 is_doubtful,
                 was_back,
+                was_hidden: host.by == DownBy::Step,
             });
         }
     }
@@ -140,6 +143,7 @@ pub fn fencings(ordered: &[&Event]) -> Vec<Fencing> {
             down: None,
             is_doubtful: false,
             was_back: false,
+            was_hidden: false,
         });
     }
     all.sort_by_key(Fencing::at);
@@ -231,12 +235,15 @@ fn is_with_a_step(ordered: &[&Event], node: &str, last_sign: BootInstant) -> boo
 mod tests {
     use super::*;
     use crate::{
-        Coverage, in_order,
+        Coverage, Unseen,
+        history::read_client,
+        in_order,
         story::{Story, boot},
+        went_down_with_its_node,
     };
     use netsplit_model::{
         cluster::{Inventory, Timings},
-        events::{Observation, Source, Watched},
+        events::{GapCause, Observation, Source, Watched},
         system::System,
     };
 
@@ -322,6 +329,29 @@ mod tests {
         let ran_on = goes_down(kept_running, 9.0, "pg3").tell(9.0, "pg3", Source::Agent, SilentHost::RanOn);
         assert_eq!(fencings(&in_order(&ran_on.events))[0].down, None);
         assert_eq!(told(&goes_down(begun(), 10.0, "pg3")), ["pg3 was reset, and no node reported a fencing"]);
+    }
+
+    #[test]
+    fn a_client_on_a_host_that_a_step_has_hidden_can_have_written_on() {
+        for (silent_at, has_missed_nothing) in [(1.8, false), (14.0, true)] {
+            let story = knows(
+                goes_down(with_a_program().with_clients(), silent_at, "pg3"),
+                15.0,
+                "pg2",
+                "pg1 pg2,pg3 pg2",
+            );
+            let ordered = in_order(&story.events);
+            let client = read_client("beside-pg3", &ordered, &Coverage::default());
+            let gap = Unseen {
+                of: Watched::Client(client.name.clone()),
+                since: boot(silent_at),
+                until: None,
+                cause: GapCause::Connection,
+                why: String::new(),
+                caught_up: false,
+            };
+            assert_eq!(went_down_with_its_node(&client, &gap, &fencings(&ordered)), has_missed_nothing);
+        }
     }
 
     #[test]

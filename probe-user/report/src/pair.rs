@@ -54,7 +54,7 @@ pub(crate) fn state_left(pair: &PairResult) -> Vec<(Tone, String)> {
     let mut lines = match (&primaries[..], &others[..]) {
         ([primary], [standby]) => vec![primary_and_standby(primary, standby)],
         ([], _) => with_commands(
-            "Both sites are standby clusters, so none takes writes. Choose one to promote.",
+            "Both sites are standby clusters, so none takes writes. Choose one to promote, and save its `standby_cluster` first.",
             "promote",
             &others,
         ),

@@ -53,7 +53,7 @@ impl Needs {
             Self::Patroni if has_patroni => None,
             Self::Patroni if cluster.is_pair() => lacks(
                 "needs one cluster under Patroni, but the inventory has two",
-                "leave it out, or use the inventory of one site, which `netsplit discover` writes for the nodes of that site",
+                "leave it out, or use the inventory of one site, which `netsplit discover --patroni SCOPE` writes",
             ),
             Self::Patroni => lacks("needs Patroni, which this cluster does not have", ELSEWHERE),
             Self::Postgres if profile.knows(Server::Postgres) => None,

@@ -134,10 +134,12 @@ impl DiscoveredCluster {
     pub(super) fn in_words(&self) -> String {
         let Some(cluster) = &self.cluster else { return "nothing".to_owned() };
         if cluster.is_pair() {
-            let of_site = |(name, site): (_, Inventory)| {
+            let of_site = |(name, mut site): (_, Inventory)| {
+                site.haproxy.take_if(|own| Some(&*own) == cluster.haproxy.as_ref());
                 format!("site {name}: {}", Self { cluster: Some(site), ..Self::default() }.in_words())
             };
-            return listed(cluster.site_clusters().into_iter().map(of_site), "; ");
+            let shared = cluster.haproxy.as_ref().map(|_| "an HAProxy for both".to_owned());
+            return listed(cluster.site_clusters().into_iter().map(of_site).chain(shared), "; ");
         }
         let service = cluster.kubernetes.as_ref().and_then(|table| table.service.as_ref());
         let service = service.map(|name| format!(", the Service {name}")).unwrap_or_default();

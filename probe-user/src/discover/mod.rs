@@ -107,7 +107,10 @@ fn find_postgres(
         found.look_for_nodes(context);
     }
     if let Some(other) = found.other_cluster(context)? {
-        return pair::join([found, other], query, old, context);
+        if query.patroni.is_none() {
+            return pair::join([found, other], query, old, context);
+        }
+        found.forget_nodes_of(&other);
     }
     found.look_for_etcd(context);
     if let Some(cluster) = &mut found.cluster {

@@ -54,7 +54,7 @@ impl DiscoveredCluster {
     }
 
     /// Forgets the nodes that only a proxy has named, and that are those of the other cluster.
-    fn forget_nodes_of(&mut self, other: &Self) {
+    pub(super) fn forget_nodes_of(&mut self, other: &Self) {
         let mut foreign = self.nodes().to_vec();
         foreign.retain(|node| {
             !self.asked.contains(&node.name) && other.nodes().iter().any(|own| is_same(own, node))
@@ -69,7 +69,11 @@ impl DiscoveredCluster {
     /// Reads the dynamic configuration as `netsplit paths` does.
     fn patroni(&self, context: &Context<'_>) -> Option<PatroniFacts> {
         let (node, cluster) = (self.first_asked()?, self.cluster.as_ref()?);
-        let agent = context.hosts.known(&node.transport, Some(cluster)).ok()?;
+        let agent = if node.transport.is_here() {
+            context.hosts.here(cluster)
+        } else {
+            context.hosts.known(&node.transport, Some(cluster)).ok()?
+        };
         let request =
             Request::ReadMachine { machine: Box::new(node), connects: Vec::new(), with_passwords: false };
         agent.call::<Box<MachineFacts>>(request, TO_THE_END).ok()?.patroni?.ok()

@@ -7,13 +7,14 @@ use std::{collections::BTreeSet, time::Duration};
 use super::{
     HarmKind,
     cut::{Cut, FirstHit},
-    faults::{Fault, Part},
+    faults::{Fault, FaultKind, Part},
     harms::Harm,
     needs::{Cluster, Need},
 };
 use crate::{PhaseState, Run, phases::TO_NOTICE};
 use netsplit_model::{
     clock::BootInstant,
+    cluster::SiteChange,
     events::{EventKind, HeldAddresses, LogEntry},
     system::SystemKind,
 };
@@ -197,6 +198,11 @@ impl<'a, 'f> Search<'a, 'f> {
         }
         needs.extend(self.possible_needs());
         let mut blame = self.best(&cluster, &needs, self.harm.since);
+        if blame.is_empty() {
+            // A client can still write to the old site when the other one leads.
+            let demotes = |fault: &&Fault| matches!(fault.kind, FaultKind::Site(SiteChange::Demote, _));
+            blame.faults.extend(self.in_force(self.harm.since + MOMENT).into_iter().filter(demotes));
+        }
         if self.harm.kind == HarmKind::Outage {
             blame.faults.extend(self.prolonging(&cluster, lost_the_lead || is_vague, commits_waited));
         }
@@ -315,7 +321,9 @@ impl<'a, 'f> Search<'a, 'f> {
         let mut blame = self.best(&cluster, &needs, lead_lost);
         // A standby site takes over only after its promotion.
         let promotions = self.faults.iter().filter(|fault| fault.is_a_promotion());
-        blame.faults.extend(promotions.filter(|fault| fault.is_in_force(lead_lost)));
+        blame
+            .faults
+            .extend(promotions.filter(|fault| (fault.from - TO_NOTICE..fault.until).contains(&lead_lost)));
         blame
     }
 

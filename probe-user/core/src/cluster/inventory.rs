@@ -316,6 +316,9 @@ impl Inventory {
             }
         }
         self.check_store(&report);
+        for mistake in self.system.iter().flat_map(|system| self.mistakes_of_pair(&system.sites)) {
+            report(mistake.why, &mistake.fix, &mistake.value);
+        }
         for (_, site) in self.site_clusters() {
             site.check_timings(&report);
             site.check_store(&report);

@@ -99,8 +99,12 @@ pub fn rehearse(
     let roles = roles.clone().at_the_start();
     let context = StepContext::new(cluster, &roles);
     for (act, operation) in rehearsals(scenario, cluster) {
-        let Some(node) = &act.node else { continue };
-        let nodes = context.names_of(node).or_else(|_| context.names_of(&Role::All))?;
+        let nodes = match &act.node {
+            Some(node) => context.names_of(node).or_else(|_| context.names_of(&Role::All))?,
+            // Any node can lead its site when the step begins.
+            None if act.action.changes_site().is_some() => context.names_of(&Role::All)?,
+            None => continue,
+        };
         let answers = at_once(nodes, |node| {
             let request =
                 ActionRequest { node: Some(node), timeout: context.rest, operation: operation.clone() };

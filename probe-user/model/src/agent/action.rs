@@ -71,7 +71,18 @@ pub enum Operation {
     FindServer(Server),
     /// Change `standby_cluster` in the site of the node. The action does not wait for Patroni to follow.
     #[doc(hidden)]
-    ChangeSite(SiteChange, StandbySection),
+    ChangeSite(Box<SiteRequest>),
+}
+
+/// A change of one site of a pair.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteRequest {
+    /// `None` changes nothing, and fails if Patroni would refuse a change.
+    pub change: Option<SiteChange>,
+    /// The section of a site that has never had one.
+    pub first_section: StandbySection,
+    /// The keys that the inventory names. They replace those of an earlier section.
+    pub written: StandbySection,
 }
 
 /// The scripts for `sh` of a step `exec`.

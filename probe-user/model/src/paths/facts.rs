@@ -172,7 +172,8 @@ pub struct PostgresFacts {
     /// The bytes of WAL that each of its standbys lacks.
     pub lags: BTreeMap<String, u64>,
     pub physical_slots: Vec<String>,
-    /// The standbys of a primary that have WAL which it has not written.
+    pub system_identifier: String,
+    /// Its standbys that have WAL which it lacks.
     pub standbys_beyond: Vec<String>,
     /// The valid lines of `pg_hba.conf`, as it is on the disk.
     pub lines: Vec<HbaLine>,

@@ -49,7 +49,7 @@ pub(super) fn needs(cluster: &KnownCluster, settings: &Settings) -> Vec<Need> {
         for node in candidates(cluster, settings) {
             let need = |port, purpose| Need::untried(proxy, &node.name, port, purpose, finding.clone());
             all.push(need(port_for_clients(node), Purpose::ProxyWrites));
-            if cluster.has_patroni() {
+            if cluster.has_any_patroni() {
                 all.push(need(node.rest_port, Purpose::ProxyChecksPrimary));
             }
         }
@@ -200,7 +200,7 @@ fn wrong_check(
     server: &BackendServer,
 ) -> Option<Finding> {
     let ProxyChecks::Read(checks) = &cluster.facts(proxy)?.proxy_checks else { return None };
-    if !cluster.has_patroni() || backend.role.is_none() {
+    if !cluster.has_any_patroni() || backend.role.is_none() {
         return None;
     }
     let check = checks.iter().find(|check| check.backend == backend.name && check.server == server.name)?;
@@ -228,7 +228,7 @@ fn health_check(
     purpose: Purpose,
 ) -> Need {
     let credentials = server.check_certificate.clone().map_or(Credentials::Anonymous, Credentials::File);
-    let handshake = if cluster.has_patroni() && checked.port == node.rest_port {
+    let handshake = if cluster.has_any_patroni() && checked.port == node.rest_port {
         let wanted = cluster.patroni(&node.name).map(|patroni| patroni.rest.wants_certificate);
         if wanted == Some(ClientCertificate::Always) && credentials == Credentials::Anonymous {
             return Need::untried(proxy, &node.name, checked.port, purpose, Finding::NoClientCertificate);
@@ -251,12 +251,15 @@ fn missing_servers(
     backends: &[HaproxyBackend],
 ) -> Vec<Need> {
     let for_writers = || backends.iter().filter(|backend| is_for_writers(backend));
+    let mut sites = cluster.inventory.paired_sites().map(|(_, site)| site);
+    let own_site = sites.find(|site| site.haproxy.is_some() && site.has(proxy));
+    let is_served = |node: &&Node| own_site.is_none_or(|site| site.has(&node.name));
     let mut all = Vec::new();
     for entry in for_writers().filter_map(|backend| backend.entry).collect::<BTreeSet<_>>() {
         let behind = for_writers().filter(|backend| backend.entry == Some(entry));
         let servers: Vec<_> = behind.flat_map(|backend| &backend.servers).collect();
         let is_missing = |node: &&Node| servers.iter().all(|server| server.node.as_ref() != Some(&node.name));
-        for node in candidates(cluster, settings).filter(is_missing) {
+        for node in candidates(cluster, settings).filter(is_missing).filter(is_served) {
             let finding = match servers.iter().find(|server| server.node.is_none()) {
                 Some(server) => Finding::ForeignAddress(server.host.clone()),
                 None => Finding::NoServer { entry },

@@ -5,7 +5,10 @@ use serde_json::json;
 use crate::{KnownCluster, Need, PathsResult, judge, needs};
 use netsplit_model::{
     cluster::Inventory,
-    paths::{HbaLogin, MachineFacts, Member, Outcome, PRIMARY_SLOTS, PatroniFacts, PostgresFacts, Tried},
+    paths::{
+        HbaLogin, MachineFacts, Member, NodeStatus, Outcome, PRIMARY_SLOTS, PatroniFacts, PostgresFacts,
+        Tried,
+    },
 };
 
 const PAIR: &str = "system = { kind = 'postgres', failover = '30s' }
@@ -31,7 +34,6 @@ fn healthy() -> [Node; 2] {
     let login = |database: Option<&str>| HbaLogin {
         user: "patroni".to_owned(),
         database: database.map(str::to_owned),
-        ..HbaLogin::default()
     };
     let node = |section, slot: &str, postgres| Node {
         patroni: PatroniFacts {
@@ -93,7 +95,9 @@ fn a_drill_needs_the_paths_in_both_directions() {
 #[test]
 fn each_obstacle_that_is_no_path_has_a_warning() {
     type Change = fn(&mut [Node; 2]);
-    let cases: [(Change, &str); 7] = [
+    let cases: [(Change, &str); 9] = [
+        (|[_, b]| b.postgres.system_identifier = "7".to_owned(), "Site b is no copy of site a"),
+        (|[_, b]| b.patroni.status = Some(NodeStatus::default()), "site b does not reach its store"),
         (|[a, _]| a.postgres.physical_slots.clear(), "which the primary does not have"),
         (
             |[a, _]| a.patroni.dynamic.as_mut().unwrap()[PRIMARY_SLOTS] = json!([]),

@@ -25,7 +25,7 @@ impl ClusterManager for Patroni {
     fn perform(&self, operation: &Operation, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
         match operation {
             Operation::Patroni(request) => ask(request, context),
-            Operation::ChangeSite(change, section) => site::change(*change, section, context),
+            Operation::ChangeSite(request) => site::change(request, context),
             _ => Err(ActError::Impossible("this version does not know the action".to_owned())),
         }
     }

@@ -10,10 +10,10 @@ use crate::{access::Access, examine::patroni::rewind};
 use netsplit_act::{ActError, ActionContext};
 use netsplit_host::{Process, ProcessError, Program, within};
 use netsplit_model::{
-    agent::ActionOutcome,
+    agent::{ActionOutcome, SiteRequest},
     causes::in_a_line,
     clock::sleep,
-    cluster::{Node, Server, SiteChange, StandbySection, replayed_hosts},
+    cluster::{Node, Server, SiteChange, merge, replayed_hosts},
     events::Answered,
 };
 
@@ -31,23 +31,22 @@ enum Failure {
 }
 
 /// Changes the configuration from the context's node, which a partition of the sites does not keep from its own Patroni.
-pub(super) fn change(
-    change: SiteChange,
-    section: &StandbySection,
-    context: &ActionContext<'_>,
-) -> Result<ActionOutcome, ActError> {
+pub(super) fn change(request: &SiteRequest, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
     let node = context.node.ok_or_else(|| ActError::NoNode("the step names no site".to_owned()))?;
     let (access, deadline) = (Access::of(context.cluster), Instant::now() + context.timeout);
     loop {
-        let mut done = rest::run(&node.transport, by_rest(change, section, node, &access, context))?;
+        let mut done = rest::run(&node.transport, by_rest(request, node, &access, context))?;
         let is_stopped = matches!(Process::of(Server::Patroni, node), Err(ProcessError::NotRunning { .. }));
-        if matches!(done, Err(Failure::NotYet(_))) && change == SiteChange::Demote && is_stopped {
-            done = through_the_store(section, node, context);
+        if matches!(done, Err(Failure::NotYet(_))) && request.change == Some(SiteChange::Demote) && is_stopped
+        {
+            done = through_the_store(request, node, context);
         }
         match done {
             Ok(outcome) => return Ok(outcome),
             Err(Failure::Final(error)) => return Err(error),
-            Err(Failure::NotYet(why)) if Instant::now() >= deadline => return Err(ActError::Impossible(why)),
+            Err(Failure::NotYet(why)) if Instant::now() >= deadline || request.change.is_none() => {
+                return Err(ActError::Impossible(why));
+            }
             Err(Failure::NotYet(_)) => {}
         }
         if (context.stop)() {
@@ -57,21 +56,30 @@ pub(super) fn change(
     }
 }
 
-/// Returns what has to change in this dynamic configuration. It is empty if the site has the role already.
-fn patch(change: SiteChange, section: &StandbySection, dynamic: &Map<String, Value>) -> Map<String, Value> {
-    let (new, former) = match (change, replayed_hosts(dynamic).is_some()) {
-        (SiteChange::Promote, true) => (Value::Null, dynamic["standby_cluster"].clone()),
-        (SiteChange::Demote, false) => {
-            (dynamic.get(FORMER).cloned().unwrap_or_else(|| json!(section)), Value::Null)
+/// Returns what has to change in this dynamic configuration. Patroni merges tables, and removes each key that is `null`.
+fn patch(request: &SiteRequest, dynamic: &Map<String, Value>) -> Value {
+    let table = |key: &str| dynamic.get(key).and_then(Value::as_object).cloned();
+    let in_force = table("standby_cluster").filter(|_| replayed_hosts(dynamic).is_some());
+    match (request.change, in_force) {
+        (Some(SiteChange::Promote), Some(section)) => {
+            let mut former = table(FORMER).unwrap_or_default();
+            former.values_mut().for_each(|value| *value = Value::Null);
+            former.extend(section);
+            json!({"standby_cluster": null, FORMER: former})
         }
-        _ => return Map::new(),
-    };
-    Map::from_iter([("standby_cluster".to_owned(), new), (FORMER.to_owned(), former)])
+        (Some(SiteChange::Demote), Some(section)) => json!({"standby_cluster": section}),
+        (Some(SiteChange::Demote), None) => {
+            let mut section = table(FORMER).map_or_else(|| json!(request.first_section), Value::from);
+            merge(&mut section, json!(request.written));
+            json!({"standby_cluster": section, FORMER: null})
+        }
+        // Patroni checks the right to change its configuration, and then finds no change.
+        (Some(SiteChange::Promote), None) | (None, _) => json!({"netsplit_rehearsal": null}),
+    }
 }
 
 async fn by_rest(
-    change: SiteChange,
-    section: &StandbySection,
+    request: &SiteRequest,
     first: &Node,
     access: &Access,
     context: &ActionContext<'_>,
@@ -95,18 +103,15 @@ async fn by_rest(
             );
             return Err(Failure::Final(ActError::Impossible(why)));
         }
-        let patch = Value::from(patch(change, section, &dynamic));
+        let patch = patch(request, &dynamic);
         // The section can have a command with a password, and the answer has the whole configuration.
         let answer = Answered { request: format!("PATCH {url}"), ..Answered::default() };
-        if patch == json!({}) {
-            return Ok(outcome(
-                format!("`{scope}` had that role already"),
-                Answered { status: Some(200), ..answer },
-            ));
-        }
         match rest::send(access, &url, &Method::PATCH, &patch, ANSWER_TIMEOUT).await {
             Ok((200, _)) => {
-                return Ok(outcome(in_words(change, scope), Answered { status: Some(200), ..answer }));
+                return Ok(outcome(
+                    in_words(request.change, scope),
+                    Answered { status: Some(200), ..answer },
+                ));
             }
             Ok((status @ (401 | 403), text)) => {
                 let why = format!("Patroni on {} refuses the change with {status}: {text}", node.name);
@@ -121,33 +126,34 @@ async fn by_rest(
 
 /// A site that was stopped must be a standby cluster before it starts, or it would take writes.
 fn through_the_store(
-    section: &StandbySection,
+    request: &SiteRequest,
     node: &Node,
     context: &ActionContext<'_>,
 ) -> Result<ActionOutcome, Failure> {
     let scope = &context.cluster.scope;
-    let mut last = rewind::dynamic(node).and_then(|dynamic| dynamic.as_object().cloned()).unwrap_or_default();
-    // That file can be out of date, so the section is written in any case.
-    last.remove("standby_cluster");
-    let mut arguments = ["edit-config", scope, "--force", "--quiet"].map(str::to_owned).to_vec();
-    for (key, value) in patch(SiteChange::Demote, section, &last) {
-        arguments.extend(["--set".to_owned(), format!("{key}={value}")]);
-    }
+    let last = rewind::dynamic(node).and_then(|dynamic| dynamic.as_object().cloned()).unwrap_or_default();
+    // Every user can read the arguments of a program, so the section goes to its input.
+    let input = patch(request, &last).to_string();
+    let arguments = ["edit-config", scope, "--force", "--quiet", "--apply", "-"].map(str::to_owned);
     let (command, place) = patronictl::command(&arguments, &[node], context).map_err(Failure::Final)?;
-    let request = format!("patronictl edit-config {scope}");
-    let program = Program { command, words: request.clone() };
-    let ended = within(&place, || program.succeed(context.timeout, context.stop));
+    let words = format!("patronictl edit-config {scope}");
+    let program = Program { command, words: words.clone() };
+    let ended = within(&place, || program.succeed_reading(&input, context.timeout, context.stop));
     ended
         .map_err(|error| Failure::Final(error.into()))?
         .map_err(|error| Failure::NotYet(in_a_line(&error)))?;
-    let said = format!("{}, which counts when its Patroni starts", in_words(SiteChange::Demote, scope));
-    Ok(outcome(said, Answered { request, exit: Some(0), expected_exit: Some(0), ..Answered::default() }))
+    let said = format!("{}, which counts when its Patroni starts", in_words(request.change, scope));
+    Ok(outcome(
+        said,
+        Answered { request: words, exit: Some(0), expected_exit: Some(0), ..Answered::default() },
+    ))
 }
 
-fn in_words(change: SiteChange, scope: &str) -> String {
+fn in_words(change: Option<SiteChange>, scope: &str) -> String {
     match change {
-        SiteChange::Promote => format!("`{scope}` has no `standby_cluster` any more"),
-        SiteChange::Demote => format!("`{scope}` has a `standby_cluster`"),
+        Some(SiteChange::Promote) => format!("`{scope}` has no `standby_cluster`"),
+        Some(SiteChange::Demote) => format!("`{scope}` has a `standby_cluster`"),
+        None => format!("`{scope}` would take the change"),
     }
 }
 
@@ -158,28 +164,41 @@ fn outcome(said: String, answer: Answered) -> ActionOutcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::cluster::merge;
+    use netsplit_model::cluster::StandbySection;
+
+    fn without_nulls(value: &mut Value) {
+        if let Value::Object(table) = value {
+            table.retain(|_, value| !value.is_null());
+            table.values_mut().for_each(without_nulls);
+        }
+    }
+
+    /// Returns the configuration after a change, if the inventory names this slot.
+    fn changed(change: Option<SiteChange>, slot: Option<&str>, mut dynamic: Value) -> Value {
+        let first_section = StandbySection { host: Some("a1,a2".to_owned()), ..StandbySection::default() };
+        let written =
+            StandbySection { primary_slot_name: slot.map(str::to_owned), ..StandbySection::default() };
+        let patch = patch(&SiteRequest { change, first_section, written }, dynamic.as_object().unwrap());
+        merge(&mut dynamic, patch);
+        without_nulls(&mut dynamic);
+        dynamic
+    }
 
     #[test]
     fn a_site_that_was_promoted_gets_its_whole_section_back() {
-        let section =
-            StandbySection { host: Some("a1,a2".to_owned()), port: Some(5432), primary_slot_name: None };
-        let changed = |change, mut dynamic: Value| {
-            let patch = patch(change, &section, dynamic.as_object().unwrap());
-            merge(&mut dynamic, patch.into());
-            dynamic.as_object_mut().unwrap().retain(|_, value| !value.is_null());
-            dynamic
-        };
+        let (promote, demote) = (Some(SiteChange::Promote), Some(SiteChange::Demote));
         let standby =
             json!({"ttl": 30, "standby_cluster": {"host": "vip", "restore_command": "fetch %f %p"}});
-        let promoted = changed(SiteChange::Promote, standby.clone());
+        let mut with_an_older_copy = standby.clone();
+        with_an_older_copy[FORMER] = json!({"port": 6432});
+        let promoted = changed(promote, None, with_an_older_copy);
         assert_eq!(promoted.get("standby_cluster"), None);
-        assert_eq!(changed(SiteChange::Promote, promoted.clone()), promoted);
-        assert_eq!(changed(SiteChange::Demote, promoted), standby);
-        assert_eq!(changed(SiteChange::Demote, standby.clone()), standby);
-        assert_eq!(
-            changed(SiteChange::Demote, json!({})),
-            json!({"standby_cluster": {"host": "a1,a2", "port": 5432}})
-        );
+        assert_eq!(changed(promote, None, promoted.clone()), promoted);
+        assert_eq!(changed(demote, None, promoted.clone()), standby);
+        assert_eq!(changed(demote, Some("dr"), promoted)["standby_cluster"]["primary_slot_name"], "dr");
+        for change in [demote, None] {
+            assert_eq!(changed(change, None, standby.clone()), standby);
+        }
+        assert_eq!(changed(demote, None, json!({})), json!({"standby_cluster": {"host": "a1,a2"}}));
     }
 }

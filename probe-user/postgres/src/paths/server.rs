@@ -59,7 +59,9 @@ const QUERY: &str = "
             FROM pg_stat_replication, wal WHERE flush_lsn IS NOT NULL),
         'physical_slots', array(SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical'),
         'standbys_beyond', array(SELECT application_name FROM pg_stat_replication
-            WHERE CASE WHEN NOT pg_is_in_recovery() THEN greatest(flush_lsn, replay_lsn) > pg_current_wal_lsn() END),
+            WHERE greatest(flush_lsn, replay_lsn) > CASE WHEN pg_is_in_recovery()
+                THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) ELSE pg_current_wal_lsn() END),
+        'system_identifier', (pg_control_system()).system_identifier::text,
         'lines', array(SELECT row_to_json(rules) FROM rules WHERE error IS NULL AND type IS NOT NULL),
         'hba_mistake', (SELECT concat_ws(': ', 'line ' || line_number, error) FROM rules WHERE type IS NULL LIMIT 1),
         'is_hba_changed', (SELECT hba_changed >= date_trunc('second', pg_conf_load_time()) FROM files),

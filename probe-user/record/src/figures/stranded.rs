@@ -275,7 +275,7 @@ fn why_open(wait: Outage, history: &History) -> Option<PlaceBasis<'static>> {
 }
 
 /// Returns whether an action hit the node of a client beside it at this moment. A driver ends in a power failure.
-fn went_down_with_its_node(client: &ClientHistory, at: BootInstant, history: &History) -> bool {
+fn was_hit_with_its_node(client: &ClientHistory, at: BootInstant, history: &History) -> bool {
     let Some(node) = client.plan.as_ref().and_then(|plan| plan.machine.as_ref()) else { return false };
     let mut actions = history.layout.actions.iter().filter(|action| action.machines.contains(node));
     client.is_beside() && actions.any(|action| (at - SILENCE..=at).contains(&action.began))
@@ -292,7 +292,7 @@ fn unseen<'c>(client: &'c ClientHistory, history: &History, zero: Zero) -> Optio
         client.writes.iter().map(|write| (write.begin, write.end + Duration::from_millis(1))).collect();
     for (from, to) in attempts.iter().chain([(end, end)]).filter(|(from, _)| *from <= end) {
         is_silent |= from.since(last) > SILENCE + history.layout.extra_pause
-            && !went_down_with_its_node(client, last, history);
+            && !was_hit_with_its_node(client, last, history);
         last = last.max(to);
     }
     is_silent.then_some(PlaceBasis::ClientSilent { client: &client.name })

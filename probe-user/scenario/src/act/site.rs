@@ -5,7 +5,7 @@ use super::{
     spec::{ActionSpec, NodeField},
 };
 use netsplit_model::{
-    agent::Operation,
+    agent::{Operation, SiteRequest},
     cluster::SiteChange,
     document::{Reported, Table},
     events::StepEffect,
@@ -68,7 +68,15 @@ impl ClusterAction for ChangeSite {
 
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {
         let (_, site) = context.paired_site(&self.site)?;
-        Ok(Operation::ChangeSite(self.change, context.inventory.standby_section(site)))
+        Ok(Operation::ChangeSite(Box::new(SiteRequest {
+            change: Some(self.change),
+            first_section: context.inventory.standby_section(site),
+            written: site.standby_cluster.clone().unwrap_or_default(),
+        })))
+    }
+
+    fn rehearsal(&self) -> Option<Operation> {
+        Some(Operation::ChangeSite(Box::default()))
     }
 
     fn changes_site(&self) -> Option<(SiteChange, &Role)> {

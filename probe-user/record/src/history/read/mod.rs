@@ -27,8 +27,9 @@ use netsplit_model::{
 /// Returns whether the client beside a fenced node has this gap because it went down with that host. It has then missed nothing.
 pub fn went_down_with_its_node(client: &ClientHistory, gap: &Unseen, fencings: &[Fencing]) -> bool {
     let machine = client.plan.as_ref().and_then(|plan| plan.machine.as_ref());
+    let mut seen = fencings.iter().filter(|fencing| !fencing.was_hidden);
     client.is_beside()
-        && fencings.iter().any(|fencing| Some(&fencing.node) == machine && fencing.down == Some(gap.since))
+        && seen.any(|fencing| Some(&fencing.node) == machine && fencing.down == Some(gap.since))
 }
 
 impl History {

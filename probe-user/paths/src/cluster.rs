@@ -28,6 +28,8 @@ pub struct KnownCluster {
     pub completes_logins: bool,
     /// If it is one site of a pair: how it would replay the other one. Its machines and facts are still those of both.
     pub(crate) as_standby: Option<StandbySection>,
+    /// If it is one site of a pair: the nodes of both sites.
+    nodes_of_pair: Vec<Node>,
 }
 
 #[derive(Clone, PartialEq)]
@@ -62,6 +64,7 @@ impl KnownCluster {
             backends: OnceLock::new(),
             completes_logins: false,
             as_standby: None,
+            nodes_of_pair: Vec::new(),
         }
     }
 
@@ -71,14 +74,18 @@ impl KnownCluster {
         for ((name, site), (_, inventory)) in
             self.inventory.paired_sites().zip(self.inventory.site_clusters())
         {
+            let mut patronis = inventory.nodes.iter().filter_map(|node| self.patroni(&node.name));
+            let former = patronis.find_map(|it| it.standby_section().or_else(|| it.former_section()));
+            let written = site.standby_cluster.clone().unwrap_or_default();
             let own = Self {
+                as_standby: Some(written.or(former.unwrap_or_else(|| self.inventory.standby_section(site)))),
+                nodes_of_pair: self.inventory.nodes.clone(),
                 inventory,
                 machines: self.machines.clone(),
                 clients: BTreeMap::new(),
                 facts: self.facts.clone(),
                 backends: OnceLock::new(),
                 completes_logins: self.completes_logins,
-                as_standby: Some(self.inventory.standby_section(site)),
             };
             all.push((name, own));
         }
@@ -106,8 +113,12 @@ impl KnownCluster {
         self.facts.get(machine)?.as_ref().ok()
     }
 
+    /// One site of a pair leaves out the machines of the other one.
     pub(crate) fn all_facts(&self) -> impl Iterator<Item = &MachineFacts> {
-        self.facts.values().flatten()
+        let is_own = |name: &str| {
+            self.as_standby.is_none() || self.inventory.machine(name).is_some_and(|it| it.name == name)
+        };
+        self.facts.iter().filter(move |(name, _)| is_own(name)).flat_map(|(_, facts)| facts)
     }
 
     pub(crate) fn why_not_entered(&self, machine: &str) -> Option<&String> {
@@ -192,7 +203,8 @@ impl KnownCluster {
     }
 
     pub(crate) fn is_postgres(&self, machine: &str, port: u16) -> bool {
-        self.inventory.node(machine).is_some_and(|node| node.postgres_port == port)
+        let mut nodes = self.inventory.nodes.iter().chain(&self.nodes_of_pair);
+        nodes.any(|node| node.name == machine && node.postgres_port == port)
     }
 
     pub(crate) fn backends(&self, machine: &str) -> &[HaproxyBackend] {

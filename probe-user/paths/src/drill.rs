@@ -9,7 +9,7 @@ use crate::{
     result::{PathResult, PathState, PathsResult, Warning, WarningKind},
     settings::Settings,
 };
-use netsplit_model::{paths::PatroniFacts, system::Word};
+use netsplit_model::{cluster::StandbySection, paths::PatroniFacts, system::Word};
 
 /// What `netsplit paths` finds for a drill.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize)]
@@ -40,6 +40,11 @@ impl<'c> Side<'c> {
         self.cluster.patroni(self.leader.as_ref()?).filter(|patroni| patroni.dynamic.is_some())
     }
 
+    /// Returns how it replays the other site, now or after its demotion.
+    fn section(&self) -> Option<StandbySection> {
+        self.patroni()?.standby_section().or_else(|| self.cluster.as_standby.clone())
+    }
+
     fn has(&self, machine: &str) -> bool {
         self.cluster.inventory.node(machine).is_some()
     }
@@ -54,6 +59,11 @@ pub(crate) fn judge(sites: [&(Word, KnownCluster); 2], result: &mut PathsResult)
         (Some(false), Some(true)) => (one, other),
         (Some(true), Some(false)) => (other, one),
         (first, second) => {
+            if first.and(second) == Some(true) {
+                result
+                    .warnings
+                    .push(Warning::new(WarningKind::Drill, "Both sites are standby clusters.".to_owned()));
+            }
             result.drill = Some(Drill { could_work: first.and(second).map(|_| false), ..drill });
             return;
         }
@@ -61,6 +71,7 @@ pub(crate) fn judge(sites: [&(Word, KnownCluster); 2], result: &mut PathsResult)
     (drill.primary_site, drill.standby_site) = (Some(primary.name), Some(standby.name));
     let mut obstacles = of_settings(&primary, &standby);
     obstacles.extend(of_settings(&standby, &primary));
+    obstacles.extend([&primary, &standby].into_iter().flat_map(of_nodes));
     let stream = behind(&primary, &standby);
     match &stream {
         Some(Ok(bytes)) => drill.behind_bytes = Some(*bytes),
@@ -75,14 +86,49 @@ pub(crate) fn judge(sites: [&(Word, KnownCluster); 2], result: &mut PathsResult)
         _ => false,
     });
     let states: Vec<_> = between.map(|path| path.state).collect();
-    let is_paused = result.warnings.iter().any(|warning| warning.kind == WarningKind::Maintenance);
-    if !obstacles.is_empty() || is_paused || states.iter().any(|state| state.is_closed()) {
+    // The warning of the drill names the site.
+    result.warnings.retain(|warning| warning.kind != WarningKind::Maintenance);
+    let is_seen = |side: &&Side<'_>| {
+        side.cluster.inventory.names().iter().all(|node| side.cluster.postgres(node).is_some())
+    };
+    for side in [&primary, &standby]
+        .into_iter()
+        .filter(|side| side.section().is_some_and(|it| it.primary_slot_name.is_none()))
+    {
+        result.not_checked.insert(
+            0,
+            format!("whether the other site keeps enough WAL for site {}, which names no slot", side.name),
+        );
+    }
+    if !obstacles.is_empty() || states.iter().any(|state| state.is_closed()) {
         drill.could_work = Some(false);
-    } else if stream.is_some() && !states.contains(&PathState::Unknown) {
+    } else if stream.is_some()
+        && [&primary, &standby].iter().all(is_seen)
+        && !states.contains(&PathState::Unknown)
+    {
         drill.could_work = Some(true);
     }
     result.warnings.extend(obstacles.into_iter().map(|text| Warning::new(WarningKind::Drill, text)));
     result.drill = Some(drill);
+}
+
+/// Returns what keeps a run from beginning.
+fn of_nodes(site: &Side<'_>) -> Vec<String> {
+    let mut obstacles = Vec::new();
+    if site.cluster.patronis().any(|patroni| patroni.status.as_ref().is_some_and(|status| status.is_paused)) {
+        obstacles.push(format!("Site {} is in maintenance mode: `patronictl resume` ends it.", site.name));
+    }
+    let nostream = Settings::of(site.cluster).setup.nostream;
+    for node in site.cluster.inventory.names() {
+        let is_stuck = site.cluster.postgres(node).is_some_and(|it| !it.is_primary && !it.is_receiving);
+        if is_stuck && !nostream.contains(node) && site.leader.as_deref() != Some(node) {
+            obstacles.push(format!("{node} does not stream, so no run can begin."));
+        }
+        if site.cluster.patroni(node).is_some_and(|patroni| patroni.status.is_none()) {
+            obstacles.push(format!("Patroni on {node} does not answer, so no run can begin."));
+        }
+    }
+    obstacles
 }
 
 /// Returns what keeps a site from replaying the other one, now or after its demotion.
@@ -94,16 +140,19 @@ fn of_settings(site: &Side<'_>, other: &Side<'_>) -> Vec<String> {
         obstacles
             .push(format!("The leader of site {name} does not reach its store, so it would take no change."));
     }
-    if in_force.is_none() && own.rewind.is_none() {
+    if in_force.is_some() && in_force != site.cluster.as_standby {
+        obstacles.push(format!(
+            "[site.{name}.standby_cluster] differs from the section in force, and a fail-back would write it: correct the inventory."
+        ));
+    }
+    // Patroni copies no member of a standby cluster anew, whatever `remove_data_directory_on_diverged_timelines` says.
+    let rewinds = own.dynamic.as_ref().and_then(|dynamic| dynamic.get("use_pg_rewind")?.as_bool());
+    if in_force.is_none() && rewinds == Some(false) {
         obstacles.push(format!(
             "Patroni would not rewind site {name} after a failover to site {other_name}: set `use_pg_rewind`."
         ));
     }
-    let Some(slot) =
-        in_force.as_ref().or(site.cluster.as_standby.as_ref()).and_then(|it| it.primary_slot_name.as_ref())
-    else {
-        return obstacles;
-    };
+    let Some(slot) = &site.section().and_then(|section| section.primary_slot_name) else { return obstacles };
     let postgres = other.leader.as_ref().and_then(|leader| other.cluster.postgres(leader));
     let needs = if in_force.is_some() { "needs" } else { "would need" };
     if of_other.slots_of_a_primary().is_some_and(|slots| !slots.contains(&slot.as_str())) {

@@ -26,7 +26,7 @@ pub fn of_inventory(inventory: &Inventory) -> Vec<NeededPath> {
             Purpose::StoreClient => PathUse::Store,
             Purpose::StorePeer if from != to => PathUse::StorePeer,
             Purpose::OwnPostgres => PathUse::OwnPostgres,
-            Purpose::Replication => PathUse::Replication,
+            Purpose::Replication | Purpose::StandbySource => PathUse::Replication,
             Purpose::LeaderRace | Purpose::Failsafe => PathUse::RestApi,
             Purpose::SystemPort(_) => PathUse::Peer,
             _ => continue,

@@ -72,11 +72,16 @@ pub(crate) fn state_left(pair: &PairResult) -> Vec<(Tone, String)> {
         );
         lines.push((Tone::Change, format!("{why} Copy site {} anew.", stuck.name)));
     }
-    if let (Some(step), None) = (&pair.unfinished, &pair.stopped_because) {
+    let has_to_follow = |site: &SiteAtEnd| {
+        site.role == if site.is_meant_to_write { SiteRole::Standby } else { SiteRole::Primary }
+    };
+    if let Some(step) = &pair.unfinished
+        && (pair.stopped_because.is_none() || pair.sites.iter().any(has_to_follow))
+    {
         let doubt = format!(
-            "The step `{step}` had begun, and can have changed that since. `netsplit doctor` shows the roles."
+            "The step `{step}` had begun, so the following state can be out of date. `netsplit paths` shows which node is the primary now."
         );
-        lines.push((Tone::Change, doubt));
+        lines.insert(0, (Tone::Change, doubt));
     }
     lines
 }
@@ -88,6 +93,10 @@ fn primary_and_standby(primary: &SiteAtEnd, standby: &SiteAtEnd) -> (Tone, Strin
     };
     let (tone, second) = match (standby.replays, standby.role) {
         (Some(true), _) => (Tone::Step, format!("site {} replayed it", standby.name)),
+        (Some(false), _) if standby.stuck != standby.nodes => (
+            Tone::Bad,
+            format!("{} of site {} did not replay it", in_a_row(&standby.stuck, "and"), standby.name),
+        ),
         (Some(false), _) => (Tone::Bad, format!("site {} did not replay it", standby.name)),
         (None, SiteRole::Standby) => {
             (Tone::Change, format!("it is unknown whether site {} replayed it", standby.name))

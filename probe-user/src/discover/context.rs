@@ -1,8 +1,8 @@
 //! How a search reaches agents, and who hears of its progress.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use crate::agents::{agent_at_guess, agent_on};
+use crate::agents::{agent_at_guess, agent_on, reachable_of};
 use netsplit_agent::Local;
 use netsplit_model::{
     agent::{Agent, Refused},
@@ -34,6 +34,11 @@ pub(crate) trait Hosts: Sync {
 
     /// Returns this machine's agent for a cluster.
     fn here(&self, cluster: &Inventory) -> Box<dyn Agent>;
+
+    /// Returns an agent that knows the cluster, and so can read its machine at this target.
+    fn reading(&self, _: &Target, cluster: &Inventory) -> Result<Box<dyn Agent>, Refused> {
+        Ok(self.here(cluster))
+    }
 }
 
 /// This machine, and the hosts behind SSH and `kubectl`.
@@ -50,5 +55,14 @@ impl Hosts for RealHosts {
 
     fn here(&self, cluster: &Inventory) -> Box<dyn Agent> {
         Box::new(Local::of(cluster.clone(), None, EventSink::discard()))
+    }
+
+    fn reading(&self, target: &Target, cluster: &Inventory) -> Result<Box<dyn Agent>, Refused> {
+        if target.is_here() {
+            return Ok(self.here(cluster));
+        }
+        let (agent, mut refused) =
+            reachable_of(&BTreeSet::from([target.clone()]), cluster, &EventSink::discard());
+        refused.pop().map_or(Ok(agent), |(_, why)| Err(why))
     }
 }

@@ -143,7 +143,12 @@ impl DiscoveredCluster {
         }
         let service = cluster.kubernetes.as_ref().and_then(|table| table.service.as_ref());
         let service = service.map(|name| format!(", the Service {name}")).unwrap_or_default();
-        let nodes = format!("`{}`, {} {}", full_name(cluster), cluster.nodes.len(), cluster.profile().nodes);
+        let nodes = match cluster.nodes.len() {
+            1 if cluster.profile().has("[patroni]") => {
+                format!("`{}`, 1 node under Patroni", full_name(cluster))
+            }
+            count => format!("`{}`, {count} {}", full_name(cluster), cluster.profile().nodes),
+        };
         if !cluster.profile().has("[patroni]") {
             return nodes + &service;
         }

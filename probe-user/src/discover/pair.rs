@@ -2,13 +2,10 @@
 
 use std::{net::IpAddr, time::Duration};
 
-use super::{
-    Context, Query,
-    search::DiscoveredCluster,
-    unlisted::{is_same, slot_of},
-};
+use super::{Context, Query, search::DiscoveredCluster, unlisted::is_same};
 use netsplit_model::{
     agent::{FoundHaproxy, Request, TO_THE_END},
+    causes::in_a_line,
     cluster::{Inventory, InventoryFile, Node, PatroniSetup, Site, Sites, StandbySection, Timings},
     paths::{MachineFacts, PatroniFacts},
     system::{System, Word},
@@ -20,6 +17,8 @@ impl DiscoveredCluster {
     /// Returns the other cluster that the search has met, if one of the two replays the other.
     pub(super) fn other_cluster(&mut self, context: &Context<'_>) -> miette::Result<Option<Self>> {
         let named = self.named_stranger.take();
+        self.strangers.sort();
+        self.strangers.dedup();
         let mut other = Self { neighbours: self.neighbours.clone(), ..Self::default() };
         let asked = self.strangers.first().map(|_| other.ask_named(&self.strangers, None, None, context));
         if asked.is_some_and(|asked| asked.is_ok()) && other.named_stranger.is_none() {
@@ -67,16 +66,13 @@ impl DiscoveredCluster {
     }
 
     /// Reads the dynamic configuration as `netsplit paths` does.
-    fn patroni(&self, context: &Context<'_>) -> Option<PatroniFacts> {
-        let (node, cluster) = (self.first_asked()?, self.cluster.as_ref()?);
-        let agent = if node.transport.is_here() {
-            context.hosts.here(cluster)
-        } else {
-            context.hosts.known(&node.transport, Some(cluster)).ok()?
-        };
+    fn patroni(&self, context: &Context<'_>) -> Result<PatroniFacts, String> {
+        let (node, cluster) = self.first_asked().zip(self.cluster.as_ref()).ok_or("no node was asked")?;
+        let agent = context.hosts.reading(&node.transport, cluster).map_err(|why| in_a_line(&why))?;
         let request =
             Request::ReadMachine { machine: Box::new(node), connects: Vec::new(), with_passwords: false };
-        agent.call::<Box<MachineFacts>>(request, TO_THE_END).ok()?.patroni?.ok()
+        let facts = agent.call::<Box<MachineFacts>>(request, TO_THE_END).map_err(|why| in_a_line(&why))?;
+        facts.patroni.ok_or("its node has no Patroni")?
     }
 
     /// Returns the two sites, with the names and the keys that the operator has given to the old ones.
@@ -117,7 +113,9 @@ pub(super) fn join(
         );
     }
     let mut pair = DiscoveredCluster::default();
-    let sections = standby_sections(standby.patroni(context).as_ref(), &standby, &mut pair.unknown);
+    let patroni = standby.patroni(context);
+    pair.unknown.extend(patroni.as_ref().err().map(|why| format!("the `standby_cluster` of site b: {why}")));
+    let sections = standby_sections(patroni.as_ref().ok(), &mut pair.unknown);
     let all_nodes = [primary.nodes(), standby.nodes()].concat();
     let mut haproxies = Vec::<FoundHaproxy>::new();
     for found in [&mut primary, &mut standby] {
@@ -187,20 +185,14 @@ fn site_of(name: Word, mut cluster: Inventory, section: StandbySection, taken: &
     }
 }
 
-/// Returns how the primary site would replay the standby site, and how that one replays it. The way back takes a permanent slot of the standby site.
-fn standby_sections(
-    patroni: Option<&PatroniFacts>,
-    standby: &DiscoveredCluster,
-    unknown: &mut Vec<String>,
-) -> [StandbySection; 2] {
+/// Returns how the primary site would replay the standby site, and how that one replays it. The way back takes the permanent slot with the same name.
+fn standby_sections(patroni: Option<&PatroniFacts>, unknown: &mut Vec<String>) -> [StandbySection; 2] {
     let in_force = patroni.and_then(PatroniFacts::standby_section).unwrap_or_default();
     let slots = patroni.and_then(PatroniFacts::slots_of_a_primary).unwrap_or_default();
-    let is_of_a_member = |slot: &&str| standby.nodes().iter().any(|node| slot_of(&node.name) == *slot);
-    let free: Vec<&str> = slots.into_iter().filter(|slot| !is_of_a_member(slot)).collect();
-    let slot = match (in_force.primary_slot_name.as_deref(), &free[..]) {
-        (Some(same), _) if free.contains(&same) => Some(same),
-        (_, [only]) => Some(*only),
-        (None, []) if patroni.is_some() => None,
+    // A slot with another name can belong to a backup.
+    let slot = match in_force.primary_slot_name.as_deref() {
+        Some(same) if slots.contains(&same) => Some(same),
+        None if patroni.is_some() => None,
         _ => {
             unknown.push(
                 "which slot of site b the site a would use after a drill: name it as `primary_slot_name` in [site.a.standby_cluster]".to_owned(),

@@ -53,7 +53,7 @@ pub(super) fn is_same(one: &Node, other: &Node) -> bool {
 }
 
 /// Returns the name that Patroni gives to a member's replication slot.
-pub(super) fn slot_of(member: &str) -> String {
+fn slot_of(member: &str) -> String {
     let word = |one: char| match one {
         '-' | '.' => "_".to_owned(),
         '_' | 'a'..='z' | '0'..='9' => one.to_string(),

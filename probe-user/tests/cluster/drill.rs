@@ -1,12 +1,13 @@
 //! The disaster-recovery drill on the lab of two clusters. psql in each site, and on each node, is the truth.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use netsplit_judge::{
+    causes::HarmKind,
     record::{Rebuilt, SiteRole},
     verdict::RunVerdict,
 };
-use netsplit_lab::Layout;
+use netsplit_lab::{Lab, Layout};
 use netsplit_model::cluster::InventoryFile;
 
 use crate::{
@@ -96,6 +97,8 @@ fn a_planned_move_loses_nothing_and_a_split_brain_loses_the_writes_of_the_old_si
 
     let (run, writes) = pair.drill("old-site-runs-on");
     assert!(pair.lost(&writes[0]) > 5 && pair.lost(&writes[1]) < 3, "only the old site's writes are lost");
+    let of_the_loss = run.result.reasons.iter().find(|reason| reason.harm == HarmKind::LostWrites).unwrap();
+    assert_eq!(of_the_loss.faults, [1, 3], "the cut and the promotion");
     let found = run.result.pair.unwrap();
     let lost = found.moves[0].lost.unwrap();
     assert!(lost.afterwards > 10 * lost.lacked, "{lost:?}");
@@ -118,7 +121,7 @@ fn the_drill_stops_at_a_site_with_another_history_and_the_lab_heals() {
     assert!(found.stopped_because.is_some_and(|why| why.contains("site a does not replay site b")));
     assert_eq!(pair.paths()["could_work"], false);
 
-    output_of(&mut pair.name.netsplit("heal")).data();
+    Lab::open(&pair.name.0).unwrap().heal(Duration::from_mins(3), &|| false).unwrap();
     pair.drill("site-loses-power");
 }
 

@@ -77,6 +77,14 @@ impl<'r> Harm<'r> {
         {
             lead_lost = last_moment_of_lead(run, old, takeover.at).unwrap_or(lead_lost);
         }
+        // In a pair, the lead can have moved within the old site before the other site took over.
+        let layout = &run.history.layout;
+        if let Some(takeover) = lost.takeover.filter(|_| layout.is_pair)
+            && takeover.to.as_deref().and_then(|new| layout.site_of(new))
+                != old.and_then(|old| layout.site_of(old))
+        {
+            lead_lost = takeover.at;
+        }
         Self {
             size: Size::Writes(lost.count()),
             leader: lost.node.clone(),

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{Inventory, Node, Observer, Site, SiteMistake, Sites, Timings};
 use crate::system::{SystemKind, Word};
@@ -22,6 +22,28 @@ pub struct StandbySection {
     /// The permanent slot in the other site. Without it, the site uses no slot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary_slot_name: Option<String>,
+}
+
+impl StandbySection {
+    /// The key of Patroni's dynamic configuration that keeps the section of a promoted site. Patroni ignores keys that it does not know.
+    pub const FORMER: &'static str = "netsplit_former_standby_cluster";
+
+    /// Reads the keys from a section of Patroni. A list of ports gives no port.
+    pub fn read(section: &Value) -> Self {
+        let text = |key: &str| section[key].as_str().map(str::to_owned);
+        let port = section["port"].to_string().trim_matches('"').parse().ok();
+        Self { host: text("host"), port, primary_slot_name: text("primary_slot_name") }
+    }
+
+    /// Takes the keys that it lacks from another section.
+    #[must_use]
+    pub fn or(self, other: Self) -> Self {
+        Self {
+            host: self.host.or(other.host),
+            port: self.port.or(other.port),
+            primary_slot_name: self.primary_slot_name.or(other.primary_slot_name),
+        }
+    }
 }
 
 /// What a step makes of a site.
@@ -126,12 +148,9 @@ impl Inventory {
     pub fn standby_section(&self, site: &Site) -> StandbySection {
         let others: Vec<&Node> = self.nodes.iter().filter(|node| !site.has(&node.name)).collect();
         let addresses: Vec<String> = others.iter().map(|node| node.address.to_string()).collect();
-        let written = site.standby_cluster.clone().unwrap_or_default();
-        StandbySection {
-            host: written.host.or(Some(addresses.join(","))),
-            port: written.port.or(others.first().map(|node| node.postgres_port)),
-            primary_slot_name: written.primary_slot_name,
-        }
+        let port = others.first().map(|node| node.postgres_port);
+        let usual = StandbySection { host: Some(addresses.join(",")), port, primary_slot_name: None };
+        site.standby_cluster.clone().unwrap_or_default().or(usual)
     }
 
     /// Returns the command with which an operator changes a site, on one of its nodes.

@@ -17,6 +17,8 @@ use netsplit_record::{SiteRole, View, in_order, paired_sites, replays};
 /// A standby shows within this time whether it gets further.
 const TO_SHOW_WORK: Duration = Duration::from_secs(10);
 
+const BETWEEN_NOTICES: Duration = Duration::from_secs(20);
+
 /// A site and the other one, after some events.
 struct Seen<'e> {
     ordered: Vec<&'e Event>,
@@ -43,7 +45,8 @@ impl<'e> Seen<'e> {
 
     /// After the demotion of the only primary, the other site has to take over with all its data.
     fn why_not_to_demote(&self) -> Option<String> {
-        let is_the_only_primary = self.own.1 == SiteRole::Primary && self.other.1 != SiteRole::Primary;
+        let can_be_primary = matches!(self.own.1, SiteRole::Primary | SiteRole::Unknown);
+        let is_the_only_primary = can_be_primary && self.other.1 != SiteRole::Primary;
         is_the_only_primary.then(|| self.why_not_replaying(self.other.0, self.own.0)).flatten()
     }
 
@@ -110,7 +113,13 @@ impl Attempt<'_> {
         within: Duration,
         reason: impl Fn(&[Event]) -> Option<String>,
     ) -> Result<Option<String>, EarlyEnd> {
-        let is_over = self.wait(within, |events| reason(events).is_none())?;
-        Ok(if is_over { None } else { reason(self.live.events()) })
+        let deadline = BootInstant::now() + within;
+        loop {
+            let left = deadline.since(BootInstant::now());
+            self.wait(left.min(BETWEEN_NOTICES), |events| reason(events).is_none())?;
+            let why = reason(self.live.events());
+            let Some(why) = why.as_ref().filter(|_| left > BETWEEN_NOTICES) else { return Ok(why) };
+            self.progress.notice(RunNotice::Waiting(&format!("waiting, because {why}")));
+        }
     }
 }

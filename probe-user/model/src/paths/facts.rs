@@ -81,9 +81,12 @@ impl PatroniFacts {
     /// Returns how the cluster replays another one, if it is known to be a standby cluster.
     pub fn standby_section(&self) -> Option<StandbySection> {
         let dynamic = self.dynamic.as_ref().filter(|dynamic| replayed_hosts(dynamic).is_some())?;
-        let text = |key: &str| dynamic["standby_cluster"][key].as_str().map(str::to_owned);
-        let port = dynamic["standby_cluster"]["port"].to_string().trim_matches('"').parse().ok();
-        Some(StandbySection { host: text("host"), port, primary_slot_name: text("primary_slot_name") })
+        Some(StandbySection::read(&dynamic["standby_cluster"]))
+    }
+
+    /// Returns the section that netsplit has kept at the cluster's promotion.
+    pub fn former_section(&self) -> Option<StandbySection> {
+        self.dynamic.as_ref()?.get(StandbySection::FORMER).map(StandbySection::read)
     }
 }
 

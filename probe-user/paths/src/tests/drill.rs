@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::{KnownCluster, Need, PathsResult, judge, needs};
 use netsplit_model::{
-    cluster::Inventory,
+    cluster::{Inventory, StandbySection},
     paths::{
         HbaLogin, MachineFacts, Member, NodeStatus, Outcome, PRIMARY_SLOTS, PatroniFacts, PostgresFacts,
         Tried,
@@ -38,20 +38,28 @@ fn healthy() -> [Node; 2] {
     let node = |section, slot: &str, postgres| Node {
         patroni: PatroniFacts {
             own: Member { is_leader: true, ..Member::default() },
-            dynamic: json!({"standby_cluster": section, PRIMARY_SLOTS: [slot]}).as_object().cloned(),
+            status: Some(NodeStatus { is_running: true, has_store: true, ..NodeStatus::default() }),
+            dynamic: json!({"use_pg_rewind": true, "standby_cluster": section, PRIMARY_SLOTS: [slot]})
+                .as_object()
+                .cloned(),
             replication: Some(login(None)),
             rewind: Some(login(Some("postgres"))),
             ..PatroniFacts::default()
         },
         postgres,
     };
+    let with_roles = PostgresFacts {
+        users: vec!["patroni".to_owned()],
+        replicators: vec!["patroni".to_owned()],
+        ..PostgresFacts::default()
+    };
     let primary = PostgresFacts {
         is_primary: true,
         lags: [("b1".to_owned(), 4096)].into(),
         physical_slots: vec!["dr".to_owned()],
-        ..PostgresFacts::default()
+        ..with_roles.clone()
     };
-    let standby = PostgresFacts { is_receiving: true, ..PostgresFacts::default() };
+    let standby = PostgresFacts { is_receiving: true, ..with_roles };
     [
         node(json!(null), "dr", primary),
         node(json!({"host": "10.1.0.1", "primary_slot_name": "dr"}), "back", standby),
@@ -73,7 +81,10 @@ fn result(nodes: [Node; 2], cut_off: &str) -> PathsResult {
     }
     let outcomes = |need: &Need| {
         let is_cut = need.from == cut_off && need.to != cut_off;
-        vec![Tried::from(if is_cut { Outcome::Silence } else { Outcome::Open })]
+        vec![Tried {
+            source: Some([10, 9, 9, 9].into()),
+            ..if is_cut { Outcome::Silence } else { Outcome::Open }.into()
+        }]
     };
     judge(&cluster, needs(&cluster), &outcomes)
 }
@@ -95,7 +106,11 @@ fn a_drill_needs_the_paths_in_both_directions() {
 #[test]
 fn each_obstacle_that_is_no_path_has_a_warning() {
     type Change = fn(&mut [Node; 2]);
-    let cases: [(Change, &str); 9] = [
+    let cases: [(Change, &str); 13] = [
+        (
+            |[_, b]| b.patroni.status = Some(NodeStatus { is_paused: true, ..NodeStatus::default() }),
+            "Site b is in maintenance mode",
+        ),
         (|[_, b]| b.postgres.system_identifier = "7".to_owned(), "Site b is no copy of site a"),
         (|[_, b]| b.patroni.status = Some(NodeStatus::default()), "site b does not reach its store"),
         (|[a, _]| a.postgres.physical_slots.clear(), "which the primary does not have"),
@@ -107,7 +122,13 @@ fn each_obstacle_that_is_no_path_has_a_warning() {
             |[_, b]| b.patroni.dynamic.as_mut().unwrap()[PRIMARY_SLOTS] = json!([]),
             "Site a would need the slot `back`",
         ),
-        (|[a, _]| a.patroni.rewind = None, "would not rewind site a"),
+        (
+            |[a, _]| a.patroni.dynamic.as_mut().unwrap()["use_pg_rewind"] = json!(false),
+            "would not rewind site a",
+        ),
+        (|[a, _]| a.patroni.status = None, "Patroni on a1 does not answer"),
+        (|[a, b]| *a = b.clone(), "Both sites are standby clusters"),
+        (|[a, b]| std::mem::swap(a, b), "[site.a.standby_cluster] differs"),
         (|[_, b]| b.postgres.is_receiving = false, "does not stream"),
         (
             |[a, _]| a.postgres.standbys_beyond.push("b1".to_owned()),
@@ -133,4 +154,16 @@ fn a_site_whose_configuration_is_unread_leaves_it_unknown() {
     let mut nodes = healthy();
     nodes[1].patroni.dynamic = None;
     assert_eq!(result(nodes, "").drill.unwrap().could_work, None);
+}
+
+#[test]
+fn the_way_back_is_tried_as_demote_would_write_it() {
+    let mut nodes = healthy();
+    let former = json!({"host": "10.2.0.1", "port": 6543});
+    nodes[0].patroni.dynamic.as_mut().unwrap().insert(StandbySection::FORMER.to_owned(), former);
+    assert!(result(nodes, "").paths.iter().any(|path| (&*path.from, path.port) == ("a1", 6543)));
+
+    let mut nodes = healthy();
+    nodes[1].postgres.without_rewind.push("patroni".to_owned());
+    assert_eq!(result(nodes, "").drill.unwrap().could_work, Some(false), "a1 could not be rewound from b1");
 }

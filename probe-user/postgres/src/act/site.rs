@@ -13,12 +13,11 @@ use netsplit_model::{
     agent::{ActionOutcome, SiteRequest},
     causes::in_a_line,
     clock::sleep,
-    cluster::{Node, Server, SiteChange, merge, replayed_hosts},
+    cluster::{Node, Server, SiteChange, StandbySection, merge, replayed_hosts},
     events::Answered,
 };
 
-/// The key that keeps the section of a promoted site, which can have a `restore_command`. Patroni ignores keys that it does not know.
-const FORMER: &str = "netsplit_former_standby_cluster";
+const FORMER: &str = StandbySection::FORMER;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(250);
@@ -131,9 +130,16 @@ fn through_the_store(
     context: &ActionContext<'_>,
 ) -> Result<ActionOutcome, Failure> {
     let scope = &context.cluster.scope;
-    let last = rewind::dynamic(node).and_then(|dynamic| dynamic.as_object().cloned()).unwrap_or_default();
+    let last = rewind::dynamic(node).and_then(|dynamic| dynamic.as_object().cloned());
+    let mut patch = patch(request, &last.clone().unwrap_or_default());
+    let mut said = format!("{}, which counts when its Patroni starts", in_words(request.change, scope));
+    if let (None, Some(SiteChange::Demote), Some(keys)) = (last, request.change, patch.as_object_mut()) {
+        keys.remove(FORMER);
+        said +=
+            "; it has only the keys of the inventory, because netsplit cannot read `patroni.dynamic.json`";
+    }
     // Every user can read the arguments of a program, so the section goes to its input.
-    let input = patch(request, &last).to_string();
+    let input = patch.to_string();
     let arguments = ["edit-config", scope, "--force", "--quiet", "--apply", "-"].map(str::to_owned);
     let (command, place) = patronictl::command(&arguments, &[node], context).map_err(Failure::Final)?;
     let words = format!("patronictl edit-config {scope}");
@@ -142,7 +148,6 @@ fn through_the_store(
     ended
         .map_err(|error| Failure::Final(error.into()))?
         .map_err(|error| Failure::NotYet(in_a_line(&error)))?;
-    let said = format!("{}, which counts when its Patroni starts", in_words(request.change, scope));
     Ok(outcome(
         said,
         Answered { request: words, exit: Some(0), expected_exit: Some(0), ..Answered::default() },
@@ -164,7 +169,6 @@ fn outcome(said: String, answer: Answered) -> ActionOutcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::cluster::StandbySection;
 
     fn without_nulls(value: &mut Value) {
         if let Value::Object(table) = value {

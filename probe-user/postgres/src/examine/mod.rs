@@ -55,7 +55,13 @@ pub(crate) fn cluster(
         findings.extend(view?);
     }
     for (name, site) in cluster.site_clusters().iter().filter(|(_, site)| is_here(site.observed_from())) {
-        findings.extend(view_from(&format!("site {name}"), site.observed_from(), site, &Access::of(site))?);
+        let mut own = view_from(&format!("site {name}"), site.observed_from(), site, &Access::of(site))?;
+        for finding in own.iter_mut().filter(|finding| finding.what == patroni::settings::WHAT) {
+            finding.fix = finding.fix.take().map(|fix| {
+                format!("{fix}. These tables are [site.{name}.timings] and [site.{name}.patroni]")
+            });
+        }
+        findings.extend(own);
     }
     if is_here(cluster.written_from()) {
         let own_cluster = OwnCluster::new(cluster, access, identity());

@@ -14,7 +14,7 @@ use crate::{
 use netsplit_host::PatroniConfig;
 use netsplit_model::{
     causes::in_a_line,
-    cluster::{Inventory, Node},
+    cluster::{Inventory, Node, StandbySection},
     endpoint::HttpEndpoint,
     paths::{
         ClientCertificate, Endpoint, Fingerprint, HbaLogin, LocalLogin, MachineFacts, Member, NodeStatus,
@@ -81,7 +81,7 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
         own,
         status: answer.as_ref().map(|answer| node_status(answer, timings.ttl)),
         members: members(&listed.unwrap_or_default()),
-        dynamic: dynamic.as_ref().map(settings),
+        dynamic: dynamic.as_ref().map(|dynamic| settings(config, dynamic)),
         replication: rewind::login_of_replication(config),
         rewind: logins.into_iter().find(|login| login.database.is_some()),
         for_slots: dynamic.as_ref().and_then(|dynamic| login_for_slots(config, dynamic)),
@@ -166,10 +166,14 @@ fn tags(member: &Value) -> Map<String, Value> {
 }
 
 /// Leaves out all keys that can have a command or a secret.
-fn settings(dynamic: &Value) -> Map<String, Value> {
+fn settings(config: &PatroniConfig, dynamic: &Value) -> Map<String, Value> {
     let mut kept: Map<_, _> = SETTINGS.iter().map(|key| ((*key).to_owned(), dynamic[key].clone())).collect();
     let source = &dynamic["standby_cluster"];
     kept.insert("standby_cluster".to_owned(), json!({"host": source["host"], "port": source["port"], "primary_slot_name": source["primary_slot_name"]}));
+    if let Some(former) = dynamic.get(StandbySection::FORMER) {
+        kept.insert(StandbySection::FORMER.to_owned(), json!(StandbySection::read(former)));
+    }
+    kept.insert("use_pg_rewind".to_owned(), json!(rewind::is_on(config, dynamic, "use_pg_rewind")));
     kept.insert(PRIMARY_SLOTS.to_owned(), json!(slots_of_a_primary(dynamic)));
     kept
 }

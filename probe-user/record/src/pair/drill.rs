@@ -1,6 +1,6 @@
 //! What a run did to a pair: when the primary moved, what each move cost, and how the sites ended.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, slice};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -48,6 +48,8 @@ pub struct SiteAtEnd {
     pub is_meant_to_write: bool,
     /// Whether all its nodes replay the primary. `null` if that is unknown, or if it is no standby of a primary.
     pub replays: Option<bool>,
+    /// The nodes that were seen not to replay it.
+    pub stuck: Vec<String>,
     /// The command that gives it the other role, on one of its nodes.
     pub to_change: String,
 }
@@ -123,7 +125,10 @@ impl PairResult {
         let terms = terms(so_far, &sites);
         let (unfinished, stopped_because) = unfinished_step(ordered).unzip();
         Some(Self {
-            sites: sites.iter().map(|site| at_end(site, so_far, &terms, history)).collect(),
+            sites: sites
+                .iter()
+                .map(|site| at_end(site, so_far, &terms, history, unfinished.is_some()))
+                .collect(),
             moves: (1..terms.len()).map(|place| site_move(&terms, place, history, zero)).collect(),
             rebuilt: ordered.iter().filter_map(|event| rebuilt(event, zero)).collect(),
             twin_timeline: twin_timeline(ordered, &sites),
@@ -165,25 +170,38 @@ fn changes_of<'h>(
     })
 }
 
-fn at_end(site: &PairedSite, ordered: &[&Event], terms: &[Term<'_>], history: &History) -> SiteAtEnd {
+fn at_end(
+    site: &PairedSite,
+    ordered: &[&Event],
+    terms: &[Term<'_>],
+    history: &History,
+    is_changing: bool,
+) -> SiteAtEnd {
     let (view, nodes) = (View::after(ordered.iter().copied()), &site.environment.nodes);
     let role = view.role_of_site(nodes);
     let is_meant_to_write = match (role, changes_of(site, history).next_back()) {
+        (_, Some(last)) if is_changing => last.effect == StepEffect::Promote,
         (SiteRole::Primary, _) => true,
         (SiteRole::Standby, _) => false,
         (_, Some(last)) => last.effect == StepEffect::Promote,
         (_, None) => terms.iter().any(|term| term.site.site == site.site),
     };
     let follows_a_primary = !is_meant_to_write && role != SiteRole::Unknown && !view.writable().is_empty();
+    let of_each: Vec<_> = nodes
+        .iter()
+        .filter(|_| follows_a_primary)
+        .map(|node| (node, replays(ordered, slice::from_ref(node))))
+        .collect();
+    let stuck = of_each.iter().filter(|(_, lacks)| lacks.as_ref().is_ok_and(|lacks| !lacks.is_empty()));
+    let stuck: Vec<_> = stuck.map(|(node, _)| (*node).clone()).collect();
+    let is_known = follows_a_primary && (!stuck.is_empty() || of_each.iter().all(|(_, lacks)| lacks.is_ok()));
     SiteAtEnd {
         name: site.site,
         nodes: nodes.clone(),
         role,
         is_meant_to_write,
-        replays: follows_a_primary
-            .then(|| replays(ordered, nodes).ok())
-            .flatten()
-            .map(|lacks| lacks.is_empty()),
+        replays: is_known.then_some(stuck.is_empty()),
+        stuck,
         to_change: if is_meant_to_write { site.to_demote.clone() } else { site.to_promote.clone() },
     }
 }
@@ -194,14 +212,17 @@ fn site_move(terms: &[Term<'_>], place: usize, history: &History, zero: Zero) ->
     // A client can find the new primary before an observer does.
     let (from, until) = (new.since - RESOLUTION, next - RESOLUTION);
     let is_a_writer = |client: &&ClientHistory| !client.writes.is_empty() && !client.is_beside();
+    // No client reached the new primary before the next move.
+    let outlasts = |outage: &Outage| outage.begin < new.since && outage.seen_until >= until;
     let stops = |client: &ClientHistory| {
         let mut all = client.stops();
-        all.retain(|outage| (from..until).contains(&outage.seen_until));
+        all.retain(|outage| (from..until).contains(&outage.seen_until) || outlasts(outage));
         all
     };
     let longest = |client: &ClientHistory| {
-        let seconds =
-            |outage: &Outage| milliseconds(zero.seconds(outage.seen_until) - zero.seconds(outage.begin));
+        let seconds = |outage: &Outage| {
+            milliseconds(zero.seconds(outage.seen_until.min(next)) - zero.seconds(outage.begin))
+        };
         stops(client).iter().map(seconds).fold(0.0, f64::max)
     };
     let is_hidden = |gap: &Unseen| {
@@ -209,8 +230,9 @@ fn site_move(terms: &[Term<'_>], place: usize, history: &History, zero: Zero) ->
     };
     let mut of_rto = history.behind_the_rto().filter(is_a_writer);
     let outage_s = of_rto.clone().map(longest).reduce(f64::max);
-    let at_least = of_rto
-        .any(|client| stops(client).iter().any(|it| it.end.is_none()) || client.gaps.iter().any(is_hidden));
+    let at_least = of_rto.any(|client| {
+        stops(client).iter().any(|it| it.end.is_none() || outlasts(it)) || client.gaps.iter().any(is_hidden)
+    });
     // A client that has lost its own power waits for that, and not for the move.
     let was_on = |client: &&ClientHistory| !history.layout.was_switched_off(client);
     let waits = history

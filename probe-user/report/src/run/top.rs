@@ -30,8 +30,8 @@ pub(super) fn title(result: &RunResult) -> Text {
 /// `lanes` stand beside the timelines.
 pub(super) fn blocks(summary: &Summary<'_>, lanes: Option<Block>) -> Vec<Block> {
     let mut also: Vec<Text> =
-        summary.also.iter().map(|(tone, line)| Text::with_code(line).tone(*tone)).collect();
-    also.extend(summary.left_behind.iter().map(|line| Text::with_code(line).tone(Tone::Bad).strong()));
+        summary.left_behind.iter().map(|line| Text::with_code(line).tone(Tone::Bad).strong()).collect();
+    also.extend(summary.also.iter().map(|(tone, line)| Text::with_code(line).tone(*tone)));
     let sentence = Text::with_code(&summary.sentence);
     let mut blocks = vec![
         Block::Verdict(Verdict { word: summary.word.to_owned(), tone: summary.tone, sentence, also }),

@@ -5,6 +5,7 @@
 mod drawn;
 mod fencing;
 mod first_screen;
+mod pair;
 mod reasons;
 
 use std::{

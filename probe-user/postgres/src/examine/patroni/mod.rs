@@ -4,6 +4,6 @@ pub(super) mod configured;
 pub(super) mod log;
 pub(super) mod rest;
 pub(crate) mod rewind;
-pub(super) mod settings;
+pub(crate) mod settings;
 pub(super) mod streaming;
 pub(super) mod survey;

@@ -79,7 +79,7 @@ pub(crate) fn database(config: &PatroniConfig, dynamic: &Value) -> String {
     config.text("postgresql.database").or_else(shared).unwrap_or_else(|| "postgres".to_owned())
 }
 
-fn is_on(config: &PatroniConfig, dynamic: &Value, key: &str) -> bool {
+pub(crate) fn is_on(config: &PatroniConfig, dynamic: &Value, key: &str) -> bool {
     let own = format!("postgresql.{key}");
     if config.has(&own) { config.flag(&own) } else { is_truthy(&dynamic["postgresql"][key]) }
 }

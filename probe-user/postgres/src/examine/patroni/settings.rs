@@ -9,6 +9,8 @@ use netsplit_model::{
     document::list_of,
 };
 
+pub(crate) const WHAT: &str = "Patroni's settings";
+
 /// The JSON object in an answer of Patroni.
 type Answer = Map<String, Value>;
 
@@ -28,7 +30,6 @@ pub(crate) fn settings(
     versions: &[String],
     answers: Option<&(Answer, Answer)>,
 ) -> Vec<CheckResult> {
-    const WHAT: &str = "Patroni's settings";
     let Some((dynamic, listed)) = answers else {
         let seen = "unknown, because no Patroni answers `GET /config` and `GET /cluster`: the inventory may be out of \
             date";

@@ -125,7 +125,7 @@ pub struct System {
     pub server: BTreeMap<Word, ServerSpec>,
     /// The sites that are clusters under Patroni. A file has them as `[site.NAME]`, and agents get them here.
     #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(rename = "_sites", default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(skip)]
     pub sites: Sites,
     /// The own servers of each node of a lab, from the tables `[[node]]` of a [`SystemFile`](super::SystemFile).

@@ -94,6 +94,8 @@ fn inventory() -> Value {
     schema["properties"]["store"] = schema["properties"]["etcd"].clone();
     schema["properties"]["store"]["description"] =
         "The same as `etcd`. `netsplit discover` writes this name for other stores.".into();
-    schema["$defs"]["Site"] = sites["$defs"]["Site"].clone();
+    for name in ["Site", "StandbySection"] {
+        schema["$defs"][name] = sites["$defs"][name].clone();
+    }
     schema
 }

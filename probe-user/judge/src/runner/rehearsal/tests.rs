@@ -82,12 +82,16 @@ fn every_shipped_scenario_is_accepted_with_the_inventory_of_discover() {
         (name.parse().unwrap(), Site { machines: vec![node.name.clone()], ..Site::default() })
     };
     let sites: Sites = ["a", "b", "c"].into_iter().zip(&cluster.nodes).map(site).collect();
-    let roles = || roles().with_sites(sites.clone());
+    let mut pair = sites.clone();
+    let (_, third) = pair.pop_last().unwrap();
+    pair.values_mut().next_back().unwrap().machines.extend(third.machines);
     let (mut cuts, mut refused) = (0, Vec::new());
     let mut files = files_below(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../policies"));
     files.retain(|file| fs::read_to_string(file).unwrap().contains("[[step]]"));
     for file in files {
         let prepared = PreparedScenario::new(Scenario::load(&file).unwrap(), file.parent().unwrap()).unwrap();
+        let sites = if file.parent().unwrap().ends_with("dr-drill") { &pair } else { &sites };
+        let roles = || roles().with_sites(sites.clone());
         // Also the cuts that are for other settings. A rehearsal leaves out one that it cannot resolve.
         for policy in prepared.policies.iter().flatten() {
             let targets = Targets { cluster: Some(&cluster), local: Target::Local };
@@ -112,7 +116,7 @@ fn every_shipped_scenario_is_accepted_with_the_inventory_of_discover() {
     // Only a lab can switch a machine on again.
     let (of_labs, refused): (Vec<_>, Vec<_>) =
         refused.into_iter().partition(|why| why.contains("`power off "));
-    assert_eq!((refused, of_labs.len()), (Vec::new(), 3));
+    assert_eq!((refused, of_labs.len()), (Vec::new(), 4));
     assert!(cuts > 20, "{cuts}");
 }
 

@@ -9,7 +9,7 @@ use crate::{
     result::{PathResult, PathState, PathsResult, Warning, WarningKind},
     settings::Settings,
 };
-use netsplit_model::{cluster::StandbySection, paths::PatroniFacts, system::Word};
+use netsplit_model::{cluster::StandbySection, document::in_a_row, paths::PatroniFacts, system::Word};
 
 /// What `netsplit paths` finds for a drill.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize)]
@@ -118,10 +118,9 @@ fn of_nodes(site: &Side<'_>) -> Vec<String> {
     if site.cluster.patronis().any(|patroni| patroni.status.as_ref().is_some_and(|status| status.is_paused)) {
         obstacles.push(format!("Site {} is in maintenance mode: `patronictl resume` ends it.", site.name));
     }
-    let nostream = Settings::of(site.cluster).setup.nostream;
     for node in site.cluster.inventory.names() {
         let is_stuck = site.cluster.postgres(node).is_some_and(|it| !it.is_primary && !it.is_receiving);
-        if is_stuck && !nostream.contains(node) && site.leader.as_deref() != Some(node) {
+        if is_stuck && site.leader.as_deref() != Some(node) {
             obstacles.push(format!("{node} does not stream, so no run can begin."));
         }
         if site.cluster.patroni(node).is_some_and(|patroni| patroni.status.is_none()) {
@@ -140,16 +139,19 @@ fn of_settings(site: &Side<'_>, other: &Side<'_>) -> Vec<String> {
         obstacles
             .push(format!("The leader of site {name} does not reach its store, so it would take no change."));
     }
-    if in_force.is_some() && in_force != site.cluster.as_standby {
+    if in_force.is_some() && in_force.clone().map(plain) != site.cluster.as_standby.clone().map(plain) {
         obstacles.push(format!(
             "[site.{name}.standby_cluster] differs from the section in force, and a fail-back would write it: correct the inventory."
         ));
     }
     // Patroni copies no member of a standby cluster anew, whatever `remove_data_directory_on_diverged_timelines` says.
-    let rewinds = own.dynamic.as_ref().and_then(|dynamic| dynamic.get("use_pg_rewind")?.as_bool());
-    if in_force.is_none() && rewinds == Some(false) {
+    let rewinds = |node: &str| site.cluster.patroni(node)?.dynamic.as_ref()?.get("use_pg_rewind")?.as_bool();
+    let mut without = site.cluster.inventory.names();
+    without.retain(|node| rewinds(node) == Some(false));
+    if in_force.is_none() && !without.is_empty() {
         obstacles.push(format!(
-            "Patroni would not rewind site {name} after a failover to site {other_name}: set `use_pg_rewind`."
+            "Patroni would not rewind {} after a failover to site {other_name}: set `use_pg_rewind`.",
+            in_a_row(without, "and")
         ));
     }
     let Some(slot) = &site.section().and_then(|section| section.primary_slot_name) else { return obstacles };
@@ -163,6 +165,12 @@ fn of_settings(site: &Side<'_>, other: &Side<'_>) -> Vec<String> {
         obstacles.push(format!("Site {name} needs the slot `{slot}`, which the primary does not have."));
     }
     obstacles
+}
+
+/// Returns the same section for all spellings of one source.
+fn plain(section: StandbySection) -> StandbySection {
+    let host = section.host.map(|hosts| hosts.replace(' ', ""));
+    StandbySection { host, port: section.port.or(Some(5432)), ..section }
 }
 
 /// Returns the bytes that the standby leader lacks, or why it does not follow. `None` if that is unknown.

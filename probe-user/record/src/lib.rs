@@ -8,7 +8,7 @@
 //! 2. The cluster at one moment: `claims`, `kubernetes`, `view`.
 //! 3. What was seen over time: `digest`, `coverage`, `writes`, `reads`, `wal`, `clients`, `moves`, `copies`, `primaries`, `holders`.
 //! 4. The whole run: `transitions`, `history`.
-//! 5. What follows from it: `health`, `figures`, `members`, `metrics`, `groups`, `released`.
+//! 5. What follows from it: `health`, `figures`, `members`, `metrics`, `groups`, `pair`, `released`.
 
 mod claims;
 mod clients;

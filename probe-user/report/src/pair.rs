@@ -53,6 +53,13 @@ pub(crate) fn state_left(pair: &PairResult) -> Vec<(Tone, String)> {
     let (primaries, others): (Vec<_>, Vec<_>) = pair.sites.iter().partition(|site| site.is_meant_to_write);
     let mut lines = match (&primaries[..], &others[..]) {
         ([primary], [standby]) => vec![primary_and_standby(primary, standby)],
+        ([], _) if let Some(site) = others.iter().find(|site| site.role == SiteRole::Primary) => vec![(
+            Tone::Bad,
+            format!(
+                "Site {} still took writes after its demotion. Promote no site before that has ended.",
+                site.name
+            ),
+        )],
         ([], _) => with_commands(
             "Both sites are standby clusters, so none takes writes. Choose one to promote, and save its `standby_cluster` first.",
             "promote",
@@ -116,4 +123,25 @@ fn with_commands(state: &str, verb: &str, sites: &[&SiteAtEnd]) -> Vec<(Tone, St
         ));
     }
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_site_that_has_not_followed_its_step_gets_no_command_to_promote() {
+        let site = |name: &str, role: &str, is_meant_to_write: bool| json!({"name": name, "nodes": [name], "role": role, "is_meant_to_write": is_meant_to_write, "stuck": [], "to_change": "patronictl"});
+        for (sites, said) in [
+            ([site("a", "primary", false), site("b", "standby", false)], "Site a still took writes"),
+            ([site("a", "standby", false), site("b", "standby", true)], "the primary site b was"),
+        ] {
+            let pair = json!({"sites": sites, "moves": [], "rebuilt": [], "unfinished": "step", "stopped_because": "late"});
+            let lines = state_left(&serde_json::from_value(pair).unwrap());
+            let [(_, doubt), (_, state)] = &lines[..] else { panic!("{lines:?}") };
+            assert!(doubt.contains("can be out of date") && state.contains(said), "{lines:?}");
+        }
+    }
 }

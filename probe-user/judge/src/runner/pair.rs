@@ -82,9 +82,7 @@ impl<'e> Seen<'e> {
 impl Attempt<'_> {
     pub(super) fn check_before_demotion(&mut self, site: Word) -> Result<(), EarlyEnd> {
         let why = self.wait_while(TO_SHOW_WORK, |events| Seen::after(events, site)?.why_not_to_demote())?;
-        why.map_or(Ok(()), |why| {
-            Err(EarlyEnd::Stopped(format!("site {site} is the only primary, and {why}")))
-        })
+        why.map_or(Ok(()), |why| Err(EarlyEnd::Stopped(format!("no other site is a primary, and {why}"))))
     }
 
     pub(super) fn wait_for_site(

@@ -21,6 +21,7 @@ standby_cluster = { primary_slot_name = 'back' }
 [site.b]
 machines = ['b1']
 scope = 'shop-dr'
+standby_cluster = { host = ' 10.1.0.1', port = 5432 }
 timings = { ttl = 30, loop_wait = 10, retry_timeout = 10 }
 ";
 
@@ -122,10 +123,7 @@ fn each_obstacle_that_is_no_path_has_a_warning() {
             |[_, b]| b.patroni.dynamic.as_mut().unwrap()[PRIMARY_SLOTS] = json!([]),
             "Site a would need the slot `back`",
         ),
-        (
-            |[a, _]| a.patroni.dynamic.as_mut().unwrap()["use_pg_rewind"] = json!(false),
-            "would not rewind site a",
-        ),
+        (|[a, _]| a.patroni.dynamic.as_mut().unwrap()["use_pg_rewind"] = json!(false), "would not rewind a1"),
         (|[a, _]| a.patroni.status = None, "Patroni on a1 does not answer"),
         (|[a, b]| *a = b.clone(), "Both sites are standby clusters"),
         (|[a, b]| std::mem::swap(a, b), "[site.a.standby_cluster] differs"),

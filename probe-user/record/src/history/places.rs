@@ -9,8 +9,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Site,
     events::{
-        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, NeededPath, Reverted, StepEffect,
-        StepEffects, StepMark, WriteOutcome,
+        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, NeededPath, PairedSite, Reverted,
+        StepEffect, StepEffects, StepMark, WriteOutcome,
     },
     system::Word,
 };
@@ -126,7 +126,7 @@ impl Layout {
         let mut layout = Self {
             failover: environment.map(Environment::failover).unwrap_or_default(),
             extra_pause: environment.map(Environment::extra_pause).unwrap_or_default(),
-            is_pair: !crate::paired_sites(ordered).is_empty(),
+            is_pair: ordered.iter().any(|event| event.after::<PairedSite>().is_some()),
             ..Self::default()
         };
         let Some(Hosts { hosts }) = ordered.iter().find_map(|event| event.after()) else { return layout };

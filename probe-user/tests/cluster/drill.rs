@@ -39,9 +39,7 @@ impl Pair {
             hosts: vec![inventory.machine(site.machines.last().unwrap()).unwrap().address.to_string()],
             write: format!(r#"{PSQL} "INSERT INTO independent VALUES ($ID)""#).leak(),
         });
-        let pair = Self { name, clients: clients.collect(), folder: tempfile::tempdir().unwrap() };
-        poll_until("the table", || pair.sql("CREATE TABLE IF NOT EXISTS independent (id bigint)").is_some());
-        pair
+        Self { name, clients: clients.collect(), folder: tempfile::tempdir().unwrap() }
     }
 
     fn sql(&self, statement: &str) -> Option<String> {
@@ -50,7 +48,8 @@ impl Pair {
 
     /// Returns the run, and the acknowledged writes of each site's client.
     fn run(&self, scenario: &str) -> (Reported, Vec<Vec<Write>>) {
-        poll_until("an empty table", || self.sql("TRUNCATE independent").is_some());
+        let empty = "CREATE TABLE IF NOT EXISTS independent (id bigint); TRUNCATE independent";
+        poll_until("an empty table", || self.sql(empty).is_some());
         let (file, out) = (format!("dr-drill/{scenario}.toml"), self.folder.path().join(scenario));
         let (_, writes) = written_during(&self.clients, || run(&self.name, Path::new(&file), &[], &out));
         (Reported::read(&out), writes)

@@ -7,13 +7,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::{
-    Shape,
-    config::{self, SUPERUSER},
-    etcd, haproxy,
-    health::Probe,
-    keepalived,
-    machines::around_the_cluster,
-    pair, pgbouncer,
+    config::SUPERUSER, etcd, haproxy, health::Probe, keepalived, machines::around_the_cluster, pgbouncer,
 };
 use crate::{
     Lab, LabError, LabMachine, LabView, create::BEAT, layout::Machine, lifecycle, network, processes,
@@ -96,59 +90,6 @@ impl Lab {
         })?
     }
 
-    /// Waits until the first site is the primary, and the second one replays it.
-    async fn heal_pair(
-        &self,
-        [first, second]: [&Shape; 2],
-        (began, patience): (Instant, Duration),
-        mut repaired: Vec<String>,
-        stop: &(dyn Fn() -> bool + Sync),
-    ) -> Result<Healed, LabError> {
-        let (of_all, of_first, of_second) =
-            (Probe::new(&self.shape()), Probe::new(first), Probe::new(second));
-        let (mut is_new, mut written) = (false, None);
-        loop {
-            if stop() {
-                return Err(LabError::NotHealed);
-            }
-            let (primary, standby) = (of_first.cluster().await, of_second.cluster().await);
-            for (view, probe) in [(&primary, &of_first), (&standby, &of_second)] {
-                if view.as_ref().is_some_and(|view| view.paused) && end_maintenance(probe).await {
-                    repaired.push("ended maintenance mode".to_owned());
-                }
-            }
-            let mut problems = self.problems(&of_first, primary.as_ref(), standby.as_ref()).await;
-            problems.extend(standby.clone().unwrap_or_default().problems(&second.nodes, false));
-            problems.extend(pair::problem_of_roles(
-                &[&primary, &standby].map(|it| it.clone().unwrap_or_default()),
-            ));
-            if let Some(view) = primary.filter(|_| problems.is_empty()) {
-                let behind = behind(&of_all, &view, &mut written).await;
-                problems = behind.map_or_else(|why| vec![why], |hosts| lacking_wal(&hosts));
-            }
-            let has_changed_roles = of_first.is_standby_cluster().await == Some(true)
-                || of_second.is_standby_cluster().await == Some(false);
-            if problems.is_empty() && !has_changed_roles {
-                if is_new {
-                    of_second.configure(second.nodes[0], &config::settled(&self.options())).await;
-                }
-                return Ok(Healed { took: began.elapsed(), repaired });
-            }
-            if !is_new && (has_changed_roles || began.elapsed() > pair::TO_CATCH_UP) {
-                is_new = self.make_standby_site_anew(first, second).await?;
-                self.start_missing(&of_all, &mut Vec::new()).await?;
-                repaired
-                    .extend(is_new.then(|| "made the site b anew, as a standby of the site a".to_owned()));
-                written = None;
-            }
-            if began.elapsed() > patience {
-                let name = self.layout().name().clone();
-                return Err(LabError::Unhealthy { name, waited_s: patience.as_secs(), problems });
-            }
-            tokio::time::sleep(BEAT).await;
-        }
-    }
-
     /// Makes standbys connect to the leader again. Otherwise a connection that was cut waits for TCP's next attempt, for half a minute or
     /// more.
     fn reconnect(&self, standbys: &[Machine]) -> Result<(), LabError> {
@@ -160,7 +101,11 @@ impl Lab {
         Ok(())
     }
 
-    async fn start_missing(&self, probe: &Probe, repaired: &mut Vec<String>) -> Result<(), LabError> {
+    pub(super) async fn start_missing(
+        &self,
+        probe: &Probe,
+        repaired: &mut Vec<String>,
+    ) -> Result<(), LabError> {
         repaired.extend(self.start_those_missing(&around_the_cluster(self.layout(), &self.shape()))?);
         let mut etcds = Vec::new();
         for host in &self.shape().etcd {
@@ -197,7 +142,7 @@ impl Lab {
     }
 
     /// Returns what differs from the state after [`Lab::up`], in words. `standby` is the standby cluster, if the lab has one.
-    async fn problems(
+    pub(super) async fn problems(
         &self,
         probe: &Probe,
         view: Option<&LabView>,
@@ -247,7 +192,7 @@ impl Lab {
 ///
 /// If packets no longer arrive, PostgreSQL still reports `streaming` until its timeout, a minute. So after a cut, replication may have
 /// stopped although everything looks healthy, and the next leader would lack what was written meanwhile.
-async fn behind(
+pub(super) async fn behind(
     probe: &Probe,
     view: &LabView,
     written: &mut Option<(Machine, u64)>,
@@ -267,12 +212,12 @@ async fn behind(
     Ok(behind)
 }
 
-fn lacking_wal(hosts: &[Machine]) -> Vec<String> {
+pub(super) fn lacking_wal(hosts: &[Machine]) -> Vec<String> {
     hosts.iter().map(|host| format!("{host} lacks what the leader has written")).collect()
 }
 
 /// Ends maintenance mode through the first Patroni that accepts the request. Returns whether one did.
-async fn end_maintenance(probe: &Probe) -> bool {
+pub(super) async fn end_maintenance(probe: &Probe) -> bool {
     for &host in &probe.nodes {
         if probe.configure(host, &json!({"pause": Value::Null})).await {
             return true;

@@ -7,6 +7,7 @@ mod dnsmasq;
 mod etcd;
 mod haproxy;
 mod heal;
+mod heal_pair;
 mod health;
 mod inventory;
 mod keepalived;

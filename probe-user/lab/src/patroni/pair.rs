@@ -1,15 +1,8 @@
 //! The lab of a primary cluster and its standby cluster.
 
-use std::{fs, time::Duration};
-
-use serde_json::{Value, json};
-
-use super::{Shape, config, health::Probe};
-use crate::{Lab, LabError, LabView, Options, processes};
+use super::{Shape, config};
+use crate::{LabView, Options};
 use netsplit_model::cluster::{Inventory, Node, Site, StandbySection};
-
-/// A standby site that has not caught up in this time is made anew. It can have another history than the primary.
-pub(super) const TO_CATCH_UP: Duration = Duration::from_secs(20);
 
 /// Returns what is wrong with the roles of these clusters, if they are two.
 pub(super) fn problem_of_roles(views: &[LabView]) -> Option<String> {
@@ -43,33 +36,5 @@ impl Options {
     #[doc(hidden)]
     pub fn is_pair(&self) -> bool {
         self.system.is_none() && Shape::of(self).is_pair
-    }
-}
-
-impl Lab {
-    /// Makes the first site the primary again, and the second one a new copy of it. That repairs every state that a drill can leave.
-    pub(super) async fn make_standby_site_anew(
-        &self,
-        first: &Shape,
-        second: &Shape,
-    ) -> Result<bool, LabError> {
-        let probe = Probe::new(first);
-        let mut is_promoted = false;
-        for node in &first.nodes {
-            is_promoted =
-                is_promoted || probe.configure(*node, &json!({"standby_cluster": Value::Null})).await;
-        }
-        if !is_promoted {
-            return Ok(false);
-        }
-        let servers = second.nodes.iter().chain(&second.etcd).map(|host| self.layout().on(*host));
-        for place in servers {
-            processes::kill_all(std::slice::from_ref(&place.target))?;
-            for folder in [place.data_dir(), place.home.join("etcd")].iter().filter(|folder| folder.exists())
-            {
-                fs::remove_dir_all(folder).map_err(LabError::file("remove", folder))?;
-            }
-        }
-        Ok(true)
     }
 }

@@ -71,9 +71,8 @@ impl KnownCluster {
     /// Returns each site of a pair as a cluster under Patroni, without clients.
     pub(crate) fn sites(&self) -> Vec<(Word, Self)> {
         let mut all = Vec::new();
-        for ((name, site), (_, inventory)) in
-            self.inventory.paired_sites().zip(self.inventory.site_clusters())
-        {
+        for (name, site) in self.inventory.paired_sites() {
+            let inventory = self.inventory.as_cluster(site);
             let mut patronis = inventory.nodes.iter().filter_map(|node| self.patroni(&node.name));
             let former = patronis.find_map(|it| it.standby_section().or_else(|| it.former_section()));
             let written = site.standby_cluster.clone().unwrap_or_default();
@@ -90,6 +89,11 @@ impl KnownCluster {
             all.push((name, own));
         }
         all
+    }
+
+    /// Returns whether it is one site of a pair.
+    pub(crate) fn is_a_site(&self) -> bool {
+        self.as_standby.is_some()
     }
 
     pub fn machines(&self) -> &[Node] {
@@ -115,9 +119,8 @@ impl KnownCluster {
 
     /// One site of a pair leaves out the machines of the other one.
     pub(crate) fn all_facts(&self) -> impl Iterator<Item = &MachineFacts> {
-        let is_own = |name: &str| {
-            self.as_standby.is_none() || self.inventory.machine(name).is_some_and(|it| it.name == name)
-        };
+        let is_own =
+            |name: &str| !self.is_a_site() || self.inventory.machine(name).is_some_and(|it| it.name == name);
         self.facts.iter().filter(move |(name, _)| is_own(name)).flat_map(|(_, facts)| facts)
     }
 

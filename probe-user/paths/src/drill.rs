@@ -45,6 +45,15 @@ impl<'c> Side<'c> {
         self.patroni()?.standby_section().or_else(|| self.cluster.as_standby.clone())
     }
 
+    fn is_standby(&self) -> Option<bool> {
+        Some(self.patroni()?.standby_section().is_some())
+    }
+
+    /// Returns whether PostgreSQL was read on all its nodes.
+    fn is_seen(&self) -> bool {
+        self.cluster.inventory.names().iter().all(|node| self.cluster.postgres(node).is_some())
+    }
+
     fn has(&self, machine: &str) -> bool {
         self.cluster.inventory.node(machine).is_some()
     }
@@ -53,63 +62,75 @@ impl<'c> Side<'c> {
 /// Adds the drill, and a warning for each obstacle that is no closed path.
 pub(crate) fn judge(sites: [&(Word, KnownCluster); 2], result: &mut PathsResult) {
     let [one, other] = sites.map(Side::new);
-    let mut drill = Drill { primary_site: None, standby_site: None, behind_bytes: None, could_work: None };
-    let is_standby = |side: &Side<'_>| side.patroni().map(|patroni| patroni.standby_section().is_some());
-    let (primary, standby) = match (is_standby(&one), is_standby(&other)) {
-        (Some(false), Some(true)) => (one, other),
-        (Some(true), Some(false)) => (other, one),
-        (first, second) => {
-            if first.and(second) == Some(true) {
-                result
-                    .warnings
-                    .push(Warning::new(WarningKind::Drill, "Both sites are standby clusters.".to_owned()));
-            }
-            result.drill = Some(Drill { could_work: first.and(second).map(|_| false), ..drill });
-            return;
+    let without_roles =
+        |could_work| Drill { primary_site: None, standby_site: None, behind_bytes: None, could_work };
+    let drill = match (one.is_standby(), other.is_standby()) {
+        (Some(false), Some(true)) => from_to(&one, &other, result),
+        (Some(true), Some(false)) => from_to(&other, &one, result),
+        (Some(true), Some(true)) => {
+            result
+                .warnings
+                .push(Warning::new(WarningKind::Drill, "Both sites are standby clusters.".to_owned()));
+            without_roles(Some(false))
         }
+        // The warning of several primaries names them.
+        (Some(false), Some(false)) => without_roles(Some(false)),
+        (None, _) | (_, None) => without_roles(None),
     };
-    (drill.primary_site, drill.standby_site) = (Some(primary.name), Some(standby.name));
-    let mut obstacles = of_settings(&primary, &standby);
-    obstacles.extend(of_settings(&standby, &primary));
-    obstacles.extend([&primary, &standby].into_iter().flat_map(of_nodes));
-    let stream = behind(&primary, &standby);
-    match &stream {
-        Some(Ok(bytes)) => drill.behind_bytes = Some(*bytes),
-        Some(Err(why)) => obstacles.push(why.clone()),
-        None => {}
+    result.drill = Some(drill);
+}
+
+/// Judges a drill from the primary site to the standby site, and back.
+fn from_to(primary: &Side<'_>, standby: &Side<'_>, result: &mut PathsResult) -> Drill {
+    let stream = behind(primary, standby);
+    let mut obstacles = of_settings(primary, standby);
+    obstacles.extend(of_settings(standby, primary));
+    obstacles.extend([primary, standby].into_iter().flat_map(of_nodes));
+    obstacles.extend(stream.clone().and_then(Result::err));
+
+    let states = states_of_paths(primary, standby, &result.paths);
+    let could_work = if !obstacles.is_empty() || states.iter().any(|state| state.is_closed()) {
+        Some(false)
+    } else if stream.is_some()
+        && primary.is_seen()
+        && standby.is_seen()
+        && !states.contains(&PathState::Unknown)
+    {
+        Some(true)
+    } else {
+        None
+    };
+
+    for side in [primary, standby] {
+        if side.section().is_some_and(|section| section.primary_slot_name.is_none()) {
+            let unchecked = format!(
+                "whether the other site keeps enough WAL for site {}, which names no slot",
+                side.name
+            );
+            result.not_checked.insert(0, unchecked);
+        }
     }
+    // The warning of the drill names the site.
+    result.warnings.retain(|warning| warning.kind != WarningKind::Maintenance);
+    result.warnings.extend(obstacles.into_iter().map(|text| Warning::new(WarningKind::Drill, text)));
+    Drill {
+        primary_site: Some(primary.name),
+        standby_site: Some(standby.name),
+        behind_bytes: stream.and_then(Result::ok),
+        could_work,
+    }
+}
+
+/// Returns the state of each path that a drill needs.
+fn states_of_paths(primary: &Side<'_>, standby: &Side<'_>, paths: &[PathResult]) -> Vec<PathState> {
     // A path to a name or a proxy that netsplit does not know can lead to the other site, too.
     let leaves = |path: &PathResult, side: &Side<'_>| side.has(&path.from) && !side.has(&path.to);
-    let between = result.paths.iter().filter(|path| match path.purpose {
-        Purpose::StandbySource | Purpose::Rewind => leaves(path, &primary) || leaves(path, &standby),
+    let needed = paths.iter().filter(|path| match path.purpose {
+        Purpose::StandbySource | Purpose::Rewind => leaves(path, primary) || leaves(path, standby),
         Purpose::ProxyWrites | Purpose::ProxyChecksPrimary | Purpose::ListedNode => standby.has(&path.to),
         _ => false,
     });
-    let states: Vec<_> = between.map(|path| path.state).collect();
-    // The warning of the drill names the site.
-    result.warnings.retain(|warning| warning.kind != WarningKind::Maintenance);
-    let is_seen = |side: &&Side<'_>| {
-        side.cluster.inventory.names().iter().all(|node| side.cluster.postgres(node).is_some())
-    };
-    for side in [&primary, &standby]
-        .into_iter()
-        .filter(|side| side.section().is_some_and(|it| it.primary_slot_name.is_none()))
-    {
-        result.not_checked.insert(
-            0,
-            format!("whether the other site keeps enough WAL for site {}, which names no slot", side.name),
-        );
-    }
-    if !obstacles.is_empty() || states.iter().any(|state| state.is_closed()) {
-        drill.could_work = Some(false);
-    } else if stream.is_some()
-        && [&primary, &standby].iter().all(is_seen)
-        && !states.contains(&PathState::Unknown)
-    {
-        drill.could_work = Some(true);
-    }
-    result.warnings.extend(obstacles.into_iter().map(|text| Warning::new(WarningKind::Drill, text)));
-    result.drill = Some(drill);
+    needed.map(|path| path.state).collect()
 }
 
 /// Returns what keeps a run from beginning.
@@ -144,7 +165,7 @@ fn of_settings(site: &Side<'_>, other: &Side<'_>) -> Vec<String> {
             "[site.{name}.standby_cluster] differs from the section in force, and a fail-back would write it: correct the inventory."
         ));
     }
-    // Patroni copies no member of a standby cluster anew, whatever `remove_data_directory_on_diverged_timelines` says.
+    // Patroni rebuilds no member of a standby cluster, whatever `remove_data_directory_on_diverged_timelines` says.
     let rewinds = |node: &str| site.cluster.patroni(node)?.dynamic.as_ref()?.get("use_pg_rewind")?.as_bool();
     let mut without = site.cluster.inventory.names();
     without.retain(|node| rewinds(node) == Some(false));
@@ -189,7 +210,7 @@ fn behind(primary: &Side<'_>, standby: &Side<'_>) -> Option<Result<u64, String>>
         primary.cluster.inventory.nodes.iter().filter_map(|node| primary.cluster.postgres(&node.name));
     if sources.clone().any(|source| source.standbys_beyond.contains(leader)) {
         return Some(Err(format!(
-            "Site {name} has WAL that the primary has not written, so it cannot follow: copy it anew."
+            "Site {name} has WAL that the primary has not written, so it cannot follow: rebuild it from a base backup."
         )));
     }
     if !own.is_receiving {

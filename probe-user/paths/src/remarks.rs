@@ -84,10 +84,10 @@ pub(crate) fn logins_not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<
 pub(crate) fn not_checked(cluster: &KnownCluster, settings: &Settings, unused: &[Need]) -> Vec<String> {
     let mut all = Vec::new();
     let has_patroni = cluster.has_any_patroni();
-    if settings.is_standby_cluster() && cluster.as_standby.is_none() {
+    if settings.is_standby_cluster() && !cluster.is_a_site() {
         all.push("the way back from the other cluster; give `netsplit discover` a node of each".to_owned());
     }
-    if cluster.as_standby.is_none() && (cluster.clients.is_empty() || cluster.stand_in().is_some()) {
+    if !cluster.is_a_site() && (cluster.clients.is_empty() || cluster.stand_in().is_some()) {
         all.push(
             "the hosts of your applications; name them with `from` in [client] or [[clients]]".to_owned(),
         );

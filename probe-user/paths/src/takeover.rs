@@ -75,7 +75,7 @@ pub(crate) fn takeover(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
         takeover.warnings.extend(race.loss_of_quorum());
         takeover.warnings.extend(race.without_synchronous_standby());
     }
-    if race.standbys().next().is_none() && cluster.as_standby.is_none() {
+    if race.standbys().next().is_none() && !cluster.is_a_site() {
         takeover
             .warnings
             .push(Warning::new(WarningKind::Takeover, "The inventory has no standby.".to_owned()));

@@ -14,7 +14,7 @@ pub(crate) fn story(pair: &PairResult) -> Vec<(Tone, String)> {
             format!("{name} to site {} at {} s: {}.", one.to, signed(one.at_s), cost(one)),
         ));
     }
-    for (how, words) in [(Rebuilt::Rewound, "rewound"), (Rebuilt::Copied, "made a new copy of")] {
+    for (how, words) in [(Rebuilt::Rewound, "rewound"), (Rebuilt::Copied, "took a new base backup for")] {
         let nodes = pair.rebuilt.iter().filter(|node| node.how == how);
         let nodes: Vec<_> = nodes.map(|node| format!("{} at {} s", node.node, signed(node.at_s))).collect();
         if !nodes.is_empty() {
@@ -77,7 +77,7 @@ pub(crate) fn state_left(pair: &PairResult) -> Vec<(Tone, String)> {
         let why = format!(
             "Each site has written its own timeline {number}, and Patroni rewinds only if the numbers differ."
         );
-        lines.push((Tone::Change, format!("{why} Copy site {} anew.", stuck.name)));
+        lines.push((Tone::Change, format!("{why} Rebuild site {} from a base backup.", stuck.name)));
     }
     let has_to_follow = |site: &SiteAtEnd| {
         site.role == if site.is_meant_to_write { SiteRole::Standby } else { SiteRole::Primary }

@@ -112,7 +112,10 @@ impl Inventory {
         }
     }
 
-    fn as_cluster(&self, site: &Site) -> Self {
+    /// Returns one of these sites as the inventory of one cluster under Patroni.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_cluster(&self, site: &Site) -> Self {
         let nodes: Vec<Node> = self.nodes.iter().filter(|node| site.has(&node.name)).cloned().collect();
         // A partition of the sites would hide this one from an observer in the other.
         let mut place = self.observed_from();

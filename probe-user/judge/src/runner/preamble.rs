@@ -33,7 +33,8 @@ pub(super) fn write(
     };
 
     sink.send(event(environment(prepared.scenario(), &in_force, facts.clone())));
-    for ((site, written), (_, own)) in inventory.paired_sites().zip(inventory.site_clusters()) {
+    for (site, written) in inventory.paired_sites() {
+        let own = inventory.as_cluster(written);
         sink.send(event(PairedSite {
             site,
             environment: Box::new(environment(prepared.scenario(), &own, facts.clone())),

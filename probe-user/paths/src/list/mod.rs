@@ -37,7 +37,7 @@ fn own_needs(cluster: &KnownCluster) -> Vec<Need> {
     if !cluster.inventory.is_pair() {
         all.extend(of_servers(cluster, &settings));
     }
-    if cluster.as_standby.is_none() {
+    if !cluster.is_a_site() {
         all.extend(proxies::needs(cluster, &settings));
         all.extend(clients::needs(cluster, &settings));
     }
@@ -51,7 +51,7 @@ fn own_needs(cluster: &KnownCluster) -> Vec<Need> {
             need.attempt = None;
             need.finding.get_or_insert(Finding::StoreWithoutTransport);
         }
-        need.is_of_a_site = cluster.as_standby.is_some();
+        need.is_of_a_site = cluster.is_a_site();
         guard(cluster, need);
         let Some(attempt) = &mut need.attempt else { continue };
         if need.to != need.from && cluster.machine(&need.to).is_some() {

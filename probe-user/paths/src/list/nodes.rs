@@ -55,7 +55,7 @@ pub(super) fn of_patroni(cluster: &KnownCluster, settings: &Settings) -> Vec<Nee
                 all.push(replication(cluster, node, &to, source.clone(), Purpose::StandbySource));
                 // Each site of a pair can be the old primary.
                 let rewind = cluster.patroni(node).and_then(|patroni| patroni.rewind.clone());
-                if let Some(login) = rewind.filter(|_| cluster.as_standby.is_some()) {
+                if let Some(login) = rewind.filter(|_| cluster.is_a_site()) {
                     all.push(Need::new(node, &to, source.clone(), Purpose::Rewind, Handshake::Login(login)));
                 }
             }

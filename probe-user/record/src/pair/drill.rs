@@ -206,41 +206,70 @@ fn at_end(
     }
 }
 
+/// The time in which outages count for one move: from the move to the next one.
+struct AfterMove {
+    since: BootInstant,
+    next: BootInstant,
+}
+
+impl AfterMove {
+    /// Returns the outages of a client that ended in this time, or that lasted through it.
+    fn outages(&self, client: &ClientHistory) -> Vec<Outage> {
+        // A client can find the new primary before an observer does.
+        let time = self.since - RESOLUTION..self.next - RESOLUTION;
+        let mut outages = client.stops();
+        outages.retain(|outage| time.contains(&outage.seen_until) || self.is_outlasted_by(outage));
+        outages
+    }
+
+    /// Returns whether the client did not reach the new primary before the next move.
+    fn is_outlasted_by(&self, outage: &Outage) -> bool {
+        outage.begin < self.since && outage.seen_until >= self.next - RESOLUTION
+    }
+
+    fn longest_outage(&self, client: &ClientHistory) -> f64 {
+        let outages = self.outages(client).into_iter();
+        milliseconds(
+            outages
+                .map(|outage| outage.seen_until.min(self.next).seconds_after(outage.begin))
+                .fold(0.0, f64::max),
+        )
+    }
+
+    /// Returns the RTO, and whether it is only a lower bound. A gap counts from `watched_from` to the move.
+    fn rto(&self, history: &History, watched_from: BootInstant) -> (Option<f64>, bool) {
+        let is_open = |outage: &Outage| outage.end.is_none() || self.is_outlasted_by(outage);
+        let can_hide = |gap: &Unseen| gap.is_long() && gap.overlaps(watched_from, self.since + RESOLUTION);
+        let mut writers = history.behind_the_rto().filter(|client| is_a_writer(client));
+        let seconds = writers.clone().map(|client| self.longest_outage(client)).reduce(f64::max);
+        (
+            seconds,
+            writers
+                .any(|client| self.outages(client).iter().any(is_open) || client.gaps.iter().any(can_hide)),
+        )
+    }
+
+    fn longest_wait(&self, history: &History) -> Option<(String, f64)> {
+        // A client that has lost its own power waits for that, and not for the move.
+        let writers = history
+            .counted()
+            .filter(|client| is_a_writer(client))
+            .filter(|client| !history.layout.was_switched_off(client));
+        let waits = writers.map(|client| (client.name.clone(), self.longest_outage(client)));
+        waits.max_by(|one, other| one.1.total_cmp(&other.1))
+    }
+}
+
+fn is_a_writer(client: &ClientHistory) -> bool {
+    !client.writes.is_empty() && !client.is_beside()
+}
+
 fn site_move(terms: &[Term<'_>], place: usize, history: &History, zero: Zero) -> SiteMove {
     let (old, new) = (&terms[place - 1], &terms[place]);
     let next = terms.get(place + 1).map_or(BootInstant { ns: u64::MAX }, |next| next.since);
-    // A client can find the new primary before an observer does.
-    let (from, until) = (new.since - RESOLUTION, next - RESOLUTION);
-    let is_a_writer = |client: &&ClientHistory| !client.writes.is_empty() && !client.is_beside();
-    // No client reached the new primary before the next move.
-    let outlasts = |outage: &Outage| outage.begin < new.since && outage.seen_until >= until;
-    let stops = |client: &ClientHistory| {
-        let mut all = client.stops();
-        all.retain(|outage| (from..until).contains(&outage.seen_until) || outlasts(outage));
-        all
-    };
-    let longest = |client: &ClientHistory| {
-        let seconds = |outage: &Outage| {
-            milliseconds(zero.seconds(outage.seen_until.min(next)) - zero.seconds(outage.begin))
-        };
-        stops(client).iter().map(seconds).fold(0.0, f64::max)
-    };
-    let is_hidden = |gap: &Unseen| {
-        gap.is_long() && gap.overlaps(old.since.max(history.start(zero)), new.since + RESOLUTION)
-    };
-    let mut of_rto = history.behind_the_rto().filter(is_a_writer);
-    let outage_s = of_rto.clone().map(longest).reduce(f64::max);
-    let at_least = of_rto.any(|client| {
-        stops(client).iter().any(|it| it.end.is_none() || outlasts(it)) || client.gaps.iter().any(is_hidden)
-    });
-    // A client that has lost its own power waits for that, and not for the move.
-    let was_on = |client: &&ClientHistory| !history.layout.was_switched_off(client);
-    let waits = history
-        .counted()
-        .filter(is_a_writer)
-        .filter(was_on)
-        .map(|client| (client.name.clone(), longest(client)));
-    let longest_wait = waits.max_by(|one, other| one.1.total_cmp(&other.1));
+    let after = AfterMove { since: new.since, next };
+    let (outage_s, at_least) = after.rto(history, old.since.max(history.start(zero)));
+    let exceeds_rto = |seconds: f64| outage_s.is_some_and(|rto| seconds > rto + RESOLUTION.as_secs_f64());
     let demotion =
         changes_of(old.site, history).rfind(|action| (old.since..new.since).contains(&action.began));
     let fault =
@@ -251,8 +280,7 @@ fn site_move(terms: &[Term<'_>], place: usize, history: &History, zero: Zero) ->
         at_s: zero.seconds(new.since),
         outage_s,
         at_least,
-        longest_wait: longest_wait
-            .filter(|(_, seconds)| outage_s.is_some_and(|rto| *seconds > rto + RESOLUTION.as_secs_f64())),
+        longest_wait: after.longest_wait(history).filter(|(_, seconds)| exceeds_rto(*seconds)),
         lost: lost_parts(old, fault, next, history),
     }
 }
@@ -306,4 +334,19 @@ fn unfinished_step(ordered: &[&Event]) -> Option<(String, Option<String>)> {
     let has_stopped = checkpoint(ordered, Checkpoint::Aborted).is_some();
     (last.begins() || last.error.is_some())
         .then(|| (last.what.clone(), last.error.clone().filter(|_| has_stopped)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_that_lasts_until_the_next_move_belongs_to_this_one_too() {
+        let at = |seconds: u64| BootInstant { ns: seconds * 1_000_000_000 };
+        let after = AfterMove { since: at(20), next: at(60) };
+        for (begin, end, outlasts) in [(10, 62, true), (10, 22, false), (55, 62, false)] {
+            let outage = Outage { begin: at(begin), end: Some(at(end)), seen_until: at(end) };
+            assert_eq!(after.is_outlasted_by(&outage), outlasts, "{begin} to {end}");
+        }
+    }
 }

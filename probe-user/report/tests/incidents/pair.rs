@@ -52,7 +52,8 @@ fn a_split_brain_begins_with_the_promotion_and_ends_with_the_demotion() {
 fn a_site_with_its_own_timeline_stops_the_drill() {
     let (result, text) = run("old-site-fails-over");
     assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{text}");
-    for said in ["The run stopped at `demote @first-site`", "site a did not replay it", "Copy site a anew."] {
+    for said in ["The run stopped at `demote @first-site`", "site a did not replay it", "Rebuild site a from"]
+    {
         assert!(text.contains(said), "{said}: {text}");
     }
     assert!(!text.contains("came back only after the step `promote"), "site a ended the outage: {text}");

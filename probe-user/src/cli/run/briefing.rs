@@ -329,19 +329,20 @@ pub(super) fn agreed<'p>(
 
 /// Says which site is the primary after each scenario that promotes or demotes one.
 fn sites_at_end(scenarios: &[&PreparedScenario], cluster: &Inventory, roles: &Roles) -> Vec<String> {
-    let mut by_state: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    let mut by_primaries: BTreeMap<Vec<_>, Vec<&str>> = BTreeMap::new();
     for prepared in scenarios {
-        let Some(primaries) = prepared.primary_sites_at_end(cluster, roles) else { continue };
-        let state = match primaries.iter().collect::<Vec<_>>()[..] {
+        if let Some(primaries) = prepared.primary_sites_at_end(cluster, roles) {
+            by_primaries.entry(primaries.into_iter().collect()).or_default().push(&prepared.scenario().id);
+        }
+    }
+    let mut lines = Vec::new();
+    for (primaries, ids) in &by_primaries {
+        let state = match &primaries[..] {
             [] => "no site is the primary".to_owned(),
             [only] => format!("site {only} is the primary"),
             _ => "both sites are primaries".to_owned(),
         };
-        by_state.entry(state).or_default().push(&prepared.scenario().id);
-    }
-    let mut lines = Vec::new();
-    for (state, ids) in &by_state {
-        let of = if by_state.len() > 1 { format!(" of {}", listed(ids, ", ")) } else { String::new() };
+        let of = if by_primaries.len() > 1 { format!(" of {}", listed(ids, ", ")) } else { String::new() };
         lines.push(format!("At the end{of}, {state}."));
     }
     let stop =

@@ -299,6 +299,16 @@ impl ClosedPaths {
 
     /// Returns words such as `on port 8008, which the cut drops`.
     pub fn on_ports(&self) -> String {
+        format!("on {}, {}", self.ports(), self.under_the_cut())
+    }
+
+    /// Returns the same for those who need only some of the ports. A system's file does not say which ones its clients use.
+    pub(crate) fn on_any_port(&self) -> String {
+        let numbers = self.port_numbers().into_iter().map(|port| port.to_string());
+        format!("on port {}, {}", in_a_row(numbers, "or"), self.under_the_cut())
+    }
+
+    fn under_the_cut(&self) -> String {
         let verb = |path: &NeededPath| match (path.closed_by, path.hindered_by) {
             (Some(Action::Drop), _) => "drops",
             (Some(Action::Reject), _) => "rejects",
@@ -310,7 +320,7 @@ impl ClosedPaths {
         };
         let verbs = Vec::from_iter(self.paths().map(verb).collect::<BTreeSet<_>>());
         let at_times = if self.paths().all(|path| path.flaps) { " at times" } else { "" };
-        format!("on {}, which the cut {}{at_times}", self.ports(), in_a_row(verbs, "or"))
+        format!("which the cut {}{at_times}", in_a_row(verbs, "or"))
     }
 
     /// Returns whether each of them lets some packets pass. Such a path is a reason only if no other one is known.

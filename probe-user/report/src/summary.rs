@@ -385,7 +385,8 @@ pub(crate) fn longest_phase(result: &RunResult) -> Option<(usize, &Phase)> {
 pub(crate) fn cited(quote: &Quote) -> String {
     let on = if quote.nodes.is_empty() { String::new() } else { format!(" on {}", quote.nodes.join(", ")) };
     let times = match (quote.times, quote.at_least) {
-        (1, false) => "once at".to_owned(),
+        // The count is that of one phase, and the line can come again afterwards.
+        (1, false) => "at".to_owned(),
         (times, false) => format!("{times} times from"),
         (times, true) => format!("{times} or more times from"),
     };

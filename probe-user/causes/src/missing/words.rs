@@ -72,6 +72,9 @@ pub(super) fn clause(missing: &Missing) -> String {
             };
             format!("The {count} {voters} had no majority: {reason}")
         }
+        Missing::Path(wanted @ Wanted::ByClients, paths) => {
+            format!("{} {}", need(*wanted, paths), paths.on_any_port())
+        }
         Missing::Path(wanted, paths) => format!("{} {}", need(*wanted, paths), paths.on_ports()),
         Missing::Address { address, holders, away } if away.is_empty() => holders_in_words(*address, holders),
         Missing::Address { address, holders, away } => {

@@ -120,7 +120,7 @@ fn the_summary_says_what_kept_an_application_down() {
         ),
         (
             logged,
-            "«status 500».\n                Seen: «ERROR pool is empty» (shop; once at +50.8 s)\n                Change:",
+            "«status 500».\n                Seen: «ERROR pool is empty» (shop; at +50.8 s)\n                Change:",
         ),
     ] {
         assert_says(&judged(story, "any"), words);

@@ -84,3 +84,13 @@ fn two_nodes_that_fence_each_other_fail_also_after_a_long_boot() {
     assert_eq!(result.verdict, RunVerdict::Fail, "{text}");
     assert!(text.contains("pg1 and pg2 were reset, as when nodes fence each other"), "{text}");
 }
+
+#[test]
+fn a_system_of_commands_is_fenced_in_the_same_way() {
+    let (result, text) = run("commands-cable");
+    assert_eq!((result.verdict, result.fencings.len()), (RunVerdict::Pass, 1), "{text}");
+    assert!(text.contains("pma fenced pmb"), "{text}");
+    // 5405 is Corosync's.
+    assert!(text.contains("Clients need pmb on port 5405 or 5432"), "{text}");
+    assert!(!text.contains("once at"), "the line came again in the next phase: {text}");
+}

@@ -101,9 +101,12 @@ fn of_patroni(
     {
         return Some(Finding::NoPassword { user: login.user.clone(), method: method?.to_owned() });
     }
-    // A role has one password. That of the most nodes counts, and in a tie that of a standby, which uses it.
+    // A role has one password, also in two sites. That of the most nodes counts, and in a tie that of a standby, which uses it.
     let password = |node: &str| cluster.patroni(node)?.passwords.get(&login.user);
-    let known = || settings.nodes.iter().filter(|node| password(node).is_some());
+    let of_other_site =
+        cluster.nodes_of_pair.iter().map(|node| &node.name).filter(|name| !settings.nodes.contains(name));
+    let nodes: Vec<&String> = settings.nodes.iter().chain(of_other_site).collect();
+    let known = || nodes.iter().copied().filter(|node| password(node).is_some());
     let votes = |node: &&String| {
         (known().filter(|other| password(other) == password(node)).count(), !settings.is_primary(node))
     };

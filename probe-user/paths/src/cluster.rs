@@ -29,7 +29,7 @@ pub struct KnownCluster {
     /// If it is one site of a pair: how it would replay the other one. Its machines and facts are still those of both.
     pub(crate) as_standby: Option<StandbySection>,
     /// If it is one site of a pair: the nodes of both sites.
-    nodes_of_pair: Vec<Node>,
+    pub(crate) nodes_of_pair: Vec<Node>,
 }
 
 #[derive(Clone, PartialEq)]

@@ -18,7 +18,7 @@ pub struct Drill {
     pub primary_site: Option<Word>,
     /// The site that is a standby cluster. `null` unless exactly one is.
     pub standby_site: Option<Word>,
-    /// The bytes of WAL that the standby site's leader lacks. `null` if that is unknown.
+    /// The bytes of WAL that the standby site's leader has not replayed. `null` if that is unknown.
     pub behind_bytes: Option<u64>,
     /// Whether the paths between the sites are open in both directions, and nothing else was found against a drill. `null` if that is unknown.
     pub could_work: Option<bool>,
@@ -86,6 +86,7 @@ fn from_to(primary: &Side<'_>, standby: &Side<'_>, result: &mut PathsResult) -> 
     let mut obstacles = of_settings(primary, standby);
     obstacles.extend(of_settings(standby, primary));
     obstacles.extend([primary, standby].into_iter().flat_map(of_nodes));
+    obstacles.extend(of_promotion(standby));
     obstacles.extend(stream.clone().and_then(Result::err));
 
     let states = states_of_paths(primary, standby, &result.paths);
@@ -151,6 +152,25 @@ fn of_nodes(site: &Side<'_>) -> Vec<String> {
     obstacles
 }
 
+/// Returns what keeps the standby site from serving as a primary cluster.
+fn of_promotion(site: &Side<'_>) -> Vec<String> {
+    let (settings, name) = (Settings::of(site.cluster), site.name);
+    let mut obstacles = Vec::new();
+    let is_strict =
+        settings.setup.synchronous == Some(true) && settings.setup.synchronous_strict == Some(true);
+    if is_strict && site.leader.as_ref().is_some_and(|leader| settings.synchronous_under(leader).is_empty()) {
+        obstacles.push(format!(
+            "After its promotion, site {name} could not commit: `synchronous_mode_strict` needs a synchronous standby in that site."
+        ));
+    }
+    if settings.nodes.iter().all(|node| settings.setup.nofailover.contains(node)) {
+        obstacles.push(format!(
+            "No node of site {name} may take its leader key: remove the tag `nofailover` from one."
+        ));
+    }
+    obstacles
+}
+
 /// Returns what keeps a site from replaying the other one, now or after its demotion.
 fn of_settings(site: &Side<'_>, other: &Side<'_>) -> Vec<String> {
     let (Some(own), Some(of_other)) = (site.patroni(), other.patroni()) else { return Vec::new() };
@@ -194,7 +214,7 @@ fn plain(section: StandbySection) -> StandbySection {
     StandbySection { host, port: section.port.or(Some(5432)), ..section }
 }
 
-/// Returns the bytes that the standby leader lacks, or why it does not follow. `None` if that is unknown.
+/// Returns the bytes that the standby leader has not replayed, or why it does not follow. `None` if that is unknown.
 fn behind(primary: &Side<'_>, standby: &Side<'_>) -> Option<Result<u64, String>> {
     let (name, leader) = (standby.name, standby.leader.as_ref()?);
     let (own, of_primary) =
@@ -223,5 +243,6 @@ fn behind(primary: &Side<'_>, standby: &Side<'_>) -> Option<Result<u64, String>>
         sources.find(|source| source.lags.contains_key(leader))?;
         Some(position(primary)?.saturating_sub(position(standby)?))
     };
-    of_primary.lags.get(leader).copied().or_else(by_positions).map(Ok)
+    let not_received = of_primary.lags.get(leader).copied().or_else(by_positions)?;
+    Some(Ok(not_received + own.not_replayed))
 }

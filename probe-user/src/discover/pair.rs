@@ -54,6 +54,9 @@ impl DiscoveredCluster {
 
     /// Forgets the nodes that only a proxy has named, and that are those of the other cluster.
     pub(super) fn forget_nodes_of(&mut self, other: &Self) {
+        for (_, line) in self.unnamed.iter().filter(|(address, _)| other.has_address(*address)) {
+            self.unknown.retain(|own| own != line);
+        }
         let mut foreign = self.nodes().to_vec();
         foreign.retain(|node| {
             !self.asked.contains(&node.name) && other.nodes().iter().any(|own| is_same(own, node))

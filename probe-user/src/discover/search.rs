@@ -56,6 +56,8 @@ pub(super) struct DiscoveredCluster {
     pub(super) traced: BTreeSet<String>,
     /// The nodes that netsplit could not ask, each with its line of `unknown`.
     pub(super) unasked: Vec<(String, String)>,
+    /// The addresses of servers that can be nodes with unknown names, each with its line of `unknown`.
+    pub(super) unnamed: Vec<(IpAddr, String)>,
     /// The hosts on which the search has met a Patroni of another cluster.
     pub(super) strangers: Vec<Target>,
     /// Why a target that the operator has named is no node of this cluster.
@@ -278,12 +280,13 @@ impl DiscoveredCluster {
     pub(super) fn look_for_unlisted(&mut self, context: &Context<'_>) {
         let Some(first) = self.first_asked() else { return };
         let Some(cluster) = &self.cluster else { return };
-        for Trace { node, seen } in traces(cluster, &self.haproxies, &self.slots) {
+        for Trace { node, address, seen } in traces(cluster, &self.haproxies, &self.slots) {
             let Some(node) = node else {
                 let unknown = format!(
                     "whether the cluster has another node: {seen}, and Patroni listed no such node. If it is down, start it, and run \
-                     `netsplit discover` again with `--force`."
+                     `netsplit discover` again with `--force`. If it is of a primary or standby cluster of this one, name it, too."
                 );
+                self.unnamed.extend(address.map(|address| (address, unknown.clone())));
                 self.notes.push(("[[node]]".to_owned(), format!("Not found out: {unknown}")));
                 self.unknown.push(unknown);
                 continue;

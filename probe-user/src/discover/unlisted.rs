@@ -1,6 +1,6 @@
 //! Finds the nodes that Patroni does not list. It no longer lists a node that has been down for longer than the ttl.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use netsplit_model::{
     agent::FoundHaproxy,
@@ -11,6 +11,7 @@ use netsplit_model::{
 pub(super) struct Trace {
     /// The node, if both its name and its address are known.
     pub(super) node: Option<Node>,
+    pub(super) address: Option<IpAddr>,
     /// What was seen, in words.
     pub(super) seen: String,
 }
@@ -28,7 +29,7 @@ pub(super) fn traces(
     for member in members.filter(|member| slots.contains(&slot_of(&member.name))) {
         let Node { name, address, .. } = member;
         let seen = format!("PostgreSQL has its replication slot, and etcd the member `{name}` at {address}");
-        traces.push(Trace { node: Some(member.clone()), seen });
+        traces.push(Trace { node: Some(member.clone()), address: Some(*address), seen });
     }
     known.extend(traces.iter().filter_map(|trace| trace.node.clone()));
     for FoundHaproxy { machine, file, config } in haproxies {
@@ -38,11 +39,15 @@ pub(super) fn traces(
             let seen = format!("{file} on {machine} has the server `{server}` at {address}");
             let node = Node::new(server, Target::Local, address);
             known.push(node.clone());
-            traces.push(Trace { node: is_named.then_some(node), seen });
+            traces.push(Trace { node: is_named.then_some(node), address: Some(address), seen });
         }
     }
     for slot in slots.iter().filter(|slot| known.iter().all(|node| slot_of(&node.name) != **slot)) {
-        traces.push(Trace { node: None, seen: format!("PostgreSQL has the replication slot `{slot}`") });
+        traces.push(Trace {
+            node: None,
+            address: None,
+            seen: format!("PostgreSQL has the replication slot `{slot}`"),
+        });
     }
     traces
 }

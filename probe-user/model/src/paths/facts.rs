@@ -174,6 +174,8 @@ pub struct PostgresFacts {
     pub is_receiving: bool,
     /// The bytes of WAL that each of its standbys lacks.
     pub lags: BTreeMap<String, u64>,
+    /// The bytes of WAL that it has received as a standby, and not replayed.
+    pub not_replayed: u64,
     pub physical_slots: Vec<String>,
     pub system_identifier: String,
     /// Its standbys that have WAL which it lacks.

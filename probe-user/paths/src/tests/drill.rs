@@ -6,8 +6,8 @@ use crate::{KnownCluster, Need, PathsResult, judge, needs};
 use netsplit_model::{
     cluster::{Inventory, StandbySection},
     paths::{
-        HbaLogin, MachineFacts, Member, NodeStatus, Outcome, PRIMARY_SLOTS, PatroniFacts, PostgresFacts,
-        Tried,
+        Fingerprint, HbaLine, HbaLogin, MachineFacts, Member, NodeStatus, Outcome, PRIMARY_SLOTS,
+        PatroniFacts, PostgresFacts, Tried,
     },
 };
 
@@ -60,7 +60,7 @@ fn healthy() -> [Node; 2] {
         physical_slots: vec!["dr".to_owned()],
         ..with_roles.clone()
     };
-    let standby = PostgresFacts { is_receiving: true, ..with_roles };
+    let standby = PostgresFacts { is_receiving: true, not_replayed: 100, ..with_roles };
     [
         node(json!(null), "dr", primary),
         node(json!({"host": "10.1.0.1", "primary_slot_name": "dr"}), "back", standby),
@@ -96,7 +96,7 @@ fn a_drill_needs_the_paths_in_both_directions() {
     let drill = open.drill.unwrap();
     assert_eq!(
         (drill.could_work, drill.behind_bytes, open.primary.as_deref()),
-        (Some(true), Some(4096), Some("a1"))
+        (Some(true), Some(4196), Some("a1"))
     );
     assert!(open.warnings.is_empty(), "{:?}", open.warnings);
     for site in ["a1", "b1"] {
@@ -107,7 +107,19 @@ fn a_drill_needs_the_paths_in_both_directions() {
 #[test]
 fn each_obstacle_that_is_no_path_has_a_warning() {
     type Change = fn(&mut [Node; 2]);
-    let cases: [(Change, &str); 13] = [
+    let cases: [(Change, &str); 15] = [
+        (
+            |[_, b]| {
+                let strict =
+                    ["synchronous_mode", "synchronous_mode_strict"].map(|key| (key.to_owned(), json!(true)));
+                b.patroni.dynamic.as_mut().unwrap().extend(strict);
+            },
+            "site b could not commit",
+        ),
+        (
+            |[_, b]| b.patroni.own.tags = json!({"nofailover": true}).as_object().cloned(),
+            "No node of site b may",
+        ),
         (
             |[_, b]| b.patroni.status = Some(NodeStatus { is_paused: true, ..NodeStatus::default() }),
             "Site b is in maintenance mode",
@@ -164,4 +176,17 @@ fn the_way_back_is_tried_as_demote_would_write_it() {
     let mut nodes = healthy();
     nodes[1].postgres.without_rewind.push("patroni".to_owned());
     assert_eq!(result(nodes, "").drill.unwrap().could_work, Some(false), "a1 could not be rewound from b1");
+}
+
+#[test]
+fn a_role_needs_the_same_password_in_both_sites() {
+    for (of_b, could_work) in [("old", true), ("new", false)] {
+        let mut nodes = healthy();
+        for (node, password) in nodes.iter_mut().zip(["old", of_b]) {
+            node.patroni.passwords.insert("patroni".to_owned(), Fingerprint::of_text(password));
+            let line = json!({"type": "host", "database": ["all", "replication"], "user_name": ["all"], "address": "all", "auth_method": "md5"});
+            node.postgres.lines = vec![serde_json::from_value::<HbaLine>(line).unwrap()];
+        }
+        assert_eq!(result(nodes, "").drill.unwrap().could_work, Some(could_work));
+    }
 }

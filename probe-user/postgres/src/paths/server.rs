@@ -57,6 +57,7 @@ const QUERY: &str = "
         'is_receiving', EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
         'lags', (SELECT coalesce(json_object_agg(application_name, greatest(own_end - flush_lsn, 0)::bigint), '{}')
             FROM pg_stat_replication, wal WHERE flush_lsn IS NOT NULL),
+        'not_replayed', CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn(), 0)::bigint ELSE 0 END,
         'physical_slots', array(SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical'),
         'standbys_beyond', array(SELECT application_name FROM pg_stat_replication
             WHERE greatest(flush_lsn, replay_lsn) > CASE WHEN pg_is_in_recovery()

@@ -213,11 +213,11 @@ struct AfterMove {
 }
 
 impl AfterMove {
-    /// Returns the outages of a client that ended in this time, or that lasted through it.
+    /// Returns the waits of a client that ended in this time, or that lasted through it.
     fn outages(&self, client: &ClientHistory) -> Vec<Outage> {
         // A client can find the new primary before an observer does.
         let time = self.since - RESOLUTION..self.next - RESOLUTION;
-        let mut outages = client.stops();
+        let mut outages: Vec<_> = client.waits().into_iter().map(|(_, wait)| wait).collect();
         outages.retain(|outage| time.contains(&outage.seen_until) || self.is_outlasted_by(outage));
         outages
     }
@@ -238,7 +238,8 @@ impl AfterMove {
 
     /// Returns the RTO, and whether it is only a lower bound. A gap counts from `watched_from` to the move.
     fn rto(&self, history: &History, watched_from: BootInstant) -> (Option<f64>, bool) {
-        let is_open = |outage: &Outage| outage.end.is_none() || self.is_outlasted_by(outage);
+        let is_open =
+            |outage: &Outage| outage.is_stop() && (outage.end.is_none() || self.is_outlasted_by(outage));
         let can_hide = |gap: &Unseen| gap.is_long() && gap.overlaps(watched_from, self.since + RESOLUTION);
         let mut writers = history.behind_the_rto().filter(|client| is_a_writer(client));
         let seconds = writers.clone().map(|client| self.longest_outage(client)).reduce(f64::max);

@@ -76,3 +76,10 @@ fn a_run_that_ended_early_says_what_it_left_and_what_can_have_changed() {
     let (_, text) = run("one-node-stuck");
     assert!(text.contains("site b was the primary, and a2 of site a did not replay it"), "{text}");
 }
+
+#[test]
+fn the_only_move_has_the_rto_of_the_run_also_if_that_is_short() {
+    let (result, _) = run("short-outage");
+    assert_eq!(result.figures.outage.value, Some(1.227));
+    assert_eq!(result.pair.unwrap().moves[0].outage_s, Some(1.227));
+}

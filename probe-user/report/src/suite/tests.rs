@@ -197,6 +197,20 @@ fn the_summary() {
 }
 
 #[test]
+fn a_suite_says_which_state_its_last_run_has_left_in_the_operators_two_clusters() {
+    let (mut result, mut runs) = result();
+    let site = |name: &str| serde_json::json!({"name": name, "nodes": [name], "role": "standby", "is_meant_to_write": false, "stuck": [], "to_change": "patronictl"});
+    let last = runs.get_mut("primary-2").unwrap();
+    last.pair = serde_json::from_value(
+        serde_json::json!({"sites": [site("a"), site("b")], "moves": [], "rebuilt": []}),
+    )
+    .unwrap();
+    result.environments.iter_mut().for_each(|environment| environment.lab = None);
+    let text = summary(&result, &runs);
+    assert!(text.contains("Both sites are standby clusters") && text.contains("To promote site a"), "{text}");
+}
+
+#[test]
 fn the_terminal() {
     let (result, _) = result();
     insta::assert_snapshot!(terminal(&result, Paint::Plain, 150));

@@ -11,7 +11,7 @@ use crate::{
     Tone, applications,
     document::{Block, Link, Text, Tile, Verdict},
     environment::signature,
-    figures,
+    figures, pair,
     text::{grouped, version_number},
     verdict::{needed_help, survivals, verdict_in_title, warnings_in_words},
 };
@@ -170,7 +170,18 @@ fn beside_the_verdict(suite: &Suite<'_>) -> Vec<Text> {
     {
         lines.push(format!("The suite ended early: {reason}."));
     }
-    lines.iter().map(|line| Text::with_code(line)).collect()
+    let mut lines: Vec<_> = lines.iter().map(|line| Text::with_code(line)).collect();
+    lines.extend(state_of_sites(suite).into_iter().map(|(tone, line)| Text::with_code(&line).tone(tone)));
+    lines
+}
+
+/// Returns the state in which the last run has left the operator's own two clusters. Labs are healed or removed.
+fn state_of_sites(suite: &Suite<'_>) -> Vec<(Tone, String)> {
+    if suite.result.environments.iter().any(|environment| environment.lab.is_some()) {
+        return Vec::new();
+    }
+    let last = suite.runs.iter().filter_map(|run| run.result).max_by_key(|result| result.started);
+    last.and_then(|result| result.pair.as_ref()).map(pair::state_left).unwrap_or_default()
 }
 
 /// Returns the worst of each figure. RTO, RPO and split brain come first.

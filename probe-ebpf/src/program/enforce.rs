@@ -2,7 +2,7 @@
 
 use core::{cmp::max, hint::black_box};
 
-use aya_ebpf::maps::lpm_trie::Key;
+use aya_ebpf::{Global, maps::lpm_trie::Key};
 use aya_log_ebpf::debug;
 use probe_ebpf::{
     abi::{
@@ -24,8 +24,12 @@ use super::{
     maps::{CONTROL, COUNTERS, HELD_UNTIL, HITS, INTERFACES, OBSERVED, PEERS, RULESETS, SEEN, STARTS_AT},
     memory::narrowed_rule_hits,
     parked::{PARKED, Parked, park, park_entry, park_neighbours},
-    traffic::netsplit_count,
+    traffic::count_by_peer_and_port,
 };
+
+/// Not 0 if the programs log each hit. The loader sets it.
+#[unsafe(no_mangle)]
+static LOGS_HITS: Global<u8> = Global::new(0);
 
 /// What the program does with the packet.
 pub(crate) enum PacketVerdict {
@@ -149,8 +153,12 @@ fn carry_out<F: Frame>(
         }
     }
     // This comes first, so that a reader never finds a packet in the rule's counter that the table has yet to get.
-    black_box(netsplit_count(rank as u64));
-    record(frame, parked, entry, now_ns, CONTROL.get(0)?.recording != 0);
+    count_by_peer_and_port(ruleset, parked, rank);
+    let recording = CONTROL.get(0)?.recording != 0;
+    let now_ns = count_for_rule(parked, entry, frame.length(), now_ns, recording);
+    if recording || LOGS_HITS.load() != 0 {
+        report(frame, parked, entry, now_ns, recording);
+    }
     if action != Action::Drop {
         park_entry(entry);
         // The tail call ends this program. It returns only if the program for the action is missing.
@@ -257,9 +265,8 @@ const NO_RULE: usize = MAX_RULES;
 /// Stands for "a narrowed rule may decide".
 const ASK_THE_NARROWED: usize = MAX_RULES + 1;
 
-/// Returns the rank of the rule that decides, or one of the two numbers above. It is a separate function, to
-/// save stack.
-#[inline(never)]
+/// Returns the rank of the rule that decides, or one of the two numbers above.
+#[inline(always)]
 fn rank(ruleset: &Ruleset, parked: &Parked, point: HookPoint, now_ns: u64) -> usize {
     let lookups = Lookups::<false> { parked, point };
     match judge(ruleset, &parked.candidates, &parked.packet, point, now_ns, &lookups) {
@@ -269,7 +276,7 @@ fn rank(ruleset: &Ruleset, parked: &Parked, point: HookPoint, now_ns: u64) -> us
     }
 }
 
-/// Returns the same, but also checks narrowed rules.
+/// Returns the same, but also checks narrowed rules. It is a separate function, to save stack.
 #[inline(never)]
 fn narrowed_rank<const COUNTS: bool>(
     ruleset: &Ruleset,
@@ -320,30 +327,33 @@ impl<const COUNTS: bool> Surroundings for Lookups<'_, COUNTS> {
     }
 }
 
-/// Counts a hit, and reports it if a process reads the reports. It is a separate function, to save stack.
-#[inline(never)]
-fn record<F: Frame>(frame: &F, parked: &Parked, entry: Entry, tick_ns: u64, recording: bool) {
-    let bytes = frame.length();
-    let mut now_ns = tick_ns;
-    if let Some(counter) = COUNTERS.get_ptr_mut(entry.counter) {
-        // SAFETY: each processor has its own element, and no other program uses it while this one runs.
-        let counter = unsafe { &mut *counter };
-        counter.packets += 1;
-        counter.bytes += bytes as u64;
-        let highest = max(parked.packet.source_port, parked.packet.destination_port);
-        if highest >= FIRST_OBSERVER_PORT && parked.packet.protocol == protocol::TCP {
-            counter.of_observers += 1;
-        }
-        // The first hit and reported hits get an exact time. For others, the time of the tick is enough.
-        if recording || counter.first_ns == 0 {
-            now_ns = clock::now_ns();
-        }
-        if counter.first_ns == 0 {
-            counter.first_ns = now_ns;
-        }
-        // The time of the tick may be earlier than the exact time of the first hit.
-        counter.last_ns = max(now_ns, counter.first_ns);
+/// Adds a hit to its rule's counter. Returns its time.
+#[inline(always)]
+fn count_for_rule(parked: &Parked, entry: Entry, bytes: usize, tick_ns: u64, recording: bool) -> u64 {
+    let Some(counter) = COUNTERS.get_ptr_mut(entry.counter) else { return tick_ns };
+    // SAFETY: each processor has its own element, and no other program uses it while this one runs.
+    let counter = unsafe { &mut *counter };
+    counter.packets += 1;
+    counter.bytes += bytes as u64;
+    let highest = max(parked.packet.source_port, parked.packet.destination_port);
+    if highest >= FIRST_OBSERVER_PORT && parked.packet.protocol == protocol::TCP {
+        counter.of_observers += 1;
     }
+    // The first hit and reported hits get an exact time. For others, the time of the tick is enough.
+    let now_ns = if recording || counter.first_ns == 0 { clock::now_ns() } else { tick_ns };
+    if counter.first_ns == 0 {
+        counter.first_ns = now_ns;
+    }
+    // The time of the tick may be earlier than the exact time of the first hit.
+    counter.last_ns = max(now_ns, counter.first_ns);
+    now_ns
+}
+
+/// Logs a hit, and reports it if a process reads the reports. It is a separate function, to save stack.
+#[inline(never)]
+fn report<F: Frame>(frame: &F, parked: &Parked, entry: Entry, now_ns: u64, recording: bool) {
+    // Without `black_box`, the compiler would subtract the packet's pointers in 32 bits, which the verifier refuses.
+    let bytes = black_box(frame.length());
     let packet = &parked.packet;
     debug!(
         frame.context(),

@@ -122,14 +122,8 @@ pub(super) fn move_link_header<F: Frame>(frame: &F, by: usize, network: usize) -
     }
 }
 
-// The functions that first check a packet are global, because the verifier checks a global function only
-// once, not at each call (Linux 5.6, "BPF global functions"). Each kind of context needs its own.
-
-#[unsafe(no_mangle)]
-#[inline(never)]
-extern "C" fn netsplit_look_xdp(ctx: *mut xdp_md) -> u64 {
-    look::<_, true>(&XdpFrame::new(XdpContext::new(ctx)), Way::Ingress, decode)
-}
+// The verifier checks a global function only once, not at each call (Linux 5.6, "BPF global functions"). Each kind of context
+// needs its own.
 
 #[unsafe(no_mangle)]
 #[inline(never)]
@@ -193,7 +187,8 @@ impl Frame for XdpFrame {
 
     #[inline(always)]
     fn look<const THOROUGH: bool>(&self, _: Way) -> u64 {
-        netsplit_look_xdp(self.ctx.ctx)
+        // Without `black_box`, the compiler would carry the decoder's values past the parked packet, and the verifier each path.
+        black_box(look::<_, true>(self, Way::Ingress, decode))
     }
 
     #[inline(always)]

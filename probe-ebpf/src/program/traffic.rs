@@ -3,21 +3,19 @@
 use core::intrinsics::{AtomicOrdering, atomic_xadd};
 
 use aya_ebpf::bindings::BPF_NOEXIST;
-use probe_ebpf::{abi::MAX_RULES, traffic::TrafficKey};
+use probe_ebpf::{
+    abi::{MAX_RULES, Ruleset},
+    traffic::TrafficKey,
+};
 
-use super::{maps::TRAFFIC, parked::PARKED};
+use super::{maps::TRAFFIC, parked::Parked};
 
-/// Counts the parked packet for the rule of this rank. Returns 1 if the table has no room for its entry.
-///
-/// The function is global, so that the verifier checks it only once.
-#[unsafe(no_mangle)]
-#[inline(never)]
-#[expect(clippy::cast_possible_truncation, reason = "`usize` has 64 bits in eBPF, and counters are few")]
+/// Counts a packet for the rule of this rank, unless the table has no room for its entry.
+#[inline(always)]
+#[expect(clippy::cast_possible_truncation, reason = "counters are few")]
 #[expect(clippy::needless_borrows_for_generic_args, reason = "by value, the key would be copied")]
-pub(super) extern "C" fn netsplit_count(rank: u64) -> u64 {
-    let Some(parked) = PARKED.get(0) else { return 1 };
-    let Some(ruleset) = parked.ruleset() else { return 1 };
-    let rank = rank as usize & (MAX_RULES - 1);
+pub(super) fn count_by_peer_and_port(ruleset: &Ruleset, parked: &Parked, rank: usize) {
+    let rank = rank & (MAX_RULES - 1);
     let mut rest = TrafficKey::new(ruleset.entries[rank].counter as u16, [0; 16], parked.packet.protocol);
     if parked.packet.has_ports() {
         let (own_port, peer_port) = parked.ports();
@@ -31,9 +29,8 @@ pub(super) extern "C" fn netsplit_count(rank: u64) -> u64 {
         let _ = TRAFFIC.insert(&key, &0, BPF_NOEXIST.into());
         TRAFFIC.get_ptr_mut(&key)
     });
-    let Some(packets) = packets else { return 1 };
+    let Some(packets) = packets else { return };
     // A relaxed addition returns nothing, so it also loads before Linux 5.12.
     // SAFETY: the pointer leads into an element of a map, and those are aligned to 8 bytes.
     unsafe { atomic_xadd::<u64, u64, { AtomicOrdering::Relaxed }>(packets, 1) };
-    0
 }

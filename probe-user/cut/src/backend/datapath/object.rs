@@ -66,7 +66,7 @@ const FLOWS: &str = "FLOWS";
 const CLOSED: &str = "CLOSED";
 
 /// The large maps. The kernel fills them at once, so a datapath gets them only with the first program that uses them.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct LargeMaps {
     of_flows: bool,
     of_connections: bool,
@@ -167,7 +167,7 @@ fn log_level() -> &'static u8 {
 pub(super) fn create(lock: &Lock, pins: &Pins) -> Result<(), DatapathError> {
     pins.create()?;
     share_start(lock, pins);
-    open(pins, LargeMaps::default())?;
+    pins.keep(open(pins, LargeMaps::default())?);
     banks::set_control(pins, Control { version: ABI_VERSION, host: HostId::own().0, ..Control::default() })?;
     pins.seal()
 }
@@ -222,7 +222,7 @@ fn open(pins: &Pins, large: LargeMaps) -> Result<Ebpf, DatapathError> {
     // Each use sets all its options, so a panic in an earlier one does no harm.
     let mut loader = lock(&LOADERS[usize::from(large.of_flows) + 2 * usize::from(large.of_connections)]);
     let level = log_level();
-    loader.override_global("AYA_LOG_LEVEL", level, false);
+    loader.override_global("AYA_LOG_LEVEL", level, false).override_global("LOGS_HITS", level, true);
     for name in MAPS {
         if large.lacks(name) {
             loader.map_max_entries(name, 1);
@@ -242,7 +242,11 @@ pub(super) fn ensure(pins: &Pins, names: &[&'static str]) -> Result<(), Datapath
     if missing.is_empty() {
         return Ok(());
     }
-    let mut object = open(pins, LargeMaps::of(&missing))?;
+    let large = LargeMaps::of(&missing);
+    let mut object = match pins.take_object() {
+        Some(object) if large == LargeMaps::default() => object,
+        _ => open(pins, large)?,
+    };
     for name in missing {
         let program = object.program_mut(name).ok_or(DatapathError::Missing(name))?;
         let refused = |source| load_error(name, source);

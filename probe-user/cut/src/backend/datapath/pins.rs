@@ -4,7 +4,7 @@ use std::{
     fs::{self, File},
     io,
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
@@ -19,7 +19,7 @@ use crate::backend::{
     lock::{Busy, PATIENCE, SHORT_PATIENCE, lock_within},
 };
 use netsplit_host::{namespace_files, target_of, within_file};
-use netsplit_model::cluster::Target;
+use netsplit_model::{cluster::Target, lock};
 
 /// The prefix of a datapath's folder. Its namespace's [lasting name](lasting_name) follows.
 const PREFIX: &str = "ns-";
@@ -105,18 +105,32 @@ impl Drop for Lock {
 pub struct Pins {
     root: Arc<Folder>,
     name: String,
+    /// The object that has created the maps, until it has loaded the first program. To read it again would take milliseconds.
+    object: Arc<Mutex<Option<aya::Ebpf>>>,
 }
 
 impl Pins {
+    fn new(root: Arc<Folder>, name: String) -> Self {
+        Self { root, name, object: Arc::default() }
+    }
+
+    pub(super) fn keep(&self, object: aya::Ebpf) {
+        *lock(&self.object) = Some(object);
+    }
+
+    pub(super) fn take_object(&self) -> Option<aya::Ebpf> {
+        lock(&self.object).take()
+    }
+
     /// Returns the pins of the calling thread's network namespace, even if there are none yet.
     pub(super) fn to_be_changed(lock: &Lock) -> Result<Self, DatapathError> {
-        Ok(Self { root: Arc::clone(&lock.folder), name: name_of_this_namespace()? })
+        Ok(Self::new(Arc::clone(&lock.folder), name_of_this_namespace()?))
     }
 
     /// Returns the pins of the calling thread's network namespace, if this host has any datapath.
     pub(super) fn of_this_namespace() -> Result<Option<Self>, DatapathError> {
         let Some(root) = Folder::find()? else { return Ok(None) };
-        Ok(Some(Self { root: Arc::new(root), name: name_of_this_namespace()? }))
+        Ok(Some(Self::new(Arc::new(root), name_of_this_namespace()?)))
     }
 
     /// Returns a file of the datapath's network namespace, or `None` if the namespace no longer exists. The recorded
@@ -159,7 +173,7 @@ impl Pins {
             other => other.map_err(|source| pin_error(&folder::root(), "read", source))?,
         };
         let ours = names.into_iter().filter(|name| name.starts_with(PREFIX));
-        Ok(ours.map(|name| Self { root: Arc::clone(root), name }).collect())
+        Ok(ours.map(|name| Self::new(Arc::clone(root), name)).collect())
     }
 
     fn folder(&self) -> PathBuf {

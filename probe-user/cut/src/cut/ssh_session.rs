@@ -13,10 +13,11 @@ use probe_ebpf::abi::{Carries, Way};
 use super::{
     CutError,
     protect::tables,
+    sockets,
     ssh::{Connections, SshSession, other_sessions, own_sessions},
     tunnel,
 };
-use netsplit_host::namespace_of;
+use netsplit_host::{namespace_of, within};
 use netsplit_model::{
     policy::{NodePlan, Plan},
     tables::{PacketContext, PacketQuery, Tables},
@@ -54,10 +55,24 @@ pub(super) fn check_connections(
 
 /// Warns if a plan in force cuts another user's session. It never refuses a cut, so it runs after the cut is in force.
 pub(super) fn tell_of_others(plan: &Plan, mut connections: Connections) {
-    let cut = plan.nodes.iter().filter_map(|node| namespace_of(&node.target));
-    let others = other_sessions(&mut connections, &cut.collect::<Vec<_>>());
+    let nodes = plan.nodes.iter().filter(|node| may_cut_a_connection(node));
+    let namespaces: Vec<_> = nodes.filter_map(|node| namespace_of(&node.target)).collect();
+    if namespaces.is_empty() {
+        return;
+    }
+    let others = other_sessions(&mut connections, &namespaces);
     // Only compiling the plan can fail, and it has succeeded before.
     let _ = judge(plan, &others, true, |warning| tracing::warn!("{warning}"));
+}
+
+/// Returns `false` if the rules spare each open connection of a node. The search for sessions reads every process, so it needs a reason.
+fn may_cut_a_connection(node: &NodePlan) -> bool {
+    let Ok(Ok(all)) = within(&node.target, sockets::ends_of_connections) else { return true };
+    if all.is_empty() {
+        return false;
+    }
+    let Ok(tables) = tables(node) else { return true };
+    all.into_iter().any(|(own, peer)| would_cut(node, &tables, peer, own).is_some())
 }
 
 fn judge(
@@ -142,6 +157,19 @@ mod tests {
             loopback: false,
             ..PlannedRule::sample()
         }
+    }
+
+    #[test]
+    fn sessions_are_searched_only_if_a_rule_meets_an_open_connection() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let plan = plan(
+            PlannedRule { loopback: true, ..rule(Direction::In, &[address.port()], &[]) },
+            Target::Local,
+        );
+        assert!(!may_cut_a_connection(&plan.nodes[0]));
+        let _ends = (std::net::TcpStream::connect(address).unwrap(), listener.accept().unwrap());
+        assert!(may_cut_a_connection(&plan.nodes[0]));
     }
 
     #[test]

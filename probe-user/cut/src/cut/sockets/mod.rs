@@ -16,7 +16,7 @@ mod route;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::SocketAddr};
 
 use super::CutError;
 use connection::{Closers, Connection};
@@ -42,6 +42,11 @@ pub(super) fn check(node: &NodePlan) -> Result<(), CutError> {
         target: node.target.clone(),
         source: Box::new(source),
     })
+}
+
+/// Returns the node's end and the peer's end of each TCP connection in the calling thread's network namespace.
+pub(super) fn ends_of_connections() -> Result<Vec<(SocketAddr, SocketAddr)>, SocketError> {
+    Ok(Diag::open()?.tcp_sockets()?.iter().map(|socket| (socket.local(), socket.peer())).collect())
 }
 
 /// Closes the sockets that match the nodes' rules, and returns how many, by node name. Nodes without a rule that closes

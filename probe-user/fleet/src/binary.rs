@@ -3,8 +3,11 @@
 use std::{
     collections::BTreeMap,
     env, fs,
+    io::Write,
     path::PathBuf,
-    sync::{Arc, Mutex},
+    process::{Command, Stdio},
+    sync::{Arc, Mutex, OnceLock},
+    thread,
 };
 
 use sha2::{Digest, Sha512};
@@ -23,9 +26,15 @@ pub(crate) struct Binary {
     pub(crate) content: Vec<u8>,
     /// The file on this machine.
     pub(crate) file: PathBuf,
+    packed: OnceLock<Option<Vec<u8>>>,
 }
 
 impl Binary {
+    /// Returns the program as gzip packs it, or `None` if this machine cannot do that. It is packed once, also for many hosts.
+    pub(crate) fn packed(&self) -> Option<&[u8]> {
+        self.packed.get_or_init(|| gzip(&self.content)).as_deref()
+    }
+
     /// Returns the program for an architecture. It is read once, also if many hosts need it.
     pub(crate) fn of(machine: &str) -> Result<Arc<Self>, Refused> {
         static READ: Mutex<BTreeMap<String, Arc<Binary>>> = Mutex::new(BTreeMap::new());
@@ -54,7 +63,8 @@ impl Binary {
                 let hash = Sha512::digest(&content);
                 let hash = hash.first_chunk().map_or(0, |first| u64::from_be_bytes(*first));
                 let version = env!("CARGO_PKG_VERSION");
-                return Ok(Self { name: format!("{NAME}-{version}-{machine}-{hash:016x}"), content, file });
+                let name = format!("{NAME}-{version}-{machine}-{hash:016x}");
+                return Ok(Self { name, content, file, packed: OnceLock::new() });
             }
         }
         let folders: Vec<_> = folders.iter().map(|folder| folder.display().to_string()).collect();
@@ -67,6 +77,21 @@ impl Binary {
             ),
         ))
     }
+}
+
+pub(crate) fn gzip(content: &[u8]) -> Option<Vec<u8>> {
+    let mut child = Command::new("gzip")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .ok()?;
+    let mut input = child.stdin.take()?;
+    thread::scope(|scope| {
+        let writer = scope.spawn(move || input.write_all(content));
+        let output = child.wait_with_output().ok()?;
+        (output.status.success() && matches!(writer.join(), Ok(Ok(())))).then_some(output.stdout)
+    })
 }
 
 /// Returns the architecture of an ELF file (`elf(5)`, `e_machine`), as `uname -m` names it.

@@ -55,7 +55,8 @@ const NOT_INSTALLED: &str = "none";
 /// The first word of the line in which the host names its architecture. Whatever a login shell prints comes before it.
 const MARK: &str = "netsplit-host";
 
-/// The host wants the program.
+/// The host wants the program. The line goes on with `gzip`, if that works there. The answer is a line with the form, `gzip` or
+/// `plain`, and the number of bytes that follow.
 const NEED: &str = "netsplit-need";
 
 /// No folder on the host can hold and run the program.
@@ -94,7 +95,9 @@ const SCRIPT: &str = concat!(
     r#"free=$(df -Pk "$d" | tail -n 1 | tr -s " " | cut -d " " -f 4); test "$free" -gt $((size / 1024 + 1024)) || { drop; continue; }; "#,
     r#"t=$d/try.$$; mkdir "$t" && cp /bin/sh "$t/sh" && $s "$t/sh" -c : ; can=$?; rm -rf "$t"; test $can = 0 || { drop; continue; }; "#,
     r#"for o in "$d"/netsplit-agent-*-"$m"-*; do test "$o" = "$d/$name" || rm -f "$o"; done; "#,
-    r#"echo netsplit-need; head -c "$size" > "$d/new.$$"; chmod 700 "$d/new.$$"; "#,
+    r#"echo netsplit-need $(echo | gzip 2>/dev/null | gzip -d >/dev/null 2>&1 && echo gzip); read -r form bytes || { drop; exit 1; }; "#,
+    r#"if test "$form" = gzip; then head -c "$bytes" | gzip -d; else head -c "$bytes"; fi > "$d/new.$$" || "#,
+    r#"{ rm -f "$d/new.$$"; drop; exit 1; }; chmod 700 "$d/new.$$"; "#,
     r#"if $s "$d/new.$$" --version >/dev/null; then mv "$d/new.$$" "$d/$name"; f=$d/$name; else rm -f "$d/new.$$"; drop; exit 1; fi; done; "#,
     r#"if test -z "$f"; then echo netsplit-none; exit 1; fi; "#,
     r#"if test "$u" -gt 0 && test -z "$s"; then if w=$(sudo -n "$f" --version 2>&1 >/dev/null); then s="sudo -n"; else "#,
@@ -304,6 +307,28 @@ pub(crate) fn lines(from: impl BufRead) -> impl Iterator<Item = String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_host_takes_the_program_packed_or_plain_and_keeps_no_damaged_one() {
+        let program = b"#!/bin/sh\necho started\n";
+        let packed = crate::binary::gzip(program).unwrap();
+        let without_its_sum = &packed[..packed.len() - 8];
+        for (form, bytes, starts) in
+            [("plain", &program[..], true), ("gzip", &packed, true), ("gzip", without_its_sum, false)]
+        {
+            let home = tempfile::tempdir().unwrap();
+            let mut command = Command::new("sh");
+            let (mut child, mut input, output, _) =
+                spawn(command.args(["-c", SCRIPT]).env("HOME", home.path()), "host").unwrap();
+            let header = format!("agent {} {NOT_INSTALLED}\n{form} {}\n", program.len(), bytes.len());
+            input.write_all(&[header.as_bytes(), bytes].concat()).unwrap();
+            drop(input);
+            let said: Vec<_> = lines(output).collect();
+            child.wait().unwrap();
+            assert!(said.iter().any(|line| *line == format!("{NEED} gzip")), "{said:?}");
+            assert_eq!(home.path().join(".netsplit/agent").exists(), starts, "{form}: {said:?}");
+        }
+    }
 
     #[test]
     fn any_login_shell_can_pass_the_script_on() {

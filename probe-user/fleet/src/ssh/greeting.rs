@@ -105,8 +105,11 @@ impl Greeting<'_> {
             self.binary = Some(found);
         }
         let Some(binary) = self.binary.clone() else { return Ok(None) };
-        if line == NEED {
-            self.send(&binary.content);
+        if let Some(gzip) = line.strip_prefix(NEED) {
+            let packed = if gzip.is_empty() { None } else { binary.packed() };
+            let (form, bytes) = packed.map_or(("plain", &binary.content[..]), |packed| ("gzip", packed));
+            self.send(format!("{form} {}\n", bytes.len()).as_bytes());
+            self.send(bytes);
         } else if line == NONE {
             let said = format!(
                 "no folder there can hold and run the agent (they are full, or mounted `noexec`, or a security module forbids it); \

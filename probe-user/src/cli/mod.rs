@@ -94,9 +94,8 @@ enum Verb {
     Compare(compare::Args),
     Hunt(hunt::Args),
     Tune(tune::Args),
-    Apply(apply::Args),
-    Status(status::Args),
-    Revert(revert::Args),
+    #[command(flatten)]
+    ByHand(ByHand),
     Client(client::Args),
     Watch(watch::Args),
     Report(report::Args),
@@ -120,6 +119,14 @@ enum Verb {
     ClientCase,
 }
 
+/// The verbs that cut by hand. Scripts time them, so they are also [read alone](typed).
+#[derive(Debug, Subcommand)]
+enum ByHand {
+    Apply(Box<apply::Args>),
+    Status(status::Args),
+    Revert(revert::Args),
+}
+
 impl Cli {
     /// Reads the command line. Ends the process if the operator asks for help, or if the arguments are invalid.
     pub fn read() -> Self {
@@ -139,9 +146,9 @@ impl Cli {
             }
             Verb::Check(args) => check::run(&args),
             Verb::Explain(args) => explain::run(&args),
-            Verb::Apply(args) => apply::run(&args),
-            Verb::Revert(args) => revert::run(&args),
-            Verb::Status(args) => status::run(&args, self.verbose > 0),
+            Verb::ByHand(ByHand::Apply(args)) => apply::run(&args),
+            Verb::ByHand(ByHand::Revert(args)) => revert::run(&args),
+            Verb::ByHand(ByHand::Status(args)) => status::run(&args, self.verbose > 0),
             Verb::Run(args) => run::run(&args, self.verbose),
             Verb::Compare(args) => compare::run(&args, self.verbose > 0),
             Verb::Tune(args) => tune::run(&args, self.verbose > 0),

@@ -9,7 +9,7 @@ use netsplit_model::{cluster::Inventory, cut::Backend};
 const ASK_FOR_EBPF: &str =
     "add `--capabilities ebpf`, which gives netsplit's containers as much as root on the pods' nodes";
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub(super) struct PodArgs {
     /// The image of netsplit's ephemeral containers, if the pod's own has no shell
     #[arg(long, global = true, value_name = "IMAGE", help_heading = HEADING)]

@@ -75,6 +75,8 @@ impl Target {
         let Toolchain { rustc, mut flags } = self.toolchain()?;
         eprintln!("building netsplit for {}; the first time, this takes some minutes …", self.machine());
         flags.push("-Ctarget-feature=+crt-static".to_owned());
+        // The variable below replaces the flags of `.cargo/config.toml`.
+        flags.extend(["-Crelro-level=partial", "-Clink-arg=-Wl,-z,now"].map(str::to_owned));
         flags.extend(build_ebpf::without_local_paths(crate::root()));
         let mut cargo = command::cargo();
         command::forget_flags(&mut cargo);

@@ -266,7 +266,10 @@ fn of_expectations(result: &RunResult) -> Vec<(Tone, String)> {
         lines.push((Tone::Change, format!("{more} more expectations were not met, or could not be judged.")));
     }
     if let Some(because) = accepted_because(result) {
-        lines.push((Tone::Step, format!("The scenario's reason: {}.", because.trim_end().trim_end_matches('.'))));
+        lines.push((
+            Tone::Step,
+            format!("The scenario's reason: {}.", because.trim_end().trim_end_matches('.')),
+        ));
     }
     lines
 }

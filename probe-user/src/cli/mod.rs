@@ -119,7 +119,7 @@ enum Verb {
     ClientCase,
 }
 
-/// The verbs that cut by hand. Scripts time them, so they are also [read alone](typed).
+/// The verbs that cut by hand. Scripts time them, so `typed` also reads them alone.
 #[derive(Debug, Subcommand)]
 enum ByHand {
     Apply(Box<apply::Args>),

@@ -3,11 +3,13 @@
 use std::{
     io::{BufRead, BufReader, Read, Write},
     net::{SocketAddr, TcpListener, TcpStream},
+    os::fd::{AsFd, OwnedFd},
     sync::{Arc, mpsc},
     thread,
     time::Duration,
 };
 
+use tokio::net::TcpSocket;
 use tokio_postgres::Config;
 
 use crate::{
@@ -40,7 +42,7 @@ pub(crate) async fn session(servers: &[&Fake], settings: &str) -> Result<Postgre
 /// A server. If it holds the listener itself, it never accepts connections.
 pub(crate) struct Fake {
     pub(crate) address: SocketAddr,
-    _listener: Option<TcpListener>,
+    _socket: Option<OwnedFd>,
 }
 
 fn listener() -> (TcpListener, SocketAddr) {
@@ -49,15 +51,20 @@ fn listener() -> (TcpListener, SocketAddr) {
     (listener, address)
 }
 
-/// Returns an address at which no server listens.
+/// Returns an address at which no server listens. It keeps the port, or the next server could get it.
 pub(crate) fn refuses() -> Fake {
-    Fake { address: listener().1, _listener: None }
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    Fake {
+        address: socket.local_addr().unwrap(),
+        _socket: Some(socket.as_fd().try_clone_to_owned().unwrap()),
+    }
 }
 
 /// Accepts the connection and sends nothing.
 pub(crate) fn hangs() -> Fake {
     let (listener, address) = listener();
-    Fake { address, _listener: Some(listener) }
+    Fake { address, _socket: Some(listener.into()) }
 }
 
 /// Answers the request with a RST.
@@ -107,7 +114,7 @@ pub(crate) fn says_in_turn(answers: &'static [&'static [u8]]) -> Fake {
             stream.write_all(answer).unwrap();
         }
     });
-    Fake { address, _listener: None }
+    Fake { address, _socket: None }
 }
 
 /// Answers each request with these bytes after a delay, and closes. Each request uses the next delay, and all further
@@ -125,7 +132,7 @@ pub(crate) fn says_late(after_ms: &'static [u64], answer: &'static [u8]) -> Fake
             });
         }
     });
-    Fake { address, _listener: None }
+    Fake { address, _socket: None }
 }
 
 fn serves(answer: impl FnOnce(&TcpStream) + Send + 'static) -> Fake {
@@ -137,7 +144,7 @@ fn serves(answer: impl FnOnce(&TcpStream) + Send + 'static) -> Fake {
         assert!(read > 0, "a request");
         answer(&stream);
     });
-    Fake { address, _listener: None }
+    Fake { address, _socket: None }
 }
 
 /// An etcd gateway with fixed answers. It records the revision from which each watch was requested.

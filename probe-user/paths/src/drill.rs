@@ -24,20 +24,20 @@ pub struct Drill {
     pub could_work: Option<bool>,
 }
 
-/// One site, with its leader as far as that is known.
+/// One site. The `primary` of its settings is its leader, as far as that is known.
 struct Side<'c> {
     name: Word,
     cluster: &'c KnownCluster,
-    leader: Option<String>,
+    settings: Settings,
 }
 
 impl<'c> Side<'c> {
     fn new((name, cluster): &'c (Word, KnownCluster)) -> Self {
-        Self { name: *name, cluster, leader: Settings::of(cluster).primary }
+        Self { name: *name, cluster, settings: Settings::of(cluster) }
     }
 
     fn patroni(&self) -> Option<&'c PatroniFacts> {
-        self.cluster.patroni(self.leader.as_ref()?).filter(|patroni| patroni.dynamic.is_some())
+        self.cluster.patroni(self.settings.primary.as_ref()?).filter(|patroni| patroni.dynamic.is_some())
     }
 
     /// Returns how it replays the other site, now or after its demotion.
@@ -142,7 +142,7 @@ fn of_nodes(site: &Side<'_>) -> Vec<String> {
     }
     for node in site.cluster.inventory.names() {
         let is_stuck = site.cluster.postgres(node).is_some_and(|it| !it.is_primary && !it.is_receiving);
-        if is_stuck && site.leader.as_deref() != Some(node) {
+        if is_stuck && site.settings.primary.as_deref() != Some(node) {
             obstacles.push(format!("{node} does not stream, so no run can begin."));
         }
         if site.cluster.patroni(node).is_some_and(|patroni| patroni.status.is_none()) {
@@ -154,11 +154,11 @@ fn of_nodes(site: &Side<'_>) -> Vec<String> {
 
 /// Returns what keeps the standby site from serving as a primary cluster.
 fn of_promotion(site: &Side<'_>) -> Vec<String> {
-    let (settings, name) = (Settings::of(site.cluster), site.name);
+    let (settings, name) = (&site.settings, site.name);
     let mut obstacles = Vec::new();
     let is_strict =
         settings.setup.synchronous == Some(true) && settings.setup.synchronous_strict == Some(true);
-    if is_strict && site.leader.as_ref().is_some_and(|leader| settings.synchronous_under(leader).is_empty()) {
+    if is_strict && site.settings.primary.as_ref().is_some_and(|leader| settings.synchronous_under(leader).is_empty()) {
         obstacles.push(format!(
             "After its promotion, site {name} could not commit: `synchronous_mode_strict` needs a synchronous standby in that site."
         ));
@@ -196,7 +196,7 @@ fn of_settings(site: &Side<'_>, other: &Side<'_>) -> Vec<String> {
         ));
     }
     let Some(slot) = &site.section().and_then(|section| section.primary_slot_name) else { return obstacles };
-    let postgres = other.leader.as_ref().and_then(|leader| other.cluster.postgres(leader));
+    let postgres = other.settings.primary.as_ref().and_then(|leader| other.cluster.postgres(leader));
     let needs = if in_force.is_some() { "needs" } else { "would need" };
     if of_other.slots_of_a_primary().is_some_and(|slots| !slots.contains(&slot.as_str())) {
         obstacles.push(format!(
@@ -216,9 +216,9 @@ fn plain(section: StandbySection) -> StandbySection {
 
 /// Returns the bytes that the standby leader has not replayed, or why it does not follow. `None` if that is unknown.
 fn behind(primary: &Side<'_>, standby: &Side<'_>) -> Option<Result<u64, String>> {
-    let (name, leader) = (standby.name, standby.leader.as_ref()?);
+    let (name, leader) = (standby.name, standby.settings.primary.as_ref()?);
     let (own, of_primary) =
-        (standby.cluster.postgres(leader)?, primary.cluster.postgres(primary.leader.as_ref()?)?);
+        (standby.cluster.postgres(leader)?, primary.cluster.postgres(primary.settings.primary.as_ref()?)?);
     if own.system_identifier != of_primary.system_identifier {
         return Some(Err(format!(
             "Site {name} is no copy of site {}: their system identifiers differ.",

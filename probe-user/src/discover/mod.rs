@@ -77,6 +77,7 @@ pub(crate) fn find(
     found.describe_store(context.notify);
     let sites = if found.sites.is_empty() { sites } else { found.pair_with_keys_of(&sites) };
     let inventory = found.written(&query.targets)? + &found.kept_sites(&sites)?;
+    found.unknown.extend(found.unasked.drain(..).map(|node| node.unknown));
     // netsplit may have asked a host twice.
     let mut distinct = BTreeSet::new();
     found.unknown.retain(|unknown| distinct.insert(unknown.clone()));

@@ -54,9 +54,7 @@ impl DiscoveredCluster {
 
     /// Forgets the nodes that only a proxy has named, and that are those of the other cluster.
     pub(super) fn forget_nodes_of(&mut self, other: &Self) {
-        for (_, line) in self.unnamed.iter().filter(|(address, _)| other.has_address(*address)) {
-            self.unknown.retain(|own| own != line);
-        }
+        self.unasked.retain(|node| node.address.is_none_or(|address| !other.has_address(address)));
         let mut foreign = self.nodes().to_vec();
         foreign.retain(|node| {
             !self.asked.contains(&node.name) && other.nodes().iter().any(|own| is_same(own, node))
@@ -64,7 +62,7 @@ impl DiscoveredCluster {
         for Node { name, .. } in foreign.iter().filter(|node| self.traced.contains(&node.name)) {
             self.cluster.iter_mut().for_each(|cluster| cluster.nodes.retain(|node| node.name != *name));
             self.notes.retain(|(about, _)| about != name);
-            self.unknown.retain(|line| !self.unasked.contains(&(name.clone(), line.clone())));
+            self.unasked.retain(|node| node.name.as_ref() != Some(name));
         }
     }
 
@@ -152,6 +150,7 @@ pub(super) fn join(
         pair.sites.insert(name, site_of(name, cluster, section, &mut taken));
         pair.notes.extend(found.notes.into_iter().filter(|(about, _)| !about.starts_with('[')));
         pair.unknown.extend(found.unknown);
+        pair.unasked.extend(found.unasked);
         pair.way_in
             .extend(found.way_in.into_iter().filter(|way| !pair.way_in.contains(way)).collect::<Vec<_>>());
     }

@@ -54,16 +54,23 @@ pub(super) struct DiscoveredCluster {
     pub(super) unknown: Vec<String>,
     /// The nodes that Patroni has not listed.
     pub(super) traced: BTreeSet<String>,
-    /// The nodes that netsplit could not ask, each with its line of `unknown`.
-    pub(super) unasked: Vec<(String, String)>,
-    /// The addresses of servers that can be nodes with unknown names, each with its line of `unknown`.
-    pub(super) unnamed: Vec<(IpAddr, String)>,
+    pub(super) unasked: Vec<UnaskedNode>,
     /// The hosts on which the search has met a Patroni of another cluster.
     pub(super) strangers: Vec<Target>,
     /// Why a target that the operator has named is no node of this cluster.
     pub(super) named_stranger: Option<miette::Report>,
     /// The two sites, if the cluster is a pair.
     pub(super) sites: Sites,
+}
+
+/// A node that netsplit could not ask. It can turn out to be one of another cluster.
+pub(super) struct UnaskedNode {
+    /// `None` if only a proxy or a replication slot hints at the node.
+    pub(super) name: Option<String>,
+    /// The address of such a node.
+    pub(super) address: Option<IpAddr>,
+    /// What is unknown without its answer.
+    pub(super) unknown: String,
 }
 
 impl DiscoveredCluster {
@@ -268,8 +275,7 @@ impl DiscoveredCluster {
             }
         }
         let unknown = format!("what only {name} itself can say, such as its `socket_dir`: {why}");
-        self.unasked.push((name.clone(), unknown.clone()));
-        self.unknown.push(unknown);
+        self.unasked.push(UnaskedNode { name: Some(name.clone()), address: None, unknown });
         let comment = format!(
             "netsplit could not ask this node ({why}). Run `netsplit discover` again with all nodes as targets and `--force`."
         );
@@ -286,9 +292,8 @@ impl DiscoveredCluster {
                     "whether the cluster has another node: {seen}, and Patroni listed no such node. If it is down, start it, and run \
                      `netsplit discover` again with `--force`. If it is of a primary or standby cluster of this one, name it, too."
                 );
-                self.unnamed.extend(address.map(|address| (address, unknown.clone())));
                 self.notes.push(("[[node]]".to_owned(), format!("Not found out: {unknown}")));
-                self.unknown.push(unknown);
+                self.unasked.push(UnaskedNode { name: None, address, unknown });
                 continue;
             };
             context.notify(&format!("Patroni did not list {}, but {seen}", node.name));

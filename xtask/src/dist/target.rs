@@ -2,6 +2,7 @@
 
 use std::{
     env::consts::ARCH,
+    fs,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -76,7 +77,7 @@ impl Target {
         eprintln!("building netsplit for {}; the first time, this takes some minutes …", self.machine());
         flags.push("-Ctarget-feature=+crt-static".to_owned());
         // The variable below replaces the flags of `.cargo/config.toml`.
-        flags.extend(["-Crelro-level=partial", "-Clink-arg=-Wl,-z,now"].map(str::to_owned));
+        flags.extend(configured_flags()?);
         flags.extend(build_ebpf::without_local_paths(crate::root()));
         let mut cargo = command::cargo();
         command::forget_flags(&mut cargo);
@@ -121,6 +122,17 @@ impl Target {
     }
 }
 
+/// Returns the compiler's flags for Linux in `.cargo/config.toml`.
+fn configured_flags() -> Result<Vec<String>, Failure> {
+    let text = fs::read_to_string(crate::root().join(".cargo/config.toml"))
+        .map_err(Failure::io("cannot read .cargo/config.toml"))?;
+    let flags = || {
+        let config: toml::Table = text.parse().ok()?;
+        config.get("target")?.get(r#"cfg(target_os = "linux")"#)?.get("rustflags")?.clone().try_into().ok()
+    };
+    flags().ok_or_else(|| Failure::Failed(".cargo/config.toml has no `rustflags` for Linux".to_owned()))
+}
+
 /// Returns a folder with Debian's standard library for a target, of the same version as [`DEBIAN_RUSTC`].
 fn debian_std(target: Target) -> Result<PathBuf, Failure> {
     let mut version = Command::new("dpkg-query");
@@ -133,4 +145,12 @@ fn debian_std(target: Target) -> Result<PathBuf, Failure> {
         debian::unpack(&package, Some(target.debian()), &folder)?;
     }
     Ok(folder)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_packages_keep_full_relro() {
+        assert!(super::configured_flags().unwrap().contains(&"-Clink-arg=-Wl,-z,now".to_owned()));
+    }
 }

@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use rustix::process::Signal;
-use serde_json::{Value, json};
 
 use super::{
     config::SUPERUSER, etcd, haproxy, health::Probe, keepalived, machines::around_the_cluster, pgbouncer,
@@ -50,7 +49,7 @@ impl Lab {
                     }
                     let view = probe.cluster().await;
                     if !paused && view.as_ref().is_some_and(|view| view.paused) {
-                        paused = end_maintenance(&probe).await;
+                        paused = probe.remove_setting("pause").await;
                         repaired.extend(paused.then(|| "ended maintenance mode".to_owned()));
                         continue;
                     }
@@ -214,16 +213,6 @@ pub(super) async fn behind(
 
 pub(super) fn lacking_wal(hosts: &[Machine]) -> Vec<String> {
     hosts.iter().map(|host| format!("{host} lacks what the leader has written")).collect()
-}
-
-/// Ends maintenance mode through the first Patroni that accepts the request. Returns whether one did.
-pub(super) async fn end_maintenance(probe: &Probe) -> bool {
-    for &host in &probe.nodes {
-        if probe.configure(host, &json!({"pause": Value::Null})).await {
-            return true;
-        }
-    }
-    false
 }
 
 /// Returns whether PostgreSQL accepts a login of the lab's own role over the lab's network.

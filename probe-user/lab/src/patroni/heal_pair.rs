@@ -5,15 +5,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use serde_json::{Value, json};
-
 use super::{
     Shape, config,
-    heal::{behind, end_maintenance, lacking_wal},
+    heal::{behind, lacking_wal},
     health::Probe,
     pair::problem_of_roles,
 };
-use crate::{Lab, LabError, create::BEAT, processes};
+use crate::{Lab, LabError, LabView, create::BEAT, processes};
 use netsplit_model::cluster::Healed;
 
 /// A standby site that has not caught up after this time, and three rounds of Patroni, is rebuilt. It can have another history.
@@ -37,6 +35,22 @@ impl Removed {
     }
 }
 
+/// The probes of both sites, and one of all their nodes.
+struct Probes {
+    first: Probe,
+    second: Probe,
+    all: Probe,
+}
+
+/// What one look at both sites has shown.
+struct PairState {
+    problems: Vec<String>,
+    /// Whether the first site is a standby cluster, or the second one is none.
+    has_changed_roles: bool,
+    /// Whether the first site has a primary, and no problem of its own.
+    first_works: bool,
+}
+
 impl Lab {
     /// Waits until the first site is the primary, and the second one replays it. The first site keeps its data, unless it stays unhealthy.
     pub(super) async fn heal_pair(
@@ -46,8 +60,8 @@ impl Lab {
         mut repaired: Vec<String>,
         stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<Healed, LabError> {
-        let (of_all, of_first, of_second) =
-            (Probe::new(&self.shape()), Probe::new(first), Probe::new(second));
+        let probes =
+            Probes { first: Probe::new(first), second: Probe::new(second), all: Probe::new(&self.shape()) };
         let timings = self.options().timings;
         let to_catch_up = TO_CATCH_UP + Duration::from_secs(3 * timings.loop_wait);
         // The first site can have to wait for the end of an old leader key, too.
@@ -57,36 +71,27 @@ impl Lab {
             if stop() {
                 return Err(LabError::NotHealed);
             }
-            let (primary, standby) = (of_first.cluster().await, of_second.cluster().await);
-            for (view, probe) in [(&primary, &of_first), (&standby, &of_second)] {
-                if view.as_ref().is_some_and(|view| view.paused) && end_maintenance(probe).await {
+            let views = [probes.first.cluster().await, probes.second.cluster().await];
+            for (view, probe) in views.iter().zip([&probes.first, &probes.second]) {
+                if view.as_ref().is_some_and(|view| view.paused) && probe.remove_setting("pause").await {
                     repaired.push("ended maintenance mode".to_owned());
                 }
             }
-            let mut problems = self.problems(&of_first, primary.as_ref(), standby.as_ref()).await;
-            let views = [primary, standby].map(Option::unwrap_or_default);
-            problems.extend(views[1].problems(&second.nodes, false));
-            problems.extend(problem_of_roles(&views));
-            if problems.is_empty() {
-                let behind = behind(&of_all, &views[0], &mut written).await;
-                problems = behind.map_or_else(|why| vec![why], |hosts| lacking_wal(&hosts));
-            }
-            let has_changed_roles = of_first.is_standby_cluster().await == Some(true)
-                || of_second.is_standby_cluster().await == Some(false);
+            let PairState { mut problems, has_changed_roles, first_works } =
+                self.state_of_pair(&probes, views, &mut written).await;
             if problems.is_empty() && !has_changed_roles {
-                if self.settle(removed, [&of_first, &of_second]).await {
+                if self.settle(removed, [&probes.first, &probes.second]).await {
                     repaired.extend(removed.in_words().map(str::to_owned));
                     return Ok(Healed { took: began.elapsed(), repaired });
                 }
                 problems.push("Patroni does not take its timings".to_owned());
             }
 
-            let first_works = views[0].has_primary() && views[0].problems(&first.nodes, false).is_empty();
             if first_works {
                 first_has_worked = Instant::now();
             }
             let is_late = began.elapsed() > to_catch_up;
-            if removed == Removed::None && (has_changed_roles || is_late) && promote(&of_first).await {
+            if removed == Removed::None && (has_changed_roles || is_late) && probes.first.remove_setting("standby_cluster").await {
                 self.remove_data(second)?;
                 (removed, written, first_has_worked) = (Removed::Second, None, Instant::now());
             } else if removed != Removed::Both && first_has_worked.elapsed() > to_start {
@@ -95,13 +100,36 @@ impl Lab {
                 (removed, written) = (Removed::Both, None);
             } else if removed != Removed::None {
                 // The second site takes its base backup from the first one.
-                self.start_missing(if first_works { &of_all } else { &of_first }, &mut Vec::new()).await?;
+                self.start_missing(if first_works { &probes.all } else { &probes.first }, &mut Vec::new()).await?;
             }
             if began.elapsed() > patience {
                 let name = self.layout().name().clone();
                 return Err(LabError::Unhealthy { name, waited_s: patience.as_secs(), problems });
             }
             tokio::time::sleep(BEAT).await;
+        }
+    }
+
+    /// Judges the views of both sites. `written` keeps the position that all nodes have to reach.
+    async fn state_of_pair(
+        &self,
+        probes: &Probes,
+        [primary, standby]: [Option<LabView>; 2],
+        written: &mut Option<(Machine, u64)>,
+    ) -> PairState {
+        let mut problems = self.problems(&probes.first, primary.as_ref(), standby.as_ref()).await;
+        let views = [primary, standby].map(Option::unwrap_or_default);
+        problems.extend(views[1].problems(&probes.second.nodes, false));
+        problems.extend(problem_of_roles(&views));
+        if problems.is_empty() {
+            let behind = behind(&probes.all, &views[0], written).await;
+            problems = behind.map_or_else(|why| vec![why], |hosts| lacking_wal(&hosts));
+        }
+        PairState {
+            problems,
+            has_changed_roles: probes.first.is_standby_cluster().await == Some(true)
+                || probes.second.is_standby_cluster().await == Some(false),
+            first_works: views[0].has_primary() && views[0].problems(&probes.first.nodes, false).is_empty(),
         }
     }
 
@@ -131,14 +159,4 @@ impl Lab {
         }
         true
     }
-}
-
-/// Ends a site's `standby_cluster`. Returns whether one of its nodes has taken the change.
-async fn promote(site: &Probe) -> bool {
-    for &node in &site.nodes {
-        if site.configure(node, &json!({"standby_cluster": Value::Null})).await {
-            return true;
-        }
-    }
-    false
 }

@@ -206,6 +206,16 @@ impl Probe {
         answer.is_ok_and(|answer| answer.status().is_success())
     }
 
+    /// Removes a key of the dynamic configuration, through the first Patroni that accepts the request. Returns whether one did.
+    pub(crate) async fn remove_setting(&self, key: &str) -> bool {
+        for &host in &self.nodes {
+            if self.configure(host, &serde_json::json!({ key: null })).await {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Returns whether the first Patroni that answers has a `standby_cluster` (`GET /config`).
     pub(crate) async fn is_standby_cluster(&self) -> Option<bool> {
         for host in &self.nodes {

@@ -227,13 +227,10 @@ impl AfterMove {
         outage.begin < self.since && outage.seen_until >= self.next - RESOLUTION
     }
 
-    fn longest_outage(&self, client: &ClientHistory) -> f64 {
-        let outages = self.outages(client).into_iter();
-        milliseconds(
-            outages
-                .map(|outage| outage.seen_until.min(self.next).seconds_after(outage.begin))
-                .fold(0.0, f64::max),
-        )
+    /// Returns the seconds of the longest one, up to the next move.
+    fn longest(&self, outages: &[Outage]) -> f64 {
+        let seconds = outages.iter().map(|outage| outage.seen_until.min(self.next).seconds_after(outage.begin));
+        milliseconds(seconds.fold(0.0, f64::max))
     }
 
     /// Returns the RTO, and whether it is only a lower bound. A gap counts from `watched_from` to the move.
@@ -241,13 +238,13 @@ impl AfterMove {
         let is_open =
             |outage: &Outage| outage.is_stop() && (outage.end.is_none() || self.is_outlasted_by(outage));
         let can_hide = |gap: &Unseen| gap.is_long() && gap.overlaps(watched_from, self.since + RESOLUTION);
-        let mut writers = history.behind_the_rto().filter(|client| is_a_writer(client));
-        let seconds = writers.clone().map(|client| self.longest_outage(client)).reduce(f64::max);
-        (
-            seconds,
-            writers
-                .any(|client| self.outages(client).iter().any(is_open) || client.gaps.iter().any(can_hide)),
-        )
+        let (mut seconds, mut at_least) = (None::<f64>, false);
+        for client in history.behind_the_rto().filter(|client| is_a_writer(client)) {
+            let outages = self.outages(client);
+            seconds = Some(self.longest(&outages).max(seconds.unwrap_or_default()));
+            at_least |= outages.iter().any(is_open) || client.gaps.iter().any(can_hide);
+        }
+        (seconds, at_least)
     }
 
     fn longest_wait(&self, history: &History) -> Option<(String, f64)> {
@@ -256,7 +253,7 @@ impl AfterMove {
             .counted()
             .filter(|client| is_a_writer(client))
             .filter(|client| !history.layout.was_switched_off(client));
-        let waits = writers.map(|client| (client.name.clone(), self.longest_outage(client)));
+        let waits = writers.map(|client| (client.name.clone(), self.longest(&self.outages(client))));
         waits.max_by(|one, other| one.1.total_cmp(&other.1))
     }
 }

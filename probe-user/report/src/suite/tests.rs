@@ -208,6 +208,10 @@ fn a_suite_says_which_state_its_last_run_has_left_in_the_operators_two_clusters(
     result.environments.iter_mut().for_each(|environment| environment.lab = None);
     let text = summary(&result, &runs);
     assert!(text.contains("Both sites are standby clusters") && text.contains("To promote site a"), "{text}");
+
+    runs.retain(|directory, _| directory == "primary-2");
+    let text = summary(&result, &runs);
+    assert!(text.contains("the state of the sites is unknown") && !text.contains("To promote"), "{text}");
 }
 
 #[test]

@@ -181,7 +181,12 @@ fn state_of_sites(suite: &Suite<'_>) -> Vec<(Tone, String)> {
         return Vec::new();
     }
     let last = suite.runs.iter().filter_map(|run| run.result).max_by_key(|result| result.started);
-    last.and_then(|result| result.pair.as_ref()).map(pair::state_left).unwrap_or_default()
+    let Some(sites) = last.and_then(|result| result.pair.as_ref()) else { return Vec::new() };
+    if suite.runs.iter().any(|run| run.record.directory.is_some() && run.result.is_none()) {
+        let unknown = "A run has no record, so the state of the sites is unknown. `netsplit paths` shows it.";
+        return vec![(Tone::Change, unknown.to_owned())];
+    }
+    pair::state_left(sites)
 }
 
 /// Returns the worst of each figure. RTO, RPO and split brain come first.

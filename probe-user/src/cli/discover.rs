@@ -20,20 +20,21 @@ use netsplit_model::{cluster::InventoryFile, system::SystemFile};
 /// Find a cluster from any of its nodes, and write its inventory.
 ///
 /// Reads the configuration of the Patroni that runs at each target, asks its REST API, and looks for the other members in the same
-/// way. Changes nothing there. Writes no password: the agents read them on the hosts when they need them.
+/// way. Changes nothing there. Writes no password, except a login from a Secret of Kubernetes: the agents read the others on the hosts.
 ///
 /// Also reads the configuration of HAProxy on these hosts. If HAProxy runs on another host, name that host, too.
 ///
 /// In Kubernetes, it also finds PostgreSQL without Patroni, the primary's label and the Services. It adds ephemeral containers to the
 /// database's pods.
 ///
-/// With --system, it makes a node of each target, for any system that a file describes.
+/// With --plain or --system, it makes a node of each target.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit discover ssh:db1
   netsplit discover ssh:dba@db1 ssh:dba@db2 --out staging.toml
   netsplit discover ssh:db1 ssh:ha1
   netsplit discover ssh:db1 --patroni orders --haproxy orders_pooled
+  netsplit discover --plain ssh:a ssh:b ssh:c
   netsplit discover container:demo-patroni1
   netsplit discover compose:demo
   netsplit discover compose:shop --system mine.toml
@@ -61,6 +62,9 @@ pub(super) struct Args {
     /// The file with the table `[system]`, or the name of a shipped system, if the cluster has no Patroni
     #[arg(long, value_name = "FILE", conflicts_with_all = ["patroni", "haproxy"])]
     system: Option<PathBuf>,
+    /// Write only the targets and their addresses, whatever runs there. That is enough for `apply` and `explain`
+    #[arg(long, conflicts_with_all = ["patroni", "haproxy", "system"])]
+    plain: bool,
     /// The container of each pod in which the database runs, if netsplit takes another one
     #[arg(long, value_name = "NAME")]
     container: Option<String>,
@@ -75,7 +79,13 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         write(&args.out, &found.inventory, args.force)?;
         let file = args.out.display();
         say(&format!("wrote {file}: {}", found.summary));
-        say(&format!("next: `netsplit doctor --cluster {file}` says what will work"));
+        say(&if args.plain {
+            format!(
+                "next: `netsplit apply --cluster {file} --topology edge NODE NODE --action drop --for 30s` cuts two apart"
+            )
+        } else {
+            format!("next: `netsplit doctor --cluster {file}` says what will work")
+        });
     }
     for unknown in &found.unknown {
         say(&format!("not found out: {unknown}"));
@@ -95,6 +105,7 @@ fn query(args: &Args) -> miette::Result<Query> {
         patroni: args.patroni.clone(),
         haproxy: args.haproxy.clone(),
         system,
+        is_plain: args.plain,
         container: args.container.clone(),
     })
 }
@@ -151,6 +162,7 @@ mod tests {
             haproxy: Vec::new(),
             container: None,
             system: None,
+            plain: false,
         }
     }
 

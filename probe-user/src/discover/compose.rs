@@ -43,7 +43,7 @@ pub(super) fn with_patroni(
     found.sort();
     if found.first().is_none_or(|(rank, _)| *rank > 0) {
         return Err(miette!(
-            help = "for another system, add `--system FILE`",
+            help = super::WITHOUT_PATRONI,
             "Patroni does not run in the project `{project}`"
         ));
     }

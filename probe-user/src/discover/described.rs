@@ -1,4 +1,4 @@
-//! Finds the nodes of a system that a file describes.
+//! Makes a node of each target: for a system that a file describes, or for no system.
 
 mod addresses;
 mod outside;
@@ -18,6 +18,7 @@ use netsplit_model::{
     agent::{FoundMachine, FoundPostgres, Refused, Request, TO_THE_END},
     cluster::{Client, Inventory, Node, Server, Target, Timings},
     events::NodeRole,
+    policy::Lookup,
     system::System,
 };
 
@@ -38,24 +39,12 @@ pub(super) fn find(
     let (had_witnesses, system) = (!system.witnesses.is_empty(), without_lab(system.clone()));
     let mut found = DiscoveredCluster::default();
     let (mut nodes, kubernetes) = nodes_in_pods(query, &mut found.unknown, context.notify)?;
-    let mut targets: Vec<_> = query.targets.iter().filter_map(Named::without_kubectl).cloned().collect();
-    let mut guessed = Vec::new();
-    for project in query.targets.iter().filter_map(Named::project) {
-        guessed.extend(compose::running(project, &mut found.unknown)?);
-    }
-    targets.extend(guessed.iter().cloned());
-    let mut machines = Vec::new();
-    for target in targets {
-        context.notify(&format!("asking {target}"));
-        let seen = ask(&target, context).map_err(refused)?;
-        found.way_in.extend(&seen.way_in);
-        machines.push(Machine { name: name_of(&target), target, seen });
-    }
-    found.way_in.dedup();
+    let guessed = containers_of_projects(query, &mut found.unknown)?;
+    let mut machines = ask_all(query, &guessed, &mut found, context)?;
     if system.fenced.is_some() || system.links.is_some() {
         name_by_hosts(&mut machines);
     }
-    nodes.extend(nodes_on(&machines, &system, &mut found, context));
+    nodes.extend(nodes_on(&machines, Some(&system), &mut found, context));
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
     nodes.dedup_by(|one, other| one.transport == other.transport);
     let mut all =
@@ -102,6 +91,83 @@ pub(super) fn find(
     Ok(found)
 }
 
+/// Returns an inventory of only nodes.
+pub(super) fn find_plain(
+    query: &Query,
+    old: Option<Inventory>,
+    context: &Context<'_>,
+) -> miette::Result<DiscoveredCluster> {
+    let mut found = DiscoveredCluster::default();
+    let (mut nodes, kubernetes) = nodes_in_pods(query, &mut found.unknown, context.notify)?;
+    let containers = containers_of_projects(query, &mut found.unknown)?;
+    let machines = ask_all(query, &containers, &mut found, context)?;
+    // A topology would silently leave out a host that is missing here.
+    for (place, machine) in machines.iter().enumerate() {
+        if !containers.contains(&machine.target) && addresses::own(place, &machines).is_empty() {
+            return Err(why_no_address(machine, context));
+        }
+    }
+    nodes.extend(nodes_on(&machines, None, &mut found, context));
+    nodes.sort_by(|one, other| one.name.cmp(&other.name));
+    nodes.dedup_by(|one, other| one.transport == other.transport);
+    if nodes.is_empty() {
+        return Err(miette!("{} has no machine with an address of its own", listed(&query.targets, " ")));
+    }
+    found.cluster = Some(Inventory { kubernetes, ..Inventory::new("", Timings::none(), nodes) });
+    if let Some(old) = old {
+        found.keep_old_tables(Inventory { postgres: None, ..old }, context.notify);
+    }
+    Ok(found)
+}
+
+fn why_no_address(machine: &Machine, context: &Context<'_>) -> miette::Report {
+    let Machine { target, seen, .. } = machine;
+    // `ask` does not say why it could not enter the target.
+    if seen.addresses.is_empty() {
+        let request = Request::LookUp(target.clone(), Lookup::Addresses);
+        let asked = context.hosts.known(target, None).and_then(|agent| agent.ask(request, TO_THE_END));
+        if let Err(refusal) = asked {
+            return refused(refusal).wrap_err(format!("the addresses of {target} are unknown"));
+        }
+    }
+    let help = "name each machine once, and leave out one that has only loopback addresses";
+    miette!(help = help, "{target} has no address that the other targets lack")
+}
+
+fn containers_of_projects(query: &Query, unknown: &mut Vec<String>) -> miette::Result<Vec<Target>> {
+    let mut containers = Vec::new();
+    for project in query.targets.iter().filter_map(Named::project) {
+        containers.extend(compose::running(project, unknown)?);
+    }
+    Ok(containers)
+}
+
+/// Asks the targets of the query, and then these containers. Each machine gets a name of its own.
+fn ask_all(
+    query: &Query,
+    containers: &[Target],
+    found: &mut DiscoveredCluster,
+    context: &Context<'_>,
+) -> miette::Result<Vec<Machine>> {
+    let mut targets = Vec::new();
+    for target in query.targets.iter().filter_map(Named::without_kubectl).chain(containers) {
+        if !targets.contains(&target) {
+            targets.push(target);
+        }
+    }
+    let mut machines = Vec::new();
+    for &target in &targets {
+        context.notify(&format!("asking {target}"));
+        let seen = ask(target, context).map_err(refused)?;
+        found.way_in.extend(&seen.way_in);
+        let is_shared = targets.iter().any(|other| *other != target && name_of(other) == name_of(target));
+        let name = if is_shared { long_name_of(target) } else { name_of(target) };
+        machines.push(Machine { name, target: target.clone(), seen });
+    }
+    found.way_in.dedup();
+    Ok(machines)
+}
+
 fn ask(target: &Target, context: &Context<'_>) -> Result<FoundMachine, Refused> {
     let request = Request::DiscoverMachine(target.clone());
     let seen: Box<FoundMachine> = context.hosts.known(target, None)?.call(request, TO_THE_END)?;
@@ -125,7 +191,7 @@ fn name_by_hosts(machines: &mut [Machine]) {
 /// Makes a node of each machine that has an address of its own.
 fn nodes_on(
     machines: &[Machine],
-    system: &System,
+    system: Option<&System>,
     found: &mut DiscoveredCluster,
     context: &Context<'_>,
 ) -> Vec<Node> {
@@ -146,7 +212,7 @@ fn nodes_on(
             found.unknown.push(unknown);
         }
         let mut node = Node::new(&machine.name, machine.target.clone(), *address);
-        if let Some(postgres) = machine.postgres(system) {
+        if let Some(postgres) = system.and_then(|system| machine.postgres(system)) {
             node.postgres_port = postgres.port;
             node.socket_dir.clone_from(&postgres.socket_dir);
         }
@@ -202,6 +268,11 @@ fn name_of(target: &Target) -> String {
         Target::Container(name) | Target::Netns(name) => name.clone(),
         _ => "this-machine".to_owned(),
     }
+}
+
+/// Returns a name with all parts of the target, such as `db-east` for `ssh:db.east`.
+fn long_name_of(target: &Target) -> String {
+    target.to_string().trim_start_matches("ssh:").replace(|sign: char| !sign.is_alphanumeric(), "-")
 }
 
 /// Leaves out the containers of a project in which `role` prints no role, and no server of the system runs. Returns the roles that it saw.

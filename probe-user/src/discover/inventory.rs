@@ -118,6 +118,10 @@ impl DiscoveredCluster {
         let is_node =
             |way: &&Protected| cluster.machines().iter().any(|node| way.addresses.contains(&node.address));
         cluster.protect = self.way_in.iter().filter(|way| !is_node(way)).copied().collect();
+        if cluster.profile().unwatched.is_some() {
+            let title = format!("The hosts that `netsplit discover --plain {}` found.", listed(targets, " "));
+            return cluster.written(&title, &self.notes).into_diagnostic();
+        }
         let passwords = if self.has_password {
             "It has the applications' password."
         } else {
@@ -133,6 +137,12 @@ impl DiscoveredCluster {
 
     pub(super) fn in_words(&self) -> String {
         let Some(cluster) = &self.cluster else { return "nothing".to_owned() };
+        if cluster.profile().unwatched.is_some() {
+            return listed(
+                cluster.nodes.iter().map(|node| format!("{} at {}", node.name, node.address)),
+                ", ",
+            );
+        }
         if cluster.is_pair() {
             let of_site = |(name, mut site): (_, Inventory)| {
                 site.haproxy.take_if(|own| Some(&*own) == cluster.haproxy.as_ref());

@@ -28,6 +28,10 @@ pub(crate) use pods::Named;
 use pods::PodSearch;
 use search::DiscoveredCluster;
 
+/// The fix for targets without Patroni.
+const WITHOUT_PATRONI: &str =
+    "for hosts that you only want to cut, add `--plain`; for another system, add `--system FILE`";
+
 /// Where the search begins, and what it takes if there is a choice.
 #[derive(Default)]
 pub(crate) struct Query {
@@ -38,6 +42,8 @@ pub(crate) struct Query {
     pub haproxy: Vec<String>,
     /// The system to look for, in place of PostgreSQL.
     pub system: Option<DescribedSystem>,
+    /// Whether each target is a node, whatever runs there.
+    pub is_plain: bool,
     /// The container of each pod in which the database runs.
     pub container: Option<String>,
 }
@@ -71,6 +77,7 @@ pub(crate) fn find(
     });
     let mut found = match &query.system {
         Some(system) => described::find(query, system, old, context)?,
+        None if query.is_plain => described::find_plain(query, old, context)?,
         None => find_postgres(query, old, context)?,
     };
     found.describe_shared_hosts(context.notify);

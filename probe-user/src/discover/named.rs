@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use miette::miette;
 
 use super::{
-    Context,
+    Context, WITHOUT_PATRONI,
     places::{candidates, names_at},
     search::DiscoveredCluster,
 };
@@ -14,11 +14,17 @@ use crate::{
     words::listed,
 };
 use netsplit_model::{
-    agent::{Discovered, FoundPatroni, PatroniChoice, RefusalReason, Request, TO_THE_END},
+    agent::{Discovered, FoundPatroni, PatroniChoice, RefusalReason, Refused, Request, TO_THE_END},
     causes::in_a_line,
     cluster::{Inventory, Misplaced, Node, SshHost, Target},
     policy::{Found, Lookup},
 };
+
+/// The refusal of a target, if no other one has a Patroni.
+#[derive(Debug, thiserror::Error, miette::Diagnostic)]
+#[error(transparent)]
+#[diagnostic(help("{}", WITHOUT_PATRONI))]
+struct WithoutPatroni(Refused);
 
 impl DiscoveredCluster {
     /// Asks each target. `wanted` is the operator's word for one of several Patronis. Without it, the cluster of the inventory that
@@ -82,6 +88,9 @@ impl DiscoveredCluster {
         let mut of_store: Vec<_> =
             self.others.iter().filter_map(|target| self.store_machine(target, context)).collect();
         for (target, refusal) in unknown {
+            if self.cluster.is_none() {
+                return Err(WithoutPatroni(refusal).into());
+            }
             of_store.push(self.store_machine(target, context).ok_or_else(|| refused(refusal))?);
         }
         match (&self.cluster, wanted) {
@@ -91,7 +100,7 @@ impl DiscoveredCluster {
                 "no Patroni is `{wanted}`"
             )),
             (None, _) => Err(miette!(
-                help = "name one of the cluster's PostgreSQL nodes, too",
+                help = format!("name one of the cluster's PostgreSQL nodes, too; {WITHOUT_PATRONI}"),
                 "Patroni does not run on {}",
                 listed(&self.others, ", ")
             )),

@@ -200,7 +200,7 @@ impl PodSearch {
         }
         let mut help = vec![
             "name the pods of PostgreSQL; if it runs in another container there, name that with `--container`",
-            "for another system, add `--system FILE`",
+            super::WITHOUT_PATRONI,
         ];
         help.extend(found.unknown.iter().map(String::as_str));
         Err(miette!(help = help.join("\n"), "neither Patroni nor PostgreSQL runs in {pods}"))

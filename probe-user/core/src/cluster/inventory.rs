@@ -100,7 +100,7 @@ const ONE_MACHINE: &str = "each machine needs a name and an address of its own; 
 pub enum InventoryError {
     #[error("cannot read the inventory {}", path.display())]
     #[diagnostic(help(
-        "`netsplit lab up` makes a cluster and its inventory; `--cluster FILE` names another"
+        "`netsplit discover` writes the inventory of your hosts, and `netsplit lab up` makes a cluster with one; `--cluster FILE` names another"
     ))]
     Read { path: PathBuf, source: io::Error },
     #[error("cannot write the inventory {}", path.display())]

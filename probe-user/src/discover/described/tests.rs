@@ -113,6 +113,37 @@ fn nodes(cluster: &Inventory) -> String {
 }
 
 #[test]
+fn plain_hosts_make_an_inventory_of_only_nodes() {
+    let find = |addresses: &[&str], places: &[usize]| {
+        let targets = places.iter().copied().map(target).map(Named::Target).collect();
+        let query = Query { targets, is_plain: true, ..Query::default() };
+        discover::find(&query, None, &Context { hosts: &FakeHosts::new(addresses), notify: &|_| () })
+    };
+    let found = find(&["127.0.0.1 10.0.0.1", "10.0.0.2"], &[1, 0, 1]).unwrap();
+    let cluster = Inventory::parse(&found.inventory, "found.toml").unwrap();
+    assert_eq!(nodes(&cluster), "h1 10.0.0.1, h2 10.0.0.2");
+    assert_eq!(cluster.why_no_roles(), Some("the inventory has only nodes"));
+    assert_eq!((found.summary.as_str(), found.unknown.len()), ("h1 at 10.0.0.1, h2 at 10.0.0.2", 0));
+    for word in ["[timings]", "[patroni]", "postgres", "observer"] {
+        assert!(!found.inventory.contains(word), "{word}: {}", found.inventory);
+    }
+    let error = find(&["10.0.0.1", "10.0.0.2", "10.0.0.2"], &[0, 1, 2]).unwrap_err();
+    assert_eq!(error.to_string(), "ssh:h2 has no address that the other targets lack");
+}
+
+#[test]
+fn targets_with_the_same_short_name_get_long_ones() {
+    let targets =
+        ["ssh:db.east", "ssh:db.west", "ssh:localhost:2201", "ssh:localhost:2202", "ssh:dba@web.east"];
+    let targets = targets.iter().map(|target| Named::Target(target.parse().unwrap())).collect();
+    let context = Context { hosts: &FakeHosts::new(&[]), notify: &|_| () };
+    let query = Query { targets, ..Query::default() };
+    let machines = ask_all(&query, &[], &mut DiscoveredCluster::default(), &context).unwrap();
+    let names: Vec<_> = machines.iter().map(|machine| machine.name.as_str()).collect();
+    assert_eq!(names, ["db-east", "db-west", "localhost-2201", "localhost-2202", "web"]);
+}
+
+#[test]
 fn each_target_with_an_address_of_its_own_is_a_node() {
     let hosts = FakeHosts::new(&[
         "127.0.0.1 172.17.0.1 192.168.7.9 10.0.0.1 fe80::1 fd00::1",

@@ -88,7 +88,7 @@ impl Inventory {
                 "",
                 line("system", &system)?,
             );
-        } else {
+        } else if self.profile().has("[timings]") {
             let about = remark_or("[timings]", "Patroni's dynamic configuration, in seconds.");
             add(&about, "[timings]\n", described(&self.timings)?);
             let about = "How Patroni is set up. Scenarios expect different things for it.";
@@ -162,7 +162,10 @@ impl Inventory {
         let has_postgres = self.profile().has("[postgres]");
         let mut text = String::new();
         for (is_known, hint) in [
-            (self.observer.is_some(), OBSERVER.replace(HOST, self.any_place())),
+            (
+                self.observer.is_some() || self.profile().unwatched.is_some(),
+                OBSERVER.replace(HOST, self.any_place()),
+            ),
             (self.client.is_some() || !has_postgres, format!("\n{}", comment(client))),
             (self.haproxy.is_some() || self.kubernetes.is_some() || !has_postgres, HAPROXY.to_owned()),
         ] {

@@ -10,6 +10,7 @@ use netsplit_model::{
     cluster::{Inventory, Misplaced, Node, Protected, SshHost, Target},
     cut::CutId,
     events::{ClockOffset, EdgeProbe, EventSink, ProbeMet},
+    policy::Plan,
     proof::PlannedProbe,
 };
 
@@ -167,10 +168,19 @@ impl FleetMembers {
         (0..self.0.len()).filter(|&place| self.0[place].has_machines).collect()
     }
 
-    /// Returns the SSH servers of the hosts that are reached through this one: a cut may not end the way to them.
-    pub(super) fn jumps_from(&self, jump_host: &FleetMember) -> Vec<Protected> {
-        let servers = self.behind(jump_host).into_iter().map(|(_, server)| server);
-        servers.map(|server| Protected { addresses: server.ip().into(), port: Some(server.port()) }).collect()
+    /// Returns the SSH servers that this member connects to, as a jump host or as the controller: its plan may not end the way to them.
+    pub(super) fn jumps_from(&self, member: &FleetMember, plan: &Plan) -> Vec<Protected> {
+        let mut servers: Vec<_> = self.behind(member).into_iter().map(|(_, server)| server).collect();
+        if member.host.is_none() && plan.nodes.iter().any(|node| node.target == Target::Local) {
+            let indirect: Vec<_> =
+                self.0.iter().flat_map(|host| self.behind(host)).map(|(_, server)| server).collect();
+            let all = self.0.iter().flat_map(|host| host.agent.way_in()).map(|(_, server)| server);
+            servers.extend(all.filter(|server| !indirect.contains(server)));
+        }
+        servers
+            .iter()
+            .map(|server| Protected { addresses: server.ip().into(), port: Some(server.port()) })
+            .collect()
     }
 
     /// Returns the members that are reached through this one, each with the address of its SSH server.

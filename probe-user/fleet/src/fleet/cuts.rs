@@ -110,7 +110,7 @@ impl Cuts {
         let part = |(place, plan)| {
             let mut part = CutRequest { id: Some(id.clone()), plan, ..request.clone() };
             if !request.cut_own_session {
-                part.protect.extend(self.members.jumps_from(&self.members.0[place]));
+                part.protect.extend(self.members.jumps_from(&self.members.0[place], &part.plan));
             }
             (place, part)
         };

@@ -21,7 +21,7 @@ pub(super) fn rehearse(members: &FleetMembers, whole: &CutRehearsal) -> Result<(
         let member = &members.0[place];
         let mut part = CutRehearsal { plan: Plan { description: String::new(), nodes }, ..whole.clone() };
         if !part.cut_own_session {
-            part.protect.extend(members.jumps_from(member));
+            part.protect.extend(members.jumps_from(member, &part.plan));
         }
         match &member.host {
             None => Ok(cut::rehearse(&part)?),
@@ -90,6 +90,26 @@ mod tests {
 
         fn way_in(&self) -> Vec<(SocketAddr, SocketAddr)> {
             vec![(self.0.parse().unwrap(), self.1.parse().unwrap())]
+        }
+    }
+
+    #[test]
+    fn the_controller_keeps_the_way_to_the_hosts_that_it_enters_itself() {
+        let ssh = |name: &str| Some(Target::Ssh(name.parse().unwrap()));
+        // db2 is reached through db1.
+        let hosts = [
+            (ssh("db1"), Host("192.0.2.9:50000", "10.0.0.1:22")),
+            (ssh("db2"), Host("10.0.0.1:50000", "10.0.0.2:22")),
+        ];
+        let members =
+            hosts.map(|(host, agent)| FleetMember { host, agent: Arc::new(agent), has_machines: true });
+        let agent = Arc::new(Host("192.0.2.1:50000", "192.0.2.8:22"));
+        let controller = FleetMember { host: None, agent, has_machines: true };
+        let members = FleetMembers(members.into());
+        for (target, expected) in [(Target::Local, &["10.0.0.1:22"][..]), (Target::Netns("a".into()), &[])] {
+            let nodes = vec![NodePlan { node: "here".to_owned(), target, rules: Vec::new() }];
+            let protected = members.jumps_from(&controller, &Plan { description: String::new(), nodes });
+            assert_eq!(protected.iter().map(ToString::to_string).collect::<Vec<_>>(), expected);
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     super::{
-        Direction, Role, Roles, Rule, Targets, Terms,
+        Action, Direction, Flows, Protocol, RejectWith, Role, Roles, Rule, Targets, Terms,
         resolve::{Why, check_side},
     },
     Member, Shape, Topology,
@@ -16,7 +16,8 @@ impl Topology {
     /// Returns the rules that enforce the topology, in the order of the nodes' names.
     ///
     /// Packets are cut where they arrive, because nft on an old kernel reports a drop to the sender. netsplit
-    /// cannot filter on hosts outside the inventory, so it drops packets to them on the sending node.
+    /// cannot filter on hosts outside the inventory, so it drops packets to them on the sending node. The sending node also
+    /// refuses a packet itself if its own rule would stop the receiver's answer.
     pub(in crate::policy) fn rules(&self, targets: &Targets<'_>, roles: &Roles) -> Result<Vec<Rule>, Why> {
         let unheard = self.unheard(&MemberResolver { targets, roles })?;
         let shared = targets.cluster.filter(|cluster| cluster.has_shared_host());
@@ -43,10 +44,22 @@ impl Topology {
                 }
                 continue;
             };
-            let itself = self.terms.loopback.then(|| hearer.peer());
-            let peers = silent.iter().map(ResolvedMember::peer).chain(itself).collect();
-            let terms = Terms { direction: Direction::In, peers, ..self.terms.clone() };
-            arriving.push(Rule { node: Role::Name(node.clone()), terms });
+            let mut peers = Vec::new();
+            for other in silent {
+                match other {
+                    ResolvedMember::Node(sender, _)
+                        if self.hits_answers() && !unheard.hears(other, hearer) =>
+                    {
+                        leaving.entry(sender.clone()).or_default().push(hearer.clone());
+                    }
+                    _ => peers.push(other.peer()),
+                }
+            }
+            peers.extend(self.terms.loopback.then(|| hearer.peer()));
+            if !peers.is_empty() {
+                let terms = Terms { direction: Direction::In, peers, ..self.terms.clone() };
+                arriving.push(Rule { node: Role::Name(node.clone()), terms });
+            }
         }
         let leaving = leaving.into_iter().map(|(node, deaf)| Rule {
             node: Role::Name(node),
@@ -66,6 +79,18 @@ impl Topology {
             rule.terms.add_all_addresses();
         }
         Ok(all)
+    }
+
+    /// Returns whether its rule on one node matches the RST or the ICMP error that its rule on another node sends.
+    fn hits_answers(&self) -> bool {
+        let terms = &self.terms;
+        if !terms.action.answers() || !terms.ports.is_empty() || !terms.peer_ports.is_empty() {
+            return false;
+        }
+        if terms.action == Action::Reset || terms.reject_with == Some(RejectWith::TcpReset) {
+            return terms.flows != Flows::New;
+        }
+        matches!(terms.protocol, Protocol::Any | Protocol::Icmp)
     }
 
     /// Returns which members cannot hear which others; never empty.

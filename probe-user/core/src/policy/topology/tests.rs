@@ -105,6 +105,25 @@ fn shapes_decide_who_no_longer_hears_whom() {
 }
 
 #[test]
+fn the_sender_refuses_a_packet_if_its_own_rule_would_stop_the_answer() {
+    const EDGE: &str = "kind = 'edge'; between = ['pg1', 'pg2']";
+    let (by_sender, by_receiver) = ("pg1 > pg2; pg2 > pg1", "pg1 < pg2; pg2 < pg1");
+    for (shape, terms, expected) in [
+        (EDGE, "action = 'reset'", by_sender),
+        (EDGE, "action = 'reject'; protocol = 'any'", by_sender),
+        (EDGE, "action = 'reject'; reject_with = 'tcp-reset'", by_sender),
+        (EDGE, "action = 'reject'", by_receiver),
+        (EDGE, "action = 'reset'; ports = [5432]", by_receiver),
+        (EDGE, "action = 'reset'; flows = 'new'", by_receiver),
+        ("kind = 'one-way'; from = 'pg1'; to = 'pg2'", "action = 'reset'", "pg2 < pg1"),
+        ("kind = 'edge'; between = ['pg1', '@dcs']", "action = 'reset'", "pg1 < dcs; pg1 > dcs"),
+    ] {
+        let text = format!("[[topology]]; {shape}; {terms}").replace("; ", "\n");
+        assert_eq!(outline(&plan_of(&policy(&text), Some(&cluster(3))).unwrap()), expected, "{text}");
+    }
+}
+
+#[test]
 fn a_topology_is_cut_as_its_terms_say() {
     let text = r#"
         [[rule]]

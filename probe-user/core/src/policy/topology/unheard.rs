@@ -48,6 +48,10 @@ impl<P: Ord + Clone> Unheard<P> {
         }
     }
 
+    pub(super) fn hears(&self, hearer: &P, other: &P) -> bool {
+        !self.0.get(hearer).is_some_and(|unheard| unheard.contains(other))
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -62,12 +66,6 @@ impl<P: Ord + Clone> Unheard<P> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-
-    impl<P: Ord> Unheard<P> {
-        fn hears(&self, hearer: &P, other: &P) -> bool {
-            !self.0.get(hearer).is_some_and(|unheard| unheard.contains(other))
-        }
-    }
 
     /// Generates numbers on a few sides. Each number is on one side or on none.
     fn sides(most: u32) -> impl Strategy<Value = (Vec<Vec<u32>>, Vec<u32>)> {

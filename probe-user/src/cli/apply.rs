@@ -57,7 +57,8 @@ use netsplit_model::{
   netsplit apply --iptables '-A INPUT -p tcp --dport 8008 -j REJECT' --dry-run
   netsplit apply --ports 9000 --loopback --action reset -- bash -c '! : </dev/tcp/127.0.0.1/9000'
 
-With --on, such as `--on ssh:dba@db1`, each of them cuts another host. `netsplit examples` writes policies into policies/cuts.")]
+With --on, such as `--on ssh:dba@db1`, a rule cuts another host. `netsplit examples` writes policies into policies/cuts.
+A partition needs an inventory: `netsplit apply --cluster inventory.toml --topology edge a c --action drop --prove --for 30s`.")]
 pub(super) struct Args {
     #[command(flatten)]
     policy: PolicyArgs,

@@ -25,7 +25,7 @@ use netsplit_report::table::columns;
 /// The policy and the place that it is resolved in.
 #[derive(Debug, clap::Args)]
 pub(super) struct PolicyArgs {
-    /// The policy; or give one rule with options such as --action or --delay, or lines with --iptables
+    /// The policy; or give one rule with options such as --action or --delay, a partition with --topology, or lines with --iptables
     #[arg(value_name = "POLICY", required_unless_present = "rule", conflicts_with = "rule")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -33,16 +33,14 @@ pub(super) struct PolicyArgs {
     #[command(flatten)]
     cluster: ClusterArgs,
     /// Where to apply the rule, or a policy's rules for the node `local`: `local`, `netns:NAME`, `container:NAME`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`
-    #[arg(long, value_name = "TARGET", default_value = "local")]
+    #[arg(long, value_name = "TARGET", default_value = "local", conflicts_with = "topology")]
     on: Target,
 }
 
 impl PolicyArgs {
     pub(super) fn policy(&self) -> miette::Result<Policy> {
-        let policy = match &self.policy {
-            Some(path) => Policy::load(path)?,
-            None => self.rule.policy()?,
-        };
+        let Some(path) = &self.policy else { return Ok(self.rule.policy()?) };
+        let policy = Policy::load(path)?;
         policy.notices().for_each(|notice| say(&notice));
         Ok(policy)
     }
@@ -91,8 +89,7 @@ impl PolicyArgs {
     ) -> miette::Result<(Plan, Roles)> {
         if let Some(why) = cluster.filter(|_| policy.needs_roles()).and_then(Inventory::why_no_roles) {
             miette::bail!(
-                help =
-                    "write a node's name in place of the role, or give the inventory a [system] with `role`",
+                help = "write a node's name in place of the role, as in `--topology isolate NODE --action drop`, or give the inventory a [system] with `role`",
                 "the policy names a role, such as `@leader`, but roles are unknown: {why}"
             );
         }
@@ -247,6 +244,11 @@ mod tests {
             ("netsplit", false),
             ("netsplit policy.toml --ports 5432", false),
             ("netsplit --action vanish", false),
+            ("netsplit --topology edge a b --action drop", true),
+            ("netsplit --topology edge a b --topology edge b c", false),
+            ("netsplit --topology edge a b --peers c", false),
+            ("netsplit --topology edge a b --on ssh:a", false),
+            ("netsplit policy.toml --topology ring", false),
         ] {
             let parsed = Command::try_parse_from(line.split(' '));
             assert_eq!(parsed.is_ok(), good, "{line}: {parsed:?}");
@@ -275,6 +277,73 @@ mod tests {
             policy.description,
             @"--action reject --direction both --ports 5432,6000-6010 --peers 10.0.0.0/8,@leader --close-sockets --loopback --interfaces eth0,lo"
         );
+    }
+
+    #[test]
+    fn options_make_the_same_topology_as_a_file() {
+        let of_file = |keys: &str| {
+            parse("x", &format!("[[topology]]\n{}", keys.replace("; ", "\n"))).expect(keys).topologies
+        };
+        for (words, keys) in [
+            ("edge a b", "kind = 'edge'; between = ['a', 'b']"),
+            ("EDGE a,10.0.0.0/8", "kind = 'edge'; between = ['a', '10.0.0.0/8']"),
+            ("isolate @leader", "kind = 'isolate'; node = '@leader'"),
+            ("isolate a *,@dcs", "kind = 'isolate'; node = 'a'; from = ['*', '@dcs']"),
+            ("split a b,c d", "kind = 'split'; groups = [['a'], ['b', 'c'], ['d']]"),
+            ("one-way a b,c", "kind = 'one-way'; from = ['a']; to = ['b', 'c']"),
+            ("bridge a b c,d", "kind = 'bridge'; node = 'b'; groups = [['a'], ['c', 'd']]"),
+            ("ring", "kind = 'ring'"),
+            ("ring d a,c b", "kind = 'ring'; nodes = ['d', 'a', 'c', 'b']"),
+            ("majority a,b", "kind = 'majority'; keep = ['a', 'b']"),
+        ] {
+            let policy = argued(&format!("--topology {words} --action drop")).expect(words);
+            assert_eq!(policy.topologies, of_file(&format!("{keys}; protocol = 'any'; action = 'drop'")));
+            assert_eq!(policy.description, format!("--topology {words} --action drop"));
+            assert!(policy.rules.is_empty());
+        }
+        for (options, keys) in [
+            ("--action reject --ports 5432", "action = 'reject'; ports = [5432]"),
+            ("--action reset", "action = 'reset'"),
+            ("--action corrupt", "action = 'corrupt'; protocol = 'tcp'"),
+            (
+                "--action reject --reject-with tcp-reset",
+                "action = 'reject'; reject_with = 'tcp-reset'; protocol = 'tcp'",
+            ),
+            ("--action drop --protocol udp", "action = 'drop'; protocol = 'udp'"),
+            ("--delay 50ms", "action = 'delay'; delay = '50ms'; protocol = 'any'"),
+            ("--pull-cable", "action = 'drop'; pull_cable = true"),
+            ("--action reset --with all_addresses=true", "action = 'reset'; all_addresses = true"),
+        ] {
+            let policy = argued(&format!("--topology ring {options}")).expect(options);
+            assert_eq!(policy.topologies, of_file(&format!("kind = 'ring'; {keys}")), "{options}");
+        }
+    }
+
+    #[test]
+    fn a_topology_for_only_tcp_says_so() {
+        for (options, defaults) in
+            [("", 0), ("--ports 53", 1), ("--flows new", 1), ("--ports 53 --protocol tcp", 0)]
+        {
+            let line = format!("netsplit --topology ring --action drop {options}");
+            let args = Command::try_parse_from(line.split_whitespace()).expect("arguments").policy;
+            assert_eq!(args.defaults(&args.policy().expect("a policy")).len(), defaults, "{options}");
+        }
+    }
+
+    #[test]
+    fn mistakes_in_a_topology_have_their_fix() {
+        for (words, fix) in [
+            ("a b --action drop", "as in `--topology edge a b`"),
+            ("edge a b c --action drop", "name its two ends"),
+            ("isolate a,b --action drop", "name one node"),
+            ("split a,b --action drop", "name two groups or more"),
+            ("bridge a b --action drop", "the node that reaches both"),
+            ("one-way a a --action drop", "`a` is named twice"),
+            ("edge a b", "add --action drop"),
+        ] {
+            let message = drawn(&*argued(&format!("--topology {words}")).expect_err(words));
+            assert!(message.split_whitespace().collect::<Vec<_>>().join(" ").contains(fix), "{message}");
+        }
     }
 
     #[test]

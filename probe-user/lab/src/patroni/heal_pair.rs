@@ -11,7 +11,7 @@ use super::{
     health::Probe,
     pair::problem_of_roles,
 };
-use crate::{Lab, LabError, LabView, create::BEAT, processes};
+use crate::{Lab, LabError, LabView, create::BEAT, layout::Machine, processes};
 use netsplit_model::cluster::Healed;
 
 /// A standby site that has not caught up after this time, and three rounds of Patroni, is rebuilt. It can have another history.
@@ -91,7 +91,10 @@ impl Lab {
                 first_has_worked = Instant::now();
             }
             let is_late = began.elapsed() > to_catch_up;
-            if removed == Removed::None && (has_changed_roles || is_late) && probes.first.remove_setting("standby_cluster").await {
+            if removed == Removed::None
+                && (has_changed_roles || is_late)
+                && probes.first.remove_setting("standby_cluster").await
+            {
                 self.remove_data(second)?;
                 (removed, written, first_has_worked) = (Removed::Second, None, Instant::now());
             } else if removed != Removed::Both && first_has_worked.elapsed() > to_start {
@@ -100,7 +103,8 @@ impl Lab {
                 (removed, written) = (Removed::Both, None);
             } else if removed != Removed::None {
                 // The second site takes its base backup from the first one.
-                self.start_missing(if first_works { &probes.all } else { &probes.first }, &mut Vec::new()).await?;
+                self.start_missing(if first_works { &probes.all } else { &probes.first }, &mut Vec::new())
+                    .await?;
             }
             if began.elapsed() > patience {
                 let name = self.layout().name().clone();

@@ -109,7 +109,8 @@ impl During {
         let (code, said) = match status {
             _ if leaked => (
                 ExitCode::RunInvalid as u8,
-                "reverted; blocked traffic got through, so the command did not run".to_owned(),
+                "reverted; a test packet did not meet the fault as written, so the command did not run"
+                    .to_owned(),
             ),
             Some(status) if !self.interrupt.came() => {
                 unenforced.extend(moved().iter().map(|(node, place)| lapse_in_words(node, place)));

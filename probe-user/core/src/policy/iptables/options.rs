@@ -106,7 +106,7 @@ fn unknown(word: &str) -> Wrong {
             "write one command, such as iptables -A INPUT -p tcp --dport 5432 -j DROP".to_owned()
         }
         _ => did_you_mean(word, spellings().filter(|known| known.len() > 2)).unwrap_or_else(|| {
-            "leave it out, with its value; docs/iptables.md lists the options that netsplit takes".to_owned()
+            "leave it out, with its value; docs/reference/details/iptables.md lists the options that netsplit takes".to_owned()
         }),
     };
     wrong(format!("netsplit does not take `{word}` in a line of iptables"), help)

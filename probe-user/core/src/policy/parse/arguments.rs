@@ -1,6 +1,7 @@
-//! One rule by options of a command line instead of a file.
+//! One rule or one topology by options of a command line instead of a file.
 
 mod fault;
+mod shape;
 
 use std::fmt;
 
@@ -12,11 +13,12 @@ use super::{
     word::{self, At, Wrong},
 };
 use crate::policy::{
-    Action, Direction, Flows, Narrowing, Policy, Protocol, Role, Rule, SparedInterfaces, terms::Draft,
+    Action, Direction, Flows, Narrowing, Policy, Protocol, RejectWith, Role, Rule, SparedInterfaces,
+    Topology, terms::Draft,
 };
 use netsplit_text::document::{Problem, Problems, Rejected, Span};
 
-const HEADING: &str = "One rule instead of a policy";
+const HEADING: &str = "One rule or topology instead of a policy";
 
 /// The options for one rule. A missing option means the same as a missing key in a file. The argument group is called `rule`, for
 /// others to conflict with.
@@ -30,6 +32,11 @@ pub struct RuleOptions {
         "interfaces", "delay", "jitter", "rate", "loss", "pull_cable",
     ])]
     iptables: Vec<String>,
+    /// Partition the nodes of --cluster: `edge a b`, `isolate a`, `split a b,c`, `one-way a b,c` (from a to these), `bridge a b c` (only b
+    /// reaches both sides), `ring`, or `majority a` (with a in it). It cuts every protocol, unless ports or another option mean TCP
+    #[arg(long, value_names = ["KIND", "NODES"], num_args = 1.., action = clap::ArgAction::Set, help_heading = HEADING,
+        conflicts_with_all = ["iptables", "peers", "addresses", "direction"])]
+    topology: Vec<String>,
     /// What happens to packets
     #[arg(long, value_enum, help_heading = HEADING)]
     action: Option<Action>,
@@ -67,7 +74,7 @@ pub struct RuleOptions {
     /// Which way the packets go, seen from the node; in if not given
     #[arg(long, value_enum, help_heading = HEADING)]
     direction: Option<Direction>,
-    /// Which protocol; tcp if not given, but any if there is no --action
+    /// Which protocol; tcp if not given, but any without --action, and for a --topology without ports
     #[arg(long, value_enum, help_heading = HEADING)]
     protocol: Option<Protocol>,
     /// Which packets of a flow; all if not given
@@ -95,6 +102,19 @@ impl RuleOptions {
         !self.iptables.is_empty()
     }
 
+    fn is_topology(&self) -> bool {
+        !self.topology.is_empty()
+    }
+
+    /// Returns whether the options are a topology for all traffic. Ports mean TCP, and so does an action that cannot have every protocol.
+    fn is_partition(&self) -> bool {
+        let has_ports = !self.ports.is_empty() || !self.peer_ports.is_empty();
+        let answer = self.reject_with.as_deref().and_then(|kind| except::reject_with(kind).ok());
+        let needs_tcp = matches!(self.action, Some(Action::Reset | Action::Corrupt))
+            || answer == Some(RejectWith::TcpReset);
+        self.is_topology() && !has_ports && !needs_tcp
+    }
+
     fn policy_of_lines(&self) -> Result<Policy, Rejected> {
         let problems = Problems::default();
         let mut all = Line { text: String::new(), problems: &problems };
@@ -106,16 +126,22 @@ impl RuleOptions {
         problems.conclude("the command line", &text, policy)
     }
 
-    /// Returns a policy with these options, on the node `local`. Problems point at the options.
+    /// Returns a policy with these options: a topology, or a rule on the node `local`. Problems point at the options.
     pub fn policy(&self) -> Result<Policy, Rejected> {
         if self.has_lines() {
             return self.policy_of_lines();
         }
+        let shape = shape::read(&self.topology)?;
         let mut policy = Policy::default();
         for (origin, fault) in self.faults()?.into_iter().enumerate() {
             let (line, rule) = self.rule(origin, fault)?;
             policy.description = line;
-            policy.rules.push(rule);
+            match shape.clone() {
+                Some(shape) => {
+                    policy.topologies.push(Topology { shape, terms: rule.terms, is_tcp_by_default: false });
+                }
+                None => policy.rules.push(rule),
+            }
         }
         Ok(policy)
     }
@@ -124,12 +150,22 @@ impl RuleOptions {
     #[doc(hidden)]
     pub fn defaults(&self, policy: &Policy) -> Vec<&'static str> {
         let mut defaults = Vec::new();
-        let Some(Rule { terms, .. }) = policy.rules.last() else { return defaults };
+        let of_topology = policy.topologies.last().map(|topology| &topology.terms);
+        let Some(terms) = policy.rules.last().map(|rule| &rule.terms).or(of_topology) else {
+            return defaults;
+        };
         if self.has_lines() {
             return defaults;
         }
         if self.protocol.is_none() && terms.protocol == Protocol::Tcp && terms.action != Action::Reset {
-            defaults.push("only TCP (--protocol all adds ping and UDP)");
+            defaults.push(if terms.ports.is_empty() && terms.peer_ports.is_empty() {
+                "only TCP (--protocol all adds ping and UDP)"
+            } else {
+                "only TCP (--protocol all adds UDP)"
+            });
+        }
+        if self.is_topology() {
+            return defaults;
         }
         if self.direction.is_none() && terms.direction == Direction::In {
             defaults.push("only arrivals (--direction both)");
@@ -148,7 +184,7 @@ impl RuleOptions {
         let mut rule = draft.rule(origin);
         if let Ok(rule) = &mut rule {
             shadow::check(&[((0, line.len()).into(), rule.clone())], &problems);
-            if all_addresses && !rule.terms.peers.is_empty() {
+            if all_addresses && (self.is_topology() || !rule.terms.peers.is_empty()) {
                 rule.terms.add_all_addresses();
             }
         }
@@ -159,19 +195,22 @@ impl RuleOptions {
     fn draft(&self, fault: Fault, problems: &Problems) -> (String, Draft) {
         let Fault { action, narrowing, delay, except, .. } = fault;
         let mut line = Line { text: String::new(), problems };
+        if self.is_topology() {
+            line.word(&shape::as_typed(&self.topology), " ");
+        }
         let mut named = self.action.map(|action| line.choice("--action", Some(action), action).span);
         for option in self.link_options() {
             named = named.or(Some(line.word(&option, " ")));
         }
         let action = action.map(|value| At { value, span: named.unwrap_or(nowhere()) });
-        let is_whole_link = self.action.is_none()
+        let is_whole_link = (self.action.is_none() || self.is_partition())
             && action.is_some()
             && self.flows.is_none()
             && narrowing.tcp_only().is_none();
         let protocol = if is_whole_link || narrowing.pulls_cable() { Protocol::Any } else { Protocol::Tcp };
         let direction = if narrowing.pulls_cable() { Direction::Both } else { Direction::In };
         let mut draft = Draft {
-            node: Ok(At { value: Role::Local, span: nowhere() }),
+            node: Ok(At { value: if self.is_topology() { Role::All } else { Role::Local }, span: nowhere() }),
             reject_with: line
                 .list("--reject-with", self.reject_with.as_slice(), except::reject_with)
                 .map(|kinds| At { value: kinds.value.first().map(|kind| kind.value), span: kinds.span }),

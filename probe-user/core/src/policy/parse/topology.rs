@@ -55,7 +55,7 @@ fn called(kind: ShapeKind) -> &'static str {
     }
 }
 
-fn shape(table: &Table<'_>, kind: ShapeKind) -> Result<Shape, Reported> {
+pub(super) fn shape(table: &Table<'_>, kind: ShapeKind) -> Result<Shape, Reported> {
     let problems = table.problems();
     match kind {
         ShapeKind::Split => {

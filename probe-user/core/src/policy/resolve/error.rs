@@ -125,8 +125,8 @@ impl Why {
     pub(super) fn fix(&self) -> String {
         match self {
             Self::NoCluster { .. } => {
-                "give the cluster's inventory with --cluster FILE, or write node = \"local\" and addresses as peers, \
-                 and say with --on which host or namespace `local` is"
+                "give the cluster's inventory with --cluster FILE; `netsplit discover --plain ssh:a ssh:b` writes one for any hosts. \
+                 Or write a rule with node = \"local\" and addresses as peers, and say with --on which host or namespace `local` is"
             }
             Self::NoLeader { .. } => {
                 "wait until the cluster has a leader (`patronictl list`), or name the node"
@@ -202,10 +202,10 @@ impl Why {
             }
             Self::NotOne { .. } => "name one node, or a role that means one, such as @leader or @any-replica",
             Self::LeftOut { has_bridge: true, .. } => {
-                "put every node but the bridge into one of the two groups, and cut single pairs with kind = \"edge\""
+                "put every node but the bridge into one of the two groups, or cut a single pair by an `edge`"
             }
             Self::LeftOut { .. } => {
-                "put every node into a group; if one node must hear both sides, write kind = \"bridge\""
+                "put every node into a group; if one node must hear both sides, use a `bridge`"
             }
             Self::NoMinority { .. } => {
                 "name fewer than half of the nodes; for halves, write kind = \"split\" with their groups"

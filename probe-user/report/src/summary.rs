@@ -84,6 +84,8 @@ pub(crate) struct Summary<'r> {
     pub(crate) further_figures: Vec<Tile>,
     /// The number of things that the run has not checked.
     pub(crate) unchecked: usize,
+    /// Whether the run has neither passed nor failed.
+    pub(crate) is_inconclusive: bool,
     /// The explanations, that of a failure first.
     pub(crate) why: Vec<Explanation<'r>>,
     /// How the cluster ended, and what netsplit did not see.
@@ -127,6 +129,7 @@ impl<'r> Summary<'r> {
             figures: Vec::new(),
             further_figures: Vec::new(),
             unchecked: 0,
+            is_inconclusive: is_inconclusive(result),
             why: Vec::new(),
             ending: Vec::new(),
         };
@@ -243,6 +246,15 @@ impl<'r> Explanation<'r> {
         for note in &mut self.notes {
             note.evidence.retain(|quote| best.contains(quote));
         }
+    }
+}
+
+/// A recording without clients is unknown by design, and needs no fix.
+fn is_inconclusive(result: &RunResult) -> bool {
+    match result.verdict {
+        RunVerdict::Unknown => !result.is_a_decided_recording(),
+        RunVerdict::Invalid | RunVerdict::Error => true,
+        RunVerdict::Pass | RunVerdict::NotAcceptable | RunVerdict::Fail => false,
     }
 }
 

@@ -7,7 +7,7 @@ use crate::{
     Tone,
     document::{Block, Link, Note, Text, Verdict},
     summary::{self, Explanation, Summary, cited, length, proposed},
-    verdict::{verdict_in_title, verdict_word},
+    verdict::{ABOUT_INCONCLUSIVE_RUNS, verdict_in_title, verdict_word},
 };
 use netsplit_judge::{
     causes::{Phase, PhaseState},
@@ -51,6 +51,9 @@ pub(super) fn blocks(summary: &Summary<'_>, lanes: Option<Block>) -> Vec<Block> 
         let things = if summary.unchecked == 1 { "thing" } else { "things" };
         let words = format!("The details name {} {things} that netsplit does not check.", summary.unchecked);
         blocks.push(Block::Paragraph(Text::from(words).small().link(Link::Anchor(UNCHECKED.to_owned()))));
+    }
+    if summary.is_inconclusive {
+        blocks.push(Block::Paragraph(Text::from(ABOUT_INCONCLUSIVE_RUNS).small()));
     }
     blocks.extend(lanes);
     blocks.extend(summary.why.iter().flat_map(explanation));

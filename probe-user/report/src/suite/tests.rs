@@ -215,6 +215,17 @@ fn a_suite_says_which_state_its_last_run_has_left_in_the_operators_two_clusters(
 }
 
 #[test]
+fn the_summary_of_an_interrupted_suite_points_to_a_table_of_the_manual() {
+    let (result, runs) = result();
+    assert!(summary(&result, &runs).contains("docs/reports.md#inconclusive-runs"));
+    let page = include_str!("../../../../docs/reports.md");
+    let (_, table) = page.split_once("\n## Inconclusive runs\n").expect("the heading");
+    for verdict in ["UNKNOWN", "INVALID", "ERROR", "INTERRUPTED"] {
+        assert!(table.contains(&format!("\n| `{verdict}` |")), "{verdict}");
+    }
+}
+
+#[test]
 fn the_terminal() {
     let (result, _) = result();
     insta::assert_snapshot!(terminal(&result, Paint::Plain, 150));

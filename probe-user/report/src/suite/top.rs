@@ -13,7 +13,7 @@ use crate::{
     environment::signature,
     figures, pair,
     text::{grouped, version_number},
-    verdict::{needed_help, survivals, verdict_in_title, warnings_in_words},
+    verdict::{ABOUT_INCONCLUSIVE_RUNS, needed_help, survivals, verdict_in_title, warnings_in_words},
 };
 use netsplit_judge::{
     record::{Accepted, FigureKind, Warning},
@@ -86,6 +86,11 @@ pub(super) fn blocks(suite: &Suite<'_>, findings: &[Finding<'_>], verdict: &Text
         blocks.extend([Block::heading("Trouble with the tests"), Block::List(items(trouble))]);
         blocks.extend(warnings.into_iter().map(Block::Paragraph));
     }
+    if is_inconclusive(suite.result.verdict)
+        || suite.runs.iter().any(|run| is_inconclusive(run.record.verdict))
+    {
+        blocks.push(Block::Paragraph(Text::from(ABOUT_INCONCLUSIVE_RUNS).small()));
+    }
     blocks.push(Block::Figures(main_tiles(suite)));
     blocks.extend(limits_in_short(suite).map(Block::Paragraph));
     // The subtitle says what was tested.
@@ -104,6 +109,13 @@ fn is_safe(run: &Run<'_>) -> bool {
         && harms(figures).is_empty()
         && !figures.warnings.iter().any(|warning| matches!(warning, Warning::FailedReads { .. }))
         && !needed_help(figures)
+}
+
+fn is_inconclusive(verdict: SuiteVerdict) -> bool {
+    matches!(
+        verdict,
+        SuiteVerdict::Unknown | SuiteVerdict::Invalid | SuiteVerdict::Error | SuiteVerdict::Interrupted
+    )
 }
 
 fn went_as_expected(run: &Run<'_>) -> bool {

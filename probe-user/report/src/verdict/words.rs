@@ -18,6 +18,10 @@ use netsplit_model::document::in_a_row;
 
 const NO_REASON: &str = "no reason was recorded";
 
+/// The pointer of a summary that says `UNKNOWN`, `INVALID`, `ERROR` or `INTERRUPTED`.
+pub(crate) const ABOUT_INCONCLUSIVE_RUNS: &str =
+    "The manual says what to do about an inconclusive run: docs/reports.md#inconclusive-runs";
+
 /// What is said of an outage that is not judged.
 pub(crate) const NO_LIMIT: &str = "No limit was set for it (`outage` in `[accept]`)";
 

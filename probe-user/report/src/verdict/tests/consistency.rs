@@ -36,7 +36,11 @@ fn an_invalid_run_has_its_reason_and_no_numbers() {
     let story = Story::healthy().writing(-8.0, 0.1).applied(0.0, "pg1").write(30.0, 29.9, "failed");
     let story = story.reverted(30.2, "pg1").writing(31.0, 35.0).rows(35.5, &[]).over(36.0, 1, None);
     assert!(summary(&judged(&story)).contains("RTO"));
-    assert_eq!(summary(&invalid(&story)), "INVALID The run shows nothing about the cluster: the cut leaked.");
+    assert_eq!(
+        summary(&invalid(&story)),
+        "INVALID The run shows nothing about the cluster: the cut leaked. \
+         The manual says what to do about an inconclusive run: docs/reports.md#inconclusive-runs"
+    );
 }
 
 #[test]

@@ -158,7 +158,9 @@ fn of_promotion(site: &Side<'_>) -> Vec<String> {
     let mut obstacles = Vec::new();
     let is_strict =
         settings.setup.synchronous == Some(true) && settings.setup.synchronous_strict == Some(true);
-    if is_strict && site.settings.primary.as_ref().is_some_and(|leader| settings.synchronous_under(leader).is_empty()) {
+    if is_strict
+        && site.settings.primary.as_ref().is_some_and(|leader| settings.synchronous_under(leader).is_empty())
+    {
         obstacles.push(format!(
             "After its promotion, site {name} could not commit: `synchronous_mode_strict` needs a synchronous standby in that site."
         ));

@@ -41,8 +41,8 @@ fn rows() -> Vec<(Policy, String, String)> {
 /// Returns the policies of the table of topologies.
 fn topologies() -> Vec<Policy> {
     let page = std::fs::read_to_string(page::checkout().join("docs/faults/topologies.md")).unwrap();
-    let rows = page.lines().filter(|line| line.starts_with("| `kind = ")).map(|line| {
-        let keys: Vec<_> = line.split('|').nth(1).unwrap().split('`').skip(1).step_by(2).collect();
+    let rows = page.lines().filter(|line| line.contains("| `kind = ")).map(|line| {
+        let keys: Vec<_> = line.split('|').nth(3).unwrap().split('`').skip(1).step_by(2).collect();
         let text = format!("[[topology]]\naction = 'drop'\n{}\n", keys.join("\n"));
         parse("row.toml", &text).unwrap_or_else(|error| panic!("{line}: {error:?}"))
     });

@@ -1,5 +1,5 @@
 //! What each backend supports. If a backend cannot enforce a rule exactly, the rule is refused, never approximated.
-//! `docs/reference/details/cuts.md` lists the differences for which no rule is refused.
+//! `docs/reference/details/backends.md` lists the differences for which no rule is refused.
 
 use netsplit_model::{
     cut::{Backend, UnsupportedRule},

@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn the_manual_names_the_oldest_kernel() {
-        let page = include_str!("../../../../docs/kernels.md");
+        let page = include_str!("../../../../docs/reference/details/kernels.md");
         assert!(page.contains(&format!("netsplit needs **Linux {OLDEST}** or later")));
     }
 

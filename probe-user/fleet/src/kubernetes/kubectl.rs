@@ -144,7 +144,7 @@ impl Kubectl {
             let group = quoted("in API group \"").unwrap_or_default();
             return Some(format!(
                 "your Role in the namespace {namespace} needs the rule `{{apiGroups: [\"{group}\"], resources: [{resource}], verbs: \
-                 [{verbs}]}}`; docs/kubernetes.md has the whole Role"
+                 [{verbs}]}}`; docs/examples/role.yaml has the whole Role"
             ));
         }
         if words.contains("violates PodSecurity") {

@@ -1,6 +1,6 @@
 //! The agent's part of `netsplit paths`: reads a machine, and makes new connections from there.
 //!
-//! **Invariant: it changes nothing in the cluster, and only a login of `--login` gets a password.** `docs/paths.md` lists all that it reads and sends.
+//! **Invariant: it changes nothing in the cluster, and only a login of `--login` gets a password.** `docs/reference/details/paths.md` lists all that it reads and sends.
 
 mod attempt;
 mod checks;

@@ -229,7 +229,8 @@ impl AfterMove {
 
     /// Returns the seconds of the longest one, up to the next move.
     fn longest(&self, outages: &[Outage]) -> f64 {
-        let seconds = outages.iter().map(|outage| outage.seen_until.min(self.next).seconds_after(outage.begin));
+        let seconds =
+            outages.iter().map(|outage| outage.seen_until.min(self.next).seconds_after(outage.begin));
         milliseconds(seconds.fold(0.0, f64::max))
     }
 

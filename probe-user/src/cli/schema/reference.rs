@@ -25,8 +25,8 @@ pub(super) fn pages() -> Vec<(String, String)> {
     pages.extend(scenario(&mut known));
     for (name, title, guide, format) in [
         ("suite", "Keys of `suite.toml`", "[Suites](../many-runs.md#suites)", Format::Toml),
-        ("system", "Keys of a system", "[Systems](../systems.md)", Format::Toml),
-        ("inventory", "Keys of an inventory", "[Hosts](../hosts.md#the-inventory)", Format::Toml),
+        ("system", "Keys of a system", "[Your own system](../own-system.md)", Format::Toml),
+        ("inventory", "Keys of an inventory", "[Hosts](details/clusters.md#the-inventory)", Format::Toml),
         ("application", "Keys of an application", "[Applications](../applications.md)", Format::Toml),
         ("result", "Fields of `result.json`", "[Reports](../reports.md)", Format::Json),
     ] {

@@ -548,14 +548,17 @@ fn problems_of_a_cluster_are_named() {
     assert!(doctor.out.contains("certificate"), "{doctor:?}");
 }
 
-/// Runs every command that the README and the guide show for real hosts, and looks for the output that they show below it.
+/// Runs every command that the README and the guides show for real hosts, and looks for the output that they show below it.
 fn follow_the_guide(hosts: &Hosts) {
-    let readme = (include_str!("../../../../README.md"), 2);
+    let readme = (include_str!("../../../../README.md"), 4);
+    let partitions = (include_str!("../../../../docs/faults/topologies.md"), 2);
     let guide = (include_str!("../../../../docs/own-cluster.md"), 5);
-    for (page, commands) in [readme, guide] {
+    for (page, commands) in [readme, partitions, guide] {
         // Each page begins without an inventory.
-        let _ = fs::remove_file(hosts.on_laptop("inventory.toml"));
-        // The hosts of both pages are named db1 to db3.
+        for file in ["inventory.toml", "hosts.toml"] {
+            let _ = fs::remove_file(hosts.on_laptop(file));
+        }
+        // The hosts of all pages are named db1 to db3.
         let page = page.replace("db", "pg");
         let blocks = page.split("```console hosts\n").skip(1).filter_map(|rest| rest.split("```").next());
         let shown: Vec<_> = blocks.flat_map(|block| block.split("$ ").skip(1)).collect();
@@ -577,6 +580,14 @@ fn follow(hosts: &Hosts, shown: &str) {
     }
     let ran = output_of(&mut hosts.netsplit(&words));
     assert_eq!(ran.code, Some(0), "{command}: {}{}", ran.out, ran.err);
+    if words[0] == "apply" {
+        let reverted = output_of(&mut hosts.netsplit(&["revert", ran.out.trim(), "--on", "ssh:pg1,ssh:pg3"]));
+        assert_eq!(
+            (reverted.code, ran.err.matches("CONFIRMED").count()),
+            (Some(0), 2),
+            "{ran:?} {reverted:?}"
+        );
+    }
     assert!(words[0] != "doctor" || !ran.out.contains("lacking"), "{}", ran.out);
     for line in lines {
         assert!(

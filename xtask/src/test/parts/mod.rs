@@ -202,6 +202,7 @@ pub(super) const PARTS: &[Part] = &[
             "probe-user/tls",
             "probe-user/src/discover",
             "docs/own-cluster.md",
+            "docs/faults/topologies.md",
             "README.md",
             "probe-user/tests/cluster/hosts",
             "probe-user/tests/harness/hosts",

@@ -187,7 +187,7 @@ fn the_fix_for_a_slip_in_any_line_gives_a_valid_file() {
 
 #[test]
 fn the_manual_has_the_limits_of_the_code() {
-    let page = include_str!("../../../../../docs/limits.md");
+    let page = include_str!("../../../../../docs/reference/details/limits.md");
     let of = |span: Duration, unit: u64, name: &str| format!("{} {name}", span.as_secs() / unit);
     for (what, limit) in [
         ("Size of a file", format!("{} MiB", LARGEST_FILE >> 20)),

@@ -20,6 +20,9 @@ use crate::{command, failure::Failure, needs::Group, netsplit, setup};
 pub(crate) struct Args {
     /// Only these scenarios, by the names of their files without `.toml`.
     only: Vec<String>,
+    /// Build nothing, and use the netsplit that `cargo xtask test` has built.
+    #[arg(long)]
+    no_build: bool,
 }
 
 /// How many labs run at a time.
@@ -40,7 +43,9 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         );
     }
     setup::ensure(&[Group::Demo])?;
-    netsplit::build_as_for_tests()?;
+    if !args.no_build {
+        netsplit::build_as_for_tests()?;
+    }
     let queue = &Mutex::new(files.iter());
     let failed: usize = thread::scope(|scope| {
         let work = |lab: usize| {

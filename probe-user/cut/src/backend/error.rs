@@ -38,7 +38,7 @@ pub enum CutError {
     OwnSession { rule: usize, packet: String },
     #[error(
         "rule {rule} would cut the protected address {address}: `{packet}`; add `{}` to the rule, \
-         or add --cut-protected",
+         or add --cut-protected (for an SSH connection of netsplit itself, `apply --cut-own-session`)",
         address.exception()
     )]
     Protected { rule: usize, address: Protected, packet: String },

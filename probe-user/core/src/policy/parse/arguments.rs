@@ -80,7 +80,7 @@ pub struct RuleOptions {
     /// Which packets of a flow; all if not given
     #[arg(long, value_enum, help_heading = HEADING)]
     flows: Option<Flows>,
-    /// Another key of a rule, written as in a file, such as `'except={ports=[22]}'`, or for only some of these packets
+    /// Another key of a rule, written as in a file, such as `'except=[{ports=[22]},{peer_ports=[22]}]'`, or for only some of these packets
     /// `probability=30%`, `from_byte=10KB`, `longer_than=1400` or `'flap={period="2s",duty=0.5}'`; or for only some connections
     /// `only_open=true`, `idle=5s` or `share=25%`
     #[arg(long, value_name = "KEY=VALUE", help_heading = HEADING)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     super::{
-        Action, Direction, Flows, Protocol, RejectWith, Role, Roles, Rule, Targets, Terms,
+        Action, Direction, Exception, Flows, Protocol, RejectWith, Role, Roles, Rule, Targets, Terms,
         resolve::{Why, check_side},
     },
     Member, Shape, Topology,
@@ -21,6 +21,7 @@ impl Topology {
     pub(in crate::policy) fn rules(&self, targets: &Targets<'_>, roles: &Roles) -> Result<Vec<Rule>, Why> {
         let unheard = self.unheard(&MemberResolver { targets, roles })?;
         let shared = targets.cluster.filter(|cluster| cluster.has_shared_host());
+        let senders_refuse = self.hits_answers() && !self.names_one_end();
         let mut arriving: Vec<Rule> = Vec::new();
         let mut leaving: BTreeMap<String, Vec<ResolvedMember>> = BTreeMap::new();
         for (hearer, silent) in unheard.iter() {
@@ -47,9 +48,7 @@ impl Topology {
             let mut peers = Vec::new();
             for other in silent {
                 match other {
-                    ResolvedMember::Node(sender, _)
-                        if self.hits_answers() && !unheard.hears(other, hearer) =>
-                    {
+                    ResolvedMember::Node(sender, _) if senders_refuse && !unheard.hears(other, hearer) => {
                         leaving.entry(sender.clone()).or_default().push(hearer.clone());
                     }
                     _ => peers.push(other.peer()),
@@ -91,6 +90,13 @@ impl Topology {
             return terms.flows != Flows::New;
         }
         matches!(terms.protocol, Protocol::Any | Protocol::Icmp)
+    }
+
+    /// Returns whether a term would mean other packets on the sending node.
+    fn names_one_end(&self) -> bool {
+        let is_one_sided =
+            |one: &&Exception| !one.peers.is_empty() || !one.addresses.is_empty() || one.direction.is_some();
+        self.terms.narrowing.process.is_some() || self.terms.except.all().iter().any(is_one_sided)
     }
 
     /// Returns which members cannot hear which others; never empty.

@@ -113,6 +113,7 @@ fn the_sender_refuses_a_packet_if_its_own_rule_would_stop_the_answer() {
         (EDGE, "action = 'reject'; protocol = 'any'", by_sender),
         (EDGE, "action = 'reject'; reject_with = 'tcp-reset'", by_sender),
         (EDGE, "action = 'reject'", by_receiver),
+        (EDGE, "action = 'reset'; except = { peers = ['10.9.9.9'] }", by_receiver),
         (EDGE, "action = 'reset'; ports = [5432]", by_receiver),
         (EDGE, "action = 'reset'; flows = 'new'", by_receiver),
         ("kind = 'one-way'; from = 'pg1'; to = 'pg2'", "action = 'reset'", "pg2 < pg1"),

@@ -578,16 +578,11 @@ fn follow(hosts: &Hosts, shown: &str) {
     if words[0] == "run" && !words.contains(&"--yes") && !words.contains(&"--dry-run") {
         words.push("--dry-run");
     }
+    if words[0] == "apply" {
+        return cut_pg3_from_another_host(hosts, &words);
+    }
     let ran = output_of(&mut hosts.netsplit(&words));
     assert_eq!(ran.code, Some(0), "{command}: {}{}", ran.out, ran.err);
-    if words[0] == "apply" {
-        let reverted = output_of(&mut hosts.netsplit(&["revert", ran.out.trim(), "--on", "ssh:pg1,ssh:pg3"]));
-        assert_eq!(
-            (reverted.code, ran.err.matches("CONFIRMED").count()),
-            (Some(0), 2),
-            "{ran:?} {reverted:?}"
-        );
-    }
     assert!(words[0] != "doctor" || !ran.out.contains("lacking"), "{}", ran.out);
     for line in lines {
         assert!(
@@ -596,5 +591,26 @@ fn follow(hosts: &Hosts, shown: &str) {
             ran.out,
             ran.err
         );
+    }
+}
+
+/// `words` cut pg1 from pg3. The laptop reaches pg3 through pg1, so that cut must leave SSH out. pg2 can lose pg3 without it.
+fn cut_pg3_from_another_host(hosts: &Hosts, words: &[&str]) {
+    let netsplit = |words: &[&str]| output_of(&mut hosts.netsplit(words));
+    let refused = netsplit(words);
+    assert!(refused.code == Some(2) && refused.err.contains("rule 1 would cut the"), "{refused:?}");
+
+    let without_ssh = [words, &["--with", "except = [{ ports = [22] }, { peer_ports = [22] }]"]].concat();
+    let swapped = words.iter().map(|&word| match word {
+        "pg1" => "pg2",
+        "pg2" => "pg1",
+        other => other,
+    });
+    for (words, other) in [(without_ssh, "pg1"), (swapped.collect(), "pg2")] {
+        let cut = netsplit(&words);
+        let proofs = [format!("CONFIRMED {other} ↔ pg3"), format!("CONFIRMED pg3 ↔ {other}")];
+        assert!(cut.code == Some(0) && proofs.iter().all(|proof| cut.err.contains(proof)), "{cut:?}");
+        let both = format!("ssh:{other},ssh:pg3");
+        assert_eq!(netsplit(&["revert", cut.out.trim(), "--on", &both]).code, Some(0));
     }
 }

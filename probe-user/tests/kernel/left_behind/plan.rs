@@ -111,6 +111,12 @@ impl Round {
     pub(crate) fn is_disturbed(&self) -> bool {
         place(self.number).0
     }
+
+    /// Returns whether the round has to wait until the other rows are done. `revert --all` locks the tables of each namespace in turn. If it
+    /// stays stopped with the lock of another row, each `apply` by nft there waits for two minutes.
+    pub(crate) fn can_block_other_rows(&self) -> bool {
+        self.operation == Operation::RevertAll && self.incident == Incident::StopThroughTheEnd
+    }
 }
 
 impl fmt::Display for Round {

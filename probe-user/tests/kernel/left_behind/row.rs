@@ -18,7 +18,7 @@ use crate::{
     harness::{pin_root, poll_until},
     left_behind::{
         look,
-        plan::{random, round},
+        plan::{Round, random, round},
         round::{Phase, RowState, Usual, ends, revert},
         sandbox::{
             FOREIGN_PIN, Sandbox, layers, new_bpffs, own_mounts, resident, traces_of_process, uncover,
@@ -62,6 +62,8 @@ impl Row {
         let resident = resident();
         let mut rng = random(common.seed, usize::MAX / 2 + numbers[0]);
         let mut state = None;
+        let rounds = numbers.iter().map(|&number| round(common.seed, number));
+        let (last, first): (Vec<_>, Vec<_>) = rounds.partition(Round::can_block_other_rows);
         attempt(common, numbers, || {
             let sandbox = self.sandbox.take().unwrap_or_else(|| Sandbox::new(&mut rng));
             sandbox.pin_foreign();
@@ -69,11 +71,12 @@ impl Row {
             if rng.u8(..4) != 0 {
                 state.put_base(&round(common.seed, numbers[0]));
             }
-            for &number in numbers {
-                let phase = state.play(&round(common.seed, number));
-                common.phases.lock().unwrap().extend(phase);
-            }
+            play_all(common, state, &first);
         });
+        barrier.wait();
+        if let Some(state) = &mut state {
+            attempt(common, numbers, || play_all(common, state, &last));
+        }
         barrier.wait();
         if ends_all {
             attempt(common, numbers, revert_all);
@@ -103,6 +106,13 @@ impl Row {
         barrier.wait();
         attempt(common, numbers, || self.sandbox = state.take().map(look));
         drop(resident);
+    }
+}
+
+fn play_all(common: &Common, state: &mut RowState<'_>, rounds: &[Round]) {
+    for round in rounds {
+        let phase = state.play(round);
+        common.phases.lock().unwrap().extend(phase);
     }
 }
 

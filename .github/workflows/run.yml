@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 120
     container:
       # The tests install what they need. The version of Rust is `rust-version` in Cargo.toml.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests load eBPF programs, make namespaces and boot systemd. `--init` reaps the servers that they kill.
       options: --privileged --cgroupns=host --init
       # The tests start containers of their own, whose overlay file systems cannot lie on another one.
@@ -32,6 +32,9 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # Set-up gets actionlint and Kubernetes with it.
       - uses: mamba-org/setup-micromamba@v3
         with:

@@ -37,19 +37,10 @@ pub(super) fn finish(mut report: Report) -> Result<String, ReportError> {
         for (case, name) in suite.test_cases.iter_mut().zip(names) {
             case.name = name.into();
         }
-        let skipped =
-            suite.test_cases.iter().filter(|case| matches!(case.status, TestCaseStatus::Skipped { .. }));
-        let skipped = skipped.count().to_string();
-        suite.extra.insert("skipped".into(), skipped.into());
     }
-    let counts: BTreeSet<usize> = report.test_suites.iter().map(|suite| suite.disabled).collect();
-    let mut text = report.to_string().map_err(|source| ReportError::format("JUnit", source))?;
-    // quick-junit writes the number of skipped cases as `disabled`, an attribute that Jenkins' schema does not allow. Quotes
-    // within values and texts are escaped, so this replaces nothing else.
-    for count in counts {
-        text = text.replace(&format!(" disabled=\"{count}\""), "");
-    }
-    Ok(text)
+    let text = report.to_string().map_err(|source| ReportError::format("JUnit", source))?;
+    // Jenkins' schema allows no `skipped` on the root element, which comes first. Quotes within values are escaped.
+    Ok(text.replacen(&format!(" skipped=\"{}\"", report.skipped), "", 1))
 }
 
 /// Returns the cases of one run, all with the class `name`.

@@ -16,7 +16,8 @@ pub(crate) fn check(
     host: &ServerName<'_>,
     reads_common_name: bool,
 ) -> Result<(), CertificateError> {
-    let alternatives = certificate.get::<SubjectAltName>().map_err(|_| CertificateError::BadEncoding)?;
+    let alternatives =
+        certificate.get_extension::<SubjectAltName>().map_err(|_| CertificateError::BadEncoding)?;
     let (mut names, mut addresses) = (Vec::new(), Vec::new());
     for alternative in alternatives.into_iter().flat_map(|(_, all)| all.0) {
         match alternative {
@@ -27,8 +28,7 @@ pub(crate) fn check(
     }
     let of_its_kind = if matches!(host, ServerName::IpAddress(_)) { &addresses } else { &names };
     if reads_common_name && of_its_kind.is_empty() {
-        let mut attributes = certificate.subject.0.iter().flat_map(|part| part.0.iter());
-        let common = attributes.find(|attribute| attribute.oid == COMMON_NAME);
+        let common = certificate.subject().iter().find(|attribute| attribute.oid == COMMON_NAME);
         names.extend(common.map(|common| String::from_utf8_lossy(common.value.value()).into_owned()));
     }
     let mut presented = [names, addresses].concat();

@@ -77,8 +77,8 @@ impl Revoked {
         // Authorities can sign each other in a circle.
         for _ in 0..=others.len() {
             check_one(certificate, lists, now)?;
-            match others.iter().find(|other| other.subject == certificate.issuer) {
-                Some(issuer) if certificate.subject != certificate.issuer => certificate = issuer,
+            match others.iter().find(|other| other.subject() == certificate.issuer()) {
+                Some(issuer) if certificate.subject() != certificate.issuer() => certificate = issuer,
                 _ => break,
             }
         }
@@ -88,8 +88,8 @@ impl Revoked {
 
 fn check_one(certificate: &TbsCertificate, lists: &[List], now: UnixTime) -> Result<(), CertificateError> {
     let of_issuer: Vec<_> =
-        lists.iter().filter(|list| list.issuer == certificate.issuer && list.this_update <= now).collect();
-    if of_issuer.iter().any(|list| list.numbers.contains(&certificate.serial_number)) {
+        lists.iter().filter(|list| list.issuer == *certificate.issuer() && list.this_update <= now).collect();
+    if of_issuer.iter().any(|list| list.numbers.contains(certificate.serial_number())) {
         return Err(CertificateError::Revoked);
     }
     let mut newest = None;

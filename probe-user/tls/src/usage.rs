@@ -14,7 +14,8 @@ const SERVER: u8 = 0x40;
 pub(crate) fn check_server(own: &TbsCertificate) -> Result<(), CertificateError> {
     let allows_tls = usage_of(own)
         .is_none_or(|usage| usage.digital_signature() || usage.key_encipherment() || usage.key_agreement());
-    let netscape = own.extensions.iter().flatten().find(|extension| extension.extn_id == NETSCAPE_TYPE);
+    let netscape =
+        own.extensions().into_iter().flatten().find(|extension| extension.extn_id == NETSCAPE_TYPE);
     let bits = netscape.and_then(|extension| BitStringRef::from_der(extension.extn_value.as_bytes()).ok());
     let is_for_server =
         bits.is_none_or(|bits| bits.raw_bytes().first().is_some_and(|first| first & SERVER != 0));
@@ -26,5 +27,5 @@ pub(crate) fn may_sign_certificates(authority: &TbsCertificate) -> bool {
 }
 
 fn usage_of(certificate: &TbsCertificate) -> Option<KeyUsage> {
-    Some(certificate.get::<KeyUsage>().ok()??.1)
+    Some(certificate.get_extension::<KeyUsage>().ok()??.1)
 }

@@ -107,17 +107,19 @@ pub(crate) fn with_their_roots(all: &[CertificateDer<'static>]) -> Vec<Certifica
     let mut rest: Vec<_> = all.iter().filter_map(|der| Some((der, fields(der).ok()?))).collect();
     let (mut kept, mut subjects) = (Vec::new(), Vec::new());
     while let Some(next) =
-        rest.iter().position(|(_, own)| own.issuer == own.subject || subjects.contains(&own.issuer))
+        rest.iter().position(|(_, own)| own.issuer() == own.subject() || subjects.contains(own.issuer()))
     {
         let (der, own) = rest.remove(next);
         kept.push(der.clone());
-        subjects.push(own.subject);
+        subjects.push(own.subject().clone());
     }
     kept
 }
 
 fn fields(der: &CertificateDer<'_>) -> Result<TbsCertificate, CertificateError> {
-    Certificate::from_der(der).map(|read| read.tbs_certificate).map_err(|_| CertificateError::BadEncoding)
+    Certificate::from_der(der)
+        .map(|read| read.tbs_certificate().clone())
+        .map_err(|_| CertificateError::BadEncoding)
 }
 
 impl ServerCertVerifier for Verifier {

@@ -36,12 +36,12 @@ impl Version1 {
     /// Returns `None` for any other certificate.
     pub(crate) fn read(der: &CertificateDer<'_>) -> Option<Self> {
         let is_version_1 =
-            |fields: &TbsCertificate| fields.version == Version::V1 && fields.extensions.is_none();
+            |fields: &TbsCertificate| fields.version() == Version::V1 && fields.extensions().is_none();
         Signed::read(der).filter(|signed| is_version_1(signed.fields())).map(Self)
     }
 
     pub(crate) fn public_key(&self) -> Option<SubjectPublicKeyInfoDer<'static>> {
-        self.0.fields().subject_public_key_info.to_der().ok().map(Into::into)
+        self.0.fields().subject_public_key_info().to_der().ok().map(Into::into)
     }
 
     /// Returns whether the certificate's key has made a signature, by one of these algorithms.
@@ -66,7 +66,7 @@ impl Version1 {
 
 /// Checks that a certificate of any version is valid at this moment.
 pub(crate) fn check_dates(certificate: &TbsCertificate, now: UnixTime) -> Result<(), CertificateError> {
-    let [not_before, not_after] = [certificate.validity.not_before, certificate.validity.not_after]
+    let [not_before, not_after] = [certificate.validity().not_before, certificate.validity().not_after]
         .map(|time| UnixTime::since_unix_epoch(time.to_unix_duration()));
     if now < not_before {
         return Err(CertificateError::NotValidYetContext { time: now, not_before });
@@ -92,7 +92,7 @@ impl Search<'_> {
         let sent = unused.iter().enumerate().map(|(place, issuer)| (*issuer, Some(place)));
         let mut outcome = Err(CertificateError::UnknownIssuer);
         for (issuer, place) in trusted.chain(sent) {
-            if issuer.fields().subject != child.fields().issuer {
+            if issuer.fields().subject() != child.fields().issuer() {
                 continue;
             }
             let tried = self.check(child, issuer, place.is_none(), below).and_then(|()| match place {
@@ -118,13 +118,13 @@ impl Search<'_> {
         is_trusted: bool,
         below: usize,
     ) -> Result<(), CertificateError> {
-        let Certificate { signature, signature_algorithm, tbs_certificate } = &child.certificate;
+        let signature_algorithm = child.certificate.signature_algorithm();
         let is_named = |algorithm: &&Algorithm| is(signature_algorithm, &algorithm.signature_alg_id());
         let mut named = self.algorithms.iter().filter(is_named);
         // A signature consists of whole bytes. Nothing signs the count of its unused bits.
-        let signature = signature.as_bytes().ok_or(CertificateError::BadSignature)?;
+        let signature = child.certificate.signature().as_bytes().ok_or(CertificateError::BadSignature)?;
         let verifies = |one| issuer.has_signed(&child.content, signature, slice::from_ref(one));
-        if tbs_certificate.signature != *signature_algorithm || !named.any(verifies) {
+        if child.fields().signature() != signature_algorithm || !named.any(verifies) {
             return Err(CertificateError::BadSignature);
         }
         check_dates(issuer.fields(), self.now)?;
@@ -135,7 +135,7 @@ impl Search<'_> {
                 known.contains(&extension.extn_id) || extension.extn_id == ID_CE_CERTIFICATE_POLICIES;
             extension.extn_id == NameConstraints::OID || (extension.critical && !is_known)
         };
-        if issuer.fields().extensions.iter().flatten().any(is_unhandled) {
+        if issuer.fields().extensions().into_iter().flatten().any(is_unhandled) {
             return Err(CertificateError::UnhandledCriticalExtension);
         }
         match may_sign(issuer.fields(), is_trusted, below) {
@@ -149,18 +149,20 @@ impl Search<'_> {
 /// Returns whether a certificate is that of an authority for servers. A root needs no basic constraints if it is of version 1, or if
 /// its key usage allows it to sign certificates.
 fn may_sign(issuer: &TbsCertificate, is_trusted: bool, below: usize) -> x509_cert::der::Result<bool> {
-    let usage = issuer.get::<KeyUsage>()?;
-    let is_authority = match issuer.get::<BasicConstraints>()? {
+    let usage = issuer.get_extension::<KeyUsage>()?;
+    let is_authority = match issuer.get_extension::<BasicConstraints>()? {
         Some((_, limits)) => limits.ca && limits.path_len_constraint.is_none_or(|most| below <= most.into()),
         None => {
             is_trusted
-                && issuer.subject == issuer.issuer
-                && (issuer.version == Version::V1 || usage.is_some())
+                && issuer.subject() == issuer.issuer()
+                && (issuer.version() == Version::V1 || usage.is_some())
         }
     };
     Ok(is_authority
         && usage.is_none_or(|(_, usage)| usage.key_cert_sign())
-        && issuer.get::<ExtendedKeyUsage>()?.is_none_or(|(_, usage)| usage.0.contains(&ID_KP_SERVER_AUTH)))
+        && issuer
+            .get_extension::<ExtendedKeyUsage>()?
+            .is_none_or(|(_, usage)| usage.0.contains(&ID_KP_SERVER_AUTH)))
 }
 
 /// A certificate of any version, and the bytes that its issuer has signed.
@@ -179,11 +181,11 @@ impl Signed {
     }
 
     fn fields(&self) -> &TbsCertificate {
-        &self.certificate.tbs_certificate
+        self.certificate.tbs_certificate()
     }
 
     fn has_signed(&self, message: &[u8], signature: &[u8], algorithms: &[Algorithm]) -> bool {
-        let key = &self.fields().subject_public_key_info;
+        let key = self.fields().subject_public_key_info();
         let Some(bytes) = key.subject_public_key.as_bytes() else { return false };
         algorithms.iter().any(|algorithm| {
             is(&key.algorithm, &algorithm.public_key_alg_id())

@@ -8,7 +8,7 @@ use super::library_of;
 use crate::{command, failure::Failure};
 
 /// The version of the JSON that this code reads.
-const FORMAT: u64 = 57;
+const FORMAT: u64 = 61;
 
 /// The build from which rustdoc takes a crate's dependencies.
 #[derive(Clone, Copy)]
@@ -110,7 +110,7 @@ pub(super) fn tagged(value: &Value) -> (&str, &Value) {
 }
 
 pub(super) fn each(array: &Value) -> slice::Iter<'_, Value> {
-    array.as_array().map(|array| array.iter()).unwrap_or_default()
+    array.as_array().map_or_default(|array| array.iter())
 }
 
 pub(super) fn text(value: &Value) -> &str {

@@ -46,11 +46,11 @@ const TSC: &[&str] = &[
     "--strict",
     "--skipLibCheck",
     "--module",
-    "node16",
-    "--baseUrl",
-    "target/tools-npm/node_modules",
+    "nodenext",
+    "--types",
+    "node",
     "--typeRoots",
-    "target/tools-npm/node_modules/@types",
+    "target/tools-npm/node_modules/@types,target/tools-npm/node_modules",
 ];
 
 const JAVA: [Check; 2] = [

@@ -94,6 +94,7 @@ fn agrees(frame: &[u8], packet: &Packet, theirs: &SlicedPacket<'_>) {
         Some(TransportSlice::Icmpv6(icmp)) => {
             assert_eq!((packet.protocol, packet.icmp_type), (protocol::ICMPV6, icmp.type_u8()));
         }
+        Some(TransportSlice::Igmp(_)) => assert_eq!(packet.protocol, etherparse::IpNumber::IGMP.0),
         None => {}
     }
 }

@@ -110,7 +110,7 @@ impl Connect for MadeUp {
 
 /// Counts down by one. Returns `false` at zero.
 fn counts_down(left: &AtomicUsize) -> bool {
-    left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
+    left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
 }
 
 /// The agent of a [`MadeUp`].

@@ -185,7 +185,7 @@ impl Answers {
                     tell(&self.patronis.names[place], &known);
                     let previous =
                         all.into_iter().map(|view| view.unwrap_or_else(|| known.clone())).collect();
-                    return self.follow(known, previous, tell).await;
+                    self.follow(known, previous, tell).await;
                 }
                 Err(_) if all.iter().all(Option::is_none) => self.keys.saw_nothing(),
                 Err(_) => self.keys.saw_old_answers(),

@@ -10,7 +10,10 @@ hosts="pg1 pg2 pg3 ha"
 
 # A cgroup is visible on the whole machine. The number of the network namespace makes its name unique.
 group=netsplit-hosts-$(stat --dereference --format=%i /proc/self/ns/net)
-hierarchies=$(findmnt --list --noheadings --output=TARGET --types=cgroup,cgroup2)
+hierarchies=$(findmnt --list --noheadings --output=TARGET --types=cgroup,cgroup2) || {
+    echo 'The hosts need cgroups, but none is mounted here. `ip netns exec` hides them; `nsenter --net=FILE` does not.' >&2
+    exit 1
+}
 
 leave() {
     kill -KILL -1 || true

@@ -64,7 +64,7 @@ fn unused_ports(
         .filter(|number| number.protocol != Protocol::Tcp && !number.is_exception)
         .map(|number| number.range)
         .collect();
-    let known = cluster.map(ports_of_inventory).unwrap_or_default();
+    let known = cluster.map_or_default(ports_of_inventory);
     let own_ports: BTreeSet<u16> =
         cluster.iter().flat_map(|it| &it.system).flat_map(|it| it.ports.values()).copied().collect();
     // The ports of `[system]` can be those of UDP.

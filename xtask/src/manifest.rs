@@ -75,7 +75,7 @@ pub(crate) fn sources_digest(root: &Path, flags: &str) -> Result<String, Failure
     }
     let workspace = toml(&root.join("Cargo.toml"))?;
     let profile = workspace.get("profile").and_then(|profiles| profiles.get("ebpf"));
-    parts.insert("profile".to_owned(), profile.map(ToString::to_string).unwrap_or_default());
+    parts.insert("profile".to_owned(), profile.map_or_default(ToString::to_string));
     parts.insert("flags".to_owned(), flags.to_owned());
     parts.insert("locked".to_owned(), locked(&toml(&root.join("Cargo.lock"))?).join("\n"));
     Ok(digest(format!("{parts:#?}").as_bytes()))
@@ -95,7 +95,7 @@ fn sources_in(folder: &Path, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
 
 /// Returns the name and version of each package on which the eBPF crates depend, from `Cargo.lock`.
 fn locked(lock: &toml::Table) -> Vec<String> {
-    let packages = lock.get("package").and_then(toml::Value::as_array).map(Vec::as_slice).unwrap_or_default();
+    let packages = lock.get("package").and_then(toml::Value::as_array).map_or_default(Vec::as_slice);
     let text = |package: &toml::Value, key| package.get(key).and_then(toml::Value::as_str).map(str::to_owned);
     let mut reached = BTreeSet::new();
     let mut open = vec!["aya-ebpf".to_owned(), "aya-log-ebpf".to_owned()];

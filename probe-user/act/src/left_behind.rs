@@ -107,7 +107,7 @@ fn describe(holders: &[&Holder], manager: &dyn ClusterManager) -> Vec<Undone> {
         .collect();
     let Some(why) = holders.iter().find_map(|holder| holder.why_gone()) else {
         let remark = |LeftBehind { what, node, .. }| {
-            let node = node.map(|node| format!("{node}: ")).unwrap_or_default();
+            let node = node.map_or_default(|node| format!("{node}: "));
             Ok(Some(format!(
                 "{node}{what} by {run}; its netsplit command was there a moment ago, and undoes that when the run ends"
             )))

@@ -80,7 +80,7 @@ fn end_if_abandoned(folder: &Path, file: &Path, manager: &dyn ClusterManager) ->
     }
     let of_run = holders.iter().filter(|holder| holder.run == keeper.run);
     if let Some(left) = of_run.flat_map(Holder::changes).find_map(|change| in_force(change, manager)) {
-        let node = left.node.map(|node| format!(" on {node}")).unwrap_or_default();
+        let node = left.node.map_or_default(|node| format!(" on {node}"));
         let (what, run, command) = (left.what, keeper.run_in_words(), revert_command());
         let said = format!(
             "{what}{node} by {run}, and its netsplit command is gone; `{command}` ends that run there, and undoes this"

@@ -196,7 +196,7 @@ fn home<'a>(server: Server, context: &ActionContext<'a>) -> Result<&'a Node, Act
     if matches!(server, Server::Postgres | Server::Patroni) {
         return context.member(&node.name);
     }
-    let names = context.services.map(|services| services.machines_with(server)).unwrap_or_default();
+    let names = context.services.map_or_default(|services| services.machines_with(server));
     if names.is_empty() || names.contains(&node.name.as_str()) {
         return Ok(node);
     }

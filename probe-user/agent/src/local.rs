@@ -128,8 +128,7 @@ impl Local {
             let is_own = cluster.machines().iter().any(|machine| is_own(&machine.transport));
             observed(cluster).has_known_servers() && (cluster.lab.is_some() || is_own)
         };
-        let servers =
-            self.cluster.as_ref().filter(|cluster| runs_here(cluster)).map(servers_of).unwrap_or_default();
+        let servers = self.cluster.as_ref().filter(|cluster| runs_here(cluster)).map_or_default(servers_of);
         HostFacts { kernel: release.trim().to_owned(), servers, why_nft: why_nft(), hosts: BTreeMap::new() }
     }
 

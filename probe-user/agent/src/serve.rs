@@ -102,8 +102,7 @@ fn hello() -> Hello {
 pub fn boot() -> String {
     let kernel = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     // A pod keeps its network namespace when its containers end.
-    let started =
-        begin_of(1).filter(|_| !pod::is_in_pod()).map(|ticks| ticks.to_string()).unwrap_or_default();
+    let started = begin_of(1).filter(|_| !pod::is_in_pod()).map_or_default(|ticks| ticks.to_string());
     format!("{}/{}/{started}", kernel.trim(), HostId::own().0)
 }
 

@@ -97,7 +97,7 @@ impl<'r> Run<'r> {
             leaders: Leaders::read(events),
         };
         let run = Self { absences: absences(&run), ..run };
-        Some(Self { phases: wait.map(|wait| divide(&run, wait)).unwrap_or_default(), ..run })
+        Some(Self { phases: wait.map_or_default(|wait| divide(&run, wait)), ..run })
     }
 
     /// Returns the same run, with this wait in the place of the RTO.

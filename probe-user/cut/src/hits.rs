@@ -49,7 +49,7 @@ impl HitCount {
         for enforcer in ENFORCERS {
             nodes.extend(enforcer.meters(cut)?.into_iter().map(NodeView::new));
         }
-        let deadline = nodes.first().map(|node| node.meter.record().deadline).unwrap_or_default();
+        let deadline = nodes.first().map_or_default(|node| node.meter.record().deadline);
         let ((stop_watch, stopped), cut, events) = (mpsc::channel(), cut.clone(), sink.clone());
         let names: Vec<_> = nodes.iter().map(|node| node.meter.record().node.clone()).collect();
         // A look can be slow, and must not delay the report of a first hit.

@@ -85,7 +85,7 @@ impl Connected for Awaited {
     }
 
     fn boot(&self) -> String {
-        self.member.get().map(|member| member.agent.boot()).unwrap_or_default()
+        self.member.get().map_or_default(|member| member.agent.boot())
     }
 
     fn answers(&self) -> bool {

@@ -92,7 +92,7 @@ impl Order {
         match &self.host {
             Target::Ssh(host) => host.clone(),
             other => {
-                let host = other.pod().map(|pod| pod.name.clone()).unwrap_or_default();
+                let host = other.pod().map_or_default(|pod| pod.name.clone());
                 SshHost { user: None, host, port: None }
             }
         }
@@ -120,8 +120,8 @@ impl Session {
         let cluster = order.cluster.clone().map(Box::new);
         let open = ToAgent::Open { own: order.own_name(), cluster, runs: order.runs, controller: this_run() };
         session.link.exchange(0, &open, None, &|| false).map_err(|refused| {
-            let why = Some(said.last()).filter(|_| refused.reason == RefusalReason::Host);
-            let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
+            let why = (refused.reason == RefusalReason::Host).then_some(said.last());
+            let why = why.map_or_default(|why| format!(" ({why})"));
             Refused { said: format!("{}{why}", refused.said), ..refused }
         })?;
         let link = Arc::clone(&session.link);

@@ -58,8 +58,7 @@ fn resolve_inside(place: &Target, host: &str) -> Option<Vec<SocketAddr>> {
 pub fn names_of(address: IpAddr) -> Vec<String> {
     let mut ask = Command::new("getent");
     ask.args(["hosts", &address.to_string()]);
-    let answer =
-        Program::new(ask).succeed(ANSWER_TIMEOUT, &|| false).map(|ended| ended.stdout).unwrap_or_default();
+    let answer = Program::new(ask).succeed(ANSWER_TIMEOUT, &|| false).map_or_default(|ended| ended.stdout);
     answer.split_whitespace().skip(1).map(str::to_owned).collect()
 }
 

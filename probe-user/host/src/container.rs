@@ -153,7 +153,7 @@ fn listed(options: &[&str]) -> Vec<String> {
     let names = |engine| {
         let mut list = command_of(engine);
         list.args(["ps", "--format", "{{.Names}}"]).args(options);
-        Program::new(list).succeed(ANSWER_TIMEOUT, &|| false).map(|ended| ended.stdout).unwrap_or_default()
+        Program::new(list).succeed(ANSWER_TIMEOUT, &|| false).map_or_default(|ended| ended.stdout)
     };
     let all = ["docker", "podman"].map(names).concat();
     all.lines().map(str::to_owned).collect()

@@ -35,7 +35,7 @@ pub fn own_name(cluster: &Inventory) -> String {
 
 /// Returns the command with which an operator ends what netsplit has left on this host.
 pub fn revert_command() -> String {
-    let on = OWN_NAME.get().map(|host| format!(" --on {host}")).unwrap_or_default();
+    let on = OWN_NAME.get().map_or_default(|host| format!(" --on {host}"));
     format!("netsplit revert --all{on}")
 }
 

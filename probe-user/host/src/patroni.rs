@@ -108,7 +108,7 @@ fn is_for_the_store(variable: &OsStr) -> bool {
 
 /// Returns a process's effective user or group. It is the second id on the line `key` (`proc_pid_status(5)`).
 fn effective_id(pid: u32, key: &str) -> io::Result<String> {
-    Ok(ids_of(pid, key)?.get(1).map(u32::to_string).unwrap_or_default())
+    Ok(ids_of(pid, key)?.get(1).map_or_default(u32::to_string))
 }
 
 /// Returns the path of `patronictl` and Patroni's configuration file, by Patroni's command line.
@@ -124,7 +124,7 @@ fn programs(arguments: &[String]) -> (PathBuf, Option<&String>) {
         [python, .., module, _] if module == "-m" => Path::new(python).with_file_name("patroni"),
         _ => PathBuf::from(&arguments[at]),
     };
-    let extension = patroni.extension().map(|_| ".py").unwrap_or_default();
+    let extension = patroni.extension().map_or_default(|_| ".py");
     (patroni.with_file_name(format!("patronictl{extension}")), file)
 }
 

@@ -132,7 +132,7 @@ impl PatroniConfig {
     #[doc(hidden)]
     pub fn keys(&self, section: &str) -> Vec<String> {
         let table = if section.is_empty() { Some(&self.content) } else { self.value(section) };
-        table.and_then(Value::as_object).map(|it| it.keys().cloned().collect()).unwrap_or_default()
+        table.and_then(Value::as_object).map_or_default(|it| it.keys().cloned().collect())
     }
 
     pub fn has(&self, section: &str) -> bool {

@@ -177,7 +177,7 @@ impl Account {
         }
         let ask = |program: &str, option: &str| {
             let output = Command::new(program).args([option, user]).output().ok();
-            output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
+            output.map_or_default(|output| String::from_utf8_lossy(&output.stdout).into_owned())
         };
         let mut account = Self::parse(ask("getent", "passwd").trim()).ok_or_else(|| no_user(user))?;
         account.groups = ask("id", "-G").split_whitespace().filter_map(|group| group.parse().ok()).collect();

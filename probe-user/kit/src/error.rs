@@ -21,8 +21,8 @@ impl Error {
     /// Lists each mistake of a file with its line.
     pub(crate) fn of_file(file: &Rejected) -> Self {
         let lines = file.problems().iter().map(|problem| {
-            let line = file.position(problem).map(|at| format!(", line {}", at.line)).unwrap_or_default();
-            let fix = problem.fix().map(|fix| format!("; {fix}")).unwrap_or_default();
+            let line = file.position(problem).map_or_default(|at| format!(", line {}", at.line));
+            let fix = problem.fix().map_or_default(|fix| format!("; {fix}"));
             format!("{}{line}: {}{fix}", file.name(), problem.message())
         });
         Self(lines.collect::<Vec<_>>().join("\n"))

@@ -136,7 +136,7 @@ impl Drop for Unfinished<'_> {
 
 /// Returns the last lines of a log, indented.
 pub(crate) fn tail(log: &Path) -> String {
-    let text = fs::read(log).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
+    let text = fs::read(log).map_or_default(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     let lines: Vec<_> = text.lines().collect();
     let from = lines.len().saturating_sub(TAIL);
     if lines.is_empty() {

@@ -24,7 +24,7 @@ impl Lab {
             local: facts.map_or(plain.local, |facts| facts.local),
             etcd: self.etcd_members(),
             watchdog: self.has_watchdog(),
-            settings: facts.map(Settings::of).unwrap_or_default(),
+            settings: facts.map_or_default(Settings::of),
             patroni: facts.map_or_else(|| plain.patroni.clone(), |facts| facts.patroni.clone()),
             system: SystemOptions::of(self.inventory()),
             patience: plain.patience,

@@ -140,7 +140,7 @@ fn of_host(cluster: &KnownCluster, settings: &Settings, need: &Need, outcomes: &
 }
 
 fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &Tried) -> Option<Finding> {
-    let host = need.attempt.as_ref().map(|attempt| attempt.to.host.clone()).unwrap_or_default();
+    let host = need.attempt.as_ref().map_or_default(|attempt| attempt.to.host.clone());
     let server = cluster.facts(&need.to);
     let handshake = need.attempt.as_ref().map(|attempt| &attempt.handshake);
     let is_login = matches!(
@@ -238,7 +238,7 @@ fn of_reset(cluster: &KnownCluster, need: &Need, address: Option<IpAddr>) -> Opt
 /// Returns the servers that do not run, and would have the port of a need. `[system]` does not say which server has which port.
 fn stopped(cluster: &KnownCluster, need: &Need) -> Vec<Server> {
     if !cluster.has_patroni() {
-        return cluster.facts(&need.to).map(|facts| facts.stopped.clone()).unwrap_or_default();
+        return cluster.facts(&need.to).map_or_default(|facts| facts.stopped.clone());
     }
     let (to, port) = (need.to.as_str(), need.port);
     let node = cluster.inventory.node(to);

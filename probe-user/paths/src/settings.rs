@@ -54,7 +54,7 @@ impl Settings {
             maximum_lag: word(setting(dynamic, "maximum_lag_on_failover"))
                 .parse()
                 .unwrap_or(USUAL_MAXIMUM_LAG),
-            sources: dynamic.map(replayed_servers).unwrap_or_default(),
+            sources: dynamic.map_or_default(replayed_servers),
             way_back: Vec::new(),
             setup,
             nodes,

@@ -14,14 +14,14 @@ struct Cluster<'r> {
 /// Returns the logical slots that a node had after these events.
 fn slots_of(node: &str, so_far: &[&Event]) -> BTreeSet<String> {
     let mut own = so_far.iter().rev().filter(|event| event.node.as_deref() == Some(node));
-    own.find_map(|event| event.after::<LogicalSlots>()).map(|slots| slots.0.clone()).unwrap_or_default()
+    own.find_map(|event| event.after::<LogicalSlots>()).map_or_default(|slots| slots.0.clone())
 }
 
 /// Returns the standbys that streamed before the fault, and that the inventory lacks.
 pub fn outside_standbys(ordered: &[&Event]) -> BTreeSet<String> {
     let environment = ordered.iter().find_map(|event| event.after::<Environment>());
     let before = Cluster::at(ordered, Checkpoint::Baseline).zip(environment);
-    before.map(|(before, on)| before.standbys_outside(&on.nodes)).unwrap_or_default()
+    before.map_or_default(|(before, on)| before.standbys_outside(&on.nodes))
 }
 
 /// `ordered` must be in order.

@@ -118,11 +118,7 @@ impl<'e> Chooser<'e> {
             events,
             now,
             memory,
-            extra_pause: events
-                .iter()
-                .find_map(Event::after)
-                .map(Environment::extra_pause)
-                .unwrap_or_default(),
+            extra_pause: events.iter().find_map(Event::after).map_or_default(Environment::extra_pause),
             zero: zero(events).map(|zero| zero.at),
             marks: events.iter().filter(|event| is_a_mark(event)).map(|mark| mark.boot_ns).collect(),
             waiting: BTreeMap::new(),

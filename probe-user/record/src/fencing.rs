@@ -68,7 +68,7 @@ impl Fencing {
                 report.at
             }
             (Some(down), _) => down,
-            (None, report) => report.as_ref().map(|report| report.at).unwrap_or_default(),
+            (None, report) => report.as_ref().map_or_default(|report| report.at),
         }
     }
 

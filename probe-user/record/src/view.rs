@@ -318,7 +318,7 @@ pub fn setup(events: &[&Event]) -> PatroniSetup {
             .iter()
             .filter_map(|event| event.after::<Option<PodState>>()?.as_ref())
             .any(|pod| pod.probed),
-        ..environment.map(Environment::setup).unwrap_or_default()
+        ..environment.map_or_default(Environment::setup)
     }
 }
 

@@ -154,7 +154,7 @@ impl NodeWal {
     /// Returns how it replayed at a moment. If it was no standby until then, returns how it began to replay.
     pub(crate) fn replay_mode(&self, at: BootInstant) -> ReplayMode {
         let then = self.replay_modes.iter().rfind(|(since, _)| *since <= at);
-        then.or(self.replay_modes.first()).map(|(_, mode)| *mode).unwrap_or_default()
+        then.or(self.replay_modes.first()).map_or_default(|(_, mode)| *mode)
     }
 
     /// Returns the times in which it was on a twin of a primary's timeline. Each begins with a position beyond a later one of that primary.

@@ -94,7 +94,7 @@ fn note(change: &Change) -> Note {
         Trend::Changed => "changed".into(),
         Trend::Same => "same".into(),
     };
-    let aside = |text: Option<&str>| text.map(|text| format!(" ({text})")).unwrap_or_default();
+    let aside = |text: Option<&str>| text.map_or_default(|text| format!(" ({text})"));
     let words = match &change.difference {
         Difference::Verdict { old: Some(old), new, .. } if change.trend == Trend::Noise => {
             format!("verdict: {old} → {new}, only because a result crossed its limit within the noise")

@@ -31,7 +31,7 @@ fn host_in_words(HostSeen { kernel, clock, through }: &HostSeen) -> String {
     let ms = |us| Duration::from_micros(us).as_secs_f64() * 1000.0;
     let (ahead, error) = (ms(clock.ahead_us.unsigned_abs()), ms(clock.error_us));
     let sign = if clock.ahead_us < 0 { '-' } else { '+' };
-    let way = through.as_ref().map(|jump_host| format!(", reached through {jump_host}")).unwrap_or_default();
+    let way = through.as_ref().map_or_default(|jump_host| format!(", reached through {jump_host}"));
     format!("Linux {kernel}, clock {sign}{ahead:.3} ms (± {error:.3} ms){way}")
 }
 

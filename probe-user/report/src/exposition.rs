@@ -79,8 +79,8 @@ fn about(out: &mut Exposition, runs: &Runs<'_>) {
             let on = run.environment.as_ref();
             let more = [
                 ("title", run.title.clone()),
-                ("cluster", on.map(|on| on.cluster.clone()).unwrap_or_default()),
-                ("kernel", on.map(|on| on.kernel.clone()).unwrap_or_default()),
+                ("cluster", on.map_or_default(|on| on.cluster.clone())),
+                ("kernel", on.map_or_default(|on| on.kernel.clone())),
             ];
             with(labels, more).into_iter().chain(system::labels(on)).collect()
         }),
@@ -170,7 +170,7 @@ const SECONDS: [RunNumber; 14] = [
 ];
 
 fn seconds(out: &mut Exposition, runs: &Runs<'_>) {
-    let kind = runs.first().map(|(_, run)| system::kind_of(run)).unwrap_or_default();
+    let kind = runs.first().map_or_default(|(_, run)| system::kind_of(run));
     for (name, help, number) in SECONDS {
         let help = system::of(kind).help(name).unwrap_or(help);
         let samples = runs.iter().filter_map(|(labels, run)| Some((labels.clone(), number(&run.metrics)?)));

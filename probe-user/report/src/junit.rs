@@ -71,7 +71,7 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
     suite.add_test_case(run);
     for row in all_rows(&result.figures) {
         let also = lost_elsewhere(&result.figures).filter(|_| row.is_about_lost_writes());
-        let also = also.map(|lost| format!("; {lost}")).unwrap_or_default();
+        let also = also.map_or_default(|lost| format!("; {lost}"));
         let said = if has_results(result) || row.figure.accepted == Accepted::No {
             format!("{}: {}{also}", row.value(), row.figure.rests_on)
         } else {

@@ -7,7 +7,7 @@ pub(crate) fn trimmed(lines: impl IntoIterator<Item = impl AsRef<str>>) -> Strin
 
 pub(crate) fn capitalised(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
+    letters.next().map_or_default(|first| first.to_uppercase().chain(letters).collect())
 }
 
 /// Collects the values of each key. The keys stay in the order in which they first appear.

@@ -301,7 +301,7 @@ mod tests {
             |event: &&Value| ["M", "X", "i", "b"].contains(&event["ph"].as_str().unwrap_or_default());
         let lines = events.iter().filter(is_shown).map(|event| {
             let (dur, scope) = (event["dur"].as_u64(), event["args"]["name"].as_str());
-            let dur = dur.map(|dur| format!("+{dur}")).unwrap_or_default();
+            let dur = dur.map_or_default(|dur| format!("+{dur}"));
             format!(
                 "{} {:>10} {:>9} {}.{} {} {}",
                 event["ph"].as_str().unwrap_or_default(),

@@ -22,7 +22,7 @@ impl PreparedScenario {
     /// Returns the mistakes that show when the scenario is compared with a cluster. Without one, it returns those that every cluster would
     /// show. What only needs another kind of cluster is [unmet](Self::unmet), and no mistake.
     pub fn mistakes(&self, cluster: Option<&Inventory>) -> Vec<Impossible> {
-        let mut all = cluster.map(|cluster| self.unknown_names(cluster)).unwrap_or_default();
+        let mut all = cluster.map_or_default(|cluster| self.unknown_names(cluster));
         all.dedup();
         all.extend(cluster.iter().flat_map(|cluster| self.foreign_parts(cluster)));
         all.extend(cluster.iter().flat_map(|cluster| self.without_pod(cluster)));
@@ -53,7 +53,7 @@ impl PreparedScenario {
     /// Finds the time spans that have no value at their step, and the timeouts that end before their action can.
     fn wrong_spans(&self, cluster: Option<&Inventory>) -> Vec<Impossible> {
         let scope = cluster.map_or(Scope::with(Timings::DEFAULT), Scope::of);
-        let known = cluster.map(|cluster| cluster.profile().spans).unwrap_or_default();
+        let known = cluster.map_or_default(|cluster| cluster.profile().spans);
         let value =
             |span: &Expression| span.evaluate(&scope).ok().filter(|_| span.unknown_among(known).is_none());
         let (mut all, mut reverted) = (Vec::new(), false);

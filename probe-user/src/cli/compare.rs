@@ -363,7 +363,7 @@ impl CrewListener for ComparisonProgress {
             CrewNotice::Over { number, of, job, run, took, left, .. } => {
                 let word = in_words(run.ok().map(|run| run.verdict));
                 let reason = run.map_or_else(Some, |run| run.reason.as_deref());
-                let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+                let reason = reason.map_or_default(|reason| format!(": {reason}"));
                 let (name, seconds, left) = (&job.directory, took.as_secs_f64(), about(left));
                 self.output
                     .say(&format!("[{number}/{of}] {name}  {word}, {seconds:.0} s; still {left}{reason}"));

@@ -167,7 +167,7 @@ fn print_reach(
             ..Explained::new(plan)
         });
     }
-    let by_site = by_site.map(|table| format!("\n{}\n", table.in_words(width()))).unwrap_or_default();
+    let by_site = by_site.map_or_default(|table| format!("\n{}\n", table.in_words(width())));
     print(&format!(
         "{}\n\n{}\n\n{}\n{by_site}",
         plan.description,

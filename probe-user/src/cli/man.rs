@@ -105,7 +105,7 @@ const HEADING: &str = "Examples:\n";
 
 /// Splits the text after a command's help into its examples, one for each line, and the rest.
 fn parted(command: &Command) -> (Vec<String>, String) {
-    let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let text = command.get_after_help().map_or_default(ToString::to_string);
     let Some(rest) = text.strip_prefix(HEADING) else { return (Vec::new(), text) };
     let (examples, notes) = rest.split_once("\n\n").unwrap_or((rest, ""));
     (examples.lines().map(|line| line.trim().to_owned()).collect(), notes.to_owned())
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn every_verb_says_what_it_does_in_a_line() {
         for (name, command) in commands() {
-            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            let about = command.get_about().map_or_default(ToString::to_string);
             assert!(!about.is_empty() && !about.contains('\n'), "{name}: {about:?}");
             assert!(about.chars().count() <= 120, "{name}: a line is shorter: {about}");
         }

@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     fn said(line: &str) -> String {
-        parse(line.split(' ').map(Into::into)).err().map(|error| error.to_string()).unwrap_or_default()
+        parse(line.split(' ').map(Into::into)).err().map_or_default(|error| error.to_string())
     }
 
     #[test]

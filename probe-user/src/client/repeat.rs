@@ -162,7 +162,7 @@ mod tests {
             (None, "pay 1,pay 1,pay 2,pay 3", Some(Evidence::Same)),
             (None, "pay 1,pay 2", Some(Evidence::Unknown)),
         ] {
-            let baseline = without_fault.map(|requests| run(requests).to_cut()).unwrap_or_default();
+            let baseline = without_fault.map_or_default(|requests| run(requests).to_cut());
             let digests: Vec<_> = baseline.iter().map(|turn| turn.digest).collect();
             let usual = baseline.first().map(|turn| Usual { turn, digests: &digests });
             let turns = run(with_fault);

@@ -117,7 +117,7 @@ impl<'b> Request<'b> {
         );
         // The packets of a command have the number 0.
         let is_of_mysql = matches!(self.0, [_, _, 0, 1 | 3 | 5, ..] if self.0[0] != 0);
-        let first = self.words().first().map(|word| word.to_ascii_lowercase()).unwrap_or_default();
+        let first = self.words().first().map_or_default(|word| word.to_ascii_lowercase());
         self.0.is_empty()
             || is_of_postgres
             || is_of_mysql

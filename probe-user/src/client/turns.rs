@@ -126,7 +126,7 @@ impl Exchange {
     }
 
     pub(super) fn shape(&self) -> String {
-        self.requests().first().map(|request| request.shape()).unwrap_or_default()
+        self.requests().first().map_or_default(|request| request.shape())
     }
 
     pub(super) fn is_kept_whole(&self) -> bool {
@@ -188,11 +188,11 @@ impl Exchange {
             } else {
                 request.map(Request::name)
             },
-            shape: request.map(Request::shape).unwrap_or_default(),
+            shape: request.map_or_default(Request::shape),
             family: request.map(Request::family),
             outline: request.map_or(0, Request::outline),
             digest: request.map_or(0, Request::digest),
-            copies: request.map(|request| counts.copies(request)).unwrap_or_default(),
+            copies: request.map_or_default(|request| counts.copies(request)),
         }
     }
 }

@@ -53,7 +53,7 @@ fn connection_string(
     poolers: &[Pooler<'_>],
     cluster: &Inventory,
 ) -> Option<String> {
-    let database = likely_database(poolers).map(|name| format!(" dbname={name}")).unwrap_or_default();
+    let database = likely_database(poolers).map_or_default(|name| format!(" dbname={name}"));
     if let Some(address) = virtual_address {
         let port = match poolers.first() {
             Some(pooler) => pooler.pgbouncer.port,

@@ -247,7 +247,7 @@ mod tests {
             assert_eq!(cluster.written_to(), connect);
             assert!(has_client_of_haproxy(&cluster));
             let own = cluster.client.as_ref().and_then(|client| client.from.as_ref());
-            assert_eq!(own.map(ToString::to_string).unwrap_or_default(), from);
+            assert_eq!(own.map_or_default(ToString::to_string), from);
             let haproxy = cluster.haproxy.as_ref().expect("HAProxy");
             assert_eq!(haproxy.on.iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>(), on);
             let text = cluster.written("x", &found.notes).expect("TOML");

@@ -152,7 +152,7 @@ impl DiscoveredCluster {
             return listed(cluster.site_clusters().into_iter().map(of_site).chain(shared), "; ");
         }
         let service = cluster.kubernetes.as_ref().and_then(|table| table.service.as_ref());
-        let service = service.map(|name| format!(", the Service {name}")).unwrap_or_default();
+        let service = service.map_or_default(|name| format!(", the Service {name}"));
         let nodes = match cluster.nodes.len() {
             1 if cluster.profile().has("[patroni]") => {
                 format!("`{}`, 1 node under Patroni", full_name(cluster))

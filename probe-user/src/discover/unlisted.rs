@@ -102,7 +102,7 @@ mod tests {
             let haproxies: Vec<_> = servers.iter().copied().map(haproxy).collect();
             let slots = slots.iter().map(|slot| (*slot).to_owned()).collect();
             let traces = traces(&cluster, &haproxies, &slots);
-            let name = |trace: &Trace| trace.node.as_ref().map(|node| node.name.clone()).unwrap_or_default();
+            let name = |trace: &Trace| trace.node.as_ref().map_or_default(|node| node.name.clone());
             let traces: Vec<_> = traces.iter().map(|trace| (name(trace), trace.seen.clone())).collect();
             let expected: Vec<_> =
                 expected.iter().map(|(name, seen)| ((*name).to_owned(), (*seen).to_owned())).collect();

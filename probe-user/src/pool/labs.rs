@@ -110,7 +110,7 @@ impl<'s> Labs<'s> {
         if self.given.is_some() && *cluster == LabNeeds::default() {
             return self.given_sites.clone();
         }
-        self.lab(cluster).map(|lab| lab.options().sites()).unwrap_or_default()
+        self.lab(cluster).map_or_default(|lab| lab.options().sites())
     }
 
     /// Returns the kind of the main cluster, also before it is made.
@@ -197,7 +197,7 @@ impl ClusterPool for Labs<'_> {
 
     fn name(&self, cluster: &LabNeeds) -> String {
         match &self.main {
-            None => self.main().map(|cluster| cluster.name().to_owned()).unwrap_or_default(),
+            None => self.main().map_or_default(|cluster| cluster.name().to_owned()),
             Some(Main { options, .. }) => like(options, cluster).name.to_string(),
         }
     }

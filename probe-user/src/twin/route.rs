@@ -78,7 +78,7 @@ pub(super) fn settings(seen: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
         Connect(cluster.client.as_ref().and_then(|client| libpq::Settings::parse(&client.connect).ok()));
     let route = Route::of(seen, &connect);
     lacks.extend(lacks_of(route, seen, &connect));
-    let mut set = proxy.as_ref().map(|it| it.checks.settings()).unwrap_or_default();
+    let mut set = proxy.as_ref().map_or_default(|it| it.checks.settings());
     match route {
         Route::Haproxy => {}
         Route::AddressAmongProxies => set.push(format!("{LAYOUT}=pooled")),

@@ -116,7 +116,7 @@ fn cut_and_revert(terminal: &Terminal, inventory: &str, leader: &str, [plain, js
     terminal.resize(80, 24);
     terminal.wait_for("the former size", PATIENCE, |text| !text.contains(&id) && text.contains("drop tcp"));
 
-    assert!(netsplit(&["revert", &id]).code == Some(0));
+    assert_eq!(netsplit(&["revert", &id]).code, Some(0));
     terminal.wait_for("no cut", PATIENCE, |text| {
         text.contains("no cut is in force") && text.contains("cut reverted")
     });

@@ -40,7 +40,7 @@ impl Revoked {
         folder: Option<&Path>,
         authorities: Option<&Path>,
     ) -> Option<String> {
-        let mut lists = file.map(lists_in).unwrap_or_default();
+        let mut lists = file.map_or_default(lists_in);
         if lists.is_empty() && (file.is_some() || folder.is_none()) {
             return None;
         }

@@ -44,7 +44,7 @@ fn refusal(sent: &str, trusted: &str, year: u64, host: Option<&'static str>) -> 
     let now = UnixTime::since_unix_epoch(Duration::from_hours((year - 1970) * 8766));
     let sent = chain(sent);
     let outcome = verifier.verify_server_cert(&sent[0], &sent[1..], &name, &[], now);
-    outcome.err().map(|error| format!("{error:?}")).unwrap_or_default()
+    outcome.err().map_or_default(|error| format!("{error:?}"))
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn each_issuer_needs_a_current_list_once_there_is_one() {
         let now = UnixTime::since_unix_epoch(Duration::from_hours((year - 1970) * 8766));
         let (chain, name) = (chain(sent), ServerName::try_from("other").unwrap());
         let outcome = verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], now);
-        let said = outcome.err().map(|error| format!("{error:?}")).unwrap_or_default();
+        let said = outcome.err().map_or_default(|error| format!("{error:?}"));
         assert!(said.contains(refusal) && said.is_empty() == refusal.is_empty(), "{sent} in {year}: {said}");
     }
 }

@@ -94,8 +94,7 @@ impl Script {
 
     /// Says what has `happened` to the script as an `undo`, and leaves it to the operator.
     pub(super) fn left_behind(&self, happened: &str) -> LeftBehind {
-        let folder =
-            self.variables.get(DIR).map(|folder| format!(", with {DIR}={folder}")).unwrap_or_default();
+        let folder = self.variables.get(DIR).map_or_default(|folder| format!(", with {DIR}={folder}"));
         LeftBehind {
             what: format!("the `undo` of a step {}{folder}", self.masked(happened)),
             node: Some(self.node.clone()),

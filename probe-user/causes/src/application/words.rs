@@ -42,7 +42,7 @@ impl AppOutage<'_> {
             Reason::ProcessEnded => return PROCESS_ENDED.to_owned(),
             Reason::Slow { answer, limit, stuck } => {
                 let [answer, limit] = [answer, limit].map(|time| in_seconds(time.as_secs_f64()));
-                let stuck = stuck.as_ref().map(|stuck| format!(" {stuck}")).unwrap_or_default();
+                let stuck = stuck.as_ref().map_or_default(|stuck| format!(" {stuck}"));
                 return format!(
                     "Its requests succeeded after {answer}, and `timeout` allows {limit}.{stuck}"
                 );

@@ -55,8 +55,8 @@ impl Cut {
         let of_layout = run.history.layout.cuts.iter().find(|cut| cut.from == begin.boot_ns);
         let cut = Self {
             rules,
-            links: of_layout.map(|cut| cut.links.clone()).unwrap_or_default(),
-            paths: of_layout.map(|cut| cut.paths.clone()).unwrap_or_default(),
+            links: of_layout.map_or_default(|cut| cut.links.clone()),
+            paths: of_layout.map_or_default(|cut| cut.paths.clone()),
             entries: written.flat_map(|(_, cut)| &cut.rules).flat_map(|rule| rule.entries.clone()).collect(),
             hits: first_hits(run, id, first.boot_ns),
             has_hit: run.all::<HitSummary>().any(|(_, hit)| hit.cut == *id),

@@ -35,7 +35,7 @@ impl<'r> NodeWithoutWrites<'r> {
             return None;
         }
         let (client, wait) = longest_wait_beside_a_node(run)?;
-        let rto = run.wait.map(|wait| wait.outage.length()).unwrap_or_default();
+        let rto = run.wait.map_or_default(|wait| wait.outage.length());
         if wait.length() <= rto + WRITE_PAUSE {
             return None;
         }

@@ -223,7 +223,7 @@ impl Inventory {
                 Route::Commands { node, .. }
                     if self.system.as_ref().is_some_and(|it| it.driver.is_some()) =>
                 {
-                    let to = node.as_ref().map(|node| format!(", to {node} alone")).unwrap_or_default();
+                    let to = node.as_ref().map_or_default(|node| format!(", to {node} alone"));
                     format!("the system's driver{to}")
                 }
                 Route::Commands { node: Some(node), .. } => format!("the system's commands, to {node} alone"),

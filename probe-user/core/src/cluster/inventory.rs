@@ -384,7 +384,7 @@ pub struct Healed {
 /// Returns how long a cluster may take to become healthy again: two of its TTLs, plus two minutes. Connections that a long cut
 /// left stuck may wait that long for their next retransmission.
 pub fn healing_patience(cluster: Option<&Inventory>) -> Duration {
-    let ttl = cluster.map(Inventory::detection).unwrap_or_default();
+    let ttl = cluster.map_or_default(Inventory::detection);
     Duration::from_mins(2) + 2 * ttl
 }
 

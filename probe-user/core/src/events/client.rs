@@ -276,7 +276,7 @@ pub struct Rows(pub BTreeMap<String, Vec<[u64; 2]>>);
 
 impl Rows {
     pub fn has(&self, client: &str, id: u64) -> bool {
-        let ranges = self.0.get(client).map(Vec::as_slice).unwrap_or_default();
+        let ranges = self.0.get(client).map_or_default(Vec::as_slice);
         ranges.get(ranges.partition_point(|[_, last]| *last < id)).is_some_and(|[first, _]| *first <= id)
     }
 

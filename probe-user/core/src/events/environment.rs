@@ -67,7 +67,7 @@ impl Environment {
     /// Returns how much longer than the usual second a client may pause between two writes.
     pub fn extra_pause(&self) -> Duration {
         let every = self.system.as_ref().and_then(|system| system.every);
-        every.map(|every| every.0.saturating_sub(Duration::from_secs(1))).unwrap_or_default()
+        every.map_or_default(|every| every.0.saturating_sub(Duration::from_secs(1)))
     }
 
     /// Returns why netsplit cannot know whether this cluster is healthy, if it cannot.

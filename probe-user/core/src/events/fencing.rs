@@ -77,7 +77,7 @@ impl Payload for KnownFencings {
 
 impl KnownFencing {
     fn in_words(&self) -> String {
-        let by = self.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
+        let by = self.by.as_ref().map_or_default(|by| format!(" by {by}"));
         format!("{}{by}: {}", self.victim, self.times)
     }
 }

@@ -156,7 +156,7 @@ impl RuleOnNode<'_> {
             return vec![self.edge("everyone", Err(why_no_probe.to_owned()))];
         }
 
-        let nodes = cluster.map(|cluster| cluster.nodes.as_slice()).unwrap_or_default();
+        let nodes = cluster.map_or_default(|cluster| cluster.nodes.as_slice());
         let mut edges = Vec::new();
         for other in nodes {
             // The edge on `lo` stands for the other nodes of the same host.

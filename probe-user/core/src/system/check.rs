@@ -56,7 +56,7 @@ impl System {
         }
         let order = self.in_order();
         for (name, spec) in self.server.iter().filter(|(name, _)| !order.contains(name)) {
-            let after = spec.after.map(String::from).unwrap_or_default();
+            let after = spec.after.map_or_default(String::from);
             let message =
                 format!("the server `{name}` never starts, because `{after}` does not start before it");
             report(

@@ -102,7 +102,7 @@ impl Inventory {
     pub fn described_servers(&self, node: &Node) -> Vec<Server> {
         let all = self.system.as_ref().map_or_else(|| node.server.clone(), |system| system.servers_of(node));
         // The servers of all nodes come first.
-        let mut order = self.system.as_ref().map(System::in_order).unwrap_or_default();
+        let mut order = self.system.as_ref().map_or_default(System::in_order);
         extend_in_order(&mut order, &all);
         let others = all.keys().filter(|name| !order.contains(name));
         order.iter().chain(others).map(|name| Server::named(*name)).collect()

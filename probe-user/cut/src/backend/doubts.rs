@@ -21,7 +21,7 @@ pub fn warn_of_doubts(part: &CutStatus) -> Vec<String> {
 
 /// Does the same for a node whose NAT has been read.
 pub(super) fn warn_of_node(node: &NodePlan, nat: Option<&NodeWithNat<'_>>, by_nft: bool) -> Vec<String> {
-    let mut doubts = nat.map(|nat| nat.doubts(by_nft)).unwrap_or_default();
+    let mut doubts = nat.map_or_default(|nat| nat.doubts(by_nft));
     if by_nft {
         doubts.extend(nft::doubts(node));
     }

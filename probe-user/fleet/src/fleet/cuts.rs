@@ -151,7 +151,7 @@ impl Cuts {
     pub(super) fn commit(&self, id: &CutId) -> Result<Cut, Refused> {
         let parts = self.parts(id);
         let clock_error_us = if parts.len() > 1 { Some(self.arm(id, &parts)?) } else { None };
-        let (began, lease) = (Instant::now(), self.held().get(id).map(|held| held.lease).unwrap_or_default());
+        let (began, lease) = (Instant::now(), self.held().get(id).map_or_default(|held| held.lease));
         let committed: Result<Vec<Cut>, _> =
             self.members.ask(&parts, &Request::Commit(id.clone())).into_iter().collect();
         let joined = committed.and_then(|cuts| {
@@ -223,7 +223,7 @@ impl Cuts {
 
     /// Abandons a cut that could not be armed, and says so. That is an error if a host has not confirmed it.
     fn take_back(&self, id: &CutId, cause: Refused) -> Result<Refused, Refused> {
-        let lease = self.held().get(id).map(|held| held.lease).unwrap_or_default().as_secs();
+        let lease = self.held().get(id).map_or_default(|held| held.lease).as_secs();
         let silent = self.abandon(id).join(", ");
         let (reason, cause) = (cause.reason.clone(), Some(Box::new(cause)));
         if silent.is_empty() {

@@ -269,7 +269,7 @@ impl Wanted<'_> {
         // Another command may have made it at the same time.
         let found = kubectl.pod(&pod.metadata.name)?.and_then(|now| Some(self.find(&now)?.name.clone()));
         found.ok_or_else(|| {
-            let why = first_refusal.map(|refused| refused.said).unwrap_or_default();
+            let why = first_refusal.map_or_default(|refused| refused.said);
             Refused::of(RefusalReason::Host, format!("the ephemeral container {name} cannot be made: {why}"))
         })
     }

@@ -109,7 +109,7 @@ impl Kubectl {
             items: Vec<T>,
         }
         let list: Option<List<T>> = self.get(&[kind, &format!("--selector={selector}")])?;
-        Ok(list.map(|list| list.items).unwrap_or_default())
+        Ok(list.map_or_default(|list| list.items))
     }
 
     /// Returns the pod with this name, if there is one.
@@ -130,7 +130,7 @@ impl Kubectl {
         let lines: Vec<_> =
             errors.lines().map(str::trim).filter(|line| !line.is_empty() && !is_log(line)).collect();
         let words = if lines.is_empty() { errors.trim().to_owned() } else { lines.join(" ") };
-        let fix = self.fix(&words).map(|fix| format!("; {fix}")).unwrap_or_default();
+        let fix = self.fix(&words).map_or_default(|fix| format!("; {fix}"));
         Refused::of(RefusalReason::Host, format!("kubectl: {}{fix}", words.trim_end_matches(['.', '?'])))
     }
 

@@ -75,7 +75,7 @@ impl Bundle {
 /// Returns the shared libraries of a program, each with the name by which it is asked for. The loader has no such name. A static program has
 /// none.
 fn libraries(program: &Path) -> Vec<(Option<String>, PathBuf)> {
-    let listed = Command::new("ldd").arg(program).output().map(|ended| ended.stdout).unwrap_or_default();
+    let listed = Command::new("ldd").arg(program).output().map_or_default(|ended| ended.stdout);
     libraries_in(&String::from_utf8_lossy(&listed))
 }
 

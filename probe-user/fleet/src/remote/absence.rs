@@ -35,7 +35,7 @@ const LAG: Duration = Duration::from_secs(2);
 impl Absence {
     /// Returns until when a container that ended at this moment has not run.
     pub(super) fn down_until(&self, ended: BootInstant) -> BootInstant {
-        let down = self.last_down.map(|last| last.since(ended).saturating_sub(LAG)).unwrap_or_default();
+        let down = self.last_down.map_or_default(|last| last.since(ended).saturating_sub(LAG));
         ended + down.max(Duration::from_millis(1))
     }
 }

@@ -99,7 +99,7 @@ impl Connection {
                 "maintenance mode may still be on, because the connection to {} was lost",
                 host.host_name()
             );
-            let scope = cluster.as_ref().map(|cluster| cluster.scope.as_str()).unwrap_or_default();
+            let scope = cluster.as_ref().map_or_default(|cluster| cluster.scope.as_str());
             return Err(LeftBehind::in_maintenance(what, scope));
         };
         let ask = |operation| {

@@ -39,7 +39,7 @@ pub fn changes(new: &Side, old: &Side) -> Result<Changes, AgainstError> {
 }
 
 fn of_row(row: &Row, earlier: Option<&Row>) -> RowChanges {
-    let (new, old) = (comparable(row), earlier.map(comparable).unwrap_or_default());
+    let (new, old) = (comparable(row), earlier.map_or_default(comparable));
     let noise_of = |runs: &[&Run]| runs.iter().map(|run| run.noise).reduce(Noise::shared_with);
     let noise = noise_of(&new).zip(noise_of(&old)).map(|(new, old)| new.shared_with(old));
     let mut changes = Vec::new();

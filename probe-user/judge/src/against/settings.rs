@@ -34,7 +34,7 @@ pub(super) fn recorded(result: &RunResult, events: &[Event]) -> BTreeMap<String,
         if !read.insert(&event.node) {
             continue;
         }
-        let place = event.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+        let place = event.node.as_ref().map_or_default(|node| format!(" on {node}"));
         all.extend(configured.settings.iter().map(|(name, value)| (format!("{name}{place}"), value.clone())));
     }
     all

@@ -84,7 +84,7 @@ pub struct Combination {
 impl Combination {
     /// Returns the first factor's level, which names the column in tables.
     pub fn level(&self) -> &str {
-        self.levels.first().map(String::as_str).unwrap_or_default()
+        self.levels.first().map_or_default(String::as_str)
     }
 }
 
@@ -274,7 +274,7 @@ fn cell_of(
                 reason: error.clone().or_else(|| result?.reason.clone()),
                 counts: result.is_some_and(|result| result.is_valid() && !result.interrupted),
                 figures: result.map(|result| result.figures.clone()),
-                readings: result.map(|result| readings(result, measures)).unwrap_or_default(),
+                readings: result.map_or_default(|result| readings(result, measures)),
             });
         }
     }

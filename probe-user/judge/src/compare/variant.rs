@@ -150,7 +150,7 @@ impl Texts {
         let named = self.file.display().to_string();
         let scenario = Scenario::parse(&named, &self.id, &self.scenario)?;
         let read = |file: &Path| -> Result<Policy, LoadError> {
-            let text = self.policies.get(file).map(String::as_str).unwrap_or_default();
+            let text = self.policies.get(file).map_or_default(String::as_str);
             Ok(policy::parse(&file.display().to_string(), text)?)
         };
         PreparedScenario::reading(scenario, read).map_err(|error| error.source)

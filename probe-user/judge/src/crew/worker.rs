@@ -338,7 +338,7 @@ impl<'w, 's, Pool: ClusterPool + ?Sized> Worker<'w, '_, 's, Pool> {
             return Err(why.clone());
         }
         self.remove_unneeded();
-        let asks = self.labs.pool.inventory(&main).map(|main| needs.differences(main)).unwrap_or_default();
+        let asks = self.labs.pool.inventory(&main).map_or_default(|main| needs.differences(main));
         self.labs
             .make(needs, &format!("for {}: {}", job.id, asks.join("; ")))
             .inspect_err(|why| self.shared().missing.push((needs.clone(), why.clone())))?;

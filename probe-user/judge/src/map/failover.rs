@@ -265,7 +265,7 @@ struct Views {
 impl Views {
     fn at(moments: &Moments, events: &[Event]) -> Self {
         let (groups, zero) = (by_group(events), zero(events));
-        let ordered = groups.first().map(|group| in_order(&group.events)).unwrap_or_default();
+        let ordered = groups.first().map_or_default(|group| in_order(&group.events));
         Self {
             before_cut: view_before(moments.first_fault_s, &ordered, zero),
             before_loss: view_before(moments.loss_began_s, &ordered, zero),

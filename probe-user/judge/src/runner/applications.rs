@@ -73,7 +73,7 @@ impl Attempt<'_> {
 
     /// Returns the longest that one wait for the applications can take.
     fn longest_wait_for_applications(&self) -> Duration {
-        self.patience().map(|patience| patience + 2 * STEADY).unwrap_or_default()
+        self.patience().map_or_default(|patience| patience + 2 * STEADY)
     }
 
     /// Returns the longest that the applications can be watched after the last step.
@@ -116,7 +116,7 @@ impl Attempt<'_> {
         let within = probed.map(|application| application.within).max()?;
         let environment = self.live.events().iter().find_map(Event::after::<Environment>);
         let limit = environment.and_then(|on| on.accept.as_ref()?.outage_s());
-        Some(within.max(limit.map(Duration::from_secs_f64).unwrap_or_default()))
+        Some(within.max(limit.map_or_default(Duration::from_secs_f64)))
     }
 
     /// Waits until each application has worked steadily after `from`, or has had its time. The wait takes `at_most`.
@@ -179,7 +179,7 @@ impl Attempt<'_> {
 }
 
 fn history(events: &[Event]) -> History {
-    zero(events).map(|zero| History::of(&in_order(events), zero)).unwrap_or_default()
+    zero(events).map_or_default(|zero| History::of(&in_order(events), zero))
 }
 
 fn is_down(application: &ApplicationHistory) -> bool {

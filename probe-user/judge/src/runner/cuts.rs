@@ -168,7 +168,7 @@ impl<'run> Cuts<'run> {
         }
         for node in self.without_end(held) {
             let last = ended.iter().find(|last| last.node == node);
-            let rules = last.map(|last| Reverted::of(last).rules).unwrap_or_default();
+            let rules = last.map_or_default(|last| Reverted::of(last).rules);
             let reverted = Reverted { cut: held.id.to_string(), why: Reverted::LEASE.to_owned(), rules };
             let event = Event::now(Some(node), Source::Cut, None, reverted).seen_at(held.deadline);
             self.recorder.sink().send(event);
@@ -225,7 +225,7 @@ impl<'run> Cuts<'run> {
     fn record_applied(&self, cut: &Cut, plan: &Plan, edges: &[PlannedEdge]) {
         for node in &plan.nodes {
             let status = cut.nodes.iter().find(|status| status.node == node.node);
-            let hooks = status.map(|status| status.hooks.as_slice()).unwrap_or_default();
+            let hooks = status.map_or_default(|status| status.hooks.as_slice());
             let mut backends: Vec<_> =
                 status.iter().flat_map(|status| &status.rules).map(|rule| rule.backend.to_string()).collect();
             backends.sort_unstable();

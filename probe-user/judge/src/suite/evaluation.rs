@@ -153,7 +153,7 @@ fn runs_of(id: &str, entries: &[SuiteJournalEntry], results: &BTreeMap<String, R
             reason,
             seconds: milliseconds(*took_s),
             waiting_s: milliseconds(health_s + result.map_or(0.0, waited_s)),
-            expectations: result.map(|result| result.expectations.clone()).unwrap_or_default(),
+            expectations: result.map_or_default(|result| result.expectations.clone()),
             figures: result.map(|result| result.figures.clone()),
             metrics: result.map(|result| result.metrics.clone()),
             lab: result.and_then(name_of_lab),

@@ -96,7 +96,7 @@ fn entry_of(notice: &CrewNotice<'_>) -> Option<SuiteJournalEntry> {
             after: after.map(|job| job.id.to_owned()),
             repetition: after.map_or(1, |job| job.repetition),
             took_s: took.as_secs_f64(),
-            repaired: healed.map(|healed| healed.repaired.clone()).unwrap_or_default(),
+            repaired: healed.map_or_default(|healed| healed.repaired.clone()),
             lost: healed.err().map(str::to_owned),
         },
         _ => return None,

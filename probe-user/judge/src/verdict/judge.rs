@@ -118,7 +118,7 @@ fn survived(expectations: &[Judgement], verdict: RunVerdict) -> Option<bool> {
 fn recording_result(run: &RecordedRun<'_>, outages: Vec<OutageRecord>) -> Option<RecordingResult> {
     let settings = run.recording?;
     Some(RecordingResult {
-        began: wall_at(&run.ordered, run.zero.map(|zero| zero.at).unwrap_or_default()),
+        began: wall_at(&run.ordered, run.zero.map_or_default(|zero| zero.at)),
         writes: settings.writes,
         utc_offset_s: settings.utc_offset_s,
         cut_off: matches!(run.end, EndMark::Missing),

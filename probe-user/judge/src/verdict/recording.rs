@@ -143,7 +143,7 @@ pub(super) fn first_outage(run: &Run<'_>) -> Option<OutageRecord> {
         .find_map(|event| event.write_by(APP).map_or_else(|| event.trouble(), |write| write.error.clone()));
     let because = format!(
         "The client could not write when the recording began{}.",
-        error.map(|error| format!(": «{error}»")).unwrap_or_default()
+        error.map_or_default(|error| format!(": «{error}»"))
     );
     let how = if end.is_some() { OutageEnd::Unknown } else { OutageEnd::Nothing };
     let mut record = OutageRecord::new(run, Outage { begin, end, seen_until }, true, because, how.clone());

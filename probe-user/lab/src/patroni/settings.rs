@@ -126,8 +126,7 @@ impl Settings {
         } else {
             format!("host={} port={}", shape.host(shape.entry(proxy)), shape.entry_port())
         };
-        route
-            + &self.connect_timeout().map(|seconds| format!(" connect_timeout={seconds}")).unwrap_or_default()
+        route + &self.connect_timeout().map_or_default(|seconds| format!(" connect_timeout={seconds}"))
     }
 
     pub(crate) fn value(&self, key: &str) -> Option<&str> {

@@ -137,7 +137,7 @@ async fn read_body(response: &mut Response, kept: &mut Vec<u8>) -> reqwest::Resu
 }
 
 fn without_response(error: &reqwest::Error) -> Outcome {
-    let cause = chain(error).last().map(ToString::to_string).unwrap_or_default();
+    let cause = chain(error).last().map_or_default(ToString::to_string);
     let words = shortened(cause.split(" (os error").next().unwrap_or_default(), LONGEST_QUOTE);
     match chain(error).find_map(|cause| cause.downcast_ref::<io::Error>()?.raw_os_error()) {
         Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM) => Outcome::OwnTrouble(words),

@@ -16,7 +16,7 @@ pub struct Route {
 
 impl Route {
     pub(super) fn shell(&self, cluster: &Inventory, order: &ApplicationOrder) -> JobShell {
-        let mut variables = cluster.nodes.first().map(|node| cluster.variables(node)).unwrap_or_default();
+        let mut variables = cluster.nodes.first().map_or_default(|node| cluster.variables(node));
         for name in netsplit_host::OF_ONE_NODE {
             variables.remove(name);
         }

@@ -75,7 +75,7 @@ impl Observed for Commands<'_> {
 
     fn roles(&self) -> Result<Roles, ObserveError> {
         let answers = at_once(self.0.by_group(), |group| node_roles(&group));
-        let mut roles = answers.first().map(Roles::said_by).unwrap_or_default();
+        let mut roles = answers.first().map_or_default(Roles::said_by);
         for (group, answer) in self.0.groups().iter().zip(answers) {
             if let Some(leader) = Roles::said_by(&answer).leader {
                 roles.of_groups.insert(*group, leader);

@@ -126,7 +126,7 @@ fn named(arguments: &[String]) -> Vec<PathBuf> {
     let (options, rest) =
         arguments.split_at(arguments.iter().position(|word| word == "--").unwrap_or(arguments.len()));
     let after = |option| options.windows(2).filter(move |pair| pair[0] == option).map(|pair| &pair[1]);
-    let folder = after("-C").next_back().map(PathBuf::from).unwrap_or_default();
+    let folder = after("-C").next_back().map_or_default(PathBuf::from);
     let files = after("-f").chain(rest.iter().skip(1)).filter(|file| !file.is_empty());
     files.map(|file| folder.join(file)).collect()
 }

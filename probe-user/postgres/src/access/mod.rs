@@ -439,7 +439,7 @@ mod tests {
     fn members_show_their_own_certificates_if_the_servers_ask_for_some() {
         let files = |text: &str| {
             let Certificates { cacert, cert, key } = rest_certificates(&PatroniConfig::parsed(text, &[]));
-            [cacert, cert, key].map(|file| file.map(|file| file.display().to_string()).unwrap_or_default())
+            [cacert, cert, key].map(|file| file.map_or_default(|file| file.display().to_string()))
         };
         let server = "certfile: s.crt, keyfile: s.key, cafile: ca";
         assert_eq!(files(&format!("restapi: {{{server}}}")), ["ca", "", ""]);

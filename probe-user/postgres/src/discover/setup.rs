@@ -55,7 +55,7 @@ pub(super) fn setup(
         local: inside.map(|inside| if inside { LocalConnection::Socket } else { LocalConnection::Tcp }),
         https: config.text("restapi.certfile").is_some(),
         store: store.map(|(_, store)| store),
-        store_ports: with_ports.map(|(section, _)| store_ports(config, section)).unwrap_or_default(),
+        store_ports: with_ports.map_or_default(|(section, _)| store_ports(config, section)),
         log_level: config.text("log.level"),
         ..PatroniSetup::default()
     };

@@ -187,7 +187,7 @@ pub(super) async fn client(
             }
             Err((failed, _)) => {
                 let verdict = if is_by_hand(cluster) { Ability::Missing } else { failed.verdict };
-                let no_password = no_password.map(|why| format!("; {why}")).unwrap_or_default();
+                let no_password = no_password.map_or_default(|why| format!("; {why}"));
                 return Ok(vec![CheckResult { verdict, seen: failed.seen + &no_password, ..failed }]);
             }
         }

@@ -85,7 +85,7 @@ async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api:
         replication: rewind::login_of_replication(config),
         rewind: logins.into_iter().find(|login| login.database.is_some()),
         for_slots: dynamic.as_ref().and_then(|dynamic| login_for_slots(config, dynamic)),
-        local_logins: dynamic.as_ref().map(|dynamic| local_logins(config, dynamic)).unwrap_or_default(),
+        local_logins: dynamic.as_ref().map_or_default(|dynamic| local_logins(config, dynamic)),
         passwords: ["superuser", "replication", "rewind"].into_iter().filter_map(password).collect(),
         has_callback: has_callback(config, dynamic.as_ref()),
         rest: rest_access(config, version),

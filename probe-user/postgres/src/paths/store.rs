@@ -86,7 +86,7 @@ pub(super) async fn members(cluster: &Inventory, node: &Node, config: &PatroniCo
         Some(Store::Etcd3) => etcd_members(cluster, &endpoints).await.into_iter().map(of_etcd).collect(),
         Some(Store::Etcd) => {
             let mut answer: Value = first_answer(config, &endpoints, "/v2/members").await.unwrap_or_default();
-            let members = answer.get_mut("members").map(Value::take).unwrap_or_default();
+            let members = answer.get_mut("members").map_or_default(Value::take);
             serde_json::from_value::<Vec<_>>(members).unwrap_or_default().into_iter().map(of_etcd).collect()
         }
         Some(Store::Consul) => {

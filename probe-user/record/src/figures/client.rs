@@ -87,7 +87,7 @@ impl ClientResult {
 
     fn of(client: &ClientHistory, history: &History, zero: Zero, accept: &Accept) -> Self {
         let plan = client.plan.as_ref();
-        let does = plan.map(|plan| plan.does).unwrap_or_default();
+        let does = plan.map_or_default(|plan| plan.does);
         let is_writer = does == Does::Write;
         let counts = counts_for_the_verdict(client, accept);
         let outage = waits::outage(client, history, zero);

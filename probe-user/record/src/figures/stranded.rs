@@ -44,7 +44,7 @@ pub(super) fn stranded(
     run: Option<(&History, Zero)>,
     limit: Option<f64>,
 ) -> (Option<Figure>, Vec<PlaceResult>) {
-    let places = run.map(|(history, _)| history.places()).unwrap_or_default();
+    let places = run.map_or_default(|(history, _)| history.places());
     let (history, zero) = match run {
         Some(run) if places.len() > 1 => run,
         _ if limit.is_some() => {

@@ -25,8 +25,7 @@ pub fn lacks_for_a_fault(ordered: &[&Event], nodes: &[&str], now: BootInstant) -
     let mut lacks = view.lacking(nodes);
     lacks.extend(without_table(ordered, &view).into_iter().map(|node| Lack::NoTable { node }));
     let history = History::of(ordered, Zero { at: now, from: ZeroFrom::Start });
-    let extra =
-        ordered.iter().find_map(|event| event.after()).map(Environment::extra_pause).unwrap_or_default();
+    let extra = ordered.iter().find_map(|event| event.after()).map_or_default(Environment::extra_pause);
     for client in &history.clients {
         let counts =
             client.plan.iter().filter(|plan| plan.counts == Counts::Always && plan.does == Does::Write);

@@ -154,12 +154,12 @@ impl ApplicationHistory {
         let first = self.probes.iter().rev().take_while(is_good).last();
         // The first one can have waited for the end of an outage.
         let since = first.map(|first| if first.took() < WRITE_PAUSE { first.begin } else { first.end });
-        since.zip(self.probes.last()).map(|(since, last)| last.end.since(since)).unwrap_or_default()
+        since.zip(self.probes.last()).map_or_default(|(since, last)| last.end.since(since))
     }
 
     /// Returns for how long it had worked before each time that it failed again, after the cluster's last outage.
     pub fn relapses(&self, run: &History) -> Vec<Duration> {
-        let fault = run.fault.map(|(begin, _)| begin).unwrap_or_default();
+        let fault = run.fault.map_or_default(|(begin, _)| begin);
         let cluster_back =
             run.stops_of_the_cluster().iter().map(|stop| stop.seen_until).fold(fault, Ord::max);
         let failures = self.failures_after(fault);

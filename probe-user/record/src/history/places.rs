@@ -124,17 +124,17 @@ impl Layout {
     pub(super) fn read(ordered: &[&Event]) -> Self {
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let mut layout = Self {
-            failover: environment.map(Environment::failover).unwrap_or_default(),
-            extra_pause: environment.map(Environment::extra_pause).unwrap_or_default(),
+            failover: environment.map_or_default(Environment::failover),
+            extra_pause: environment.map_or_default(Environment::extra_pause),
             is_pair: ordered.iter().any(|event| event.after::<PairedSite>().is_some()),
             ..Self::default()
         };
         let Some(Hosts { hosts }) = ordered.iter().find_map(|event| event.after()) else { return layout };
         layout.hosts.clone_from(hosts);
         let effects = crate::marks::step_effects(ordered);
-        let end_of_record = ordered.last().map(|event| event.boot_ns).unwrap_or_default();
+        let end_of_record = ordered.last().map_or_default(|event| event.boot_ns);
         let (mut view, mut step_began) = (View::default(), None);
-        let kind = environment.map(Environment::kind).unwrap_or_default();
+        let kind = environment.map_or_default(Environment::kind);
         for (index, event) in ordered.iter().enumerate() {
             if let Some(CutLinks { cut, links, paths }) = event.after() {
                 layout.cuts.push(LinksCut {

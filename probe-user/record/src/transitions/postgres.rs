@@ -50,7 +50,7 @@ impl Follower {
             let streaming = standbys.iter().filter(|(_, standby)| standby.state == "streaming");
             streaming.map(|(name, _)| name.clone()).collect()
         };
-        let (before, after) = (was.map(streams).unwrap_or_default(), streams(is));
+        let (before, after) = (was.map_or_default(streams), streams(is));
         for standby in before.difference(&after) {
             self.push(at, standby, TransitionKind::StreamingEnds, Some(node.to_owned()), None);
         }

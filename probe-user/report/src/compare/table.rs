@@ -248,7 +248,7 @@ mod tests {
     const NEVER: f64 = f64::INFINITY;
 
     fn of(numbers: &[f64], unit: Unit) -> String {
-        Spread::of(numbers).map(|one| spread(&one, unit)).unwrap_or_default()
+        Spread::of(numbers).map_or_default(|one| spread(&one, unit))
     }
 
     #[test]

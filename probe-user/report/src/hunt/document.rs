@@ -41,7 +41,7 @@ pub(super) fn sections(result: &HuntResult, directory: Option<&Path>) -> Vec<Sec
             finds.push(chart_of(find, directory));
         }
     }
-    let facts = result.environment.as_ref().map(facts_of_run).unwrap_or_default();
+    let facts = result.environment.as_ref().map_or_default(facts_of_run);
     vec![
         Section::new("worst", "The worst results of all findings", worst(result)),
         Section::new("finds", "Findings, the worst first", finds),

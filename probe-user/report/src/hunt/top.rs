@@ -48,7 +48,7 @@ fn effort(result: &HuntResult) -> String {
         "{} in {}{}, {:.0} min, {} side by side, seed {}",
         counted(result.finds.len(), "finding"),
         counted(result.runs, "run"),
-        system.map(|system| format!(" on {system}")).unwrap_or_default(),
+        system.map_or_default(|system| format!(" on {system}")),
         result.took_s / 60.0,
         counted(result.labs as usize, "cluster"),
         result.seed,

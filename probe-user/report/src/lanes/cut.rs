@@ -60,8 +60,7 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
         }
     }
     let lane = |Enforced { cut, node, span, has_counters }| {
-        let events =
-            counters.get(&(cut.as_str(), Some(node.as_str()))).map(Vec::as_slice).unwrap_or_default();
+        let events = counters.get(&(cut.as_str(), Some(node.as_str()))).map_or_default(Vec::as_slice);
         let mut points = counted(record, events);
         if let Some(last) = points.last().copied() {
             points.push(Point { at_s: last.at_s.max(span.to_s), ..last });

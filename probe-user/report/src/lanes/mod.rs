@@ -93,7 +93,7 @@ pub(crate) fn lanes(events: &[Event]) -> Lanes {
 fn of_group(events: &[Event]) -> Lanes {
     let Some(zero) = zero(events) else { return Lanes::default() };
     let ordered = in_order(events);
-    let system = ordered.iter().find_map(|event| event.after()).map(Environment::kind).unwrap_or_default();
+    let system = ordered.iter().find_map(|event| event.after()).map_or_default(Environment::kind);
     let record = Record { zero, system, coverage: Coverage::of(&ordered), events: &ordered };
     let history = History::of(&ordered, zero);
     let (mut rows, cluster): (Vec<_>, _) =
@@ -128,7 +128,7 @@ fn of_group(events: &[Event]) -> Lanes {
 /// Returns the nodes in the order of the inventory, then other nodes that were seen.
 fn nodes(ordered: &[&Event]) -> Vec<String> {
     let environment = ordered.iter().find_map(|event| event.after::<Environment>());
-    let mut nodes = environment.map(|environment| environment.nodes.clone()).unwrap_or_default();
+    let mut nodes = environment.map_or_default(|environment| environment.nodes.clone());
     let seen = |event: &&&Event| View::holds(event.kind()) || event.observation.on_lane().is_some();
     for node in ordered.iter().filter(seen).filter_map(|event| event.node.as_ref()) {
         if !nodes.contains(node) {

@@ -68,7 +68,7 @@ fn a_failover_has_a_lane_for_everything_that_was_watched() {
 fn spans(story: &Story, group: &str, name: &str) -> Vec<String> {
     let lanes = lanes(&story.events);
     let lane = lanes.rows.iter().find(|lane| lane.group == group && lane.name == name);
-    let spans = lane.map(|lane| lane.spans.clone()).unwrap_or_default();
+    let spans = lane.map_or_default(|lane| lane.spans.clone());
     spans
         .iter()
         .map(|span| format!("{:.1}-{:.1} {} {}", span.from_s, span.to_s, span.state.class(), span.words))

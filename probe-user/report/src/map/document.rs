@@ -68,7 +68,7 @@ fn next_failovers(cuts: &[&CutResult]) -> Block {
 }
 
 fn environment(result: &MapResult) -> Block {
-    let mut facts = result.environment.as_ref().map(facts_of_run).unwrap_or_default();
+    let mut facts = result.environment.as_ref().map_or_default(facts_of_run);
     if let Some(begun) = result.begun {
         facts.push(("begun".to_owned(), format!("{begun:.0}")));
     }

@@ -314,7 +314,7 @@ fn key_of_states(panels: &[Panel], lanes: &[&Lane]) -> Markup {
     let spans = lanes.iter().flat_map(|lane| &lane.spans);
     let used: BTreeSet<&str> = spans.map(|span| span.state.class()).collect();
     let drawn = panels.iter().find(|panel| !panel.lanes.rows.is_empty());
-    let system = drawn.map(|panel| panel.lanes.system).unwrap_or_default();
+    let system = drawn.map_or_default(|panel| panel.lanes.system);
     html! {
         @for state in State::ALL.iter().filter(|state| used.contains(state.class())) {
             (key_entry(&html! { g class={ "span " (state.class()) } { rect width="26" height="14" {} } }, state.meaning_on(system)))

@@ -21,7 +21,7 @@ pub(super) fn blocks(result: &RunResult) -> Vec<Block> {
     blocks.extend(together(result).into_iter().map(Block::paragraph));
     if has_results(result) {
         // The summary has the advice already.
-        let advice = result.figures.advice().map(|advice| format!("; {advice}")).unwrap_or_default();
+        let advice = result.figures.advice().map_or_default(|advice| format!("; {advice}"));
         let bases = all_rows(&result.figures).map(|row| {
             format!("{}: {}.", capitalised(row.name), row.figure.rests_on.trim_end_matches(&advice))
         });

@@ -14,7 +14,7 @@ pub(super) fn blocks(run: &RunData<'_>) -> Vec<Block> {
         let mut note = expectation(judgement);
         if let Some(at_s) = judgement.at_s {
             let moment = Text::from(format!("at {} s", signed(at_s))).link(Link::Pin(pin(index)));
-            let event = run.at(at_s).and_then(|event| event.line).map(event_link).unwrap_or_default();
+            let event = run.at(at_s).and_then(|event| event.line).map_or_default(event_link);
             note.text = note.text + " (" + Text::join([moment, event], ", ") + ")";
         }
         notes.push(note);

@@ -48,7 +48,7 @@ fn table(title: &str, phase: &Phase, quoted: &[&Quote]) -> Table {
             Text::from(format!("{}{}", if line.at_least { "≥ " } else { "" }, line.times)),
             Text::from(&line.source),
             if is_quoted { text.strong() } else { text },
-            Text::from(line.line.map(|number| number.to_string()).unwrap_or_default()),
+            Text::from(line.line.map_or_default(|number| number.to_string())),
         ]);
     }
     table

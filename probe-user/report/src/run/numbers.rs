@@ -26,7 +26,7 @@ pub(super) fn blocks(run: &RunData<'_>) -> Vec<Block> {
 
 /// Links to the events: to each, or to the first and the last with the total number.
 fn links_to(events: &[&Event]) -> Text {
-    let link = |event: &Event| event.line.map(event_link).unwrap_or_default();
+    let link = |event: &Event| event.line.map_or_default(event_link);
     match events {
         [] => NOTHING.into(),
         [one] => link(one),

@@ -250,7 +250,7 @@ fn applied(part: &CutStatus) -> Applied {
     Applied {
         cut: part.id.to_string(),
         deadline: part.deadline,
-        backend: part.rules.first().map(|rule| rule.backend.to_string()).unwrap_or_default(),
+        backend: part.rules.first().map_or_default(|rule| rule.backend.to_string()),
         hooks: part.hooks.iter().map(ToString::to_string).collect(),
         rules: part.rules.iter().map(|rule| rule.rule.clone()).collect(),
         edges: Vec::new(),

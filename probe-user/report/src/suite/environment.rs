@@ -9,7 +9,7 @@ use netsplit_model::events::Environment;
 pub(super) fn rows(result: &SuiteResult) -> Vec<(String, String)> {
     let places = runs(result).filter_map(|(one, run)| Some((run.environment?, one.id.as_str())));
     let Some((usual, others)) = most_common(places) else { return Vec::new() };
-    let facts = |place: usize| result.environments.get(place).map(of_cluster).unwrap_or_default();
+    let facts = |place: usize| result.environments.get(place).map_or_default(of_cluster);
     let usual = facts(usual);
     let mut rows = usual.clone();
     for (place, scenarios) in others {

@@ -44,7 +44,7 @@ impl<'r> Run<'r> {
                 result: directory.and_then(|directory| results.get(directory)),
                 figures: figures_to_show(record),
                 scenario: read(SCENARIO).and_then(|text| Scenario::parse(SCENARIO, &row.id, &text).ok()),
-                limits_of_inventory: inventory.map(|file| file.inventory.accept).unwrap_or_default(),
+                limits_of_inventory: inventory.map_or_default(|file| file.inventory.accept),
             });
         }
         all

@@ -26,7 +26,7 @@ use netsplit_model::{
 
 /// Returns the kind of a run's cluster.
 pub(crate) fn kind_of(result: &RunResult) -> SystemKind {
-    result.environment.as_ref().map(Environment::kind).unwrap_or_default()
+    result.environment.as_ref().map_or_default(Environment::kind)
 }
 
 /// What a kind of system adds to reports. The defaults are those of a system that commands describe.
@@ -109,7 +109,7 @@ pub(crate) fn labels(environment: Option<&Environment>) -> Labels {
     let named = system.into_iter().flat_map(|system| {
         [("system", system.name.clone().unwrap_or_default()), ("kind", system.kind.profile().word.to_owned())]
     });
-    let programs = of(environment.map(Environment::kind).unwrap_or_default()).programs();
+    let programs = of(environment.map_or_default(Environment::kind)).programs();
     named.chain(programs.iter().copied().map(version)).collect()
 }
 

@@ -68,8 +68,8 @@ impl ClusterAction for LinkStep {
     }
 
     fn in_words(&self, place: &str) -> String {
-        let name = self.interface.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
-        let lease = self.lease.as_ref().map(|lease| format!(", for {lease}")).unwrap_or_default();
+        let name = self.interface.as_ref().map_or_default(|name| format!(" {name}"));
+        let lease = self.lease.as_ref().map_or_default(|lease| format!(", for {lease}"));
         format!("link{name} {}{place}{lease}", if self.up { "up" } else { "down" })
     }
 

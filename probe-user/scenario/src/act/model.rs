@@ -82,7 +82,7 @@ impl ActionStep {
     }
 
     pub fn in_words(&self) -> String {
-        let place = self.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+        let place = self.node.as_ref().map_or_default(|node| format!(" on {node}"));
         self.action.in_words(&place)
     }
 

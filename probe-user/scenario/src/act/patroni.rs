@@ -175,7 +175,7 @@ impl ClusterAction for RequestStep {
     }
 
     fn in_words(&self, place: &str) -> String {
-        let to = self.candidate().map(|candidate| format!(" to {candidate}")).unwrap_or_default();
+        let to = self.candidate().map_or_default(|candidate| format!(" to {candidate}"));
         let request = match &self.request {
             Request::Switchover { leader, .. } => format!("switchover from {leader}{to}"),
             Request::Failover { .. } => format!("failover{to}"),

@@ -46,7 +46,7 @@ fn read(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
 
 impl ClusterAction for DeletePod {
     fn in_words(&self, place: &str) -> String {
-        let grace = self.grace.as_ref().map(|grace| format!(", with a grace of {grace}")).unwrap_or_default();
+        let grace = self.grace.as_ref().map_or_default(|grace| format!(", with a grace of {grace}"));
         format!("delete the pod{}{grace}", place.replacen(" on ", " of ", 1))
     }
 

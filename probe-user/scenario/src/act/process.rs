@@ -201,7 +201,7 @@ impl ClusterAction for ToServer {
         if self.operation == Operation::PausePostmaster {
             return format!("pause only the postmaster{place}");
         }
-        let with = self.signal.map(|signal| format!(" with SIG{signal}")).unwrap_or_default();
+        let with = self.signal.map_or_default(|signal| format!(" with SIG{signal}"));
         format!("{} {}{place}{with}", self.verb, self.server)
     }
 

@@ -25,7 +25,7 @@ pub(super) struct Selection<'e> {
 impl<'e> Selection<'e> {
     pub(super) fn new(evidence: &'e Evidence<'e>, name: &str) -> Self {
         let name = with_role_resolved(evidence, name);
-        let start = evidence.zero.map(|zero| evidence.history.start(zero)).unwrap_or_default();
+        let start = evidence.zero.map_or_default(|zero| evidence.history.start(zero));
         let mut writers: Vec<_> = evidence.history.clients.iter().collect();
         writers.retain(|client| !client.writes.is_empty() && (name == ALL || client.name == name));
         Self { evidence, name, start, writers }

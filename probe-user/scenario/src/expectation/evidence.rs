@@ -64,11 +64,9 @@ impl<'run> Evidence<'run> {
         let start = View::after(before(&ordered, fault));
         let last = View::after(ordered.iter().copied());
         let (coverage, transitions) = (Coverage::of(&ordered), transitions(events));
-        let history = zero.map(|zero| History::of(&ordered, zero)).unwrap_or_default();
+        let history = zero.map_or_default(|zero| History::of(&ordered, zero));
         let mut evidence = Self {
-            metrics: zero
-                .map(|zero| Metrics::measure(&ordered, &history, &transitions, zero))
-                .unwrap_or_default(),
+            metrics: zero.map_or_default(|zero| Metrics::measure(&ordered, &history, &transitions, zero)),
             with_pauses: coverage
                 .clone()
                 .with(history.clients.iter().flat_map(|client| client.pauses.clone())),
@@ -79,7 +77,7 @@ impl<'run> Evidence<'run> {
             first_cut,
             revert,
             revert_began: cut_ends(&ordered).map(|(at, _)| at).max(),
-            end: ordered.last().map(|event| event.boot_ns).unwrap_or_default(),
+            end: ordered.last().map_or_default(|event| event.boot_ns),
             roles: roles_of_run(&ordered, fault, &start, &last),
             nodes: node_names(&ordered, &last),
             scope: scope_of_run(&ordered, timings, first_cut, revert),

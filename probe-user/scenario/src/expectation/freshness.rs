@@ -145,7 +145,7 @@ fn node_with_unseen_position<'n>(
     standbys: &'n [String],
     lags: &[Lag],
 ) -> Option<&'n str> {
-    let zero = evidence.zero.map(|zero| zero.at).unwrap_or_default();
+    let zero = evidence.zero.map_or_default(|zero| zero.at);
     for standby in standbys {
         if has_gap_since(evidence, standby, zero) || lags.iter().all(|lag| lag.node != *standby) {
             return Some(standby);
@@ -271,7 +271,7 @@ fn lags(evidence: &Evidence<'_>, nodes: &[String]) -> Vec<Lag> {
         lags.extend(standbys.filter_map(|standby| {
             let own = *positions.get(standby)?;
             let missing = written.get(written.partition_point(|(position, _)| *position <= own));
-            let time = missing.map(|(_, since)| event.boot_ns.since(*since)).unwrap_or_default();
+            let time = missing.map_or_default(|(_, since)| event.boot_ns.since(*since));
             Some(Lag { node: standby.clone(), at: event.boot_ns, bytes: position.saturating_sub(own), time })
         }));
     }

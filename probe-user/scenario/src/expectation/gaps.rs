@@ -60,7 +60,7 @@ impl Evidence<'_> {
 
     /// Takes a verdict back that says that nothing happened to these things after the zero, if a gap can hide it.
     pub(super) fn unless_hidden(&self, of: &[Watched], absent: Evaluation) -> Evaluation {
-        let zero = self.zero.map(|zero| zero.at).unwrap_or_default();
+        let zero = self.zero.map_or_default(|zero| zero.at);
         match absent.verdict {
             ExpectationVerdict::Error => absent,
             _ => self.hidden(of, &absent.expected, zero, self.end).unwrap_or(absent),
@@ -81,7 +81,7 @@ impl Evidence<'_> {
     pub(super) fn between(&self, of: &[Watched], Sighting { earliest, at }: Sighting) -> String {
         let gap =
             self.with_pauses.gaps(of).filter(|gap| gap.overlaps(earliest, at)).min_by_key(|gap| gap.since);
-        let unseen = gap.map(|gap| format!(", while netsplit did not see {}", gap.of)).unwrap_or_default();
+        let unseen = gap.map_or_default(|gap| format!(", while netsplit did not see {}", gap.of));
         format!("between {} and {}{unseen}", self.when(earliest), self.when(at))
     }
 

@@ -78,7 +78,7 @@ pub(super) fn two_writable(
 
     // The real time can only be longer than what was seen.
     let mut why_longer =
-        evidence.zero.map(|zero| unseen(&evidence.events, &evidence.coverage, zero)).unwrap_or_default();
+        evidence.zero.map_or_default(|zero| unseen(&evidence.events, &evidence.coverage, zero));
     if !met && windows.iter().any(|window| window.open) {
         why_longer.push("they were still writable when the run ended".to_owned());
     }

@@ -285,7 +285,7 @@ fn not_seen(
     expected: String,
     why: &str,
 ) -> Evaluation {
-    let cause = condition.why_unknown(evidence, nodes).map(|cause| format!(": {cause}")).unwrap_or_default();
+    let cause = condition.why_unknown(evidence, nodes).map_or_default(|cause| format!(": {cause}"));
     let observed = format!("{} of {} {why}{cause}", condition.watched(), nodes.join(" and "));
     Evaluation::unknown(expected, observed)
 }

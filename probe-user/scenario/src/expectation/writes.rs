@@ -37,8 +37,7 @@ impl<'e> Writer<'e> {
         let mut client = client.clone();
         client.writes.retain(|write| session.is_none_or(|session| write.session == session));
         client.gaps.append(&mut client.pauses);
-        let stops =
-            evidence.zero.map(|zero| Stops::find(&client, &evidence.history, zero)).unwrap_or_default();
+        let stops = evidence.zero.map_or_default(|zero| Stops::find(&client, &evidence.history, zero));
         let mut outages = client.stops();
         outages.dedup_by_key(|part| part.end);
         Self { evidence, source: [Watched::Client(client.name.clone())], client, is_default, stops, outages }

@@ -85,7 +85,7 @@ impl ExpectedCommand {
             Some(code) => format!("exits with {code}"),
             None => "fails".to_owned(),
         };
-        let prints = self.prints.as_ref().map(|text| format!(" and prints `{text}`")).unwrap_or_default();
+        let prints = self.prints.as_ref().map_or_default(|text| format!(" and prints `{text}`"));
         format!("`{}` on {nodes} {ends}{prints}", self.text.split_whitespace().collect::<Vec<_>>().join(" "))
     }
 }

@@ -43,7 +43,7 @@ impl<'a> PlannedCut<'a> {
 
     /// Returns the agent of all places that the command enters. Fails if a machine is not where the inventory says.
     pub(super) fn connect(&self) -> miette::Result<Box<dyn Agent>> {
-        let mut machines = self.cluster.as_ref().map(Inventory::machines).unwrap_or_default();
+        let mut machines = self.cluster.as_ref().map_or_default(Inventory::machines);
         let mut targets = self.targets();
         if !self.args.prove {
             machines.retain(|machine| self.plan.nodes.iter().any(|planned| planned.node == machine.name));

@@ -288,7 +288,7 @@ fn row(action: &BriefAction) -> Row {
 }
 
 pub(super) fn span(seconds: f64) -> String {
-    SignedDuration::try_from_secs_f64(seconds.round()).map(|span| format!("{span:#}")).unwrap_or_default()
+    SignedDuration::try_from_secs_f64(seconds.round()).map_or_default(|span| format!("{span:#}"))
 }
 
 /// Says what the scenarios will do to a cluster that netsplit did not make. Without `yes`, asks the operator. `agent` is connected to the

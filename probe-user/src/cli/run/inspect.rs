@@ -111,7 +111,7 @@ fn lacks(findings: &[CheckResult]) -> Vec<String> {
 }
 
 pub(super) fn with_fix(one: &CheckResult) -> String {
-    let fix = one.fix.as_ref().map(|fix| format!(" ({fix})")).unwrap_or_default();
+    let fix = one.fix.as_ref().map_or_default(|fix| format!(" ({fix})"));
     format!("{one}{fix}")
 }
 

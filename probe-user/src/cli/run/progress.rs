@@ -70,7 +70,7 @@ impl ProgressOutput {
         transition: &Transition,
     ) {
         let Line { tone, subject, text, .. } = line_on(kind, transition);
-        let at = zero.map(|zero| signed(transition.at.seconds_after(zero)) + " s").unwrap_or_default();
+        let at = zero.map_or_default(|zero| signed(transition.at.seconds_after(zero)) + " s");
         self.say_painted(|paint| {
             let (symbol, text) = (paint.tone(tone.symbol(), tone), paint.tone(&text, tone));
             format!("{indent}{at:>10}  {symbol} {subject}  {text}")

@@ -85,7 +85,7 @@ pub(super) fn no_run(cluster: &Inventory, why: &str, help: Option<String>) -> mi
 
 /// Returns the places of the cluster's machines. The inventory of a lab does not name all of them.
 fn places(cluster: &Inventory) -> Vec<Target> {
-    let of_lab = LabName::of(cluster).map(|name| Layout::of(&name).targets()).unwrap_or_default();
+    let of_lab = LabName::of(cluster).map_or_default(|name| Layout::of(&name).targets());
     cluster.machines().into_iter().map(|machine| machine.transport.clone()).chain(of_lab).collect()
 }
 

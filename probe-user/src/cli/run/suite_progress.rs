@@ -157,9 +157,9 @@ fn over(
     left: Duration,
 ) -> String {
     let healed = healed.filter(|healed| !healed.repaired.is_empty() || healed.took >= Duration::from_secs(1));
-    let healed = healed.map(|healed| format!(", {}", healed_in_words(healed))).unwrap_or_default();
+    let healed = healed.map_or_default(|healed| format!(", {}", healed_in_words(healed)));
     let left = if left.is_zero() { String::new() } else { format!(" (still {})", about(left)) };
-    let reason = reason.map(|reason| format!("\n     {reason}")).unwrap_or_default();
+    let reason = reason.map_or_default(|reason| format!("\n     {reason}"));
     format!("{word} {id} {:.1} s{healed}{left}{reason}", took.as_secs_f64())
 }
 

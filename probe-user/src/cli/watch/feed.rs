@@ -246,7 +246,7 @@ fn read_cuts_here(reports: SyncSender<HostReport>) -> std::io::Result<()> {
 fn cannot(error: Refused) -> miette::Report {
     let help = "see that the cluster is up (`netsplit lab status`), and that netsplit runs as root where the inventory \
                 names a network namespace";
-    let help = Some(help.to_owned()).filter(|_| error.reason == RefusalReason::Namespace);
+    let help = (error.reason == RefusalReason::Namespace).then(|| help.to_owned());
     HostCannot::new(error, help).into()
 }
 

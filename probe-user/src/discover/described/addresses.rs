@@ -34,7 +34,7 @@ fn is_routed(address: IpAddr) -> bool {
 
 /// Returns the number of bits after the longest prefix that an address shares with one of the others.
 fn distance(address: IpAddr, others: &[IpAddr]) -> Option<u32> {
-    others.iter().map(|other| u128::BITS - (bits(address) ^ bits(*other)).leading_zeros()).min()
+    others.iter().map(|other| (bits(address) ^ bits(*other)).bit_width()).min()
 }
 
 fn bits(address: IpAddr) -> u128 {

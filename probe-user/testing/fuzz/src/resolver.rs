@@ -19,11 +19,11 @@ pub fn check(input: &[u8]) {
 
 fn try_check(bytes: &mut Unstructured<'_>) -> Result<()> {
     let inventory = Inventory::parse(&written::inventory(bytes)?, "made.toml").unwrap();
-    let known = bytes.arbitrary()?;
+    let known: bool = bytes.arbitrary()?;
     let roles = roles(bytes)?;
     let local = if bytes.arbitrary()? { Target::Local } else { Target::Netns("pg2".to_owned()) };
     let Ok(policy) = parse("made.toml", &written::policy(bytes, Scope::Cluster)?) else { return Ok(()) };
-    let place = Targets { cluster: Some(&inventory).filter(|_| known), local };
+    let place = Targets { cluster: known.then_some(&inventory), local };
     match resolve(&policy, &place, &roles) {
         Ok(plan) => {
             assert_eq!(resolve(&policy, &place, &roles).unwrap(), plan);

@@ -310,6 +310,6 @@ pub(crate) fn role(place: usize, state: &State, out: &Outbox) -> NodeRole {
 /// Returns all that the agent of a host watches.
 fn watched(system: System, host: usize, clients: &Clients) -> Vec<Watched> {
     let own = NODES.get(host).map_or(Watched::Outside, |node| Watched::Node((*node).to_owned()));
-    let own = Some(own).filter(|_| host != OBSERVER || system == System::Patroni);
+    let own = (host != OBSERVER || system == System::Patroni).then_some(own);
     own.into_iter().chain(clients.on(host).map(Watched::Client)).collect()
 }

@@ -160,7 +160,7 @@ impl Script {
             Fault::Cut { node, lease } => format!(
                 "{key} = [{{ node = '{}', {shape}, action = 'drop' }}]{}",
                 NODES[node],
-                lease.map(|lease| format!(", for = '{lease}s'")).unwrap_or_default()
+                lease.map_or_default(|lease| format!(", for = '{lease}s'"))
             ),
         }));
         steps.extend(self.until.map(until));

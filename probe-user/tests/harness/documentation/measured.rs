@@ -27,7 +27,7 @@ fn masked(text: &str) -> String {
     let words: Vec<_> = text.split_whitespace().filter(|word| !is_drawing(word)).collect();
     let bare = |word: &str| word.trim_matches(|sign: char| sign.is_ascii_punctuation()).to_owned();
     let mask = |(place, word): (usize, &&str)| {
-        let (core, next) = (bare(word), words.get(place + 1).map(|next| bare(next)).unwrap_or_default());
+        let (core, next) = (bare(word), words.get(place + 1).map_or_default(|next| bare(next)));
         let has_unit = ["s", "ms", "packet", "packets", "bytes", "times"].contains(&next.as_str());
         let is_measured = has_unit && core != "0" && core.parse::<f64>().is_ok();
         let is_cut = core.len() == 6 && core.chars().all(|sign| sign.is_ascii_hexdigit());

@@ -139,7 +139,7 @@ fn the_lists_of_hosts_addresses_and_ports_belong_together() {
         ("host=a,", "a 5432|/var/run/postgresql 5432"),
     ] {
         let show = |Host { name, address, port }| {
-            format!("{name}{} {port}", address.map(|it| format!("={it}")).unwrap_or_default())
+            format!("{name}{} {port}", address.map_or_default(|it| format!("={it}")))
         };
         let hosts = Parameters::of(&Settings::parse(text).unwrap()).expect(text).hosts();
         assert_eq!(hosts.into_iter().map(show).collect::<Vec<_>>().join("|"), expected);
@@ -168,7 +168,7 @@ fn a_string_is_checked_as_far_as_no_service_can_complete_it() {
         ("host=a target_session_attrs=prefer-standby", true, ""),
         ("host=a target_session_attrs=standby", false, ""),
     ] {
-        let said = check_client(text, writes).err().map(|mistake| mistake.to_string()).unwrap_or_default();
+        let said = check_client(text, writes).err().map_or_default(|mistake| mistake.to_string());
         assert!(said.contains(why) && said.is_empty() == why.is_empty(), "{text}: {said}");
     }
 }

@@ -11,8 +11,8 @@ fn nodes() -> Vec<Node> {
 /// Returns where clients write and read, and the statistics.
 fn summary(config: &str) -> Option<String> {
     let found = HaproxyConfig::parse(config).endpoints(&nodes(), [10, 0, 0, 9].into())?;
-    let replica = found.replica.map(|address| format!(", {address}")).unwrap_or_default();
-    let socket = found.stats_socket.map(|path| format!(" {}", path.display())).unwrap_or_default();
+    let replica = found.replica.map_or_default(|address| format!(", {address}"));
+    let socket = found.stats_socket.map_or_default(|path| format!(" {}", path.display()));
     Some(format!("{}{replica}{socket}{}", found.primary, found.stats_url.unwrap_or_default()))
 }
 

@@ -336,7 +336,7 @@ impl PatroniSetup {
 
 /// Returns whether a setting of Patroni's dynamic configuration is on, in any of the ways to write it.
 pub fn is_on(dynamic: &Map<String, Value>, key: &str) -> bool {
-    let word = dynamic.get(key).map(word_of).unwrap_or_default();
+    let word = dynamic.get(key).map_or_default(word_of);
     ["true", "on", "yes", "1", "quorum"].contains(&&*word)
 }
 

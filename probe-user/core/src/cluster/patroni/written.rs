@@ -246,7 +246,7 @@ fn described_without<T: Serialize + JsonSchema>(
     let schema = schema::read::<T>();
     let explained = |line: &str| {
         let key = line.split(' ').next().unwrap_or_default();
-        let about = schema["properties"][key]["description"].as_str().map(comment).unwrap_or_default();
+        let about = schema["properties"][key]["description"].as_str().map_or_default(comment);
         (!unused.contains(&key)).then(|| about + line + "\n")
     };
     Ok(toml::to_string(table)?.lines().filter_map(explained).collect())

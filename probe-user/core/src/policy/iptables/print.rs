@@ -70,7 +70,7 @@ fn of_packets(packets: &Exception) -> Fields {
 }
 
 fn of_narrowing(narrowing: &Narrowing) -> Fields {
-    let tcp_flags = narrowing.tcp_flags.map(Vec::<String>::from).unwrap_or_default();
+    let tcp_flags = narrowing.tcp_flags.map_or_default(Vec::<String>::from);
     let mut fields = with_values([
         ("tcp_flags", list(tcp_flags.iter().map(quoted))),
         ("process", narrowing.process.as_ref().map(process_table)),

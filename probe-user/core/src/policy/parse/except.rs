@@ -137,7 +137,7 @@ fn exception(table: Table<'_>, nests: bool) -> Result<Exception, Reported> {
         interfaces: interfaces?,
         flows: flows?,
         narrowing: narrowing?,
-        except: except?.map(|read| read.value).unwrap_or_default(),
+        except: except?.map_or_default(|read| read.value),
     })
 }
 

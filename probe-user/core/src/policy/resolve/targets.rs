@@ -172,7 +172,7 @@ impl<'a> Targets<'a> {
     }
 
     fn local_target(&self) -> RuleTarget<'_> {
-        let nodes = self.cluster.map(Inventory::machines).unwrap_or_default();
+        let nodes = self.cluster.map_or_default(Inventory::machines);
         let node = nodes.into_iter().enumerate().find(|(_, node)| node.transport == self.local);
         RuleTarget {
             node: node.map(|(_, node)| node),

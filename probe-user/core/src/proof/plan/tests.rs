@@ -31,7 +31,7 @@ fn in_words(edges: &[PlannedEdge]) -> Vec<String> {
         let _ = match &edge.probe {
             Err(why) => write!(line, "- {why}"),
             Ok(PlannedProbe { from, to, server: _, from_port, kind, expect, by, own_hits, tries }) => {
-                let port = from_port.map(|port| format!(":{port}")).unwrap_or_default();
+                let port = from_port.map_or_default(|port| format!(":{port}"));
                 let RuleId { node, rule } = by;
                 write!(
                     line,

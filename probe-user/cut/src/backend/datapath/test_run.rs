@@ -65,7 +65,7 @@ impl Loaded {
     pub fn ask(&self, frame: &[u8], ifindex: Option<u32>) -> Result<TestRunOutput, DatapathError> {
         let failed = |source| DatapathError::TestRun { program: self.name, source };
         let length = u32::try_from(frame.len()).map_err(|error| failed(io::Error::other(error)))?;
-        let context = ifindex.map(|ifindex| context(self.name, length, ifindex)).unwrap_or_default();
+        let context = ifindex.map_or_default(|ifindex| context(self.name, length, ifindex));
         let mut out = vec![0_u8; ROOM];
         let mut attributes = TestRun {
             prog_fd: self.fd.as_fd().as_raw_fd().cast_unsigned(),

@@ -128,7 +128,7 @@ fn of_table(kind: u16, family: &str, more: &[u8]) -> Result<Vec<Vec<u8>>, NftErr
 }
 
 fn text_at(attributes: &[u8], path: &[u16]) -> String {
-    at(attributes, path).map(text).unwrap_or_default()
+    at(attributes, path).map_or_default(text)
 }
 
 fn all(kind: u16) -> Result<Vec<Message>, NftError> {
@@ -173,7 +173,7 @@ pub(super) fn counters() -> Result<HashMap<String, CounterSum>, NftError> {
         let count = |number| {
             at(&object, &[4, number]).and_then(<[u8]>::first_chunk).map_or(0, |it| u64::from_be_bytes(*it))
         };
-        let sum = sums.entry(at(&object, &[2]).map(text).unwrap_or_default()).or_default();
+        let sum = sums.entry(at(&object, &[2]).map_or_default(text)).or_default();
         sum.bytes += count(1);
         sum.packets += count(2);
     }

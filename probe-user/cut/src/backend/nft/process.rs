@@ -117,7 +117,7 @@ pub(super) fn make_sets(user: u64, sets: &str, open: &[OpenSocket]) -> String {
     }
     for OpenSocket { protocol, own, peer, .. } in open.iter().filter(|socket| socket.user == user) {
         let name = &names[peer.map_or(2, |peer| usize::from(peer.is_ipv6()))];
-        let peer = peer.map(|peer| format!(" . {} . {}", peer.ip(), peer.port())).unwrap_or_default();
+        let peer = peer.map_or_default(|peer| format!(" . {} . {}", peer.ip(), peer.port()));
         let _ = writeln!(text, "add element inet {TABLE} {name} {{ {protocol} . {}{peer} }}", own.port());
     }
     text

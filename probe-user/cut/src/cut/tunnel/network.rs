@@ -112,7 +112,7 @@ impl Network {
         let outers = Outer::all_of(hop.index, &name, settings);
         let mut ways = Vec::new();
         for outer in &outers {
-            let way = outer.remote.map(|remote| self.way_to(remote)).unwrap_or_default();
+            let way = outer.remote.map_or_default(|remote| self.way_to(remote));
             for next in &way {
                 pending
                     .insert(Hop { is_certain: next.is_certain && is_certain && outers.len() == 1, ..*next });

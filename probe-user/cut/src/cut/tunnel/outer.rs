@@ -181,10 +181,7 @@ fn forwarding_ends(index: u32) -> BTreeSet<IpAddr> {
 fn wg(interface: &str, what: &str) -> String {
     let mut show = Command::new("wg");
     show.args(["show", interface, what]);
-    Program::new(show)
-        .succeed(Duration::from_secs(5), &|| false)
-        .map(|ended| ended.stdout)
-        .unwrap_or_default()
+    Program::new(show).succeed(Duration::from_secs(5), &|| false).map_or_default(|ended| ended.stdout)
 }
 
 fn of_wireguard(port: &str, endpoints: &str) -> Vec<Outer> {

@@ -31,7 +31,7 @@ pub(super) struct Described {
 
 impl Described {
     pub(super) fn of(system: &SystemFacts) -> Self {
-        Self { failover: system.failover.map(|span| span.0).unwrap_or_default() }
+        Self { failover: system.failover.map_or_default(|span| span.0) }
     }
 }
 
@@ -43,7 +43,7 @@ impl Hunted for Described {
     /// The writes of all clients count, because a system can do all its harm on the side that was cut off. An outage may be longer than a
     /// failover: a client can begin a write to the old leader at the last moment.
     fn tolerable(&self, cluster: &Inventory) -> Accept {
-        let write = cluster.system.as_ref().map(System::timeout).unwrap_or_default();
+        let write = cluster.system.as_ref().map_or_default(System::timeout);
         let mut limits = cluster.accept.clone();
         limits.outage.get_or_insert(TimeLimit::AtMost(self.failover + write.max(self.failover / 2)));
         limits.lost_writes_anywhere.get_or_insert(limits.lost_writes.unwrap_or(CountLimit::AtMost(0)));

@@ -56,7 +56,7 @@ fn roles() -> Roles {
 fn refusal_on(cluster: &Inventory, cutting: &Cutting, steps: &str) -> String {
     let scenario = Scenario::parse("s.toml", "s", &format!("title = 't'\nexpect = []\n{steps}")).unwrap();
     let prepared = PreparedScenario::new(scenario, Path::new("")).unwrap();
-    rehearse_steps(&prepared, cluster, cutting, &roles(), &Hosts).err().map(|it| it.said).unwrap_or_default()
+    rehearse_steps(&prepared, cluster, cutting, &roles(), &Hosts).err().map_or_default(|it| it.said)
 }
 
 fn assert_says(said: &str, words: &str, case: &str) {

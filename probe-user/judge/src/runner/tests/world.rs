@@ -340,7 +340,7 @@ fn pod_at(address: IpAddr) -> PodState {
 }
 
 fn status(id: &CutId, node: &NodePlan, packets: u64) -> CutStatus {
-    let now = Some(BootInstant::now()).filter(|_| packets > 0);
+    let now = (packets > 0).then(BootInstant::now);
     let rule = |rule: &PlannedRule| RuleStatus {
         counter: 0,
         rule: rule.clone(),

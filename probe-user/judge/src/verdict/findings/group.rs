@@ -92,7 +92,7 @@ impl GroupFindings {
             figures,
             grounds,
             metrics: evidence.exact_metrics(),
-            stops: history.map(History::stops_of_the_cluster).unwrap_or_default(),
+            stops: history.map_or_default(History::stops_of_the_cluster),
             expectations: Judgements::new(),
             transitions: Vec::new(),
             account: Account::default(),

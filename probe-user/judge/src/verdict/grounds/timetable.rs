@@ -68,7 +68,7 @@ impl Done<'_> {
 
 impl<'r> Timetable<'r> {
     pub(in crate::verdict) fn of(scenario: &'r Scenario, evidence: &Evidence<'r>) -> Self {
-        let end = end_of_steps(&evidence.events).map(|(at, _)| at).unwrap_or_default();
+        let end = end_of_steps(&evidence.events).map_or_default(|(at, _)| at);
         let mut steps: Vec<Done<'r>> = Vec::new();
         for event in evidence.events.iter().take_while(|event| event.boot_ns <= end) {
             let Some(mark) = event.after::<StepMark>().filter(|mark| !mark.is_undo()) else { continue };

@@ -32,7 +32,7 @@ fn causes(story: &Story) -> Vec<Cause> {
 pub(super) fn advice(story: &Story, name: &str) -> Option<String> {
     let cause = causes(story).into_iter().find(|cause| cause.name == name)?;
     assert!(!cause.events.is_empty() && cause.events.iter().all(|event| event.line.is_some()));
-    Some(cause.change.map(|change| change.setting).unwrap_or_default())
+    Some(cause.change.map_or_default(|change| change.setting))
 }
 
 /// Returns each phase with its end, and checks that they add up to the RTO.

@@ -74,11 +74,7 @@ pub(super) fn both_from(at: f64) -> Story {
 fn tcp_is_the_reason_for_a_silent_stream_only_as_long_as_the_cut_had_lasted() {
     let reason = |story: Story| {
         let causes = judged(closing(story, PathUse::Replication, &[("pg2", "pg1")]), "").causes;
-        causes
-            .into_iter()
-            .find(|cause| cause.name == "slow-stream")
-            .map(|cause| cause.what)
-            .unwrap_or_default()
+        causes.into_iter().find(|cause| cause.name == "slow-stream").map_or_default(|cause| cause.what)
     };
     let silent_until = |end: f64| {
         let story = listed_as_healthy().writing(-8.0, end).wal("pg1", -8.0, end);

@@ -70,7 +70,7 @@ pub(crate) fn route(cluster: &Inventory, access: &Access) -> Result<Route, Strin
     settings.add("host", &hosts.iter().map(name_of).collect::<Vec<_>>().join(","));
     settings.add("port", &ports(hosts.iter().map(|host| host.port), ","));
     if hosts.iter().any(|host| host.address.is_some()) {
-        let address = |host: &Host| host.address.map(|address| address.to_string()).unwrap_or_default();
+        let address = |host: &Host| host.address.map_or_default(|address| address.to_string());
         settings.add("hostaddr", &hosts.iter().map(address).collect::<Vec<_>>().join(","));
     }
     settings.add("user", login.get_user().unwrap_or_default());

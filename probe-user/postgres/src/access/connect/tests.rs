@@ -170,11 +170,8 @@ async fn a_server_whose_tls_netsplit_cannot_speak_gets_no_password_without_it() 
         };
         let to = read_in("host=a", false).unwrap();
         let both = Server::Opened { name: Some("a".to_owned()), open: Arc::new(open) };
-        let said = connect(&to.login, &to.connector, both)
-            .await
-            .err()
-            .map(|error| in_a_line(&error))
-            .unwrap_or_default();
+        let said =
+            connect(&to.login, &to.connector, both).await.err().map_or_default(|error| in_a_line(&error));
         assert!(said.contains(error) && said.is_empty() == error.is_empty(), "{said}");
         assert_eq!(reports.iter().collect::<Vec<_>>(), ["plain"]);
     }

@@ -109,7 +109,7 @@ impl Roster {
     async fn ask(&self, etcd: &Gateway) -> Result<Roles, String> {
         let leader = etcd.value(&self.keys.leader()).await.map_err(|why| why.to_string())?;
         let sync = etcd.value(&self.keys.sync()).await.ok().flatten();
-        let sync = sync.as_deref().map(standbys).unwrap_or_default();
+        let sync = sync.as_deref().map_or_default(standbys);
         Ok(Roles::led_by(leader).with_sync(sync))
     }
 

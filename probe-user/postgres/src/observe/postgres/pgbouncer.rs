@@ -156,7 +156,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_waiting_clients_of_all_pools_count() {
-        let [enabled, disabled] = [b'0', b'1'].map(databases);
+        let [enabled, disabled] = b"01".map(databases);
         let server = fakes::says_and_hangs(vec![LOGGED_IN, POOLS, enabled, POOLS, disabled].leak());
         let session = fakes::session(&[&server], "").await.unwrap();
         let node = Node::new("pg1", Target::Local, server.address.ip());

@@ -185,7 +185,7 @@ fn cuts(ordered: &[&Event]) -> Vec<(BootInstant, BootInstant)> {
             _ => {}
         }
     }
-    let end = ordered.last().map(|event| event.boot_ns).unwrap_or_default();
+    let end = ordered.last().map_or_default(|event| event.boot_ns);
     cuts.extend(open.into_values().map(|begin| (begin, end)));
     cuts
 }
@@ -231,7 +231,7 @@ fn no_client(ordered: &[&Event]) -> &'static str {
 /// Returns the figures that this run cannot measure because something is not watched. Shown before anything is done to the
 /// cluster.
 pub fn blind_spots(ordered: &[&Event]) -> Vec<String> {
-    let now = ordered.last().map(|event| event.boot_ns).unwrap_or_default();
+    let now = ordered.last().map_or_default(|event| event.boot_ns);
     let mut spots = Vec::new();
     if !ordered.iter().any(|event| event.write_by(APP).is_some()) {
         let fix = if on_standby_cluster(ordered) || system(ordered).is_some_and(|system| !system.writes) {
@@ -250,8 +250,8 @@ pub fn blind_spots(ordered: &[&Event]) -> Vec<String> {
     let unseen = unseen(ordered, &Coverage::of(ordered), Zero { at: now, from: ZeroFrom::Start });
     if !unseen.is_empty() {
         let why = unseen.join("; ");
-        let kind = system(ordered).map(|system| system.kind).unwrap_or_default();
-        let fix = kind.profile().unseen_member.map(|fix| format!("; {fix}")).unwrap_or_default();
+        let kind = system(ordered).map_or_default(|system| system.kind);
+        let fix = kind.profile().unseen_member.map_or_default(|fix| format!("; {fix}"));
         spots.push(format!("whether two nodes are writable at the same time (split brain): {why}{fix}"));
     }
     spots

@@ -111,8 +111,7 @@ impl Moment<'_> {
                     _ => format!("Between {one} and {other}"),
                 };
                 let some_packets = if worst.partly { " of some packets" } else { "" };
-                let traffic =
-                    worst.traffic.as_ref().map(|traffic| format!(" on {traffic}")).unwrap_or_default();
+                let traffic = worst.traffic.as_ref().map_or_default(|traffic| format!(" on {traffic}"));
                 words.push(format!(
                     "{way}: {}{some_packets}{traffic}{}",
                     worst.action,

@@ -69,7 +69,7 @@ pub(super) fn writes(data: &ScreenData<'_>) -> Line<'static> {
         );
     }
     if writes.last.is_none() {
-        let why = writes.error.as_ref().map(|why| format!(": {}", look.words(why))).unwrap_or_default();
+        let why = writes.error.as_ref().map_or_default(|why| format!(": {}", look.words(why)));
         return Line::raw(format!("Writes: none acknowledged yet{why}"));
     }
     let (rate, took) = (writes.rate(now), writes.took.as_millis());

@@ -30,7 +30,7 @@ impl CellData<'_> {
     /// Returns the words, and how long the node has been ill by events of this kind.
     pub(crate) fn ill(&self, kind: EventKind, words: &str) -> Cell {
         let since = self.data.seen.ill_for(kind, self.node, self.data.now.boot);
-        let since = since.map(|since| format!(" {}", short(since))).unwrap_or_default();
+        let since = since.map_or_default(|since| format!(" {}", short(since)));
         let words = cut_off(words, self.room.saturating_sub(width(&since)), self.data.look.dots());
         (words + &since, Some(Tone::Bad))
     }

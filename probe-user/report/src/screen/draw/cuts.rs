@@ -53,7 +53,7 @@ fn line(data: &ScreenData<'_>, row: &RuleRow, node: usize, room: usize) -> Line<
         1 => "1 packet".to_owned(),
         many => format!("{} packets", count(many)),
     };
-    let last = row.last.map(|last| format!(", last {} ago", short(now.since(last)))).unwrap_or_default();
+    let last = row.last.map_or_default(|last| format!(", last {} ago", short(now.since(last))));
     let leaks = if row.leaks { "  LEAKS" } else { "" };
     let left = format!("{} left", short(row.deadline.since(now)));
     let tail = if room >= WIDE {

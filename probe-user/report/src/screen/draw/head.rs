@@ -13,7 +13,7 @@ use netsplit_judge::record::PrimaryMark;
 pub(super) fn title(data: &ScreenData<'_>, scroll: &ScrollState, room: u16) -> Line<'static> {
     let (seen, look) = (data.seen, data.look);
     let room = usize::from(room);
-    let lab = seen.cluster.lab.as_ref().map(|lab| format!(" of lab {}", lab.name)).unwrap_or_default();
+    let lab = seen.cluster.lab.as_ref().map_or_default(|lab| format!(" of lab {}", lab.name));
     let is_unnamed = seen.cluster.profile().unwatched.is_some();
     let name = if is_unnamed { "without a name" } else { seen.cluster.name() };
     let left = look.words(&format!(" netsplit watch: cluster {name}{lab}")).into_owned();
@@ -56,8 +56,7 @@ pub(super) fn leader(data: &ScreenData<'_>, room: u16) -> Line<'static> {
         (None, false) => Span::raw("not seen yet"),
         (None, true) => Span::styled("unknown", look.tone(Tone::Bad)),
         (Some(None), _) => {
-            let since =
-                seen.leaderless.map(|since| format!(" for {}", short(now.since(since)))).unwrap_or_default();
+            let since = seen.leaderless.map_or_default(|since| format!(" for {}", short(now.since(since))));
             Span::styled(format!("NONE{since}"), look.tone(Tone::Alarm))
         }
         (Some(Some(holder)), _) => Span::styled(look.words(holder).into_owned(), ScreenLook::bold()),

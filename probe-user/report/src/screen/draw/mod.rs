@@ -103,7 +103,7 @@ fn put(frame: &mut Frame<'_>, area: Rect, lines: Vec<Line<'_>>) {
 fn heading(look: ScreenLook, scroll: &ScrollState, name: &str, pane: Pane, width: u16) -> Line<'static> {
     let rule = look.sign("─", "-");
     let keys = if scroll.pane() == pane { look.sign("↑↓", "up/down") } else { "Tab" };
-    let shown = scroll.visible(pane).map(|range| format!("[{range}, {keys}] ")).unwrap_or_default();
+    let shown = scroll.visible(pane).map_or_default(|range| format!("[{range}, {keys}] "));
     let text = format!("{rule}{rule} {name} {shown}");
     let rest = usize::from(width).saturating_sub(words::width(&text));
     Line::styled(text + &rule.repeat(rest), ScreenLook::bold())

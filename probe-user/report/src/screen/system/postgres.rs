@@ -150,7 +150,7 @@ fn haproxy(data: &ScreenData<'_>, node: &str) -> Option<Cell> {
     let up: Vec<_> = of_node().filter(|(_, server)| server.is_up()).map(|((_, proxy), _)| proxy).collect();
     Some(match up.as_slice() {
         [] => {
-            let since = seen.ill_for(EventKind::Server, node, now).map(short).unwrap_or_default();
+            let since = seen.ill_for(EventKind::Server, node, now).map_or_default(short);
             (format!("DOWN {since}").trim_end().to_owned(), Some(Tone::Bad))
         }
         [proxy] => (format!("{proxy} UP"), None),

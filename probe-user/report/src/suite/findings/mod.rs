@@ -264,7 +264,7 @@ impl<'r> Why<'r> {
 }
 
 fn cases_of<'r>(run: &'r Run<'r>) -> Vec<Case<'r>> {
-    let mut cases = run.figures.as_ref().map(|figures| cases_of_figures(run, figures)).unwrap_or_default();
+    let mut cases = run.figures.as_ref().map_or_default(|figures| cases_of_figures(run, figures));
     cases.extend(no_recovery(run).map(|state| Case::told(Kind::NoRecovery, run, state)));
     for change in run.result.iter().flat_map(|result| &result.left_behind) {
         cases.push(Case::told(Kind::LeftBehind, run, change.to_string()));

@@ -150,7 +150,7 @@ fn sentences(finding: &Finding<'_>) -> Text {
     } else {
         Tone::Change
     });
-    let mut rest = amount(finding).map(|amount| format!(", {amount}")).unwrap_or_default();
+    let mut rest = amount(finding).map_or_default(|amount| format!(", {amount}"));
     let why = match (finding.cause.and_then(cause_in_short), finding.worst().why.because) {
         (Some(cause), _) => format!(", because {cause}."),
         (None, Some(because)) if count > 1 => format!(". In {}: {because}", finding.worst().row.id),

@@ -101,7 +101,7 @@ impl Listed {
     }
 
     pub(in crate::node_condition) fn in_words(&self, nodes: &str) -> String {
-        let role = self.role.map(|role| format!(" as {role}")).unwrap_or_default();
+        let role = self.role.map_or_default(|role| format!(" as {role}"));
         let states = self.states.join(" or ");
         match (self.absent, states.is_empty()) {
             (true, true) => format!("`patronictl list` does not show {nodes}"),

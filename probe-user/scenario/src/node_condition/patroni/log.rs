@@ -68,7 +68,7 @@ impl Logged {
 
     /// Describes the entry, such as `a WARNING line with "x"`.
     pub(crate) fn entry(&self) -> String {
-        let level = self.level.map(|level| format!("{level} ")).unwrap_or_default();
+        let level = self.level.map_or_default(|level| format!("{level} "));
         format!("a {level}line with {:?}", self.text)
     }
 }

@@ -13,7 +13,7 @@ pub(super) fn page() -> Page {
 
     let mut page = Page::new("commands", "Commands", "[Tutorial](../tutorial.md)");
     let overview = verbs.iter().map(|verb| {
-        let about = verb.get_about().map(ToString::to_string).unwrap_or_default();
+        let about = verb.get_about().map_or_default(ToString::to_string);
         [format!("[{}](#{})", heading(verb), anchor(&heading(verb))), about]
     });
     page.table(["Command", "Does"], overview.collect());
@@ -44,8 +44,8 @@ fn heading(verb: &Command) -> String {
 
 fn section(page: &mut Page, verb: &Command) {
     page.heading(2, &heading(verb));
-    page.paragraph(verb.get_long_about().or(verb.get_about()).map(ToString::to_string).unwrap_or_default());
-    let examples = verb.get_after_help().map(ToString::to_string).unwrap_or_default();
+    page.paragraph(verb.get_long_about().or(verb.get_about()).map_or_default(ToString::to_string));
+    let examples = verb.get_after_help().map_or_default(ToString::to_string);
     page.verbatim(&format!("{}\n\n{examples}", verb.clone().render_usage()));
     let is_everywhere =
         |arg: &Arg| arg.is_global_set() || ["help", "version"].contains(&arg.get_id().as_str());
@@ -59,7 +59,7 @@ fn section(page: &mut Page, verb: &Command) {
 }
 
 fn row(arg: &Arg) -> [String; 2] {
-    let help = arg.get_long_help().or(arg.get_help()).map(ToString::to_string).unwrap_or_default();
+    let help = arg.get_long_help().or(arg.get_help()).map_or_default(ToString::to_string);
     let mut lines = vec![format!("{}.", help.trim_end_matches('.'))];
     if arg.get_action().takes_values() {
         let words = arg.get_possible_values().into_iter().filter(|word| !word.is_hide_set());
@@ -70,6 +70,6 @@ fn row(arg: &Arg) -> [String; 2] {
         lines.extend(arg.get_default_values().iter().map(|value| format!("Default: `{}`", value.display())));
     }
     lines.extend(arg.get_visible_aliases().into_iter().flatten().map(|alias| format!("Also: `--{alias}`")));
-    let short = arg.get_short().map(|letter| format!("`-{letter}`, ")).unwrap_or_default();
+    let short = arg.get_short().map_or_default(|letter| format!("`-{letter}`, "));
     [format!("{short}`{arg}`"), lines.join("<br>")]
 }

@@ -79,7 +79,7 @@ impl Oracle<'_> {
 /// Returns whether a phase is true of the cluster in this state.
 fn is_in(phase: &Phase, state: &State) -> bool {
     let place = NODES.iter().position(|node| Some(*node) == phase.node.as_deref());
-    let node: NodeState = place.map(|place| state.nodes[place]).unwrap_or_default();
+    let node: NodeState = place.map_or_default(|place| state.nodes[place]);
     let leads = place.is_some() && (state.leader == place || node.leads);
     match phase.state {
         PhaseState::NoLeader => state.leader.is_none(),

@@ -297,7 +297,7 @@ fn as_pairs(settings: &BTreeMap<&str, String>) -> String {
 
 fn as_uri(mut settings: BTreeMap<&str, String>) -> String {
     let encoded = |value: &str| utf8_percent_encode(value, NON_ALPHANUMERIC).to_string();
-    let user = settings.remove("user").map(|user| user + "@").unwrap_or_default();
+    let user = settings.remove("user").map_or_default(|user| user + "@");
     let database = settings.remove("dbname").unwrap_or_default();
     let query: Vec<_> = settings.iter().map(|(name, value)| format!("{name}={}", encoded(value))).collect();
     format!("postgresql://{user}/{database}?{}", query.join("&"))

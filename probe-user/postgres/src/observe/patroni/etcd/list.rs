@@ -79,7 +79,7 @@ mod tests {
         let values = keys.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let list = list(&values);
         let row = |(name, row): (&String, &ClusterMember)| {
-            let timeline = row.timeline.map(|timeline| timeline.to_string()).unwrap_or_default();
+            let timeline = row.timeline.map_or_default(|timeline| timeline.to_string());
             format!("{name}|{}|{}|{timeline}", row.role, row.state)
         };
         let paused = list.paused.then(|| "paused".to_owned());

@@ -61,7 +61,7 @@ pub(crate) struct Reached {
 /// Why a client must not use a session.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unproven {
-    #[error("it reaches another cluster: {server}{}, and not {own}", .address.as_ref().map(|it| format!(" at {it}")).unwrap_or_default())]
+    #[error("it reaches another cluster: {server}{}, and not {own}", .address.as_ref().map_or_default(|it| format!(" at {it}")))]
     Foreign { server: ClusterIdentity, address: Option<String>, own: ClusterIdentity },
     #[error("its server does not say which cluster it belongs to: {0}")]
     Refused(String),

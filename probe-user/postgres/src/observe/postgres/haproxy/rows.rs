@@ -136,9 +136,8 @@ mod tests {
 
     fn in_short(rows: &str) -> Vec<String> {
         let state = |state: ServerState| format!("{} {} {}", state.proxy, state.status, state.check);
-        let server = |server: ListedServer| {
-            format!("{}: {}", server.node, server.state.map(state).unwrap_or_default())
-        };
+        let server =
+            |server: ListedServer| format!("{}: {}", server.node, server.state.map_or_default(state));
         read(&format!("{HEADER}\n{rows}\n")).unwrap().into_iter().map(server).collect()
     }
 

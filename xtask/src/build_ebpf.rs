@@ -5,6 +5,7 @@
 
 use std::{
     env, fs,
+    os::unix::fs::symlink,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -114,6 +115,8 @@ fn compare(committed: &[u8], manifest: &Manifest, made: &Manifest) -> Result<(),
 struct Tools {
     rustc: EbpfRustc,
     linker: PathBuf,
+    /// The folder in which bpf-linker finds LLVM. For nightly, rustup names the folder.
+    llvm: Option<PathBuf>,
 }
 
 impl Tools {
@@ -127,7 +130,11 @@ impl Tools {
         };
         let rustc = needs::ebpf_rustc().ok_or_else(|| missing("a rustc for the BPF target"))?;
         let linker = command::find("bpf-linker").ok_or_else(|| missing("bpf-linker"))?;
-        Ok(Self { rustc, linker })
+        let llvm = match &rustc {
+            EbpfRustc::Debian(rustc) => Some(folder_with_llvm_of(rustc)?),
+            EbpfRustc::Nightly => None,
+        };
+        Ok(Self { rustc, linker, llvm })
     }
 
     /// Returns the command that builds or checks the programs.
@@ -139,11 +146,36 @@ impl Tools {
             .args(["--features", "program", "--profile", "ebpf", "--target", TARGET, "--target-dir"])
             .arg(root.join(TARGET_DIR))
             .env("CARGO_ENCODED_RUSTFLAGS", flags(root, &self.linker).join("\u{1f}"));
+        if let Some(llvm) = &self.llvm {
+            cargo.env("LD_LIBRARY_PATH", llvm);
+        }
         if self.rustc == EbpfRustc::Nightly {
             cargo.args(["-Z", "build-std=core"]);
         }
         cargo
     }
+}
+
+/// Returns a folder that has only the LLVM of Debian's compiler.
+///
+/// bpf-linker loads the first LLVM in `LD_LIBRARY_PATH`, where rustup has put that of the default toolchain. LLVM 23 passes arguments on
+/// the stack, and the verifier refuses such programs.
+fn folder_with_llvm_of(rustc: &Path) -> Result<PathBuf, Failure> {
+    let about = command::output_of(Command::new(rustc).arg("-vV"))?;
+    let major = about.split_once("LLVM version: ").and_then(|(_, version)| version.split('.').next());
+    let major = major.ok_or_else(|| Failure::HostCannot(format!("{} names no LLVM", rustc.display())))?;
+    let name = format!("libLLVM-{major}.so");
+    let library = Path::new("/usr/lib").join(format!("{}-linux-gnu", env::consts::ARCH)).join(&name);
+    let library =
+        library.canonicalize().map_err(Failure::io(format!("cannot find {}", library.display())))?;
+
+    let folder = crate::root().join(TARGET_DIR).join(format!("llvm-{major}"));
+    let link = folder.join(name);
+    if !link.is_symlink() {
+        let made = fs::create_dir_all(&folder).and_then(|()| symlink(library, &link));
+        made.map_err(Failure::io(format!("cannot make {}", link.display())))?;
+    }
+    Ok(folder)
 }
 
 /// Compiles the object, and returns it with its manifest.

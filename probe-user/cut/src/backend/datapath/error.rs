@@ -114,7 +114,7 @@ pub(super) fn load_error(program: &'static str, source: ProgramError) -> Datapat
 
 /// Returns the last line of a verifier's log before its statistics.
 fn verifiers_reason(log: &str) -> Option<&str> {
-    const STATISTICS: [&str; 3] = ["verification time", "stack depth", "processed "];
+    const STATISTICS: [&str; 4] = ["verification time", "stack depth", "subprog ", "processed "];
     let is_reason = |line: &&str| !line.is_empty() && !STATISTICS.iter().any(|start| line.starts_with(start));
     log.lines().map(str::trim).rfind(is_reason)
 }
@@ -130,7 +130,8 @@ mod tests {
     #[test]
     fn one_line_of_a_verifiers_log_is_the_reason() {
         let log = "0: (bf) r6 = r1\n1: (85) call unknown#188\ninvalid func unknown#188\nverification time 9 usec\n\
-                   stack depth 0+8\nprocessed 2 insns (limit 1000000) max_states_per_insn 0\n";
+                   stack depth 0+8\nsubprog 0 (xdp) main insns_self 2 insns_total 2 stack 8\n\
+                   processed 2 insns (limit 1000000) max_states_per_insn 0\n";
         assert_eq!(verifiers_reason(log), Some("invalid func unknown#188"));
         assert_eq!(verifiers_reason("\n"), None);
     }

@@ -17,7 +17,7 @@ jobs:
   packages:
     uses: ./.github/workflows/run.yml
     with:
-      command: cargo xtask dist --check
+      command: rustup target add aarch64-unknown-linux-gnu && cargo xtask dist --check
       keep: target/dist
 
   publish:

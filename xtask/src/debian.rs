@@ -24,8 +24,8 @@ pub(crate) fn is_ubuntu() -> bool {
 /// Unpacks a package and all its dependencies, including the C library, into a separate folder.
 ///
 /// apt reads an empty list of installed packages. So the packages of this machine cause no conflicts, and do
-/// not change. For another architecture, apt also uses a separate list of available packages.
-pub(crate) fn unpack(package: &str, architecture: Option<&str>, folder: &Path) -> Result<(), Failure> {
+/// not change.
+pub(crate) fn unpack(package: &str, folder: &Path) -> Result<(), Failure> {
     // `apt-get update` fails while another one runs.
     static ALONE: Mutex<()> = Mutex::new(());
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
@@ -33,23 +33,18 @@ pub(crate) fn unpack(package: &str, architecture: Option<&str>, folder: &Path) -
     let parent = folder.parent().unwrap_or(folder);
     fs::create_dir_all(parent).map_err(failed())?;
     let download = tempfile::tempdir_in(parent).map_err(failed())?;
-    let [archives, installed, lists, tree] =
-        ["archives", "installed", "lists", "tree"].map(|name| download.path().join(name));
+    let [archives, installed, tree] =
+        ["archives", "installed", "tree"].map(|name| download.path().join(name));
     fs::create_dir_all(archives.join("partial")).map_err(failed())?;
     // apt reads this as the list of installed packages.
     fs::write(&installed, "").map_err(failed())?;
     let option = |name: &str, value: &Path| format!("--option={name}={}", value.display());
-    let mut options = vec![
+    let options = [
         option("Dir::State::status", &installed),
         option("Dir::Cache::archives", &archives),
         // apt's own user cannot write to this folder.
         "--option=APT::Sandbox::User=root".to_owned(),
     ];
-    if let Some(architecture) = architecture {
-        fs::create_dir_all(lists.join("partial")).map_err(failed())?;
-        options.push(option("Dir::State::lists", &lists));
-        options.extend(["", "s::"].map(|end| format!("--option=APT::Architecture{end}={architecture}")));
-    }
     command::run_quietly(apt().arg("update").args(&options))?;
     let install = ["install", "-y", "--no-install-recommends", "--download-only", package];
     command::run_quietly(apt().args(install).args(&options))?;

@@ -31,10 +31,10 @@ const TOOLS: [(&str, &str); 4] = [
     ("mypy", "mypy==2.5.0"),
 ];
 
-/// Debian's compiler. Debian also has its standard library for other targets.
-pub(crate) const DEBIAN_RUSTC: &str = "/usr/bin/rustc";
+/// Debian's compiler. Debian also has its `core` for the BPF target.
+const DEBIAN_RUSTC: &str = "/usr/bin/rustc";
 
-/// The clippy that belongs to [`DEBIAN_RUSTC`].
+/// The clippy that belongs to Debian's compiler.
 pub(crate) const DEBIAN_CLIPPY: &str = "/usr/bin/clippy-driver";
 
 /// The library of `docs/examples/applications/Shop.java`.
@@ -436,9 +436,6 @@ fn dist(needs: &mut Needs) {
 
 fn arm64(needs: &mut Needs) {
     needs.program("aarch64-linux-gnu-gcc", &["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross"]);
-    if !Path::new(DEBIAN_RUSTC).is_file() {
-        needs.packages("Debian's rustc", &["rustc-web"]);
-    }
 }
 
 /// A compiler that can build the eBPF object.

@@ -127,7 +127,7 @@ fn make(tool: &Tool) -> Result<(), Failure> {
     match tool {
         Tool::Unpacked { package, folder } => {
             eprintln!("unpacking Debian's {package} into {} …", folder.display());
-            debian::unpack(package, None, folder)
+            debian::unpack(package, folder)
         }
         Tool::Conda(environment) => {
             eprintln!("installing {} into {} …", environment.name, environment.folder().display());

@@ -9,12 +9,7 @@ use std::{
 
 use clap::ValueEnum;
 
-use crate::{
-    build_ebpf, command, debian,
-    failure::Failure,
-    needs::{DEBIAN_RUSTC, Group},
-    setup,
-};
+use crate::{build_ebpf, command, failure::Failure, needs::Group, setup};
 
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -24,13 +19,6 @@ pub(super) enum Target {
     X86_64,
     #[value(name = "aarch64", alias = "arm64")]
     Aarch64,
-}
-
-/// The compiler for a target, if it is not the default one, and its flags.
-#[derive(Default)]
-struct Toolchain {
-    rustc: Option<&'static str>,
-    flags: Vec<String>,
 }
 
 /// The profile in `Cargo.toml`.
@@ -73,7 +61,7 @@ impl Target {
 
     /// Builds `netsplit` and `netsplit-agent`, linked statically.
     pub(super) fn build(self) -> Result<(), Failure> {
-        let Toolchain { rustc, mut flags } = self.toolchain()?;
+        let mut flags = self.cross_flags()?;
         eprintln!("building netsplit for {}; the first time, this takes some minutes …", self.machine());
         flags.push("-Ctarget-feature=+crt-static".to_owned());
         // The variable below replaces the flags of `.cargo/config.toml`.
@@ -86,35 +74,30 @@ impl Target {
             .args(["--profile", PROFILE, "--target", &self.triple(), "--target-dir"])
             .arg(crate::root().join("target"))
             .env("CARGO_ENCODED_RUSTFLAGS", flags.join("\u{1f}"));
-        if let Some(rustc) = rustc {
-            cargo.env("RUSTC", rustc);
-        }
         command::run(&mut cargo)
     }
 
-    /// Finds a compiler for this target. On Debian 12, installs it if it is missing.
-    fn toolchain(self) -> Result<Toolchain, Failure> {
+    /// Returns the flags that a build on another architecture needs. It installs a missing linker for arm64.
+    fn cross_flags(self) -> Result<Vec<String>, Failure> {
         if self.machine() == ARCH {
-            return Ok(Toolchain::default());
+            return Ok(Vec::new());
+        }
+        let cannot =
+            |fix: String| Failure::HostCannot(format!("no packages are made for {}: {fix}", self.machine()));
+        if !self.has_std() {
+            return Err(cannot(format!("run `rustup target add {}`", self.triple())));
+        }
+        if self == Self::Aarch64 {
+            setup::ensure(&[Group::Arm64])?;
         }
         let gcc = format!("{}-linux-gnu-gcc", self.machine());
-        let mut flags = vec![format!("-Clinker={gcc}")];
-        if command::find(&gcc).is_some() && self.has_std() {
-            return Ok(Toolchain { rustc: None, flags });
+        if command::find(&gcc).is_none() {
+            return Err(cannot(format!("install {gcc}")));
         }
-        if self != Self::Aarch64 || !debian::is_bookworm() {
-            return Err(Failure::HostCannot(format!(
-                "no packages are made for {}: install {gcc}, and run `rustup target add {}`",
-                self.machine(),
-                self.triple()
-            )));
-        }
-        setup::ensure(&[Group::Arm64])?;
-        flags.push(format!("--sysroot={}", debian_std(self)?.join("usr").display()));
-        Ok(Toolchain { rustc: Some(DEBIAN_RUSTC), flags })
+        Ok(vec![format!("-Clinker={gcc}")])
     }
 
-    /// Returns whether the default compiler has the standard library for this target.
+    /// Returns whether the compiler has the standard library for this target.
     fn has_std(self) -> bool {
         let mut rustc = Command::new("rustc");
         let folder = command::output(rustc.args(["--print", "target-libdir", "--target", &self.triple()]));
@@ -131,20 +114,6 @@ fn configured_flags() -> Result<Vec<String>, Failure> {
         config.get("target")?.get(r#"cfg(target_os = "linux")"#)?.get("rustflags")?.clone().try_into().ok()
     };
     flags().ok_or_else(|| Failure::Failed(".cargo/config.toml has no `rustflags` for Linux".to_owned()))
-}
-
-/// Returns a folder with Debian's standard library for a target, of the same version as [`DEBIAN_RUSTC`].
-fn debian_std(target: Target) -> Result<PathBuf, Failure> {
-    let mut version = Command::new("dpkg-query");
-    version.args(["--show", "--showformat=${Version}", "rustc-web"]);
-    let version = command::output_of(&mut version)?;
-    let folder = crate::root().join(format!("target/tools/std-{}-{version}", target.debian()));
-    if !folder.is_dir() {
-        let package = format!("libstd-rust-web-dev={version}");
-        eprintln!("unpacking Debian's {package} for {} into {} …", target.debian(), folder.display());
-        debian::unpack(&package, Some(target.debian()), &folder)?;
-    }
-    Ok(folder)
 }
 
 #[cfg(test)]

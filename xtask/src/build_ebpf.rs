@@ -34,6 +34,9 @@ const COMMIT: &str = "run `cargo xtask build-ebpf` and commit probe-ebpf/netspli
 const TARGET_DIR: &str = "target/ebpf";
 const TARGET: &str = "bpfel-unknown-none";
 
+/// LLVM 23 passes arguments on the stack, and the verifier refuses such programs.
+const NEWEST_LLVM: u32 = 22;
+
 /// The compiler's flags. Version 3 of the instruction set has the atomic addition that returns the old value.
 /// The object is the same for every architecture, because nothing in it reads registers.
 const FLAGS: &[&str] =
@@ -124,14 +127,15 @@ impl Tools {
         let missing = |what: &str| {
             Failure::HostCannot(format!(
                 "{what} is missing: `cargo xtask setup --only ebpf` installs it on Debian 12; elsewhere install \
-             rustup's nightly with rust-src, and `cargo install bpf-linker --version {} --locked`",
+             a nightly of rustup with rust-src and LLVM {NEWEST_LLVM}, and `cargo install bpf-linker --version {} --locked`",
                 needs::BPF_LINKER
             ))
         };
         let rustc = needs::ebpf_rustc().ok_or_else(|| missing("a rustc for the BPF target"))?;
         let linker = command::find("bpf-linker").ok_or_else(|| missing("bpf-linker"))?;
-        let llvm = match &rustc {
-            EbpfRustc::Debian(rustc) => Some(folder_with_llvm_of(rustc)?),
+        let major = usable_llvm(&command::output_of(rustc_command(&rustc).arg("-vV"))?)?;
+        let llvm = match rustc {
+            EbpfRustc::Debian(_) => Some(folder_with_llvm(major)?),
             EbpfRustc::Nightly => None,
         };
         Ok(Self { rustc, linker, llvm })
@@ -156,14 +160,21 @@ impl Tools {
     }
 }
 
-/// Returns a folder that has only the LLVM of Debian's compiler.
-///
-/// bpf-linker loads the first LLVM in `LD_LIBRARY_PATH`, where rustup has put that of the default toolchain. LLVM 23 passes arguments on
-/// the stack, and the verifier refuses such programs.
-fn folder_with_llvm_of(rustc: &Path) -> Result<PathBuf, Failure> {
-    let about = command::output_of(Command::new(rustc).arg("-vV"))?;
+/// Returns the major version of LLVM in the output of `rustc -vV`.
+fn usable_llvm(about: &str) -> Result<u32, Failure> {
     let major = about.split_once("LLVM version: ").and_then(|(_, version)| version.split('.').next());
-    let major = major.ok_or_else(|| Failure::HostCannot(format!("{} names no LLVM", rustc.display())))?;
+    match major.and_then(|major| major.parse().ok()) {
+        Some(major) if major <= NEWEST_LLVM => Ok(major),
+        _ => Err(Failure::HostCannot(format!(
+            "the eBPF programs need a rustc with LLVM {NEWEST_LLVM} or older, because the verifier refuses what later ones make: \
+             build them on Debian 12, after `cargo xtask setup --only ebpf`"
+        ))),
+    }
+}
+
+/// Returns a folder that has only this LLVM of Debian. bpf-linker loads the first LLVM in `LD_LIBRARY_PATH`, where rustup has put that of
+/// the default toolchain.
+fn folder_with_llvm(major: u32) -> Result<PathBuf, Failure> {
     let name = format!("libLLVM-{major}.so");
     let library = Path::new("/usr/lib").join(format!("{}-linux-gnu", env::consts::ARCH)).join(&name);
     let library =
@@ -271,6 +282,13 @@ mod tests {
             rustc: rustc.to_owned(),
             bpf_linker: "bpf-linker 0.10.3".to_owned(),
         }
+    }
+
+    #[test]
+    fn a_compiler_with_a_later_llvm_is_refused() {
+        assert_eq!(usable_llvm("release: 1.96.0\nLLVM version: 22.1.8\n").unwrap(), 22);
+        assert!(usable_llvm("release: 1.100.1\nLLVM version: 23.1.5\n").is_err());
+        assert!(usable_llvm("release: 1.96.0\n").is_err());
     }
 
     #[test]

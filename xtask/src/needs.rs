@@ -185,7 +185,7 @@ fn ebpf(missing: &mut Missing) {
     let rustc = ebpf_rustc();
     if rustc.is_none() && !is_bookworm() {
         missing.by_hand =
-            Some("no rustc has the BPF target: run `rustup toolchain install nightly --component rust-src`");
+            Some("no rustc has the BPF target and an LLVM that fits: build the eBPF programs on Debian 12");
     } else if rustc.is_none() {
         missing.needs.packages("a rustc for the BPF target", &["rustc-web", "libstd-rust-web-dev-bpf"]);
     }

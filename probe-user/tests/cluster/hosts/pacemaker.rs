@@ -111,7 +111,7 @@ fn the_guide_runs_the_suite_and_names_the_fencings_of_the_power_log() {
     for command in commands {
         let words: Vec<_> = command.split(" #").next().unwrap().split_whitespace().collect();
         let ran = output_of(&mut cluster.hosts.netsplit(&words));
-        assert_eq!(ran.code, Some(0), "{command}: {ran:?}");
+        assert_eq!(ran.code, Some(0), "{command}: {ran:?}\nthe power log: {:#?}", cluster.power_log());
         if words[0] == "discover" {
             cluster.fill_in_the_login();
         }

@@ -15,7 +15,7 @@ use crate::{
     failure::Failure,
     lint,
     manifest::{Manifest, digest, sources_digest},
-    needs::{self, EbpfRustc},
+    needs::{self, DEBIAN_CLIPPY, DEBIAN_RUSTC},
     object,
 };
 
@@ -64,9 +64,8 @@ pub(crate) fn check_digests() -> Result<(), Failure> {
 pub(crate) fn check() -> Result<(), Failure> {
     run(&Args { check: true })?;
     let tools = Tools::find()?;
-    let clippy = if tools.rustc == EbpfRustc::Nightly { "clippy-driver" } else { needs::DEBIAN_CLIPPY };
     let mut cargo = tools.cargo("check", &root()?);
-    cargo.env("RUSTC_WORKSPACE_WRAPPER", clippy).env("CLIPPY_ARGS", "--cap-lints=warn");
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", DEBIAN_CLIPPY).env("CLIPPY_ARGS", "--cap-lints=warn");
     lint::ebpf::judge(&command::output_of(cargo.arg("--message-format=json"))?)
 }
 
@@ -114,48 +113,41 @@ fn compare(committed: &[u8], manifest: &Manifest, made: &Manifest) -> Result<(),
     Ok(())
 }
 
-/// The programs that build the object.
+/// What builds the object, beside Debian's compiler.
 struct Tools {
-    rustc: EbpfRustc,
     linker: PathBuf,
-    /// The folder in which bpf-linker finds LLVM. For nightly, rustup names the folder.
-    llvm: Option<PathBuf>,
+    /// The folder in which bpf-linker finds LLVM.
+    llvm: PathBuf,
 }
 
 impl Tools {
     fn find() -> Result<Self, Failure> {
         let missing = |what: &str| {
             Failure::HostCannot(format!(
-                "{what} is missing: `cargo xtask setup --only ebpf` installs it on Debian 12; elsewhere install \
-             a nightly of rustup with rust-src and LLVM {NEWEST_LLVM}, and `cargo install bpf-linker --version {} --locked`",
-                needs::BPF_LINKER
+                "{what} is missing: `cargo xtask setup --only ebpf` installs it on Debian 12"
             ))
         };
-        let rustc = needs::ebpf_rustc().ok_or_else(|| missing("a rustc for the BPF target"))?;
+        if !needs::has_ebpf_rustc() {
+            return Err(missing("a rustc for the BPF target"));
+        }
         let linker = command::find("bpf-linker").ok_or_else(|| missing("bpf-linker"))?;
-        let major = usable_llvm(&command::output_of(rustc_command(&rustc).arg("-vV"))?)?;
-        let llvm = match rustc {
-            EbpfRustc::Debian(_) => Some(folder_with_llvm(major)?),
-            EbpfRustc::Nightly => None,
-        };
-        Ok(Self { rustc, linker, llvm })
+        let major = usable_llvm(&command::output_of(Command::new(DEBIAN_RUSTC).arg("-vV"))?)?;
+        Ok(Self { linker, llvm: folder_with_llvm(major)? })
     }
 
-    /// Returns the command that builds or checks the programs.
+    /// Returns the command that builds or checks the programs, without the variables of the caller that could change the object.
     fn cargo(&self, verb: &str, root: &Path) -> Command {
-        let mut cargo = cargo(&self.rustc);
+        let mut cargo = command::cargo();
+        command::forget_flags(&mut cargo);
+        // aya-ebpf uses an unstable feature, which `RUSTC_BOOTSTRAP` allows in a stable compiler.
+        cargo.env("RUSTC", DEBIAN_RUSTC).env("RUSTC_BOOTSTRAP", "1").env_remove("RUSTC_WORKSPACE_WRAPPER");
         cargo
             .current_dir(root)
             .args([verb, "--quiet", "--locked", "--package", "probe-ebpf", "--bin", "netsplit-probe"])
             .args(["--features", "program", "--profile", "ebpf", "--target", TARGET, "--target-dir"])
             .arg(root.join(TARGET_DIR))
-            .env("CARGO_ENCODED_RUSTFLAGS", flags(root, &self.linker).join("\u{1f}"));
-        if let Some(llvm) = &self.llvm {
-            cargo.env("LD_LIBRARY_PATH", llvm);
-        }
-        if self.rustc == EbpfRustc::Nightly {
-            cargo.args(["-Z", "build-std=core"]);
-        }
+            .env("CARGO_ENCODED_RUSTFLAGS", flags(root, &self.linker).join("\u{1f}"))
+            .env("LD_LIBRARY_PATH", &self.llvm);
         cargo
     }
 }
@@ -201,30 +193,10 @@ fn build(root: &Path) -> Result<(Vec<u8>, Manifest), Failure> {
     let manifest = Manifest {
         object: digest(&bytes),
         sources: sources_digest(root, &FLAGS.join(" "))?,
-        rustc: version(&mut rustc_command(&tools.rustc))?,
+        rustc: version(&mut Command::new(DEBIAN_RUSTC))?,
         bpf_linker: version(&mut Command::new(&tools.linker))?,
     };
     Ok((bytes, manifest))
-}
-
-/// Returns a cargo command without the variables of the caller's environment that could change the object.
-fn cargo(rustc: &EbpfRustc) -> Command {
-    let mut cargo = match rustc {
-        EbpfRustc::Debian(path) => {
-            let mut cargo = command::cargo();
-            // aya-ebpf uses an unstable feature, which `RUSTC_BOOTSTRAP` allows in a stable compiler.
-            cargo.env("RUSTC", path).env("RUSTC_BOOTSTRAP", "1").env_remove("RUSTC_WORKSPACE_WRAPPER");
-            cargo
-        }
-        EbpfRustc::Nightly => {
-            let mut cargo = Command::new("cargo");
-            // rustup reads `+nightly`. These variables would select the toolchain that runs this program.
-            cargo.arg("+nightly").env_remove("RUSTC").env_remove("RUSTUP_TOOLCHAIN").env_remove("CARGO");
-            cargo
-        }
-    };
-    command::forget_flags(&mut cargo);
-    cargo
 }
 
 /// Returns [`FLAGS`], and flags that keep local paths out of the object.
@@ -252,17 +224,6 @@ pub(crate) fn registries() -> Vec<PathBuf> {
     let mut folders: Vec<_> = indexes.map(|entry| entry.path()).collect();
     folders.sort();
     folders
-}
-
-fn rustc_command(rustc: &EbpfRustc) -> Command {
-    match rustc {
-        EbpfRustc::Debian(path) => Command::new(path),
-        EbpfRustc::Nightly => {
-            let mut command = Command::new("rustc");
-            command.arg("+nightly").env_remove("RUSTUP_TOOLCHAIN");
-            command
-        }
-    }
 }
 
 fn version(command: &mut Command) -> Result<String, Failure> {

@@ -32,7 +32,7 @@ const TOOLS: [(&str, &str); 4] = [
 ];
 
 /// Debian's compiler. Debian also has its `core` for the BPF target.
-const DEBIAN_RUSTC: &str = "/usr/bin/rustc";
+pub(crate) const DEBIAN_RUSTC: &str = "/usr/bin/rustc";
 
 /// The clippy that belongs to Debian's compiler.
 pub(crate) const DEBIAN_CLIPPY: &str = "/usr/bin/clippy-driver";
@@ -182,14 +182,14 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
 }
 
 fn ebpf(missing: &mut Missing) {
-    let rustc = ebpf_rustc();
-    if rustc.is_none() && !is_bookworm() {
-        missing.by_hand =
-            Some("no rustc has the BPF target and an LLVM that fits: build the eBPF programs on Debian 12");
-    } else if rustc.is_none() {
-        missing.needs.packages("a rustc for the BPF target", &["rustc-web", "libstd-rust-web-dev-bpf"]);
+    if !has_ebpf_rustc() {
+        if is_bookworm() {
+            missing.needs.packages("a rustc for the BPF target", &["rustc-web", "libstd-rust-web-dev-bpf"]);
+        } else {
+            missing.by_hand = Some("no rustc has the BPF target: build the eBPF programs on Debian 12");
+        }
     }
-    if rustc != Some(EbpfRustc::Nightly) && !Path::new(DEBIAN_CLIPPY).is_file() {
+    if !Path::new(DEBIAN_CLIPPY).is_file() {
         let package = if is_bookworm() { "rust-web-clippy" } else { "rust-clippy" };
         missing.needs.packages("clippy for the BPF target", &[package]);
     }
@@ -438,23 +438,9 @@ fn arm64(needs: &mut Needs) {
     needs.program("aarch64-linux-gnu-gcc", &["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross"]);
 }
 
-/// A compiler that can build the eBPF object.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum EbpfRustc {
-    /// Debian's compiler. Debian has a compiled `core` for the BPF target.
-    Debian(PathBuf),
-    /// rustup's nightly with rust-src, which compiles `core` itself.
-    Nightly,
-}
-
-/// Returns the compiler for the eBPF object: Debian's if it is installed, otherwise nightly with rust-src.
-pub(crate) fn ebpf_rustc() -> Option<EbpfRustc> {
-    let debian = PathBuf::from(DEBIAN_RUSTC);
-    if debian.is_file() && Path::new(DEBIAN_BPF_CORE).is_dir() {
-        return Some(EbpfRustc::Debian(debian));
-    }
-    let sysroot = output(Command::new("rustc").args(["+nightly", "--print", "sysroot"]))?;
-    Path::new(&sysroot).join("lib/rustlib/src").is_dir().then_some(EbpfRustc::Nightly)
+/// Returns whether Debian's compiler is installed, with its `core` for the BPF target.
+pub(crate) fn has_ebpf_rustc() -> bool {
+    Path::new(DEBIAN_RUSTC).is_file() && Path::new(DEBIAN_BPF_CORE).is_dir()
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
-use netsplit_agent::observe::probe::ProbeHosts;
+use netsplit_agent::{cut::check_way_to_host, observe::probe::ProbeHosts};
 use netsplit_model::{
     agent::{Agent, Answer, Counted, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
     at_once,
@@ -166,6 +166,23 @@ impl FleetMembers {
     /// Returns the places of the members that have machines of the inventory.
     pub(super) fn with_machines(&self) -> Vec<usize> {
         (0..self.0.len()).filter(|&place| self.0[place].has_machines).collect()
+    }
+
+    /// Refuses a plan that would cut the SSH connection to one of its hosts.
+    ///
+    /// A jump host may refuse the same plan, but its fix spares only its own end of the connection. So call this before any host is asked.
+    pub(super) fn check_ways_in(&self, plan: &Plan) -> Result<(), Refused> {
+        for node in &plan.nodes {
+            let member = self.of(&node.target)?;
+            let connections = member.agent.way_in();
+            if connections.is_empty() {
+                continue;
+            }
+            let part = Plan { description: String::new(), nodes: vec![node.clone()] };
+            check_way_to_host(&part, &connections, &[])
+                .map_err(|error| Refused::from(error).by_name(&member.name()))?;
+        }
+        Ok(())
     }
 
     /// Returns the SSH servers that this member connects to, as a jump host or as the controller: its plan may not end the way to them.

@@ -33,7 +33,7 @@ pub enum CutError {
     TwiceTheSame(Target),
     #[error(
         "rule {rule} would cut the SSH session that this command runs in, `{packet}`; leave its port or its \
-         peer out, for example by the key `except = [{{ ports = [22] }}, {{ peer_ports = [22] }}]`, which `--with` takes, too; or allow it with `netsplit apply --cut-own-session`"
+         peer out; for port 22, that is the key `except = [{{ ports = [22] }}, {{ peer_ports = [22] }}]`, which `--with` takes, too; or allow it with `netsplit apply --cut-own-session`"
     )]
     OwnSession { rule: usize, packet: String },
     #[error(

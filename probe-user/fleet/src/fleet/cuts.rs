@@ -103,6 +103,9 @@ impl Cuts {
             );
             return Err(Refused::of(RefusalReason::Request, said));
         }
+        if !request.cut_own_session {
+            self.members.check_ways_in(&request.plan)?;
+        }
         let parts = plans.iter().map(|(place, _)| *place).collect();
         let again = Some(CutRequest { id: Some(id.clone()), ..request.clone() });
         let held = FleetCut { parts, lease: request.lease, request: again, ..FleetCut::default() };

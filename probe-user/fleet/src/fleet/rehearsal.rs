@@ -13,6 +13,9 @@ use netsplit_model::{
 use crate::members::{FleetMember, FleetMembers};
 
 pub(super) fn rehearse(members: &FleetMembers, whole: &CutRehearsal) -> Result<(), Refused> {
+    if !whole.cut_own_session {
+        members.check_ways_in(&whole.plan)?;
+    }
     let mut by_host: BTreeMap<usize, Vec<NodePlan>> = BTreeMap::new();
     for node in &whole.plan.nodes {
         by_host.entry(members.place_of(&node.target)?).or_default().push(node.clone());
@@ -32,8 +35,7 @@ pub(super) fn rehearse(members: &FleetMembers, whole: &CutRehearsal) -> Result<(
 }
 
 fn on_host(member: &FleetMember, part: &CutRehearsal) -> Result<(), Refused> {
-    let connections = if part.cut_own_session { Vec::new() } else { member.agent.way_in() };
-    check_way_to_host(&part.plan, &connections, &part.protect)?;
+    check_way_to_host(&part.plan, &[], &part.protect)?;
     // To ask a pod, netsplit would have to add a container that stays.
     if part.plan.nodes.iter().any(|node| node.target.pod().is_some()) {
         return Ok(());
@@ -51,11 +53,11 @@ mod tests {
     use std::{net::SocketAddr, sync::Arc};
 
     use super::*;
-    use crate::{Fleet, members::Connected};
+    use crate::{Fleet, fleet::tests::cut_of, members::Connected};
     use netsplit_model::{
         agent::{Agent, Answer, RefusalReason, StopCheck},
         cluster::Target,
-        cut::BackendChoice,
+        cut::{BackendChoice, CutRequest},
         events::{ClockOffset, EventSink},
         policy::{Direction, PlannedRule, PortRange, Protocol},
     };
@@ -95,11 +97,10 @@ mod tests {
 
     #[test]
     fn the_controller_keeps_the_way_to_the_hosts_that_it_enters_itself() {
-        let ssh = |name: &str| Some(Target::Ssh(name.parse().unwrap()));
         // db2 is reached through db1.
         let hosts = [
-            (ssh("db1"), Host("192.0.2.9:50000", "10.0.0.1:22")),
-            (ssh("db2"), Host("10.0.0.1:50000", "10.0.0.2:22")),
+            (Some(ssh("db1")), Host("192.0.2.9:50000", "10.0.0.1:22")),
+            (Some(ssh("db2")), Host("10.0.0.1:50000", "10.0.0.2:22")),
         ];
         let members =
             hosts.map(|(host, agent)| FleetMember { host, agent: Arc::new(agent), has_machines: true });
@@ -113,10 +114,12 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_rehearsal_refuses_what_a_host_would() {
-        let ssh = |name: &str| Target::Ssh(name.parse().unwrap());
-        // db2 is reached through db1.
+    fn ssh(name: &str) -> Target {
+        Target::Ssh(name.parse().unwrap())
+    }
+
+    /// db2 is reached through db1.
+    fn fleet_with_jump_host() -> Fleet {
         let hosts =
             [("db1", Host("192.0.2.9:50000", "10.0.0.1:22")), ("db2", Host("10.0.0.1:50000", "10.0.0.2:22"))];
         let members = hosts.map(|(name, host)| FleetMember {
@@ -124,7 +127,32 @@ mod tests {
             agent: Arc::new(host),
             has_machines: true,
         });
-        let fleet = Fleet::new(members.into(), None, EventSink::discard());
+        Fleet::new(members.into(), None, EventSink::discard())
+    }
+
+    #[test]
+    fn a_cut_between_a_jump_host_and_a_host_behind_it_gets_the_fix_for_both() {
+        let node = |host: &str, peer: &str| {
+            let peers = vec![peer.parse().unwrap()];
+            let rules = vec![PlannedRule { ports: Vec::new(), peers, ..PlannedRule::sample() }];
+            NodePlan { node: host.to_owned(), target: ssh(host), rules }
+        };
+        let nodes = vec![node("db1", "10.0.0.2/32"), node("db2", "10.0.0.1/32")];
+        let plan = Plan { description: String::new(), nodes };
+        let rehearsal =
+            CutRehearsal { plan: plan.clone(), choice: None, cut_own_session: false, protect: Vec::new() };
+        let request = CutRequest { plan, ..cut_of([]) };
+        let fleet = fleet_with_jump_host();
+        for refused in
+            [fleet.rehearse_cut(&rehearsal).unwrap_err(), fleet.cuts.prepare(&request).unwrap_err()]
+        {
+            assert!(refused.said.starts_with("db2: rule 1 would cut the SSH session"), "{refused}");
+        }
+    }
+
+    #[test]
+    fn a_rehearsal_refuses_what_a_host_would() {
+        let fleet = fleet_with_jump_host();
         let (usual, port) = (PlannedRule::sample, || vec![PortRange { first: 22, last: 22 }]);
         let outward =
             PlannedRule { direction: Direction::Out, ports: Vec::new(), peer_ports: port(), ..usual() };

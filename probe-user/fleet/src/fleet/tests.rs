@@ -157,7 +157,7 @@ fn a_host_can_reboot_when_the_lease_of_its_cut_has_ended() {
     }
 }
 
-fn cut_of<const COUNT: usize>(hosts: [&str; COUNT]) -> CutRequest {
+pub(super) fn cut_of<const COUNT: usize>(hosts: [&str; COUNT]) -> CutRequest {
     let node = |host: &str| NodePlan {
         node: host.to_owned(),
         target: format!("ssh:{host}").parse().unwrap(),

@@ -6,6 +6,7 @@ mod cluster;
 mod cuts;
 mod datagrams;
 mod discovered;
+mod guides;
 mod pacemaker;
 mod recording;
 mod sudo;

@@ -13,6 +13,7 @@ use crate::{
     agents::{GUESS, discover_chosen, refused},
     words::listed,
 };
+use netsplit_agent::host::namespace_of;
 use netsplit_model::{
     agent::{Discovered, FoundPatroni, PatroniChoice, RefusalReason, Refused, Request, TO_THE_END},
     causes::in_a_line,
@@ -89,7 +90,9 @@ impl DiscoveredCluster {
             self.others.iter().filter_map(|target| self.store_machine(target, context)).collect();
         for (target, refusal) in unknown {
             if self.cluster.is_none() {
-                return Err(WithoutPatroni(refusal).into());
+                // No option helps with a namespace or a container that is not there.
+                let is_missing = target.is_here() && namespace_of(target).is_none();
+                return Err(if is_missing { refused(refusal) } else { WithoutPatroni(refusal).into() });
             }
             of_store.push(self.store_machine(target, context).ok_or_else(|| refused(refusal))?);
         }

@@ -32,6 +32,9 @@ impl Agent for FakeHosts {
         };
         match self.0.iter().find(|seen| seen.cluster.nodes[0].transport == *target) {
             Some(seen) => Ok(Answer::Discovered(Box::new(seen.clone()))),
+            None if !target.to_string().starts_with("netns:db") => {
+                Err(Refused::of(RefusalReason::Request, "no Patroni was found".to_owned()))
+            }
             None => Err(Refused::of(RefusalReason::Host, "it is down".to_owned())),
         }
     }
@@ -103,6 +106,19 @@ fn named_targets_have_to_answer_and_to_be_of_one_cluster() {
     assert_eq!(mixed.to_string(), "db2 belongs to the cluster `billing`, and the first node to `shop`");
     assert!(!mixed.is::<HostCannot>());
     assert!(find(&naming(&[1, 3]), None, &context).unwrap_err().is::<HostCannot>());
+}
+
+#[test]
+fn plain_is_suggested_only_for_a_target_that_exists() {
+    let context = Context { hosts: &FakeHosts(Vec::new()), notify: &|_| () };
+    for (target, help) in
+        [("local", Some(WITHOUT_PATRONI)), ("ssh:web", Some(WITHOUT_PATRONI)), ("netns:a-typo", None)]
+    {
+        let query = Query { targets: vec![Named::Target(target.parse().unwrap())], ..Query::default() };
+        let error = find(&query, None, &context).unwrap_err();
+        assert_eq!(error.help().map(|help| help.to_string()).as_deref(), help, "{target}");
+        assert!(!error.is::<HostCannot>(), "{target}");
+    }
 }
 
 #[test]

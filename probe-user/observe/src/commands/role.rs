@@ -66,30 +66,38 @@ impl RoleObserver {
     }
 
     pub(crate) async fn run(mut self) {
-        poll(self.period, async || {
-            let before = lock(&self.shared).get(&self.node.name).cloned();
-            let began = BootInstant::now();
-            let mut role = self.ask().await;
-            // A tool can fail once although its server is well.
-            if matches!(role, NodeRole::Down(_)) && before.as_ref().is_some_and(NodeRole::is_up) {
-                role = self.ask().await;
+        poll(self.period, async || self.watch_once().await).await;
+    }
+
+    async fn watch_once(&mut self) {
+        let was_up = lock(&self.shared).get(&self.node.name).is_some_and(NodeRole::is_up);
+        match self.look(was_up).await {
+            // A loss of power also kills the command. A second look ends the gap, which would otherwise last for a whole period.
+            NodeRole::Unknown(_) if was_up => drop(self.look(false).await),
+            NodeRole::WithoutData => sleep(WITHOUT_DATA).await,
+            _ => {}
+        }
+    }
+
+    /// Asks for the role, and reports it if it has changed.
+    async fn look(&mut self, was_up: bool) -> NodeRole {
+        let began = BootInstant::now();
+        let mut role = self.ask().await;
+        // A tool can fail once although its server is well.
+        if was_up && matches!(role, NodeRole::Down(_)) {
+            role = self.ask().await;
+        }
+        let before = lock(&self.shared).insert(self.node.name.clone(), role.clone());
+        // A message can have a time or a port in it, and so differ each time.
+        if before.is_none_or(|before| discriminant(&before) != discriminant(&role)) {
+            if let NodeRole::Unknown(why) = &role {
+                self.trouble.saw(format!("the role is unknown: {why}"));
+                self.state.saw_at(began, role.clone());
+            } else {
+                self.state.saw(role.clone());
             }
-            lock(&self.shared).insert(self.node.name.clone(), role.clone());
-            let has_no_data = role == NodeRole::WithoutData;
-            // A message can have a time or a port in it, and so differ each time.
-            if before.is_none_or(|before| discriminant(&before) != discriminant(&role)) {
-                if let NodeRole::Unknown(why) = &role {
-                    self.trouble.saw(format!("the role is unknown: {why}"));
-                    self.state.saw_at(began, role);
-                } else {
-                    self.state.saw(role);
-                }
-            }
-            if has_no_data {
-                sleep(WITHOUT_DATA).await;
-            }
-        })
-        .await;
+        }
+        role
     }
 
     async fn ask(&self) -> NodeRole {
@@ -185,6 +193,24 @@ mod tests {
         ] {
             assert_eq!(role_in(result, &node).to_string(), expected);
         }
+    }
+
+    #[tokio::test]
+    async fn a_look_that_was_killed_is_repeated_at_once() {
+        let folder = tempfile::tempdir().unwrap();
+        let script =
+            "echo >>looks; case $(wc -l <looks) in 1) echo leader ;; 2) exit 137 ;; *) echo down ;; esac";
+        let cluster = fakes::system(&format!("role = 'cd {}; {script}'", folder.path().display()));
+        let (reporter, events) = fakes::reporter();
+        let mut observer =
+            RoleObserver::new(&reporter, &cluster, &cluster.nodes[0], &SharedRoles::default()).unwrap();
+        observer.watch_once().await;
+        observer.watch_once().await;
+        let roles: Vec<NodeRole> = events.try_iter().filter_map(|event| event.after().cloned()).collect();
+        assert!(
+            matches!(roles[..], [NodeRole::Leader, NodeRole::Unknown(_), NodeRole::Down(_)]),
+            "{roles:?}"
+        );
     }
 
     #[tokio::test]

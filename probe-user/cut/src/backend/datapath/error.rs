@@ -112,11 +112,13 @@ pub(super) fn load_error(program: &'static str, source: ProgramError) -> Datapat
     DatapathError::Program { program, source: Box::new(source) }
 }
 
-/// Returns the last line of a verifier's log before its statistics.
+/// Returns the last line of a verifier's log before its statistics, and before the long explanation that some kernels add.
 fn verifiers_reason(log: &str) -> Option<&str> {
-    const STATISTICS: [&str; 4] = ["verification time", "stack depth", "subprog ", "processed "];
+    const STATISTICS: [&str; 5] =
+        ["verification time", "stack depth", "subprog ", "insns processed", "processed "];
     let is_reason = |line: &&str| !line.is_empty() && !STATISTICS.iter().any(|start| line.starts_with(start));
-    log.lines().map(str::trim).rfind(is_reason)
+    let lines = log.lines().map(str::trim).take_while(|line| !line.starts_with("Verification failed:"));
+    lines.filter(is_reason).last()
 }
 
 pub(super) fn pin_error(path: &Path, verb: &'static str, source: io::Error) -> DatapathError {
@@ -129,10 +131,18 @@ mod tests {
 
     #[test]
     fn one_line_of_a_verifiers_log_is_the_reason() {
-        let log = "0: (bf) r6 = r1\n1: (85) call unknown#188\ninvalid func unknown#188\nverification time 9 usec\n\
-                   stack depth 0+8\nsubprog 0 (xdp) main insns_self 2 insns_total 2 stack 8\n\
-                   processed 2 insns (limit 1000000) max_states_per_insn 0\n";
-        assert_eq!(verifiers_reason(log), Some("invalid func unknown#188"));
+        for rest in [
+            "",
+            "insns processed 2\n",
+            "subprog 0 (xdp) main insns_self 2 insns_total 2 stack 8\n",
+            "\nVerification failed: a call\n\nSuggestion:\n  Call another function.\n",
+        ] {
+            let log = format!(
+                "0: (bf) r6 = r1\n1: (85) call unknown#188\ninvalid func unknown#188\n{rest}verification time 9 usec\n\
+                 stack depth 0+8\nprocessed 2 insns (limit 1000000) max_states_per_insn 0\n"
+            );
+            assert_eq!(verifiers_reason(&log), Some("invalid func unknown#188"), "{rest}");
+        }
         assert_eq!(verifiers_reason("\n"), None);
     }
 }

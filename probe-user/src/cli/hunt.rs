@@ -28,7 +28,7 @@ use netsplit_report::hunt::{closing, details, warned, write};
 /// It makes many short runs, each with one to three faults.
 ///
 /// A finding is a run in which acknowledged writes are lost, two nodes are writable at the same time, clients cannot write for longer
-/// than a failover takes plus a margin, or the cluster does not recover. So is one that breaks another limit of the inventory's `[accept]`.
+/// than the limit of an outage, or the cluster does not recover. So is one that breaks another limit of the inventory's `[accept]`.
 /// Results that this table allows are not reported as findings. netsplit repeats a finding to rule out an accident, and looks for the smallest scenario that still shows it. The hunt's directory
 /// has a report, a scenario for each finding and the directory of each run.
 #[derive(Debug, clap::Args)]

@@ -71,7 +71,7 @@ pub(super) struct Args {
     /// Exit with 3 instead of 0 if a cut is unknown or was not tried. The tier `all` counts only if --tiers names it.
     #[arg(long, conflicts_with = "list")]
     require_complete: bool,
-    /// Let each cut last longer, to see harm that comes late. A cut is never shorter than a failover may take.
+    /// Let each cut last longer, to see harm that comes late. A cut is never shorter than the limit of an outage.
     #[arg(long, value_name = "SPAN", value_parser = span)]
     hold: Option<Duration>,
     /// How many labs to use in parallel. A run waits while the processors are full. If not given, two or three for each processor.

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, iter};
 use super::{ExitCode, exit::outcome, output::say};
 use crate::{
     agents::{ask_hosts, cuts_on, joined},
-    words::listed,
+    words::{listed, packet_count},
 };
 use netsplit_model::{
     agent::{Agent, OtherHosts, PutBack, RefusalReason, Refused, Removed, Request, TO_THE_END},
@@ -130,7 +130,11 @@ fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Re
             }
             Err(error) if error.reason == RefusalReason::NoSuchCut => {
                 for cut in known.iter().filter(|cut| cut.id == *id) {
-                    say(&format!("{id} on {}: had already ended, {} packets hit", cut.node, packets(cut)));
+                    say(&format!(
+                        "{id} on {}: had already ended, {} hit",
+                        cut.node,
+                        packet_count(packets(cut))
+                    ));
                     ended.insert(id.clone());
                 }
             }
@@ -225,7 +229,7 @@ fn tell(ended: &[CutStatus]) {
     for cut in ended {
         let packets = packets(cut);
         let after = if cut.expired { " after its time limit had ended it" } else { "" };
-        say(&format!("{} on {}: reverted{after}, {packets} packets hit", cut.id, cut.node));
+        say(&format!("{} on {}: reverted{after}, {} hit", cut.id, cut.node, packet_count(packets)));
     }
 }
 

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     agents::{ask_hosts, cuts_on, is_in},
-    words::listed,
+    words::{listed, packet_count},
 };
 use netsplit_judge::verdict::proof::Proven;
 use netsplit_model::{
@@ -232,7 +232,7 @@ fn hits(rule: &RuleStatus, now: BootInstant) -> Vec<String> {
         moment.map_or_else(|| "unknown".to_owned(), |moment| seconds(now.since(moment)) + " ago")
     };
     vec![
-        format!("{} packets", rule.packets),
+        packet_count(rule.packets),
         format!("{} bytes", rule.bytes),
         format!("first {}", ago(rule.first)),
         format!("last {}", ago(rule.last)),

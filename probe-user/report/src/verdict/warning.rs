@@ -55,7 +55,10 @@ fn fact(warning: &Warning) -> String {
     match warning {
         Warning::UnusedRule { rule, node, in_words, hit_monitoring } => {
             let rule = capitalised(&rule_in_words(rule));
-            format!("{rule}, «{in_words}» on {node}, may have tested nothing: {}.", seen(*hit_monitoring))
+            format!(
+                "{rule}, which has «{in_words}» on {node}, may have tested nothing: {}.",
+                seen(*hit_monitoring)
+            )
         }
         Warning::UnusedEntries { rule, entries, hit_monitoring } => {
             let (rule, entries) = (rule_in_words(rule), entries_in_words(entries));

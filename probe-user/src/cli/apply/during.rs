@@ -23,6 +23,7 @@ use crate::{
         output::say,
         revert::{packets, revert_words},
     },
+    words::packet_count,
 };
 use netsplit_agent::cut::watch_enforcement;
 use netsplit_judge::verdict::warnings::{UnusedRule, of_cut};
@@ -216,5 +217,5 @@ fn judge(cut: &Cut, ended: &[CutStatus], unenforced: &[String], status: ExitStat
         };
         return invalid(&format!("reverted; it hit no packet, so the command met no fault{fix}"));
     }
-    (own, format!("reverted, {hits} packets hit"))
+    (own, format!("reverted, {} hit", packet_count(hits)))
 }

@@ -30,8 +30,8 @@ fn is_cut(pair: &Pair) -> bool {
 fn the_exit_code_is_the_commands_unless_the_cut_did_nothing() {
     let pair = Pair::new();
     for (options, line, code, words) in [
-        (&[][..], "meet; echo out", 0, "reverted, 1 packets hit"),
-        (&["--backend", "nft"], "meet; exit 7", 7, "reverted, 1 packets hit"),
+        (&[][..], "meet; echo out", 0, "reverted, 1 packet hit"),
+        (&["--backend", "nft"], "meet; exit 7", 7, "reverted, 1 packet hit"),
         (&[], "meet; kill -SEGV $$", 139, "reverted"),
         (&[], "true", 4, "it hit no packet"),
         (&["--for", "1s"], "meet; sleep 1.5", 4, "before the command"),

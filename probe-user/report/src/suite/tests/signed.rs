@@ -58,7 +58,10 @@ fn a_rule_without_real_traffic_is_named_although_another_one_hit() {
         ["report.html", "report.md"].map(|name| std::fs::read_to_string(folder.path().join(name)).unwrap());
     let shown = crate::suite::closing(folder.path(), &result, &runs, Paint::Plain, 120, false);
     for report in [of_run, page, text, shown] {
-        assert!(report.contains("Rule 2, «drop tcp to 2379» on pg1, may have tested nothing"), "{report}");
+        assert!(
+            report.contains("Rule 2, which has «drop tcp to 2379» on pg1, may have tested nothing"),
+            "{report}"
+        );
     }
 }
 

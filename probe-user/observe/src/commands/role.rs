@@ -26,6 +26,11 @@ const PAUSED: Duration = Duration::from_millis(500);
 /// The pause after the role `none`. Most nodes have it for most groups, and it hardly ever changes.
 const WITHOUT_DATA: Duration = Duration::from_secs(1);
 
+/// How often a role that has just become unknown is asked again before the next period. A lab's loss of power kills all commands of a node
+/// for a moment, and a whole period can be a gap that makes the split brain unknown.
+const FURTHER_LOOKS: usize = 3;
+const BEFORE_FURTHER_LOOK: Duration = Duration::from_millis(100);
+
 /// The exit codes of `timeout` when its time is over, and of a command that SIGKILL or SIGTERM has ended.
 const CUT_SHORT: [i32; 3] = [124, 137, 143];
 
@@ -71,11 +76,16 @@ impl RoleObserver {
 
     async fn watch_once(&mut self) {
         let was_up = lock(&self.shared).get(&self.node.name).is_some_and(NodeRole::is_up);
-        match self.look(was_up).await {
-            // A loss of power also kills the command. A second look ends the gap, which would otherwise last for a whole period.
-            NodeRole::Unknown(_) if was_up => drop(self.look(false).await),
-            NodeRole::WithoutData => sleep(WITHOUT_DATA).await,
-            _ => {}
+        let mut role = self.look(was_up).await;
+        for _ in 0..FURTHER_LOOKS {
+            if !was_up || !matches!(role, NodeRole::Unknown(_)) {
+                break;
+            }
+            sleep(BEFORE_FURTHER_LOOK).await;
+            role = self.look(false).await;
+        }
+        if role == NodeRole::WithoutData {
+            sleep(WITHOUT_DATA).await;
         }
     }
 
@@ -196,10 +206,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_look_that_was_killed_is_repeated_at_once() {
+    async fn a_look_that_was_killed_is_repeated_before_the_next_period() {
         let folder = tempfile::tempdir().unwrap();
         let script =
-            "echo >>looks; case $(wc -l <looks) in 1) echo leader ;; 2) exit 137 ;; *) echo down ;; esac";
+            "echo >>looks; case $(wc -l <looks) in 1) echo leader ;; 2 | 3) exit 137 ;; *) echo down ;; esac";
         let cluster = fakes::system(&format!("role = 'cd {}; {script}'", folder.path().display()));
         let (reporter, events) = fakes::reporter();
         let mut observer =

@@ -117,8 +117,8 @@ fn verifiers_reason(log: &str) -> Option<&str> {
     const STATISTICS: [&str; 5] =
         ["verification time", "stack depth", "subprog ", "insns processed", "processed "];
     let is_reason = |line: &&str| !line.is_empty() && !STATISTICS.iter().any(|start| line.starts_with(start));
-    let lines = log.lines().map(str::trim).take_while(|line| !line.starts_with("Verification failed:"));
-    lines.filter(is_reason).last()
+    let before = log.rsplit_once("\nVerification failed:").map_or(log, |(before, _)| before);
+    before.lines().map(str::trim).rfind(is_reason)
 }
 
 pub(super) fn pin_error(path: &Path, verb: &'static str, source: io::Error) -> DatapathError {

@@ -5,13 +5,14 @@ use std::{collections::BTreeSet, iter};
 use super::{ExitCode, exit::outcome, output::say};
 use crate::{
     agents::{ask_hosts, cuts_on, joined},
-    words::{listed, packet_count},
+    words::listed,
 };
 use netsplit_model::{
     agent::{Agent, OtherHosts, PutBack, RefusalReason, Refused, Removed, Request, TO_THE_END},
     causes::in_a_line,
     cluster::Target,
     cut::{CutId, CutStatus},
+    document::counted,
 };
 
 /// End cuts, and remove only what netsplit created.
@@ -133,7 +134,7 @@ fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Re
                     say(&format!(
                         "{id} on {}: had already ended, {} hit",
                         cut.node,
-                        packet_count(packets(cut))
+                        counted(packets(cut), "packet")
                     ));
                     ended.insert(id.clone());
                 }
@@ -229,7 +230,7 @@ fn tell(ended: &[CutStatus]) {
     for cut in ended {
         let packets = packets(cut);
         let after = if cut.expired { " after its time limit had ended it" } else { "" };
-        say(&format!("{} on {}: reverted{after}, {} hit", cut.id, cut.node, packet_count(packets)));
+        say(&format!("{} on {}: reverted{after}, {} hit", cut.id, cut.node, counted(packets, "packet")));
     }
 }
 

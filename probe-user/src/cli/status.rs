@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     agents::{ask_hosts, cuts_on, is_in},
-    words::{listed, packet_count},
+    words::listed,
 };
 use netsplit_judge::verdict::proof::Proven;
 use netsplit_model::{
@@ -25,6 +25,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{InventoryFile, Target},
     cut::{CutStatus, HookStatus, RuleStatus},
+    document::counted,
     events::{LeftBehind, Payload},
     proof::EdgeVerdict,
     traffic::{CutTraffic, RuleTraffic},
@@ -232,7 +233,7 @@ fn hits(rule: &RuleStatus, now: BootInstant) -> Vec<String> {
         moment.map_or_else(|| "unknown".to_owned(), |moment| seconds(now.since(moment)) + " ago")
     };
     vec![
-        packet_count(rule.packets),
+        counted(rule.packets, "packet"),
         format!("{} bytes", rule.bytes),
         format!("first {}", ago(rule.first)),
         format!("last {}", ago(rule.last)),

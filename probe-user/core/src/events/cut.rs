@@ -12,6 +12,7 @@ use crate::{
     policy::{Action, PlannedRule, part_of, rule_in_words},
     proof::{Edge, EdgeProbe, EdgeVerdict, PlannedEdge},
 };
+use netsplit_text::document::counted;
 
 /// A cut that came into force on a node.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -220,7 +221,7 @@ impl HitSummary {
 
 impl Payload for HitSummary {
     fn in_words(&self) -> String {
-        format!("{} packets, {} bytes", self.packets, self.bytes)
+        format!("{}, {} bytes", counted(self.packets, "packet"), self.bytes)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Decides what probes and counters prove about an edge.
 
 use super::{Edge, EdgeProbe, EdgeVerdict, PlannedEdge, ProbeKind, ProbeMet, RuleHits};
+use netsplit_text::document::counted;
 
 /// Returns the verdict on each edge.
 ///
@@ -85,16 +86,14 @@ fn verdict_of_counters(
         Err(why) => format!("no probe can be made: {why}"),
         Ok(_) => "no probe was made".to_owned(),
     };
+    let hit = format!("the rule hit {}", counted(packets, "packet"));
     match packets {
         0 => (EdgeVerdict::NoTraffic, format!("nothing was hit, and {why_not}")),
         // A hit proves that the packet was dropped or went on. It does not prove that the sender got an answer.
-        _ if alone && !edge.action.answers() => {
-            (EdgeVerdict::Confirmed, format!("{packets} packets were hit; {why_not}"))
+        _ if alone && !edge.action.answers() => (EdgeVerdict::Confirmed, format!("{hit}; {why_not}")),
+        _ if alone => {
+            (EdgeVerdict::NoTraffic, format!("{hit}, but the effect on their senders is unknown: {why_not}"))
         }
-        _ if alone => (
-            EdgeVerdict::NoTraffic,
-            format!("{packets} packets were hit, but the effect on their senders is unknown: {why_not}"),
-        ),
         _ => (EdgeVerdict::NoTraffic, format!("the rule cuts several pairs of hosts, and {why_not}")),
     }
 }

@@ -35,7 +35,7 @@ pub enum HarmKind {
     NotHealthy,
     /// Two nodes were writable, or held a virtual address, at the same time.
     SplitBrain,
-    /// Clients could not write for longer than is acceptable. The default limit is the time that a failover takes. Or they were
+    /// Clients could not write for longer than is acceptable. Or they were
     /// served too badly for another limit, which the story names.
     Outage,
 }

@@ -143,7 +143,7 @@ impl Ports {
     }
 }
 
-/// Returns the longest outage that is no harm: the inventory's limit if it is a time, or else the time of a failover.
+/// Returns the longest outage that is no harm: the inventory's limit if it is a time, or else the default limit of a hunt.
 pub(crate) fn longest_outage(cluster: &Inventory) -> Duration {
     let mut cluster = cluster.clone();
     cluster.accept.outage.take_if(|limit| *limit == TimeLimit::Any);

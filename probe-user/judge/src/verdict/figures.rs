@@ -3,7 +3,11 @@
 use std::cmp::Ordering;
 
 use super::RunResult;
-use netsplit_model::{clients::client_in_words, clock::in_short_seconds, document::in_a_row};
+use netsplit_model::{
+    clients::client_in_words,
+    clock::in_short_seconds,
+    document::{counted, in_a_row},
+};
 use netsplit_record::{
     Accepted, ApplicationResult, Figure, FigureKind, FigureUnit, Figures, OutageEnd, Uncounted, WRITE_PAUSE,
     Warning,
@@ -95,10 +99,6 @@ fn each(figures: &Figures, number: impl Fn(&Uncounted) -> Option<String>) -> Opt
         .filter_map(|met| Some(format!("{} {}", who(&met.client), number(met)?)))
         .collect();
     (!all.is_empty()).then(|| all.join(", and "))
-}
-
-fn counted(count: u64, one: &str) -> String {
-    format!("{count} {one}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Says which clients waited clearly longer than the RTO.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{FINDS, counted, file, map, top};
+use super::{FINDS, file, map, top};
 use crate::{
     Tone,
     directory::link,
@@ -17,6 +17,7 @@ use netsplit_judge::{
     hunt::{Find, HuntResult},
     recorder::{EVENTS_FILE, read_events},
 };
+use netsplit_model::document::counted;
 
 /// `directory` has the journal with the warnings, and the records that the charts are drawn from.
 pub(super) fn document(result: &HuntResult, directory: &Path) -> Document {

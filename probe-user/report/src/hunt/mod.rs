@@ -23,6 +23,7 @@ use netsplit_judge::{
         name,
     },
 };
+use netsplit_model::document::counted;
 
 /// The folder with the scenarios of the finds.
 const FINDS: &str = "finds";
@@ -97,10 +98,6 @@ fn useless_standbys(runs: &[(String, &Figures)]) -> Option<String> {
          `unreplicated` or `read_outage` in [accept].",
         counted(harmed.len(), "run")
     ))
-}
-
-fn counted(count: usize, word: &str) -> String {
-    format!("{count} {word}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Returns the name of a find's scenario file.

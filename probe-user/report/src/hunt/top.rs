@@ -1,6 +1,6 @@
 //! The summary of a hunt: its worst findings, and then the warnings.
 
-use super::{FINDS, counted};
+use super::FINDS;
 use crate::{
     Tone,
     document::{Block, Link, Text},
@@ -11,6 +11,7 @@ use netsplit_judge::{
     hunt::{Find, HuntResult},
     verdict::figures::{lost_elsewhere, rows, stranded_places},
 };
+use netsplit_model::document::counted;
 
 /// With this many findings, the summary fits one screen.
 const MOST_FINDS: usize = 4;

@@ -3,9 +3,9 @@
 use super::{
     grade::Grade,
     outcome::{has_pause, is_only_slow, of_outcome, of_standbys, old_reads, waiting_place},
-    summary::counted,
 };
 use netsplit_judge::map::{CutResult, MapHarm, MapTrial, Outcome, Tier, action_name, lost_writes};
+use netsplit_model::document::counted;
 
 pub(super) fn decided(cut: &CutResult) -> impl Iterator<Item = &Outcome> {
     cut.runs.iter().filter_map(MapTrial::decided)

@@ -1,10 +1,11 @@
 //! Sorts the cuts of a map by what they do now, and at the next failover.
 
-use super::{cell, grade::Grade, outcome::of_run, summary::counted};
+use super::{cell, grade::Grade, outcome::of_run};
 use netsplit_judge::{
     hunt::CutAction,
     map::{CutResult, LeaderLoss, MapResult, MapTrial},
 };
+use netsplit_model::document::counted;
 
 pub(super) const SAFE: &str = "Safe now and at a failover";
 pub(super) const OPEN: &str = "Survived, but the next failover is unknown";

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use super::summary::{self, FlowRow, counted};
+use super::summary::{self, FlowRow};
 use crate::{table::columns, text::trimmed};
 use netsplit_judge::{
     crew::about,
     map::{MapResult, Tier, action_name},
 };
+use netsplit_model::document::counted;
 
 /// Returns the flows, the cuts and the expected time of a map that has tried nothing. `with_cuts` names each set of links, too.
 pub fn listing(result: &MapResult, with_cuts: bool) -> String {

@@ -8,6 +8,7 @@ use netsplit_judge::{
     crew::about,
     map::{CutResult, Flow, MachineRole, MapResult, MapTrial, Shape, Tier, TierResult},
 };
+use netsplit_model::document::counted;
 
 /// A flow with its cuts: drop, reject, and reset if it is of TCP.
 pub(super) struct FlowRow<'r> {
@@ -203,10 +204,6 @@ pub(super) fn scope(result: &MapResult) -> Vec<String> {
         );
     }
     lines
-}
-
-pub(super) fn counted(count: usize, word: &str) -> String {
-    format!("{count} {word}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Returns the cuts of links that have a run, the worst first.

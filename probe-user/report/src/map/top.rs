@@ -8,7 +8,7 @@ use super::{
     findings::Finding,
     grade::Grade,
     outcome::old_reads,
-    summary::{self, counted},
+    summary,
 };
 use crate::{
     Tone,
@@ -16,6 +16,7 @@ use crate::{
     summary::proposed,
 };
 use netsplit_judge::map::{CutResult, MapResult};
+use netsplit_model::document::counted;
 
 /// With these limits, the summary fits one screen.
 const MOST_HARMFUL: usize = 8;

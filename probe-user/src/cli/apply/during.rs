@@ -23,7 +23,6 @@ use crate::{
         output::say,
         revert::{packets, revert_words},
     },
-    words::packet_count,
 };
 use netsplit_agent::cut::watch_enforcement;
 use netsplit_judge::verdict::warnings::{UnusedRule, of_cut};
@@ -32,6 +31,7 @@ use netsplit_model::{
     clock::wait_until,
     cluster::Target,
     cut::{Cut, CutId, CutStatus},
+    document::counted,
     events::{Payload, Unenforced},
     policy::rule_in_words,
     traffic::{CutTraffic, CutUsage, RuleTraffic, WrittenRule},
@@ -217,5 +217,5 @@ fn judge(cut: &Cut, ended: &[CutStatus], unenforced: &[String], status: ExitStat
         };
         return invalid(&format!("reverted; it hit no packet, so the command met no fault{fix}"));
     }
-    (own, format!("reverted, {} hit", packet_count(hits)))
+    (own, format!("reverted, {} hit", counted(hits, "packet")))
 }

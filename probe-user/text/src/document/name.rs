@@ -1,5 +1,7 @@
 //! Checks names, which appear in reports, commands and paths.
 
+use std::fmt::Display;
+
 use crate::visible::is_hidden;
 
 /// Returns why a text cannot be a name.
@@ -59,6 +61,13 @@ pub fn in_a_row(words: impl IntoIterator<Item = impl Into<String>>, last: &str) 
         Some((final_word, others)) => format!("{} {last} {final_word}", others.join(", ")),
         None => String::new(),
     }
+}
+
+/// Returns a number with its noun, such as `1 packet` or `12 packets`.
+#[doc(hidden)]
+pub fn counted<Number: Copy + Display + PartialEq + From<u8>>(count: Number, noun: &str) -> String {
+    let ending = if count == Number::from(1) { "" } else { "s" };
+    format!("{count} {noun}{ending}")
 }
 
 #[cfg(test)]

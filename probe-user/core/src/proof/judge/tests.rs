@@ -132,7 +132,7 @@ fn an_edge_without_probes_is_known_by_its_counter_or_not_at_all() {
     let answers = PlannedEdge { action: Action::Reset, ..alone.clone() };
     for (edge, packets, verdict, words) in [
         (&alone, 0, NoTraffic, "nothing was hit, and no probe can be made: no inventory"),
-        (&alone, 7, Confirmed, "7 packets were hit"),
+        (&alone, 7, Confirmed, "the rule hit 7 packets"),
         (&answers, 7, NoTraffic, "the effect on their senders is unknown"),
     ] {
         let (met, why) = one(edge, &[], packets);

@@ -22,7 +22,7 @@ pub(super) fn write(target: Target, out: &Path, made_at: &str) -> Result<(), Fai
     // The tool writes a file beside the manifest of each crate in the workspace.
     let bill = fs::read_to_string(root.join("probe-user/netsplit.cdx.json"));
     let mut tidy = Command::new("find");
-    tidy.arg(root).args(["-maxdepth", "3", "-name", "netsplit.cdx.json", "-delete"]);
+    tidy.arg(root).args(["-maxdepth", "4", "-name", "netsplit.cdx.json", "-delete"]);
     made.and(command::run(&mut tidy))?;
     let bill = bill.map_err(Failure::io("cannot read what cargo-cyclonedx wrote"))?;
     // Without the checkout's path, the file is the same on every machine.

@@ -78,8 +78,28 @@ impl Drop for Name {
     fn drop(&mut self) {
         // A lab whose start failed has no folder, but it has logs.
         for lab in self.labs().iter().chain([&self.0]) {
+            if thread::panicking() {
+                keep_logs(lab);
+            }
             if let Err(error) = Lab::remove(lab) {
                 assert!(thread::panicking(), "the lab {lab} stays behind: {error}");
+            }
+        }
+    }
+}
+
+/// Copies the logs of a lab's servers to `target/tmp/failed-labs`, so that they can explain why its test failed.
+fn keep_logs(lab: &LabName) {
+    let layout = Layout::of(lab);
+    let kept = Path::new(env!("CARGO_TARGET_TMPDIR")).join("failed-labs").join(lab.as_str());
+    let entries = |folder: PathBuf| fs::read_dir(folder).into_iter().flatten().flatten();
+    for machine in entries(layout.root()).chain(entries(layout.failed())) {
+        let folder = kept.join(machine.file_name());
+        for log in entries(machine.path()).filter(|it| it.path().extension().is_some_and(|it| it == "log")) {
+            let copied =
+                fs::create_dir_all(&folder).and_then(|()| fs::copy(log.path(), folder.join(log.file_name())));
+            if let Err(error) = copied {
+                eprintln!("{} is lost: {error}", log.path().display());
             }
         }
     }

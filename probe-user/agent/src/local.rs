@@ -19,7 +19,8 @@ use netsplit_cut::{
     probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
 };
 use netsplit_host::{
-    Following, Process, ServiceManager, check_whereabouts, identify, is_own, own_name, secrets, servers_of,
+    Following, Process, ServiceManager, addresses_held, check_whereabouts, identify, is_own, own_name,
+    secrets, servers_of,
 };
 use netsplit_model::{
     agent::{
@@ -32,7 +33,7 @@ use netsplit_model::{
     cut::{CutId, CutRehearsal, CutRequest, CutStatus},
     events::{Event, EventSink, OrphanedActions, Reverted, Source, Trouble},
     lock,
-    policy::Lookup,
+    policy::{Lookup, Plan},
     proof::PlannedEdge,
 };
 use netsplit_observe::{ObserveError, connections, read_ids};
@@ -132,26 +133,22 @@ impl Local {
         HostFacts { kernel: release.trim().to_owned(), servers, why_nft: why_nft(), hosts: BTreeMap::new() }
     }
 
-    /// Keeps a prepared cut until the controller commits or abandons it.
-    fn keep(&self, ready: Ready) -> Answer {
+    /// Prepares a cut, and keeps it until the controller commits or abandons it. Only if it `waits` does it wait for other controllers.
+    fn prepare(&self, asked: CutRequest, waits: bool) -> Result<Answer, Refused> {
+        let (plan, protect) = (asked.plan.clone(), asked.protect.clone());
+        let prepared =
+            if waits { Ready::prepare(asked) } else { Ready::prepare_within(asked, Duration::ZERO) };
+        let ready = match prepared {
+            Ok(ready) => ready,
+            Err(error) if error.is_busy() && !waits => {
+                return Err(Refused::because(RefusalReason::Busy, &error));
+            }
+            Err(error) => return Err(refusal(error, &plan, &protect)),
+        };
         let id = ready.id().clone();
         lock(&self.own_ids).insert(id.clone());
         lock(&self.ready).insert(id.clone(), ready);
-        Answer::Prepared(id)
-    }
-
-    fn prepare(&self, asked: CutRequest) -> Result<Answer, Refused> {
-        let protect = asked.protect.clone();
-        Ok(self.keep(Ready::prepare(asked).map_err(|error| refusal(error, &protect))?))
-    }
-
-    fn prepare_if_free(&self, asked: CutRequest) -> Result<Answer, Refused> {
-        let protect = asked.protect.clone();
-        match Ready::prepare_within(asked, Duration::ZERO) {
-            Ok(ready) => Ok(self.keep(ready)),
-            Err(error) if error.is_busy() => Err(Refused::because(RefusalReason::Busy, &error)),
-            Err(error) => Err(refusal(error, &protect)),
-        }
+        Ok(Answer::Prepared(id))
     }
 
     fn take(&self, id: &CutId) -> Result<Ready, CutError> {
@@ -294,14 +291,19 @@ impl Local {
     }
 }
 
-/// Says why this machine refuses a cut, with the ports of the SSH sessions in which this process runs.
-fn refusal(error: CutError, protect: &[Protected]) -> Refused {
-    cut::refusal_with_exception(error, &cut::own_connections(), protect)
+/// Says why this machine refuses a plan. The suggested exception needs the SSH sessions in which this process runs, and the nodes' addresses.
+fn refusal(error: CutError, plan: &Plan, protect: &[Protected]) -> Refused {
+    if !matches!(error, CutError::OwnSession { .. } | CutError::Protected { .. }) {
+        return error.into();
+    }
+    let held = plan.nodes.iter().flat_map(|node| addresses_held(&node.target));
+    let own: Vec<_> = held.map(|(_, address)| address).collect();
+    cut::refusal_with_exception(error, &cut::own_connections(), protect, &own)
 }
 
 impl Agent for Local {
     fn rehearse_cut(&self, rehearsal: &CutRehearsal) -> Result<(), Refused> {
-        cut::rehearse(rehearsal).map_err(|error| refusal(error, &rehearsal.protect))
+        cut::rehearse(rehearsal).map_err(|error| refusal(error, &rehearsal.plan, &rehearsal.protect))
     }
 
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
@@ -339,7 +341,7 @@ impl Local {
             Request::Preview { node, choice } => Ok(Answer::Hooks(cut::plan_enforcement(&node, choice)?)),
             Request::CheckWayIn { plan, cut_own_session, protect } => {
                 cut::check_way_in(&plan, cut_own_session, &protect)
-                    .map_err(|error| refusal(error, &protect))?;
+                    .map_err(|error| refusal(error, &plan, &protect))?;
                 Ok(Answer::Done)
             }
             Request::Decide { node, packets, choice } => {
@@ -380,8 +382,8 @@ impl Local {
                 let found = found.map_err(|error| Refused::because(RefusalReason::Namespace, &error))?;
                 return Ok(Answer::Namespace(found));
             }
-            Request::Prepare(asked) => return self.prepare(*asked),
-            Request::PrepareIfFree(asked) => return self.prepare_if_free(*asked),
+            Request::Prepare(asked) => return self.prepare(*asked, true),
+            Request::PrepareIfFree(asked) => return self.prepare(*asked, false),
             Request::Arm { cut, at } => self.arm(cut, at)?,
             Request::Commit(id) => return self.commit(&id),
             Request::Abandon(id) => drop(lock(&self.ready).remove(&id)),

@@ -1,6 +1,8 @@
 //! The agents of several hosts as one agent.
 
 mod cuts;
+#[cfg(test)]
+mod host_over_ssh;
 mod parts;
 mod rehearsal;
 mod scripts;
@@ -16,7 +18,7 @@ use std::{
 use serde_json::json;
 
 use cuts::{Cuts, FleetCut, together};
-use netsplit_agent::{cut::OpenConnections, observe::probe::ProbeHosts};
+use netsplit_agent::{cut::Connections, observe::probe::ProbeHosts};
 use netsplit_model::{
     agent::{
         ActionOutcome, ActionRequest, Agent, Answer, CheckResult, Connection, HostFacts, Operation,
@@ -146,10 +148,10 @@ impl Fleet {
             let seen = HostSeen { kernel: facts.kernel, clock, through: None };
             all.hosts.insert(host.to_string(), seen);
         }
-        let open = OpenConnections::read();
+        let mut open = Connections::default();
         for jump_host in &self.members.0 {
             let Some(name) = &jump_host.host else { continue };
-            for (member, _) in self.members.behind(jump_host, &open) {
+            for (member, _) in self.members.behind(jump_host, &mut open) {
                 let host = member.host.as_ref().map(ToString::to_string);
                 if let Some(seen) = host.and_then(|host| all.hosts.get_mut(&host)) {
                     seen.through = Some(name.to_string());
@@ -312,7 +314,7 @@ impl Fleet {
         act: ActionRequest,
         stop: &StopCheck<'_>,
     ) -> Result<ActionOutcome, Refused> {
-        let behind = self.members.behind(member, &OpenConnections::read());
+        let behind = self.members.behind(member, &mut Connections::default());
         let behind: Vec<_> = behind.into_iter().map(|(behind, _)| behind).collect();
         self.check_reboot(member, &behind)?;
         for one in &behind {

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::{cut::OpenConnections, observe::probe::ProbeHosts};
+use netsplit_agent::{cut::Connections, observe::probe::ProbeHosts};
 use netsplit_model::{
     agent::{Agent, Answer, Counted, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
     at_once,
@@ -202,23 +202,26 @@ impl FleetMembers {
     pub(super) fn behind(
         &self,
         jump_host: &FleetMember,
-        open: &OpenConnections,
+        open: &mut Connections,
     ) -> Vec<(&FleetMember, Ends)> {
         let entered: Vec<IpAddr> = jump_host.agent.way_in().iter().map(|(_, server)| server.ip()).collect();
         if entered.is_empty() {
             return Vec::new();
         }
         let addresses = LazyCell::new(|| jump_host.agent.addresses());
-        let through = |&(client, server): &Ends| {
+        let mut through = |&(client, server): &Ends| {
             if entered.contains(&server.ip()) {
                 return false;
+            }
+            if entered.contains(&client.ip()) {
+                return true;
             }
             // Two hosts can have the same inner address. The controller's connections are the jump host's only if it is the same host.
             let is_of_other_host =
                 open.begins_here(client) && jump_host.agent.boot() != netsplit_agent::boot();
-            entered.contains(&client.ip()) || !is_of_other_host && addresses.contains(&client.ip())
+            !is_of_other_host && addresses.contains(&client.ip())
         };
-        let way = |member: &FleetMember| member.agent.way_in().into_iter().find(through);
+        let mut way = |member: &FleetMember| member.agent.way_in().into_iter().find(&mut through);
         self.0.iter().filter_map(|member| Some((member, way(member)?))).collect()
     }
 

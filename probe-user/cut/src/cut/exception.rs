@@ -1,6 +1,9 @@
 //! The key `except` that a refusal suggests. It spares all that is protected: a key for less would lead to the next refusal.
 
-use std::{collections::BTreeSet, net::SocketAddr};
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, SocketAddr},
+};
 
 use super::CutError;
 use crate::backend::would_cut_protected;
@@ -9,35 +12,44 @@ use netsplit_model::{
     cluster::Protected,
 };
 
-/// Turns an error into a refusal. `ssh` has the client's and the server's end of each SSH connection that the command needs.
+/// Turns an error into a refusal. `ssh` has the client's and the server's end of each SSH connection that the command needs. `own` has
+/// the addresses of the nodes with a rule.
 pub fn refusal_with_exception(
     error: CutError,
     ssh: &[(SocketAddr, SocketAddr)],
     protect: &[Protected],
+    own: &[IpAddr],
 ) -> Refused {
     let said = match &error {
         CutError::OwnSession { .. } => {
-            let ports = ssh.iter().map(|(_, server)| server.port()).collect();
+            let ports: Vec<u16> = ssh.iter().map(|(_, server)| server.port()).collect();
             format!(
                 "{error}; for the ports of SSH, that is the key `{}`, which `--with` takes, too; or allow it with `netsplit apply --cut-own-session`",
-                key(&ports, protect)
+                key(&ports, protect, own)
             )
         }
-        CutError::Protected { rule, address, packet } if protect.iter().any(|other| other != address) => {
+        CutError::Protected { rule, address, packet } => {
             // The end of a tunnel is protected, although it is not in the list.
             let all = [&[*address], protect].concat();
-            would_cut_protected(*rule, address, packet, &key(&BTreeSet::new(), &all))
+            would_cut_protected(*rule, address, packet, &key(&[], &all, own))
         }
         _ => return error.into(),
     };
     Refused::of(RefusalReason::Request, said)
 }
 
-/// Returns the key that spares these ports at both ends, and these addresses.
-fn key(ports: &BTreeSet<u16>, protect: &[Protected]) -> String {
+/// Returns the key that spares these ports at both ends, and the protected addresses.
+pub(super) fn key(ports: &[u16], protect: &[Protected], own: &[IpAddr]) -> String {
+    let mut ports: BTreeSet<u16> = ports.iter().copied().collect();
+    // A node is not its own peer, so an exception for `peers` would not spare its address.
+    for protected in protect {
+        if own.iter().any(|&address| protected.addresses == address.into()) {
+            ports.extend(protected.port);
+        }
+    }
     let mut items = Vec::new();
     if !ports.is_empty() {
-        let ports = Vec::from_iter(ports);
+        let ports = Vec::from_iter(&ports);
         items.push(format!("{{ ports = {ports:?} }}, {{ peer_ports = {ports:?} }}"));
     }
     for protected in protect.iter().filter(|it| it.port.is_none_or(|port| !ports.contains(&port))) {
@@ -58,16 +70,25 @@ mod tests {
         let protect: [Protected; 2] = ["10.9.0.12", "10.9.0.13:5432"].map(|it| it.parse().unwrap());
         let refusal = |protect: &[Protected], address| {
             let error = CutError::Protected { rule: 1, address, packet: "a packet".to_owned() };
-            refusal_with_exception(error, &[], protect).said
+            refusal_with_exception(error, &[], protect, &[]).said
         };
         let both = "`except = [{ peers = [\"10.9.0.13\"], ports = [5432] }, { peers = [\"10.9.0.13\"], peer_ports = [5432] }, \
                     { peers = [\"10.9.0.12\"] }]`";
         for (said, key) in [
             (refusal(&protect, protect[1]), both),
             (refusal(&protect[..1], protect[1]), both),
-            (refusal(&protect[..1], protect[0]), "`except = { peers = [\"10.9.0.12\"] }`"),
+            (refusal(&protect[..1], protect[0]), "`except = [{ peers = [\"10.9.0.12\"] }]`"),
         ] {
             assert!(said.contains(key), "{said}");
         }
+    }
+
+    #[test]
+    fn the_key_spares_a_nodes_own_address_by_its_port() {
+        let protect = ["10.9.0.1:2222", "10.9.0.0/24:22", "10.9.0.12"].map(|it| it.parse().unwrap());
+        assert_eq!(
+            key(&[22], &protect, &["10.9.0.1".parse().unwrap()]),
+            "except = [{ ports = [22, 2222] }, { peer_ports = [22, 2222] }, { peers = [\"10.9.0.12\"] }]"
+        );
     }
 }

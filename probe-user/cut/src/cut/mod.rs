@@ -3,6 +3,7 @@
 mod apply;
 mod exception;
 mod names;
+mod own_address;
 mod protect;
 mod ready;
 mod rehearsal;
@@ -26,9 +27,9 @@ pub use ready::{Ready, apply};
 pub use rehearsal::{check_way_to_host, rehearse};
 pub use revert::{Guard, revert, revert_all, revert_on, revert_targets};
 pub use sockets::SocketError;
-pub use ssh::own_connections;
 #[doc(hidden)]
-pub use ssh_client::OpenConnections;
+pub use ssh::Connections;
+pub use ssh::own_connections;
 #[doc(hidden)]
 pub use status::traffic;
 pub use status::{other_hosts, parts_of, remember, status};

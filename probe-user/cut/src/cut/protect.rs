@@ -3,7 +3,7 @@
 //! The check uses the compiled tables, not the policy's text, and covers all packets at once: see [`Tables::first_of`].
 
 use super::{
-    CutError,
+    CutError, own_address,
     ssh::{Connections, own_sessions},
     tunnel,
 };
@@ -12,7 +12,7 @@ use netsplit_host::namespace_of;
 use netsplit_model::{
     cluster::Protected,
     policy::{NodePlan, Plan},
-    tables::{RankedRule, Tables, Traffic, compile},
+    tables::{PacketQuery, RankedRule, Tables, Traffic, compile},
 };
 
 /// Refuses a plan that would decide a packet between one of its nodes and a protected address.
@@ -24,19 +24,16 @@ pub(super) fn check(plan: &Plan, protected: &[Protected]) -> Result<(), CutError
         let tables = tables(node)?;
         for &address in protected {
             let traffic = Traffic { peers: address.addresses, port: address.port };
-            let Some((rank, packet)) = tables.first_of(&traffic) else { continue };
-            let place = tables.ruleset.entries[rank].counter as usize;
-            return Err(CutError::Protected {
-                rule: node.rules.get(place).map_or(0, |rule| rule.origin) + 1,
-                address,
-                packet: packet.in_words(&node.node),
-            });
+            if let Some((rule, packet)) = first_cut(node, &tables, &traffic) {
+                return Err(CutError::Protected { rule, address, packet: packet.in_words(&node.node) });
+            }
         }
     }
     Ok(())
 }
 
-/// Does the same for a plan of this machine, and also protects the tunnels that lead to these addresses.
+/// Does the same for a plan of this machine, and also protects the tunnels that lead to these addresses. Warns of a rule on a node that has
+/// such an address.
 pub(super) fn check_here(plan: &Plan, protected: &[Protected]) -> Result<(), CutError> {
     check(plan, protected)?;
     for node in &plan.nodes {
@@ -45,7 +42,14 @@ pub(super) fn check_here(plan: &Plan, protected: &[Protected]) -> Result<(), Cut
             tunnel::check(node, inner.addresses, &format!("the protected address {inner}"), refusal)?;
         }
     }
-    Ok(())
+    plan.nodes.iter().try_for_each(|node| own_address::warn(node, protected))
+}
+
+/// Returns a rule that decides a packet of this traffic, counted from 1, and that packet. A packet on `lo` is the last choice.
+pub(super) fn first_cut(node: &NodePlan, tables: &Tables, traffic: &Traffic) -> Option<(usize, PacketQuery)> {
+    let (rank, packet) = tables.first_of(traffic)?;
+    let place = tables.ruleset.entries[rank].counter as usize;
+    Some((node.rules.get(place).map_or(0, |rule| rule.origin) + 1, packet))
 }
 
 /// Returns the plan with the ARP that the protected addresses and the operator's SSH connection need.

@@ -82,25 +82,27 @@ impl SshSession {
 
 /// The established TCP connections of network namespaces.
 ///
-/// Each namespace is read once, even if several servers run in it: for each read the kernel searches its table of all
+/// Each namespace is read once, when it is first needed: for each read the kernel searches its table of all
 /// connections, which takes milliseconds.
 #[derive(Debug, Default)]
-pub(super) struct Connections(HashMap<NamespaceId, Vec<Row>>);
+pub struct Connections(HashMap<NamespaceId, Vec<Row>>);
 
 impl Connections {
+    /// Returns the connections in a process's network namespace.
+    pub(super) fn seen_by(&mut self, pid: u32) -> &[Row] {
+        let Some(namespace) = namespace_of_process(pid) else { return &[] };
+        self.0.entry(namespace).or_insert_with(|| rows(pid))
+    }
+
     /// Returns the connections that a server's process holds.
     fn held_by(&mut self, pid: u32, own: bool) -> Vec<SshSession> {
-        let Some(namespace) = namespace_of_process(pid) else { return Vec::new() };
-        let held = sockets(pid);
-        let rows = self.0.entry(namespace).or_insert_with(|| rows(pid)).iter();
-        rows.filter(|row| held.contains(&row.inode))
-            .map(|row| SshSession { client: row.remote, server: row.local, namespace: Some(namespace), own })
-            .collect()
+        let (namespace, held) = (namespace_of_process(pid), sockets(pid));
+        let rows = self.seen_by(pid).iter().filter(|row| held.contains(&row.inode));
+        rows.map(|row| SshSession { client: row.remote, server: row.local, namespace, own }).collect()
     }
 }
 
-/// Returns the established connections in a process's network namespace.
-pub(super) fn rows(pid: u32) -> Vec<Row> {
+fn rows(pid: u32) -> Vec<Row> {
     let tables = ["tcp", "tcp6"]
         .map(|table| fs::read_to_string(format!("/proc/{pid}/net/{table}")).unwrap_or_default());
     tables.iter().flat_map(|table| table.lines()).filter_map(established).collect()

@@ -11,30 +11,22 @@ use std::{
     process,
 };
 
-use super::ssh::{Row, inode_in, inodes, is_named, rows, sockets};
+use super::ssh::{Connections, inode_in, inodes, is_named, sockets};
 use netsplit_host::pids;
 
-/// The established TCP connections of this network namespace, at one moment.
-#[derive(Debug)]
-pub struct OpenConnections(Vec<Row>);
-
-impl OpenConnections {
-    pub fn read() -> Self {
-        Self(rows(process::id()))
-    }
-
+impl Connections {
     /// Returns the connections of these `ssh` processes: to their hosts, or to the first jump host or proxy on the way. Each is the client's
     /// and the server's end. The connections that they forward count, too. Checks every process of this machine.
-    pub fn first_hops(&self, clients: &[u32]) -> Vec<(SocketAddr, SocketAddr)> {
+    pub fn first_hops(&mut self, clients: &[u32]) -> Vec<(SocketAddr, SocketAddr)> {
         let held: HashSet<u64> =
             Pipes::read(clients).joined_to(clients).into_iter().flat_map(sockets).collect();
-        let connections = self.0.iter().filter(|row| held.contains(&row.inode));
+        let connections = self.seen_by(process::id()).iter().filter(|row| held.contains(&row.inode));
         connections.map(|row| (row.local, row.remote)).collect()
     }
 
     /// Returns whether a connection has this client's end. The address alone does not tell: many machines have that of Docker's bridge.
-    pub fn begins_here(&self, client: SocketAddr) -> bool {
-        self.0.iter().any(|row| row.local == client)
+    pub fn begins_here(&mut self, client: SocketAddr) -> bool {
+        self.seen_by(process::id()).iter().any(|row| row.local == client)
     }
 }
 

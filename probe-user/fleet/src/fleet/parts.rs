@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use netsplit_agent::{
-    cut::{CutError, OpenConnections, check_way_to_host, refusal_with_exception},
+    cut::{Connections, CutError, check_way_to_host, refusal_with_exception},
     host::namespace_of,
 };
 use netsplit_model::{
@@ -41,13 +41,14 @@ pub(super) fn split(
     if cut_own_session {
         return Ok(parts);
     }
-    let open = OpenConnections::read();
-    let ssh: Vec<HostSsh> = parts.iter().map(|part| HostSsh::of(members, part, &open)).collect();
+    let mut open = Connections::default();
+    let ssh: Vec<HostSsh> = parts.iter().map(|part| HostSsh::of(members, part, &mut open)).collect();
     for (part, of_host) in parts.iter_mut().zip(&ssh) {
         of_host.check(&part.plan).map_err(|error| {
             let all: Vec<Ends> =
                 ssh.iter().flat_map(|it| it.incoming.iter().chain(&it.outgoing)).copied().collect();
-            let refused = refusal_with_exception(error, &all, protect);
+            let refused =
+                refusal_with_exception(error, &all, protect, &members.0[part.place].agent.addresses());
             // `by_name` would find a host that is named by its address in the packet.
             Refused { said: format!("{}: {}", members.0[part.place].name(), refused.said), ..refused }
         })?;
@@ -68,7 +69,7 @@ fn by_host(members: &FleetMembers, whole: &Plan, protect: &[Protected]) -> Resul
 }
 
 impl HostSsh {
-    fn of(members: &FleetMembers, part: &HostPart, open: &OpenConnections) -> Self {
+    fn of(members: &FleetMembers, part: &HostPart, open: &mut Connections) -> Self {
         let member = &members.0[part.place];
         let outgoing = match member.host {
             Some(_) => members.behind(member, open).into_iter().map(|(_, ends)| ends).collect(),
@@ -89,7 +90,7 @@ impl HostSsh {
 }
 
 /// Returns the connections that begin on this machine, if the plan has a rule for their network namespace.
-fn of_controller(members: &FleetMembers, plan: &Plan, open: &OpenConnections) -> Vec<Ends> {
+fn of_controller(members: &FleetMembers, plan: &Plan, open: &mut Connections) -> Vec<Ends> {
     let clients: Vec<u32> = members.0.iter().filter_map(|member| member.agent.client_process()).collect();
     let own_network = namespace_of(&Target::Local);
     if clients.is_empty() || plan.nodes.iter().all(|node| namespace_of(&node.target) != own_network) {
@@ -118,56 +119,17 @@ mod tests {
     };
 
     use super::*;
-    use crate::{
-        Fleet,
-        members::{Connected, FleetMember},
-    };
+    use crate::{Fleet, fleet::host_over_ssh::Host, members::FleetMember};
     use netsplit_model::{
-        agent::{Agent, Answer, Request, StopCheck},
-        events::{ClockOffset, EventSink},
+        events::EventSink,
         policy::{NodePlan, PlannedRule},
     };
 
-    /// A host that also has the address 127.0.0.1, as the controller does.
-    #[derive(Default)]
-    struct Host {
-        way_in: Vec<Ends>,
-        ssh: Option<u32>,
-        boot: String,
-        asked: Arc<AtomicUsize>,
-    }
-
-    impl Agent for Host {
-        fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
-            panic!("{request:?}")
-        }
-    }
-
-    impl Connected for Host {
-        fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
-            Ok(ClockOffset::default())
-        }
-
-        fn boot(&self) -> String {
-            self.boot.clone()
-        }
-
-        fn way_in(&self) -> Vec<Ends> {
-            self.way_in.clone()
-        }
-
-        fn addresses(&self) -> Vec<IpAddr> {
-            self.asked.fetch_add(1, Ordering::Relaxed);
-            vec![IpAddr::from([127, 0, 0, 1])]
-        }
-
-        fn client_process(&self) -> Option<u32> {
-            self.ssh
-        }
-    }
-
+    /// Returns a host that also has the address 127.0.0.1, as the controller does.
     fn host(client: SocketAddr, server: &str) -> Host {
-        Host { way_in: vec![(client, server.parse().unwrap())], ..Host::default() }
+        let (way_in, addresses) =
+            (vec![(client, server.parse().unwrap())], vec![IpAddr::from([127, 0, 0, 1])]);
+        Host { way_in, addresses, ..Host::default() }
     }
 
     fn db(number: usize) -> Target {

@@ -24,7 +24,7 @@ pub(super) fn rehearse(members: &FleetMembers, whole: &CutRehearsal) -> Result<(
 
 fn on_host(member: &FleetMember, part: &CutRehearsal) -> Result<(), Refused> {
     check_way_to_host(&part.plan, &[], &part.protect)
-        .map_err(|error| refusal_with_exception(error, &[], &part.protect))?;
+        .map_err(|error| refusal_with_exception(error, &[], &part.protect, &member.agent.addresses()))?;
     // To ask a pod, netsplit would have to add a container that stays.
     if part.plan.nodes.iter().any(|node| node.target.pod().is_some()) {
         return Ok(());
@@ -39,57 +39,26 @@ fn on_host(member: &FleetMember, part: &CutRehearsal) -> Result<(), Refused> {
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        net::{IpAddr, SocketAddr},
-        sync::Arc,
-    };
+    use std::{net::SocketAddr, sync::Arc};
 
     use super::*;
-    use crate::{Fleet, fleet::tests::cut_of, members::Connected};
+    use crate::{
+        Fleet,
+        fleet::{host_over_ssh::Host, tests::cut_of},
+    };
     use netsplit_model::{
-        agent::{Agent, Answer, RefusalReason, StopCheck},
+        agent::Agent,
         cluster::Target,
         cut::{BackendChoice, CutRequest},
-        events::{ClockOffset, EventSink},
+        events::EventSink,
         policy::{Direction, NodePlan, Plan, PlannedRule, PortRange, Protocol},
     };
 
-    /// A host that has no XDP, with the client's and the server's end of its SSH connection.
-    struct Host(&'static str, &'static str);
-
-    impl Agent for Host {
-        fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
-            match request {
-                Request::Preview { choice: BackendChoice::Xdp, .. } => {
-                    Err(Refused::of(RefusalReason::Host, "no XDP".to_owned()))
-                }
-                Request::Preview { .. } => Ok(Answer::Hooks(Vec::new())),
-                Request::CheckWayIn { plan, .. } if plan.nodes[0].rules[0].protocol == Protocol::Udp => {
-                    Err(Refused::of(RefusalReason::Request, "a tunnel".to_owned()))
-                }
-                Request::CheckWayIn { .. } => Ok(Answer::Done),
-                other => panic!("a rehearsal must not ask {other:?}"),
-            }
-        }
-    }
-
-    impl Connected for Host {
-        fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
-            Ok(ClockOffset::default())
-        }
-
-        fn boot(&self) -> String {
-            self.1.to_owned()
-        }
-
-        /// Each host also has an inner address.
-        fn addresses(&self) -> Vec<IpAddr> {
-            vec![self.1.replace("10.0.", "10.1.").parse::<SocketAddr>().unwrap().ip()]
-        }
-
-        fn way_in(&self) -> Vec<(SocketAddr, SocketAddr)> {
-            vec![(self.0.parse().unwrap(), self.1.parse().unwrap())]
-        }
+    /// Returns a host with the client's and the server's end of its SSH connection. It also has an inner address.
+    fn host(client: &str, server: &str) -> Host {
+        let inner: SocketAddr = server.replace("10.0.", "10.1.").parse().unwrap();
+        let way_in = vec![(client.parse().unwrap(), server.parse().unwrap())];
+        Host { way_in, addresses: vec![inner.ip()], boot: server.to_owned(), ..Host::default() }
     }
 
     fn ssh(name: &str) -> Target {
@@ -99,9 +68,9 @@ mod tests {
     /// db2 is reached through db1, and db3 through the inner address of db1.
     fn fleet_with_jump_host() -> Fleet {
         let hosts = [
-            ("db1", Host("192.0.2.9:50000", "10.0.0.1:22")),
-            ("db2", Host("10.0.0.1:50000", "10.0.0.2:22")),
-            ("db3", Host("10.1.0.1:50000", "10.1.0.3:2200")),
+            ("db1", host("192.0.2.9:50000", "10.0.0.1:22")),
+            ("db2", host("10.0.0.1:50000", "10.0.0.2:22")),
+            ("db3", host("10.1.0.1:50000", "10.1.0.3:2200")),
         ];
         let members = hosts.map(|(name, host)| FleetMember {
             host: Some(ssh(name)),

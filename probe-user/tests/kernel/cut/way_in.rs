@@ -2,12 +2,16 @@
 
 use std::{
     fs,
+    net::{SocketAddr, TcpStream},
     path::Path,
     process::{Command, Stdio},
     time::Duration,
 };
 
-use netsplit_agent::cut::{CutError, apply};
+use netsplit_agent::{
+    cut::{CutError, apply},
+    host::within,
+};
 use netsplit_model::cluster::Protected;
 
 use crate::{
@@ -39,6 +43,43 @@ fn a_protected_address_is_refused_and_nothing_is_made() {
     assert!(pair.traces().is_empty(), "{:?}", pair.traces());
     revert(&with("--protect 10.99.0.2 --cut-protected", "").id());
     revert(&with("--protect 10.99.0.2:22", "").id());
+}
+
+#[test]
+fn a_rule_on_the_node_of_a_protected_address_warns_and_the_fix_spares_the_port() {
+    const PORT: u16 = 7724;
+    let pair = Pair::new();
+    let _server = Server::start(&pair.node_target(), PORT);
+    let own = SocketAddr::from(([10, 99, 0, 1], PORT));
+    let connects = || {
+        let connect = || TcpStream::connect_timeout(&own, Duration::from_secs(2));
+        within(&pair.peer_target(), connect).unwrap().is_ok()
+    };
+    let warning = format!("rule 1 cuts the protected address {own}");
+    let to_everyone = format!("--protocol any --action drop --for 30s --protect {own}");
+    let to_peer = format!("{to_everyone} --peers 10.99.0.2");
+    pair.apply(&format!("{to_peer} --dry-run")).assert_ends(0, &warning);
+    let warned = pair.apply(&to_peer);
+    assert_eq!((warned.err.matches(&warning).count(), connects()), (1, false), "{warned:?}");
+    let suggested = [(&to_peer, warned.err.clone()), (&to_everyone, pair.apply(&to_everyone).complaint())];
+    revert(&warned.id());
+
+    for (cut, said) in suggested {
+        let (_, fix) = said.split_once("; add `").unwrap();
+        let key: String = fix.split('`').next().unwrap().split_whitespace().collect();
+        let spared = pair.apply(&format!("{cut} --with {key}"));
+        assert_eq!((spared.err.contains("protected"), connects()), (false, true), "{spared:?}");
+        revert(&spared.id());
+    }
+
+    pair.exec("ip link add data up type veth peer name other-end");
+    pair.exec("ip addr add 10.98.0.1/24 dev data");
+    let network = to_peer.replace(&own.to_string(), "10.99.0.0/31");
+    for silent in [format!("{to_peer} --cut-protected"), format!("{to_everyone} --peers 10.98.0.2"), network]
+    {
+        let said = pair.apply(&format!("{silent} --dry-run"));
+        assert_eq!((said.code, said.err.contains("protected")), (Some(0), false), "{silent}: {said:?}");
+    }
 }
 
 /// Returns a command that runs as if in an SSH session. A shell with the name `sshd` holds a connection from the node to its

@@ -1,0 +1,111 @@
+//! Warns of a rule that cuts a protected address on the node that has it, such as a bastion.
+//!
+//! It is no refusal, because the rule's peer may be a machine that no operator needs. A protected network does not count: it often has
+//! all nodes.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+
+use super::{
+    CutError,
+    exception::key,
+    protect::{first_cut, tables},
+};
+use crate::backend::warnings::warn_once;
+use netsplit_host::{address_towards, addresses_held, within};
+use netsplit_model::{
+    cluster::Protected,
+    policy::{NodePlan, PlannedRule},
+    tables::Traffic,
+};
+
+pub(super) fn warn(node: &NodePlan, protected: &[Protected]) -> Result<(), CutError> {
+    if protected.is_empty() {
+        return Ok(());
+    }
+    let held = addresses_held(&node.target);
+    let addresses: Vec<IpAddr> = held.iter().map(|&(_, address)| address).collect();
+    for own in protected {
+        let Some(&(interface, _)) = held.iter().find(|&&(_, it)| own.addresses == IpNet::from(it)) else {
+            continue;
+        };
+        // A cut in the data network leaves an address in the management network alone.
+        let is_on_that_side = |peer: IpAddr| {
+            let source = within(&node.target, || address_towards(peer)).ok().flatten();
+            source.is_some_and(|source| held.contains(&(interface, source)))
+        };
+        let Some((rule, packet)) = first_cut_of(own, node, is_on_that_side)? else { continue };
+        let fix = match own.port {
+            Some(_) => format!("add `{}` to the rule", key(&[], protected, &addresses)),
+            None => "leave that peer out of the rule".to_owned(),
+        };
+        let node = &node.node;
+        warn_once(&format!(
+            "rule {rule} cuts the protected address {own}, which belongs to {node}: `{packet}`; {fix}"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns a rule that decides a packet between the node's own address and another machine, counted from 1, and that packet.
+fn first_cut_of(
+    own: &Protected,
+    node: &NodePlan,
+    is_on_that_side: impl Fn(IpAddr) -> bool,
+) -> Result<Option<(usize, String)>, CutError> {
+    // The addresses of a network can lie on several sides.
+    let counts = |peer: &IpNet| {
+        let is_network = peer.prefix_len() < peer.max_prefix_len();
+        !peer.addr().is_loopback() && (is_network || is_on_that_side(peer.addr()))
+    };
+    let mut rules = Vec::new();
+    for rule in &node.rules {
+        let has_address =
+            rule.addresses.is_empty() || rule.addresses.iter().any(|it| it.contains(&own.addresses));
+        let peers: Vec<IpNet> = rule.peers.iter().copied().filter(counts).collect();
+        if has_address && (rule.peers.is_empty() || !peers.is_empty()) {
+            rules.push(PlannedRule { peers, ..rule.clone() });
+        }
+    }
+    let node = NodePlan { node: node.node.clone(), target: node.target.clone(), rules };
+    let everyone = IpNet::new_assert(own.addresses.addr(), 0).trunc();
+    match first_cut(&node, &tables(&node)?, &Traffic { peers: everyone, port: own.port }) {
+        Some((rule, packet)) if !packet.context.loopback => Ok(Some((rule, packet.in_words(&node.node)))),
+        _ => Ok(None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::cluster::Target;
+
+    #[test]
+    fn only_a_rule_that_can_meet_the_own_address_counts() {
+        let prefixes = |list: &str| list.split_whitespace().map(|it| it.parse().unwrap()).collect();
+        let from = |peers| PlannedRule { ports: vec![], peers: prefixes(peers), ..PlannedRule::sample() };
+        let db1 = || from("10.9.0.11/32");
+        let (own, login) = ("10.9.0.1:22", Some("tcp 10.9.0.11:40000 > gw:22 syn"));
+        let elsewhere: IpAddr = "10.1.0.11".parse().unwrap();
+        for (rule, own, packet) in [
+            (db1(), own, login),
+            (db1(), "10.9.0.1", Some("tcp 10.9.0.11:40000 > gw:40000 syn")),
+            (from(""), own, Some("tcp 0.0.0.1:40000 > gw:22 syn")),
+            (from("10.1.0.0/24"), own, Some("tcp 10.1.0.0:40000 > gw:22 syn")),
+            (from("10.1.0.11/32 10.9.0.11/32"), own, login),
+            (from("fd00::11/128"), "[fd00::1]:22", Some("tcp [fd00::11]:40000 > gw:22 syn")),
+            (PlannedRule { addresses: prefixes("10.9.0.0/24"), ..db1() }, own, login),
+            (PlannedRule { addresses: prefixes("10.1.0.1/32"), ..db1() }, own, None),
+            (PlannedRule { interfaces: vec!["lo".to_owned()], ..from("") }, own, None),
+            (from("10.1.0.11/32"), own, None),
+            (from("127.0.0.0/8"), own, None),
+            (PlannedRule::sample(), own, None),
+            (db1(), "[fd00::1]:22", None),
+        ] {
+            let node = NodePlan { node: "gw".to_owned(), target: Target::Local, rules: vec![rule] };
+            let cut = first_cut_of(&own.parse().unwrap(), &node, |peer| peer != elsewhere).unwrap();
+            assert_eq!(cut, packet.map(|packet| (1, packet.to_owned())), "{own}: {}", node.rules[0]);
+        }
+    }
+}

@@ -41,23 +41,23 @@ pub fn refusal_with_exception(
 /// Returns the key that spares these ports at both ends, and the protected addresses.
 pub(super) fn key(ports: &[u16], protect: &[Protected], own: &[IpAddr]) -> String {
     let mut ports: BTreeSet<u16> = ports.iter().copied().collect();
+    let mut items = Vec::new();
     // A node is not its own peer, so an exception for `peers` would not spare its address.
-    for protected in protect {
-        if own.iter().any(|&address| protected.addresses == address.into()) {
-            ports.extend(protected.port);
+    for protected in protect.iter().filter(|it| own.iter().any(|&address| it.addresses == address.into())) {
+        match protected.port {
+            Some(port) => ports.extend([port]),
+            None => items.push(format!("{{ addresses = [\"{protected}\"] }}")),
         }
     }
-    let mut items = Vec::new();
     if !ports.is_empty() {
         let ports = Vec::from_iter(&ports);
         items.push(format!("{{ ports = {ports:?} }}, {{ peer_ports = {ports:?} }}"));
     }
     for protected in protect.iter().filter(|it| it.port.is_none_or(|port| !ports.contains(&port))) {
-        let item = protected.exception_items();
-        if !items.contains(&item) {
-            items.push(item);
-        }
+        items.push(protected.exception_items());
     }
+    let mut seen = BTreeSet::new();
+    items.retain(|item| seen.insert(item.clone()));
     format!("except = [{}]", items.join(", "))
 }
 
@@ -84,11 +84,15 @@ mod tests {
     }
 
     #[test]
-    fn the_key_spares_a_nodes_own_address_by_its_port() {
+    fn the_key_spares_a_nodes_own_address_by_its_port_or_as_a_whole() {
         let protect = ["10.9.0.1:2222", "10.9.0.0/24:22", "10.9.0.12"].map(|it| it.parse().unwrap());
         assert_eq!(
             key(&[22], &protect, &["10.9.0.1".parse().unwrap()]),
             "except = [{ ports = [22, 2222] }, { peer_ports = [22, 2222] }, { peers = [\"10.9.0.12\"] }]"
+        );
+        assert_eq!(
+            key(&[], &[protect[2], protect[2]], &["10.9.0.12".parse().unwrap()]),
+            "except = [{ addresses = [\"10.9.0.12\"] }, { peers = [\"10.9.0.12\"] }]"
         );
     }
 }

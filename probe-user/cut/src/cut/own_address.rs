@@ -20,6 +20,9 @@ use netsplit_model::{
     tables::Traffic,
 };
 
+/// The most host bits of a network whose first and last address stand for all. A wider one can have several routes.
+const NARROW_BITS: u8 = 8;
+
 pub(super) fn warn(node: &NodePlan, protected: &[Protected]) -> Result<(), CutError> {
     if protected.is_empty() {
         return Ok(());
@@ -36,13 +39,9 @@ pub(super) fn warn(node: &NodePlan, protected: &[Protected]) -> Result<(), CutEr
             source.is_some_and(|source| held.contains(&(interface, source)))
         };
         let Some((rule, packet)) = first_cut_of(own, node, is_on_that_side)? else { continue };
-        let fix = match own.port {
-            Some(_) => format!("add `{}` to the rule", key(&[], protected, &addresses)),
-            None => "leave that peer out of the rule".to_owned(),
-        };
-        let node = &node.node;
+        let (node, key) = (&node.node, key(&[], protected, &addresses));
         warn_once(&format!(
-            "rule {rule} cuts the protected address {own}, which belongs to {node}: `{packet}`; {fix}"
+            "rule {rule} can cut the protected address {own}, which belongs to {node}: `{packet}`; add `{key}` to the rule"
         ));
     }
     Ok(())
@@ -54,10 +53,10 @@ fn first_cut_of(
     node: &NodePlan,
     is_on_that_side: impl Fn(IpAddr) -> bool,
 ) -> Result<Option<(usize, String)>, CutError> {
-    // The addresses of a network can lie on several sides.
     let counts = |peer: &IpNet| {
-        let is_network = peer.prefix_len() < peer.max_prefix_len();
-        !peer.addr().is_loopback() && (is_network || is_on_that_side(peer.addr()))
+        let is_wide = peer.max_prefix_len() - peer.prefix_len() > NARROW_BITS;
+        let mut ends = peer.hosts().next().into_iter().chain(peer.hosts().next_back());
+        !peer.addr().is_loopback() && (is_wide || ends.any(&is_on_that_side))
     };
     let mut rules = Vec::new();
     for rule in &node.rules {
@@ -87,24 +86,25 @@ mod tests {
         let from = |peers| PlannedRule { ports: vec![], peers: prefixes(peers), ..PlannedRule::sample() };
         let db1 = || from("10.9.0.11/32");
         let (own, login) = ("10.9.0.1:22", Some("tcp 10.9.0.11:40000 > gw:22 syn"));
-        let elsewhere: IpAddr = "10.1.0.11".parse().unwrap();
+        let elsewhere: IpNet = "10.1.0.0/16".parse().unwrap();
         for (rule, own, packet) in [
             (db1(), own, login),
             (db1(), "10.9.0.1", Some("tcp 10.9.0.11:40000 > gw:40000 syn")),
             (from(""), own, Some("tcp 0.0.0.1:40000 > gw:22 syn")),
-            (from("10.1.0.0/24"), own, Some("tcp 10.1.0.0:40000 > gw:22 syn")),
+            (from("10.1.0.0/16"), own, Some("tcp 10.1.0.0:40000 > gw:22 syn")),
+            (from("10.9.0.2/31"), own, Some("tcp 10.9.0.2:40000 > gw:22 syn")),
             (from("10.1.0.11/32 10.9.0.11/32"), own, login),
             (from("fd00::11/128"), "[fd00::1]:22", Some("tcp [fd00::11]:40000 > gw:22 syn")),
             (PlannedRule { addresses: prefixes("10.9.0.0/24"), ..db1() }, own, login),
             (PlannedRule { addresses: prefixes("10.1.0.1/32"), ..db1() }, own, None),
             (PlannedRule { interfaces: vec!["lo".to_owned()], ..from("") }, own, None),
-            (from("10.1.0.11/32"), own, None),
+            (from("10.1.0.11/32 10.1.0.2/31 10.1.1.0/24"), own, None),
             (from("127.0.0.0/8"), own, None),
             (PlannedRule::sample(), own, None),
             (db1(), "[fd00::1]:22", None),
         ] {
             let node = NodePlan { node: "gw".to_owned(), target: Target::Local, rules: vec![rule] };
-            let cut = first_cut_of(&own.parse().unwrap(), &node, |peer| peer != elsewhere).unwrap();
+            let cut = first_cut_of(&own.parse().unwrap(), &node, |peer| !elsewhere.contains(&peer)).unwrap();
             assert_eq!(cut, packet.map(|packet| (1, packet.to_owned())), "{own}: {}", node.rules[0]);
         }
     }

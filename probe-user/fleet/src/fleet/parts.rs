@@ -1,10 +1,10 @@
 //! Splits the plan of a cut by its hosts, and keeps netsplit's SSH connections out of it.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
 use netsplit_agent::{
     cut::{Connections, CutError, check_way_to_host, refusal_with_exception},
-    host::namespace_of,
+    host::{addresses_held, namespace_of},
 };
 use netsplit_model::{
     agent::Refused,
@@ -30,7 +30,9 @@ struct HostSsh {
     outgoing: Vec<Ends>,
 }
 
-/// Splits a plan. Unless `cut_own_session` is set, refuses a plan that would cut one of netsplit's SSH connections.
+/// Splits a plan. Refuses it if it would cut a protected address, or, unless `cut_own_session` is set, one of netsplit's SSH connections.
+///
+/// The hosts check these again. Only the controller knows all hosts, and so can suggest one exception for all.
 pub(super) fn split(
     members: &FleetMembers,
     whole: &Plan,
@@ -38,23 +40,31 @@ pub(super) fn split(
     cut_own_session: bool,
 ) -> Result<Vec<HostPart>, Refused> {
     let mut parts = by_host(members, whole, protect)?;
-    if cut_own_session {
-        return Ok(parts);
-    }
-    let mut open = Connections::default();
-    let ssh: Vec<HostSsh> = parts.iter().map(|part| HostSsh::of(members, part, &mut open)).collect();
-    for (part, of_host) in parts.iter_mut().zip(&ssh) {
-        of_host.check(&part.plan).map_err(|error| {
-            let all: Vec<Ends> =
-                ssh.iter().flat_map(|it| it.incoming.iter().chain(&it.outgoing)).copied().collect();
-            let refused =
-                refusal_with_exception(error, &all, protect, &members.0[part.place].agent.addresses());
-            // `by_name` would find a host that is named by its address in the packet.
-            Refused { said: format!("{}: {}", members.0[part.place].name(), refused.said), ..refused }
-        })?;
-        for (_, server) in &of_host.outgoing {
-            part.protect.push(Protected { addresses: server.ip().into(), port: Some(server.port()) });
+    let mut ssh = Vec::new();
+    if !cut_own_session {
+        let mut open = Connections::default();
+        for part in &mut parts {
+            let of_host = HostSsh::of(members, part, &mut open);
+            for (_, server) in &of_host.outgoing {
+                part.protect.push(Protected { addresses: server.ip().into(), port: Some(server.port()) });
+            }
+            ssh.push(of_host);
         }
+    }
+    let refusal = |part: &HostPart, error| {
+        let all: Vec<Ends> =
+            ssh.iter().flat_map(|it| it.incoming.iter().chain(&it.outgoing)).copied().collect();
+        let own: Vec<IpAddr> = parts.iter().flat_map(|part| part.addresses(members)).collect();
+        let refused = refusal_with_exception(error, &all, &part.protect, &own);
+        // `by_name` would find a host that is named by its address in the packet.
+        Refused { said: format!("{}: {}", members.0[part.place].name(), refused.said), ..refused }
+    };
+    // The connections come first, because their exception spares the protected addresses, too.
+    for (part, of_host) in parts.iter().zip(&ssh) {
+        of_host.check(&part.plan).map_err(|error| refusal(part, error))?;
+    }
+    for part in &parts {
+        check_way_to_host(&part.plan, &[], &part.protect).map_err(|error| refusal(part, error))?;
     }
     Ok(parts)
 }
@@ -66,6 +76,22 @@ fn by_host(members: &FleetMembers, whole: &Plan, protect: &[Protected]) -> Resul
         plans.entry(members.place_of(&node.target)?).or_insert_with(empty).nodes.push(node.clone());
     }
     Ok(plans.into_iter().map(|(place, plan)| HostPart { place, plan, protect: protect.to_vec() }).collect())
+}
+
+impl HostPart {
+    /// Returns the addresses of its host, or of its nodes on this machine.
+    fn addresses(&self, members: &FleetMembers) -> Vec<IpAddr> {
+        let member = &members.0[self.place];
+        if member.host.is_some() {
+            return member.agent.addresses();
+        }
+        self.plan
+            .nodes
+            .iter()
+            .flat_map(|node| addresses_held(&node.target))
+            .map(|(_, address)| address)
+            .collect()
+    }
 }
 
 impl HostSsh {
@@ -110,7 +136,7 @@ fn of_controller(members: &FleetMembers, plan: &Plan, open: &mut Connections) ->
 #[cfg(test)]
 mod tests {
     use std::{
-        net::{IpAddr, SocketAddr, TcpListener, TcpStream},
+        net::{SocketAddr, TcpListener, TcpStream},
         process,
         sync::{
             Arc,

@@ -1,6 +1,5 @@
 //! Finds out whether any host would refuse its part of a cut, and changes nothing.
 
-use netsplit_agent::cut::{check_way_to_host, refusal_with_exception};
 use netsplit_model::{
     agent::{Refused, Request, TO_THE_END},
     at_once,
@@ -23,8 +22,6 @@ pub(super) fn rehearse(members: &FleetMembers, whole: &CutRehearsal) -> Result<(
 }
 
 fn on_host(member: &FleetMember, part: &CutRehearsal) -> Result<(), Refused> {
-    check_way_to_host(&part.plan, &[], &part.protect)
-        .map_err(|error| refusal_with_exception(error, &[], &part.protect, &member.agent.addresses()))?;
     // To ask a pod, netsplit would have to add a container that stays.
     if part.plan.nodes.iter().any(|node| node.target.pod().is_some()) {
         return Ok(());
@@ -101,6 +98,23 @@ mod tests {
                        { peers = [\"10.9.9.9\"], ports = [5432] }, { peers = [\"10.9.9.9\"], peer_ports = [5432] }, \
                        { peers = [\"10.9.9.8\"] }]`";
             assert!(refused.said.contains(fix), "{refused}");
+        }
+    }
+
+    #[test]
+    fn the_fix_of_one_host_spares_the_protected_address_of_another() {
+        let node = |host: &str| {
+            let rule = PlannedRule { peers: vec!["10.1.0.0/24".parse().unwrap()], ..PlannedRule::sample() };
+            NodePlan { node: host.to_owned(), target: ssh(host), rules: vec![rule] }
+        };
+        let plan = Plan { description: String::new(), nodes: vec![node("db2"), node("db3")] };
+        let protect = vec!["10.1.0.3:5432".parse().unwrap()];
+        for cut_own_session in [false, true] {
+            let cut =
+                CutRehearsal { plan: plan.clone(), choice: None, cut_own_session, protect: protect.clone() };
+            let said = fleet_with_jump_host().rehearse_cut(&cut).unwrap_err().said;
+            assert!(said.starts_with("db2: rule 1 would cut the protected address 10.1.0.3:5432"), "{said}");
+            assert!(said.contains("`except = [{ ports = [5432] }, { peer_ports = [5432] }]`"), "{said}");
         }
     }
 

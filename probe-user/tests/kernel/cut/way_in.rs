@@ -55,13 +55,18 @@ fn a_rule_on_the_node_of_a_protected_address_warns_and_the_fix_spares_the_port()
         let connect = || TcpStream::connect_timeout(&own, Duration::from_secs(2));
         within(&pair.peer_target(), connect).unwrap().is_ok()
     };
-    let warning = format!("rule 1 cuts the protected address {own}");
+    let warning = format!("rule 1 can cut the protected address {own}");
     let to_everyone = format!("--protocol any --action drop --for 30s --protect {own}");
     let to_peer = format!("{to_everyone} --peers 10.99.0.2");
     pair.apply(&format!("{to_peer} --dry-run")).assert_ends(0, &warning);
     let warned = pair.apply(&to_peer);
     assert_eq!((warned.err.matches(&warning).count(), connects()), (1, false), "{warned:?}");
-    let suggested = [(&to_peer, warned.err.clone()), (&to_everyone, pair.apply(&to_everyone).complaint())];
+    let of_all_ports = to_everyone.replace(&own.to_string(), "10.99.0.1");
+    let suggested = [
+        (&to_peer, warned.err.clone()),
+        (&to_everyone, pair.apply(&to_everyone).complaint()),
+        (&of_all_ports, pair.apply(&of_all_ports).complaint()),
+    ];
     revert(&warned.id());
 
     for (cut, said) in suggested {

@@ -3,7 +3,12 @@
 mod during;
 mod planned_cut;
 
-use std::{collections::BTreeMap, ffi::OsString, process, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ffi::OsString,
+    process,
+    time::Duration,
+};
 
 use miette::IntoDiagnostic;
 use schemars::JsonSchema;
@@ -296,8 +301,13 @@ fn dry_run(args: &Args, agent: &dyn Agent, policy: &Policy, plan: &Plan) -> miet
         print(&format!("{table}\n"))?;
     }
     for (node, hooks) in hooks {
+        // Exceptions split a rule into parts, and most of these have the same hooks.
+        let mut said = BTreeSet::new();
         for (rule, hooks) in node.rules.iter().zip(hooks) {
-            say(&format!("{}: {} by {hooks}", node.node, policy.part(rule.origin)));
+            let line = format!("{}: {} by {hooks}", node.node, policy.part(rule.origin));
+            if said.insert(line.clone()) {
+                say(&line);
+            }
         }
     }
     say("a dry run: nothing was cut");

@@ -6,7 +6,7 @@ use ipnet::IpNet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// An address or a prefix that no cut may touch, with one port or with every port. Examples: `192.0.2.10`, `10.0.0.0/24:22`,
+/// An address or a prefix that netsplit protects from cuts, with one port or with every port. Examples: `192.0.2.10`, `10.0.0.0/24:22`,
 /// `fd00::/64`, `[fd00::7]:22`.
 ///
 /// The port may be on either side of a connection. The other side then has a client's port, 32768 or above. For example,

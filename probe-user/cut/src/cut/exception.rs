@@ -9,7 +9,7 @@ use super::CutError;
 use crate::backend::would_cut_protected;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
-    cluster::Protected,
+    cluster::{Protected, SSH_PORT},
 };
 
 /// Turns an error into a refusal. `ssh` has the client's and the server's end of each SSH connection that the command needs. `own` has
@@ -35,7 +35,20 @@ pub fn refusal_with_exception(
         }
         _ => return error.into(),
     };
-    Refused::of(RefusalReason::Request, said)
+    Refused::of(RefusalReason::Request, said + &limit_of_key(protect, own))
+}
+
+/// Returns a clause for the end of a message, if the key spares a node's own address on all ports.
+pub(super) fn limit_of_key(protect: &[Protected], own: &[IpAddr]) -> String {
+    let whole = protect.iter().find(|it| it.port.is_none() && is_own(it, own));
+    whole.map_or_default(|whole| {
+        let ssh = Protected { port: Some(SSH_PORT), ..*whole };
+        format!("; the key spares all ports of {whole}, which can leave nothing to cut, so protect only `{ssh}` if you can")
+    })
+}
+
+fn is_own(protected: &Protected, own: &[IpAddr]) -> bool {
+    own.iter().any(|&address| protected.addresses == address.into())
 }
 
 /// Returns the key that spares these ports at both ends, and the protected addresses.
@@ -43,7 +56,7 @@ pub(super) fn key(ports: &[u16], protect: &[Protected], own: &[IpAddr]) -> Strin
     let mut ports: BTreeSet<u16> = ports.iter().copied().collect();
     let mut items = Vec::new();
     // A node is not its own peer, so an exception for `peers` would not spare its address.
-    for protected in protect.iter().filter(|it| own.iter().any(|&address| it.addresses == address.into())) {
+    for protected in protect.iter().filter(|it| is_own(it, own)) {
         match protected.port {
             Some(port) => ports.extend([port]),
             None => items.push(format!("{{ addresses = [\"{protected}\"] }}")),

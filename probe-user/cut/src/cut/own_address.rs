@@ -9,7 +9,7 @@ use ipnet::IpNet;
 
 use super::{
     CutError,
-    exception::key,
+    exception::{key, limit_of_key},
     protect::{first_cut, tables},
 };
 use crate::backend::warnings::warn_once;
@@ -23,6 +23,9 @@ use netsplit_model::{
 /// The most host bits of a network whose first and last address stand for all. A wider one can have several routes.
 const NARROW_BITS: u8 = 8;
 
+/// The index of `lo` in every network namespace.
+const LOOPBACK_INDEX: u32 = 1;
+
 pub(super) fn warn(node: &NodePlan, protected: &[Protected]) -> Result<(), CutError> {
     if protected.is_empty() {
         return Ok(());
@@ -33,15 +36,19 @@ pub(super) fn warn(node: &NodePlan, protected: &[Protected]) -> Result<(), CutEr
         let Some(&(interface, _)) = held.iter().find(|&&(_, it)| own.addresses == IpNet::from(it)) else {
             continue;
         };
-        // A cut in the data network leaves an address in the management network alone.
+        // A cut in the data network leaves an address in the management network alone. An address on `lo` serves all networks.
         let is_on_that_side = |peer: IpAddr| {
+            if interface == LOOPBACK_INDEX {
+                return true;
+            }
             let source = within(&node.target, || address_towards(peer)).ok().flatten();
             source.is_some_and(|source| held.contains(&(interface, source)))
         };
         let Some((rule, packet)) = first_cut_of(own, node, is_on_that_side)? else { continue };
-        let (node, key) = (&node.node, key(&[], protected, &addresses));
+        let (key, limit) = (key(&[], protected, &addresses), limit_of_key(protected, &addresses));
+        let node = &node.node;
         warn_once(&format!(
-            "rule {rule} can cut the protected address {own}, which belongs to {node}: `{packet}`; add `{key}` to the rule"
+            "rule {rule} can cut the protected address {own}, which belongs to {node}: `{packet}`; add `{key}` to the rule{limit}"
         ));
     }
     Ok(())

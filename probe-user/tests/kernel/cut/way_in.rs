@@ -68,6 +68,8 @@ fn a_rule_on_the_node_of_a_protected_address_warns_and_the_fix_spares_the_port()
         (&of_all_ports, pair.apply(&of_all_ports).complaint()),
     ];
     revert(&warned.id());
+    assert!(suggested[2].1.contains("so protect only `10.99.0.1:22`"), "{suggested:?}");
+    assert!(!suggested[1].1.contains("protect only"), "{suggested:?}");
 
     for (cut, said) in suggested {
         let (_, fix) = said.split_once("; add `").unwrap();
@@ -76,6 +78,14 @@ fn a_rule_on_the_node_of_a_protected_address_warns_and_the_fix_spares_the_port()
         assert_eq!((spared.err.contains("protected"), connects()), (false, true), "{spared:?}");
         revert(&spared.id());
     }
+
+    pair.exec("ip addr add 10.97.0.1/32 dev lo");
+    let on_lo = pair.apply(&format!(
+        "{} --dry-run --with except={{ports=[80]}}",
+        to_peer.replace("10.99.0.1", "10.97.0.1")
+    ));
+    on_lo.assert_ends(0, "can cut the protected address 10.97.0.1");
+    assert_eq!(on_lo.err.matches("rule 1 by").count(), 1, "{on_lo:?}");
 
     pair.exec("ip link add data up type veth peer name other-end");
     pair.exec("ip addr add 10.98.0.1/24 dev data");

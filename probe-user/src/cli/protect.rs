@@ -12,7 +12,7 @@ use netsplit_model::{
 #[derive(Debug, clap::Args)]
 pub(super) struct ProtectArgs {
     /// Refuse rules that would cut packets between a node and these addresses: ADDR or ADDR/LENGTH, with or without :PORT. If ADDR is
-    /// the node's own and not among the rule's peers, netsplit only warns. The inventory's `protect` and the variable
+    /// the node's own and not among the rule's peers, netsplit at most warns. The inventory's `protect` and the variable
     /// `NETSPLIT_PROTECT` add more
     #[arg(long, value_name = "ADDR[:PORT]", value_delimiter = ',')]
     protect: Vec<Protected>,

@@ -20,7 +20,7 @@ use netsplit_model::{
     tables::Traffic,
 };
 
-/// The most host bits of a network whose first and last address stand for all. A wider one can have several routes.
+/// The most host bits of a network for whose addresses netsplit asks the routes. A wider one always counts.
 const NARROW_BITS: u8 = 8;
 
 /// The index of `lo` in every network namespace.
@@ -62,8 +62,7 @@ fn first_cut_of(
 ) -> Result<Option<(usize, String)>, CutError> {
     let counts = |peer: &IpNet| {
         let is_wide = peer.max_prefix_len() - peer.prefix_len() > NARROW_BITS;
-        let mut ends = peer.hosts().next().into_iter().chain(peer.hosts().next_back());
-        !peer.addr().is_loopback() && (is_wide || ends.any(&is_on_that_side))
+        !peer.addr().is_loopback() && (is_wide || peer.hosts().any(&is_on_that_side))
     };
     let mut rules = Vec::new();
     for rule in &node.rules {

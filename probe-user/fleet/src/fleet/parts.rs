@@ -30,9 +30,10 @@ struct HostSsh {
     outgoing: Vec<Ends>,
 }
 
-/// Splits a plan. Refuses it if it would cut a protected address, or, unless `cut_own_session` is set, one of netsplit's SSH connections.
+/// Splits a plan. Unless `cut_own_session` is set, refuses a plan that would cut one of netsplit's SSH connections.
 ///
-/// The hosts check these again. Only the controller knows all hosts, and so can suggest one exception for all.
+/// Also refuses a cut of a protected address on a host over SSH, because only the controller can suggest one exception for all hosts. The
+/// agents of this machine and of a pod know more of their own part, so they check it themselves.
 pub(super) fn split(
     members: &FleetMembers,
     whole: &Plan,
@@ -63,7 +64,7 @@ pub(super) fn split(
     for (part, of_host) in parts.iter().zip(&ssh) {
         of_host.check(&part.plan).map_err(|error| refusal(part, error))?;
     }
-    for part in &parts {
+    for part in parts.iter().filter(|part| matches!(members.0[part.place].host, Some(Target::Ssh(_)))) {
         check_way_to_host(&part.plan, &[], &part.protect).map_err(|error| refusal(part, error))?;
     }
     Ok(parts)

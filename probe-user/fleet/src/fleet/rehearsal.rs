@@ -1,5 +1,6 @@
 //! Finds out whether any host would refuse its part of a cut, and changes nothing.
 
+use netsplit_agent::cut::{check_way_to_host, refusal_with_exception};
 use netsplit_model::{
     agent::{Refused, Request, TO_THE_END},
     at_once,
@@ -24,7 +25,8 @@ pub(super) fn rehearse(members: &FleetMembers, whole: &CutRehearsal) -> Result<(
 fn on_host(member: &FleetMember, part: &CutRehearsal) -> Result<(), Refused> {
     // To ask a pod, netsplit would have to add a container that stays.
     if part.plan.nodes.iter().any(|node| node.target.pod().is_some()) {
-        return Ok(());
+        return check_way_to_host(&part.plan, &[], &part.protect)
+            .map_err(|error| refusal_with_exception(error, &[], &part.protect, &[]));
     }
     let CutRehearsal { plan, cut_own_session, protect, choice } = part.clone();
     member.ask::<()>(Request::CheckWayIn { plan, cut_own_session, protect }, TO_THE_END)?;

@@ -6,6 +6,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use probe_ebpf::abi::LOOPBACK_IFINDEX;
 
 use super::{
     CutError,
@@ -23,9 +24,6 @@ use netsplit_model::{
 /// The most host bits of a network for whose addresses netsplit asks the routes. A wider one always counts.
 const NARROW_BITS: u8 = 8;
 
-/// The index of `lo` in every network namespace.
-const LOOPBACK_INDEX: u32 = 1;
-
 pub(super) fn warn(node: &NodePlan, protected: &[Protected]) -> Result<(), CutError> {
     if protected.is_empty() {
         return Ok(());
@@ -38,7 +36,7 @@ pub(super) fn warn(node: &NodePlan, protected: &[Protected]) -> Result<(), CutEr
         };
         // A cut in the data network leaves an address in the management network alone. An address on `lo` serves all networks.
         let is_on_that_side = |peer: IpAddr| {
-            if interface == LOOPBACK_INDEX {
+            if interface == LOOPBACK_IFINDEX {
                 return true;
             }
             let source = within(&node.target, || address_towards(peer)).ok().flatten();

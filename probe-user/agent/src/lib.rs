@@ -24,8 +24,6 @@ pub use serve::{boot, serve, serve_in_pod};
 
 /// The nodes' hosts: network namespaces, processes, installed servers.
 pub mod host {
-    #[doc(hidden)]
-    pub use netsplit_host::addresses_held;
     pub use netsplit_host::{
         ContainerError, Ended, NamespaceError, NoResult, Paused, Process, ProcessError, ProgramError, Shell,
         check_whereabouts, containers_of_project, identify, installed_servers, is_stopped, look_up, names_of,

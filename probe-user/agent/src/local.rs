@@ -19,8 +19,7 @@ use netsplit_cut::{
     probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
 };
 use netsplit_host::{
-    Following, Process, ServiceManager, addresses_held, check_whereabouts, identify, is_own, own_name,
-    secrets, servers_of,
+    Following, Process, ServiceManager, check_whereabouts, identify, is_own, own_name, secrets, servers_of,
 };
 use netsplit_model::{
     agent::{
@@ -296,9 +295,7 @@ fn refusal(error: CutError, plan: &Plan, protect: &[Protected]) -> Refused {
     if !matches!(error, CutError::OwnSession { .. } | CutError::Protected { .. }) {
         return error.into();
     }
-    let held = plan.nodes.iter().flat_map(|node| addresses_held(&node.target));
-    let own: Vec<_> = held.map(|(_, address)| address).collect();
-    cut::refusal_with_exception(error, &cut::own_connections(), protect, &own)
+    cut::refusal_with_exception(error, &cut::own_connections(), protect, &cut::addresses_of_nodes(plan))
 }
 
 impl Agent for Local {

@@ -7,9 +7,11 @@ use std::{
 
 use super::CutError;
 use crate::backend::would_cut_protected;
+use netsplit_host::addresses_held;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::{Protected, SSH_PORT},
+    policy::Plan,
 };
 
 /// Turns an error into a refusal. `ssh` has the client's and the server's end of each SSH connection that the command needs. `own` has
@@ -23,55 +25,68 @@ pub fn refusal_with_exception(
     let said = match &error {
         CutError::OwnSession { .. } => {
             let ports: Vec<u16> = ssh.iter().map(|(_, server)| server.port()).collect();
+            let Suggestion { key, limit } = Suggestion::sparing(&ports, protect, own);
             format!(
-                "{error}; for the ports of SSH, that is the key `{}`, which `--with` takes, too; or allow it with `netsplit apply --cut-own-session`",
-                key(&ports, protect, own)
+                "{error}; for the ports of SSH, that is the key `{key}`, which `--with` takes, too; or allow it with `netsplit apply --cut-own-session`{limit}"
             )
         }
         CutError::Protected { rule, address, packet } => {
             // The end of a tunnel is protected, although it is not in the list.
             let all = [&[*address], protect].concat();
-            would_cut_protected(*rule, address, packet, &key(&[], &all, own))
+            let key = Suggestion::sparing(&[], &all, own).key;
+            // The limit is advice about the list, so it leaves that end out.
+            would_cut_protected(*rule, address, packet, &key) + &Suggestion::sparing(&[], protect, own).limit
         }
         _ => return error.into(),
     };
-    Refused::of(RefusalReason::Request, said + &limit_of_key(protect, own))
+    Refused::of(RefusalReason::Request, said)
 }
 
-/// Returns a clause for the end of a message, if the key spares a node's own address on all ports.
-pub(super) fn limit_of_key(protect: &[Protected], own: &[IpAddr]) -> String {
-    let whole = protect.iter().find(|it| it.port.is_none() && is_own(it, own));
-    whole.map_or_default(|whole| {
-        let ssh = Protected { port: Some(SSH_PORT), ..*whole };
-        format!("; the key spares all ports of {whole}, which can leave nothing to cut, so protect only `{ssh}` if you can")
-    })
+/// Returns the addresses of a plan's nodes, which must be on this machine.
+pub fn addresses_of_nodes(plan: &Plan) -> Vec<IpAddr> {
+    let held = plan.nodes.iter().flat_map(|node| addresses_held(&node.target));
+    held.map(|(_, address)| address).collect()
 }
 
-fn is_own(protected: &Protected, own: &[IpAddr]) -> bool {
-    own.iter().any(|&address| protected.addresses == address.into())
+/// What a message suggests for a rule.
+pub(super) struct Suggestion {
+    pub(super) key: String,
+    /// A clause for the end of the message. It is empty, unless the key spares a node's own address on all ports.
+    pub(super) limit: String,
 }
 
-/// Returns the key that spares these ports at both ends, and the protected addresses.
-pub(super) fn key(ports: &[u16], protect: &[Protected], own: &[IpAddr]) -> String {
-    let mut ports: BTreeSet<u16> = ports.iter().copied().collect();
-    let mut items = Vec::new();
-    // A node is not its own peer, so an exception for `peers` would not spare its address.
-    for protected in protect.iter().filter(|it| is_own(it, own)) {
-        match protected.port {
-            Some(port) => ports.extend([port]),
-            None => items.push(format!("{{ addresses = [\"{protected}\"] }}")),
+impl Suggestion {
+    /// Spares these ports at both ends, and the protected addresses.
+    pub(super) fn sparing(ports: &[u16], protect: &[Protected], own: &[IpAddr]) -> Self {
+        let mut ports: BTreeSet<u16> = ports.iter().copied().collect();
+        let mut items = Vec::new();
+        let mut limit = String::new();
+        // A node is not its own peer, so an exception for `peers` would not spare its address.
+        for protected in protect.iter().filter(|it| own.iter().any(|&address| it.addresses == address.into()))
+        {
+            if let Some(port) = protected.port {
+                ports.insert(port);
+                continue;
+            }
+            items.push(format!("{{ addresses = [\"{protected}\"] }}"));
+            if limit.is_empty() {
+                let ssh = Protected { port: Some(SSH_PORT), ..*protected };
+                limit = format!(
+                    "; the key spares all ports of {protected}, which can leave nothing to cut, so protect only `{ssh}` if you can"
+                );
+            }
         }
+        if !ports.is_empty() {
+            let ports = Vec::from_iter(&ports);
+            items.push(format!("{{ ports = {ports:?} }}, {{ peer_ports = {ports:?} }}"));
+        }
+        for protected in protect.iter().filter(|it| it.port.is_none_or(|port| !ports.contains(&port))) {
+            items.push(protected.exception_items());
+        }
+        let mut seen = BTreeSet::new();
+        items.retain(|item| seen.insert(item.clone()));
+        Self { key: format!("except = [{}]", items.join(", ")), limit }
     }
-    if !ports.is_empty() {
-        let ports = Vec::from_iter(&ports);
-        items.push(format!("{{ ports = {ports:?} }}, {{ peer_ports = {ports:?} }}"));
-    }
-    for protected in protect.iter().filter(|it| it.port.is_none_or(|port| !ports.contains(&port))) {
-        items.push(protected.exception_items());
-    }
-    let mut seen = BTreeSet::new();
-    items.retain(|item| seen.insert(item.clone()));
-    format!("except = [{}]", items.join(", "))
 }
 
 #[cfg(test)]
@@ -97,15 +112,25 @@ mod tests {
     }
 
     #[test]
+    fn only_an_address_of_the_list_gets_the_advice_to_protect_less() {
+        let address: Protected = "10.9.0.12".parse().unwrap();
+        for (protect, has_advice) in [(vec![address], true), (Vec::new(), false)] {
+            let error = CutError::Protected { rule: 1, address, packet: "a packet".to_owned() };
+            let said = refusal_with_exception(error, &[], &protect, &[address.addresses.addr()]).said;
+            assert_eq!(said.contains("protect only `10.9.0.12:22`"), has_advice, "{said}");
+        }
+    }
+
+    #[test]
     fn the_key_spares_a_nodes_own_address_by_its_port_or_as_a_whole() {
         let protect = ["10.9.0.1:2222", "10.9.0.0/24:22", "10.9.0.12"].map(|it| it.parse().unwrap());
+        let by_port = Suggestion::sparing(&[22], &protect, &["10.9.0.1".parse().unwrap()]);
         assert_eq!(
-            key(&[22], &protect, &["10.9.0.1".parse().unwrap()]),
+            by_port.key,
             "except = [{ ports = [22, 2222] }, { peer_ports = [22, 2222] }, { peers = [\"10.9.0.12\"] }]"
         );
-        assert_eq!(
-            key(&[], &[protect[2], protect[2]], &["10.9.0.12".parse().unwrap()]),
-            "except = [{ addresses = [\"10.9.0.12\"] }, { peers = [\"10.9.0.12\"] }]"
-        );
+        assert_eq!(by_port.limit, "");
+        let whole = Suggestion::sparing(&[], &[protect[2], protect[2]], &["10.9.0.12".parse().unwrap()]);
+        assert_eq!(whole.key, "except = [{ addresses = [\"10.9.0.12\"] }, { peers = [\"10.9.0.12\"] }]");
     }
 }

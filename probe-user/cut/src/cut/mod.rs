@@ -20,7 +20,7 @@ mod unenforced;
 pub use crate::backend::CutError;
 pub use apply::{check_way_in, plan_enforcement};
 #[doc(hidden)]
-pub use exception::refusal_with_exception;
+pub use exception::{addresses_of_nodes, refusal_with_exception};
 #[doc(hidden)]
 pub use names::with_names_checked;
 pub use ready::{Ready, apply};

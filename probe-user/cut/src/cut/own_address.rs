@@ -10,7 +10,7 @@ use probe_ebpf::abi::LOOPBACK_IFINDEX;
 
 use super::{
     CutError,
-    exception::{key, limit_of_key},
+    exception::Suggestion,
     protect::{first_cut, tables},
 };
 use crate::backend::warnings::warn_once;
@@ -36,14 +36,14 @@ pub(super) fn warn(node: &NodePlan, protected: &[Protected]) -> Result<(), CutEr
         };
         // A cut in the data network leaves an address in the management network alone. An address on `lo` serves all networks.
         let is_on_that_side = |peer: IpAddr| {
-            if interface == LOOPBACK_IFINDEX {
-                return true;
-            }
-            let source = within(&node.target, || address_towards(peer)).ok().flatten();
-            source.is_some_and(|source| held.contains(&(interface, source)))
+            interface == LOOPBACK_IFINDEX
+                || address_towards(peer).is_some_and(|source| held.contains(&(interface, source)))
         };
-        let Some((rule, packet)) = first_cut_of(own, node, is_on_that_side)? else { continue };
-        let (key, limit) = (key(&[], protected, &addresses), limit_of_key(protected, &addresses));
+        let Ok(first_cut) = within(&node.target, || first_cut_of(own, node, is_on_that_side)) else {
+            continue;
+        };
+        let Some((rule, packet)) = first_cut? else { continue };
+        let Suggestion { key, limit } = Suggestion::sparing(&[], protected, &addresses);
         let node = &node.node;
         warn_once(&format!(
             "rule {rule} can cut the protected address {own}, which belongs to {node}: `{packet}`; add `{key}` to the rule{limit}"

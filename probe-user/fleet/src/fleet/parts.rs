@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use netsplit_agent::{
-    cut::{Connections, CutError, check_way_to_host, refusal_with_exception},
-    host::{addresses_held, namespace_of},
+    cut::{Connections, CutError, addresses_of_nodes, check_way_to_host, refusal_with_exception},
+    host::namespace_of,
 };
 use netsplit_model::{
     agent::Refused,
@@ -83,15 +83,7 @@ impl HostPart {
     /// Returns the addresses of its host, or of its nodes on this machine.
     fn addresses(&self, members: &FleetMembers) -> Vec<IpAddr> {
         let member = &members.0[self.place];
-        if member.host.is_some() {
-            return member.agent.addresses();
-        }
-        self.plan
-            .nodes
-            .iter()
-            .flat_map(|node| addresses_held(&node.target))
-            .map(|(_, address)| address)
-            .collect()
+        if member.host.is_some() { member.agent.addresses() } else { addresses_of_nodes(&self.plan) }
     }
 }
 

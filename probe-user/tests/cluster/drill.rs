@@ -8,7 +8,7 @@ use netsplit_judge::{
     verdict::RunVerdict,
 };
 use netsplit_lab::{Lab, Layout};
-use netsplit_model::cluster::InventoryFile;
+use netsplit_model::cluster::{Inventory, InventoryFile};
 
 use crate::{
     fixture::{Name, poll_until},
@@ -22,6 +22,7 @@ const PSQL: &str =
 
 struct Pair {
     name: Name,
+    inventory: Inventory,
     /// One in each site.
     clients: Vec<Client>,
     folder: tempfile::TempDir,
@@ -39,7 +40,8 @@ impl Pair {
             hosts: vec![inventory.machine(site.machines.last().unwrap()).unwrap().address.to_string()],
             write: format!(r#"{PSQL} "INSERT INTO independent VALUES ($ID)""#).leak(),
         });
-        Self { name, clients: clients.collect(), folder: tempfile::tempdir().unwrap() }
+        let clients = clients.collect();
+        Self { name, inventory, clients, folder: tempfile::tempdir().unwrap() }
     }
 
     fn sql(&self, statement: &str) -> Option<String> {
@@ -61,22 +63,24 @@ impl Pair {
         writes.iter().filter(|write| !kept.contains(&write.id)).count()
     }
 
-    /// Runs a scenario that fails over and back, and compares its RTO with the longest time in which no site's client wrote.
+    /// Runs a scenario that fails over and back.
     fn drill(&self, scenario: &str) -> (Reported, Vec<Vec<Write>>) {
         let (run, writes) = self.run(scenario);
-        assert_eq!(run.result.verdict, RunVerdict::Pass, "{scenario}: {:?}", run.result.reason);
-        let pair = run.result.pair.as_ref().unwrap();
-        let moves: Vec<_> = pair.moves.iter().map(|one| format!("{} to {}", one.from, one.to)).collect();
-        assert_eq!(moves, ["a to b", "b to a"], "{scenario}");
-        let ends: Vec<_> = pair.sites.iter().map(|site| (site.role, site.replays)).collect();
-        assert_eq!(ends, [(SiteRole::Primary, None), (SiteRole::Standby, Some(true))], "{scenario}");
-
-        let mut times: Vec<_> = writes.iter().flatten().map(|write| write.acknowledged).collect();
-        times.sort();
-        let pause = times.windows(2).map(|two| two[1].seconds_after(two[0])).fold(0.0, f64::max);
-        let rto = pair.moves.iter().map(|one| one.outage_s.unwrap()).fold(0.0, f64::max);
-        assert!((pause - rto).abs() < 6.0, "{scenario}: psql paused for {pause} s: {:?}", pair.moves);
+        assert_passed(scenario, &run);
+        assert_moved_and_back(scenario, &run, &writes);
         (run, writes)
+    }
+
+    fn address_of(&self, node: &str) -> String {
+        self.inventory.machine(node).unwrap().address.to_string()
+    }
+
+    /// Returns the host from which a node streams.
+    fn sender_of(&self, node: &str) -> Option<String> {
+        let query = "SELECT sender_host FROM pg_stat_wal_receiver WHERE status = 'streaming'";
+        // psql takes the last host and port.
+        let script = format!(r#"{PSQL} "{query}" -h {} -p 5432"#, self.address_of(node));
+        self.clients[0].call(&script, 0, 0)?.lines().next().map(str::to_owned)
     }
 
     fn paths(&self) -> serde_json::Value {
@@ -85,6 +89,26 @@ impl Pair {
             netsplit_command().args(["paths", "--format", "json", "--cluster"]).arg(inventory).output();
         serde_json::from_slice::<serde_json::Value>(&output.unwrap().stdout).unwrap()["drill"].take()
     }
+}
+
+fn assert_passed(scenario: &str, run: &Reported) {
+    assert_eq!(run.result.verdict, RunVerdict::Pass, "{scenario}: {:?}", run.result.reason);
+    let sites = &run.result.pair.as_ref().unwrap().sites;
+    let ends: Vec<_> = sites.iter().map(|site| (site.role, site.replays)).collect();
+    assert_eq!(ends, [(SiteRole::Primary, None), (SiteRole::Standby, Some(true))], "{scenario}");
+}
+
+/// Also compares the RTO with the longest time in which no site's client wrote.
+fn assert_moved_and_back(scenario: &str, run: &Reported, writes: &[Vec<Write>]) {
+    let pair = run.result.pair.as_ref().unwrap();
+    let moves: Vec<_> = pair.moves.iter().map(|one| format!("{} to {}", one.from, one.to)).collect();
+    assert_eq!(moves, ["a to b", "b to a"], "{scenario}: {:?}", run.result.reason);
+
+    let mut times: Vec<_> = writes.iter().flatten().map(|write| write.acknowledged).collect();
+    times.sort();
+    let pause = times.windows(2).map(|two| two[1].seconds_after(two[0])).fold(0.0, f64::max);
+    let rto = pair.moves.iter().map(|one| one.outage_s.unwrap()).fold(0.0, f64::max);
+    assert!((pause - rto).abs() < 6.0, "{scenario}: psql paused for {pause} s: {:?}", pair.moves);
 }
 
 #[test]
@@ -127,6 +151,21 @@ fn the_drill_stops_at_a_site_with_another_history_and_the_lab_heals() {
 #[test]
 fn an_old_site_that_is_stopped_first_is_never_a_second_primary_under_patroni_3() {
     let pair = Pair::up("drill-c", "3.0.2");
-    let (run, _) = pair.drill("old-site-stopped");
+    let (run, writes) = pair.run("old-site-stopped");
+    assert_moved_and_back("old-site-stopped", &run, &writes);
     assert_eq!(run.result.figures.split_brain.value, Some(0.0));
+
+    let site = &run.result.pair.as_ref().unwrap().sites[1];
+    // This Patroni demotes by an immediate shutdown. That can leave the site's replica ahead of the new timeline, and nothing rewinds it.
+    if let [stuck] = &site.stuck[..] {
+        assert_eq!(run.result.verdict, RunVerdict::NotAcceptable, "{:?}", run.result.reason);
+        poll_until("the replica does not stream", || pair.sender_of(stuck).is_none());
+        let leader = site.nodes.iter().find(|node| *node != stuck).unwrap();
+        poll_until("its leader streams from the other site", || {
+            pair.sender_of(leader).is_some_and(|sender| sender != pair.address_of(stuck))
+        });
+    } else {
+        assert_passed("old-site-stopped", &run);
+        poll_until("the site streams", || site.nodes.iter().all(|node| pair.sender_of(node).is_some()));
+    }
 }

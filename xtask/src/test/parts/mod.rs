@@ -170,7 +170,7 @@ pub(super) const PARTS: &[Part] = &[
         ]),
         needs: &[Privileges, TOOLS, Installed(Group::Demo)],
         work: Work::Tests(
-            "binary(cluster) & test(/^(scenario|clients|lab::life|second_try)::|^deployed::the_cut_of_the_readme/)",
+            "binary(cluster) & test(/^(scenario|clients|lab::life|second_try)::|^deployed::the_cuts_of_the_readme/)",
         ),
     },
     Part {

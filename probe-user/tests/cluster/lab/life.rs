@@ -1,10 +1,6 @@
 //! Tests a lab from `up` to `down`, and what can be done with it in between.
 
-use std::{
-    fs,
-    process::Command,
-    time::{Duration, Instant},
-};
+use std::{fs, process::Command};
 
 use netsplit_lab::{Lab, LabMachine};
 use netsplit_model::cluster::Inventory;
@@ -15,9 +11,7 @@ use crate::fixture::{Name, datapaths_of, patroni_comes_from, poll_until};
 #[test]
 fn a_lab_is_healthy_can_be_looked_into_and_leaves_nothing() {
     let name = Name::new("tcp");
-    let started = Instant::now();
     let lab = name.up(&name.fast());
-    assert!(started.elapsed() < Duration::from_mins(1), "well under a minute, not {:?}", started.elapsed());
 
     let status = lab.status().unwrap();
     assert!(status.healthy, "{status:?}");

@@ -66,7 +66,7 @@ impl Pair {
     /// Runs a scenario that fails over and back.
     fn drill(&self, scenario: &str) -> (Reported, Vec<Vec<Write>>) {
         let (run, writes) = self.run(scenario);
-        assert_passed(scenario, &run);
+        assert_ended(scenario, &run, RunVerdict::Pass, true);
         assert_moved_and_back(scenario, &run, &writes);
         (run, writes)
     }
@@ -75,12 +75,12 @@ impl Pair {
         self.inventory.machine(node).unwrap().address.to_string()
     }
 
-    /// Returns the host from which a node streams.
-    fn sender_of(&self, node: &str) -> Option<String> {
+    /// Returns the hosts from which a node streams, or `None` if it does not answer.
+    fn senders_of(&self, node: &str) -> Option<Vec<String>> {
         let query = "SELECT sender_host FROM pg_stat_wal_receiver WHERE status = 'streaming'";
         // psql takes the last host and port.
         let script = format!(r#"{PSQL} "{query}" -h {} -p 5432"#, self.address_of(node));
-        self.clients[0].call(&script, 0, 0)?.lines().next().map(str::to_owned)
+        Some(self.clients[0].call(&script, 0, 0)?.lines().map(str::to_owned).collect())
     }
 
     fn paths(&self) -> serde_json::Value {
@@ -91,11 +91,12 @@ impl Pair {
     }
 }
 
-fn assert_passed(scenario: &str, run: &Reported) {
-    assert_eq!(run.result.verdict, RunVerdict::Pass, "{scenario}: {:?}", run.result.reason);
+/// `replays` says whether all nodes of the standby site replay the primary.
+fn assert_ended(scenario: &str, run: &Reported, verdict: RunVerdict, replays: bool) {
+    assert_eq!(run.result.verdict, verdict, "{scenario}: {:?}", run.result.reason);
     let sites = &run.result.pair.as_ref().unwrap().sites;
     let ends: Vec<_> = sites.iter().map(|site| (site.role, site.replays)).collect();
-    assert_eq!(ends, [(SiteRole::Primary, None), (SiteRole::Standby, Some(true))], "{scenario}");
+    assert_eq!(ends, [(SiteRole::Primary, None), (SiteRole::Standby, Some(replays))], "{scenario}");
 }
 
 /// Also compares the RTO with the longest time in which no site's client wrote.
@@ -158,14 +159,15 @@ fn an_old_site_that_is_stopped_first_is_never_a_second_primary_under_patroni_3()
     let site = &run.result.pair.as_ref().unwrap().sites[1];
     // This Patroni demotes by an immediate shutdown. That can leave the site's replica ahead of the new timeline, and nothing rewinds it.
     if let [stuck] = &site.stuck[..] {
-        assert_eq!(run.result.verdict, RunVerdict::NotAcceptable, "{:?}", run.result.reason);
-        poll_until("the replica does not stream", || pair.sender_of(stuck).is_none());
+        assert_ended("old-site-stopped", &run, RunVerdict::NotAcceptable, false);
+        poll_until("the replica answers, and does not stream", || pair.senders_of(stuck) == Some(Vec::new()));
         let leader = site.nodes.iter().find(|node| *node != stuck).unwrap();
         poll_until("its leader streams from the other site", || {
-            pair.sender_of(leader).is_some_and(|sender| sender != pair.address_of(stuck))
+            pair.senders_of(leader).into_iter().flatten().any(|sender| sender != pair.address_of(stuck))
         });
     } else {
-        assert_passed("old-site-stopped", &run);
-        poll_until("the site streams", || site.nodes.iter().all(|node| pair.sender_of(node).is_some()));
+        assert_ended("old-site-stopped", &run, RunVerdict::Pass, true);
+        let streams = |node: &String| pair.senders_of(node).is_some_and(|senders| !senders.is_empty());
+        poll_until("the site streams", || site.nodes.iter().all(streams));
     }
 }

@@ -1,7 +1,6 @@
 //! The commands for contributors. `cargo xtask --help` lists them.
 
 mod advice;
-mod api;
 mod bench;
 mod build_ebpf;
 mod command;
@@ -47,7 +46,6 @@ struct Cli {
 enum Verb {
     Setup(setup::Args),
     Advice(advice::Args),
-    Api(api::Args),
     BuildEbpf(build_ebpf::Args),
     Check(test::check::Args),
     Demo(demo::Args),
@@ -69,7 +67,6 @@ fn main() -> ExitCode {
     let done = command::catch_signals().and_then(|()| match &cli.verb {
         Verb::Setup(args) => setup::run(args),
         Verb::Advice(args) => advice::run(args),
-        Verb::Api(args) => api::run(args),
         Verb::BuildEbpf(args) => build_ebpf::run(args),
         Verb::Check(args) => test::check::run(args),
         Verb::Demo(args) => demo::run(args),

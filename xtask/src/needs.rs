@@ -102,9 +102,6 @@ pub(crate) enum Group {
     Bill,
     /// To build netsplit for arm64 on another machine.
     Arm64,
-    /// `cargo xtask api` needs nothing.
-    #[value(hide = true)]
-    Api,
 }
 
 impl Group {
@@ -175,7 +172,6 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
             Group::Dist => dist(needs),
             Group::Bill => of_cargo(&mut all, "cargo-cyclonedx", "0.5.10"),
             Group::Arm64 => arm64(needs),
-            Group::Api => {}
         }
     }
     all

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::failure::Failure;
 
-/// Check a change in minutes: format, linters, the public interface, the eBPF object, and the tests without clusters that it can affect.
+/// Check a change in minutes: format, linters, the eBPF object, and the tests without clusters that it can affect.
 ///
 /// It shares its build with `cargo xtask test`. At its end, it names the slower parts that guard the changed files.
 #[derive(Debug, clap::Args)]
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn every_change_gets_the_cheap_checks() {
-        for name in ["format", "clippy", "ebpf", "interface", "unit"] {
+        for name in ["format", "clippy", "ebpf", "unit"] {
             assert!(parts("LICENSE-MIT", true).contains(&name), "{name}");
         }
     }

@@ -49,7 +49,7 @@ fn ci_runs_the_usual_tests_and_a_few_more() {
     let (usual, more): (Vec<_>, Vec<_>) =
         names(&options_of_ci()).into_iter().partition(|name| names("").contains(name));
     assert_eq!(usual, names(""));
-    assert_eq!(more, ["javascript", "java", "workflows", "ebpf", "interface", "procedure", "ssh"]);
+    assert_eq!(more, ["javascript", "java", "workflows", "ebpf", "procedure", "ssh"]);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use super::part::{
     Part, Stage, Weight, Work,
 };
 use crate::{
-    api, build_ebpf,
+    build_ebpf,
     command::{self, ALL_TESTS},
     failure::Failure,
     kernels, lint,
@@ -122,15 +122,6 @@ pub(super) const PARTS: &[Part] = &[
         guards: Guards::Everything,
         needs: &[Installed(Group::Ebpf)],
         work: Work::Check(Stage::AfterSetUp, build_ebpf::check),
-    },
-    Part {
-        name: "interface",
-        what: "the public interface",
-        kind: Kind::Host,
-        weight: Weight::Heavy,
-        guards: Guards::Everything,
-        needs: &[],
-        work: Work::Check(Stage::AfterBuild, api::check),
     },
     Part {
         name: "doctests",

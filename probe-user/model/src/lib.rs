@@ -18,6 +18,6 @@ pub use netsplit_core::{
 };
 #[doc(hidden)]
 pub use netsplit_core::{application, traffic};
-pub use netsplit_text::{causes, document, packet, schema, visible};
+pub use netsplit_text::{causes, document, packet, private, schema, shell, visible};
 #[doc(hidden)]
 pub use netsplit_text::{endpoint, haproxy_stats};

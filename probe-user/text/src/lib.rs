@@ -11,5 +11,7 @@ pub mod endpoint;
 pub mod haproxy_stats;
 pub mod libpq;
 pub mod packet;
+pub mod private;
 pub mod schema;
+pub mod shell;
 pub mod visible;

@@ -16,7 +16,7 @@ mod reserve;
 mod server;
 mod undo;
 
-use std::{process::Command, sync::Arc};
+use std::sync::Arc;
 
 pub use context::ActionContext;
 pub use error::ActError;
@@ -30,7 +30,7 @@ pub use notes::{Note, NotedChange};
 pub use reserve::reserve;
 pub use undo::{Undone, UntilEnd};
 
-use netsplit_host::{Program, ServiceManager, Shell, within};
+use netsplit_host::{Program, ServiceManager, Shell, script, within};
 use netsplit_model::{
     agent::{ActionOutcome, ActionRequest, Operation, StopCheck},
     cluster::{Inventory, Server},
@@ -78,13 +78,12 @@ fn run(words: &[String], context: &ActionContext<'_>) -> Result<ActionOutcome, A
     let [program, arguments @ ..] = words else {
         return Err(ActError::Impossible("there is nothing to run".to_owned()));
     };
-    let mut command = Command::new(program);
-    command.args(arguments);
+    let mut command = script::command_of_words(program, arguments);
     if let Some(node) = context.node.or(context.cluster.nodes.first()) {
         let shell = Shell::on(context.cluster, node);
         if context.node.is_some() { shell } else { shell.about_no_node() }.give_variables(&mut command);
     }
-    let program = Program::new(command);
+    let program = Program { command, words: words.join(" ") };
     let succeeded = format!("`{}` succeeded", program.words);
     within(context.place(), || program.succeed(context.timeout, context.stop))??;
     Ok(said(succeeded))

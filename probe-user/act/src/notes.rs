@@ -5,9 +5,9 @@
 //! unlocks its notes, so the next agent that finds one of them kills it. `holders` is about the agents that still run.
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io,
-    os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, lchown},
+    os::unix::fs::{FileExt, MetadataExt, lchown},
     path::{Path, PathBuf},
     process,
     time::SystemTime,
@@ -26,6 +26,7 @@ use netsplit_model::{
     agent::Reservation,
     cluster::{Inventory, Node, Observer, Server, Target},
     events::LeftBehind,
+    private::Owner,
 };
 
 /// The folder of the notes. A reboot empties it, and starts the servers. It does not end maintenance mode.
@@ -141,10 +142,10 @@ impl Note {
     pub(crate) fn create(folder: &Path, name: &str, text: &[u8]) -> io::Result<Option<Self>> {
         let path = folder.join(name);
         loop {
-            DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+            Owner::process().create_folder(folder)?;
             // A process with capabilities may run as another user. That user could then write notes that root believes.
             let _ = lchown(folder, Some(0), Some(0));
-            match File::options().write(true).create(true).truncate(false).mode(0o600).open(&path) {
+            match Owner::process().append(&path) {
                 // Another agent has just removed its last note, and the folder.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),

@@ -1,26 +1,18 @@
 //! Finds the process of a server that the inventory describes in `[system.server]`.
 
-use std::{
-    fs,
-    io::{self, Write},
-    path::Path,
-};
-
-use rustix::fs::{Mode, OFlags, open};
+use std::{fs, io, path::Path};
 
 use crate::{arguments, begin_of, file_name, is_own, parent_of, pids, unit_of};
 use netsplit_model::{
     cluster::{Node, Server},
+    private::Owner,
     system::ServerSpec,
 };
 
 /// Notes the process that a lab has started for a server. Its beginning tells it from a later one with the same id.
 pub fn note_process(server: Server, node: &Node, pid: u32) -> io::Result<()> {
     let file = node.process_file(server).ok_or(io::ErrorKind::NotFound)?;
-    // The folder belongs to the servers' user, so root follows no link there.
-    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let mut file = fs::File::from(open(file, flags, Mode::from_raw_mode(0o644))?);
-    file.write_all(format!("{pid} {}\n", begin_of(pid).unwrap_or_default()).as_bytes())
+    Owner::process().write(&file, format!("{pid} {}\n", begin_of(pid).unwrap_or_default()))
 }
 
 /// Returns the first processes of the server: the one that a lab has started, those of its systemd unit, or those of its program.

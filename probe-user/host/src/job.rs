@@ -10,7 +10,7 @@ use std::{
     io::Read,
     os::unix::process::CommandExt,
     path::PathBuf,
-    process::{Child, ChildStderr, Command, Stdio},
+    process::{Child, ChildStderr, Stdio},
     sync::{Arc, OnceLock},
     thread,
     time::{Duration, Instant},
@@ -20,7 +20,7 @@ use rustix::process::{Signal, getpid, getuid, set_child_subreaper, setsid};
 
 use crate::{
     NoResult, Process, Shell, arguments, begin_of, descendants_of, environment_of, file_name, parent_of,
-    user::USUAL_PATH,
+    script, user::USUAL_PATH,
 };
 use netsplit_model::{cluster::Target, events::AppExit};
 
@@ -31,6 +31,7 @@ const KEEPER: &str = r#"exec 3<&0 4>&1 5>&2 </dev/null >/dev/null 2>&1
 trap '' HUP INT TERM PIPE
 {
   exec 4>&- 5>&-
+  unset NETSPLIT_SCRIPT
   read -r _ <&3
   read -r self _ _ parent _ </proc/self/stat
   round=0
@@ -89,8 +90,8 @@ impl JobShell {
     /// Starts a command as the user who has called netsplit. Returns it with the pipe that has its stdout and its stderr.
     pub fn start(&self, text: &str) -> Result<(Job, ChildStderr), NoResult> {
         let is_elsewhere = !matches!(self.place, Target::Local | Target::Netns(_));
-        let mut command = Command::new("/bin/sh");
-        command.args(["-c", KEEPER, "sh", text]).arg(&self.folder).arg(is_elsewhere.to_string());
+        let mut command = script::command_inside(KEEPER, text);
+        command.arg(&self.folder).arg(is_elsewhere.to_string());
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         for name in &self.not_inherited {
             command.env_remove(name);

@@ -26,6 +26,7 @@ mod process;
 mod program;
 mod resolver;
 mod scope;
+pub mod script;
 pub mod secrets;
 mod services;
 mod shell;

@@ -6,10 +6,10 @@
 use std::{
     env,
     ffi::OsString,
-    fs::{self, File, Permissions},
+    fs::{self, File},
     io,
     iter::successors,
-    os::{fd::AsRawFd, unix::fs::PermissionsExt},
+    os::{fd::AsRawFd, unix::fs::fchown},
     path::Path,
     thread,
     time::Duration,
@@ -28,10 +28,11 @@ use crate::{
 use netsplit_model::{
     clock::wait_for,
     cluster::Server,
+    private::Owner,
     wire::{EnteredContainer, PodOrder},
 };
 
-/// The folder of the ephemeral container that has the notes of agents which watch.
+/// The folder of the ephemeral container that has the notes of agents which watch. It belongs to the database's user.
 const OWN_FOLDER: &str = "/run/netsplit-watch";
 
 /// How long a container that runs as root may take to start its server.
@@ -54,9 +55,10 @@ fn enter(container: &EnteredContainer) -> io::Result<Entered> {
     let model = model_process(first.pid(), container.has_postgres);
     let id = |key| ids_of(model, key)?.get(1).copied().ok_or_else(gone);
     let (uid, gid) = (Uid::from_raw(id("Uid:")?), Gid::from_raw(id("Gid:")?));
-    fs::create_dir_all(OWN_FOLDER)?;
-    fs::set_permissions(OWN_FOLDER, Permissions::from_mode(0o777))?;
+    Owner::process().create_folder(Path::new(OWN_FOLDER))?;
     let outside = File::open(OWN_FOLDER)?;
+    // An earlier agent may have had another user, if the server had not started yet.
+    fchown(&outside, Some(uid.as_raw()), Some(gid.as_raw()))?;
     set_thread_groups(&ids_of(model, "Groups:")?.into_iter().map(Gid::from_raw).collect::<Vec<_>>())?;
     set_thread_res_gid(gid, gid, gid)?;
     // Without CAP_SYS_PTRACE, only its own user can open the root folder of a process. Only root can make it the own one.

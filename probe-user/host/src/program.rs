@@ -13,7 +13,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::in_pod;
+use rustix::process::Signal;
+
+use crate::{Process, descendants_of, in_pod};
 
 /// How many bytes of each output stream are kept.
 const KEPT: u64 = 1024 * 1024;
@@ -153,8 +155,13 @@ fn text_of(stream: Option<Receiver<String>>) -> String {
 }
 
 fn end(child: &mut Child) {
+    // A shell leaves the work to its children.
+    let descendants: Vec<_> = descendants_of(child.id()).into_iter().filter_map(Process::open).collect();
     // The child may have ended by itself meanwhile. It is reaped in any case.
     let _ = child.kill();
+    for process in descendants {
+        let _ = process.signal(Signal::KILL);
+    }
     let _ = child.wait();
 }
 
@@ -204,6 +211,17 @@ mod tests {
         let ended = run(&["seq", "200000"], Duration::from_secs(20), false).expect("it starts");
         assert!(ended.status.success(), "{}", ended.status);
         assert_eq!(ended.stdout.len() as u64, KEPT);
+    }
+
+    #[test]
+    fn a_shell_is_killed_with_its_children() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (file, long) = (folder.path().join("pid"), Duration::from_secs(30));
+        let mut command = crate::script::command("sleep 99 & echo $! >new; mv new pid; wait");
+        command.current_dir(folder.path());
+        assert!(matches!(Program::new(command).run(long, &|| file.exists()), Err(ProgramError::Interrupted)));
+        let pid = std::fs::read_to_string(file).expect("it began").trim().parse().expect("a pid");
+        assert!(Process::open(pid).is_none_or(|child| child.ended_within(long, &|| false)));
     }
 
     #[test]

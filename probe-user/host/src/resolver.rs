@@ -16,7 +16,7 @@ use rustix::{
 use tokio::task::spawn_blocking;
 
 use crate::{Container, Program, address::ANSWER_TIMEOUT, command_of, on_own_thread, path_on, within};
-use netsplit_model::{causes::in_a_line, cluster::Target};
+use netsplit_model::{causes::in_a_line, cluster::Target, private::Owner};
 
 /// The most bytes that netsplit reads of a container's file.
 const MOST_BYTES: u64 = 16 << 20;
@@ -162,8 +162,8 @@ fn with_files_of_container(container: &Target, name: &str) -> io::Result<Vec<IpA
         files.push((usual, bytes));
     }
     with_own_mounts(|| {
-        mount("netsplit", "/etc", "tmpfs", MountFlags::empty(), None)?;
-        files.iter().try_for_each(|(path, bytes)| fs::write(path, bytes))?;
+        mount("netsplit", "/etc", "tmpfs", MountFlags::empty(), c"mode=700")?;
+        files.iter().try_for_each(|(path, bytes)| Owner::process().write(Path::new(path), bytes))?;
         Ok(ask_library(name))
     })
 }

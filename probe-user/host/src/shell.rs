@@ -18,10 +18,13 @@ use rustix::{
     process::{Pid, Signal, kill_process_group},
 };
 
-use crate::{Ended, NoResult, Process, last_line, on_own_thread, user::Identity, with_addresses_now, within};
+use crate::{
+    Ended, NoResult, Process, last_line, on_own_thread, script, user::Identity, with_addresses_now, within,
+};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node, Target},
+    private::Owner,
     system::RunNumber,
 };
 
@@ -124,9 +127,9 @@ impl Shell {
             .with("NETSPLIT_CONNECT", connect.unwrap_or_default().to_owned())
     }
 
-    /// Returns the ids of the user and of the group that run the commands.
-    pub fn owner(&self) -> Result<(u32, u32), NoResult> {
-        Ok(self.identity()?.ids())
+    /// Returns the user who runs the commands.
+    pub fn owner(&self) -> Result<Owner, NoResult> {
+        Ok(self.identity()?.owner())
     }
 
     /// Runs a command, and waits until it ends, `limit` has passed, or `stop` returns true. In the last two cases, it kills the command.
@@ -142,8 +145,8 @@ impl Shell {
         stop: &dyn Fn(u32) -> bool,
     ) -> Result<Ended, NoResult> {
         let (stdout, stderr) = (output_file()?, output_file()?);
-        let mut command = Command::new("/bin/sh");
-        command.args(["-c", GUARD, "sh", text]).process_group(0);
+        let mut command = script::command_inside(GUARD, text);
+        command.process_group(0);
         command.stdin(Stdio::piped()).stdout(duplicate(&stdout)?).stderr(duplicate(&stderr)?);
         let mut child = self.spawn(command, self.keeps_rights)?;
         // `Child::wait` would close the input, and `GUARD` would kill the command.
@@ -175,8 +178,8 @@ impl Shell {
     /// Starts a command that reads lines, with pipes for its input and both outputs. It starts in `folder` if it can enter that. It is killed
     /// with its children when its input closes.
     pub fn keep_running(&self, text: &str, folder: Option<&Path>) -> Result<Child, NoResult> {
-        let mut command = Command::new("/bin/sh");
-        command.args(["-c", RELAY, "sh", text]).arg(folder.unwrap_or("".as_ref())).arg(EXIT).process_group(0);
+        let mut command = script::command_inside(RELAY, text);
+        command.arg(folder.unwrap_or("".as_ref())).arg(EXIT).process_group(0);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         self.spawn(command, false)
     }
@@ -184,9 +187,8 @@ impl Shell {
     /// Starts a server of a lab, in a session of its own and with its output in `log`. It keeps running when this process ends. It has all of
     /// its user's rights, because a server may need them, for example to move an address.
     pub fn start_server(&self, text: &str, log: File) -> Result<Child, NoResult> {
-        let mut command = Command::new("setsid");
-        command.args(["/bin/sh", "-c", text]).stdin(Stdio::null());
-        command.stdout(duplicate(&log)?).stderr(log);
+        let mut command = script::command_in_own_session(text);
+        command.stdin(Stdio::null()).stdout(duplicate(&log)?).stderr(log);
         self.spawn(command, true)
     }
 
@@ -303,6 +305,13 @@ mod tests {
     fn a_command_gets_values_as_variables_and_has_its_own_exit_code() {
         let ended = run("echo \"$NETSPLIT_NODE\"; sleep 0 & wait; echo no >&2; exit 3", LONG);
         assert_eq!(ended, Ok(Ended { code: 3, stdout: "a'; echo x\n".to_owned(), said: "no".to_owned() }));
+    }
+
+    #[test]
+    fn no_process_has_the_command_in_its_arguments() {
+        let text = "PGPASSWORD=of-shop-71 cat /proc/$$/cmdline /proc/$PPID/cmdline; env";
+        let printed = run(text, LONG).expect("it runs").stdout;
+        assert!(printed.contains(GUARD) && !printed.contains("of-shop-71"), "{printed}");
     }
 
     #[test]

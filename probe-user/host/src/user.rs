@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::{
     collections::BTreeMap,
-    env,
     fs::{self, File},
     io,
     os::fd::AsFd,
@@ -12,7 +11,7 @@ use std::{
 };
 
 use rustix::{
-    process::{Gid, Uid, geteuid, getuid},
+    process::{Gid, Uid, geteuid},
     thread::{
         CapabilitySet, LinkNameSpaceType, UnshareFlags, capabilities, clear_ambient_capability_set,
         move_into_link_name_space, set_capabilities, set_no_new_privs, set_thread_groups, set_thread_res_gid,
@@ -21,7 +20,7 @@ use rustix::{
 };
 
 use crate::{Container, ContainerError, NoResult, environment_of, ids_of};
-use netsplit_model::{causes::in_a_line, cluster::Target, lock};
+use netsplit_model::{causes::in_a_line, cluster::Target, lock, private::Owner};
 
 /// The capabilities with which netsplit cuts, enters namespaces, and looks into other processes.
 const OF_THE_AGENT: CapabilitySet = CapabilitySet::NET_ADMIN
@@ -60,7 +59,7 @@ impl Identity {
     /// Without a `user`, it is the one who has called `sudo`, or else the agent's own. In a container, it is that of the first process.
     pub(crate) fn at(place: &Target, user: Option<&str>) -> Result<Self, NoResult> {
         let Target::Container(name) = place else {
-            let by_sudo = env::var("SUDO_UID").ok().filter(|_| getuid().is_root());
+            let by_sudo = Owner::behind_sudo().map(|caller| caller.uid.to_string());
             let account =
                 user.map(str::to_owned).or(by_sudo).map(|user| Account::of_host(&user)).transpose()?;
             return Ok(Self {
@@ -84,9 +83,10 @@ impl Identity {
         Ok(Self { account: Some(account), container: Some(pid), variables })
     }
 
-    pub(crate) fn ids(&self) -> (u32, u32) {
-        let own = || (geteuid().as_raw(), rustix::process::getegid().as_raw());
-        self.account.as_ref().map_or_else(own, |account| (account.uid, account.gid))
+    pub(crate) fn owner(&self) -> Owner {
+        self.account
+            .as_ref()
+            .map_or_else(Owner::process, |account| Owner { uid: account.uid, gid: account.gid })
     }
 
     /// Gives a command the environment of the user, and of the container.

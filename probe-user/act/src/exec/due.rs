@@ -71,7 +71,8 @@ impl DueScript {
         };
         let left = script.left_behind(&failure);
         if listener == Listener::Nobody {
-            self.noted.failure = Some(failure);
+            self.noted.failure = Some(script.masked(&failure));
+            self.noted.script.forget_variables();
             let text = serde_json::to_vec(&self.noted).map_err(io::Error::from);
             if let Err(error) = text.and_then(|text| self.note.set_text(&text)) {
                 tracing::warn!(%error, "the failure of an `undo` cannot be noted");

@@ -6,10 +6,11 @@ use rustix::process::geteuid;
 use serde::{Deserialize, Serialize};
 
 use crate::{ActError, ActionContext, notes::place_of};
-use netsplit_host::{Ended, NoResult, Shell, pod::is_in_pod};
+use netsplit_host::{Ended, NoResult, Shell, pod::is_in_pod, script::syntax_check};
 use netsplit_model::{
     cluster::{Inventory, Node, Server, Target},
     events::LeftBehind,
+    private::Owner,
     secrets::{KNOWN, Secrets},
 };
 
@@ -76,8 +77,7 @@ impl Script {
     /// Lets the machine's shell read the script without running it.
     pub(super) fn check(&self, stop: &dyn Fn() -> bool) -> Result<(), String> {
         const LIMIT: Duration = Duration::from_secs(20);
-        let shell = self.shell().with("NETSPLIT_SCRIPT", self.text.clone());
-        shell.succeed(r#"printf '%s\n' "$NETSPLIT_SCRIPT" | /bin/sh -n"#, LIMIT, stop).map(drop)
+        self.shell().succeed(&syntax_check(&self.text), LIMIT, stop).map(drop)
     }
 
     /// Masks the secrets among the variables in what the script has printed.
@@ -90,6 +90,11 @@ impl Script {
             secrets.add_name(user);
         }
         secrets.in_message(output).into_owned()
+    }
+
+    /// Forgets the variables that only a run of the script needs. They can have passwords.
+    pub(super) fn forget_variables(&mut self) {
+        self.variables.retain(|name, _| name == DIR);
     }
 
     /// Says what has `happened` to the script as an `undo`, and leaves it to the operator.
@@ -110,7 +115,8 @@ fn user_on(cluster: &Inventory, node: &Node) -> Result<Option<String>, ActError>
         return Ok(named);
     }
     let owner = Shell::on(cluster, node).owner();
-    let (uid, _) = owner.map_err(|why| ActError::Impossible(format!("a command on {} {why}", node.name)))?;
+    let Owner { uid, .. } =
+        owner.map_err(|why| ActError::Impossible(format!("a command on {} {why}", node.name)))?;
     Ok(Some(uid.to_string()))
 }
 

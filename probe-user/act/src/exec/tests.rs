@@ -1,4 +1,4 @@
-use std::{fs, path::PathBuf, time::Duration};
+use std::{fs, os::unix::fs::MetadataExt, path::PathBuf, time::Duration};
 
 use super::step::{rehearse, run_noting_in, undo_noted_in};
 use crate::{ActionContext, UntilEnd, left_behind::left_in, manager::Unused};
@@ -152,6 +152,18 @@ fn a_failure_that_nobody_heard_is_reported_later_without_secrets_and_without_a_s
     assert_eq!(left.command, "printf x >>log; echo ***; false");
     assert_eq!(host.log(), "x");
     assert!(!host.notes().exists());
+}
+
+#[test]
+fn a_note_is_private_and_keeps_no_password_after_its_script_has_failed() {
+    let host = Host::new();
+    host.exec("true", "echo $PGPASSWORD; false");
+    host.until_end.end();
+    let note = fs::read_dir(host.notes()).expect("notes").flatten().next().expect("a note").path();
+    let modes = [&host.notes(), &note].map(|path| fs::metadata(path).expect("it exists").mode() & 0o777);
+    assert_eq!(modes, [0o700, 0o600]);
+    let text = fs::read_to_string(note).expect("its own note");
+    assert!(text.contains("exit code 1") && !text.contains("of-app-71"), "{text}");
 }
 
 #[test]

@@ -20,6 +20,7 @@ use netsplit_model::{
 /// FOLDER` adds a folder to `PATH`, and any other starts the agent. It answers an offer with `have`, or first with `need` to get the content.
 /// After `got`, it keeps the file only if another line comes: otherwise the connection has ended, and the file may be incomplete.
 const SCRIPT: &str = r#"
+umask 022
 mkdir -p /run/netsplit-programs && cd /run/netsplit-programs || exit 1
 PATH=$PATH:/usr/sbin:/sbin
 echo "$(uname -m) $(command -v nft)"

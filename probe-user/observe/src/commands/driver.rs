@@ -173,7 +173,7 @@ mod tests {
                 "has ended with exit code 3: No module",
             ),
             ("echo hello; sleep 60", "printed `hello`, and not `ok 1`, `failed 1` or `unknown 1`"),
-            ("no-such-program", "has ended with exit code 127: /bin/sh: 1: no-such-program: not found"),
+            ("no-such-program", "has ended with exit code 127: /bin/sh: 1: eval: no-such-program: not found"),
         ] {
             let driver = driver(text);
             for _ in 0..2 {

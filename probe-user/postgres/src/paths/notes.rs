@@ -1,16 +1,17 @@
 //! Keeps the notes of failed logins on the machine that made them.
 
 use std::{
-    env,
-    fs::{self, DirBuilder},
-    io,
-    os::unix::fs::{DirBuilderExt, MetadataExt},
+    env, fs, io,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
 use postgres_protocol::authentication::md5_hash;
 
-use netsplit_model::paths::{FailedLogin, LoginKey};
+use netsplit_model::{
+    paths::{FailedLogin, LoginKey},
+    private::Owner,
+};
 
 /// The folders that can have notes. A new note goes into the first one that netsplit can write to.
 pub(super) struct Notes(Vec<PathBuf>);
@@ -46,10 +47,10 @@ impl Notes {
     /// Returns the file of the note.
     pub(super) fn write(&self, key: &LoginKey, words: &str) -> io::Result<PathBuf> {
         for folder in &self.0 {
-            let _ = DirBuilder::new().recursive(true).mode(0o700).create(folder);
+            let _ = Owner::process().create_folder(folder);
             let note =
                 FailedLogin { key: key.clone(), words: words.to_owned(), file: folder.join(file_name(key)) };
-            if is_own(folder) && fs::write(&note.file, serde_json::to_vec(&note)?).is_ok() {
+            if is_own(folder) && Owner::process().write(&note.file, serde_json::to_vec(&note)?).is_ok() {
                 return Ok(note.file);
             }
         }

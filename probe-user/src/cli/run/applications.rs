@@ -1,6 +1,6 @@
 //! `--app`: the applications of the runs, and their mistakes that show before a lab is made.
 
-use std::{fs, path::Path, process::Command, sync::OnceLock};
+use std::{fs, path::Path, sync::OnceLock};
 
 use miette::{IntoDiagnostic, WrapErr, miette};
 
@@ -9,6 +9,7 @@ use crate::{
     cli::{examples::shell_word, output::say},
     words::listed,
 };
+use netsplit_host::script;
 use netsplit_judge::scenario::Impossible;
 use netsplit_model::{
     agent::{NamespaceId, Refused, Request, TO_THE_END},
@@ -61,8 +62,8 @@ fn syntax_error(application: &Application) -> Option<String> {
     if application.from.is_some() {
         return None;
     }
-    application.commands().filter(|(key, _)| *key != "url").find_map(|(key, script)| {
-        let output = Command::new("/bin/sh").args(["-n", "-c", "--", script]).output().ok()?;
+    application.commands().filter(|(key, _)| *key != "url").find_map(|(key, text)| {
+        let output = script::command(&script::syntax_check(text)).output().ok()?;
         if output.status.success() {
             return None;
         }

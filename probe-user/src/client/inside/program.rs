@@ -11,7 +11,7 @@ use std::{
     time::Instant,
 };
 
-use nix::unistd::{Gid, Uid, User, geteuid, getgrouplist, setgid, setgroups, setuid};
+use nix::unistd::{Gid, Uid, User, getgrouplist, setgid, setgroups, setuid};
 use rustix::{
     process::{
         Pid, Signal, WaitOptions, getpid, kill_process, set_child_subreaper, set_parent_process_death_signal,
@@ -24,6 +24,7 @@ use tokio::{process::Command, task::spawn_local};
 use super::output::Tail;
 use crate::client::job::Trouble;
 use netsplit_host::descendants_of;
+use netsplit_model::private::Owner;
 
 pub(super) struct Program {
     pub(super) started: Instant,
@@ -60,10 +61,9 @@ pub(super) fn command(words: &[OsString]) -> io::Result<Command> {
 
 /// Returns who has typed `sudo netsplit client`. In a shell from `sudo -i`, the user is root.
 fn caller_of_sudo() -> Option<(Uid, Gid)> {
-    let id = |name| env::var(name).ok()?.parse().ok();
+    let caller = Owner::behind_sudo()?;
     let is_for_another = env::var("SUDO_COMMAND").is_ok_and(|line| !line.contains(" client "));
-    (geteuid().is_root() && !is_for_another)
-        .then_some((Uid::from_raw(id("SUDO_UID")?), Gid::from_raw(id("SUDO_GID")?)))
+    (!is_for_another).then_some((Uid::from_raw(caller.uid), Gid::from_raw(caller.gid)))
 }
 
 impl Program {

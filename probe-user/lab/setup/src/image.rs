@@ -1,6 +1,6 @@
 //! The images of Debian that `netsplit lab hosts` and the tests boot.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
 
 use crate::{
     SetupError,
@@ -100,6 +100,8 @@ impl Image {
         let failed = || SetupError::cannot_make(folder);
         let parent = folder.parent().unwrap_or(folder);
         make_readable(parent)?;
+        // An image has programs that run as root for every user, and gets no updates. Its files have the ids of this machine's accounts.
+        fs::set_permissions(parent, fs::Permissions::from_mode(0o700)).map_err(failed())?;
         let draft = tempfile::tempdir_in(parent).map_err(failed())?;
         let tree = draft.path().join("tree");
         let (path, text) = NO_CLUSTER;

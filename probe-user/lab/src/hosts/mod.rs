@@ -37,6 +37,9 @@ pub const IMAGE: &str = netsplit_setup::IMAGE;
 /// The user's home folder on the laptop; commands run there.
 const HOME: &str = "/home/me";
 
+/// The id that `world.sh` gives that user and its group.
+const USER_ID: u32 = 65521;
+
 /// Hosts that run. They end when this is dropped, or with this process, even if it is killed.
 #[derive(Debug)]
 pub struct BootedHosts {
@@ -125,7 +128,7 @@ impl BootedHosts {
             .arg(format!("--net={world}/root/run/netns/laptop"))
             .arg(format!("--root={}", self.on_laptop("/").display()))
             .arg(format!("--wd={}", self.on_laptop(HOME).display()))
-            .args(["--setuid=1000", "--setgid=1000", "--"])
+            .args([&format!("--setuid={USER_ID}"), &format!("--setgid={USER_ID}"), "--"])
             .arg(program);
         command
     }

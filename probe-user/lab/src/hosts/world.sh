@@ -8,6 +8,16 @@ set -eu
 image=$1 programs=$2 policies=$3 addition=$4
 hosts="pg1 pg2 pg3 ha"
 
+# A user of this machine can enter each process that has the same id, and `me` and `dba` can become root. Debian and systemd give these
+# ids to no account.
+me=65521 dba=65522 guest=65523
+for id in $me $dba $guest; do
+    if getent passwd "$id" > /dev/null; then
+        echo "The hosts need the user id $id for themselves, but an account of this machine has it. Use a virtual machine." >&2
+        exit 1
+    fi
+done
+
 # A cgroup is visible on the whole machine. The number of the network namespace makes its name unique.
 group=netsplit-hosts-$(stat --dereference --format=%i /proc/self/ns/net)
 hierarchies=$(findmnt --list --noheadings --output=TARGET --types=cgroup,cgroup2) || {
@@ -38,10 +48,15 @@ root() {
     mount -t overlay -o "lowerdir=$2,upperdir=/run/$1/changes,workdir=/run/$1/work" "$1" "/run/$1/root"
 }
 
+# Adds a user and a group to the root folder that is the working directory: `add_user NAME ID`.
+add_user() {
+    chroot . useradd --key UID_MAX="$2" --key GID_MAX="$2" --uid="$2" --create-home --shell=/bin/bash "$1"
+}
+
 # The laptop: an ordinary user, whose OpenSSH reaches each host.
 root laptop "$image"
 cd /run/laptop/root
-chroot . useradd --uid=1000 --create-home --shell=/bin/bash me
+add_user me $me
 mkdir -m 700 home/me/.ssh
 ssh-keygen -q -t ed25519 -N '' -C me@laptop -f home/me/.ssh/id_ed25519
 printf 'Host *\n    User dba\n' > home/me/.ssh/config
@@ -62,8 +77,9 @@ mount -t proc proc /proc
 # What all hosts have in common: an operator with sudo, and a user without.
 root common "$image"
 cd /run/common/root
+add_user dba $dba
+add_user guest $guest
 for user in dba guest; do
-    chroot . useradd --create-home --shell=/bin/bash "$user"
     mkdir -m 700 "home/$user/.ssh"
     cp /run/laptop/root/home/me/.ssh/id_ed25519.pub "home/$user/.ssh/authorized_keys"
     chroot . chown -R "$user:" "/home/$user/.ssh"
@@ -144,7 +160,7 @@ run_host() {
 
 eval "$addition"
 touch laptop/root/home/me/.ssh/known_hosts
-chown -R 1000:1000 laptop/root/home/me/.ssh
+chown -R $me:$me laptop/root/home/me/.ssh
 echo ready
 while read -r host; do
     [ -d "$host" ] || install_host "$host"

@@ -156,7 +156,7 @@ fn an_ordinary_user_cuts_hosts_over_ssh_and_leaves_only_the_agent() {
     for (host, before) in before {
         let left: Vec<_> = served.files(host).difference(&before).cloned().collect();
         // On the other hosts, `revert --all` came last. It also removes the agent, and its folder.
-        let is_agents = |file: &String| host == "pg2" && file.starts_with("/run/user/1000/netsplit");
+        let is_agents = |file: &String| host == "pg2" && file.starts_with("/run/user/65522/netsplit");
         assert!(
             left.iter().all(is_agents) && left.len() <= 2,
             "more than the agent is left on {host}: {left:?}"

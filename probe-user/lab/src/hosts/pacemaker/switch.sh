@@ -8,7 +8,7 @@
 #   power/firmware      the seconds between the return of the power and the boot
 #   power/log           who asked for what, and what happened
 #   power/hosts/HOST    `on` exists while the host has power, and `running` from its boot until its last process has ended
-: "${rings:?}" "${hierarchies:?}" "${group:?}"
+: "${rings:?}" "${hierarchies:?}" "${group:?}" "${me:?}"
 power=/run/lab/power
 
 # The seconds that the switch takes for a host's request, as a BMC does. Two hosts that ask within this time both lose their power.
@@ -172,7 +172,6 @@ mount --bind /run/lab /run/laptop/root/run/lab
 set_firmware 8
 touch $power/log
 mkfifo -m 600 $power/requests
-# The laptop's user.
-chown 1000 $power/requests
+chown "$me" $power/requests
 # The pipe is open for writing, too, so that it does not end after the first client.
 serve 0<> $power/requests > /dev/null &

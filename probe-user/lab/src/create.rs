@@ -1,16 +1,14 @@
 //! Creates a lab: claims its name, makes its network, and removes everything again if its servers do not come up.
 
 use std::{
-    fs::{self, Permissions},
-    io,
+    fs,
     ops::ControlFlow,
-    os::unix::fs::PermissionsExt,
     path::Path,
     time::{Duration, Instant},
 };
 
 use super::{
-    Lab, LabError, LabProgress, Layout, Options, StartupStage,
+    Lab, LabError, LabProgress, Layout, Options, StartupStage, files,
     lifecycle::{Presence, presence},
     patroni::{self, servers::Servers},
     remove, system,
@@ -90,35 +88,12 @@ fn claim(layout: &Layout) -> Result<(), LabError> {
         Presence::Up => return Err(LabError::Exists(name())),
         Presence::Partial => return Err(LabError::Remains(name())),
     }
-    make_folders(Path::new(Layout::LABS))?;
-    if !make_folder(&layout.root())? {
+    if !files::make_lab_folder(layout)? {
         // Another `up` was faster.
         return Err(LabError::Remains(name()));
     }
     let _ = fs::remove_dir_all(layout.failed());
     Ok(())
-}
-
-/// Creates a folder and its parents.
-pub(crate) fn make_folders(path: &Path) -> Result<(), LabError> {
-    if path.is_dir() {
-        return Ok(());
-    }
-    if let Some(above) = path.parent() {
-        make_folders(above)?;
-    }
-    make_folder(path).map(drop)
-}
-
-/// Creates a folder that the servers' user can enter, whatever root's umask is. Returns `false` if it exists already.
-fn make_folder(path: &Path) -> Result<bool, LabError> {
-    match fs::create_dir(path) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
-        made => made
-            .and_then(|()| fs::set_permissions(path, Permissions::from_mode(0o755)))
-            .map(|()| true)
-            .map_err(LabError::file("make", path)),
-    }
 }
 
 /// A guard that removes the lab when dropped, so that an error or a panic leaves nothing behind.

@@ -4,7 +4,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs::File,
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
@@ -19,7 +18,10 @@ use crate::{
     sites::LabSite,
 };
 use netsplit_agent::host::within;
-use netsplit_model::cluster::lab_setting::{self, ROUND_TRIP, SITES_ROUND_TRIP, round_trip_ms};
+use netsplit_model::{
+    cluster::lab_setting::{self, ROUND_TRIP, SITES_ROUND_TRIP, round_trip_ms},
+    private::Owner,
+};
 
 /// The program, in messages.
 pub(crate) const NAME: &str = "the program for round trips";
@@ -62,7 +64,7 @@ impl Distances {
             .current_dir("/")
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(File::create(&log).map_err(LabError::file("open", &log))?);
+            .stderr(Owner::process().append(&log).map_err(LabError::file("open", &log))?);
         let child = within(&layout.switch(), || command.spawn())?
             .map_err(|source| LabError::Start { daemon: NAME.to_owned(), source })?;
         Ok((log, processes::watch(child)))

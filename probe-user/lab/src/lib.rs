@@ -11,6 +11,7 @@
 mod create;
 mod distance;
 mod error;
+mod files;
 mod heal;
 pub mod hosts;
 mod layout;

@@ -1,12 +1,14 @@
 //! Removes a lab: cuts, processes, namespaces, state. Missing parts are no error.
 
 use std::{
-    fs, io,
+    fs::{self, File},
+    io,
     path::{Path, PathBuf},
 };
 
 use super::{LabError, Layout, layout::Machine, network, patroni, postgres, processes};
 use netsplit_agent::{cut::revert_targets, forget_scripts};
+use netsplit_model::private::Owner;
 
 /// Removes everything of a lab except the logs of a failed `up`. Returns whether there was anything.
 pub(super) fn remove(layout: &Layout) -> Result<bool, LabError> {
@@ -42,14 +44,20 @@ fn remove_folder(path: &Path) -> Result<(), LabError> {
     }
 }
 
-/// Copies the logs and configurations of a failed lab to a folder that is not removed.
+/// Copies the logs and configurations of a failed lab to a folder that is not removed. It belongs to the user who has typed the command.
 pub(super) fn keep_logs(layout: &Layout) {
-    for machine in Machine::possible() {
-        for entry in fs::read_dir(layout.folder(machine.name)).into_iter().flatten().flatten() {
+    let of_machines = Machine::possible().into_iter().map(|machine| layout.folder(machine.name));
+    for folder in of_machines.chain([layout.root()]) {
+        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             let from = entry.path();
             let worth =
                 from.extension().is_some_and(|e| ["log", "yml", "cfg", "conf"].iter().any(|it| e == *it));
-            if worth && let Err(error) = keep(&from, &kept(layout, &from)) {
+            // A link of the servers' user could lead to a file that only root may read.
+            let is_file = entry.file_type().is_ok_and(|kind| kind.is_file());
+            if worth
+                && is_file
+                && let Err(error) = keep(&from, &kept(layout, &from))
+            {
                 tracing::warn!(file = %from.display(), %error, "a log of the failed lab is lost");
             }
         }
@@ -57,10 +65,11 @@ pub(super) fn keep_logs(layout: &Layout) {
 }
 
 fn keep(from: &Path, to: &Path) -> io::Result<()> {
+    let owner = Owner::caller();
     if let Some(folder) = to.parent() {
-        fs::create_dir_all(folder)?;
+        owner.create_folder(folder)?;
     }
-    fs::copy(from, to).map(drop)
+    io::copy(&mut File::open(from)?, &mut owner.create_new(to)?).map(drop)
 }
 
 /// Returns the path to which [`keep_logs`] copies a log.

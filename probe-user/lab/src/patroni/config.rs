@@ -186,7 +186,6 @@ impl Config {
                     "logging_collector": "on",
                     "log_directory": layout.on(host).home,
                     "log_filename": "postgresql.log",
-                    "log_file_mode": "0644",
                     "log_rotation_age": 0,
                     "log_rotation_size": 0,
                     "log_line_prefix": "%m [%p] %q%u@%d %h ",
@@ -229,7 +228,7 @@ pub(crate) fn watchdog(device: &Path) -> Value {
     json!({"mode": "required", "driver": "testing", "device": device})
 }
 
-/// Returns who may connect: every user over the socket, and over TCP with a password, from the node itself and the
+/// Returns who may connect: whoever can enter the folder of the socket, and over TCP with a password, from the node itself and the
 /// lab's network. For a name, PostgreSQL looks up each client's address. The observer must see the servers without DNS, so its address comes first.
 fn pg_hba(shape: &Shape) -> Vec<String> {
     let mut sources = vec!["127.0.0.1/32".to_owned()];

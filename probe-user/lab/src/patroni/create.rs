@@ -1,6 +1,6 @@
 //! Creates Patroni's lab and starts its servers.
 
-use std::{collections::BTreeSet, fs, io, os::unix::fs::chown, path::Path};
+use std::{collections::BTreeSet, io, path::Path};
 
 use serde::Serialize;
 
@@ -10,13 +10,14 @@ use super::{
 };
 use crate::{
     LabError, LabMachine, LabView, Layout, Options, StartupStage,
-    create::{BEAT, Progress, make_folders, tail},
+    create::{BEAT, Progress, tail},
     distance::{self, Distances},
+    files,
     layout::Machine,
     network, remove,
 };
 use netsplit_agent::host::within;
-use netsplit_model::cluster::Inventory;
+use netsplit_model::{cluster::Inventory, private::Owner};
 
 /// Makes the machines, starts the servers, and returns when the cluster is healthy.
 pub(crate) fn create(
@@ -73,9 +74,9 @@ impl Startup<'_, '_> {
                 self.write(&pgbouncer::config_file(layout, host), &pgbouncer::config(layout, host))?;
             }
             if let Some(follows) = self.shape.virtual_address {
-                for (path, text) in keepalived::files(layout, self.options, host, follows) {
-                    self.write(&path, &text)?;
-                }
+                let config = keepalived::config(layout, self.options, host, follows);
+                files::write(Owner::process(), &keepalived::config_file(layout, host), &config)?;
+                self.write(&keepalived::check_file(layout, host), &keepalived::check(layout, host, follows))?;
             }
             self.folder(&layout.on(host).socket_dir())?;
             let config = config::Config::new(layout, &self.servers, self.options, host);
@@ -96,12 +97,12 @@ impl Startup<'_, '_> {
     }
 
     fn write_files_for_names(&self) -> Result<(), LabError> {
-        self.write(&dnsmasq::config_file(self.layout), &dnsmasq::config(self.shape))?;
+        files::write(Owner::process(), &dnsmasq::config_file(self.layout), &dnsmasq::config(self.shape))?;
         for host in self.shape.machines() {
             let etc = self.layout.on(host).etc();
-            make_folders(&etc)?;
+            files::make_public_folder(&etc)?;
             for (name, text) in dnsmasq::resolver_files() {
-                self.write(&etc.join(name), &text)?;
+                files::write_public(&etc.join(name), &text)?;
             }
         }
         Ok(())
@@ -271,14 +272,14 @@ impl Startup<'_, '_> {
         }
     }
 
+    /// Creates a folder of the servers' user.
     fn folder(&self, path: &Path) -> Result<(), LabError> {
-        make_folders(path)?;
-        self.give(path)
+        files::make_folder(self.servers.owner(), path)
     }
 
+    /// Writes a file of the servers' user.
     fn write(&self, path: &Path, text: &str) -> Result<(), LabError> {
-        fs::write(path, text).map_err(LabError::file("write", path))?;
-        self.give(path)
+        files::write(self.servers.owner(), path, text)
     }
 
     fn write_json(&self, path: &Path, value: &impl Serialize) -> Result<(), LabError> {
@@ -286,12 +287,6 @@ impl Startup<'_, '_> {
             .map_err(io::Error::from)
             .map_err(LabError::file("write", path))?;
         self.write(path, &text)
-    }
-
-    /// Gives a file to the servers' user.
-    fn give(&self, path: &Path) -> Result<(), LabError> {
-        chown(path, Some(self.servers.user.uid), Some(self.servers.user.gid))
-            .map_err(LabError::file("change the owner of", path))
     }
 }
 

@@ -3,18 +3,14 @@
 use std::{
     ffi::OsString,
     fmt,
-    fs::{self, OpenOptions},
-    os::unix::{
-        fs::{OpenOptionsExt, chown},
-        process::CommandExt,
-    },
+    os::unix::process::CommandExt,
     path::PathBuf,
     process::{Command, Stdio},
 };
 
 use super::servers::Servers;
 use crate::{
-    LabError, Layout,
+    LabError, Layout, files,
     layout::Machine,
     processes::{self, Exit},
 };
@@ -67,8 +63,8 @@ impl Daemon {
     /// environment, no input, and its output in its log. It keeps running when this process ends.
     pub(crate) fn start(&self, layout: &Layout, servers: &Servers) -> Result<Running, LabError> {
         let log = layout.on(self.host).log(self.name);
-        let open = || OpenOptions::new().create(true).append(true).mode(0o644).open(&log);
-        let out = open().map_err(LabError::file("open", &log))?;
+        // The log and the pid file belong to the servers' user, because a machine starts its servers itself after a reset by its watchdog.
+        let out = servers.owner().append(&log).map_err(LabError::file("open", &log))?;
         let err = out.try_clone().map_err(LabError::file("open", &log))?;
 
         let mut command = Command::new(&servers.setsid);
@@ -94,12 +90,7 @@ impl Daemon {
             .map_err(|source| LabError::Start { daemon: self.to_string(), source })?;
 
         let pid_file = layout.on(self.host).pid_file(self.name);
-        fs::write(&pid_file, format!("{}\n", child.id())).map_err(LabError::file("write", &pid_file))?;
-        // After a reset by its watchdog, a machine starts its servers itself.
-        for file in [&log, &pid_file] {
-            chown(file, Some(servers.user.uid), Some(servers.user.gid))
-                .map_err(LabError::file("change the owner of", file))?;
-        }
+        files::write(servers.owner(), &pid_file, &format!("{}\n", child.id()))?;
 
         Ok(Running { daemon: self.to_string(), log, exit: processes::watch(child) })
     }

@@ -14,8 +14,9 @@ pub(crate) const DOMAIN: &str = "lab.test";
 /// The first part of the virtual address's name.
 pub(crate) const VIRTUAL_NAME: &str = "db";
 
+/// dnsmasq reads it as root, so it is in no folder of the servers' user.
 pub(crate) fn config_file(layout: &Layout) -> PathBuf {
-    layout.on(Machine::DNS).home.join("dnsmasq.conf")
+    layout.root().join("dnsmasq.conf")
 }
 
 /// Returns a configuration that answers for the lab's names and addresses, and asks no other server.

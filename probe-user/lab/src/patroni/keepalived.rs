@@ -23,27 +23,35 @@ const IS_PRIMARY: &str = r#"exec 3<>/dev/tcp/127.0.0.1/8008 || exit 1
 printf 'GET /primary HTTP/1.0\r\n\r\n' >&3
 [[ $(cat <&3) == HTTP/1.?" 200"* ]]"#;
 
-/// Returns the path of its files without their extension.
+/// Returns the path of its files without their extension. keepalived uses them as root, so they are in no folder of the servers' user.
 fn stem(layout: &Layout, host: Machine) -> PathBuf {
-    layout.on(host).home.join(NAME)
+    layout.root().join(format!("{NAME}-{host}"))
 }
 
-/// Returns the paths and texts of its configuration and of its check.
-pub(crate) fn files(
-    layout: &Layout,
-    options: &Options,
-    host: Machine,
-    follows: Follows,
-) -> [(PathBuf, String); 2] {
-    let stem = stem(layout, host);
-    let script = stem.with_extension("sh");
+pub(crate) fn config_file(layout: &Layout, host: Machine) -> PathBuf {
+    stem(layout, host).with_extension("conf")
+}
+
+pub(crate) fn check_file(layout: &Layout, host: Machine) -> PathBuf {
+    layout.on(host).home.join("keepalived.sh")
+}
+
+/// Returns the script of its check, which runs as the servers' user.
+pub(crate) fn check(layout: &Layout, host: Machine, follows: Follows) -> String {
+    match follows {
+        Follows::Haproxy => format!("kill -0 $(< {})\n", layout.on(host).pid_file("haproxy").display()),
+        Follows::Primary => format!("{IS_PRIMARY}\n"),
+    }
+}
+
+pub(crate) fn config(layout: &Layout, options: &Options, host: Machine, follows: Follows) -> String {
     // A failed check with a weight only lowers the node's priority. Without one, the node gives the address up, even if no other takes it.
-    let (check, weight) = match follows {
-        Follows::Haproxy => (format!("kill -0 $(< {})", layout.on(host).pid_file("haproxy").display()), 2),
-        Follows::Primary => (IS_PRIMARY.to_owned(), 0),
+    let weight = match follows {
+        Follows::Haproxy => 2,
+        Follows::Primary => 0,
     };
     let seconds = if options.timings.loop_wait < Timings::DEFAULT.loop_wait { 1 } else { 2 };
-    let config = format!(
+    format!(
         "\
 global_defs {{
     script_user postgres
@@ -69,10 +77,9 @@ vrrp_instance lab {{
     }}
 }}
 ",
-        script = script.display(),
+        script = check_file(layout, host).display(),
         interface = network::INTERFACE,
-    );
-    [(stem.with_extension("conf"), config), (script, check + "\n")]
+    )
 }
 
 pub(crate) fn daemon(layout: &Layout, host: Machine) -> Daemon {

@@ -4,7 +4,10 @@ use std::{fs, path::PathBuf};
 
 use super::{Shape, dnsmasq, keepalived, pgbouncer};
 use crate::{LabError, Options};
-use netsplit_model::cluster::lab_setting::{POSTGRES, postgres_major};
+use netsplit_model::{
+    cluster::lab_setting::{POSTGRES, postgres_major},
+    private::Owner,
+};
 pub(crate) use netsplit_setup::find::User;
 use netsplit_setup::{
     find::{postgres_bin, postgres_bin_of, program, user},
@@ -69,6 +72,11 @@ impl Servers {
             }
             _ => Err(LabError::Missing { what: missing, patroni: patroni.to_owned() }),
         }
+    }
+
+    /// Returns the servers' user as the owner of files.
+    pub(crate) fn owner(&self) -> Owner {
+        Owner { uid: self.user.uid, gid: self.user.gid }
     }
 
     /// Returns the `PATH` of the lab's programs. An operator's command gets it before its own `PATH`.

@@ -34,6 +34,11 @@ def others():
             pass
 
 
+def no_link(path, flags):
+    """Opens a file in the folder of the servers' user. The watchdog can be root, so it follows no link there."""
+    return os.open(path, flags | os.O_NOFOLLOW, 0o600)
+
+
 def reset():
     if servers is None:
         subprocess.run(["systemctl", "reboot", "--force", "--force"], check=True)
@@ -50,16 +55,17 @@ def reset():
     time.sleep(BOOT_S)
     home = os.path.dirname(device)
     for name, command in servers.items():
-        start = f'echo $$ > {home}/{name}.pid; exec "$@" >> {home}/{name}.log 2>&1'
-        subprocess.run(["setsid", "--fork", "sh", "-c", start, "sh", *command], stdin=subprocess.DEVNULL, check=True)
+        start = ["setsid", "--fork", "sh", "-c", 'echo $$ >&0; exec "$@" < /dev/null', "sh", *command]
+        with open(f"{home}/{name}.pid", "w", opener=no_link) as pid, open(f"{home}/{name}.log", "a", opener=no_link) as log:
+            subprocess.run(start, stdin=pid, stdout=log, stderr=log, check=True)
 
 
 if not os.path.exists(device):
-    os.mkfifo(device)
+    os.mkfifo(device, 0o600)
     if virtual_address:
         # The watchdog is root then, and Patroni is not.
         folder = os.stat(os.path.dirname(device))
-        os.chown(device, folder.st_uid, folder.st_gid)
+        os.chown(device, folder.st_uid, folder.st_gid, follow_symlinks=False)
 pipe = os.open(device, os.O_RDWR)
 timeout, armed = 60, False
 while True:

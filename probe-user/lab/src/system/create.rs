@@ -1,7 +1,6 @@
 //! Creates a system's lab: runs each server's `init` and `start`, then `setup`, and waits until the cluster is healthy.
 
 use std::{
-    os::unix::fs::chown,
     thread,
     time::{Duration, Instant},
 };
@@ -13,9 +12,9 @@ use super::{
 };
 use crate::{
     LabError, LabMachine, Layout, StartupStage,
-    create::{BEAT, Progress, make_folders, tail},
+    create::{BEAT, Progress, tail},
     distance::Distances,
-    network,
+    files, network,
     processes::{self, Exit},
     remove,
 };
@@ -24,6 +23,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, Node, Server},
     document::list_of,
+    private::Owner,
 };
 use netsplit_record::Hopeless;
 use netsplit_setup::find;
@@ -46,12 +46,12 @@ pub(crate) fn create(
     let user = make_homes(layout, &inventory, options)?;
     if let Some(system) = &mut inventory.system {
         // The default depends on who calls netsplit, and the files stay those of this user.
-        system.user.get_or_insert_with(|| user.to_string());
+        system.user.get_or_insert_with(|| user.uid.to_string());
     }
     let (nodes, sites): (Vec<_>, _) = (options.nodes().collect(), options.sites());
     let of_clients: Vec<_> = sites.iter().filter_map(|site| site.client).collect();
     // A lab finds its machines by their folders.
-    of_clients.iter().try_for_each(|host| make_folders(&layout.folder(host.name)))?;
+    of_clients.iter().try_for_each(|host| files::make_folder(user, &layout.folder(host.name)))?;
     network::create(layout, &[&nodes[..], &[LabMachine::Mon.into()], &of_clients].concat())?;
     if let Some(distances) = Distances::of(&options.set, &nodes, &sites) {
         let python = find::program("python3").ok_or_else(|| LabError::NoStart {
@@ -65,18 +65,15 @@ pub(crate) fn create(
     Ok(inventory)
 }
 
-/// Makes the folder of each node, and returns the id of the user who owns them.
-fn make_homes(layout: &Layout, cluster: &Inventory, options: &SystemOptions) -> Result<u32, LabError> {
-    let mut user = 0;
+/// Makes the folder of each node, and returns the user who owns them.
+fn make_homes(layout: &Layout, cluster: &Inventory, options: &SystemOptions) -> Result<Owner, LabError> {
+    let mut user = Owner::process();
     for node in &cluster.nodes {
-        let (uid, gid) = Shell::on(cluster, node).owner().map_err(|error| LabError::NoStart {
+        user = Shell::on(cluster, node).owner().map_err(|error| LabError::NoStart {
             what: format!("the lab's servers {error}"),
             fix: install(options).unwrap_or_else(|| "name a user that this machine has".to_owned()),
         })?;
-        let home = layout.folder(&node.name);
-        make_folders(&home)?;
-        chown(&home, Some(uid), Some(gid)).map_err(LabError::file("change the owner of", &home))?;
-        user = uid;
+        files::make_folder(user, &layout.folder(&node.name))?;
     }
     Ok(user)
 }

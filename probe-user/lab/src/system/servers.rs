@@ -2,14 +2,10 @@
 
 use std::{
     ffi::{OsStr, OsString},
-    fs::OpenOptions,
     io,
-    os::unix::fs::OpenOptionsExt,
     path::PathBuf,
     process::{Child, Command},
 };
-
-use rustix::fs::OFlags;
 
 use crate::{
     LabError, LabMachine, Layout,
@@ -17,7 +13,7 @@ use crate::{
     network,
     processes::{self, Exit},
 };
-use netsplit_agent::host::{Process, ProcessError, Shell, note_process};
+use netsplit_agent::host::{NoResult, Process, ProcessError, Shell, note_process};
 use netsplit_model::cluster::{Inventory, Node, Server};
 
 /// The lab of a `[system]`, whether it is up or being made.
@@ -54,14 +50,13 @@ impl<'l> SystemLab<'l> {
     /// Runs a command in the background, with its output in the log of this name.
     pub(super) fn spawn(&self, text: &str, name: &str, node: &Node) -> Result<Child, LabError> {
         let path = self.log(name, node);
-        // The folder belongs to the servers' user, so root follows no link there.
-        let no_link = OFlags::NOFOLLOW.bits().cast_signed();
-        let log = OpenOptions::new().create(true).append(true).mode(0o644).custom_flags(no_link).open(&path);
-        let log = log.map_err(LabError::file("open", &path))?;
-        Shell::on(&self.cluster, node).start_server(text, log).map_err(|error| LabError::Start {
+        let not_started = |error: NoResult| LabError::Start {
             daemon: format!("{name} on {}", node.name),
             source: io::Error::other(error),
-        })
+        };
+        let shell = Shell::on(&self.cluster, node);
+        let log = shell.owner().map_err(not_started)?.append(&path).map_err(LabError::file("open", &path))?;
+        shell.start_server(text, log).map_err(not_started)
     }
 
     /// Starts a server with its existing data. It keeps running when this process ends.

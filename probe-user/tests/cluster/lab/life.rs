@@ -6,6 +6,7 @@ use netsplit_lab::{Lab, LabMachine};
 use netsplit_model::cluster::Inventory;
 use rustix::process::Signal;
 
+use super::assert_private;
 use crate::fixture::{Name, datapaths_of, patroni_comes_from, poll_until};
 
 #[test]
@@ -22,6 +23,8 @@ fn a_lab_is_healthy_can_be_looked_into_and_leaves_nothing() {
     // The inventory is whole, and another process finds the lab by its name.
     assert_eq!(&Inventory::load(&lab.layout().inventory()).unwrap(), lab.inventory());
     assert_eq!(Lab::open(&name.0).unwrap().inventory(), lab.inventory());
+
+    assert_private(&lab.layout().root());
 
     // On a node, psql uses the socket. Elsewhere, it uses HAProxy, so writes reach the leader.
     assert_eq!(name.sql("pg1", "SELECT inet_server_addr() IS NULL"), "t");

@@ -5,6 +5,7 @@ use std::{fs, time::Duration};
 use netsplit_lab::{Lab, Layout};
 use rustix::process::{Pid, Signal, kill_process};
 
+use super::assert_private;
 use crate::fixture::{Name, poll_until};
 
 fn assert_gone(name: &Name) {
@@ -26,6 +27,7 @@ fn a_system_comes_up_and_is_repaired_and_a_broken_one_leaves_nothing() {
     assert_eq!(asked.stdout, b"min-replicas-to-write\n1\n", "{asked:?}");
 
     let lab = Lab::open(&name.0).unwrap();
+    assert_private(&lab.layout().root());
     let pid = status["hosts"][2]["servers"]["redis"].as_i64().unwrap();
     kill_process(Pid::from_raw(pid.try_into().unwrap()).unwrap(), Signal::KILL).unwrap();
     poll_until("the end of Redis", || {
@@ -51,4 +53,5 @@ fn a_system_comes_up_and_is_repaired_and_a_broken_one_leaves_nothing() {
         fs::read_to_string(Layout::of(&name.0).failed().join("n1/b.log")).unwrap(),
         "no-such-option\n"
     );
+    assert_private(&Layout::of(&name.0).failed());
 }

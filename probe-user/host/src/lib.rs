@@ -43,7 +43,7 @@ pub use described::note_process;
 pub use ended::{Ended, NoResult, last_line};
 #[doc(hidden)]
 pub use job::{Job, JobEnd, JobShell};
-pub use lookup::{addresses_held, look_up};
+pub use lookup::{addresses_held, addresses_of_any_scope, look_up};
 pub use moved::{Following, address_in_inventory, address_now, socket_address_now, with_addresses_now};
 pub use namespace::{
     NamespaceError, check_whereabouts, has_address, identify, namespace_file, namespace_files, namespace_id,

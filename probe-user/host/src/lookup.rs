@@ -66,6 +66,13 @@ pub fn addresses_held(target: &Target) -> Vec<(u32, IpAddr)> {
     addresses(target, |scope| scope == AddressScope::Universe)
 }
 
+/// Does the same for every scope, because a route on another host can lead to any address. Only loopback addresses are left out.
+pub fn addresses_of_any_scope(target: &Target) -> Vec<(u32, IpAddr)> {
+    let mut all = addresses(target, |_| true);
+    all.retain(|(_, address)| !address.is_loopback());
+    all
+}
+
 fn addresses(target: &Target, is_wanted: fn(AddressScope) -> bool) -> Vec<(u32, IpAddr)> {
     let answers =
         within(target, || ask(RouteNetlinkMessage::GetAddress(AddressMessage::default()), NLM_F_DUMP));

@@ -7,7 +7,7 @@ use std::{
 
 use super::CutError;
 use crate::backend::would_cut_protected;
-use netsplit_host::addresses_held;
+use netsplit_host::addresses_of_any_scope;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::{Protected, SSH_PORT},
@@ -25,17 +25,14 @@ pub fn refusal_with_exception(
     let said = match &error {
         CutError::OwnSession { .. } => {
             let ports: Vec<u16> = ssh.iter().map(|(_, server)| server.port()).collect();
-            let Suggestion { key, limit } = Suggestion::sparing(&ports, protect, own);
+            let Suggestion { key, limit } = Suggestion::sparing(&ports, None, protect, own);
             format!(
                 "{error}; for the ports of SSH, that is the key `{key}`, which `--with` takes, too; or allow it with `netsplit apply --cut-own-session`{limit}"
             )
         }
         CutError::Protected { rule, address, packet } => {
-            // The end of a tunnel is protected, although it is not in the list.
-            let all = [&[*address], protect].concat();
-            let key = Suggestion::sparing(&[], &all, own).key;
-            // The limit is advice about the list, so it leaves that end out.
-            would_cut_protected(*rule, address, packet, &key) + &Suggestion::sparing(&[], protect, own).limit
+            let Suggestion { key, limit } = Suggestion::sparing(&[], Some(*address), protect, own);
+            would_cut_protected(*rule, address, packet, &key) + &limit
         }
         _ => return error.into(),
     };
@@ -44,32 +41,34 @@ pub fn refusal_with_exception(
 
 /// Returns the addresses of a plan's nodes, which must be on this machine.
 pub fn addresses_of_nodes(plan: &Plan) -> Vec<IpAddr> {
-    let held = plan.nodes.iter().flat_map(|node| addresses_held(&node.target));
+    let held = plan.nodes.iter().flat_map(|node| addresses_of_any_scope(&node.target));
     held.map(|(_, address)| address).collect()
 }
 
 /// What a message suggests for a rule.
-pub(super) struct Suggestion {
-    pub(super) key: String,
+struct Suggestion {
+    key: String,
     /// A clause for the end of the message. It is empty, unless the key spares a node's own address on all ports.
-    pub(super) limit: String,
+    limit: String,
 }
 
 impl Suggestion {
-    /// Spares these ports at both ends, and the protected addresses.
-    pub(super) fn sparing(ports: &[u16], protect: &[Protected], own: &[IpAddr]) -> Self {
+    /// Spares these ports at both ends, the address that a rule has `hit`, and the list `protect`.
+    ///
+    /// `hit` can be the end of a tunnel, which is not in the list. The advice to protect less is only about the list.
+    fn sparing(ports: &[u16], hit: Option<Protected>, protect: &[Protected], own: &[IpAddr]) -> Self {
+        let all: Vec<&Protected> = hit.iter().chain(protect).collect();
         let mut ports: BTreeSet<u16> = ports.iter().copied().collect();
         let mut items = Vec::new();
         let mut limit = String::new();
         // A node is not its own peer, so an exception for `peers` would not spare its address.
-        for protected in protect.iter().filter(|it| own.iter().any(|&address| it.addresses == address.into()))
-        {
+        for &protected in all.iter().filter(|it| own.iter().any(|address| it.addresses.contains(address))) {
             if let Some(port) = protected.port {
                 ports.insert(port);
                 continue;
             }
             items.push(format!("{{ addresses = [\"{protected}\"] }}"));
-            if limit.is_empty() {
+            if limit.is_empty() && protect.contains(protected) {
                 let ssh = Protected { port: Some(SSH_PORT), ..*protected };
                 limit = format!(
                     "; the key spares all ports of {protected}, which can leave nothing to cut, so protect only `{ssh}` if you can"
@@ -80,7 +79,7 @@ impl Suggestion {
             let ports = Vec::from_iter(&ports);
             items.push(format!("{{ ports = {ports:?} }}, {{ peer_ports = {ports:?} }}"));
         }
-        for protected in protect.iter().filter(|it| it.port.is_none_or(|port| !ports.contains(&port))) {
+        for protected in all.iter().filter(|it| it.port.is_none_or(|port| !ports.contains(&port))) {
             items.push(protected.exception_items());
         }
         let mut seen = BTreeSet::new();
@@ -124,13 +123,16 @@ mod tests {
     #[test]
     fn the_key_spares_a_nodes_own_address_by_its_port_or_as_a_whole() {
         let protect = ["10.9.0.1:2222", "10.9.0.0/24:22", "10.9.0.12"].map(|it| it.parse().unwrap());
-        let by_port = Suggestion::sparing(&[22], &protect, &["10.9.0.1".parse().unwrap()]);
+        let by_port = Suggestion::sparing(&[22], None, &protect, &["10.9.0.1".parse().unwrap()]);
         assert_eq!(
             by_port.key,
             "except = [{ ports = [22, 2222] }, { peer_ports = [22, 2222] }, { peers = [\"10.9.0.12\"] }]"
         );
         assert_eq!(by_port.limit, "");
-        let whole = Suggestion::sparing(&[], &[protect[2], protect[2]], &["10.9.0.12".parse().unwrap()]);
+        let whole =
+            Suggestion::sparing(&[], Some(protect[2]), &[protect[2]], &["10.9.0.12".parse().unwrap()]);
         assert_eq!(whole.key, "except = [{ addresses = [\"10.9.0.12\"] }, { peers = [\"10.9.0.12\"] }]");
+        let inside = Suggestion::sparing(&[], None, &protect[1..2], &["10.9.0.7".parse().unwrap()]);
+        assert_eq!(inside.key, "except = [{ ports = [22] }, { peer_ports = [22] }]");
     }
 }

@@ -19,7 +19,6 @@ mod unenforced;
 
 pub use crate::backend::CutError;
 pub use apply::{check_way_in, plan_enforcement};
-#[doc(hidden)]
 pub use exception::{addresses_of_nodes, refusal_with_exception};
 #[doc(hidden)]
 pub use names::with_names_checked;

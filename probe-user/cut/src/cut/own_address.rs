@@ -1,7 +1,7 @@
-//! Warns of a rule that cuts a protected address on the node that has it, such as a bastion.
+//! Refuses a rule that cuts a protected address on the node that has it, such as a bastion.
 //!
-//! It is no refusal, because the rule's peer may be a machine that no operator needs. A protected network does not count: it often has
-//! all nodes.
+//! A single address counts with every peer, because Linux accepts a packet for it on any interface. A network counts only with the
+//! peers that the node reaches through its interface in that network. So a protected VPN allows a cut in the cluster's network.
 
 use std::net::IpAddr;
 
@@ -10,11 +10,9 @@ use probe_ebpf::abi::LOOPBACK_IFINDEX;
 
 use super::{
     CutError,
-    exception::Suggestion,
     protect::{first_cut, tables},
 };
-use crate::backend::warnings::warn_once;
-use netsplit_host::{address_towards, addresses_held, within};
+use netsplit_host::{address_towards, addresses_of_any_scope, within};
 use netsplit_model::{
     cluster::Protected,
     policy::{NodePlan, PlannedRule},
@@ -24,30 +22,25 @@ use netsplit_model::{
 /// The most host bits of a network for whose addresses netsplit asks the routes. A wider one always counts.
 const NARROW_BITS: u8 = 8;
 
-pub(super) fn warn(node: &NodePlan, protected: &[Protected]) -> Result<(), CutError> {
+pub(super) fn check(node: &NodePlan, protected: &[Protected]) -> Result<(), CutError> {
     if protected.is_empty() {
         return Ok(());
     }
-    let held = addresses_held(&node.target);
-    let addresses: Vec<IpAddr> = held.iter().map(|&(_, address)| address).collect();
-    for own in protected {
-        let Some(&(interface, _)) = held.iter().find(|&&(_, it)| own.addresses == IpNet::from(it)) else {
-            continue;
-        };
-        // A cut in the data network leaves an address in the management network alone. An address on `lo` serves all networks.
-        let is_on_that_side = |peer: IpAddr| {
-            interface == LOOPBACK_IFINDEX
-                || address_towards(peer).is_some_and(|source| held.contains(&(interface, source)))
-        };
-        let Ok(first_cut) = within(&node.target, || first_cut_of(own, node, is_on_that_side)) else {
-            continue;
-        };
-        let Some((rule, packet)) = first_cut? else { continue };
-        let Suggestion { key, limit } = Suggestion::sparing(&[], protected, &addresses);
-        let node = &node.node;
-        warn_once(&format!(
-            "rule {rule} can cut the protected address {own}, which belongs to {node}: `{packet}`; add `{key}` to the rule{limit}"
-        ));
+    let held = addresses_of_any_scope(&node.target);
+    for &address in protected {
+        for &(interface, own) in held.iter().filter(|(_, own)| address.addresses.contains(own)) {
+            let own = Protected { addresses: own.into(), ..address };
+            // An address on `lo` serves all networks.
+            let serves_all_peers = own == address || interface == LOOPBACK_IFINDEX;
+            let is_on_that_side = |peer: IpAddr| {
+                serves_all_peers
+                    || address_towards(peer).is_some_and(|source| held.contains(&(interface, source)))
+            };
+            if let Some((rule, packet)) = within(&node.target, || first_cut_of(&own, node, is_on_that_side))??
+            {
+                return Err(CutError::Protected { rule, address, packet });
+            }
+        }
     }
     Ok(())
 }

@@ -32,8 +32,8 @@ pub(super) fn check(plan: &Plan, protected: &[Protected]) -> Result<(), CutError
     Ok(())
 }
 
-/// Does the same for a plan of this machine, and also protects the tunnels that lead to these addresses. Warns of a rule on a node that has
-/// such an address.
+/// Does the same for a plan of this machine, and also protects the tunnels that lead to these addresses, and such an address
+/// on a node itself.
 pub(super) fn check_here(plan: &Plan, protected: &[Protected]) -> Result<(), CutError> {
     check(plan, protected)?;
     for node in &plan.nodes {
@@ -42,7 +42,7 @@ pub(super) fn check_here(plan: &Plan, protected: &[Protected]) -> Result<(), Cut
             tunnel::check(node, inner.addresses, &format!("the protected address {inner}"), refusal)?;
         }
     }
-    plan.nodes.iter().try_for_each(|node| own_address::warn(node, protected))
+    plan.nodes.iter().try_for_each(|node| own_address::check(node, protected))
 }
 
 /// Returns a rule that decides a packet of this traffic, counted from 1, and that packet. A packet on `lo` is the last choice.

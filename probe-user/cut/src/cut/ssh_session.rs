@@ -24,7 +24,7 @@ use netsplit_model::{
     tables::{PacketContext, PacketQuery, Tables},
 };
 
-/// Refuses a plan that would cut the SSH session in which this process runs, unless `cut_own_session` is set. Returns
+/// Refuses a plan that would cut the SSH session in which this process runs, or the next login from there, unless `cut_own_session` is set. Returns
 /// the connections that it read.
 pub(super) fn check(plan: &Plan, cut_own_session: bool) -> Result<Connections, CutError> {
     let mut connections = Connections::default();
@@ -97,6 +97,10 @@ fn judge(
                 if session.own
                     && let Some(rule) = would_block_login(node, &tables, session.client, session.server)
                 {
+                    if !cut_own_session {
+                        let packet = format!("tcp {} > {} syn", session.client, session.server);
+                        return Err(CutError::OwnSession { rule, packet });
+                    }
                     warn(format!(
                         "rule {rule} can block new SSH connections from {}; `revert` then needs a session that is already open, or else the cut \
                          lasts until its time limit",
@@ -221,10 +225,10 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_of_only_new_connections_warns_if_the_operator_cannot_log_in_again() {
+    fn a_cut_of_only_new_connections_is_refused_if_the_operator_cannot_log_in_again() {
         let own = parse("203.0.113.7 50000 192.0.2.1 22").unwrap();
         let other = SshSession { own: false, ..own };
-        for (session, rule, warns) in [
+        for (session, rule, blocks) in [
             (own, rule(Direction::In, &[22], &[]), true),
             (own, rule(Direction::In, &[5432], &[]), false),
             (own, rule(Direction::Out, &[22], &[]), false),
@@ -232,9 +236,11 @@ mod tests {
             (other, rule(Direction::In, &[22], &[]), false),
         ] {
             let plan = plan(PlannedRule { flows: Flows::New, ..rule }, Target::Local);
+            let judged = judge(&plan, &[session], false, |warning| panic!("{warning}"));
+            assert_eq!(matches!(judged, Err(CutError::OwnSession { rule: 1, .. })), blocks, "{plan:?}");
             let mut warnings = Vec::new();
-            judge(&plan, &[session], false, |warning| warnings.push(warning)).unwrap();
-            assert_eq!(warnings.len(), usize::from(warns), "{plan:?}");
+            judge(&plan, &[session], true, |warning| warnings.push(warning)).unwrap();
+            assert_eq!(warnings.len(), usize::from(blocks), "{plan:?}");
             assert!(
                 warnings
                     .iter()

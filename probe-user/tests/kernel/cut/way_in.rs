@@ -46,7 +46,7 @@ fn a_protected_address_is_refused_and_nothing_is_made() {
 }
 
 #[test]
-fn a_rule_on_the_node_of_a_protected_address_warns_and_the_fix_spares_the_port() {
+fn a_rule_on_the_node_of_a_protected_address_is_refused_and_the_fix_spares_the_port() {
     const PORT: u16 = 7724;
     let pair = Pair::new();
     let _server = Server::start(&pair.node_target(), PORT);
@@ -55,23 +55,30 @@ fn a_rule_on_the_node_of_a_protected_address_warns_and_the_fix_spares_the_port()
         let connect = || TcpStream::connect_timeout(&own, Duration::from_secs(2));
         within(&pair.peer_target(), connect).unwrap().is_ok()
     };
-    let warning = format!("rule 1 can cut the protected address {own}");
-    let to_everyone = format!("--protocol any --action drop --for 30s --protect {own}");
-    let to_peer = format!("{to_everyone} --peers 10.99.0.2");
-    pair.apply(&format!("{to_peer} --dry-run")).assert_ends(0, &warning);
-    let warned = pair.apply(&to_peer);
-    assert_eq!((warned.err.matches(&warning).count(), connects()), (1, false), "{warned:?}");
-    let of_all_ports = to_everyone.replace(&own.to_string(), "10.99.0.1");
-    let suggested = [
-        (&to_peer, warned.err.clone()),
-        (&to_everyone, pair.apply(&to_everyone).complaint()),
-        (&of_all_ports, pair.apply(&of_all_ports).complaint()),
-    ];
-    revert(&warned.id());
-    assert!(suggested[2].1.contains("so protect only `10.99.0.1:22`"), "{suggested:?}");
-    assert!(!suggested[1].1.contains("protect only"), "{suggested:?}");
+    let cut = |options: &str| format!("--protocol any --action drop --for 30s {options}");
+    pair.exec("ip addr add 10.97.0.1/32 dev lo scope host");
+    pair.exec("ip link add vpn up type veth peer name other-end");
+    pair.exec("ip addr add 10.98.0.1/24 dev vpn scope link");
 
-    for (cut, said) in suggested {
+    // The node has 10.99.0.1, and its peer has 10.99.0.2.
+    for (protected, peers, advice) in [
+        ("10.99.0.1:7724", "--peers 10.99.0.2", None),
+        ("10.99.0.1:7724", "", None),
+        ("10.99.0.1", "", Some("so protect only `10.99.0.1:22`")),
+        ("10.99.0.0/31:7724", "--peers 10.99.0.2", None),
+        ("10.99.0.0/31", "--peers 10.99.0.2", Some("so protect only `10.99.0.0/31:22`")),
+        ("10.97.0.0/24:7724", "--peers 10.99.0.2", None),
+        ("10.98.0.1:7724", "--peers 10.99.0.2", None),
+    ] {
+        let cut = cut(&format!("--protect {protected} {peers}"));
+        let refusal = format!("rule 1 would cut the protected address {protected}");
+        pair.apply(&format!("{cut} --dry-run")).assert_ends(2, &refusal);
+        let refused = pair.apply(&cut);
+        refused.assert_ends(2, &refusal);
+        assert!(pair.traces().is_empty(), "{:?}", pair.traces());
+        let said = refused.complaint();
+        assert!(advice.map_or(!said.contains("protect only"), |advice| said.contains(advice)), "{said}");
+
         let (_, fix) = said.split_once("; add `").unwrap();
         let key: String = fix.split('`').next().unwrap().split_whitespace().collect();
         let spared = pair.apply(&format!("{cut} --with {key}"));
@@ -79,21 +86,13 @@ fn a_rule_on_the_node_of_a_protected_address_warns_and_the_fix_spares_the_port()
         revert(&spared.id());
     }
 
-    pair.exec("ip addr add 10.97.0.1/32 dev lo");
-    let on_lo = pair.apply(&format!(
-        "{} --dry-run --with except={{ports=[80]}}",
-        to_peer.replace("10.99.0.1", "10.97.0.1")
-    ));
-    on_lo.assert_ends(0, "can cut the protected address 10.97.0.1");
-    assert_eq!(on_lo.err.matches("rule 1 by").count(), 1, "{on_lo:?}");
-
-    pair.exec("ip link add data up type veth peer name other-end");
-    pair.exec("ip addr add 10.98.0.1/24 dev data");
-    let network = to_peer.replace(&own.to_string(), "10.99.0.0/31");
-    for silent in [format!("{to_peer} --cut-protected"), format!("{to_everyone} --peers 10.98.0.2"), network]
-    {
-        let said = pair.apply(&format!("{silent} --dry-run"));
-        assert_eq!((said.code, said.err.contains("protected")), (Some(0), false), "{silent}: {said:?}");
+    for allowed in [
+        cut("--protect 10.99.0.1:7724 --peers 10.99.0.2 --cut-protected"),
+        cut("--protect 10.98.0.0/24 --peers 10.99.0.2"),
+        "--protect 10.99.0.0/24:22 --ports 5432 --action drop --for 30s".to_owned(),
+    ] {
+        let said = pair.apply(&format!("{allowed} --dry-run"));
+        assert_eq!((said.code, said.err.contains("protected")), (Some(0), false), "{allowed}: {said:?}");
     }
 }
 

@@ -18,6 +18,7 @@ fn main() -> std::process::ExitCode {
         .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none());
     let filter = log_filter(&written, cli.verbose);
     tracing_subscriber::registry().with(log).with(filter).init();
+    netsplit_agent::remember_refused_logins();
     let code = cli.run().unwrap_or_else(|report| {
         say_error(&*report);
         ExitCode::of(&report)

@@ -25,7 +25,7 @@ pub use discover::{discover, discover_chosen, discover_machine};
 pub use examine::judge_log;
 pub use observe::{
     patroni::log::{LogEntries, ServerLogs},
-    postgres::clients::identity_now,
+    postgres::{clients::identity_now, refused_logins::remember_refused_logins},
 };
 #[doc(hidden)]
 pub use paths::{read_machine, try_paths};

@@ -21,6 +21,7 @@ fn main() -> ExitCode {
         .log_internal_errors(false);
     let filter = Targets::new().with_default(Level::WARN).with_target("netlink_packet_route", Level::ERROR);
     tracing_subscriber::registry().with(log).with(filter).init();
+    netsplit_agent::remember_refused_logins();
     let done = match env::args().nth(1).as_deref() {
         Some("--version") => writeln!(io::stdout(), "netsplit-agent {}", env!("CARGO_PKG_VERSION")),
         // This program is its own holder of delayed packets, as `netsplit` is.

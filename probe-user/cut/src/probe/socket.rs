@@ -63,7 +63,7 @@ fn fault_of(planned: &PlannedProbe) -> ProbeMet {
         Ok(ProbeMet::NobodyListens) if planned.kind == ProbeKind::Connect => ProbeMet::Reset,
         Ok(met) => met,
         Err(Errno::HOSTUNREACH | Errno::NETUNREACH | Errno::NETDOWN | Errno::ADDRNOTAVAIL) => ProbeMet::NoWay,
-        Err(other) => ProbeMet::Failed(io::Error::from(other).to_string()),
+        Err(other) => failed(other),
     }
 }
 
@@ -79,6 +79,9 @@ fn met(planned: &PlannedProbe) -> Result<ProbeMet, Errno> {
         ProbeKind::Connect | ProbeKind::Farewell => SocketType::STREAM,
     };
     let socket = new_socket(planned.to, kind)?;
+    if planned.kind == ProbeKind::Connect {
+        stay_half_open(&socket)?;
+    }
     if let Some(port) = planned.from_port {
         let any: IpAddr =
             if planned.to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
@@ -106,15 +109,42 @@ fn new_socket(to: SocketAddr, kind: SocketType) -> Result<OwnedFd, Errno> {
     Ok(socket)
 }
 
+/// Keeps a socket from completing its handshake, so that the server never accepts the connection. MySQL would count it against the host,
+/// and Galera could take it for a state transfer.
+///
+/// Without quick ACKs, Linux holds the last segment of the handshake back for 200 ms. The caller must close the socket as soon as it
+/// is connected. That sends a RST instead, and the server's kernel forgets the connection.
+fn stay_half_open(socket: &OwnedFd) -> Result<(), Errno> {
+    sockopt::set_tcp_quickack(socket, false)?;
+    sockopt::set_socket_linger(socket, Some(Duration::ZERO))
+}
+
+/// Finds out whether a port is open, without a connection that its server sees. Returns the address from which it has asked.
+pub fn try_port(to: SocketAddr, source: Option<IpAddr>, limit: Duration) -> Result<Option<IpAddr>, ProbeMet> {
+    let socket = new_socket(to, SocketType::STREAM).map_err(failed)?;
+    stay_half_open(&socket).map_err(failed)?;
+    Ok(connected(socket, to, source, limit)?.local_addr().ok().map(|own| own.ip()))
+}
+
 /// Probes a port, and keeps the connection if it opens. The stream does not block.
-#[doc(hidden)]
 pub fn open_connection(
     to: SocketAddr,
     source: Option<IpAddr>,
     limit: Duration,
 ) -> Result<TcpStream, ProbeMet> {
-    let failed = |errno| ProbeMet::Failed(io::Error::from(errno).to_string());
-    let socket = new_socket(to, SocketType::STREAM).map_err(failed)?;
+    connected(new_socket(to, SocketType::STREAM).map_err(failed)?, to, source, limit)
+}
+
+fn failed(errno: Errno) -> ProbeMet {
+    ProbeMet::Failed(io::Error::from(errno).to_string())
+}
+
+fn connected(
+    socket: OwnedFd,
+    to: SocketAddr,
+    source: Option<IpAddr>,
+    limit: Duration,
+) -> Result<TcpStream, ProbeMet> {
     if let Some(source) = source {
         bind(&socket, &SocketAddr::new(source, 0)).map_err(failed)?;
     }

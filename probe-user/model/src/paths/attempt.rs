@@ -29,12 +29,10 @@ pub struct Attempt {
 /// What the agent sends. Only a whole login has a password.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Handshake {
+    /// Only a SYN. The server gets no connection.
     Nothing,
     /// A `GET`. Every status is an answer.
-    Http {
-        path: String,
-        credentials: Credentials,
-    },
+    Http { path: String, credentials: Credentials },
     /// PostgreSQL's request for TLS, and TLS if the server has it.
     Postgres,
     /// The same with an application's settings for TLS. A pooler would log a login that ends before the password.
@@ -44,10 +42,7 @@ pub enum Handshake {
     /// The same with the login of an application, or of its pooler.
     ClientLogin(ClientLogin),
     /// An application's login to its end, and one query that only reads.
-    WholeLogin {
-        login: ClientLogin,
-        password: Option<Password>,
-    },
+    WholeLogin { login: ClientLogin, password: Option<Password> },
     /// `ZooKeeper`'s command `srvr`.
     Zookeeper,
 }

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     io,
-    net::{IpAddr, SocketAddr, TcpStream},
+    net::{IpAddr, SocketAddr},
     path::Path,
     sync::OnceLock,
     thread,
@@ -19,7 +19,7 @@ use super::{
     notes::Notes,
 };
 use crate::access::{Operator, Owner, as_owner, connect_to_socket};
-use netsplit_cut::probe::open_connection;
+use netsplit_cut::probe::{open_connection, try_port};
 use netsplit_host::{Process, descendants_of, ids_of, path_on, within};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
@@ -165,7 +165,13 @@ fn try_address(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogu
         return untried(Outcome::NotAllowed);
     }
     let (to, source) = (SocketAddr::new(address, attempt.to.port), attempt.source);
-    let open = move || as_owner(owner, || connect(to, source));
+    if matches!(dialogue, Dialogue::Nothing) {
+        return match as_owner(owner, || with_retries(|wait| try_port(to, source, wait))) {
+            Ok(source) => Tried { address: Some(address), source, outcome: Outcome::Open },
+            Err(outcome) => untried(outcome),
+        };
+    }
+    let open = move || as_owner(owner, || with_retries(|wait| open_connection(to, source, wait)));
     let stream = match open() {
         Ok(stream) => stream,
         Err(outcome) => return untried(outcome),
@@ -197,11 +203,12 @@ fn try_socket(machine: &Node, attempt: &Attempt, owner: Option<Owner>, dialogue:
     }
 }
 
-fn connect(to: SocketAddr, source: Option<IpAddr>) -> Result<TcpStream, Outcome> {
+/// Connects until that works, or until two attempts fail in the same way. `connect` gets the time that it may wait.
+fn with_retries<T>(connect: impl Fn(Duration) -> Result<T, ProbeMet>) -> Result<T, Outcome> {
     let mut seen = Outcome::Silence;
     for wait in WAITS_MS.map(Duration::from_millis) {
-        let outcome = match open_connection(to, source, wait) {
-            Ok(stream) => return Ok(stream),
+        let outcome = match connect(wait) {
+            Ok(connected) => return Ok(connected),
             // Kernels limit their rate of ICMP, so an earlier error says more than silence.
             Err(ProbeMet::Silence) => continue,
             Err(ProbeMet::Rejected) => Outcome::Rejected,

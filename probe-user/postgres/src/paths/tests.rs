@@ -114,17 +114,30 @@ fn an_answer_counts_before_the_connection_ends() {
 }
 
 #[test]
+fn a_server_of_an_unknown_protocol_gets_no_connection() {
+    let (listener, to) = server();
+    listener.set_nonblocking(true).unwrap();
+    let attempt = [Attempt::new(to, Handshake::Nothing)];
+    let tried = try_paths(&here(), &attempt).unwrap().remove(0).remove(0);
+    assert_eq!((tried.outcome, tried.source), (Outcome::Open, Some([127, 0, 0, 1].into())));
+    assert_eq!(listener.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
+    drop(listener);
+    assert_eq!(try_paths(&here(), &attempt).unwrap()[0][0].outcome, Outcome::Reset);
+}
+
+#[test]
 fn only_an_allowed_address_is_contacted() {
     let (listener, to) = server();
     listener.set_nonblocking(true).unwrap();
     let outcome = |allowed: [u8; 4]| {
         let attempt =
-            Attempt { allowed: Some(vec![allowed.into()]), ..Attempt::new(to.clone(), Handshake::Nothing) };
+            Attempt { allowed: Some(vec![allowed.into()]), ..Attempt::new(to.clone(), Handshake::Postgres) };
         try_paths(&here(), &[attempt]).unwrap()[0][0].outcome.clone()
     };
     assert_eq!(outcome([127, 0, 0, 2]), Outcome::NotAllowed);
     assert!(listener.accept().is_err());
-    assert_eq!(outcome([127, 0, 0, 1]), Outcome::Open);
+    assert_eq!(outcome([127, 0, 0, 1]), Outcome::Stalled);
+    assert!(listener.accept().is_ok());
 }
 
 #[test]

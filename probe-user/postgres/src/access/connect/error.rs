@@ -53,6 +53,9 @@ pub(crate) enum ConnectError {
     TlsFiles(String),
     #[error("error performing TLS handshake")]
     Handshake(#[source] io::Error),
+    /// The server's words about an earlier attempt.
+    #[error("{0}")]
+    RefusedBefore(String),
     #[error(transparent)]
     Method(#[from] UnusableMethod),
     #[error(transparent)]

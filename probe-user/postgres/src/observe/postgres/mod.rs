@@ -11,5 +11,6 @@ mod paced;
 pub(crate) mod peers;
 pub(crate) mod pgbouncer;
 pub(crate) mod port;
+pub(crate) mod refused_logins;
 pub(crate) mod session;
 pub(crate) mod stopping;

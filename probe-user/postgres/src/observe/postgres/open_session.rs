@@ -12,6 +12,7 @@ use std::{io, net::SocketAddr, time::Duration};
 use tokio::{sync::watch, time::sleep};
 use tokio_postgres::{Client, Config};
 
+use super::refused_logins::unless_refused;
 use crate::{
     access::{Access, ConnectError, Connected, Connector, connect},
     observe::reach::port_state,
@@ -70,7 +71,8 @@ impl KeptSession {
     pub(crate) async fn run(mut self) {
         loop {
             let address = socket_address_now(self.address);
-            match timeout(OPENING, connect(&self.config, &self.tls, address.into())).await {
+            let attempt = connect(&self.config, &self.tls, address.into());
+            match timeout(OPENING, unless_refused(address.to_string(), &self.config, attempt)).await {
                 Err(_) => self.state.saw(OpenSession::Ended(PortState::TimesOut)),
                 Ok(Err(error)) => self.ended(&error),
                 Ok(Ok(Connected { client, connection, .. })) => {
@@ -148,6 +150,10 @@ async fn keep_asking(client: &Client, state: &mut Subject<OpenSession>) -> tokio
 
 /// Returns what ended a session, or `None` if the error does not concern the server.
 fn why(error: &ConnectError) -> Option<PortState> {
+    // netsplit has not contacted the server.
+    if matches!(error, ConnectError::RefusedBefore(_)) {
+        return None;
+    }
     if let Some(said) = error.as_db_error() {
         return Some(PortState::Answers(said.message().to_owned()));
     }

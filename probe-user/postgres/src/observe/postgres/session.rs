@@ -11,7 +11,7 @@ use tokio_postgres::{
     error::{Severity, SqlState},
 };
 
-use super::{cancelled_waits::CancelledWaits, own_errors::is_own};
+use super::{cancelled_waits::CancelledWaits, own_errors::is_own, refused_logins::unless_refused};
 use crate::access::{
     ConnectError, Connected, Connector, Destination, Owner, Reconnect, ReportedRole, Server, Stream, connect,
     connect_to_socket, connector,
@@ -85,8 +85,13 @@ impl OpenError {
 impl From<ConnectError> for OpenError {
     fn from(error: ConnectError) -> Self {
         let words = error.as_db_error().map_or_else(|| in_a_line(&error), |said| said.message().to_owned());
-        let is_forbidden =
-            matches!(error, ConnectError::Method(_) | ConnectError::OtherPeer(_) | ConnectError::TlsFiles(_));
+        let is_forbidden = matches!(
+            error,
+            ConnectError::Method(_)
+                | ConnectError::OtherPeer(_)
+                | ConnectError::TlsFiles(_)
+                | ConnectError::RefusedBefore(_)
+        );
         match error.code() {
             Some(code) if NO_LOGIN.contains(code) => Self::NoLogin(words),
             Some(code) if !NOT_NOW.contains(code) => Self::Refused(words),
@@ -138,7 +143,10 @@ impl PostgresSession {
     ) -> Result<Self, OpenError> {
         let mut config = config.clone();
         let server = as_its_owner(socket, &mut config);
-        let connected = timeout(limit, connect(&config, &connector(), server)).await;
+        let connector = connector();
+        let attempt =
+            unless_refused(socket.display().to_string(), &config, connect(&config, &connector, server));
+        let connected = timeout(limit, attempt).await;
         match connected.map_err(|_| OpenError::late())? {
             Ok(connected) => Ok(Self::new(connected)),
             Err(ConnectError::Socket(error)) => Err(OpenError::of_socket(&error)),

@@ -4,7 +4,7 @@ use std::{io, time::Duration};
 
 use tokio_postgres::{Config, error::SqlState};
 
-use super::{OpenError, PostgresSession, StatementError};
+use super::{OpenError, PostgresSession, StatementError, unless_refused};
 use crate::access::{CONNECT, ConnectError, Destination, Server, connect};
 use netsplit_model::libpq::{Host, SessionKind};
 use netsplit_observe::timeout;
@@ -87,7 +87,12 @@ impl PostgresSession {
         server: Server,
         wanted: SessionKind,
     ) -> Result<Self, Miss> {
-        let session = Self::new(connect(login, &to.connector, server).await?);
+        let place = match &server {
+            Server::Tcp { address, .. } => address.to_string(),
+            Server::Unix(path) => path.clone(),
+            Server::Opened { name, .. } => name.clone().unwrap_or_default(),
+        };
+        let session = Self::new(unless_refused(place, login, connect(login, &to.connector, server)).await?);
         let why = match session.why_not(wanted).await {
             Ok(None) => return Ok(session),
             Ok(Some(why)) => why.to_owned(),

@@ -1,0 +1,132 @@
+//! Keeps a command from repeating a password that a server has refused. LDAP, PAM and some extensions lock an account after a few failures.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, OnceLock},
+};
+
+use tokio_postgres::{Config, error::SqlState};
+
+use crate::access::{ConnectError, Connected};
+use netsplit_model::lock;
+
+static OF_THIS_COMMAND: OnceLock<Logins> = OnceLock::new();
+
+/// Makes this process try each refused password only once. A program calls it if its process serves one command.
+pub fn remember_refused_logins() {
+    OF_THIS_COMMAND.get_or_init(Logins::default);
+}
+
+/// Logs in by `attempt`, unless this server has refused the same login before. `server` is an address, or the path of a socket.
+pub(super) async fn unless_refused(
+    server: String,
+    login: &Config,
+    attempt: impl Future<Output = Result<Connected, ConnectError>>,
+) -> Result<Connected, ConnectError> {
+    match OF_THIS_COMMAND.get() {
+        Some(logins) => logins.log_in(server, login, attempt).await,
+        None => attempt.await,
+    }
+}
+
+#[derive(Default)]
+struct Logins(Mutex<BTreeMap<Login, Answer>>);
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Login {
+    server: String,
+    user: Option<String>,
+    database: Option<String>,
+    password: Option<Vec<u8>>,
+}
+
+/// A server's answer to a login.
+enum Answer {
+    /// The password was right. A later refusal can be an effect of the test, and a run must see it end.
+    Accepted,
+    Refused(String),
+}
+
+impl Logins {
+    async fn log_in(
+        &self,
+        server: String,
+        config: &Config,
+        attempt: impl Future<Output = Result<Connected, ConnectError>>,
+    ) -> Result<Connected, ConnectError> {
+        let login = Login {
+            server,
+            user: config.get_user().map(str::to_owned),
+            database: config.get_dbname().map(str::to_owned),
+            password: config.get_password().map(<[u8]>::to_vec),
+        };
+        if let Some(Answer::Refused(words)) = lock(&self.0).get(&login) {
+            return Err(ConnectError::RefusedBefore(words.clone()));
+        }
+        let connected = attempt.await;
+        match &connected {
+            Ok(_) => drop(lock(&self.0).insert(login, Answer::Accepted)),
+            Err(error) => {
+                if let Some(words) = refusal_of_password(error).filter(|_| login.password.is_some()) {
+                    lock(&self.0).entry(login).or_insert_with(|| Answer::Refused(words.to_owned()));
+                }
+            }
+        }
+        connected
+    }
+}
+
+/// Returns the server's words if it has surely refused the password. A pooler has the same code for the errors of a failover.
+fn refusal_of_password(error: &ConnectError) -> Option<&str> {
+    let said = error.as_db_error()?;
+    let is_refusal = match said.routine() {
+        Some(_) => error.is_failed_login(),
+        None => {
+            *said.code() == SqlState::INVALID_PASSWORD || said.message().ends_with("authentication failed")
+        }
+    };
+    is_refusal.then(|| said.message())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        access::{connect, connector},
+        observe::fakes::{self, LOGGED_IN, STARTING_UP},
+    };
+
+    const WRONG_PASSWORD: &[u8] = b"E\0\0\0\x17SFATAL\0C28P01\0Mno\0\0";
+    const POOLER_WITHOUT_SERVER: &[u8] = b"E\0\0\0\x17SFATAL\0C08P01\0Mno\0\0";
+
+    /// Returns whether netsplit has contacted the server, which gives this answer.
+    async fn is_tried(logins: &Logins, server: &str, password: &str, answer: &'static [u8]) -> bool {
+        let login: Config = format!("user=app password={password} sslmode=disable").parse().unwrap();
+        let (fake, connector) = (fakes::says(answer), connector());
+        let attempt = connect(&login, &connector, fake.address.into());
+        !matches!(
+            logins.log_in(server.to_owned(), &login, attempt).await,
+            Err(ConnectError::RefusedBefore(_))
+        )
+    }
+
+    #[tokio::test]
+    async fn only_a_password_that_a_server_has_never_accepted_is_not_repeated() {
+        let logins = Logins::default();
+        for (step, (server, password, answer, expected)) in [
+            ("db1", "old", STARTING_UP, true),
+            ("db1", "old", POOLER_WITHOUT_SERVER, true),
+            ("db1", "old", WRONG_PASSWORD, true),
+            ("db1", "old", WRONG_PASSWORD, false),
+            ("db1", "new", LOGGED_IN, true),
+            ("db2", "old", LOGGED_IN, true),
+            ("db2", "old", WRONG_PASSWORD, true),
+            ("db2", "old", LOGGED_IN, true),
+        ]
+        .into_iter()
+        .enumerate()
+        {
+            assert_eq!(is_tried(&logins, server, password, answer).await, expected, "{step}");
+        }
+    }
+}

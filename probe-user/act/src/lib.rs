@@ -28,7 +28,7 @@ pub use link::keep_link;
 pub use manager::ClusterManager;
 pub use notes::{Note, NotedChange};
 pub use reserve::reserve;
-pub use undo::{Undone, UntilEnd};
+pub use undo::{Undone, UntilEnd, summary};
 
 use netsplit_host::{Program, ServiceManager, Shell, script, within};
 use netsplit_model::{

@@ -19,7 +19,7 @@ pub trait ClusterManager: Sync {
     /// Sends a request. Every answer is a valid outcome; the controller decides whether it is the expected one.
     fn ask(&self, request: &PatroniRequest, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError>;
 
-    /// Ends the maintenance mode that a run has switched on. Without `undo`, only says that it is on.
+    /// Ends the maintenance mode that a run has switched on, and no other. Without `undo`, only says that it is on.
     fn end_maintenance(&self, cluster: &Inventory, undo: bool) -> Undone;
 }
 

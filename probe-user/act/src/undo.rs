@@ -114,7 +114,7 @@ impl Drop for UntilEnd {
 }
 
 /// Separates what was done from what failed.
-pub(crate) fn summary(results: impl Iterator<Item = Undone>) -> PutBack {
+pub fn summary(results: impl Iterator<Item = Undone>) -> PutBack {
     let mut all = PutBack::default();
     for undone in results {
         match undone {

@@ -404,6 +404,7 @@ impl Local {
                 let found = cluster.map(|it| observed(it).dependents(&|| self.identity()));
                 return Ok(Answer::Findings(found.unwrap_or_default()));
             }
+            Request::Slots => return Ok(Answer::Slots(observed(self.cluster()?).slots(&|| self.identity()))),
             Request::Reserve(run) => act::reserve(&run, self.cluster()?, &self.until_end, PATRONI)?,
             Request::Status => return Ok(Answer::Parts(cut::status()?)),
             Request::Traffic => return Ok(Answer::Traffic(cut::traffic()?)),
@@ -450,6 +451,10 @@ impl Local {
                 }
             }
             Request::Act(action) => return self.act(&action, stop),
+            Request::EndMaintenance => {
+                let undone = PATRONI.end_maintenance(self.cluster()?, true);
+                return Ok(Answer::PutBack(act::summary([undone].into_iter())));
+            }
             Request::Undo { script, has_booted } => return self.undo(&script, has_booted),
             Request::PutBack => return Ok(Answer::PutBack(self.until_end.undo())),
             Request::KillAgent((pid, begin)) => {

@@ -1,7 +1,7 @@
 //! What is acceptable: the `[accept]` table of a scenario, a suite or an inventory.
 //!
 //! An expectation predicts what the cluster does. A limit says what the operator accepts. A run passes only if both hold.
-//! Without a table, no acknowledged write may be lost, two nodes may never be writable at the same time, the cluster must
+//! Without a table, no acknowledged write and no logical slot may be lost, two nodes may never be writable at the same time, the cluster must
 //! recover, and an outage may last for any time.
 
 mod limit;
@@ -70,6 +70,10 @@ pub struct Accept {
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_but_stored: Option<CountLimit>,
+    /// The largest acceptable number of lost logical replication slots, or `any`. netsplit refuses a run that can lose more. The default is 0, if no
+    /// table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_slots: Option<CountLimit>,
     /// The longest acceptable time in which the clients in one location cannot write while others can, such as `10s`, or `any`. The default is `any`, if no
     /// table sets it.
     #[doc(hidden)]
@@ -83,7 +87,7 @@ pub struct Accept {
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub abort: Option<bool>,
-    /// The reason for the limits. Required if they accept lost writes or two writable nodes.
+    /// The reason for the limits. Required if they accept lost writes, lost slots or two writable nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub because: Option<String>,
 }
@@ -123,7 +127,7 @@ pub struct NoTime {
     why: NoSpan,
 }
 
-const NO_REASON: &str = "`[accept]` allows lost writes or two writable nodes without a reason";
+const NO_REASON: &str = "`[accept]` allows lost writes, lost slots or two writable nodes without a reason";
 const REASON: &str = "add because = \"…\": the reports show the reason beside the results";
 
 impl Accept {
@@ -136,7 +140,7 @@ impl Accept {
         let (stale_reads, recovery, latency) = (span("stale_reads"), span("recovery"), span("latency"));
         let (outages, total_outage) = (number("outages"), span("total_outage"));
         let (stored_twice, failed_but_stored) = (number("stored_twice"), number("failed_but_stored"));
-        let stranded = span("stranded");
+        let (lost_slots, stranded) = (number("lost_slots"), span("stranded"));
         let (unreplicated, read_outage) = (span("unreplicated"), span("read_outage"));
         let stranded_optional = table.optional("stranded_optional").map(|value| value.boolean()).transpose();
         let because = table.optional("because").map(|value| value.text()).transpose();
@@ -158,6 +162,7 @@ impl Accept {
             total_outage: total_outage?,
             stored_twice: stored_twice?,
             failed_but_stored: failed_but_stored?,
+            lost_slots: lost_slots?,
             stranded: stranded?,
             stranded_optional: stranded_optional?,
             abort: abort?,
@@ -346,6 +351,7 @@ mod tests {
         for (more, limits_then) in [
             ("lost_writes = 3", [None, Some(3.0), Some(0.0)]),
             ("lost_writes = 'any'", [None, None, Some(0.0)]),
+            ("lost_slots = 1", [None, Some(0.0), Some(0.0)]),
             ("split_brain = '40s'", [None, Some(0.0), Some(40.0)]),
             ("split_brain = 'any'", [None, Some(0.0), None]),
         ] {

@@ -15,15 +15,12 @@ use std::{
     time::Duration,
 };
 
-use serde_json::json;
-
 use cuts::{Cuts, FleetCut, together};
 use netsplit_agent::{cut::Connections, observe::probe::ProbeHosts};
 use netsplit_model::{
     agent::{
-        ActionOutcome, ActionRequest, Agent, Answer, CheckResult, Connection, HostFacts, Operation,
-        PatroniChange, PatroniRequest, PutBack, RefusalReason, Refused, Request, StopCheck, TO_THE_END,
-        UndoScript, Via,
+        ActionOutcome, ActionRequest, Agent, Answer, CheckResult, Connection, HostFacts, Operation, PutBack,
+        RefusalReason, Refused, Request, Slots, StopCheck, TO_THE_END, UndoScript, Via,
     },
     at_once,
     causes::in_a_line,
@@ -41,9 +38,6 @@ use super::{
     members::{FleetMember, FleetMembers},
 };
 
-/// How long a host may take to switch maintenance mode off.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// The agents of several hosts.
 pub struct Fleet {
     /// Tells the agents when a pod moves. It ends before they do.
@@ -57,8 +51,6 @@ pub struct Fleet {
     client: Option<Target>,
     /// The names and targets of the inventory's machines.
     machines: BTreeMap<String, Target>,
-    /// The names of the nodes, which have Patroni.
-    patronis: Vec<String>,
     /// Whether each host has to run `role` on its own nodes.
     has_role_command: bool,
     has_groups: bool,
@@ -98,7 +90,6 @@ impl Fleet {
             site_observers: BTreeMap::new(),
             client: None,
             machines: BTreeMap::new(),
-            patronis: Vec::new(),
             has_role_command: false,
             has_groups: false,
             api_watch: Mutex::default(),
@@ -126,7 +117,6 @@ impl Fleet {
         for machine in cluster.machines() {
             self.machines.insert(machine.name.clone(), machine.transport.clone());
         }
-        self.patronis = cluster.names().into_iter().map(str::to_owned).collect();
         self.has_role_command = cluster.system.as_ref().is_some_and(|system| system.role.is_some());
         self.has_groups = !cluster.groups().is_empty();
     }
@@ -230,6 +220,15 @@ impl Fleet {
         let in_pods = self.in_pods.iter().filter(|_| matches!(request, Request::Inspect));
         found.extend(in_pods.map(|(cluster, _)| Ok(inspect_logs(cluster))));
         findings(found)
+    }
+
+    fn slots(&self, stop: &StopCheck<'_>) -> Result<Slots, Refused> {
+        self.introduce_cluster(stop);
+        let mut all = Slots::default();
+        for seen in at_once(&self.members.0, |member| member.ask(Request::Slots, stop)) {
+            all.join(seen?);
+        }
+        Ok(all)
     }
 
     /// Tells the client's host which cluster the observer's host sees. If that fails, the client asks the Patronis itself.
@@ -405,7 +404,7 @@ impl Fleet {
             match self.end_maintenance(left) {
                 Ok(done) => {
                     *maintenance = None;
-                    all.done.push(done);
+                    all.done.extend(done);
                 }
                 Err(left) => all.failed.push(left),
             }
@@ -417,35 +416,15 @@ impl Fleet {
 
     /// Switches Patroni's maintenance mode off, because the host that had to do so could not. Asks the other hosts one after the other, and
     /// each of them begins with its own Patroni.
-    fn end_maintenance(&self, left: LeftBehind) -> Result<String, LeftBehind> {
+    fn end_maintenance(&self, left: LeftBehind) -> Result<Vec<String>, LeftBehind> {
         let mut why = Vec::new();
         for place in self.members.with_machines() {
             let member = &self.members.0[place];
-            let is_there = |name: &String| {
-                self.machines.get(name).is_some_and(|target| self.members.place_of(target) == Ok(place))
-            };
-            let mut patronis = self.patronis.clone();
-            patronis.sort_by_key(|name| !is_there(name));
-            let request = PatroniRequest {
-                via: Via::Rest,
-                method: "PATCH".to_owned(),
-                path: "/config".to_owned(),
-                body: json!({"pause": null}),
-                members: patronis,
-                arguments: Vec::new(),
-                change: Some(PatroniChange::Maintenance(false)),
-                status: None,
-                any: false,
-                answer: None,
-                exit: None,
-            };
-            let operation = Operation::Patroni(Box::new(request));
-            let act = ActionRequest { node: None, timeout: ANSWER_TIMEOUT, operation };
-            match member.ask::<ActionOutcome>(Request::Act(act), TO_THE_END) {
-                Ok(ActionOutcome { request: Some(answer), .. }) if answer.status == Some(200) => {
-                    return Ok("maintenance mode is off again".to_owned());
-                }
-                Ok(outcome) => why.push(format!("{}: {}", member.name(), outcome.said)),
+            match member.ask::<PutBack>(Request::EndMaintenance, TO_THE_END) {
+                Ok(PutBack { done, failed, .. }) => match failed.first() {
+                    None => return Ok(done),
+                    Some(left) => why.push(format!("{}: {}", member.name(), left.what)),
+                },
                 Err(refused) => why.push(in_a_line(&refused)),
             }
         }
@@ -520,6 +499,7 @@ impl Agent for Fleet {
             Request::RevertAll { .. }
             | Request::RevertOn { .. }
             | Request::LeftBehind { .. }
+            | Request::EndMaintenance
             | Request::KillAgent(_)
             | Request::OtherHosts => {
                 let said = "what is left on a host is asked of that host alone".to_owned();
@@ -535,6 +515,7 @@ impl Agent for Fleet {
             Request::Examine => self.examine(stop),
             // A cluster is also seen from hosts without a node.
             Request::Inspect | Request::Dependents => self.inspect(&request, stop),
+            Request::Slots => self.slots(stop).map(Answer::Slots),
             Request::Watch(_) => {
                 if let Some((cluster, events)) = &self.in_pods {
                     *lock(&self.api_watch) = Some(ApiWatch::begin(cluster, events));

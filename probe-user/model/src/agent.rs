@@ -8,6 +8,7 @@ mod check;
 mod connection;
 mod discovered;
 mod refusal;
+mod slots;
 
 pub use action::{
     ActionOutcome, ActionRequest, LinkChange, LinkRequest, Operation, PatroniChange, PatroniRequest, PutBack,
@@ -24,6 +25,7 @@ pub use discovered::{
 #[doc(hidden)]
 pub use discovered::{FoundMachine, FoundPostgres};
 pub use refusal::{RefusalReason, Refused};
+pub use slots::Slots;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -205,6 +207,8 @@ pub enum Request {
     Act(ActionRequest),
     /// Undo what actions left behind, the last action first. Answer: [`PutBack`].
     PutBack,
+    /// End the maintenance mode that another host's agent has begun, if it is still that one. Answer: [`PutBack`].
+    EndMaintenance,
     /// Kill an earlier agent of this controller, whose process [`Hello`](crate::wire::Hello) names. So it undoes nothing when its connection
     /// ends. Does nothing if it has ended.
     KillAgent((u32, u64)),
@@ -215,6 +219,8 @@ pub enum Request {
     CheckWayIn { plan: Plan, cut_own_session: bool, protect: Vec<Protected> },
     /// Look for what the clients would disturb, and change nothing. Answer: a [`CheckResult`] for each route that was tried.
     Dependents,
+    /// Read the logical slots of the nodes, and change nothing. Answer: [`Slots`].
+    Slots,
     /// Ask the cluster from the observer's place for its settings. Answer: [`Configured`](crate::events::Configured).
     Settings,
     /// Read on a node what a twin copies, and measure the round trips from there to these servers. Changes nothing. Answer: [`Survey`].
@@ -270,6 +276,7 @@ pub enum Answer {
     Host(HostFacts),
     Roles(Roles),
     NodeRoles(BTreeMap<String, NodeRole>),
+    Slots(Slots),
     Ids(Vec<u64>),
     Identity(ClusterIdentity),
     Hooks(Vec<PlannedHooks>),

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::SocketAddr};
 use crate::{InsideObservers, ObserveError, Watcher, application::Route};
 use netsplit_model::events::{Configured, NodeRole};
 use netsplit_model::{
-    agent::{CheckResult, Survey, Watching},
+    agent::{CheckResult, Slots, Survey, Watching},
     clients::{ClientsOrder, ClusterIdentity},
     cluster::Node,
     policy::Roles,
@@ -64,6 +64,11 @@ pub trait Observed {
     /// Looks for what depends on the cluster, and would meet the writes of the clients on this host. Changes nothing.
     fn dependents(&self, _identity: Identity<'_>) -> Vec<CheckResult> {
         Vec::new()
+    }
+
+    /// Reads the logical slots of the nodes that this host can ask, if the system has slots that a failover can lose.
+    fn slots(&self, _identity: Identity<'_>) -> Slots {
+        Slots::default()
     }
 
     /// Tries what a run needs inside a node that this process can enter.

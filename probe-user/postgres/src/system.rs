@@ -20,7 +20,7 @@ use crate::{
 };
 use netsplit_host::{block_on, is_here, within};
 use netsplit_model::{
-    agent::{CheckResult, Survey, Watching},
+    agent::{CheckResult, Slots, Survey, Watching},
     clients::{ClientsOrder, ClusterIdentity},
     cluster::{Inventory, Node, Observer, Server, lab_setting},
     events::{Configured, NodeRole, Source, Trouble},
@@ -178,6 +178,10 @@ impl Observed for Postgres<'_> {
 
     fn dependents(&self, identity: Identity<'_>) -> Vec<CheckResult> {
         examine::dependents(&self.cluster, self.access(), identity)
+    }
+
+    fn slots(&self, identity: Identity<'_>) -> Slots {
+        examine::slots(&self.cluster, self.access(), identity)
     }
 
     fn examine_node(&self, node: &Node) -> Result<Examined, ObserveError> {

@@ -25,7 +25,7 @@ pub fn outside_standbys(ordered: &[&Event]) -> BTreeSet<String> {
 }
 
 /// `ordered` must be in order.
-pub fn lost_dependents(ordered: &[&Event]) -> Vec<Warning> {
+pub(crate) fn lost_dependents(ordered: &[&Event]) -> Vec<Warning> {
     let before = Cluster::at(ordered, Checkpoint::Baseline);
     let (Some(before), Some(after)) = (before, Cluster::at(ordered, Checkpoint::End)) else {
         return Vec::new();

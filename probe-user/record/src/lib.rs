@@ -86,7 +86,7 @@ pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseco
 #[doc(hidden)]
 pub use {
     copies::nodes_behind,
-    dependents::{lost_dependents, outside_standbys},
+    dependents::outside_standbys,
     fencing::{Fencing, FencingReport, fencing_reports, fencings},
     figures::{
         ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, Severity, WritesAtRisk,

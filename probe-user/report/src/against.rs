@@ -142,7 +142,7 @@ fn figure(measure: &Measure, old: Option<&Figure>, new: Option<&Figure>, margin:
 
 fn number(measure: &Measure, value: f64) -> String {
     match measure.kind().row().unit {
-        FigureUnit::Writes | FigureUnit::Times => format!("{value:.0}"),
+        FigureUnit::Writes | FigureUnit::Slots | FigureUnit::Times => format!("{value:.0}"),
         FigureUnit::Seconds if value <= 0.0 || value >= 0.1 => format!("{value:.1} s"),
         FigureUnit::Seconds | FigureUnit::Milliseconds => format!("{:.0} ms", value * 1e3),
     }

@@ -13,6 +13,7 @@ use super::{
     ExitCode,
     cluster::partly_located,
     output::{Format, print, print_json, print_summary, width},
+    run::slots_at_risk,
 };
 use crate::{
     agents::{agent_on, check_whereabouts, hosts_of, reachable_of, refused},
@@ -95,6 +96,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     if let Some(cluster) = &cluster {
         let mut of_cluster: Vec<CheckResult> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
         of_cluster.extend(agent.call::<Vec<CheckResult>>(Request::Dependents, TO_THE_END).map_err(refused)?);
+        of_cluster.extend(slots_at_risk(cluster, &*agent)?);
         of_cluster.sort_by(|one, other| one.place.cmp(&other.place));
         findings.extend(of_cluster);
         findings.extend(without_leader(cluster, &*agent).filter(|_| away.is_empty()));

@@ -12,7 +12,7 @@ use super::{
     apply::span,
     interrupt::Interrupt,
     output::{Format, say_reports, width},
-    run::{ProgressOutput, RunClusterArgs, applications, directory, reserve},
+    run::{ProgressOutput, RunClusterArgs, applications, directory, refuse_loss_of_slots_by_search, reserve},
 };
 use crate::{pool::pools, words::listed};
 use netsplit_judge::{
@@ -78,7 +78,10 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     hunt::check(&cluster, is_lab, &directory)?;
     check_may_destroy("hunt", &cluster, is_lab, args.may_destroy.as_deref())?;
     super::pods::check_hunt(&cluster)?;
-    let _reserved = reserve(&mut labs, true)?;
+    let reserved = reserve(&mut labs, true)?;
+    if let Some(cluster) = labs[0].main() {
+        refuse_loss_of_slots_by_search("hunt", cluster, reserved.as_deref())?;
+    }
     applications::keep(&labs[0].applications, &directory, hunt::JOURNAL)?;
     let settings = HuntSettings {
         seed: args.seed.unwrap_or_else(|| fastrand::u32(..).into()),

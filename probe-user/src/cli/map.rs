@@ -16,7 +16,7 @@ use super::{
     hunt::check_may_destroy,
     interrupt::Interrupt,
     output::{Format, say, say_reports, width},
-    run::{ProgressOutput, RunClusterArgs, applications, directory, reserve},
+    run::{ProgressOutput, RunClusterArgs, applications, directory, refuse_loss_of_slots_by_search, reserve},
 };
 use crate::{
     error::HostCannot,
@@ -129,7 +129,12 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     if !args.list {
         check_may_destroy("map", &cluster, is_lab, args.may_destroy.as_deref())?;
     }
-    let _reserved = reserve(&mut labs, true)?;
+    let reserved = reserve(&mut labs, true)?;
+    if !args.list
+        && let Some(cluster) = labs[0].main()
+    {
+        refuse_loss_of_slots_by_search("map", cluster, reserved.as_deref())?;
+    }
     let count = u32::try_from(labs.len()).unwrap_or(count);
     let settings = MapSettings {
         cluster: MapSettings::checksum(&cluster),

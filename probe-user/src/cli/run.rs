@@ -12,6 +12,7 @@ mod progress;
 mod reserve;
 mod settings;
 mod show;
+mod slots;
 mod suite_progress;
 
 use std::{
@@ -59,6 +60,7 @@ pub(super) use progress::ProgressOutput;
 pub(super) use reserve::reserve;
 pub(super) use settings::complete;
 pub(super) use show::{exit_code, name_reports, print_closing, show, show_suite, suite_exit_code};
+pub(super) use slots::{refuse_loss_of_slots_by_search, slots_at_risk};
 use suite_progress::SuiteProgress;
 
 /// Partition a cluster, and report RTO, RPO and split brain.

@@ -55,6 +55,7 @@ limits! {
     TOTAL_OUTAGE: Time(total_outage), "sum of outages", ANY;
     STORED_TWICE: Count(stored_twice), "writes stored twice", ANY;
     FAILED_BUT_STORED: Count(failed_but_stored), "failed writes stored", ANY;
+    LOST_SLOTS: Count(lost_slots), "lost logical slots", 0.0;
     STRANDED: Time(stranded), "a partial outage", ANY;
     UNREPLICATED: Time(unreplicated), "writes without a standby", ANY;
     READ_OUTAGE: Time(read_outage), "outage of reads", ANY;

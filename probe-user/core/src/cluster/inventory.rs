@@ -466,7 +466,7 @@ address = "10.0.0.2"
             (
                 "[etcd]",
                 "[accept]\nlost_writes = 5\n[etcd]",
-                "`[accept]` allows lost writes or two writable nodes without a reason",
+                "`[accept]` allows lost writes, lost slots or two writable nodes without a reason",
                 "[accept]",
             ),
             ("ttl = 30", "ttk = 30", "`timings` has no field `ttk`", "ttk"),

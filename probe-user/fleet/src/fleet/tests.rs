@@ -18,7 +18,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Client, HaproxyEndpoints, Observer, Timings},
     cut::{BackendChoice, Cut, CutId, CutRequest, TcFlavour},
-    events::{Answered, ClockOffset, Trouble},
+    events::{ClockOffset, Trouble},
     policy::{NodePlan, Plan},
 };
 
@@ -55,12 +55,15 @@ impl Agent for Patroni {
                 Ok(Answer::PutBack(PutBack { failed: vec![left], ..PutBack::default() }))
             }
             Request::PutBack | Request::LeftBehind { undo: false } => Ok(Answer::PutBack(PutBack::default())),
-            Request::Act(ActionRequest { operation: Operation::Patroni(request), .. }) => {
-                assert_eq!((request.members[0].as_str(), request.members.len()), (self.node, 3));
-                let (status, said) = (self.status, format!("{:?}", self.status));
-                let request = Some(Answered { status, ..Answered::default() });
-                Ok(Answer::Outcome(ActionOutcome { said, request }))
-            }
+            Request::EndMaintenance => Ok(Answer::PutBack(match self.status {
+                Some(200) => {
+                    PutBack { done: vec!["maintenance mode is off again".to_owned()], ..PutBack::default() }
+                }
+                other => {
+                    let left = LeftBehind::in_maintenance(format!("{other:?}"), "main");
+                    PutBack { failed: vec![left], ..PutBack::default() }
+                }
+            })),
             other => panic!("{other:?}"),
         }
     }

@@ -192,6 +192,7 @@ fn readings(run: &Run, with_sums: bool) -> Readings {
 fn add_omitted_figures(figures: &mut Figures, with_sums: bool) {
     figures.stored_twice.get_or_insert_with(|| exactly(0));
     figures.failed_but_stored.get_or_insert_with(|| exactly(0));
+    figures.lost_slots.get_or_insert_with(|| exactly(0));
     if with_sums {
         let has_outage = figures.outage.value >= Some(WRITE_PAUSE.as_secs_f64());
         figures.outages.get_or_insert_with(|| exactly(u64::from(has_outage)));

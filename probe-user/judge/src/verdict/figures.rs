@@ -10,7 +10,6 @@ use netsplit_model::{
 };
 use netsplit_record::{
     Accepted, ApplicationResult, Figure, FigureKind, FigureUnit, Figures, OutageEnd, Uncounted, WRITE_PAUSE,
-    Warning,
 };
 
 /// A figure with its names.
@@ -149,8 +148,7 @@ pub fn harms(figures: &Figures) -> Vec<&'static str> {
         }
         _ => None,
     });
-    let has_lost_slots = figures.warnings.iter().any(|warning| matches!(warning, Warning::LostSlots { .. }));
-    each.chain(has_lost_slots.then_some("a lost logical slot")).collect()
+    each.collect()
 }
 
 /// Returns whether the writes that had reached no standby are among the lost ones.
@@ -212,7 +210,7 @@ impl InWords<'_> {
             FigureUnit::Seconds if self.is_about_pods() => in_short_seconds(value),
             FigureUnit::Seconds => format!("{value:.1} s"),
             FigureUnit::Milliseconds => format!("{:.0} ms", value * 1e3),
-            FigureUnit::Writes | FigureUnit::Times => format!("{value:.0}"),
+            FigureUnit::Writes | FigureUnit::Slots | FigureUnit::Times => format!("{value:.0}"),
         }
     }
 

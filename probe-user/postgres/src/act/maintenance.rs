@@ -1,20 +1,22 @@
-//! Maintenance mode: waits until every member has noticed it, and switches it off at the end of a run that switched it
-//! on.
+//! Maintenance mode: waits until every member has noticed it, and switches it off at the end of a run that switched it on.
+//!
+//! **Invariant: netsplit ends only a pause that has its mark.** The mark is the value of `pause` itself, so `patronictl resume` removes
+//! it. A second key would still be there when an operator has ended that pause and begun another.
 
 use std::time::{Duration, Instant};
 
-use futures_util::future::join_all;
+use futures_util::future::select_ok;
 use reqwest::Method;
 use serde_json::json;
 
 use super::rest;
 use crate::access::Access;
 use netsplit_act::{ActError, ActionContext, Note, NotedChange, Undone};
-use netsplit_host::{observer, revert_command};
+use netsplit_host::{is_here, observer, revert_command};
 use netsplit_model::{
     causes::in_a_line,
-    cluster::{Inventory, Node},
-    events::LeftBehind,
+    cluster::{Inventory, Node, is_on},
+    events::{Answered, LeftBehind},
 };
 
 /// How much longer than `loop_wait` the members may take to notice, as in `patronictl pause --wait`.
@@ -23,16 +25,47 @@ const GRACE: Duration = Duration::from_secs(1);
 /// How long one member may take to say whether maintenance mode is on, or to switch it off at the end of a run.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Registers that maintenance mode is switched off at the end of the run, unless it is on already.
-pub(super) fn switch_off_at_end_of_run(nodes: &[&Node], context: &ActionContext<'_>) -> Result<(), ActError> {
-    if rest::run_until_stopped(context, is_on(&Access::of(context.cluster), nodes, ANSWER_TIMEOUT))?
-        != Some(true)
-    {
-        let cluster = context.cluster.clone();
-        let note = Note::of(&NotedChange::of_maintenance(&cluster), &cluster);
-        context.until_end.push(note, move || end_maintenance(&cluster, true));
+/// The value of `pause` in a pause that netsplit has begun. Patroni reads this text as true, and `patronictl pause` writes a boolean.
+const MARK: &str = "TRUE";
+
+/// The state of maintenance mode in the DCS.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pause {
+    Off,
+    Marked,
+    Unmarked,
+}
+
+/// Switches maintenance mode on by `request`. Unless it is on already, marks the pause, and registers that it ends with the run.
+pub(super) fn switch_on(
+    access: &Access,
+    nodes: &[&Node],
+    context: &ActionContext<'_>,
+    request: impl FnOnce() -> Result<Answered, ActError>,
+) -> Result<Answered, ActError> {
+    let before = rest::run_until_stopped(context, pause_now(access, nodes))?;
+    if before == Some(Pause::Unmarked) {
+        return request();
     }
-    Ok(())
+    let cluster = context.cluster.clone();
+    let note = Note::of(&NotedChange::of_maintenance(&cluster), &cluster);
+    context.until_end.push(note, move || end_maintenance(&cluster, true));
+    let answer = request();
+    // Without an answer from before the request, the pause may be an operator's.
+    if before.is_some() {
+        let is_confirmed = answer.as_ref().is_ok_and(|answer| answer.status == Some(200));
+        // An interrupted request can have arrived, so an interruption does not end this.
+        rest::run(observer(context.cluster), async {
+            if is_confirmed || pause_now(access, nodes).await == Some(Pause::Unmarked) {
+                set_pause(access, nodes, Some(MARK)).await;
+            }
+        })?;
+    }
+    answer
+}
+
+async fn set_pause(access: &Access, nodes: &[&Node], value: Option<&str>) -> Answered {
+    rest::ask_each(access, nodes, &Method::PATCH, "/config", &json!({"pause": value}), ANSWER_TIMEOUT).await
 }
 
 /// Waits until every member that answers has noticed the change, and names those that have not.
@@ -51,11 +84,25 @@ pub(super) fn wait_until_noticed(
     })
 }
 
-/// Returns whether maintenance mode is on for any node, or `None` if no node answers. A node notices a change only in its next loop.
-async fn is_on(access: &Access, nodes: &[&Node], timeout: Duration) -> Option<bool> {
-    let answers = nodes.iter().map(|node| rest::get(access, node, "/config", timeout));
-    let answers = join_all(answers).await.into_iter().flatten();
-    answers.map(|answer| answer["pause"] == json!(true)).reduce(|one, other| one || other)
+/// Asks the first Patroni that reaches the DCS. Returns `None` if none does.
+async fn pause_now(access: &Access, nodes: &[&Node]) -> Option<Pause> {
+    if nodes.is_empty() {
+        return None;
+    }
+    let answers = nodes.iter().map(|node| {
+        Box::pin(async move {
+            // Patroni answers `/config` from its last reading of the DCS, and reads the DCS again for `/cluster`.
+            rest::get(access, node, "/cluster", ANSWER_TIMEOUT).await?;
+            rest::get(access, node, "/config", ANSWER_TIMEOUT).await
+        })
+    });
+    let (config, _) = select_ok(answers).await.ok()?;
+    let config = config.as_object()?;
+    Some(match config.get("pause") {
+        Some(value) if value == MARK => Pause::Marked,
+        _ if is_on(config, "pause") => Pause::Unmarked,
+        _ => Pause::Off,
+    })
 }
 
 /// Returns the members that have not noticed the change within `patience`.
@@ -80,42 +127,35 @@ async fn unaware(access: &Access, nodes: &[&Node], on: bool, patience: Duration)
     }
 }
 
-/// Ends the maintenance mode that a run has switched on. Without `undo`, only says that it is on.
+/// Ends the maintenance mode that a run has switched on, if it is still that one. Without `undo`, only says that it is on.
 pub(crate) fn end_maintenance(cluster: &Inventory, undo: bool) -> Undone {
-    let nodes: Vec<&Node> = cluster.nodes.iter().collect();
-    let access = &Access::of(cluster);
-    let left = |what: String| LeftBehind::in_maintenance(what, &cluster.scope);
+    let mut nodes: Vec<&Node> = cluster.nodes.iter().collect();
+    nodes.sort_by_key(|node| !is_here(&node.transport));
+    let (access, scope) = (&Access::of(cluster), &cluster.scope);
+    let left = |what: String| LeftBehind::in_maintenance(what, scope);
     let work = async {
-        let Some(was_on) = is_on(access, &nodes, ANSWER_TIMEOUT).await else {
-            return Err(left("maintenance mode may still be on: no Patroni answers".to_owned()));
-        };
-        if !undo {
-            let what = format!(
-                "`{}` is in maintenance mode: netsplit switched it on, and could not switch it off again",
-                cluster.scope
-            );
-            return if was_on {
+        match pause_now(access, &nodes).await {
+            None => Err(left("maintenance mode may still be on: no Patroni answers".to_owned())),
+            Some(Pause::Unmarked) if undo => {
+                let what = "maintenance mode stays on, because netsplit cannot prove that it began this one";
+                Ok(Some(format!("{what}; `{}` ends it", left(String::new()).command)))
+            }
+            Some(Pause::Off | Pause::Unmarked) => Ok(None),
+            Some(Pause::Marked) if undo => {
+                let answer = set_pause(access, &nodes, None).await;
+                if answer.status != Some(200) {
+                    return Err(left(format!("maintenance mode is still on: {}", answer.body)));
+                }
+                unaware(access, &nodes, false, cluster.timings.loop_wait() + GRACE).await;
+                Ok(Some("maintenance mode is off again".to_owned()))
+            }
+            Some(Pause::Marked) => {
+                let what = format!(
+                    "`{scope}` is in maintenance mode: netsplit switched it on, and could not switch it off again"
+                );
                 Err(LeftBehind { command: revert_command(), ..left(what) })
-            } else {
-                Ok(None)
-            };
+            }
         }
-        // The request is sent even if no node has noticed yet that maintenance mode is on.
-        let answer = rest::ask_each(
-            access,
-            &nodes,
-            &Method::PATCH,
-            "/config",
-            &json!({"pause": null}),
-            ANSWER_TIMEOUT,
-        )
-        .await;
-        if answer.status != Some(200) {
-            return Err(left(format!("maintenance mode is still on: {}", answer.body)));
-        }
-        let patience = cluster.timings.loop_wait() + GRACE;
-        unaware(access, &nodes, false, patience).await;
-        Ok(was_on.then(|| "maintenance mode is off again".to_owned()))
     };
     rest::run(observer(cluster), work)
         .map_err(|error| left(format!("maintenance mode may still be on: {}", in_a_line(&error))))?
@@ -123,41 +163,48 @@ pub(crate) fn end_maintenance(cluster: &Inventory, undo: bool) -> Undone {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    };
+    use std::sync::{Arc, Mutex};
+
+    use serde_json::Value;
 
     use super::*;
     use crate::observe::fakes::patroni;
     use netsplit_act::UntilEnd;
     use netsplit_fakes::host::INVENTORY;
-    use netsplit_model::{agent::PutBack, cluster::Target};
+    use netsplit_model::{cluster::Target, lock};
 
-    /// Starts the only Patroni of a cluster. Returns the cluster, and whether it is in maintenance mode.
-    fn cluster(is_on: bool) -> (Inventory, Arc<AtomicBool>) {
-        let paused = Arc::new(AtomicBool::new(is_on));
-        let kept = Arc::clone(&paused);
+    /// Starts the only Patroni of a cluster. Returns the cluster, and the value of `pause` in its DCS.
+    fn cluster(pause: Value) -> (Inventory, Arc<Mutex<Value>>) {
+        let pause = Arc::new(Mutex::new(pause));
+        let (in_dcs, mut last_read) = (Arc::clone(&pause), Value::Null);
         let at = patroni(move |request| {
-            if request.starts_with("PATCH /config ") {
-                kept.store(request.ends_with(r#"{"pause":true}"#), Ordering::Relaxed);
+            if let Some(body) = request.strip_prefix("PATCH /config ") {
+                *lock(&in_dcs) = serde_json::from_str::<Value>(body).expect("JSON")["pause"].take();
             }
-            ("200 OK", json!({"pause": kept.load(Ordering::Relaxed)}).to_string())
+            if !request.starts_with("GET /config") {
+                last_read = lock(&in_dcs).clone();
+            }
+            ("200 OK", json!({"pause": last_read}).to_string())
         });
         let node = Node { rest_port: at.port(), ..Node::new("pg1", Target::Local, at.ip()) };
         let made_up = Inventory::parse(INVENTORY, "x.toml").expect("an inventory");
-        (Inventory { nodes: vec![node], ..made_up }, paused)
+        (Inventory { nodes: vec![node], ..made_up }, pause)
     }
 
     #[test]
-    fn maintenance_mode_is_named_or_switched_off() {
-        for (was_on, undo, words, stays) in [
-            (true, false, Err("`main` is in maintenance mode: netsplit switched it on"), true),
-            (true, true, Ok(Some("maintenance mode is off again")), false),
-            (false, false, Ok(None), false),
-            (false, true, Ok(None), false),
+    fn only_a_marked_pause_is_named_or_switched_off() {
+        let stays = "maintenance mode stays on, because netsplit cannot prove that it began this one; \
+                     `patronictl resume main` ends it";
+        for (before, undo, words, after) in [
+            (json!(MARK), false, Err("`main` is in maintenance mode: netsplit switched it on"), json!(MARK)),
+            (json!(MARK), true, Ok(Some("maintenance mode is off again")), Value::Null),
+            (Value::Null, false, Ok(None), Value::Null),
+            (Value::Null, true, Ok(None), Value::Null),
+            (json!(true), false, Ok(None), json!(true)),
+            (json!(true), true, Ok(Some(stays)), json!(true)),
+            (json!("on"), true, Ok(Some(stays)), json!("on")),
         ] {
-            let (cluster, paused) = cluster(was_on);
+            let (cluster, pause) = cluster(before);
             match (end_maintenance(&cluster, undo), words) {
                 (Err(left), Err(words)) => {
                     assert!(left.what.starts_with(words), "{left}");
@@ -165,10 +212,10 @@ mod tests {
                 }
                 (done, words) => assert_eq!(done.expect("it is off").as_deref(), words.expect("it is left")),
             }
-            assert_eq!(paused.load(Ordering::Relaxed), stays);
+            assert_eq!(*lock(&pause), after);
         }
         // No server listens on port 1.
-        let (mut silent, _) = cluster(true);
+        let (mut silent, _) = cluster(json!(MARK));
         silent.nodes[0].rest_port = 1;
         for undo in [false, true] {
             let left = end_maintenance(&silent, undo).expect_err("it is unknown");
@@ -177,9 +224,14 @@ mod tests {
     }
 
     #[test]
-    fn a_run_leaves_the_maintenance_mode_of_an_operator_on() {
-        for was_on in [false, true] {
-            let (cluster, paused) = cluster(was_on);
+    fn a_run_ends_its_own_pause_and_leaves_that_of_an_operator() {
+        for (before, is_interrupted, is_replaced, after) in [
+            (Value::Null, false, false, Value::Null),
+            (Value::Null, true, false, Value::Null),
+            (Value::Null, false, true, json!(true)),
+            (json!(true), false, false, json!(true)),
+        ] {
+            let (cluster, pause) = cluster(before);
             let until_end = UntilEnd::default();
             let context = ActionContext {
                 cluster: &cluster,
@@ -189,11 +241,20 @@ mod tests {
                 stop: &|| false,
                 until_end: &until_end,
             };
-            switch_off_at_end_of_run(&[&cluster.nodes[0]], &context).expect("Patroni answers");
-            paused.store(true, Ordering::Relaxed);
-            let PutBack { done, failed, .. } = until_end.undo();
-            assert_eq!((done.is_empty(), failed), (was_on, Vec::new()), "{done:?}");
-            assert_eq!(paused.load(Ordering::Relaxed), was_on);
+            let answer = switch_on(&Access::of(&cluster), &[&cluster.nodes[0]], &context, || {
+                *lock(&pause) = json!(true);
+                if is_interrupted {
+                    return Err(ActError::Interrupted);
+                }
+                Ok(Answered { status: Some(200), ..Answered::default() })
+            });
+            assert_eq!(answer.is_err(), is_interrupted);
+            if is_replaced {
+                // An operator runs `patronictl resume`, and then `patronictl pause`.
+                *lock(&pause) = json!(true);
+            }
+            assert_eq!(until_end.undo().failed, []);
+            assert_eq!(*lock(&pause), after, "{is_interrupted} {is_replaced}");
         }
     }
 }

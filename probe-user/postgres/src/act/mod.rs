@@ -45,19 +45,12 @@ fn ask(request: &PatroniRequest, context: &ActionContext<'_>) -> Result<ActionOu
         Some(PatroniChange::Maintenance(on)) => Some(on),
         _ => None,
     };
-    if maintenance == Some(true) {
-        maintenance::switch_off_at_end_of_run(&nodes, context)?;
-    }
     let access = Access::of(context.cluster);
-    let answer = match request.via {
-        Via::Patronictl => patronictl::ask(request, &nodes, context)?,
-        Via::Rest => {
-            let method = Method::from_bytes(request.method.as_bytes())
-                .map_err(|_| ActError::Impossible(format!("`{}` is not an HTTP method", request.method)))?;
-            let asked =
-                rest::ask_each(&access, &nodes, &method, &request.path, &request.body, context.timeout);
-            rest::run_until_stopped(context, asked)?
-        }
+    let send = || send(request, &access, &nodes, context);
+    let answer = if maintenance == Some(true) {
+        maintenance::switch_on(&access, &nodes, context, send)?
+    } else {
+        send()?
     };
     let answer = Answered {
         expected: request.status,
@@ -73,6 +66,23 @@ fn ask(request: &PatroniRequest, context: &ActionContext<'_>) -> Result<ActionOu
         _ => in_words(request.via, &answer),
     };
     Ok(ActionOutcome { said, request: Some(answer) })
+}
+
+fn send(
+    request: &PatroniRequest,
+    access: &Access,
+    nodes: &[&Node],
+    context: &ActionContext<'_>,
+) -> Result<Answered, ActError> {
+    match request.via {
+        Via::Patronictl => patronictl::ask(request, nodes, context),
+        Via::Rest => {
+            let method = Method::from_bytes(request.method.as_bytes())
+                .map_err(|_| ActError::Impossible(format!("`{}` is not an HTTP method", request.method)))?;
+            let asked = rest::ask_each(access, nodes, &method, &request.path, &request.body, context.timeout);
+            rest::run_until_stopped(context, asked)
+        }
+    }
 }
 
 fn in_words(via: Via, answer: &Answered) -> String {

@@ -13,7 +13,7 @@ use netsplit_model::{
     agent::{ActionOutcome, SiteRequest},
     causes::in_a_line,
     clock::sleep,
-    cluster::{Node, Server, SiteChange, StandbySection, merge, replayed_hosts},
+    cluster::{Node, Server, SiteChange, StandbySection, is_on, merge, replayed_hosts},
     events::Answered,
 };
 
@@ -96,7 +96,7 @@ async fn by_rest(
                 continue;
             }
         };
-        if dynamic.get("pause") == Some(&json!(true)) {
+        if is_on(&dynamic, "pause") {
             let why = format!(
                 "`{scope}` is in maintenance mode, so Patroni would not follow: end it with `patronictl resume`"
             );

@@ -1,6 +1,6 @@
 //! Looks for what depends on the databases of the clients, and would meet their table and their rows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 
@@ -21,9 +21,6 @@ use netsplit_model::{
 };
 use netsplit_observe::Identity;
 
-const LOGICAL_SLOTS: &str =
-    "SELECT slot_name FROM pg_catalog.pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary";
-
 /// Asks by the route of each client that writes from this host. Says nothing of one that cannot log in: it asks again before it makes a table.
 pub(crate) fn dependents(cluster: &Inventory, access: &Access, identity: Identity<'_>) -> Vec<CheckResult> {
     let usual = cluster.written_from();
@@ -35,7 +32,7 @@ pub(crate) fn dependents(cluster: &Inventory, access: &Access, identity: Identit
         let own = OwnCluster::new(cluster, access, identity());
         within(&from, || block_on(of_client(cluster, access, &own, client, &connect))).ok()?.ok()?
     });
-    found.flatten().collect()
+    found.collect()
 }
 
 async fn of_client(
@@ -44,14 +41,13 @@ async fn of_client(
     own: &OwnCluster,
     client: &str,
     connect: &str,
-) -> Option<Vec<CheckResult>> {
+) -> Option<CheckResult> {
     let (mut to, _) = access.client(connect).ok()?;
     to.patience.take_if(|patience| patience.0.is_none());
     let session = PostgresSession::open_to(&to).await.ok()?;
     let database = own.prove(&session, ANSWER_TIMEOUT).await.ok()?.database;
     let owner = column(&session, "SELECT quote_ident(current_user)").await?.pop_first()?;
     let mut reached = column(&session, DEPENDENTS).await?;
-    let slots = column(&session, LOGICAL_SLOTS).await?;
     session.close();
 
     // Each node has slots of its own. Since PostgreSQL 16, a program can decode a standby's WAL.
@@ -59,17 +55,11 @@ async fn of_client(
     nodes.use_database(&database);
     let answers = join_all(cluster.names().into_iter().map(async |node| {
         let session = nodes.session_with(node).await.ok()?;
-        let answer = (node, column(&session, DEPENDENTS).await?, column(&session, LOGICAL_SLOTS).await?);
+        let answer = column(&session, DEPENDENTS).await?;
         session.close();
         Some(answer)
     }));
-    let mut lacking = BTreeMap::<&str, Vec<&str>>::new();
-    for (node, more, own_slots) in answers.await.into_iter().flatten() {
-        reached.extend(more);
-        for slot in slots.iter().filter(|it| client == APP && !own_slots.contains(*it)) {
-            lacking.entry(slot).or_default().push(node);
-        }
-    }
+    reached.extend(answers.await.into_iter().flatten().flatten());
 
     let table = format!("the table of the client `{client}` in the database `{database}`");
     let found = if reached.is_empty() {
@@ -92,23 +82,9 @@ async fn of_client(
         );
         CheckResult::fails(CheckResult::DEPENDENTS, Ability::Missing, seen, &fix)
     };
-    Some(
-        [found]
-            .into_iter()
-            .chain(lacking.iter().map(|(slot, nodes)| lost_in_a_failover(slot, nodes)))
-            .collect(),
-    )
+    Some(found)
 }
 
-fn lost_in_a_failover(slot: &str, nodes: &[&str]) -> CheckResult {
-    let seen = format!(
-        "`{slot}` is not on {}: if such a node takes over, the slot's reader stops",
-        in_a_row(nodes.iter().copied(), "or")
-    );
-    let fix = "name the slot in `slots` of Patroni's dynamic configuration, or use the failover slots of PostgreSQL 17";
-    CheckResult::fails("logical slot", Ability::Lacking, seen, fix)
-}
-
-async fn column(session: &PostgresSession, sql: &str) -> Option<BTreeSet<String>> {
+pub(super) async fn column(session: &PostgresSession, sql: &str) -> Option<BTreeSet<String>> {
     Some(session.first_column(ANSWER_TIMEOUT, sql).await.ok()?.into_iter().collect())
 }

@@ -3,6 +3,7 @@
 mod dependents;
 pub(crate) mod patroni;
 pub(crate) mod postgres;
+mod slots;
 
 use std::time::Duration;
 
@@ -24,6 +25,7 @@ pub use patroni::log::judge_log;
 pub(crate) use patroni::{configured::configured, survey::survey};
 use patroni::{log::log, rest::from_outside, rewind::rewind};
 use postgres::{client, from_inside, language, roles_by_sql};
+pub(crate) use slots::slots;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -44,6 +44,9 @@ pub(super) enum Basis<'a> {
         group: Word,
         figure: &'a Figure,
     },
+    SlotsAtPromotion {
+        primary: &'a str,
+    },
     /// The cluster's own outage, beside a longer one of an application.
     OfCluster {
         figure: &'a Figure,

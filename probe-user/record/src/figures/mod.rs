@@ -48,10 +48,11 @@ use self::{
     rto::{Rto, outage},
     split_brain::{split_brain, two_holders, two_pods},
 };
-use crate::{History, OutageEnd, PrimaryMark, Warning, Zero};
+use crate::{History, OutageEnd, PrimaryMark, Warning, Zero, dependents::lost_dependents};
 use netsplit_model::{
     accept::{Accept, Limit},
     clients::Counts,
+    events::Event,
 };
 
 /// The results of a run. Every run has RTO, RPO and split brain.
@@ -97,6 +98,9 @@ pub struct Figures {
     /// brain is. Missing if netsplit compared no nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diverged: Option<Figure>,
+    /// The number of logical slots that a new primary lacked at its promotion. Missing if netsplit saw no such loss.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_slots: Option<Figure>,
     /// The age of the stalest read of a client, in seconds. Missing if no client read, and no limit is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_reads: Option<Figure>,
@@ -208,10 +212,23 @@ impl Figures {
             two_labelled: run.and_then(|run| two_pods(&run.0.roles.two_labelled, PrimaryMark::Label, run)),
             two_endpoints: run
                 .and_then(|run| two_pods(&run.0.roles.two_endpoints, PrimaryMark::Service, run)),
+            lost_slots: None,
             survived: None,
             applications: Vec::new(),
             cluster_outage: None,
             warnings: standbys::partial_failures(run),
+        }
+    }
+
+    /// Adds the warnings about what depended on the cluster, and judges the lost slots among them.
+    pub fn add_lost_dependents(&mut self, ordered: &[&Event], accept: &Accept) {
+        for warning in lost_dependents(ordered) {
+            if let Warning::LostSlots { slots, primary } = &warning {
+                let count = u32::try_from(slots.len()).unwrap_or(u32::MAX);
+                let figure = Figure::exactly(count.into(), Basis::SlotsAtPromotion { primary });
+                self.lost_slots = Some(figure.judge(Limit::LOST_SLOTS.in_force(accept)));
+            }
+            self.warnings.push(warning);
         }
     }
 

@@ -29,13 +29,14 @@ pub enum FigureUnit {
     /// The value is in seconds, and reports show milliseconds.
     Milliseconds,
     Writes,
+    Slots,
     Times,
 }
 
 /// How bad a broken limit is, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// The stored writes are not those that clients were told.
+    /// The stored writes are not those that clients were told, or the reader of a slot misses some.
     WrongData,
     NoRecovery,
     SplitBrain,
@@ -121,6 +122,11 @@ figures! {
         name: "writes on only some nodes", term: "diverged", unit: FigureUnit::Writes,
         limit: Some(Limit::SPLIT_BRAIN), severity: Severity::WrongData, harm: Some("nodes that have diverged"),
         subject: "whether the nodes agree", breach: "nodes have diverged",
+    }
+    LostSlots(lost_slots) {
+        name: "logical slots lost", term: "lost slots", unit: FigureUnit::Slots,
+        limit: Some(Limit::LOST_SLOTS), severity: Severity::WrongData, harm: Some("a lost logical slot"),
+        subject: "the logical slots", breach: "a logical slot was lost",
     }
     Latency(latency) {
         name: "99 % of writes took up to", term: "latency", unit: FigureUnit::Milliseconds,

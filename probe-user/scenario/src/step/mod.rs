@@ -114,6 +114,19 @@ impl Step {
         }
     }
 
+    /// Returns whether the step can make another node the primary. A script can do anything, and so can the loss of any server or path.
+    pub fn can_cause_a_failover(&self) -> bool {
+        match &self.kind {
+            StepKind::Act(act) if act.action.maintenance().is_some() => false,
+            _ => self.disturbs(),
+        }
+    }
+
+    /// Returns whether the step promotes or demotes a site.
+    pub fn changes_a_site(&self) -> bool {
+        matches!(&self.kind, StepKind::Act(act) if act.action.changes_site().is_some())
+    }
+
     /// Returns the roles that the step names, except those in its policy.
     pub(crate) fn roles(&self) -> Vec<&Role> {
         match &self.kind {

@@ -8,7 +8,10 @@ use miette::miette;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::dependents::{refuse_harm_by_scenarios, refuse_harm_to_dependents};
+use super::{
+    dependents::{refuse_harm_by_scenarios, refuse_harm_to_dependents},
+    slots::refuse_loss_of_slots,
+};
 use crate::{
     agents::{HostConnector, reachable, refused, roles_of, this_machine},
     cli::{
@@ -187,6 +190,7 @@ pub(super) fn dry_run<'p>(
         needs_rehearsal(prepared.scenario(), cluster) || !prepared.policies_on(cluster).is_empty()
     };
     let writes = cluster.why_no_client().is_none();
+    let is_connected = writes || scenarios.iter().any(asks_hosts);
     let agent = if scenarios.iter().any(asks_hosts) {
         connector.connect(cluster, EventSink::discard()).map_err(refused)?
     } else if writes {
@@ -197,6 +201,7 @@ pub(super) fn dry_run<'p>(
     if writes {
         refuse_harm_to_dependents(cluster, &*agent)?;
     }
+    refuse_loss_of_slots(&scenarios, cluster, is_connected.then_some(&*agent))?;
     rehearse_all(&scenarios, cluster, cutting, &roles, &*agent)?;
     let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles).with(&connector.applications, cluster);
     format.print(&dry_run, |_| in_words(&dry_run, width()))?;

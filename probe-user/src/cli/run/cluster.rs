@@ -8,6 +8,7 @@ use super::{
     applications::{self, ApplicationArgs},
     briefing::agreed,
     installed::setting_of_patroni,
+    slots::refuse_loss_of_slots,
 };
 use crate::{
     agents::{HostConnector, NO_LOGS, check_whereabouts, located},
@@ -105,12 +106,18 @@ impl RunClusterArgs {
     }
 
     /// Returns whether the operator agrees to what the scenarios will do. `reserved` is the agent of a cluster that netsplit did not make.
+    ///
+    /// Fails if they can lose a slot, because no answer allows that.
     pub(in crate::cli) fn agrees<'p>(
         &self,
         scenarios: impl Iterator<Item = &'p PreparedScenario>,
         labs: &[Labs<'_>],
         reserved: Option<&dyn Agent>,
     ) -> miette::Result<bool> {
+        let scenarios: Vec<_> = scenarios.collect();
+        if let Some(cluster) = labs.first().and_then(Labs::main) {
+            refuse_loss_of_slots(&scenarios, cluster, reserved)?;
+        }
         let asked = labs.first().and_then(|labs| Some((labs, labs.given.as_ref()?, reserved?)));
         asked.map_or(Ok(true), |(labs, cluster, agent)| {
             let mut applications = labs.applications.clone();
@@ -120,7 +127,7 @@ impl RunClusterArgs {
                 }
             }
             agreed(
-                scenarios,
+                scenarios.into_iter(),
                 cluster,
                 &HostConnector { sites: labs.sites(&LabNeeds::default()), applications },
                 &labs.cutting,

@@ -174,11 +174,16 @@ fn a_subscriber_still_works_after_a_run(project: &Project, mut cluster: Inventor
     project.sql(primary, &[create]);
     cluster.client.as_mut().unwrap().connect = format!("{primary} dbname=netsplit");
     cluster.save(&folder.join("inventory.toml")).unwrap();
+    for command in ["run power.toml --dry-run", "run power.toml --yes"] {
+        let refused = project.netsplit(&format!("{command} --cluster inventory.toml"));
+        refused.assert_ends(3, "`shop` is not on pg");
+        refused.assert_ends(3, "`lost_slots = 2`");
+    }
+    cluster.accept = toml::from_str("lost_slots = 2\nbecause = 'Only standbys fail.'").unwrap();
+    cluster.save(&folder.join("inventory.toml")).unwrap();
     let ran = project.netsplit("run power.toml --cluster inventory.toml --yes --out power");
     assert_eq!(ran.code, Some(0), "{}{}", ran.err, ran.out);
-    for warning in ["`shop` is not on pg", "`host replication replicator 127.0.0.1/32"] {
-        assert!(ran.err.contains(warning), "{}", ran.err);
-    }
+    assert!(ran.err.contains("`host replication replicator 127.0.0.1/32"), "{}", ran.err);
     // The step's own output has the value once. PostgreSQL's log has it twice.
     let events = fs::read_to_string(folder.join("power/events.jsonl")).unwrap();
     assert_eq!(events.lines().find(|it| it.contains("card-4711") && it.contains(r#""kind":"log""#)), None);

@@ -244,7 +244,7 @@ fn what_a_killed_run_has_left_behind_is_found(hosts: &Hosts) {
     let netsplit = |words: &str| output_of(&mut hosts.netsplit(&words.split(' ').collect::<Vec<_>>()));
     let patronictl = "/var/lib/netsplit/patroni/4.1.5/bin/patronictl";
     let is_paused =
-        || hosts.on("pg2", &[patronictl, "-c", "/etc/patroni.yml", "show-config"]).contains("pause: true");
+        || hosts.on("pg2", &[patronictl, "-c", "/etc/patroni.yml", "show-config"]).contains("pause: 'TRUE'");
     let status = netsplit("status --on ssh:pg1,ssh:pg2,ssh:pg3");
     let stopped = "pg1: Patroni is stopped: netsplit stopped it, and could not start it again; fix it with \
         `netsplit revert --all --on ssh:pg1`";

@@ -57,7 +57,7 @@ impl Findings {
         add_first_outage(&mut found);
         found.outages.sort_by(|left, right| left.from_s.total_cmp(&right.from_s));
         found.figures.warnings.extend(warnings::of_run(run));
-        found.figures.warnings.extend(netsplit_record::lost_dependents(&run.ordered));
+        found.figures.add_lost_dependents(&run.ordered, &run.accept);
         add_to_metrics(&mut found.metrics, &found.figures, &found.clients);
 
         let mut expectations: Vec<_> = found.expectations.into_values().collect();

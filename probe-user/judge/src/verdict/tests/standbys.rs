@@ -178,7 +178,12 @@ fn a_logical_slot_that_a_new_primary_lacks_is_harm() {
     let made_again = promoted.tell(33.0, "pg2", Source::Postgres, slots(&["feed", "kept"]));
     let back = made_again.clone().inside(40.0, "pg2", false, 3).inside(41.0, "pg1", true, 3);
     assert_eq!(judged(back, "").figures.warnings, judged(made_again.clone(), "").figures.warnings);
-    let figures = judged(made_again, "").figures;
+    let accepted =
+        judged(made_again.clone(), "accept.lost_slots = 1\naccept.because = 'Its reader starts again.'");
+    assert_eq!(accepted.figures.lost_slots.map(|figure| figure.accepted), Some(Accepted::Yes));
+    let RunResult { figures, verdict, .. } = judged(made_again, "");
+    let judgement = figures.lost_slots.as_ref().map(|figure| (figure.value, figure.accepted));
+    assert_eq!((judgement, verdict), (Some((Some(1.0), Accepted::No)), RunVerdict::Fail));
     let lost = Warning::LostSlots { slots: vec!["feed".to_owned()], primary: "pg2".to_owned() };
     assert!(figures.warnings.contains(&lost) && harms(&figures).contains(&"a lost logical slot"));
 }

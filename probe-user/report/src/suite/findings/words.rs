@@ -214,6 +214,7 @@ fn amount(finding: &Finding<'_>) -> Option<String> {
         _ if row.figure.value.is_none() => return None,
         FigureKind::Latency => format!("with a 99th percentile of {up_to}{}", row.value()),
         FigureKind::StaleReads => format!("{up_to}{} old", row.value()),
+        FigureKind::LostSlots => format!("{up_to}{}{in_one}", row.value()),
         FigureKind::Outages => format!("{up_to}{} times{in_one}", row.value()),
         FigureKind::StoredTwice | FigureKind::FailedButStored | FigureKind::Diverged => {
             let writes = if row.figure.value < Some(2.0) { "write" } else { "writes" };

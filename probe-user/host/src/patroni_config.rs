@@ -221,8 +221,14 @@ fn parse(text: &str, file: &Path) -> Result<Value, ConfigError> {
         // The lines around a mistake may have passwords.
         with_snippet: false,
     };
-    serde_saphyr::from_str_with_options(text, options)
-        .map_err(|error| ConfigError::Content { file: file.to_owned(), why: error.to_string() })
+    serde_saphyr::from_str_with_options(text, options).map_err(|error| {
+        // The parser's message can repeat a value, such as a password that begins with `*` or `!`.
+        let why = error.location().map_or_else(
+            || "`patroni --validate-config` shows the mistake".to_owned(),
+            |place| format!("see line {}, column {}", place.line(), place.column()),
+        );
+        ConfigError::Content { file: file.to_owned(), why }
+    })
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ impl Error {
     /// Lists each mistake of a file with its line.
     pub(crate) fn of_file(file: &Rejected) -> Self {
         let lines = file.problems().iter().map(|problem| {
-            let line = file.position(problem).map_or_default(|at| format!(", line {}", at.line));
+            let line = problem.position().map_or_default(|at| format!(", line {}", at.line));
             let fix = problem.fix().map_or_default(|fix| format!("; {fix}"));
             format!("{}{line}: {}{fix}", file.name(), problem.message())
         });

@@ -67,7 +67,7 @@ pub(super) struct Good {
 /// Checks a text of any kind. Loads scenarios and suites from their `file` as `run` does, with all files that they name. On stdin
 /// there is no folder to load them from.
 pub(super) fn check(name: &str, file: Option<&Path>, text: &str) -> Result<Good, SuiteError> {
-    // A mistake is shown with the lines around it.
+    // A warning can quote the scenario.
     KNOWN.learn(|secrets| secrets.add_scenario(text));
     let kind = document::read(name, text, |file| {
         FileKind::of(text).ok_or_else(|| file.problems().report(unknown(&file)))

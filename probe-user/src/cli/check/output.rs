@@ -128,7 +128,7 @@ fn mistakes_of(file: &str, error: &SuiteError) -> Vec<Mistake> {
             } else {
                 format!("{}: {}", rejected.name(), problem.message())
             },
-            position: rejected.position(problem).filter(|_| own),
+            position: problem.position().filter(|_| own),
             label: problem.label().map(str::to_owned),
             help: problem.fix().map(str::to_owned),
         })

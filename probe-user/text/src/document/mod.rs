@@ -19,6 +19,7 @@
 //! ```
 
 mod characters;
+mod excerpt;
 mod file;
 mod kind;
 mod name;
@@ -34,6 +35,7 @@ mod time;
 mod typed;
 mod value;
 
+pub use excerpt::MASK;
 pub use file::{LARGEST_FILE, LoadError, load, text_of, text_of_file, toml_stem};
 #[doc(hidden)]
 pub use kind::FileKind;

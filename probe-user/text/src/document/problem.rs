@@ -1,10 +1,14 @@
 //! What is wrong with a text, where, and the fix.
 
-use std::cell::RefCell;
+use std::{cell::RefCell, sync::Arc};
 
 use miette::{Diagnostic, LabeledSpan, NamedSource};
 
-use super::{QuotedText, Span, characters::deceptive};
+use super::{
+    QuotedText, Span,
+    characters::deceptive,
+    excerpt::{Excerpt, without_values},
+};
 
 /// One thing that is wrong with a text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Diagnostic)]
@@ -15,12 +19,14 @@ pub struct Problem {
     labels: Vec<LabeledSpan>,
     #[help]
     help: Option<String>,
+    /// Known once the text is rejected.
+    position: Option<TextPosition>,
 }
 
 impl Problem {
     /// Makes a problem from one sentence, without a place.
     pub fn new(message: impl Into<String>) -> Self {
-        Self { message: message.into(), labels: Vec::new(), help: None }
+        Self { message: message.into(), labels: Vec::new(), help: None, position: None }
     }
 
     /// Points at a place in the text and says what is there. The first place is the problem's own.
@@ -49,12 +55,25 @@ impl Problem {
         self.labels.first().and_then(LabeledSpan::label)
     }
 
-    /// Shortens long places to the part that can be quoted.
-    fn shorten(&mut self, text: &QuotedText) {
+    /// Removes from its words what the excerpt hides at its places.
+    fn hide_values(&mut self, excerpt: &Excerpt<'_>) {
+        let places = self.labels.iter().map(|label| label.offset()..label.offset() + label.len());
+        let values: Vec<_> = places.flat_map(|place| excerpt.values_at(place)).collect();
+        self.message = without_values(&self.message, &values);
+        self.help = self.help.as_ref().map(|help| without_values(help, &values));
         for label in &mut self.labels {
-            let quotable = text.quotable(*label.inner());
-            *label = LabeledSpan::new_with_span(label.label().map(str::to_owned), quotable);
+            label.set_label(label.label().map(|words| without_values(words, &values)));
         }
+    }
+
+    /// Returns the problem with its places in the text that is `shown`, and with only the beginning of a long place.
+    fn placed_in(&self, excerpt: &Excerpt<'_>, shown: &QuotedText) -> Self {
+        let mut placed = self.clone();
+        for label in &mut placed.labels {
+            let place = shown.quotable(excerpt.place_in_shown(*label.inner()));
+            *label = LabeledSpan::new_with_span(label.label().map(str::to_owned), place);
+        }
+        placed
     }
 
     /// Adds to the label if the problem's own place has a character that a reader cannot tell from another.
@@ -64,6 +83,10 @@ impl Problem {
             let said = format!("{}; {named}", label.label().unwrap_or_default());
             *label = LabeledSpan::new_with_span(Some(said), *label.inner());
         }
+    }
+
+    pub fn position(&self) -> Option<TextPosition> {
+        self.position
     }
 
     /// Returns where the problem's own place begins, in bytes.
@@ -108,22 +131,27 @@ impl Problems {
         Reported(())
     }
 
-    /// Returns what was built if nothing was reported; otherwise the problems, in the order of the text.
+    /// Returns what was built from a TOML text if nothing was reported; otherwise the problems, in the order of the text. They have
+    /// no value that may be a secret.
     pub fn conclude<T>(self, name: &str, text: &str, built: Result<T, Reported>) -> Result<T, Rejected> {
-        let mut problems = self.found.into_inner();
+        self.finish(built).map_err(|problems| Rejected::new(name, &Excerpt::of_toml(text), problems))
+    }
+
+    /// Does the same for the words of a rule or of a packet, which are no TOML, and have no secret.
+    pub fn conclude_words<T>(
+        self,
+        name: &str,
+        text: &str,
+        built: Result<T, Reported>,
+    ) -> Result<T, Rejected> {
+        self.finish(built).map_err(|problems| Rejected::new(name, &Excerpt::whole(text), problems))
+    }
+
+    fn finish<T>(self, built: Result<T, Reported>) -> Result<T, Vec<Problem>> {
+        let problems = self.found.into_inner();
         match built {
             Ok(built) if problems.is_empty() => Ok(built),
-            _ => {
-                problems.sort_by_key(Problem::offset);
-                let found = problems.len();
-                problems.truncate(MOST);
-                let text = QuotedText::new(text);
-                for problem in &mut problems {
-                    problem.shorten(&text);
-                    problem.name_deceptive(text.text());
-                }
-                Err(Rejected { text: NamedSource::new(name, text), found, problems })
-            }
+            _ => Err(problems),
         }
     }
 }
@@ -133,13 +161,29 @@ impl Problems {
 #[error("{} cannot be used: {}", text.name(), count(*found))]
 pub struct Rejected {
     #[source_code]
-    text: NamedSource<QuotedText>,
+    text: Arc<NamedSource<QuotedText>>,
     found: usize,
-    #[related]
     problems: Vec<Problem>,
+    /// The same problems, with their places in `text`.
+    #[related]
+    placed: Vec<Problem>,
 }
 
 impl Rejected {
+    fn new(name: &str, excerpt: &Excerpt<'_>, mut problems: Vec<Problem>) -> Self {
+        problems.sort_by_key(Problem::offset);
+        let found = problems.len();
+        problems.truncate(MOST);
+        for problem in &mut problems {
+            problem.position = problem.offset().map(|offset| TextPosition::of(excerpt.original(), offset));
+            problem.hide_values(excerpt);
+            problem.name_deceptive(excerpt.original());
+        }
+        let shown = QuotedText::new(excerpt.shown());
+        let placed = problems.iter().map(|problem| problem.placed_in(excerpt, &shown)).collect();
+        Self { text: Arc::new(NamedSource::new(name, shown)), found, problems, placed }
+    }
+
     /// Returns the file's name, as it was given.
     pub fn name(&self) -> &str {
         self.text.name()
@@ -148,10 +192,6 @@ impl Rejected {
     /// Returns the problems in the order of the text: at least one, and only the first ones if there are very many.
     pub fn problems(&self) -> &[Problem] {
         &self.problems
-    }
-
-    pub fn position(&self, problem: &Problem) -> Option<TextPosition> {
-        problem.offset().map(|offset| TextPosition::of(self.text.inner().text(), offset))
     }
 }
 

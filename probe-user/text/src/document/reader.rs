@@ -9,8 +9,8 @@ use toml::{
 };
 
 use super::{
-    Problems, Rejected, Reported, Span, Table, Value, nearest, source::line_of, syntax, table::unknown_field,
-    typed,
+    Problems, Rejected, Reported, Span, Table, Value, excerpt::Excerpt, nearest, source::line_of, syntax,
+    table::unknown_field, typed,
 };
 
 /// The most syntax errors to report. A text with more was not meant to be TOML.
@@ -78,6 +78,10 @@ pub fn deserialize_with<T: DeserializeOwned, Part: DeserializeOwned + Default>(
 
 fn parse<'t>(text: &'t str, problems: &Problems) -> Result<Spanned<DeTable<'t>>, Reported> {
     let (root, errors) = DeTable::parse_recoverable(text);
+    if errors.is_empty() {
+        return Ok(root);
+    }
+    let excerpt = Excerpt::of_toml(text);
     // Later errors in a line are mostly consequences of the first one.
     let mut line = None::<RangeInclusive<usize>>;
     let first_of_line = errors.iter().filter(|error| {
@@ -91,7 +95,7 @@ fn parse<'t>(text: &'t str, problems: &Problems) -> Result<Spanned<DeTable<'t>>,
     });
     let reported = first_of_line
         .take(MOST_ERRORS)
-        .map(|error| problems.report(syntax::problem(text, span(error), error.message())))
+        .map(|error| problems.report(syntax::problem(&excerpt, span(error), error.message())))
         .last();
     reported.map_or(Ok(root), Err)
 }

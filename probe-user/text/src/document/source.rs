@@ -23,10 +23,6 @@ impl QuotedText {
         Self(text.into())
     }
 
-    pub fn text(&self) -> &str {
-        &self.0
-    }
-
     /// Returns the part of a place that can be quoted: its beginning if it is long.
     pub(super) fn quotable(&self, place: Span) -> Span {
         if place.len() <= LONGEST {
@@ -92,7 +88,7 @@ mod tests {
         let problems = Problems::default();
         let found =
             problems.report(Problem::new("twice").at(place(first), "here").at(place(second), "and here"));
-        drawn(&problems.conclude("long.toml", text, Err::<(), _>(found)).unwrap_err())
+        drawn(&problems.conclude_words("long.toml", text, Err::<(), _>(found)).unwrap_err())
     }
 
     #[test]

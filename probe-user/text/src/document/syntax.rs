@@ -5,11 +5,15 @@ use toml::de::{DeTable, DeValue};
 use super::{
     Problem, Span,
     characters::{deceptive, plain},
+    excerpt::Excerpt,
     source::line_of,
 };
 
 /// Longer lines are not written again in a fix.
 const LONGEST_LINE: usize = 200;
+
+/// What begins a comment in other languages.
+const COMMENT_MARKS: [&str; 3] = ["//", ";", "--"];
 
 const BY_FIELD: &str = "write each field on its own line, with `=` between its name and its value";
 const QUOTES: &str = "put texts in straight quotes, and lists in brackets with commas between their entries";
@@ -38,7 +42,8 @@ const CAUSES: &[(&str, &str, &str)] = &[
 ];
 
 /// Turns an error of the parser into a problem. `said` is the parser's message.
-pub(super) fn problem(text: &str, place: Span, said: &str) -> Problem {
+pub(super) fn problem(excerpt: &Excerpt<'_>, place: Span, said: &str) -> Problem {
+    let text = excerpt.original();
     let whole = line_of(text, place.offset());
     let line = text[whole.clone()].trim_matches([' ', '\t', '\r']);
     let known = CAUSES.iter().find(|(part, ..)| said.contains(part));
@@ -58,15 +63,25 @@ pub(super) fn problem(text: &str, place: Span, said: &str) -> Problem {
     if line.len() > LONGEST_LINE || is_toml(line) {
         return problem.at(place, cause).help(fix);
     }
-    let rewrite = |line: &str| format!("write the line as: {line}");
+    if COMMENT_MARKS.iter().any(|mark| line.starts_with(mark)) {
+        return problem.at(place, cause).help("begin a comment with `#`");
+    }
+    let has_a_secret = excerpt.values_at(whole.clone()).next().is_some();
+    let rewrite = |line: &str| {
+        let is_harmless = !has_a_secret && !Excerpt::of_toml(line).hides_anything();
+        is_harmless.then(|| format!("write the line as: {line}"))
+    };
     let straight = plain(line);
     if deceptive(line).is_some() && is_toml(&straight) {
-        let fix =
-            if straight.trim().is_empty() { "delete the line".to_owned() } else { rewrite(straight.trim()) };
+        let fix = match straight.trim() {
+            "" => "delete the line".to_owned(),
+            line => rewrite(line).unwrap_or_else(|| "type the line again, with plain characters".to_owned()),
+        };
         // The problem's label names the character, because its place is the whole line.
         return problem.at(whole.into(), "a character is not what it seems").help(fix);
     }
-    problem.at(place, cause).help(repaired(&straight).map_or_else(|| fix.to_owned(), |line| rewrite(&line)))
+    let rewritten = repaired(&straight).and_then(|line| rewrite(&line));
+    problem.at(place, cause).help(rewritten.unwrap_or_else(|| fix.to_owned()))
 }
 
 /// Returns an option's `KEY=VALUE` as TOML. A shell removes the quotes from `delay="100ms"`, and this puts them back.
@@ -82,9 +97,7 @@ fn is_toml(line: &str) -> bool {
 
 /// Returns a line of TOML that this line probably means.
 fn repaired(line: &str) -> Option<String> {
-    let line = if let Some(comment) = ["//", ";", "--"].iter().find_map(|mark| line.strip_prefix(mark)) {
-        format!("#{comment}")
-    } else if line.starts_with('[') {
+    let line = if line.starts_with('[') {
         let name = line.trim_matches(['[', ']', ' ']);
         if !name.starts_with(|first: char| first.is_ascii_alphabetic()) {
             return None;
@@ -190,7 +203,6 @@ mod tests {
             ("flap={period=2s,duty=0.5}", "flap = { period = \"2s\", duty = 0.5 }"),
             ("text = \"C:\\x\"", "text = 'C:\\x'"),
             ("[[rule]", "[[rule]]"),
-            ("// why", "# why"),
         ] {
             assert_eq!(repaired(typed).as_deref(), Some(meant), "{typed}");
         }

@@ -49,7 +49,7 @@ fn every_problem_is_reported_with_its_place_and_a_fix() {
         .problems()
         .iter()
         .map(|problem| {
-            let line = rejected.position(problem).map_or(0, |position| position.line);
+            let line = problem.position().map_or(0, |position| position.line);
             format!("{line}: {} ({})", problem.message(), problem.fix().unwrap_or("no fix"))
         })
         .collect();

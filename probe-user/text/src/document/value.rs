@@ -4,7 +4,11 @@ use std::{borrow::Cow, fmt::Display, ops::RangeInclusive, str::FromStr, time::Du
 
 use toml::{Spanned, de::DeValue};
 
-use super::{Problem, Problems, Reported, Span, Table, did_you_mean, list_of, time_span};
+use super::{
+    MASK, Problem, Problems, Reported, Span, Table, did_you_mean,
+    excerpt::{VARIABLES, shows},
+    list_of, time_span,
+};
 use crate::visible::in_short;
 
 /// The most tables of one kind, such as `[[step]]`. Readers compare each with all others.
@@ -86,6 +90,7 @@ impl<'d> Value<'d> {
         self.as_text().ok_or_else(|| {
             let fix = self
                 .bare()
+                .filter(|bare| self.may_show(bare))
                 .map_or_else(|| "write one text in quotes".to_owned(), |bare| format!("write \"{bare}\""));
             self.wrong_type("a text", fix)
         })
@@ -212,13 +217,11 @@ impl<'d> Value<'d> {
             return self.list();
         };
         let needs_shell = line.contains(|character| "\"'\\|&;<>$`*?(~\n".contains(character));
-        let words: Vec<_> =
-            if needs_shell { vec!["sh", "-c", line] } else { line.split_whitespace().collect() };
-        let words: Vec<_> = words.into_iter().map(|word| serde_json::Value::from(word).to_string()).collect();
-        let fix = if words.is_empty() {
-            "name a program".to_owned()
-        } else {
-            format!("write [{}]", words.join(", "))
+        // The fix does not repeat the text, which may have a password.
+        let fix = match line.trim() {
+            "" => "name a program",
+            _ if needs_shell => "write [\"sh\", \"-c\", \"SCRIPT\"]",
+            _ => "write [\"PROGRAM\", \"ARGUMENT\"]",
         };
         Err(self.refuse(
             format!("{} is not a program with its arguments", self.subject()),
@@ -314,7 +317,13 @@ impl<'d> Value<'d> {
     }
 
     pub(super) fn cannot_be(&self, text: &str) -> String {
-        format!("{} cannot be `{}`", self.subject(), in_short(text, 200))
+        let shown = if text.is_empty() || self.may_show(text) { text } else { MASK };
+        format!("{} cannot be `{}`", self.subject(), in_short(shown, 200))
+    }
+
+    /// Returns whether a message may repeat this text of the value.
+    fn may_show(&self, text: &str) -> bool {
+        self.parent != VARIABLES && shows(self.key, text)
     }
 
     fn not_a_table(&self) -> Reported {

@@ -25,7 +25,7 @@ const OPTIONS: [&str; 7] = ["len", "frag", "vlan", "lo", "dev", "in", "out"];
 pub fn parse(text: &str) -> Result<Packet, Rejected> {
     let problems = Problems::default();
     let packet = Words::new(text, &problems).packet();
-    problems.conclude("the packet", text, packet)
+    problems.conclude_words("the packet", text, packet)
 }
 
 /// The words that are still to be read.

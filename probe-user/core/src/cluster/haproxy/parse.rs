@@ -34,6 +34,14 @@ const OTHERS: [&str; 14] = [
 /// The most servers that are read of one `server-template`.
 const MOST_SLOTS: usize = 1000;
 
+/// Returns a condition as it is written, without its comment and the texts that it compares. Those can be passwords.
+fn without_texts(line: &str) -> String {
+    let condition = line.split('#').next().unwrap_or_default().trim();
+    let compares =
+        ["streq(", "strneq(", "strstr("].iter().filter_map(|name| Some(condition.find(name)? + name.len()));
+    compares.min().map_or_else(|| condition.to_owned(), |end| format!("{}…)", &condition[..end]))
+}
+
 impl HaproxyConfig {
     /// Reads the text of `haproxy.cfg`, without `HAProxy`'s variables and without looking up names.
     pub fn parse(text: &str) -> Self {
@@ -74,8 +82,8 @@ impl HaproxyConfig {
             match *words.iter().map(String::as_str).collect::<Vec<_>>() {
                 [directive, ref condition @ ..] if directive.starts_with('.') => {
                     let is_known = blocks.follow(directive, &condition.join(" "), &reader.variables);
-                    // The line itself has no values of variables, which may be passwords.
-                    let unread = || format!("whether `{}` holds; netsplit assumes that it does", line.trim());
+                    let unread =
+                        || format!("whether `{}` holds; netsplit assumes that it does", without_texts(line));
                     reader.config.unread.extend((!is_known).then(unread));
                 }
                 ref words if blocks.apply() => reader.read(words),

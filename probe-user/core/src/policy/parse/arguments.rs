@@ -123,7 +123,7 @@ impl RuleOptions {
         let rules = lines::read(&given, (0, text.len()).into(), self.close_sockets, &problems);
         let description = text.split_whitespace().collect::<Vec<_>>().join(" ");
         let policy = rules.map(|rules| Policy { description, rules, ..Policy::default() });
-        problems.conclude("the command line", &text, policy)
+        problems.conclude_words("the command line", &text, policy)
     }
 
     /// Returns a policy with these options: a topology, or a rule on the node `local`. Problems point at the options.
@@ -188,7 +188,7 @@ impl RuleOptions {
                 rule.terms.add_all_addresses();
             }
         }
-        let rule = problems.conclude("the command line", &line, rule)?;
+        let rule = problems.conclude_words("the command line", &line, rule)?;
         Ok((line, rule))
     }
 

@@ -100,14 +100,14 @@ fn every_suggested_value_is_accepted_when_it_is_typed() {
         ports = "5432,8008" · ports = [5432 8008] · ports = [5432 · ports = 5432,8008 · ports = [5432-5440] · ports = [05432]
         ports = "5432–5440" · ports = "5432:5440" · ports = "5440-5432" · ports = "postgresql" · ports = 70000 · ports = [1,,2]
         protocol = tcp · protocol: tcp · protocol = "tcp · protocol = “tcp” · protocol = "all" · protocol = 6 · protocol = "tcp";
-        protocol = ["tcp", "udp"] · loopback = True · loopback = "yes" · loopback = 1 · // why · peer ports = 1
+        protocol = ["tcp", "udp"] · loopback = True · loopback = "yes" · loopback = 1 · peer ports = 1
         probability = 0,3 · probability = .3 · probability = 30% · probability = 30 · probability = "half"
         peers = [10.0.0.1] · peers = "10.0.0.1/8" · peers = "10.0.0.0/255.0.0.0" · peers = "::ffff:10.0.0.1" · peers = "pg2, pg3"
         peers = "@leadr" · peers = "0.0.0.0" · above_rate = 1000 · above_rate = "1Mbps" · above_rate = 1Mbit
         flap = "2s" · flap = 2 · flap = {period: 2s} · tcp_flags = "!sin" · longer_than = "big" · longer_than = 1e9 · interfaces = 1"#;
     let of_step = r#"
         wait = 30 · wait = "30" · wait = 30s · wait = 1.5 · wait = "tll" · wait = "99999999999999999999h" · wait = -1
-        run = "echo hi" · run = "echo 'a b' | wc" · run = [echo, hi]"#;
+        run = "echo hi" · run = "echo 'a b' | wc""#;
     let of_accept =
         r#"outage = 30 · outage = "soon" · lost_writes = "none" · lost_writes = -1 · split_brain = false"#;
     let of_inventory = r#"

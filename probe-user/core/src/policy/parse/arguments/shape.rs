@@ -14,7 +14,7 @@ pub(super) fn read(words: &[String]) -> Result<Option<Shape>, Rejected> {
     let (line, problems) = (as_typed(words), Problems::default());
     let keys = kind_and_keys(kind, sides)
         .map_err(|problem| problems.report(problem.at((0, line.len()).into(), "here")));
-    let (kind, keys) = problems.conclude("the command line", &line, keys)?;
+    let (kind, keys) = problems.conclude_words("the command line", &line, keys)?;
     document::read("--topology", &keys, |table| {
         let shape = topology::shape(&table, kind);
         table.finish();

@@ -5,7 +5,6 @@ mod roles;
 use std::{
     collections::BTreeSet,
     path::Path,
-    sync::atomic::{AtomicBool, Ordering},
     sync::{Arc, LazyLock},
     time::{Duration, Instant},
 };
@@ -13,7 +12,7 @@ use std::{
 use crate::error::HostCannot;
 use netsplit_agent::{Local, ServiceManager, Systemd};
 use netsplit_fleet::{Fleet, FleetMember, kubernetes};
-use netsplit_judge::runner::Connect;
+use netsplit_judge::runner::{Connect, Logs};
 use netsplit_lab::{LabName, LabServices};
 use netsplit_model::policy::{Found, Lookup};
 use netsplit_model::{
@@ -26,7 +25,7 @@ use netsplit_model::{
     clients::DeclaredClient,
     cluster::{Inventory, Misplaced, Node, Sites, Target},
     cut::{BackendChoice, CutStatus},
-    events::{Event, EventSink, Observation, Source},
+    events::EventSink,
 };
 pub(crate) use roles::roles_of;
 
@@ -44,14 +43,11 @@ pub(crate) const NEW_POD: Duration = Duration::from_secs(10);
 pub(crate) struct HostConnector {
     pub(crate) sites: Sites,
     pub(crate) applications: Vec<Application>,
+    pub(crate) logs: Logs,
 }
-
-/// Whether the user has asked for records without logs.
-pub(crate) static NO_LOGS: AtomicBool = AtomicBool::new(false);
 
 impl Connect for HostConnector {
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent>, Refused> {
-        let events = as_recorded(events);
         let mut hosts = hosts_of(cluster);
         hosts.extend(
             self.applications.iter().filter_map(Application::target).filter(|place| !place.is_here()),
@@ -71,35 +67,14 @@ impl Connect for HostConnector {
         self.applications.clone()
     }
 
+    fn logs(&self) -> Logs {
+        self.logs
+    }
+
     fn locate(&self, cluster: &Inventory) -> Result<Inventory, Refused> {
         // The runner itself waits.
         kubernetes::locate(cluster, Duration::ZERO)
     }
-}
-
-/// Returns a sink that leaves the logs out, if the user has asked for that.
-pub(crate) fn as_recorded(events: EventSink) -> EventSink {
-    EventSink::to(move |event| {
-        if !NO_LOGS.load(Ordering::Relaxed) {
-            events.send(event);
-        } else if let Some(event) = without_logs(event) {
-            events.send(event);
-        }
-    })
-}
-
-/// Returns what a record without logs keeps of an event.
-fn without_logs(mut event: Event) -> Option<Event> {
-    match &mut event.observation {
-        Observation::AppEnded(change) => {
-            change.before = None;
-            change.after.last_lines.clear();
-        }
-        Observation::AppLine(_) => return None,
-        _ if event.source == Source::Log => return None,
-        _ => {}
-    }
-    Some(event)
 }
 
 /// Returns this machine's agent for a cluster, with the service manager of the lab or of this machine.
@@ -351,23 +326,5 @@ pub(crate) fn refused(refused: Refused) -> miette::Report {
     match refused.reason {
         RefusalReason::Host | RefusalReason::Namespace => HostCannot::new(refused, None).into(),
         _ => miette::Report::from_err(refused),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use netsplit_model::events::{AppCommand, AppEnded, AppExit};
-
-    #[test]
-    fn without_logs_an_application_ends_without_its_lines() {
-        let ended = |last_lines| AppEnded {
-            application: "shop".to_owned(),
-            command: AppCommand::Load,
-            exit: AppExit::Code(2),
-            last_lines,
-        };
-        let event = Event::now(None, Source::Client, None, ended(vec!["aborted".to_owned()]));
-        assert_eq!(without_logs(event).unwrap().after(), Some(&ended(Vec::new())));
     }
 }

@@ -3,6 +3,7 @@
 use std::io::{self, IsTerminal};
 
 use netsplit::cli::{Cli, ExitCode, log_filter, say_error, say_where_examples_are};
+use netsplit_agent::MaskedLog;
 use tracing_subscriber::prelude::*;
 
 fn main() -> std::process::ExitCode {
@@ -12,7 +13,7 @@ fn main() -> std::process::ExitCode {
         // The name of a module helps only someone who searches for a bug.
         .with_target(cli.verbose > 0 || !written.is_empty())
         // The log formatter itself makes escape sequences visible.
-        .with_writer(io::stderr)
+        .with_writer(|| MaskedLog)
         // These errors would also go to stderr, and cause a panic if the disk behind it is full.
         .log_internal_errors(false)
         .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none());

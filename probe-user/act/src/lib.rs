@@ -83,7 +83,7 @@ fn run(words: &[String], context: &ActionContext<'_>) -> Result<ActionOutcome, A
         let shell = Shell::on(context.cluster, node);
         if context.node.is_some() { shell } else { shell.about_no_node() }.give_variables(&mut command);
     }
-    let program = Program { command, words: words.join(" ") };
+    let program = Program { command, words: netsplit_model::secrets::outline_of_arguments(words) };
     let succeeded = format!("`{}` succeeded", program.words);
     within(context.place(), || program.succeed(context.timeout, context.stop))??;
     Ok(said(succeeded))

@@ -16,7 +16,7 @@ pub use netsplit_act::keep_link;
 #[doc(hidden)]
 pub use netsplit_act::{forget_scripts, scripts_left};
 pub use netsplit_cut::{backend, cut};
-pub use netsplit_host::{ServiceManager, Systemd};
+pub use netsplit_host::{ServiceManager, Systemd, secrets::MaskedLog};
 pub use netsplit_postgres::{judge_log, remember_refused_logins};
 #[doc(hidden)]
 pub use serve::{VERSION, is_ours};

@@ -16,6 +16,7 @@ mod closed;
 pub mod fatal;
 mod further_outages;
 mod groups;
+mod known_lines;
 mod kubernetes;
 mod look_ups;
 mod losses;
@@ -46,12 +47,13 @@ pub use account::Account;
 pub use account::Explanation;
 #[doc(hidden)]
 pub use application::of_applications;
+pub use known_lines::{known_entry, known_line};
 pub use losses::{Loss, Lost};
 use netsplit_record::{Accepted, Figures};
 use netsplit_scenario::{Check, Expectation};
 #[doc(hidden)]
 pub use news::lasting_errors;
-pub use news::{LineLimit, Quote};
+pub use news::{LineLimit, Quote, UnquotedLines};
 #[doc(hidden)]
 pub use outages::{ExplainedOutage, each_outage};
 pub use phases::{Phase, PhaseState};

@@ -6,7 +6,7 @@ use std::{borrow::Cow, mem};
 
 use serde_json::Value;
 
-use netsplit_model::events::LogEntry;
+use netsplit_model::events::{LEFT_OUT, LogEntry};
 
 /// The two highest levels, in the languages of PostgreSQL 15.
 pub(crate) const PANIC: [&str; 8] =
@@ -27,6 +27,13 @@ const OF_THE_SERVER: &str = "starting PostgreSQL|listening on |database system |
     lock file \"|configuration file \"|redirecting log output|streaming replication receiver \"|archive command was terminated|\
     archiving write-ahead log file|recovery has paused|hot standby is not possible|invalidating obsolete replication slot";
 
+/// The beginnings of further fatal messages that have no value outside of quotes. With `exit_on_error`, any error of a function is fatal.
+const OF_FAILURES: &str = "could not |cannot |invalid |unrecognized |incorrect |recovery |terminating |canceling |connection |\
+    sorry, too many|too many connections|remaining connection slots|number of requested standby|out of memory|out of shared memory|\
+    password authentication|Peer authentication|certificate authentication|unsupported frontend protocol|permission denied|\
+    role |database |private key file|pre-existing shared memory|WAL |timeline |backup_label |standby |hot standby|replication |\
+    logical replication slot|logical decoding|archive |parameter |no pg_hba.conf|pg_hba.conf rejects";
+
 /// The beginnings of lines in which Patroni's tools quote the answer to their own statement.
 const OF_TOOLS: [&str; 3] = ["pg_rewind: ", "pg_basebackup: ", "psycopg"];
 
@@ -34,9 +41,6 @@ const OF_TOOLS: [&str; 3] = ["pg_rewind: ", "pg_basebackup: ", "psycopg"];
 const SPLIT_FROM: usize = 800;
 
 const QUOTES: [char; 5] = ['"', '«', '»', '„', '“'];
-
-/// What stands for text that is left out.
-const LEFT_OUT: &str = "[…]";
 
 /// The filter for the log of one node, into which both Patroni and PostgreSQL may write.
 #[derive(Debug, Default)]
@@ -162,6 +166,26 @@ fn harmless<'m>(head: &str, message: &'m str) -> Option<Cow<'m, str>> {
         format!("{before}{LEFT_OUT}{}", rest.rsplit_once(QUOTES).map_or("", |(_, after)| after))
     });
     is(&FATAL).then(|| quoted.map_or(message.into(), Cow::from))
+}
+
+/// Returns what PostgreSQL says of itself in a line that the filter has kept. Returns `None` for the line of another program.
+pub(crate) fn own_words(line: &str) -> Option<String> {
+    let (head, message) = split(line)?;
+    let message = harmless(head, message)?;
+    let begins_with = |known: &str| known.split('|').any(|words| without_code(&message).starts_with(words));
+    let words = if !FATAL.iter().any(|level| head.ends_with(level)) || begins_with(OF_THE_SERVER) {
+        &*message
+    } else if !begins_with(OF_FAILURES) {
+        LEFT_OUT
+    } else if let Some(at) =
+        message.find(LEFT_OUT).filter(|_| begins_with("invalid |unrecognized |parameter "))
+    {
+        // A value can have quotes of its own, so its end is not certain.
+        &message[..at + LEFT_OUT.len()]
+    } else {
+        &*message
+    };
+    Some(format!("{head}:  {words}"))
 }
 
 /// Reads a line of `jsonlog`, or of `CloudNativePG`, which has the same fields in `record`.

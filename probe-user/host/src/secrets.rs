@@ -1,11 +1,13 @@
 //! The secrets that only this agent knows: those of its host's configuration files. The controller cannot mask them, so the agent does.
 
+use std::io::{self, Write};
+
 use serde_json::Value;
 
 use netsplit_model::{
     agent::{Answer, Refused},
     events::{CommandResult, EventSink, Observation},
-    secrets::{KnownSecrets, Secrets},
+    secrets::{KNOWN, KnownSecrets, Secrets},
 };
 
 static OWN: KnownSecrets = KnownSecrets::new();
@@ -32,7 +34,11 @@ fn add_setting(secrets: &mut Secrets, key: &str, value: &Value) {
         "name" | "scope" | "username" => secrets.add_name(&text),
         "auth" | "token" => secrets.add_variable(key, &text),
         _ if key.ends_with("password") => secrets.add(&text),
-        _ => secrets.add_connect(&text),
+        _ => {
+            secrets.add_connect(&text);
+            // Such as a callback, or `archive_command`.
+            secrets.add_script(&text);
+        }
     }
 }
 
@@ -60,6 +66,23 @@ pub fn masked(answer: Result<Answer, Refused>) -> Result<Answer, Refused> {
         ) => Ok(secrets.in_data(words)),
         Ok(data) => Ok(data),
         Err(refused) => Err(secrets.in_data(refused)),
+    }
+}
+
+/// The writer of netsplit's own log. It masks each entry, and writes it to stderr.
+#[derive(Debug)]
+pub struct MaskedLog;
+
+impl Write for MaskedLog {
+    /// The formatter passes each entry as a whole.
+    fn write(&mut self, entry: &[u8]) -> io::Result<usize> {
+        let text = String::from_utf8_lossy(entry);
+        io::stderr().write_all(OWN.now().in_message(&KNOWN.now().in_message(&text)).as_bytes())?;
+        Ok(entry.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
     }
 }
 

@@ -1,7 +1,6 @@
 //! Writes the observers' events to `events.jsonl`, and keeps them in memory.
 
 use std::{
-    collections::BTreeMap,
     fs::{self, File},
     io::{self, BufRead, BufReader, BufWriter, Write},
     path::{Path, PathBuf},
@@ -14,9 +13,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_causes::{LineLimit, LogFilter};
 use netsplit_model::{
-    events::{Change, Event, EventSink, Observation, ServerLine, Trouble},
+    events::{Event, EventSink},
     lock,
     secrets::Secrets,
 };
@@ -102,44 +100,9 @@ impl Recorder {
         Self { sink: EventSink::new(sender), secrets, kept, ending, failed, writer: Some(writer) }
     }
 
-    /// Leaves out what applications have caused in the logs, except for the `searched` texts.
-    pub(crate) fn filtering_logs(mut self, searched: Vec<String>) -> Self {
-        let (sink, filters) = (self.sink(), Mutex::new(BTreeMap::<Option<String>, LogFilter>::new()));
-        let (secrets, limits) = (Arc::clone(&self.secrets), Mutex::new(BTreeMap::<_, LineLimit>::new()));
-        let of_applications = Mutex::new(BTreeMap::<_, LineLimit>::new());
-        self.sink = EventSink::to(move |mut event| {
-            if let Observation::AppLine(change) = &mut event.observation {
-                let line = &mut change.after;
-                let mut limits = lock(&of_applications);
-                let limit = limits.entry((line.application.clone(), line.command)).or_default();
-                let printed = ServerLine::new(&line.application, &line.text);
-                let Some(kept) = limit.kept_unfiltered(&printed, event.boot_ns, &secrets) else { return };
-                (line.text, line.left_out) = (kept.text, kept.left_out);
-            }
-            if let Observation::ServerLine(change) = &mut event.observation {
-                let log = (event.node.clone(), change.after.server.clone());
-                let mut limits = lock(&limits);
-                let limit = limits.entry(log).or_default();
-                let was_whole = !limit.has_lost_a_kind();
-                let kept = limit.kept(&change.after, event.boot_ns, &secrets);
-                if was_whole && limit.has_lost_a_kind() {
-                    let why = format!(
-                        "the log `{}` has too many kinds of line: the record lacks further ones, except errors",
-                        change.after.server
-                    );
-                    sink.send(Event::now(event.node.as_deref(), event.source, None, Trouble(why)));
-                }
-                let Some(after) = kept else { return };
-                **change = Change { before: None, after };
-            }
-            if let Observation::Log(change) = &mut event.observation {
-                let kept =
-                    lock(&filters).entry(event.node.clone()).or_default().kept(&change.after, &searched);
-                let Some(after) = kept else { return };
-                **change = Change { before: None, after };
-            }
-            sink.send(event);
-        });
+    /// Puts another sink before its own. `filter` gets the recorder's own.
+    pub(crate) fn behind(mut self, filter: impl FnOnce(EventSink) -> EventSink) -> Self {
+        self.sink = filter(self.sink());
         self
     }
 

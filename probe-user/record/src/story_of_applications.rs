@@ -41,6 +41,7 @@ impl Story {
             command: AppCommand::Start,
             text: text.to_owned(),
             left_out: 0,
+            unquoted: None,
         };
         self.tell(at, "", Source::Log, line)
     }

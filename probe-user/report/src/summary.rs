@@ -32,6 +32,10 @@ const SHORT_LINE: usize = 160;
 const MOST_RESULTS: usize = 4;
 const MOST_FOLDED_PROBLEMS: usize = 3;
 
+/// What a timeline says if the record lacks lines.
+pub(crate) const LOGS_LEFT_OUT: &str =
+    "Some lines of logs or of output can have your data, and were not stored. `--logs` would quote them.";
+
 /// How much a summary says, the most first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Detail {
@@ -156,6 +160,13 @@ impl<'r> Summary<'r> {
         summary.also.extend(unreachable_holder(result));
         summary.also.extend(warnings(result));
         summary.why = why(result, detail);
+        if let Some(timeline) = summary.why.first_mut().filter(|_| result.logs_left_out) {
+            timeline.notes.push(Note {
+                label: "Logs".to_owned(),
+                text: LOGS_LEFT_OUT.to_owned(),
+                ..Note::default()
+            });
+        }
         summary.also.extend(fencings_without_a_line(result, &summary.why));
         summary.ending = grounds::sentences(result);
         let gaps = if detail == Detail::Bare {

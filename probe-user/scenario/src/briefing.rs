@@ -13,7 +13,7 @@ use netsplit_model::{
     cluster::{Inventory, Node, PatroniSetup, Target},
     events::HostSeen,
     policy::{Policy, Role, Roles, Targets, resolve},
-    secrets::Secrets,
+    secrets::outline,
 };
 
 /// What a scenario would do to the cluster if the roles of the nodes do not change before each step begins.
@@ -146,17 +146,12 @@ fn brief_steps(
     setups: &[PatroniSetup],
 ) -> Vec<BriefStep> {
     let scenario = prepared.scenario();
-    // A table may wrap its lines in the middle of a secret, and no later mask would find that.
-    let mut secrets = Secrets::default();
-    secrets.add_inventory(cluster);
-    secrets.add_scenario(&scenario.text);
-
     let mut steps = Vec::new();
     for (step, policy) in scenario.steps.iter().zip(&prepared.policies) {
         if !setups.iter().any(|setup| step.is_for(setup)) {
             continue;
         }
-        let words = secrets.in_text(&step.in_words()).into_owned();
+        let words = step.in_words();
         // The operator's consent rests on this list, so a new kind of step must be named here.
         let on = match (&step.kind, policy) {
             (StepKind::Apply(_), Some(policy)) => rules_on_hosts(policy, cluster, roles),
@@ -235,7 +230,7 @@ fn commands(prepared: &PreparedScenario, cluster: &Inventory, roles: &Roles) -> 
         // Each follower can become the new leader.
         let role = if condition.node == Role::NewLeader { &Role::Replica } else { &condition.node };
         for node in roles.nodes(role, &cluster.names()).into_iter().filter_map(|name| cluster.machine(name)) {
-            let what = format!("run `{}` again and again", command.text.trim());
+            let what = format!("run `{}` again and again", outline(&command.text));
             let action = BriefAction { node: Some(node.name.clone()), target: node.transport.clone(), what };
             if !all.contains(&action) {
                 all.push(action);
@@ -317,7 +312,7 @@ that = "leader-unchanged"
         let text = "title = 'x'\nexpect = []\n[[step]]\nexec = 'lock of-app-71'\nundo = 'free of-app-71'\nnode = 'pg2'\n\
             [[clients]]\nname = 'batch'\nconnect = 'host=a password=of-app-71'";
         let (briefing, _) = briefing(text, "pg1");
-        assert_eq!(briefing.steps[0].on[0].what, "exec `lock ***` on pg2, with the undo `free ***`");
+        assert_eq!(briefing.steps[0].on[0].what, "exec `lock …` on pg2, with the undo `free …`");
     }
 
     #[test]

@@ -7,14 +7,14 @@ use std::{
     process::ExitCode,
 };
 
-use netsplit_agent::{backend::datapath, serve};
+use netsplit_agent::{MaskedLog, backend::datapath, serve};
 use tracing::Level;
 use tracing_subscriber::{filter::Targets, prelude::*};
 
 fn main() -> ExitCode {
     // The controller shows these lines with the name of the host.
     let log = tracing_subscriber::fmt::layer()
-        .with_writer(io::stderr)
+        .with_writer(|| MaskedLog)
         .with_ansi(false)
         .without_time()
         .with_target(false)

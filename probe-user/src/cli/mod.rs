@@ -20,6 +20,7 @@ mod hunt;
 mod interrupt;
 mod lab;
 mod log;
+mod logs;
 mod man;
 mod map;
 mod output;
@@ -37,12 +38,12 @@ mod typed;
 mod watch;
 mod wrap;
 
-use std::{env, io};
+use std::{env, ffi::OsString, io, process};
 
 use clap::{Parser, Subcommand};
 
 use netsplit_agent::backend::datapath;
-use netsplit_model::visible::visible;
+use netsplit_model::{secrets::KNOWN, visible::visible};
 
 pub use examples::say_where_examples_are;
 pub use exit::ExitCode;
@@ -130,10 +131,20 @@ enum ByHand {
 impl Cli {
     /// Reads the command line. Ends the process if the operator asks for help, or if the arguments are invalid.
     pub fn read() -> Self {
+        let text = |word: OsString| word.to_string_lossy().into_owned();
+        let arguments: Vec<_> = env::args_os().map(text).collect();
+        let variables = env::vars_os().map(|(name, value)| (text(name), text(value)));
+        KNOWN.learn(|secrets| secrets.add_invocation(&arguments, variables));
         typed::parse(env::args_os()).unwrap_or_else(|error| {
             // clap repeats arguments as they are, escape sequences included.
             let shown = env::args_os().map(|word| visible(&word.to_string_lossy()).into_owned());
-            typed::parse(shown.map(Into::into)).err().unwrap_or(error).exit()
+            let error = typed::parse(shown.map(Into::into)).err().unwrap_or(error);
+            let said = error.to_string();
+            if error.use_stderr() && KNOWN.now().in_message(&said) != said {
+                output::say(said.trim_end());
+                process::exit(error.exit_code());
+            }
+            error.exit()
         })
     }
 

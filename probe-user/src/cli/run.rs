@@ -205,7 +205,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
         return dry_run(
             suite.scenarios(),
             &cluster,
-            &HostConnector { sites, applications },
+            &HostConnector { sites, applications, ..HostConnector::default() },
             &args.cluster.cutting(args.backend)?,
             args.format,
         );
@@ -290,8 +290,11 @@ fn one(
     let Some(inventory) = labs.main() else { return Ok(ExitCode::HostCannot) };
     let directory = directory(args.out.as_deref(), &prepared.scenario().id);
     let mut progress = RunProgress::begin(prepared.scenario(), inventory.kind(), &directory, verbose);
-    let connect =
-        &HostConnector { sites: labs.sites(&LabNeeds::default()), applications: labs.applications.clone() };
+    let connect = &HostConnector {
+        sites: labs.sites(&LabNeeds::default()),
+        applications: labs.applications.clone(),
+        logs: labs.logs,
+    };
     let cluster = Cluster { inventory, connect, cutting: &labs.cutting };
     let result = run_scenario(prepared, &cluster, &directory, write_reports, stop, &mut progress)?;
     drop(progress);

@@ -91,6 +91,8 @@ pub(super) struct Args {
     /// The tuning's directory; an earlier tuning there is resumed. If not given, runs/TIME-tune.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+    #[command(flatten)]
+    logs: super::logs::LogArgs,
     /// What to print at the end: the answer, or result.json.
     #[arg(long, value_enum, default_value = "table")]
     format: Format,
@@ -131,8 +133,8 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let stop = || interrupt.came() || began.elapsed() > args.time;
     let labs = args.labs.map_or((12 / options.inventory().nodes.len()).clamp(2, 4), |it| it as usize);
     say(&format!("recorded in {}", directory.display()));
-    let ended =
-        Rounds { twin: &options, labs, directory: &directory, stop: &stop }.run(&mut search, &mut journal);
+    let ended = Rounds { twin: &options, labs, logs: args.logs.choice(), directory: &directory, stop: &stop }
+        .run(&mut search, &mut journal);
     let answer = answer_in(&directory, &search);
     let code = write_and_show(&answer, &directory, args.format, verbose)?;
     if answer.state != State::Unfinished {

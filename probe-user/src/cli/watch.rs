@@ -14,7 +14,6 @@ use std::{
     io::{self, IsTerminal},
     path::PathBuf,
     process::{self, Command},
-    sync::atomic::Ordering,
     time::{Duration, Instant},
 };
 
@@ -31,7 +30,6 @@ use super::{
     interrupt::Interrupt,
     output::say,
 };
-use crate::agents::NO_LOGS;
 use netsplit_report::screen::ScreenLook;
 
 /// Watch a cluster live, and record what you do to it by hand.
@@ -54,6 +52,7 @@ use netsplit_report::screen::ScreenLook;
     HAProxy  the proxies that have the node UP\n\
     cuts     those of `netsplit apply`; one of less than 0.2 s can be missed\n\n\
     NO_COLOR=1 turns colours off, and LC_ALL=C uses only ASCII characters.")]
+#[command(mut_arg("logs", |logs| logs.requires("out")), mut_arg("no_logs", |logs| logs.requires("out")))]
 pub(super) struct Args {
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -66,9 +65,8 @@ pub(super) struct Args {
     /// Record into this directory, which must not contain a run yet. RTO and RPO need --writes.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// With --out: record no line of any log.
-    #[arg(long, requires = "out")]
-    no_logs: bool,
+    #[command(flatten)]
+    logs: super::logs::LogArgs,
     /// End after this time.
     #[arg(long = "for", value_name = "SPAN", value_parser = span)]
     time: Option<Duration>,
@@ -81,7 +79,6 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let mut view = View::new(args)?;
     let file = args.cluster.inventory().map_err(report)?;
     let Some(directory) = &args.out else { return view.show(Feed::begin(file, args.writes)?, &|| false) };
-    NO_LOGS.store(args.no_logs, Ordering::Relaxed);
     match recording::record(args, &file, directory, &mut view, verbose)? {
         // The command can have any exit code, and `ExitCode` has only netsplit's own.
         ExitCode::Success if view.code_of_command != 0 => process::exit(view.code_of_command.into()),

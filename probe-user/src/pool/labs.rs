@@ -50,6 +50,8 @@ pub(crate) struct Labs<'s> {
     pub(crate) room: Option<Arc<Room>>,
     /// The applications of every run.
     pub(crate) applications: Vec<Application>,
+    /// What the user wants a record to keep of logs.
+    pub(crate) logs: runner::Logs,
     /// The further application of each job's id, if a comparison varies it.
     pub(crate) varied: BTreeMap<String, Application>,
     /// Whether a run on a lab begins only when the primary's machine also leads etcd.
@@ -94,6 +96,7 @@ impl<'s> Labs<'s> {
             pace: Duration::ZERO,
             room: None,
             applications: Vec::new(),
+            logs: runner::Logs::default(),
             varied: BTreeMap::new(),
             joins_leaders: false,
         }
@@ -161,7 +164,7 @@ impl<'s> Labs<'s> {
     }
 
     fn on_main<T>(&self, look: impl FnOnce(&Cluster<'_>) -> Result<T, Failure>) -> Result<T, Failure> {
-        let connect = &HostConnector { sites: self.sites(&LabNeeds::default()), applications: Vec::new() };
+        let connect = &HostConnector { sites: self.sites(&LabNeeds::default()), ..HostConnector::default() };
         let inventory = self.main().ok_or("there is no cluster")?;
         look(&Cluster { inventory, connect, cutting: &self.cutting })
     }
@@ -269,7 +272,8 @@ impl ClusterPool for Labs<'_> {
         let choice = job.backend.unwrap_or(self.cutting.choice);
         let cutting = Cutting { choice, ..self.cutting.clone() };
         let applications = self.applications.iter().chain(self.varied.get(job.id)).cloned().collect();
-        let connect = &HostConnector { sites: self.sites(cluster), applications };
+        let logs = if self.is_lab() { self.logs.in_a_lab() } else { self.logs };
+        let connect = &HostConnector { sites: self.sites(cluster), applications, logs };
         let cluster = Cluster { inventory: &inventory, connect, cutting: &cutting };
         let _turn = self.room.as_ref().map(|room| room.enter(self.stop));
         runner::run(job.prepared, &cluster, directory, write_reports, self.stop, progress)

@@ -78,10 +78,50 @@ fn doctor_and_watch_print_no_secret() {
     });
 }
 
+#[test]
+fn no_error_about_a_file_or_an_argument_has_a_secret() {
+    let project = project();
+    let node = "[[node]]\nname = 'a'\ntransport = 'local'\naddress = '10.0.0.1'\n";
+    let of_inventory = [
+        "[postgres]\npassword = 'swordfish'\nusr = 'shop'",
+        "[postgres]\npasword = 'swordfish'",
+        "[postgres]\npassword = \"swordfish",
+        "[postgres]\npassword = swordfish",
+        "[postgres]\npassword: “swordfish”",
+        "[postgres]\nuser = 'a'\ndatabase = 'b'\npassword = 47114711",
+        "[postgres]\nuser = 'a'\ndatabase = 'b'\npassword = ['swordfish', 'b']",
+        "[etcd]\nlogin = { user = 'a', password = 'swordfish', more = 1 }",
+        "[etcd]\nlogin = 'root:swordfish'",
+        "[etcd]\nendpoints = ['tcp://root:swordfish@a']",
+        "[client]\nconnect = 'host=a password=swordfish sslmode=no'",
+        "[client]\nconnect = 'postgres://me:swordfish/1@a/b'",
+        "[system]\nkind = 'commands'\nfailover = '1s'\nenv = { 'A B' = 'swordfish', C = 47114711 }",
+        "[system]\nkind = 'commands'\nfailover = '1s'\nrole = \"\"\"\nlogin swordfish",
+    ];
+    let others = [
+        "title = 't'\n[[step]]\nrun = 'login swordfish'",
+        "title = 't'\n[[step]]\nexec = 'login swordfish'\nnod = 'a'",
+        "url = 'htp://me:swordfish@a'",
+        "load = 'login swordfish'\nwithn = '1s'",
+    ];
+    for text in of_inventory.map(|text| format!("{node}{text}")).into_iter().chain(others.map(str::to_owned))
+    {
+        fs::write(project.path().join("bad.toml"), &text).unwrap();
+        for line in ["check bad.toml", "check bad.toml --format json"] {
+            let (code, said) = printed(&project, line);
+            assert!(code == Some(2) && !said.contains("4711"), "{text}\n{said}");
+        }
+    }
+    for line in ["status postgres://me:swordfish@a", "run x --repeat password=swordfish"] {
+        let (code, said) = printed(&project, line);
+        assert!(code == Some(2) && said.contains("***"), "{said}");
+    }
+}
+
 /// These commands fail without the privileges for a cut.
 #[cfg(feature = "kernel-tests")]
 mod privileged {
-    use std::path::Path;
+    use std::{collections::BTreeSet, path::Path};
 
     use super::*;
 
@@ -94,6 +134,61 @@ mod privileged {
         let (code, text) = printed(&project, "report out");
         assert_eq!(code, Some(0), "{text}");
         assert!(text.contains("PASS"), "{text}");
+    }
+
+    /// Each script has a secret in a form that netsplit does not know. The log, the application and each command print a row.
+    const OF_DATA: &str = r#"
+        title = "A cluster has data"
+        [[step]]
+        exec = 'cat ../row | tee -a log; : unknown-pin'
+        undo = ': unknown-pin'
+        node = "a"
+        [[step]]
+        run = ["sh", "-c", "cat row; sleep 1; : unknown-pin"]
+        [[expect]]
+        that = "command"
+        node = "a"
+        command = 'cat ../row; : unknown-pin'
+        prints = "in sync"
+        within = "1m"
+    "#;
+
+    #[test]
+    fn only_logs_stores_a_row_and_no_report_has_a_script() {
+        let project = project();
+        let write = |name: &str, text: &str| fs::write(project.path().join(name), text).unwrap();
+        let cluster = fs::read_to_string(project.path().join("cluster.toml")).unwrap();
+        write("cluster.toml", &cluster.replace("[system]", "[system]\nlogs = ['log']"));
+        let row = project.path().join("row");
+        write("app.toml", &format!("start = 'cat {}; sleep 999'\nprobe = ': unknown-pin'", row.display()));
+        for (name, text) in
+            [("row", "erika is in sync\n"), ("a/log", ""), ("b/log", ""), ("data.toml", OF_DATA)]
+        {
+            write(name, text);
+        }
+        for (out, option) in [("usual", ""), ("quoted", " --logs")] {
+            let line =
+                format!("run data.toml --cluster cluster.toml --app app.toml --yes --out {out}{option}");
+            let (code, text) = printed(&project, &line);
+            assert!(code == Some(0) && !text.contains("unknown-pin"), "{text}");
+            let with = |words: &str| {
+                let files = fs::read_dir(project.path().join(out)).unwrap().map(Result::unwrap);
+                let found = files.filter(|file| fs::read_to_string(file.path()).unwrap().contains(words));
+                found.map(|file| file.file_name().into_string().unwrap()).collect::<BTreeSet<_>>()
+            };
+            assert_eq!(
+                with("unknown-pin"),
+                ["app-app.toml", "events.jsonl", "scenario.toml"].map(String::from).into()
+            );
+            assert_eq!(
+                with("erika").is_empty() && !text.contains("erika"),
+                option.is_empty(),
+                "{:?}",
+                with("erika")
+            );
+            assert_eq!(with("`--logs` would quote").contains("report.md"), option.is_empty());
+            assert_eq!(printed(&project, &format!("report {out}")).0, Some(0));
+        }
     }
 
     fn assert_no_secret_below(path: &Path) {

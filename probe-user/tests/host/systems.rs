@@ -101,7 +101,7 @@ fn a_dry_run_says_which_commands_run_and_what_stays() {
     assert!(!text.contains("Patroni") && !text.contains("schema"), "{text}");
     let words = [
         "who leads is unknown, because the inventory has only nodes",
-        "a local run `test -e role` again and again",
+        "a local run `test …` again and again",
     ];
     assert_says(&project, "run --dry-run plain.toml --cluster nodes.toml", 0, &words);
 }

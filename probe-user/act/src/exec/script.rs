@@ -11,7 +11,7 @@ use netsplit_model::{
     cluster::{Inventory, Node, Server, Target},
     events::LeftBehind,
     private::Owner,
-    secrets::{KNOWN, Secrets},
+    secrets::{Secrets, outline},
 };
 
 /// The variable with the machine's folder.
@@ -20,7 +20,7 @@ const DIR: &str = "NETSPLIT_DIR";
 #[derive(Serialize, Deserialize)]
 pub(super) struct Script {
     pub(super) text: String,
-    /// The text without the secrets of the inventory.
+    /// What stands for the text in messages.
     pub(super) shown: String,
     pub(super) node: String,
     pub(super) place: Target,
@@ -49,12 +49,10 @@ impl Script {
                 node.name
             )));
         }
-        let mut secrets = Secrets::clone(&KNOWN.now());
-        secrets.add_inventory(cluster);
         let is_in_lab = cluster.name_in_lab(&node.transport).is_some();
         Ok(Self {
             text: text.to_owned(),
-            shown: secrets.in_message(text).into_owned(),
+            shown: outline(text),
             node: node.name.clone(),
             place: place_of(&node.transport),
             timeout: context.timeout,

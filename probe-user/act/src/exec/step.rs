@@ -8,7 +8,7 @@ use super::{
     script::Script,
 };
 use crate::{ActError, ActionContext, UntilEnd, context::node_of, notes::notes_folder, said, undo::summary};
-use netsplit_host::{Ended, NoResult, ServiceManager, last_line, pod::is_in_pod};
+use netsplit_host::{Ended, NoResult, ServiceManager, pod::is_in_pod};
 use netsplit_model::{
     agent::{ActionOutcome, PutBack, Scripts, TO_THE_END, UndoScript},
     cluster::Inventory,
@@ -46,11 +46,9 @@ pub(super) fn run_noting_in(
         return Err(ActError::Interrupted);
     }
     let command = format!("the command on {}", step.node);
-    let output = Ended::output(ended).map_err(|why| ActError::Impossible(format!("{command} {why}")))?;
-    Ok(said(match last_line(&step.masked(&output)).as_str() {
-        "" => format!("{command} succeeded"),
-        line => format!("{command} succeeded: {line}"),
-    }))
+    // The output can be the cluster's data.
+    Ended::output(ended).map_err(|why| ActError::Impossible(format!("{command} {}", step.masked(&why))))?;
+    Ok(said(format!("{command} succeeded")))
 }
 
 fn note(folder: &Path, text: &str, context: &ActionContext<'_>) -> Result<DueScript, ActError> {

@@ -79,13 +79,12 @@ fn each_undo_runs_once_the_last_first_after_pauses_and_before_servers() {
     let host = Host::new();
     host.until_end.push_pause(None, || Ok(Some("resumed".to_owned())));
     assert_eq!(
-        host.exec("echo $NETSPLIT_NODE $PGUSER", "printf 1 >>log"),
-        "the command on pg1 succeeded: pg1 app"
+        host.exec("echo a row; test $NETSPLIT_NODE/$PGUSER = pg1/app", "printf 1 >>log"),
+        "the command on pg1 succeeded"
     );
     assert_eq!(host.exec("exit 3", "printf 2 >>log"), "the command on pg1 failed: exit code 3");
     host.until_end.push(None, || Ok(Some("started".to_owned())));
-    let order =
-        ["resumed", "`printf 2 >>log` succeeded on pg1", "`printf 1 >>log` succeeded on pg1", "started"];
+    let order = ["resumed", "`printf …` succeeded on pg1", "`printf …` succeeded on pg1", "started"];
     assert_eq!(host.until_end.undo().done, order);
     host.until_end.end();
     assert_eq!(host.log(), "21");

@@ -5,6 +5,7 @@ use super::{
     defects::{AppDefect, Symptom},
     outage::{AppOutage, Reason},
 };
+use netsplit_model::application::says_read_only;
 use netsplit_model::events::SocketState;
 use netsplit_record::STEADY;
 
@@ -79,9 +80,4 @@ impl AppDefect<'_> {
             Symptom::ProcessFailed => Remedy::CatchTheError,
         }
     }
-}
-
-/// Servers and drivers spell it in several ways.
-fn says_read_only(error: &str) -> bool {
-    error.to_lowercase().replace(['-', '_', ' '], "").contains("readonly")
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::kind::without_header;
 use netsplit_model::events::{
-    CommandResult, EtcdState, Event, InsideState, LogEntry, NodeRole, Observation, WriteOutcome,
+    CommandResult, EtcdState, Event, InsideState, LEFT_OUT, LogEntry, NodeRole, Observation, WriteOutcome,
 };
 use netsplit_model::visible::without_colours;
 
@@ -44,7 +44,8 @@ fn has_failed(result: &CommandResult) -> bool {
 /// A traceback ends with its error.
 fn of_entry(entry: &LogEntry) -> Option<String> {
     let mut lines = entry.text.lines();
-    let first = lines.next()?;
+    let first =
+        lines.next().filter(|first| *first != LEFT_OUT && !first.starts_with(LogEntry::UNKNOWN_FORMAT))?;
     let error = lines.rfind(|line| line.contains(": ") && !line.starts_with([' ', '\t']));
     let line = of_line(error.filter(|_| entry.text.contains(LogEntry::TRACEBACK)).unwrap_or(first));
     Some(if ["", "INFO"].contains(&&*entry.level) { line } else { format!("{}: {line}", entry.level) })

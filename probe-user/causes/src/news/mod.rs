@@ -28,8 +28,8 @@ use netsplit_model::{
     clock::BootInstant,
     events::{EventKind, ServerLine, StepMark},
 };
-pub use output::lasting_errors;
 pub(crate) use output::new_output;
+pub use output::{UnquotedLines, lasting_errors};
 use relevance::{is_a_short_delay, is_of_an_orderly_stop, is_of_another_group, outlasts_the_outage, time_of};
 use routine::Words;
 use series::{Series, Speaker};

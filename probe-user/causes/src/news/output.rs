@@ -16,13 +16,46 @@ use super::{
 use crate::Run;
 use netsplit_model::{
     clock::BootInstant,
-    events::{AppCommand, AppLine},
+    events::{AppCommand, AppLine, UnquotedLine},
 };
 use netsplit_record::{ApplicationHistory, STEADY, first_action};
+
+/// What stands for the text of an [`UnquotedLine`].
+const UNQUOTED: &str = "a line that `--logs` would quote";
+
+/// Replaces the text of lines by what [`lasting_errors`] needs of it.
+#[derive(Debug, Default)]
+pub struct UnquotedLines {
+    /// The number of each kind.
+    numbers: BTreeMap<String, usize>,
+}
+
+impl UnquotedLines {
+    /// Returns `None` for a line that nothing reads.
+    pub fn without_text(&mut self, line: AppLine) -> Option<AppLine> {
+        let unquoted = Some(self.recognize(&message_of(&line)?));
+        Some(AppLine { text: String::new(), unquoted, ..line })
+    }
+
+    fn recognize(&mut self, message: &str) -> UnquotedLine {
+        let next = self.numbers.len();
+        let number = *self.numbers.entry(kind_of(message)).or_insert(next);
+        UnquotedLine { number, is_an_error: is_an_error(message), ends_a_worker: ends_a_worker(message) }
+    }
+}
+
+/// Returns the message in a line of the application itself. An indented line is a part of a traceback.
+fn message_of(line: &AppLine) -> Option<String> {
+    let is_a_message = line.command == AppCommand::Start && !line.text.starts_with([' ', '\t']);
+    is_a_message.then(|| without_logger(&of_line(&line.text)).to_owned())
+}
 
 /// The new lines of one kind.
 struct NewLines {
     quote: Quote,
+    /// What the first of them is.
+    first: UnquotedLine,
+    has_text: bool,
     last: BootInstant,
     /// When the record has one.
     moments: Vec<BootInstant>,
@@ -47,7 +80,8 @@ pub(crate) fn new_output(
     let mut all = new_lines(run, name, time.end);
     // A request from the outage of the cluster can fail a little after it.
     all.retain(|lines| {
-        is_an_error(&lines.quote.text) && lines.last >= time.start + STEADY || lines.last >= middle
+        lines.has_text
+            && (lines.first.is_an_error && lines.last >= time.start + STEADY || lines.last >= middle)
     });
     all.sort_by_key(|lines| {
         let text = &lines.quote.text;
@@ -71,8 +105,7 @@ pub fn lasting_errors(run: &Run<'_>, application: &ApplicationHistory) -> Vec<St
     let mut all = new_lines(run, application.name(), application.seen_until);
     all.retain(|lines| {
         let mut ends = run.history.clean_up.into_iter().chain([application.seen_until]);
-        let text = &lines.quote.text;
-        ends_a_worker(text) || is_an_error(text) && ends.any(|end| goes_on_until(run, lines, end))
+        lines.first.ends_a_worker || lines.first.is_an_error && ends.any(|end| goes_on_until(run, lines, end))
     });
     all.into_iter().take(MOST).map(|lines| lines.quote.text).collect()
 }
@@ -124,14 +157,14 @@ fn new_lines(run: &Run<'_>, name: &str, until: BootInstant) -> Vec<NewLines> {
         first_action(run.evidence.events.iter().copied()).map_or(run.zero.at, |at| at.min(run.zero.at));
     let mut known = BTreeSet::new();
     let mut new = BTreeMap::new();
+    let mut kinds = UnquotedLines::default();
     for (event, line) in run.all::<AppLine>().take_while(|(event, _)| event.boot_ns < until) {
-        // An indented line is a part of a traceback.
-        if line.application != name || line.command != AppCommand::Start || line.text.starts_with([' ', '\t'])
-        {
-            continue;
-        }
-        let text = without_logger(&of_line(&line.text)).to_owned();
-        let kind = kind_of(&text);
+        let Some(message) = message_of(line).filter(|_| line.application == name) else { continue };
+        let (first, text) = match line.unquoted {
+            Some(unquoted) => (unquoted, UNQUOTED.to_owned()),
+            None => (kinds.recognize(&message), message),
+        };
+        let kind = first.number;
         if event.boot_ns < fault {
             known.insert(kind);
         } else if !known.contains(&kind) {
@@ -145,13 +178,21 @@ fn new_lines(run: &Run<'_>, name: &str, until: BootInstant) -> Vec<NewLines> {
                 at_least: false,
                 line: event.line,
             };
-            let lines =
-                new.entry(kind).or_insert(NewLines { quote, last: event.boot_ns, moments: Vec::new() });
+            let lines = new.entry(kind).or_insert(NewLines {
+                quote,
+                first,
+                has_text: line.unquoted.is_none(),
+                last: event.boot_ns,
+                moments: Vec::new(),
+            });
             lines.last = event.boot_ns;
             lines.moments.push(event.boot_ns);
             lines.quote.times = lines.quote.times.saturating_add(line.left_out).saturating_add(1);
             lines.quote.at_least = lines.quote.times >= ALL_UP_TO;
         }
     }
-    new.into_values().collect()
+    // The order of the record does not depend on whether it has the texts.
+    let mut all: Vec<NewLines> = new.into_values().collect();
+    all.sort_by_key(|lines| lines.moments.first().copied());
+    all
 }

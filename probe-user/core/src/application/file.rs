@@ -10,7 +10,7 @@ use serde_json::json;
 use super::{Application, ProbeBy};
 use crate::{
     clients::APP,
-    secrets::{KNOWN, Secrets},
+    secrets::{KNOWN, Secrets, outline},
 };
 use netsplit_text::{
     document::{self, LoadError, Problem, Rejected, Reported, Table, Value},
@@ -23,6 +23,12 @@ const WITHIN: Duration = Duration::from_mins(1);
 
 /// The file's name for an application that is only a URL on the command line.
 const NO_FILE: &str = "-";
+
+fn without_login(url: &str) -> String {
+    let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
+    let rest = rest.rsplit('@').next().unwrap_or_default();
+    format!("{scheme}://{}", rest.split(['?', '#']).next().unwrap_or_default())
+}
 
 impl Application {
     /// Reads the value of `--app`: the path of a file, or a URL.
@@ -44,12 +50,7 @@ impl Application {
     pub fn parse(name: &str, file: PathBuf, text: &str) -> Result<Self, Rejected> {
         let read = document::read(name, text, |table| read(table.named("an application"), file))
             .map_err(|problems| document::FileKind::Application.explain(name, text, problems));
-        KNOWN.learn(|secrets| match &read {
-            Ok(application) => secrets.add_application(application),
-            // The error quotes lines of the text.
-            Err(_) => text.lines().for_each(|line| secrets.add_script(line)),
-        });
-        read
+        read.inspect(|application| KNOWN.learn(|secrets| secrets.add_application(application)))
     }
 
     /// Returns the value of `--app` that names it from any folder.
@@ -70,6 +71,12 @@ impl Application {
         [("setup", self.setup.as_ref()), ("start", self.start.as_ref()), probe, ("load", self.load.as_ref())]
             .into_iter()
             .filter_map(|(key, text)| Some((key, text?.as_str())))
+    }
+
+    /// Returns the same for a message or a report: the first program of each command, and the URL without its login and its query.
+    pub fn outlines(&self) -> impl Iterator<Item = (&'static str, String)> {
+        self.commands()
+            .map(|(key, text)| (key, if key == "url" { without_login(text) } else { outline(text) }))
     }
 
     /// Returns its file with the defaults, and without comments and secrets.

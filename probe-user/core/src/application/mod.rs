@@ -79,9 +79,16 @@ pub enum ProbeBy {
     Command(String),
 }
 
+/// Returns whether an error is about a server that takes no writes. Servers and drivers spell it in several ways.
+pub fn says_read_only(error: &str) -> bool {
+    error.to_lowercase().replace(['-', '_', ' '], "").contains("readonly")
+}
+
 /// An application for an agent to start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApplicationOrder {
     pub application: Application,
     pub place: Target,
+    /// Whether errors may quote the application's output and its answers, which can have the user's data.
+    pub quotes_output: bool,
 }

@@ -15,7 +15,7 @@ pub struct AppPlan {
     pub application: String,
     /// The host of its commands and of its probe.
     pub from: Target,
-    /// Its `url` or its `probe`. `null` if it has only a load.
+    /// Its `url`, or the first program of its `probe`. `null` if it has only a load.
     pub probe: Option<String>,
     /// The time limit of one probe, in milliseconds.
     pub timeout_ms: u64,
@@ -92,10 +92,24 @@ pub struct AppLine {
     pub application: String,
     /// The command that has printed it.
     pub command: AppCommand,
-    /// The line, or its beginning if it is very long.
+    /// The line, or its beginning if it is very long. Empty if the line is `unquoted`.
     pub text: String,
     /// The number of earlier lines of the same kind that the record has left out since it kept one.
     pub left_out: u32,
+    /// What the record keeps in place of the text, without `--logs`. Missing if it has the text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unquoted: Option<UnquotedLine>,
+}
+
+/// What netsplit has recognized in a line of an application.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct UnquotedLine {
+    /// A number that is the same for lines that differ only in numbers and ids.
+    pub number: usize,
+    /// Whether the line reads like an error.
+    pub is_an_error: bool,
+    /// Whether it says that a thread, a task or a child has died.
+    pub ends_a_worker: bool,
 }
 
 impl Payload for AppLine {
@@ -127,6 +141,16 @@ pub enum AppExit {
     Code(i32),
     /// The signal with this number has killed it.
     Signal(i32),
+}
+
+impl AppExit {
+    /// Returns the last of a command's lines if the command has failed by itself. Any other line is no error, and can be data.
+    pub fn error_line(self, lines: &[String]) -> &[String] {
+        match self {
+            Self::Code(0) | Self::Signal(_) => &[],
+            Self::Code(_) => &lines[lines.len().saturating_sub(1)..],
+        }
+    }
 }
 
 impl fmt::Display for AppExit {

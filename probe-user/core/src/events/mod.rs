@@ -39,7 +39,7 @@ pub use address::HeldAddresses;
 #[doc(hidden)]
 pub use application::{
     AppCommand, AppEnded, AppExit, AppLateAnswer, AppLine, AppPeer, AppPlan, AppProbe, AppRounds, AppSocket,
-    AppSockets, SocketEnd, SocketState,
+    AppSockets, SocketEnd, SocketState, UnquotedLine,
 };
 #[doc(hidden)]
 pub use by_hand::{OtherCut, OtherCutEnded, Recording};
@@ -75,7 +75,7 @@ pub use postgres::{
     Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, SmartShutdown, Standbys, Streaming,
     WalPosition, WalReceiver, inside_in_words,
 };
-pub use server::{Configured, ServerLine};
+pub use server::{Configured, LEFT_OUT, LogsLeftOut, ServerLine};
 #[doc(hidden)]
 pub use shutdown::{ShutdownWait, Stopping};
 pub use state::State;
@@ -319,6 +319,8 @@ kinds! {
     /// An event of the Patroni, the store or the `HAProxy` of such a site.
     #[doc(hidden)]
     InSite(InSite),
+    /// The record lacks lines that `--logs` would keep. There is at most one such event.
+    LogsLeftOut(LogsLeftOut),
 }
 
 /// A payload with its place in [`Observation`].

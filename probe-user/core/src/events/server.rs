@@ -8,6 +8,9 @@ use serde_json::{Map, Value};
 
 use super::Payload;
 
+/// What stands for text that a record leaves out.
+pub const LEFT_OUT: &str = "[…]";
+
 /// A line of a server's log, or what a process of PostgreSQL waits for.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -29,6 +32,16 @@ impl ServerLine {
 impl Payload for ServerLine {
     fn in_words(&self) -> String {
         format!("{}: {}", self.server, self.text)
+    }
+}
+
+/// A log of an unknown format, or an application, has had a line that the record does not quote.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct LogsLeftOut {}
+
+impl Payload for LogsLeftOut {
+    fn in_words(&self) -> String {
+        "some lines of logs are left out".to_owned()
     }
 }
 

@@ -162,6 +162,11 @@ impl CommandResult {
 
 impl Payload for CommandResult {
     fn in_words(&self) -> String {
-        format!("`{}`: {}", if self.command == Self::READY { "ready" } else { &self.command }, self.outcome())
+        let name = if self.command == Self::READY {
+            "ready".to_owned()
+        } else {
+            crate::secrets::outline(&self.command)
+        };
+        format!("`{name}`: {}", self.outcome())
     }
 }

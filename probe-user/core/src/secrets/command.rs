@@ -25,9 +25,30 @@ fn last_name(text: &str) -> &str {
     text.rsplit(|c: char| !c.is_alphanumeric() && !"-_".contains(c)).next().unwrap_or_default()
 }
 
+/// Returns what netsplit shows of a script: its first program, such as `psql …`. Any other word can be a secret.
+pub fn outline(script: &str) -> String {
+    let code = script.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let code = code.collect::<Vec<_>>().join("\n");
+    let first = commands(&code).into_iter().find(|command| !command.words.is_empty()).unwrap_or_default();
+    let program = first.words.iter().find(|word| !word.written.contains('='));
+    outline_of(program.map_or("", |word| &word.written), &code)
+}
+
+/// Does the same for a program with its arguments.
+pub fn outline_of_arguments(words: &[String]) -> String {
+    outline_of(words.first().map_or("", String::as_str), &words.join(" "))
+}
+
+fn outline_of(program: &str, whole: &str) -> String {
+    if program.is_empty() || !program.chars().all(|c| c.is_alphanumeric() || "_-./".contains(c)) {
+        return "…".to_owned();
+    }
+    if program == whole { program.to_owned() } else { format!("{program} …") }
+}
+
 impl Secrets {
     /// Adds the passwords in a script for `sh`.
-    pub(crate) fn add_script(&mut self, script: &str) {
+    pub fn add_script(&mut self, script: &str) {
         for command in commands(script) {
             self.add_words(&command.words);
         }

@@ -2,7 +2,7 @@
 
 use percent_encoding::percent_decode_str;
 
-use super::Secrets;
+use super::{Secrets, command::labels_a_secret};
 use crate::{application::Application, cluster::Inventory, system::System};
 
 /// The keys of a scenario with a text that it looks for.
@@ -15,9 +15,18 @@ const NAMES: [&str; 3] = ["id", "name", "as"];
 const COMMANDS: [&str; 4] = ["run", "exec", "undo", "command"];
 
 /// Returns whether the name of a variable suggests that its value is a secret.
-pub fn names_a_secret(name: &str) -> bool {
+pub(super) fn names_a_secret(name: &str) -> bool {
     let name = name.to_ascii_uppercase();
-    ["PASS", "PWD", "SECRET", "TOKEN", "AUTH", "KEY"].iter().any(|part| name.contains(part))
+    ["PASS", "PWD", "SECRET", "TOKEN", "AUTH", "KEY", "CRED"].iter().any(|part| name.contains(part))
+        || name.split('_').any(|word| ["PW", "PIN"].contains(&word))
+}
+
+/// Returns whether a value looks like a generated password, and unlike a name, a path, an address or a version.
+fn looks_generated(value: &str) -> bool {
+    let has_each_kind = value.contains(char::is_lowercase)
+        && value.contains(char::is_uppercase)
+        && value.contains(|c: char| c.is_ascii_digit());
+    value.len() >= 8 && has_each_kind && !value.starts_with(['/', '-']) && !value.contains([' ', ':', ','])
 }
 
 impl Secrets {
@@ -53,6 +62,12 @@ impl Secrets {
             .chain(&system.groups)
             .for_each(|name| self.add_name(&name.to_string()));
         system.env.iter().for_each(|(name, value)| self.add_variable(name, value));
+        for script in system.commands().into_iter().filter_map(|(_, command)| command) {
+            self.add_script(script);
+        }
+        for start in system.server.values().filter_map(|server| server.start.as_ref()) {
+            self.add_script(start);
+        }
     }
 
     #[doc(hidden)]
@@ -67,7 +82,7 @@ impl Secrets {
         }
     }
 
-    /// Adds a variable's value if its name suggests a secret, and the passwords in it if it is a connection string.
+    /// Adds a variable's value if its name or its look suggests a secret, and the passwords in it if it is a connection string or has options.
     pub fn add_variable(&mut self, name: &str, value: &str) {
         if names_a_secret(name) {
             self.add(value);
@@ -76,13 +91,44 @@ impl Secrets {
                 self.add(password);
             }
         }
+        if looks_generated(value) && !name.starts_with("NETSPLIT_") {
+            self.add(value);
+        }
         self.add_connect(value);
+        self.add_script(value);
+    }
+
+    /// Adds the secrets among the arguments and the variables of netsplit's own process. The user's commands inherit those variables.
+    pub fn add_invocation(
+        &mut self,
+        arguments: &[String],
+        variables: impl IntoIterator<Item = (String, String)>,
+    ) {
+        self.add_arguments(arguments.iter().map(String::as_str));
+        for pair in arguments.windows(2).filter(|pair| pair[0] == "--set") {
+            if let Some((name, value)) =
+                pair[1].split_once('=').filter(|(name, _)| !name.contains(char::is_lowercase))
+            {
+                self.add_variable(name, value);
+            }
+        }
+        for (name, value) in variables {
+            if labels_a_secret(&name) {
+                self.add(&value);
+            } else if value.contains("://") {
+                self.add_arguments([value.as_str()]);
+            }
+        }
     }
 
     /// Adds the passwords of a scenario's clients and commands, and notes which of its texts have to stay.
     pub fn add_scenario(&mut self, text: &str) {
         if let Ok(file) = text.parse() {
             self.add_from_scenario("", &toml::Value::Table(file));
+        }
+        // A comment can have an earlier command.
+        for comment in text.lines().filter_map(|line| line.trim_start().strip_prefix('#')) {
+            self.add_script(comment);
         }
     }
 

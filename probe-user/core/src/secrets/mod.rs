@@ -5,6 +5,7 @@
 
 mod command;
 mod data;
+mod encoded;
 mod find;
 #[cfg(test)]
 mod tests;
@@ -18,10 +19,9 @@ use std::{
 
 use crate::lock;
 
-pub use find::names_a_secret;
-
-/// What stands in the place of a secret.
-pub const MASK: &str = "***";
+pub use command::{outline, outline_of_arguments};
+use find::names_a_secret;
+pub use netsplit_text::document::MASK;
 
 /// The secrets of each inventory and each system that this process has read from a file, and of the scenarios that it has run.
 pub static KNOWN: KnownSecrets = KnownSecrets::new();
@@ -31,6 +31,8 @@ pub static KNOWN: KnownSecrets = KnownSecrets::new();
 pub struct Secrets {
     /// Each secret, in each form in which a program may repeat it.
     forms: BTreeSet<String>,
+    /// The parts of Base64 by which a secret shows in a longer text.
+    encoded: BTreeSet<String>,
     /// Names of nodes, users and the like. A secret that equals one stands in many texts by chance.
     names: BTreeSet<String>,
     /// The texts that a scenario looks for in logs and in the output of commands.
@@ -42,6 +44,7 @@ impl Secrets {
     pub fn add(&mut self, secret: &str) {
         for line in secret.lines().map(str::trim).filter(|line| !line.is_empty() && *line != MASK) {
             self.forms.extend(text::forms(line));
+            self.encoded.extend(encoded::cores(line));
         }
     }
 
@@ -52,6 +55,7 @@ impl Secrets {
 
     pub fn extend(&mut self, other: &Self) {
         self.forms.extend(other.forms.iter().cloned());
+        self.encoded.extend(other.encoded.iter().cloned());
         self.names.extend(other.names.iter().cloned());
         self.wanted.extend(other.wanted.iter().cloned());
     }

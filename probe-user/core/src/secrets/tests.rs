@@ -123,7 +123,7 @@ fn an_inventory_gives_its_secrets_and_keeps_its_names() {
     assert_eq!(secrets.in_message("of-env-1 of-url-2 db-node-1 fast-3"), "*** *** db-node-1 fast-3");
     let kept = inventory.without_passwords();
     let system = kept.system.as_ref().expect("a system");
-    assert_eq!((system.role.as_deref(), &*system.env["URL"]), (Some("cli -a *** role"), "redis://:***@a"));
+    assert_eq!((system.role.as_deref(), &*system.env["URL"]), (Some("cli -a *** role"), "(not kept)"));
     assert_eq!(kept.names(), ["db-node-1"]);
 }
 
@@ -185,4 +185,70 @@ fn a_file_stays_valid() {
     let text = "that = 'writes-continue'\n# writes-continue\n";
     let is_valid = |text: &str| text.starts_with("that = 'writes-continue'");
     assert_eq!(knowing("writes-continue").in_file(text, is_valid), "that = 'writes-continue'\n# ***\n");
+}
+
+#[test]
+fn a_secret_in_base64_is_masked_at_each_position() {
+    use base64::{Engine, engine::general_purpose::STANDARD};
+    for user in ["", "a:", "me:", "you:"] {
+        let header = format!("Basic {}, sent", STANDARD.encode(format!("{user}hunter2")));
+        assert_eq!(knowing("hunter2").in_text(&header), "Basic ***, sent");
+        assert_eq!(knowing("hunter3-").in_text(&header), header);
+    }
+}
+
+#[test]
+fn a_variable_with_any_name_gives_its_secrets() {
+    for (value, shown) in [
+        ("-h db --password=hunter2", "-h db --password=***"),
+        ("shop:hunter2@tcp(db:3306)/shop", "shop:***@tcp(db:3306)/shop"),
+        ("Zq7-tr0ub4dor", "***"),
+        ("7.2.4-alpine", "7.2.4-alpine"),
+    ] {
+        let mut secrets = Secrets::default();
+        secrets.add_variable("OPTIONS", value);
+        assert_eq!(secrets.in_text(value), shown);
+    }
+}
+
+#[test]
+fn the_arguments_and_variables_of_netsplit_give_their_secrets() {
+    let arguments = ["--set", "DB_PW=of-set-1", "--set", "sync_key=of-none", "postgres://a:of-url-2@b"];
+    let variables = [("PGPASSWORD", "of-env-3"), ("PWD", "/of-none"), ("DSN", "redis://:of-env-4@a")];
+    let mut secrets = Secrets::default();
+    secrets.add_invocation(
+        &arguments.map(str::to_owned),
+        variables.map(|(name, value)| (name.into(), value.into())),
+    );
+    assert_eq!(
+        secrets.in_message("of-set-1 of-url-2 of-env-3 of-env-4 /of-none"),
+        "*** *** *** *** /of-none"
+    );
+}
+
+#[test]
+fn a_line_of_a_log_loses_what_it_calls_a_secret() {
+    for (line, shown) in [
+        ("can't reach host=a password=hunter2 port=1", "can't reach host=a password=*** port=1"),
+        ("GET https://me:hunter2@etcd/v3 failed", "GET https://me:***@etcd/v3 failed"),
+        (
+            "password authentication failed for user \"app\"",
+            "password authentication failed for user \"app\"",
+        ),
+    ] {
+        assert_eq!(Secrets::in_foreign_line(line), shown);
+    }
+}
+
+#[test]
+fn only_the_first_program_of_a_script_is_shown() {
+    for (script, shown) in [
+        ("./fence", "./fence"),
+        ("# a b\nPIN=1 unlock 2\nrm 3", "unlock …"),
+        ("PIN=1; unlock", "…"),
+        ("\"$TOOL\" 1", "…"),
+    ] {
+        assert_eq!(outline(script), shown);
+    }
+    assert_eq!(outline_of_arguments(&["sh", "-c", "unlock 1"].map(str::to_owned)), "sh …");
 }

@@ -4,7 +4,7 @@ use std::{borrow::Cow, net::IpAddr, ops::Range};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{MASK, Secrets, command::labels_a_secret, names_a_secret};
+use super::{MASK, Secrets, command::labels_a_secret, encoded, names_a_secret};
 use crate::events::{CONTAINER_STARTS, UNREAD_LOG, UNSEEN_LEADER};
 use netsplit_text::visible::visible;
 
@@ -51,6 +51,19 @@ impl Secrets {
         self.masked(text, false)
     }
 
+    /// Masks what a line of another program itself calls a secret, as in `password=…` or `user:…@host`.
+    pub fn in_foreign_line(line: &str) -> Cow<'_, str> {
+        let lower = line.to_ascii_lowercase();
+        if !["@", "pass", "pwd", "secret", "token", "auth", "key"].iter().any(|sign| lower.contains(sign)) {
+            return Cow::Borrowed(line);
+        }
+        let mut secrets = Self::default();
+        secrets.add_script(line);
+        // An apostrophe in a sentence would open a quote.
+        secrets.add_arguments(line.split([' ', '\'', '"']).filter(|word| word.contains(['=', '@'])));
+        secrets.in_text(line)
+    }
+
     fn masked<'t>(&self, text: &'t str, is_message: bool) -> Cow<'t, str> {
         let mut places = Vec::new();
         for secret in &self.forms {
@@ -67,6 +80,7 @@ impl Secrets {
             places.extend(whole.filter(is_secret));
             places.extend(parts(text, secret).into_iter().filter(|_| self.look(secret) == Look::Distinct));
         }
+        places.extend(self.encoded.iter().flat_map(|core| encoded::places(text, core)));
         if places.is_empty() {
             return Cow::Borrowed(text);
         }

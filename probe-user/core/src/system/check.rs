@@ -12,7 +12,7 @@ pub(crate) type Report<'r> = &'r dyn Fn(String, &str, &str);
 
 impl System {
     /// Returns the commands that only `kind = "commands"` has, with their keys.
-    fn commands(&self) -> [(&'static str, Option<&String>); 7] {
+    pub(crate) fn commands(&self) -> [(&'static str, Option<&String>); 7] {
         let Self { role, write, driver, read, lookup, prepare, clean, .. } = self;
         [
             ("role", role),

@@ -306,13 +306,11 @@ impl System {
         }
     }
 
-    /// Returns the system without the values of variables whose names suggest a secret.
+    /// Returns the system without the values of its variables. Any of them can be a secret.
     #[must_use]
     pub fn without_secrets(mut self) -> Self {
-        for (name, value) in &mut self.env {
-            if crate::secrets::names_a_secret(name) {
-                "(not kept)".clone_into(value);
-            }
+        for value in self.env.values_mut() {
+            "(not kept)".clone_into(value);
         }
         self
     }

@@ -8,7 +8,7 @@ use super::{
 };
 use netsplit_model::{
     agent::Request,
-    application::{ApplicationOrder, ProbeBy},
+    application::ApplicationOrder,
     clock::BootInstant,
     events::{AppCommand, AppExit, AppLine, AppPlan, AppProbe, AppRounds, Environment, Event},
     policy::Roles,
@@ -42,11 +42,14 @@ impl Attempt<'_> {
                 application: application.name.clone(),
                 argument: application.argument(),
                 from: place.clone(),
-                probe: application.probe.clone().map(|(ProbeBy::Url(text) | ProbeBy::Command(text))| text),
+                probe: application
+                    .outlines()
+                    .find(|(key, _)| ["url", "probe"].contains(key))
+                    .map(|(_, shown)| shown),
                 timeout_ms: u64::try_from(application.timeout.as_millis()).unwrap_or(u64::MAX),
                 within_ms: application.within.as_millis().try_into().ok(),
             }));
-            let order = ApplicationOrder { application, place };
+            let order = ApplicationOrder { application, place, quotes_output: self.logs == super::Logs::All };
             self.agent.call::<()>(Request::StartApplication(Box::new(order)), self.stop)?;
         }
         if !self.applications.is_empty() {
@@ -265,7 +268,9 @@ fn unsteady(events: &[Event]) -> Option<String> {
     let probes = events.iter().rev().filter_map(Event::after::<AppProbe>);
     let error = probes.filter(|probe| probe.application == name).find_map(|probe| probe.error.as_deref());
     let lines = events.iter().filter_map(Event::after::<AppLine>);
-    let own = lines.filter(|line| line.application == name && line.command == AppCommand::Start);
+    let own = lines.filter(|line| {
+        line.application == name && line.command == AppCommand::Start && line.unquoted.is_none()
+    });
     let own: Vec<_> = own.map(|line| line.text.clone()).collect();
     Some(format!(
         "the probe of {name} did not succeed for {} s in a row on the healthy cluster, so no fault began: {}.{} Mend the application, or \

@@ -71,6 +71,7 @@ pub(super) struct Attempt<'run> {
     pub(super) sink: EventSink,
     pub(super) waits: Waits,
     pub(super) applications: Vec<Application>,
+    pub(super) logs: super::Logs,
     /// The result of the current step's action.
     acted: Option<Acted>,
     /// The roles when something was first done to the cluster.
@@ -107,6 +108,7 @@ impl<'run> Attempt<'run> {
             sink: recorder.sink(),
             waits,
             applications: cluster.connect.applications(),
+            logs: cluster.connect.logs(),
             acted: None,
             at_start: None,
             disturbed: Disturbed::default(),

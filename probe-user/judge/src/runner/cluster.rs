@@ -1,5 +1,6 @@
 //! The cluster of a run, and the connection to its agent.
 
+use super::Logs;
 use netsplit_model::{
     agent::{Agent, Refused},
     application::Application,
@@ -37,6 +38,11 @@ pub trait Connect {
     #[doc(hidden)]
     fn applications(&self) -> Vec<Application> {
         Vec::new()
+    }
+
+    /// Returns what the record keeps of logs and of output.
+    fn logs(&self) -> Logs {
+        Logs::default()
     }
 
     /// Returns the settings of a recording, if the run is only to watch until it is stopped.

@@ -2,7 +2,10 @@
 
 use std::{fs, path::Path, sync::Arc};
 
-use super::RunError;
+use super::{
+    RunError,
+    logs::{Logs, OutputFilter, Searched},
+};
 use crate::{
     recorder::Recorder,
     verdict::{INVENTORY, SCENARIO},
@@ -12,7 +15,7 @@ use netsplit_model::{
     cluster::{Inventory, InventoryFile, Sites},
     secrets::{KNOWN, Secrets},
 };
-use netsplit_scenario::{Check, Condition, Scenario, StepKind};
+use netsplit_scenario::Scenario;
 
 /// Makes the directory of a run. Returns its recorder, and the scenario as the directory keeps it. The record is judged by that one, because
 /// both have the same masks.
@@ -22,8 +25,9 @@ pub(super) fn begin(
     inventory: &Inventory,
     sites: Sites,
     applications: &[Application],
+    logs: Logs,
 ) -> Result<(Recorder, Scenario), RunError> {
-    let mut secrets = Secrets::default();
+    let mut secrets = Secrets::clone(&KNOWN.now());
     secrets.add_inventory(inventory);
     secrets.add_scenario(&scenario.text);
     for application in applications {
@@ -33,8 +37,8 @@ pub(super) fn begin(
     KNOWN.learn(|known| known.extend(&secrets));
     let kept = masked(scenario, &secrets);
     let secrets = Arc::new(secrets);
-    let recorder =
-        Recorder::masking(directory, Arc::clone(&secrets))?.filtering_logs(searched_in_logs(scenario));
+    let filter = OutputFilter::new(logs, Searched::by(scenario), Arc::clone(&secrets), inventory);
+    let recorder = Recorder::masking(directory, Arc::clone(&secrets))?.behind(|sink| filter.before(sink));
     let keep = |name: &str, text: &str| {
         let path = directory.join(name);
         fs::write(&path, text).map_err(|source| RunError::Keep { path, source })
@@ -47,18 +51,6 @@ pub(super) fn begin(
         .without_passwords()
         .save(&directory.join(INVENTORY))?;
     Ok((recorder, kept))
-}
-
-fn searched_in_logs(scenario: &Scenario) -> Vec<String> {
-    let of_steps = scenario.steps.iter().filter_map(|step| match &step.kind {
-        StepKind::Until(until) if let Condition::Logged(logged) = &until.condition => Some(logged),
-        _ => None,
-    });
-    let of_expectations = scenario.expectations.iter().filter_map(|one| match &one.check {
-        Check::LogContains(logged, _) | Check::LogLacks(logged) => Some(logged),
-        _ => None,
-    });
-    of_steps.chain(of_expectations).map(|logged| logged.text.clone()).collect()
 }
 
 fn masked(scenario: &Scenario, secrets: &Secrets) -> Scenario {
@@ -79,7 +71,7 @@ mod tests {
         let scenario = Scenario::parse("s", "s", "title = 't'\nexpect = []\nstep.wait = '1s'").unwrap();
         let inventory = Inventory::parse(netsplit_fakes::host::INVENTORY, "x.toml").unwrap();
         let shop = Application::parse("a", "shop.toml".into(), "load = 'mysql -pkept-pw-2'").unwrap();
-        begin(folder.path(), &scenario, &inventory, Sites::new(), &[shop]).unwrap();
+        begin(folder.path(), &scenario, &inventory, Sites::new(), &[shop], Logs::Known).unwrap();
         let kept = fs::read_to_string(folder.path().join("app-shop.toml")).unwrap();
         assert!(kept.contains("load = \"mysql -p***\""), "{kept}");
     }

@@ -24,6 +24,7 @@ mod environment;
 mod grounds;
 mod kept;
 mod live;
+mod logs;
 mod moves;
 mod pair;
 mod preamble;
@@ -54,6 +55,7 @@ pub use cluster::{Cluster, Connect, Cutting};
 use connector::{Connector, place_observer};
 use live::Unheard;
 pub use live::{RunListener, RunNotice};
+pub use logs::{Logs, OutputFilter};
 pub(crate) use moves::resolve_by;
 pub use rehearsal::rehearse_steps;
 #[doc(hidden)]
@@ -154,8 +156,14 @@ fn run_with(
     let (mut masked, mut stalls) = (None, None);
     let applications = cluster.connect.applications();
     let begin = |inventory: &Inventory| {
-        let (recorder, scenario) =
-            kept::begin(directory, prepared.scenario(), inventory, cluster.connect.sites(), &applications)?;
+        let (recorder, scenario) = kept::begin(
+            directory,
+            prepared.scenario(),
+            inventory,
+            cluster.connect.sites(),
+            &applications,
+            cluster.connect.logs(),
+        )?;
         (masked, stalls) = (Some(scenario), Some(stalls::watch(recorder.sink())));
         Ok::<_, RunError>(recorder)
     };

@@ -82,6 +82,10 @@ fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decisi
         interrupted: run.error() == Some(INTERRUPTED),
         aborted: run.is_aborted,
         not_checked,
+        logs_left_out: run
+            .ordered
+            .iter()
+            .any(|event| event.after::<netsplit_model::events::LogsLeftOut>().is_some()),
         troubles: troubles::in_words(&run.ordered),
         other_cuts: CutByHand::all(&run.ordered).into_iter().map(Into::into).collect(),
         hit_only_observers: indices_that_hit_only_observers(&run.rules),

@@ -142,6 +142,9 @@ pub struct RunResult {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_checked: Vec<String>,
+    /// Whether the record lacks lines of logs, or output of applications, that `--logs` would keep. Missing if it does not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub logs_left_out: bool,
     /// The environment of the run, such as the kernel, the versions and Patroni's timings.
     pub environment: Option<Environment>,
 }

@@ -60,8 +60,10 @@ impl Starting {
     ) -> Result<Self, ObserveError> {
         let application = &order.application;
         let shell = route.shell(cluster, order);
-        let probe =
-            application.probe.clone().map(|by| Probe::new(by, application.timeout, shell.clone(), http));
+        let probe = application
+            .probe
+            .clone()
+            .map(|by| Probe::new(by, application.timeout, shell.clone(), http, order.quotes_output));
         let probe = probe.transpose()?;
         if probe.is_some() {
             watcher.add_to_stalls(&application.name);
@@ -205,7 +207,7 @@ impl Life {
             reporter.send(
                 None,
                 Source::Log,
-                AppLine { application: name.clone(), command, text, left_out: 0 },
+                AppLine { application: name.clone(), command, text, left_out: 0, unquoted: None },
             );
         })
     }

@@ -13,7 +13,10 @@ use super::{
 };
 use crate::timeout;
 use netsplit_host::{JobEnd, JobShell};
-use netsplit_model::{application::ProbeBy, causes::chain};
+use netsplit_model::{
+    application::{ProbeBy, says_read_only},
+    causes::chain,
+};
 
 /// An answer that is later than this counts as none.
 const LATE: Duration = Duration::from_secs(10);
@@ -39,6 +42,8 @@ pub(super) struct Probe {
     pub(super) limit: Duration,
     shell: JobShell,
     client: Client,
+    /// Whether an error may have the body of an answer.
+    quotes_output: bool,
 }
 
 impl Probe {
@@ -47,9 +52,10 @@ impl Probe {
         limit: Duration,
         shell: JobShell,
         http: ClientBuilder,
+        quotes_output: bool,
     ) -> reqwest::Result<Self> {
         let http = http.no_proxy().redirect(Policy::none()).pool_max_idle_per_host(0).user_agent("netsplit");
-        Ok(Self { by, limit, shell, client: http.build()? })
+        Ok(Self { by, limit, shell, client: http.build()?, quotes_output })
     }
 
     pub(super) fn period(&self) -> Duration {
@@ -98,6 +104,9 @@ impl Probe {
         }
         let body = String::from_utf8_lossy(&body);
         let words = match response.headers().get(LOCATION) {
+            // The advice depends on this fact.
+            _ if !self.quotes_output && says_read_only(&body) => "the answer says `read-only`".to_owned(),
+            _ if !self.quotes_output => status.canonical_reason().unwrap_or("an error").to_owned(),
             Some(target) if status.is_redirection() => {
                 format!("a redirect to {}", String::from_utf8_lossy(target.as_bytes()))
             }

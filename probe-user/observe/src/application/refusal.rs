@@ -32,9 +32,19 @@ impl NotStarted {
         if let Some(error) = probe_error {
             lines.push(format!("its last probe: {error}"));
         }
-        if !last_lines.is_empty() {
+        let quoted = match self {
+            _ if order.quotes_output => last_lines,
+            Self::SetupFailed(JobEnd::Exit(exit)) | Self::StartEnded(JobEnd::Exit(exit)) => {
+                exit.error_line(last_lines)
+            }
+            _ => &[],
+        };
+        if !quoted.is_empty() {
             lines.push("its last lines:".to_owned());
-            lines.extend(last_lines.iter().map(|line| format!("  {line}")));
+            lines.extend(quoted.iter().map(|line| format!("  {line}")));
+        }
+        if quoted.len() < last_lines.len() {
+            lines.push("`--logs` would quote more of its output".to_owned());
         }
         lines.push(format!("fix: {} ({})", self.fix(order), application.file.display()));
         let reason = match self {
@@ -61,7 +71,7 @@ impl NotStarted {
         }
     }
 
-    fn fix(&self, ApplicationOrder { application, place }: &ApplicationOrder) -> String {
+    fn fix(&self, ApplicationOrder { application, place, .. }: &ApplicationOrder) -> String {
         let probe = if matches!(application.probe, Some(ProbeBy::Url(_))) { "url" } else { "probe" };
         match self {
             Self::CannotRun { .. } => format!("check that a shell can run on {place}, or change `from`"),

@@ -58,7 +58,7 @@ impl Shop {
     }
 
     fn order(&self) -> ApplicationOrder {
-        ApplicationOrder { application: self.application.clone(), place: Target::Local }
+        ApplicationOrder { application: self.application.clone(), place: Target::Local, quotes_output: true }
     }
 
     fn start(&self, stop: &StopCheck<'_>) -> Result<Watcher, Refused> {
@@ -244,6 +244,29 @@ fn serve_by_number(answer: fn(usize) -> &'static str) -> String {
 }
 
 #[test]
+fn without_logs_no_error_has_a_body_or_more_than_a_last_line() {
+    use super::{
+        probe::{Outcome, Probe},
+        refusal::NotStarted,
+    };
+    let shop = Shop::with(&[]);
+    let order = ApplicationOrder { quotes_output: false, ..shop.order() };
+    let url = serve_by_number(|_| "500 Oops\r\ncontent-length: 5\r\n\r\nerika");
+    let shell = Route::default().shell(&shop.cluster, &order);
+    let probe = Probe::new(ProbeBy::Url(url), LONG, shell, reqwest::Client::builder(), false).unwrap();
+    let outcome = netsplit_host::block_on(probe.ask()).unwrap();
+    assert_eq!(outcome, Outcome::Fails("status 500: Internal Server Error".to_owned()));
+
+    let lines = ["erika", "aborted"].map(str::to_owned);
+    let ended = NotStarted::StartEnded(netsplit_host::JobEnd::Exit(AppExit::Code(1)));
+    for (failure, has_last_line) in [(ended, true), (NotStarted::NeverWorked(LONG), false)] {
+        let said = failure.refusal(&order, None, &lines).said;
+        assert!(!said.contains("erika") && said.contains("`--logs`"), "{said}");
+        assert_eq!(said.contains("aborted"), has_last_line, "{said}");
+    }
+}
+
+#[test]
 fn a_late_answer_is_a_failed_probe_and_is_recorded() {
     let url = serve_by_number(|number| {
         thread::sleep(Duration::from_secs(if number == 0 { 0 } else { 4 }));
@@ -264,7 +287,8 @@ fn rounds_forgive_a_pool_only_if_its_failures_end() {
         let shop = Shop::with(&[]);
         let shell = Route::default().shell(&shop.cluster, &shop.order());
         let probe =
-            super::probe::Probe::new(ProbeBy::Url(url), LONG, shell, reqwest::Client::builder()).unwrap();
+            super::probe::Probe::new(ProbeBy::Url(url), LONG, shell, reqwest::Client::builder(), true)
+                .unwrap();
         let pool = super::pool::Pool { application: "shop".to_owned(), probe: &probe };
         assert_eq!(netsplit_host::block_on(pool.after_the_recovery(16, within)).unwrap().failed, failed);
     }

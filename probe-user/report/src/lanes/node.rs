@@ -38,7 +38,8 @@ fn command(event: &Event) -> Option<DerivedState> {
     let (name, words) = match result.command.trim() {
         CommandResult::READY => ("ready".to_owned(), result.outcome()),
         command => {
-            (format!("$ {}", in_short(command, LABEL)), format!("{}, from `{command}`", result.outcome()))
+            let command = netsplit_model::secrets::outline(command);
+            (format!("$ {}", in_short(&command, LABEL)), format!("{}, from `{command}`", result.outcome()))
         }
     };
     let mut shown = DerivedState::new(EventKind::Command, &name, LaneState::new(state, words));

@@ -26,6 +26,11 @@ pub(crate) fn document(result: &RunResult, events: &[Event]) -> Document {
     let run = RunData { result, ordered: &ordered, zero: zero(events), lanes: lanes(events) };
     let mut sections = pictures(&run);
     let (first, whole) = (Summary::new(result, Detail::FirstScreen), Summary::new(result, Detail::Whole));
+    let mut by_time = happened::blocks(&run);
+    // Otherwise, the timeline of a harm says it.
+    if result.logs_left_out && first.why.is_empty() {
+        by_time.push(Block::Paragraph(Text::with_code(crate::summary::LOGS_LEFT_OUT)));
+    }
     let details = [
         Section::new(WHOLE_SUMMARY, "All results, changes and messages", left_out(&first, &whole)),
         Section::new("expectations", "Expectations", expectations::blocks(&run)),
@@ -35,7 +40,7 @@ pub(crate) fn document(result: &RunResult, events: &[Event]) -> Document {
         Section::new("evidence", "Evidence", evidence::blocks(result)),
         Section::new(lines::ID, "Lines that were new in the outage", lines::blocks(&result.phases))
             .page_only(),
-        Section::new(happened::ID, "What happened, by time", happened::blocks(&run)),
+        Section::new(happened::ID, "What happened, by time", by_time),
         Section::new("numbers", "Numbers", numbers::blocks(&run)),
         Section::new("cuts", "Cuts, and what proves them", cuts::blocks(&run)),
         Section::new("environment", "What it ran on", environment::blocks_of_run(result)),

@@ -9,6 +9,7 @@ use netsplit_model::{
     document::{Reported, Table, Value},
     events::StepEffect,
     schema::{Key, some_text},
+    secrets::outline,
 };
 
 pub(super) const EXEC: ActionSpec = ActionSpec {
@@ -46,19 +47,14 @@ fn keys() -> Vec<Key> {
     ]
 }
 
-/// Returns a whole script in one line.
-fn quoted(script: &str) -> String {
-    format!("`{}`", script.lines().map(str::trim).collect::<Vec<_>>().join(" ⏎ "))
-}
-
 impl ClusterAction for Exec {
     fn effect(&self, _: bool) -> StepEffect {
         StepEffect::Program
     }
 
     fn in_words(&self, place: &str) -> String {
-        let undo = self.0.undo.as_ref().map(|undo| format!(", with the undo {}", quoted(undo)));
-        format!("exec {}{place}{}", quoted(&self.0.exec), undo.unwrap_or_default())
+        let undo = self.0.undo.as_ref().map(|undo| format!(", with the undo `{}`", outline(undo)));
+        format!("exec `{}`{place}{}", outline(&self.0.exec), undo.unwrap_or_default())
     }
 
     fn operation(&self, _: &StepContext<'_>) -> Result<Operation, String> {

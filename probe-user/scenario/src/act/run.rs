@@ -10,6 +10,7 @@ use netsplit_model::{
     document::{Reported, Table},
     events::StepEffect,
     schema::{Key, some_of, text},
+    secrets::outline_of_arguments,
 };
 
 pub(super) const RUN: ActionSpec = ActionSpec {
@@ -51,7 +52,7 @@ impl ClusterAction for RunProgram {
     }
 
     fn in_words(&self, place: &str) -> String {
-        format!("run {}{place}", self.0.join(" "))
+        format!("run {}{place}", outline_of_arguments(&self.0))
     }
 
     fn warning(&self) -> Option<&'static str> {

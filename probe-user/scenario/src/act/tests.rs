@@ -64,7 +64,7 @@ fn actions_in_the_words_of_the_timeline() {
 #[test]
 fn the_words_of_a_script_have_all_of_it_and_its_undo() {
     let act = action("exec = '''\ncd /\n  touch x'''\nundo = 'rm /x'\nnode = '@leader'");
-    assert_eq!(act.in_words(), "exec `cd / ⏎ touch x` on @leader, with the undo `rm /x`");
+    assert_eq!(act.in_words(), "exec `cd …` on @leader, with the undo `rm …`");
     assert!(in_lines(&with_step("exec = 'true'\nundo = ' '\nnode = 'pg1'")).contains("nothing to run"));
 }
 

@@ -8,6 +8,7 @@ use netsplit_model::{
     document::{Reported, Table, Value},
     events::CommandResult,
     schema::{Key, some_text},
+    secrets::outline,
 };
 
 /// The default time limit.
@@ -86,6 +87,6 @@ impl ExpectedCommand {
             None => "fails".to_owned(),
         };
         let prints = self.prints.as_ref().map_or_default(|text| format!(" and prints `{text}`"));
-        format!("`{}` on {nodes} {ends}{prints}", self.text.split_whitespace().collect::<Vec<_>>().join(" "))
+        format!("`{}` on {nodes} {ends}{prints}", outline(&self.text))
     }
 }

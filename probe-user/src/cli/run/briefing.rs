@@ -34,7 +34,6 @@ use netsplit_model::{
     document::list_of,
     events::EventSink,
     policy::{Lookup, Roles},
-    secrets::KNOWN,
     system::{System, SystemFacts},
 };
 use netsplit_report::table::columns;
@@ -74,20 +73,16 @@ struct BriefApplication {
     name: String,
     /// Where its commands and its probe run.
     from: String,
-    /// Its commands and its URL by their keys, without passwords.
+    /// The first program of each command, and its URL without a login or a query, by their keys.
     commands: BTreeMap<&'static str, String>,
 }
 
 impl DryRun {
     fn with(self, applications: &[Application], cluster: &Inventory) -> Self {
-        let secrets = KNOWN.now();
         let brief = |application: &Application| BriefApplication {
             name: application.name.clone(),
             from: application.from.clone().unwrap_or_else(|| cluster.written_from().to_string()),
-            commands: application
-                .commands()
-                .map(|(key, text)| (key, secrets.in_text(text).into_owned()))
-                .collect(),
+            commands: application.outlines().collect(),
         };
         Self { applications: applications.iter().map(brief).collect(), ..self }
     }
@@ -494,7 +489,7 @@ pub(super) mod tests {
         let dry_run = sample().with(&[shop], &cluster);
         assert!(summary(&dry_run, &cluster).last().unwrap().starts_with("The wait for an application adds"));
         for said in [in_words(&dry_run, 120), summary(&dry_run, &cluster).join("\n")] {
-            assert!(said.contains("shop, from ssh:app1:\n    load: PGPASSWORD=*** pgbench"), "{said}");
+            assert!(said.contains("shop, from ssh:app1:\n    load: pgbench …"), "{said}");
         }
     }
 

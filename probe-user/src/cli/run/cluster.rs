@@ -1,7 +1,5 @@
 //! Selects the cluster of a run: an existing one, or a lab for this run only.
 
-use std::sync::atomic::Ordering;
-
 use miette::miette;
 
 use super::{
@@ -11,10 +9,11 @@ use super::{
     slots::refuse_loss_of_slots,
 };
 use crate::{
-    agents::{HostConnector, NO_LOGS, check_whereabouts, located},
+    agents::{HostConnector, check_whereabouts, located},
     cli::{
         cluster::{ClusterArgs, report},
         lab::{LabChoice, LikeArgs, Preset, SystemArgs, warnings::warn_of_settings},
+        logs::LogArgs,
         protect::ProtectArgs,
     },
     pool::{Labs, like},
@@ -67,9 +66,8 @@ pub(in crate::cli) struct RunClusterArgs {
     tag: Vec<Setting>,
     #[command(flatten)]
     pub(in crate::cli) applications: ApplicationArgs,
-    /// Record no line of any log. Reports then quote none, and expectations about a log are not checked.
-    #[arg(long)]
-    no_logs: bool,
+    #[command(flatten)]
+    logs: LogArgs,
     /// Begin without a question on a cluster that netsplit did not make.
     #[arg(long)]
     yes: bool,
@@ -88,11 +86,11 @@ impl RunClusterArgs {
         stop: &'s (dyn Fn() -> bool + Sync),
     ) -> miette::Result<(Vec<Labs<'s>>, Option<Occupied>)> {
         let cutting = self.protect.cutting(backend)?;
-        NO_LOGS.store(self.no_logs, Ordering::Relaxed);
         let applications = self.applications.all()?;
         applications::reach(applications)?;
         let with_applications = |mut labs: Labs<'s>| {
             labs.applications = applications.to_vec();
+            labs.logs = self.logs.choice();
             labs
         };
         let Some(options) = self.options(purpose)? else {
@@ -129,7 +127,7 @@ impl RunClusterArgs {
             agreed(
                 scenarios.into_iter(),
                 cluster,
-                &HostConnector { sites: labs.sites(&LabNeeds::default()), applications },
+                &HostConnector { sites: labs.sites(&LabNeeds::default()), applications, logs: labs.logs },
                 &labs.cutting,
                 agent,
                 self.yes,

@@ -19,7 +19,7 @@ use netsplit_judge::{
     crew::{CrewListener, CrewNotice, LabWork},
     journal::Journal,
     record::Figures,
-    runner::Cutting,
+    runner::{Cutting, Logs},
 };
 use netsplit_lab::Options;
 use netsplit_model::{at_once, clock::in_seconds};
@@ -30,6 +30,7 @@ const IN_VAIN: u32 = 2;
 pub(super) struct Rounds<'r> {
     pub twin: &'r Options,
     pub labs: usize,
+    pub logs: Logs,
     pub directory: &'r Path,
     pub stop: &'r (dyn Fn() -> bool + Sync),
 }
@@ -125,6 +126,7 @@ impl Rounds<'_> {
             .map(|it| Labs::of(options.numbered(*it), Cutting::default(), self.stop))
             .collect();
         for lab in &mut labs {
+            lab.logs = self.logs;
             lab.joins_leaders = question.leaders_together;
         }
         let (directory, mut progress) = (self.directory.join(&share.folder), Progress { name, output });

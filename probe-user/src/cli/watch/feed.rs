@@ -21,6 +21,7 @@ use crate::{
 };
 use netsplit_fleet::kubernetes::{ApiWatch, PodLogs, SeenAddresses};
 use netsplit_judge::record::Transition;
+use netsplit_judge::runner::OutputFilter;
 use netsplit_model::{
     agent::{Agent, NamespaceId, RefusalReason, Refused, Request, TO_THE_END, Watching},
     causes::in_a_line,
@@ -37,6 +38,7 @@ pub(super) struct Feed {
     /// The state of each host, this machine included.
     hosts: Receiver<HostReport>,
     silent: SilentHosts,
+    filter: OutputFilter,
     /// Whether the hosts' answers are shown. Otherwise they only say that a host runs.
     shows_counters: bool,
     /// `None` in a recording, whose runner has the observers.
@@ -98,6 +100,7 @@ impl Feed {
             events,
             hosts,
             silent: SilentHosts::new(&inventory),
+            filter: OutputFilter::of_a_view(&inventory),
             shows_counters: true,
             observers: Some(observers),
         })
@@ -120,6 +123,7 @@ impl Feed {
             events,
             hosts,
             silent: SilentHosts::new(cluster),
+            filter: OutputFilter::of_a_view(cluster),
             shows_counters,
             observers: None,
         })
@@ -131,7 +135,7 @@ impl Feed {
             observers.follow(&mut self.seen, now);
         }
         let secrets = netsplit_model::secrets::KNOWN.now();
-        for event in self.events.try_iter() {
+        for event in self.events.try_iter().flat_map(|event| self.filter.kept(event)) {
             self.silent.take(secrets.in_event(event), now.boot);
         }
         for HostReport { host, cuts, observes } in self.hosts.try_iter() {

@@ -18,7 +18,7 @@ use super::{
     lines::Format,
 };
 use crate::{
-    agents::{GUESS, agent_here, as_recorded, hosts_of, refused},
+    agents::{GUESS, agent_here, hosts_of, refused},
     cli::{
         ExitCode,
         output::{say, say_painted},
@@ -29,7 +29,7 @@ use crate::{
 use netsplit_fleet::{Fleet, FleetMember};
 use netsplit_judge::{
     recorder::{EVENTS_FILE, RecordError},
-    runner::{Cluster, Connect, Cutting, RunError, RunListener, RunNotice, run},
+    runner::{Cluster, Connect, Cutting, Logs, RunError, RunListener, RunNotice, run},
     scenario::{PreparedScenario, Scenario},
 };
 use netsplit_model::{
@@ -60,10 +60,12 @@ pub(super) fn record(
         .into());
     }
     let InventoryFile { inventory, sites } = InventoryFile::load(file)?;
+    let logs = args.logs.choice();
+    let logs = if crate::pool::standing_lab(&inventory).is_some() { logs.in_a_lab() } else { logs };
     let inventory = &prepared(watched(inventory, args.writes)?, args.writes)?;
     let (shown, events) = mpsc::channel();
     let recording = Recording { writes: args.writes, utc_offset_s: Zoned::now().offset().seconds() };
-    let connect = Connector { sites, shown, recording };
+    let connect = Connector { sites, shown, recording, logs };
     let scenario = PreparedScenario::new(Scenario::of_a_recording(), directory)?;
     let (is_over, interrupt) = (AtomicBool::new(false), view.interrupt.clone());
     let (begins, has_begun) = mpsc::channel();
@@ -154,11 +156,12 @@ struct Connector {
     /// The live view's copy of the events.
     shown: Sender<Event>,
     recording: Recording,
+    logs: Logs,
 }
 
 impl Connect for Connector {
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent>, Refused> {
-        let (recorded, shown) = (as_recorded(events), self.shown.clone());
+        let (recorded, shown) = (events, self.shown.clone());
         let events = EventSink::to(move |event| {
             let _ = shown.send(event.clone());
             recorded.send(event);
@@ -177,6 +180,10 @@ impl Connect for Connector {
 
     fn sites(&self) -> Sites {
         self.sites.clone()
+    }
+
+    fn logs(&self) -> Logs {
+        self.logs
     }
 
     fn recording(&self) -> Option<Recording> {

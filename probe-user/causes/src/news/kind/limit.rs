@@ -66,21 +66,14 @@ struct Kept {
 }
 
 impl LineLimit {
-    /// Returns what the record keeps of the next line. It masks the secrets before it shortens the line, so that no part of one stays.
-    pub fn kept(&mut self, line: &ServerLine, at: BootInstant, secrets: &Secrets) -> Option<ServerLine> {
-        let text = self.filter.kept(&LogEntry::foreign(&line.text), &[])?.text;
-        self.kept_unfiltered(&ServerLine::new(&line.server, &text), at, secrets)
+    /// Returns the next line without the statements and details of PostgreSQL.
+    pub fn without_statements(&mut self, line: &str) -> Option<String> {
+        Some(self.filter.kept(&LogEntry::foreign(line), &[])?.text)
     }
 
-    /// Does the same for the user's own application, whose errors have to stay.
-    #[doc(hidden)]
-    pub fn kept_unfiltered(
-        &mut self,
-        line: &ServerLine,
-        at: BootInstant,
-        secrets: &Secrets,
-    ) -> Option<ServerLine> {
-        let text = in_short(&secrets.in_message(&line.text), LONGEST);
+    /// Returns what the record keeps of the next line. It masks the secrets before it shortens the line, so that no part of one stays.
+    pub fn kept(&mut self, line: &ServerLine, at: BootInstant, secrets: &Secrets) -> Option<ServerLine> {
+        let text = in_short(&Secrets::in_foreign_line(&secrets.in_message(&line.text)), LONGEST);
         let kind = kind_of(&text);
         if kind.is_empty() {
             return None;
@@ -200,7 +193,7 @@ mod tests {
         let flood: Vec<_> = (0..2000).filter_map(|it| kept(&format!("retry {it}"), it)).collect();
         assert_eq!((flood.len(), flood[199].left_out, flood[200].left_out), (363, 1, 9));
         assert!(!kept("login with hunter2-secret", 0).unwrap().text.contains("hunter2"));
-        assert_eq!(kept("[7] STATEMENT:  SELECT 'card'", 0), None);
+        assert_eq!(limit.without_statements("[7] STATEMENT:  SELECT 'card'"), None);
     }
 
     #[test]

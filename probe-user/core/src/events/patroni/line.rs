@@ -4,6 +4,7 @@ use jiff::civil::DateTime;
 use serde_json::{Map, Value};
 
 use super::LogEntry;
+use crate::events::LEFT_OUT;
 
 /// The lengths of `2026-01-26 14:02:35` and of `,835`.
 const SECONDS: usize = 19;
@@ -21,6 +22,9 @@ impl LogEntry {
 
     /// The words with which Python begins a traceback.
     pub const TRACEBACK: &str = "Traceback (most recent call last)";
+
+    /// What a record keeps of a line that [has an unknown format](Self::has_unknown_format), without `--logs`.
+    pub const UNKNOWN_FORMAT: &str = "[…?]";
 
     /// Parses an entry's first line in the default format. Some playbooks write the time zone instead of the milliseconds.
     pub fn plain(line: &str) -> Option<Self> {
@@ -64,6 +68,13 @@ impl LogEntry {
     pub fn has_unknown_format(&self) -> bool {
         let text = &self.text;
         if !self.level.is_empty() {
+            return false;
+        }
+        if text.starts_with(Self::UNKNOWN_FORMAT) {
+            return true;
+        }
+        // The words of a scenario follow this mark, and can be a level.
+        if text.starts_with(LEFT_OUT) {
             return false;
         }
         if let Some(fields) = object(text) {

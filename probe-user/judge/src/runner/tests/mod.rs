@@ -214,8 +214,15 @@ fn a_kept_inventory_has_no_password() {
     inventory.client = Some(Client { connect: "host=pg1 password=secret".to_owned(), from: None });
     inventory.etcd.login = Some(Login { user: "root".to_owned(), password: "secret".to_owned() });
     let scenario = Scenario::parse("s.toml", "s", CUT_AND_REVERT).expect("a good scenario");
-    kept::begin(folder.path(), &scenario, &inventory, netsplit_model::cluster::Sites::new(), &[])
-        .expect("two files");
+    kept::begin(
+        folder.path(),
+        &scenario,
+        &inventory,
+        netsplit_model::cluster::Sites::new(),
+        &[],
+        Logs::Known,
+    )
+    .expect("two files");
     let kept = fs::read_to_string(folder.path().join("inventory.toml")).expect("an inventory");
     assert!(kept.contains("root") && !kept.contains("secret"), "{kept}");
 }

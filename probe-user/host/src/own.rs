@@ -35,7 +35,9 @@ pub fn own_name(cluster: &Inventory) -> String {
 
 /// Returns the command with which an operator ends what netsplit has left on this host.
 pub fn revert_command() -> String {
-    let on = OWN_NAME.get().map_or_default(|host| format!(" --on {host}"));
+    let on = OWN_NAME
+        .get()
+        .map_or_default(|host| format!(" --on {}", netsplit_model::shell::word(host.to_string())));
     format!("netsplit revert --all{on}")
 }
 

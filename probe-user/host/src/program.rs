@@ -57,7 +57,7 @@ impl Program {
     /// Names the program in messages as a shell would show it.
     pub fn new(command: Command) -> Self {
         let words = [command.get_program()].into_iter().chain(command.get_args());
-        let words = words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
+        let words = netsplit_model::shell::line(words);
         Self { command, words }
     }
 

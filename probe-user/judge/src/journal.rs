@@ -2,19 +2,20 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Write},
+    io::{self, BufRead, BufReader, Read, Write},
     path::{Path, PathBuf},
 };
 
 use serde::{Serialize, de::DeserializeOwned};
 
+use crate::folder::{Taken, create_record};
 use netsplit_model::secrets::KNOWN;
 
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
 pub enum JournalError {
-    #[error("{} holds runs already", path.display())]
-    #[diagnostic(help("name another directory with `--out`, or move this one away"))]
-    Taken { path: PathBuf },
+    #[error(transparent)]
+    #[diagnostic(transparent)]
+    Taken(Taken),
     #[error("{} cannot be written", path.display())]
     Write { path: PathBuf, source: io::Error },
     #[error("{} cannot be read", path.display())]
@@ -36,10 +37,10 @@ impl<N: Serialize> Journal<N> {
     /// Creates a journal with this name. Creates the directory if necessary; fails if it already has such a journal.
     pub fn create(directory: &Path, name: &str) -> Result<Self, JournalError> {
         let path = directory.join(name);
-        match fs::create_dir_all(directory).and_then(|()| File::create_new(&path)) {
+        match create_record(directory, name) {
             Ok(file) => Ok(Self { path, file, entries: Vec::new() }),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                Err(JournalError::Taken { path: directory.to_owned() })
+                Err(JournalError::Taken(Taken::ByRuns { directory: directory.to_owned() }))
             }
             Err(source) => Err(JournalError::Write { path, source }),
         }
@@ -85,22 +86,40 @@ impl<N: Serialize> Journal<N> {
     }
 }
 
+/// The longest line of a journal or a record, in bytes. The longest event lists lost ids, and millions of them fit.
+const LONGEST_LINE: u64 = 128 << 20;
+
+/// Replaces `line` by the next line of a journal or a record. Returns `false` at the end of the file.
+pub(crate) fn read_line(file: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
+    line.clear();
+    let length = file.take(LONGEST_LINE + 1).read_until(b'\n', line)?;
+    if length as u64 > LONGEST_LINE {
+        let why = format!("it has a line of more than {} MiB, which is the limit", LONGEST_LINE >> 20);
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+    }
+    Ok(length > 0)
+}
+
 /// Reads a journal. Its first entry must say what is run. Skips each line that it cannot parse, with a warning.
 pub fn read<N: DeserializeOwned>(
     path: &Path,
     begins: impl FnOnce(&N) -> bool,
 ) -> Result<Vec<N>, JournalError> {
     let read = |source| JournalError::Read { path: path.to_owned(), source };
-    let bytes = fs::read(path).map_err(read)?;
-    let lines =
-        (1..).zip(bytes.split(|byte| *byte == b'\n')).filter(|(_, line)| !line.trim_ascii().is_empty());
-    let parse = |(number, line): (usize, &[u8])| {
-        let warn = |_: &_| {
-            tracing::warn!("line {number} of {} cannot be read, so netsplit skips it", path.display());
-        };
-        serde_json::from_slice(line).inspect_err(warn).ok()
-    };
-    let entries: Vec<N> = lines.filter_map(parse).collect();
+    let mut file = BufReader::new(File::open(path).map_err(read)?);
+    let (mut entries, mut line) = (Vec::new(), Vec::new());
+    for number in 1_usize.. {
+        if !read_line(&mut file, &mut line).map_err(read)? {
+            break;
+        }
+        match serde_json::from_slice(&line) {
+            Ok(entry) => entries.push(entry),
+            Err(_) if line.trim_ascii().is_empty() => {}
+            Err(_) => {
+                tracing::warn!("line {number} of {} cannot be read, so netsplit skips it", path.display())
+            }
+        }
+    }
     if entries.first().is_some_and(begins) {
         Ok(entries)
     } else {
@@ -124,6 +143,12 @@ mod tests {
             journal.append(4).expect("room");
             assert_eq!(read::<u32>(&path, |_| true).expect("a journal"), [1, 2, 4], "{text:?}");
         }
+    }
+
+    #[test]
+    fn an_endless_line_is_refused() {
+        let refused = read_line(&mut BufReader::new(io::repeat(0)), &mut Vec::new()).unwrap_err();
+        assert_eq!(refused.to_string(), "it has a line of more than 128 MiB, which is the limit");
     }
 
     #[test]

@@ -9,6 +9,7 @@
 pub mod against;
 pub mod compare;
 pub mod crew;
+pub mod folder;
 pub mod hunt;
 pub mod journal;
 #[doc(hidden)]

@@ -17,6 +17,7 @@ const EDGES: &[&str] = &[
     "scenario/src/prepared.rs",
     "scenario/src/read.rs",
     "judge/src/crew",
+    "judge/src/folder.rs",
     "judge/src/journal.rs",
     "judge/src/rebuild.rs",
     "judge/src/recorder.rs",

@@ -12,7 +12,7 @@ use crate::{
     verdict::{EarlierVerdict, RunResult},
 };
 use netsplit_model::{
-    document::Rejected,
+    document::{Rejected, text_of_file},
     events::{Environment, Event, Recording},
 };
 use netsplit_scenario::{SCENARIO, Scenario};
@@ -57,8 +57,7 @@ fn judge_again(directory: &Path) -> Result<(RunResult, Vec<Event>), RebuildError
         return Ok((RunResult::of(&name(directory), &Scenario::of_a_recording(), &events), events));
     }
     let path = directory.join(SCENARIO);
-    let text =
-        fs::read_to_string(&path).map_err(|source| RebuildError::Read { path: path.clone(), source })?;
+    let text = text_of_file(&path).map_err(|source| RebuildError::Read { path: path.clone(), source })?;
     let environment = events.iter().find_map(|event| event.after::<Environment>());
     let scenario = environment.map_or("scenario", |environment| &environment.scenario);
     let scenario = Scenario::parse(&path.display().to_string(), scenario, &text)?;

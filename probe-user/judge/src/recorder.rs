@@ -1,8 +1,8 @@
 //! Writes the observers' events to `events.jsonl`, and keeps them in memory.
 
 use std::{
-    fs::{self, File},
-    io::{self, BufRead, BufReader, BufWriter, Write},
+    fs::File,
+    io::{self, BufReader, BufWriter, Write},
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex,
@@ -13,6 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use crate::{folder::create_record, journal::read_line};
 use netsplit_model::{
     events::{Event, EventSink},
     lock,
@@ -28,7 +29,7 @@ const FLUSH_AT_LEAST: Duration = Duration::from_millis(100);
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
     /// The run directory or its events file could not be created.
-    #[error("{path} cannot be created; a run needs a directory of its own that holds no events yet")]
+    #[error("{path} cannot be created; name another directory with `--out`")]
     Create { path: PathBuf, source: io::Error },
     /// A line could not be written: later events are only in memory.
     #[error(
@@ -42,7 +43,7 @@ pub enum RecordError {
         path: PathBuf,
         /// The line, from 1.
         line: usize,
-        source: serde_json::Error,
+        source: io::Error,
     },
 }
 
@@ -75,11 +76,9 @@ impl Recorder {
 
     /// Does the same as [`Recorder::create`], for a record without these secrets.
     pub fn masking(run_dir: &Path, secrets: Arc<Secrets>) -> Result<Self, RecordError> {
-        fs::create_dir_all(run_dir)
-            .map_err(|source| RecordError::Create { path: run_dir.to_owned(), source })?;
         let path = run_dir.join(EVENTS_FILE);
-        let file =
-            File::create_new(&path).map_err(|source| RecordError::Create { path: path.clone(), source })?;
+        let file = create_record(run_dir, EVENTS_FILE)
+            .map_err(|source| RecordError::Create { path: path.clone(), source })?;
         Ok(Self::onto(file, path, secrets))
     }
 
@@ -264,9 +263,13 @@ pub fn read_events(path: &Path) -> Result<Vec<Event>, RecordError> {
     let mut reader = BufReader::new(File::open(path).map_err(failed)?);
     let (mut events, mut text): (Vec<Event>, _) = (Vec::new(), Vec::new());
     for line in 1.. {
-        text.clear();
-        if reader.read_until(b'\n', &mut text).map_err(failed)? == 0 {
-            break;
+        match read_line(&mut reader, &mut text) {
+            Ok(true) => {}
+            Ok(false) => break,
+            Err(source) if source.kind() == io::ErrorKind::FileTooLarge => {
+                return Err(RecordError::Line { path: path.to_owned(), line, source });
+            }
+            Err(source) => return Err(failed(source)),
         }
         match serde_json::from_slice(&text) {
             Ok(event) => events.push(Event { line: Some(line), ..Event::decoded(event) }),
@@ -275,7 +278,9 @@ pub fn read_events(path: &Path) -> Result<Vec<Event>, RecordError> {
                 tracing::warn!(path = %path.display(), line, %error, "the last event is incomplete and was \
                     skipped");
             }
-            Err(source) => return Err(RecordError::Line { path: path.to_owned(), line, source }),
+            Err(error) => {
+                return Err(RecordError::Line { path: path.to_owned(), line, source: error.into() });
+            }
         }
     }
     events.sort_by_key(|event| event.boot_ns);
@@ -284,7 +289,7 @@ pub fn read_events(path: &Path) -> Result<Vec<Event>, RecordError> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::OpenOptions;
+    use std::fs::{self, OpenOptions};
 
     use super::*;
     use netsplit_model::{

@@ -7,6 +7,7 @@ use std::{
 };
 
 use crate::{Cut, Error};
+use netsplit_model::shell;
 use netsplit_model::{
     cluster::{Protected, Target},
     cut::{BackendChoice, CutRequest, DEFAULT_LEASE, TcFlavour},
@@ -88,7 +89,8 @@ impl Policy {
         let target = place.parse::<Target>().map_err(|why| Error(why.to_string()))?;
         if !target.is_here() {
             return Err(Error(format!(
-                "the library cuts only this machine; `netsplit apply --on {place}` cuts there"
+                "the library cuts only this machine; `netsplit apply --on {}` cuts there",
+                shell::word(place)
             )));
         }
         Ok(Self { target, ..self })

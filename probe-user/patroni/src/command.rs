@@ -2,6 +2,7 @@
 
 use crate::similar_lab::lab_options;
 use netsplit_causes::{Advice, Run};
+use netsplit_model::shell;
 use netsplit_model::{cluster::lab_setting, events::MadeFrom};
 use netsplit_scenario::{ApplyStep, CutSource, SCENARIO, StepKind};
 
@@ -36,7 +37,7 @@ pub(crate) fn advice(run: &Run<'_>, varied: &Varied<'_>, with: &[String], effect
             let mut words = vec!["netsplit".to_owned(), "compare".to_owned(), scenario_file(run)];
             words.extend(["--vary".to_owned(), format!("{key}={from},{to}")]);
             words.extend(lab_options(run, key, with));
-            command_line(&words)
+            shell::line(&words)
         }),
     })
 }
@@ -66,11 +67,7 @@ pub(crate) fn crash(run: &Run<'_>) -> Option<String> {
     let file = run.all::<MadeFrom>().next().map_or_else(|| scenario_file(run), |(_, made)| made.file.clone());
     let mut words: Vec<_> = ["netsplit", "run", &file, "--then", "crash"].map(str::to_owned).into();
     words.extend(lab_options(run, "", &[]));
-    Some(command_line(&words))
-}
-
-fn command_line(words: &[String]) -> String {
-    words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
+    Some(shell::line(&words))
 }
 
 /// Says why times that hold with etcd need not hold with the run's store.
@@ -105,13 +102,4 @@ fn fits_a_lab(run: &Run<'_>) -> bool {
 /// Returns whether the scenario has a node by its name, and not by its role.
 pub(crate) fn is_named(run: &Run<'_>, node: &str) -> bool {
     ['"', '\''].iter().any(|quote| run.scenario.text.contains(&format!("{quote}{node}{quote}")))
-}
-
-/// Returns a word as a shell reads it.
-fn quoted(word: &str) -> String {
-    if word.chars().all(|c| c.is_ascii_alphanumeric() || "-_./=,:@+".contains(c)) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
 }

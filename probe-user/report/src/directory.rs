@@ -1,15 +1,11 @@
-//! Writes reports into the directory of a run, a suite, a comparison or a hunt.
+//! What the reports in the directory of a result share: their errors, their JSON and their links.
 
-use std::{
-    fmt::Write,
-    fs, io,
-    path::{Path, PathBuf},
-};
+use std::{fmt::Write, io, path::PathBuf};
 
 use serde::Serialize;
 
 use netsplit_judge::journal::JournalError;
-use netsplit_model::{causes::Failure, visible::visible};
+use netsplit_model::causes::Failure;
 
 /// Why reports could not be written or rebuilt.
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
@@ -52,17 +48,6 @@ pub(super) fn encoded(name: &str) -> String {
         }
     }
     address
-}
-
-/// Writes texts into the files with these names. Makes control characters visible, because people also read reports in terminals.
-pub fn write_files(
-    directory: &Path,
-    files: impl IntoIterator<Item = (impl AsRef<Path>, String)>,
-) -> Result<(), ReportError> {
-    files.into_iter().try_for_each(|(name, text)| {
-        let path = directory.join(name);
-        fs::write(&path, visible(&text).as_bytes()).map_err(|source| ReportError::Write { path, source })
-    })
 }
 
 #[cfg(test)]

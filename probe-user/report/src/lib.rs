@@ -63,8 +63,9 @@ mod trace;
 mod trace_events;
 mod traffic;
 mod verdict;
+mod written;
 
-pub use directory::{ReportError, write_files};
+pub use directory::ReportError;
 pub use exposition::exposition;
 pub use paint::Paint;
 #[doc(hidden)]
@@ -76,6 +77,7 @@ pub use run_files::write;
 pub use timeline::{Line, is_main, line, line_on, signed};
 pub use tone::Tone;
 pub use trace_events::trace_events;
+pub use written::{is_writable, write_files};
 #[doc(hidden)]
 pub use {
     traffic::TrafficTable,

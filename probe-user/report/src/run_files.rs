@@ -3,10 +3,11 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use crate::{
-    directory::{ReportError, json, write_files},
+    directory::{ReportError, json},
     document::{html::html, markdown::markdown},
     junit::junit,
     run::document,
+    written::{is_writable, write_files},
 };
 use netsplit_judge::verdict::{FIRST_RESULT, RESULT, RunResult, rebuild};
 use netsplit_model::events::Event;
@@ -31,13 +32,13 @@ pub fn write(directory: &Path, result: &RunResult, events: &[Event]) -> Result<(
 /// Gives a directory's result another name, unless it has kept one already.
 pub fn keep_first_result(directory: &Path) -> Result<(), ReportError> {
     let (result, path) = (directory.join(RESULT), directory.join(FIRST_RESULT));
-    if path.exists() || !result.exists() {
+    if path.exists() || !result.exists() || !is_writable(directory) {
         return Ok(());
     }
     fs::rename(result, &path).map_err(|source| ReportError::Write { path, source })
 }
 
-/// Judges each of these runs again, and rebuilds its reports. Returns the runs by directory, each once. `seen` receives the
+/// Judges each of these runs again, and rebuilds its reports unless its directory is read-only. Returns the runs by directory, each once. `seen` receives the
 /// events of each run. Leaves out runs whose record cannot be read.
 pub(super) fn rebuild_runs<'n>(
     directory: &Path,
@@ -59,7 +60,9 @@ pub(super) fn rebuild_runs<'n>(
             keep_first_result(directory)?;
         }
         if let Ok((result, events)) = rebuilt {
-            write(&place, &result, &events)?;
+            if is_writable(&place) {
+                write(&place, &result, &events)?;
+            }
             seen(name, &events);
             runs.insert(name.to_owned(), result);
         }

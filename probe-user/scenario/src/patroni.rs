@@ -9,6 +9,7 @@ use crate::{Scenario, StepKind, When};
 use netsplit_model::cluster::{
     Inventory, LocalConnection, PatroniSetup, Server, Store, Target, Timings, lab_setting,
 };
+use netsplit_model::shell;
 
 /// The allowed number of etcd members.
 pub(crate) const MEMBERS: RangeInclusive<i64> = 1..=9;
@@ -162,7 +163,7 @@ impl LabNeeds {
         unmet.extend(self.unmet_timings(inventory.timings));
         for setting in self.not_set(inventory) {
             let need = UnmetNeed::new(format!("it must be a lab with {setting}"));
-            unmet.push(need.met_by(format!("--set {setting}")));
+            unmet.push(need.met_by(format!("--set {}", shell::word(setting.to_string()))));
         }
         unmet
     }

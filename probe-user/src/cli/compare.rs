@@ -10,6 +10,7 @@ use std::{
 use clap::ValueEnum;
 use miette::{IntoDiagnostic, WrapErr};
 
+use super::run::refuse_taken;
 use super::{
     ExitCode,
     cluster::report,
@@ -22,6 +23,7 @@ use crate::{
     pool::{like, pools},
     words::listed,
 };
+use netsplit_judge::folder::ResultKind;
 use netsplit_judge::{
     compare::{
         self, Comparison, ComparisonSettings, Factor, Variant, check_factors, variants, variants_of_text,
@@ -127,6 +129,7 @@ pub(super) enum Format {
 }
 
 pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
+    refuse_taken(args.out.as_deref(), ResultKind::Comparison)?;
     for (index, Factor { key, .. }) in args.vary.iter().enumerate() {
         let is_new = args.vary[..index].iter().all(|earlier| earlier.key != *key);
         miette::ensure!(is_new, help = "name all its values in one --vary", "`{key}` is varied twice");

@@ -10,6 +10,7 @@ use std::{
 use miette::{IntoDiagnostic, WrapErr};
 
 use super::{ExitCode, output::say};
+use netsplit_model::{private::Owner, shell};
 
 /// The folder in which the manual and the help texts expect the examples.
 pub(super) const FOLDER: &str = "policies";
@@ -32,7 +33,7 @@ pub(super) struct Args {
     /// The folder; creates it if it does not exist.
     #[arg(value_name = "DIR", default_value = FOLDER)]
     folder: PathBuf,
-    /// Also replace files that differ from the examples. Your changes to them are lost.
+    /// Also replace files that differ from the examples. `FILE.~1~` keeps your version.
     #[arg(long)]
     force: bool,
 }
@@ -58,7 +59,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     if different > 0 && !args.force {
         say("`--force` replaces what was kept");
     }
-    let demo = shell_word(&args.folder.join(DEMO));
+    let demo = shell::word(args.folder.join(DEMO));
     say(&format!("next, as root: netsplit lab setup && netsplit run {demo} --lab fast"));
     Ok(ExitCode::Success)
 }
@@ -87,8 +88,7 @@ fn write(folder: &Path, replace: bool) -> miette::Result<Vec<(PathBuf, Found)>> 
     for ((path, found), (_, content)) in files.iter().zip(SHIPPED) {
         let written = match found {
             Found::Nothing => create(path, content),
-            // If the file is a link, its target stays as it is.
-            Found::Different if replace => fs::remove_file(path).and_then(|()| create(path, content)),
+            Found::Different if replace => replace_file(path, content),
             Found::Different | Found::Same => Ok(()),
         };
         written.into_diagnostic().wrap_err_with(|| failed(path))?;
@@ -106,17 +106,19 @@ fn look(path: &Path, content: &[u8]) -> io::Result<Found> {
     }
 }
 
+/// Keeps a copy of the user's version. If the file is a link, its target stays as it is.
+fn replace_file(path: &Path, content: &[u8]) -> io::Result<()> {
+    if !path.is_symlink() {
+        Owner::caller().keep_copy(path)?;
+    }
+    fs::remove_file(path)?;
+    create(path, content)
+}
+
 fn create(path: &Path, content: &[u8]) -> io::Result<()> {
     fs::create_dir_all(path.parent().unwrap_or(path))?;
     // The next call would take a half-written file for one that the user has changed.
     fs::File::create_new(path)?.write_all(content).inspect_err(|_| drop(fs::remove_file(path)))
-}
-
-/// Returns a path as a user types it into a shell.
-pub(super) fn shell_word(path: &Path) -> String {
-    let text = path.display().to_string();
-    let plain = text.chars().all(|one| one.is_alphanumeric() || "/._-".contains(one));
-    if plain { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
 }
 
 /// Says how to get the examples, if one of a command's arguments names an example that is not there.

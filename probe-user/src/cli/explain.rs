@@ -20,6 +20,7 @@ use crate::{
     agents::{check_whereabouts, this_machine},
     words::listed,
 };
+use netsplit_model::shell;
 use netsplit_model::{
     agent::{Request, TO_THE_END},
     causes::in_a_line,
@@ -145,7 +146,8 @@ fn explain_reach(args: &Args, plan: &Plan, parties: &[Party], by_site: Option<By
     let others = listed(others, ",");
     if !others.is_empty() {
         say(&format!(
-            "cuts in force on other hosts are left out: `netsplit status --on {others}` lists them"
+            "cuts in force on other hosts are left out: `netsplit status --on {}` lists them",
+            shell::word(others)
         ));
     }
     Ok(())

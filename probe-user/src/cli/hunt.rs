@@ -7,6 +7,7 @@ use std::{
 
 use miette::IntoDiagnostic;
 
+use super::run::refuse_taken;
 use super::{
     ExitCode,
     apply::span,
@@ -15,6 +16,7 @@ use super::{
     run::{ProgressOutput, RunClusterArgs, applications, directory, refuse_loss_of_slots_by_search, reserve},
 };
 use crate::{pool::pools, words::listed};
+use netsplit_judge::folder::ResultKind;
 use netsplit_judge::{
     crew::{ClusterPool, about},
     hunt::{self, HuntListener, HuntNotice, HuntResult, HuntSettings, Trial, finds},
@@ -69,6 +71,7 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
+    refuse_taken(args.out.as_deref(), ResultKind::Hunt)?;
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
     let (mut labs, _occupied) = args.cluster.labs("hunt", Some(args.labs), args.backend, &stop)?;

@@ -10,6 +10,7 @@ use std::{
 
 use miette::IntoDiagnostic;
 
+use super::run::refuse_taken;
 use super::{
     ExitCode,
     apply::span,
@@ -22,6 +23,7 @@ use crate::{
     error::HostCannot,
     pool::{Room, WatchedBy},
 };
+use netsplit_judge::folder::ResultKind;
 use netsplit_judge::{
     crew::{ClusterPool, about},
     map::{
@@ -31,6 +33,7 @@ use netsplit_judge::{
 };
 use netsplit_lab::setup::priority::Raised;
 use netsplit_model::cut::BackendChoice;
+use netsplit_model::shell;
 use netsplit_report::map::{details, listing, run_in_words, terminal, write};
 
 /// The labs that one processor carries: if netsplit watches them by commands, and if it does not.
@@ -114,6 +117,7 @@ impl From<TierName> for Tier {
 }
 
 pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
+    refuse_taken(args.out.as_deref(), ResultKind::Map)?;
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
     let processors = u32::try_from(thread::available_parallelism().map_or(1, NonZero::get)).unwrap_or(1);
@@ -183,7 +187,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     }
     applications::say_how_to_repeat(&labs[0].applications);
     if result.tiers.iter().any(|tier| tier.is_wanted && !result.complete.contains(&tier.tier)) {
-        say(&format!("to go on, repeat the command with `--out {}`", directory.display()));
+        say(&format!("to go on, repeat the command with `--out {}`", shell::word(&directory)));
     }
     Ok(if interrupt.came() { ExitCode::Interrupted } else { code })
 }

@@ -63,8 +63,20 @@ pub(super) fn shown(text: &str) -> String {
 
 /// Lists the paths of these reports on stderr.
 pub(super) fn say_reports(directory: &Path, names: &[&str]) {
+    if say_if_read_only(directory) {
+        return;
+    }
     let paths: Vec<_> = names.iter().map(|name| directory.join(name).display().to_string()).collect();
     say(&format!("reports: {}", paths.join("\n         ")));
+}
+
+/// Says that the reports of a read-only directory are the stored ones. Returns whether it is such a directory.
+pub(super) fn say_if_read_only(directory: &Path) -> bool {
+    let is_read_only = !netsplit_report::is_writable(directory);
+    if is_read_only {
+        say(&format!("{} is read-only, so netsplit has not rebuilt its reports", directory.display()));
+    }
+    is_read_only
 }
 
 /// Says that a lab is left over, and how to remove it.

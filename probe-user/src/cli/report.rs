@@ -1,6 +1,9 @@
 //! `netsplit report`.
 
-use std::path::{Path, PathBuf};
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
 
 use miette::{IntoDiagnostic, miette};
 
@@ -19,13 +22,15 @@ use netsplit_judge::{
     verdict::rebuild,
 };
 use netsplit_model::document::{self, FileKind};
-use netsplit_report::{against, before_summary, exposition, prometheus::Dialect, suite, trace_events, write};
+use netsplit_report::{
+    against, before_summary, exposition, is_writable, prometheus::Dialect, suite, trace_events, write,
+};
 
 /// Print the details of a stored result, and rebuild its reports.
 ///
 /// It opens a run, a recording, a suite, a comparison, a tuning, a hunt or a map.
 ///
-/// The record is judged again; the exit code is that of the run itself.
+/// The record is judged again; the exit code is that of the run itself. A read-only directory stays as it is.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit report runs/20261122T120000Z-primary-5432-drop
@@ -73,6 +78,14 @@ pub(super) fn run(Args { run: directory, against, format }: &Args) -> miette::Re
             ));
         }
     }
+    for directory in [directory].into_iter().chain(against) {
+        miette::ensure!(
+            !fs::read_dir(directory).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied),
+            help = "run the command as that user or with sudo, or ask for a copy",
+            "{} cannot be read: a result is open only to the user who made it",
+            directory.display()
+        );
+    }
     if let Some(old) = against {
         return against_earlier(directory, old, *format);
     }
@@ -117,7 +130,9 @@ fn against_earlier(new: &Path, old: &Path, format: Format) -> miette::Result<Exi
 
 fn of_run(directory: &Path, format: Format) -> miette::Result<ExitCode> {
     let (result, events) = rebuild(directory)?;
-    write(directory, &result, &events)?;
+    if is_writable(directory) {
+        write(directory, &result, &events)?;
+    }
     match format {
         Format::Table => show(&result, directory, output::Format::Table, before_summary, true)?,
         Format::Summary => show(&result, directory, output::Format::Table, |_, _| String::new(), false)?,
@@ -134,7 +149,9 @@ fn of_suite(directory: &Path, format: Format) -> miette::Result<ExitCode> {
         return Err(only_of_one_run(directory, "a suite", "a trace"));
     }
     let (result, runs) = suite::rebuild(directory)?;
-    suite::write(directory, &result, &runs)?;
+    if is_writable(directory) {
+        suite::write(directory, &result, &runs)?;
+    }
     let numbers = |dialect| suite::exposition(&result, &runs).text(dialect).into_diagnostic();
     match format {
         Format::OpenMetrics => print(&numbers(Dialect::OpenMetrics)?)?,

@@ -7,6 +7,7 @@ use crate::{
     agents::{ask_hosts, cuts_on, joined},
     words::listed,
 };
+use netsplit_model::shell;
 use netsplit_model::{
     agent::{Agent, OtherHosts, PutBack, RefusalReason, Refused, Removed, Request, TO_THE_END},
     causes::in_a_line,
@@ -206,20 +207,24 @@ fn no_such_cut(id: &CutId, on: &[Target]) -> Refused {
     let said = if on == "local" {
         format!("no cut {id} is in force; `netsplit status` lists the cuts")
     } else {
-        format!("no cut {id} is in force on {on}; `netsplit status --on {on}` lists the cuts there")
+        format!(
+            "no cut {id} is in force on {on}; `netsplit status --on {}` lists the cuts there",
+            shell::word(&on)
+        )
     };
     Refused::of(RefusalReason::NoSuchCut, said)
 }
 
 /// Returns the command that ends cuts on the hosts of these targets.
 pub(super) fn revert_command<'t>(cuts: &str, targets: impl Iterator<Item = &'t Target>) -> String {
-    format!("netsplit {}", revert_words(cuts, targets).join(" "))
+    format!("netsplit {}", shell::line(revert_words(cuts, targets)))
 }
 
 /// Returns the arguments of that command.
 pub(super) fn revert_words<'t>(cuts: &str, targets: impl Iterator<Item = &'t Target>) -> Vec<String> {
     let hosts: BTreeSet<Target> = targets.map(Target::host).collect();
-    let mut words = vec!["revert".to_owned(), cuts.to_owned()];
+    let mut words = vec!["revert".to_owned()];
+    words.extend(cuts.split(' ').map(str::to_owned));
     if !hosts.iter().all(Target::is_here) {
         words.extend(["--on".to_owned(), listed(hosts, ",")]);
     }

@@ -55,6 +55,7 @@ pub(super) use briefing::DryRun;
 use briefing::{dry_run, refuse_unmet};
 pub(super) use cluster::RunClusterArgs;
 pub(super) use dependents::refuse_harm_to_dependents;
+use netsplit_judge::folder::{ResultKind, Taken};
 pub(super) use policy::{PolicyArgs, PolicyFile};
 pub(super) use progress::ProgressOutput;
 pub(super) use reserve::reserve;
@@ -86,7 +87,7 @@ pub(super) struct Args {
     policy: PolicyArgs,
     #[command(flatten)]
     cluster: RunClusterArgs,
-    /// The run directory, or the suite's; must not contain a run yet. If not given, runs/TIME-NAME.
+    /// The run directory, or the suite's; it must have no run yet, and no file that the run would replace. If not given, runs/TIME-NAME.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// What to print at the end: the summary (with -v, all details), or result.json.
@@ -151,6 +152,22 @@ impl Args {
         })
     }
 
+    fn is_one_run(&self, suite: &Suite) -> bool {
+        self.single() && suite.sections.iter().all(|one| one.title.is_none())
+    }
+
+    fn refuse_taken_directory(&self, suite: &Suite) -> Result<(), Taken> {
+        let Some(directory) = &self.out else { return Ok(()) };
+        if self.is_one_run(suite) {
+            return ResultKind::Run.refuse_taken(directory);
+        }
+        ResultKind::Suite.refuse_taken(directory)?;
+        for prepared in suite.scenarios() {
+            ResultKind::Run.refuse_taken(&directory.join(&prepared.scenario().id))?;
+        }
+        Ok(())
+    }
+
     fn go_on(&self) -> GoOn {
         match (self.fail_fast, self.keep_going) {
             (true, _) => GoOn::UntilFailure,
@@ -177,6 +194,11 @@ pub(super) fn directory(out: Option<&Path>, name: &str) -> PathBuf {
     Path::new("runs").join(format!("{time}-{}", visible(name)))
 }
 
+/// Fails if a result cannot go into the directory that `--out` names.
+pub(super) fn refuse_taken(out: Option<&Path>, kind: ResultKind) -> Result<(), Taken> {
+    out.map_or(Ok(()), |directory| kind.refuse_taken(directory))
+}
+
 pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     // All files are read before anything is touched.
     let mut suite = args.suite()?.only(&args.only)?;
@@ -185,6 +207,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
         return list::list(&suite, args.format);
     }
     args.cluster.refuse_mistakes(suite.scenarios())?;
+    args.refuse_taken_directory(&suite)?;
     for scenario in suite.scenarios().map(PreparedScenario::scenario) {
         scenario.warnings().for_each(|warning| say(&format!("warning: in `{}`, {warning}", scenario.id)));
     }
@@ -220,7 +243,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     {
         fit(&mut suite, cluster, reserved.as_deref())?;
     }
-    let is_one_run = args.single() && suite.sections.iter().all(|one| one.title.is_none());
+    let is_one_run = args.is_one_run(&suite);
     if let Some(main) = labs[0].options() {
         if is_one_run {
             main.check_installed().map_err(report)?;

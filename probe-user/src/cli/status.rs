@@ -20,6 +20,7 @@ use crate::{
     words::listed,
 };
 use netsplit_judge::verdict::proof::Proven;
+use netsplit_model::shell;
 use netsplit_model::{
     agent::{PutBack, Request, TO_THE_END},
     clock::BootInstant,
@@ -128,7 +129,8 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
             listed.retain(is_of_cluster(cluster, &host));
             if listed.len() < all {
                 say(&format!(
-                    "{host} also has cuts outside this cluster; `netsplit status --on {host}` lists them"
+                    "{host} also has cuts outside this cluster; `netsplit status --on {}` lists them",
+                    shell::word(host.to_string())
                 ));
                 has_unlisted = true;
             }

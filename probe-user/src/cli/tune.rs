@@ -10,11 +10,11 @@ use std::{
 
 use miette::{IntoDiagnostic, miette};
 
+use super::run::refuse_taken;
 use super::{
     ExitCode,
     apply::span,
     cluster::report,
-    examples::shell_word,
     interrupt::Interrupt,
     lab::{LabChoice, LikeArgs, Preset, warnings::warn_of_settings},
     output::{Format, print, print_wide_summary, say, say_reports, width},
@@ -32,6 +32,7 @@ use crate::{
     twin::Twin,
     words::listed,
 };
+use netsplit_judge::folder::{CONFIRMATION, ResultKind};
 use netsplit_judge::{
     compare,
     journal::{self, Journal},
@@ -39,11 +40,10 @@ use netsplit_judge::{
 };
 use netsplit_lab::{Lab, LabError, LabName, Options, Setting, Settings};
 use netsplit_model::cluster::{Inventory, LabFacts, lab_setting};
+use netsplit_model::{private::Owner, shell};
 use rounds::Rounds;
 
 const MOST_LABS: u32 = 16;
-
-const CONFIRMATION: &str = "confirm.toml";
 
 /// Find the Patroni and HAProxy settings that meet your RTO.
 ///
@@ -105,6 +105,7 @@ fn goal(text: &str) -> Result<f64, String> {
 }
 
 pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
+    refuse_taken(args.out.as_deref(), ResultKind::Tuning)?;
     let began = Instant::now();
     let twin = args.like.twin()?;
     let settings = Settings { dynamic: args.set.clone(), tags: Vec::new() };
@@ -141,7 +142,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
         return Ok(code);
     }
     let why = if began.elapsed() > args.time { "the time of `--for` is over; " } else { "" };
-    say(&format!("{why}to go on, repeat the command with `--out {}`", shell_word(&directory)));
+    say(&format!("{why}to go on, repeat the command with `--out {}`", shell::word(&directory)));
     ended.map(|()| if interrupt.came() { ExitCode::Interrupted } else { code })
 }
 
@@ -158,7 +159,7 @@ fn question(args: &Args, twin: Option<&Twin>, options: &Options) -> miette::Resu
         checks_assumed: false,
         given: args.set.iter().map(ToString::to_string).collect(),
         lacks: Vec::new(),
-        inventory: args.like.inventory().map(shell_word),
+        inventory: args.like.inventory().map(shell::word),
         leaders_together: options.can_join_leaders(),
         other_store: None,
         ssh_ports: Vec::new(),
@@ -185,10 +186,10 @@ fn question(args: &Args, twin: Option<&Twin>, options: &Options) -> miette::Resu
 fn edit_config_command(cluster: &Inventory) -> String {
     let mut words = vec!["patronictl".to_owned()];
     if let Some(file) = &cluster.nodes[0].patroni_config {
-        words.push(format!("-c {}", shell_word(file)));
+        words.push(format!("-c {}", shell::word(file)));
     }
     words.push("edit-config".to_owned());
-    words.push(shell_word(Path::new(&cluster.scope)));
+    words.push(shell::word(&cluster.scope));
     if let Some(group) = cluster.citus_group {
         words.push(format!("--group {group}"));
     }
@@ -198,16 +199,13 @@ fn edit_config_command(cluster: &Inventory) -> String {
 /// Makes the directory, and keeps other tunings out of it while the file is open.
 fn lock(directory: &Path) -> miette::Result<File> {
     let (name, help) = (directory.display(), "name another directory with `--out`");
-    let folder = fs::create_dir_all(directory).and_then(|()| File::open(directory));
+    let folder = Owner::caller().create_folder(directory).and_then(|()| File::open(directory));
     let folder = folder.map_err(|why| miette!(help = help, "{name} cannot be written: {why}"))?;
     miette::ensure!(
         !matches!(folder.try_lock(), Err(fs::TryLockError::WouldBlock)),
         help = help,
         "another tuning is using {name}"
     );
-    let is_foreign = !directory.join(JOURNAL).exists()
-        && [RESULT, "report.html"].iter().any(|it| directory.join(it).exists());
-    miette::ensure!(!is_foreign, help = help, "{name} holds other reports");
     Ok(folder)
 }
 
@@ -287,7 +285,7 @@ pub(super) fn show_again(directory: &Path, format: Format, verbose: bool) -> mie
 }
 
 fn answer_in(directory: &Path, search: &Search) -> Answer {
-    Answer::of(search).confirmed_by(&shell_word(&directory.join(CONFIRMATION)))
+    Answer::of(search).confirmed_by(&shell::word(directory.join(CONFIRMATION)))
 }
 
 fn write_and_show(
@@ -302,20 +300,15 @@ fn write_and_show(
         (RESULT, serde_json::to_string_pretty(answer).into_diagnostic()? + "\n"),
     ];
     let names = files.each_ref().map(|(name, _)| *name);
-    netsplit_report::write_files(directory, files)?;
-    // The user may have adapted the file.
-    if answer.confirm.is_some() && !directory.join(CONFIRMATION).exists() {
-        netsplit_report::write_files(
-            directory,
-            [(
-                CONFIRMATION,
-                confirmation(
-                    &answer.question.goal,
-                    answer.question.leaders_together,
-                    &answer.question.ssh_ports,
-                ),
-            )],
-        )?;
+    if netsplit_report::is_writable(directory) {
+        netsplit_report::write_files(directory, files)?;
+        let path = directory.join(CONFIRMATION);
+        // The user may have adapted the file.
+        if answer.confirm.is_some() && !path.exists() {
+            let Question { goal, leaders_together, ssh_ports, .. } = &answer.question;
+            let written = Owner::caller().write(&path, confirmation(goal, *leaders_together, ssh_ports));
+            written.map_err(|why| miette!("{} cannot be written: {why}", path.display()))?;
+        }
     }
     say_reports(directory, &names);
     Ok(code)

@@ -62,7 +62,7 @@ pub(super) struct Args {
     /// How changes are printed.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
-    /// Record into this directory, which must not contain a run yet. RTO and RPO need --writes.
+    /// Record into this directory, which must have no run yet, and no file that the recording would replace. RTO and RPO need --writes.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     #[command(flatten)]

@@ -10,6 +10,7 @@ use std::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use netsplit_model::shell;
 use netsplit_model::{at_once, document::in_a_row};
 
 /// How long an address may take to accept a connection, if its name has others.
@@ -44,10 +45,7 @@ impl Wanted {
     pub(super) fn hints(&self) -> Vec<String> {
         let mut hints = Vec::new();
         if !self.tcp.is_empty() {
-            // A shell reads the brackets of IPv6 as a pattern.
-            let option = |to: &SocketAddr| {
-                if to.is_ipv4() { format!("--also {to}") } else { format!("--also '{to}'") }
-            };
+            let option = |to: &SocketAddr| format!("--also {}", shell::word(to.to_string()));
             let options: Vec<_> = self.tcp.iter().map(option).collect();
             hints.push(format!(
                 "netsplit refused the command's connections to other servers. To allow them, add: {}",

@@ -16,9 +16,10 @@ mod tests;
 use serde::{Deserialize, Serialize};
 
 use model::{Candidate, Goal};
+use netsplit_judge::folder::ResultKind;
 use netsplit_model::cluster::{LabFacts, Store};
 
-pub(crate) const JOURNAL: &str = "tuning.jsonl";
+pub(crate) const JOURNAL: &str = ResultKind::Tuning.record();
 
 /// A line of the journal.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -19,6 +19,7 @@ use crate::{
 };
 pub(crate) use copy::in_words;
 use netsplit_lab::{Options, setup::find::postgres_bin_of};
+use netsplit_model::shell;
 use netsplit_model::{
     agent::{Agent, Discovered, PatroniChoice, Refused, Request, Survey, TO_THE_END},
     at_once,
@@ -119,7 +120,7 @@ pub(crate) fn read(
     let refusals: Vec<_> = answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
     if refusals.len() == answers.len() {
         let why = format!("no node tells its settings:\n{}", listed(refusals, "\n"));
-        let help = format!("`netsplit doctor --cluster {}` says what is missing", file.display());
+        let help = format!("`netsplit doctor --cluster {}` says what is missing", shell::word(file));
         return Err(HostCannot::new(why, Some(help)).into());
     }
     for why in refusals {

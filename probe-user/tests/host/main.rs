@@ -8,6 +8,7 @@ mod examples;
 mod old_files;
 mod old_results;
 mod output;
+mod own_files;
 mod policies;
 mod recording;
 mod secrets;

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 /// The fields that explain a result. They may improve.
 const EXPLANATIONS: [&str; 4] = ["causes", "phases", "not_checked", "explained_first"];
 
-fn unpacked(release: &str) -> TempDir {
+pub(crate) fn unpacked(release: &str) -> TempDir {
     let archive = format!("{}/tests/host/old_results/{release}.tar.gz", env!("CARGO_MANIFEST_DIR"));
     let folder = tempfile::tempdir().unwrap();
     assert!(

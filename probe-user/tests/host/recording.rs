@@ -69,7 +69,7 @@ fn each_outage_has_its_time_its_length_and_its_reason() {
     );
     assert_says(&project, "report r --against calm", 1, &["could not write"]);
     assert_says(&project, "report calm --against r", 0, &[]);
-    assert_says(&project, DRILL, 2, &["holds no events yet"]);
+    assert_says(&project, DRILL, 2, &["holds runs already"]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::{
     fs::{self, DirBuilder, File},
     io::{self, ErrorKind, Write},
     os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, fchown, lchown},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 use rustix::{
@@ -92,6 +92,7 @@ impl Owner {
     fn write_bytes(self, path: &Path, content: &[u8]) -> io::Result<()> {
         let owner = match fs::symlink_metadata(path) {
             Ok(old) if old.is_file() => Self { uid: old.uid(), gid: old.gid() },
+            Ok(old) if !old.is_symlink() => return Err(io::Error::other("it is no regular file")),
             _ => self,
         };
         let folder = path.parent().unwrap_or(Path::new("."));
@@ -100,6 +101,20 @@ impl Owner {
         draft.as_file_mut().write_all(content)?;
         draft.persist(path).map_err(|failed| failed.error)?;
         Ok(())
+    }
+
+    /// Copies a file to the first free name of `FILE.~1~`, `FILE.~2~` and so on, as `cp --backup=numbered` does. Returns that name.
+    pub fn keep_copy(self, path: &Path) -> io::Result<PathBuf> {
+        let mut original = File::open(path)?;
+        let mut number = 1;
+        loop {
+            let copy = path.with_added_extension(format!("~{number}~"));
+            match self.create_new(&copy) {
+                Ok(mut file) => return io::copy(&mut original, &mut file).map(|_| copy),
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
+                Err(error) => return Err(error),
+            }
+        }
     }
 
     fn take(self, file: &File) {

@@ -7,6 +7,7 @@ use crate::{
     notes::{OF_SCRIPT, notes_folder, orphans_named, place_of},
     undo::summary,
 };
+use netsplit_model::shell;
 use netsplit_model::{
     agent::{PutBack, UndoScript},
     cluster::Target,
@@ -70,7 +71,7 @@ fn untrusted(note: &Path) -> LeftBehind {
              delete the note"
         ),
         node: None,
-        command: format!("rm '{}'", path.replace('\'', r"'\''")),
+        command: shell::line(["rm", &path]),
     }
 }
 

@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use super::network::{Link, Network, links, switch};
 use crate::{notes::place_of, undo::Undone};
 use netsplit_host::{ContainerError, NamespaceError, netlink::ask_of, revert_command, within};
+use netsplit_model::shell;
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Node, Target},
@@ -146,7 +147,7 @@ impl SavedLink {
             Err(NamespaceError::Open { source, .. }) if source.kind() == io::ErrorKind::NotFound => Ok(None),
             Ok(Err(error)) => Err(left(
                 format!("the link {name} cannot be restored: {error}"),
-                format!("ip link set {name} up; ip route"),
+                format!("ip link set {} up; ip route", shell::word(name)),
             )),
             Err(error) => {
                 Err(left(format!("the link {name} may be down: {}", in_a_line(&error)), revert_command()))

@@ -4,6 +4,7 @@ use miette::Diagnostic;
 use serde::{Deserialize, Serialize};
 
 use super::Target;
+use netsplit_text::shell;
 
 /// A node whose target does not have the node's address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
@@ -37,8 +38,9 @@ impl Diagnostic for Misplaced {
                 format!("correct the `transport` or the `address` of `{node}` in the inventory")
             }
             Target::Netns(name) => format!(
-                "correct the `transport` or the `address` of `{node}` in the inventory; `ip -n {name} address` lists the \
-                 addresses there"
+                "correct the `transport` or the `address` of `{node}` in the inventory; `ip -n {} address` lists the \
+                 addresses there",
+                shell::word(name)
             ),
         }))
     }

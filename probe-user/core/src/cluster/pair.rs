@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::{Inventory, Node, Observer, Site, SiteMistake, Sites, Timings};
 use crate::system::{SystemKind, Word};
+use netsplit_text::shell;
 
 /// The keys of Patroni's `standby_cluster` with which a site replays the other one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -168,12 +169,7 @@ impl Inventory {
             SiteChange::Promote => "standby_cluster=null".to_owned(),
             SiteChange::Demote => format!("standby_cluster={}", json!(self.standby_section(site))),
         });
-        let quoted = |word: &String| {
-            let is_plain =
-                word.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_=/.".contains(letter));
-            if is_plain { word.clone() } else { format!("'{}'", word.replace('\'', r"'\''")) }
-        };
-        words.iter().map(quoted).collect::<Vec<_>>().join(" ")
+        shell::line(words)
     }
 
     /// Returns what keeps these sites from being a pair. The inventory must have taken their clusters.

@@ -15,6 +15,7 @@ use crate::{
     system::Word,
 };
 use netsplit_text::document::{self, Problems, Rejected, did_you_mean};
+use netsplit_text::private::Owner;
 
 /// The sites of a cluster, by their names.
 pub type Sites = BTreeMap<Word, Site>;
@@ -164,8 +165,7 @@ impl InventoryFile {
         }
         let text = inventory.to_toml().and_then(|text| Ok(text + &SiteTables::text(&self.sites)?));
         let text = text.map_err(|error| write(io::Error::other(error)))?;
-        let draft = path.with_extension("toml.new");
-        fs::write(&draft, text).and_then(|()| fs::rename(&draft, path)).map_err(write)
+        Owner::caller().write(path, text).map_err(write)
     }
 
     /// Returns the file as a run's directory keeps it.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::Connection;
 use crate::{change::UndoableChange, session::Order};
+use netsplit_model::shell;
 use netsplit_model::{
     agent::{
         ActionOutcome, ActionRequest, LinkChange, LinkRequest, Operation, PutBack, RefusalReason, Refused,
@@ -90,7 +91,7 @@ impl Connection {
             return undone.map(|outcome| outcome.said).map_err(|refused| LeftBehind {
                 what: format!("a link may still be down: {}", in_a_line(&refused)),
                 node: Some(node),
-                command: format!("netsplit revert --all --on {host}"),
+                command: format!("netsplit revert --all --on {}", shell::word(host.to_string())),
             });
         }
         let UndoableChange::Server(node, server) = change else {
@@ -120,7 +121,7 @@ impl Connection {
                 .and_then(|cluster| cluster.machine(&node))
             {
                 Some(known) if !known.leaves_to_manager(server) => {
-                    format!("systemctl restart {}", known.unit(server))
+                    format!("systemctl restart {}", shell::word(known.unit(server)))
                 }
                 _ => "pkill -CONT postgres".to_owned(),
             },

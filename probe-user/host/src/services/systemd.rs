@@ -112,7 +112,7 @@ impl ServiceManager for Systemd {
     }
 
     fn remedy(&self, server: Server, node: &Node) -> String {
-        format!("systemctl restart {}", self.unit(server, node))
+        format!("systemctl restart {}", netsplit_model::shell::word(self.unit(server, node)))
     }
 }
 

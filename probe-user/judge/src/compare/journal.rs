@@ -7,9 +7,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Factor;
+use crate::folder::ResultKind;
 use crate::journal::{self, JournalError};
 
-pub const JOURNAL: &str = "comparison.jsonl";
+pub const JOURNAL: &str = ResultKind::Comparison.record();
 
 /// A line of a comparison's journal.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]

@@ -7,11 +7,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Harm, Recipe};
+use crate::folder::ResultKind;
 use crate::journal::{self, JournalError};
 use netsplit_model::events::Environment;
 use netsplit_record::Figures;
 
-pub const JOURNAL: &str = "hunt.jsonl";
+pub const JOURNAL: &str = ResultKind::Hunt.record();
 
 /// A line of the hunt's journal.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]

@@ -6,6 +6,7 @@ use toml_edit::Value;
 
 use super::{End, Flow, Layout, MapPool, MapTrial, Shape, Survey, Tier, flows::Flows};
 use crate::crew::search::{Cause, NoOutcome, TrialRun};
+use crate::folder::SWITCHOVERS;
 use netsplit_model::{
     accept::Accept,
     causes::{Failure, in_a_line},
@@ -102,7 +103,7 @@ impl Aim<'_> {
                     "title = \"The lead goes back\"\nexpect = []\n[[step]]\nswitchover = {}",
                     Value::from(&node.name)
                 );
-                let (directory, id) = (&self.directory.join("switchovers"), &format!("{id}-{attempt}"));
+                let (directory, id) = (&self.directory.join(SWITCHOVERS), &format!("{id}-{attempt}"));
                 // The next look at the roles shows whether it worked.
                 let _ = TrialRun { scenario, accept: &Accept::default(), directory, id }.on(pool, drop);
             } else if pool.is_lab() && (!has_patroni || attempt % 3 == 2) {

@@ -7,10 +7,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Layout, LeaderIs, LeaderLoss, Outcome, SeenFlow, Shape, Tier, Times};
+use crate::folder::ResultKind;
 use crate::journal::{self, JournalError};
 use netsplit_model::events::Environment;
 
-pub const JOURNAL: &str = "map.jsonl";
+pub const JOURNAL: &str = ResultKind::Map.record();
 
 /// A line of the map's journal.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]

@@ -1,18 +1,20 @@
 //! The copies of the scenario, the inventory and the applications that a run's directory keeps, and the secrets that stay out of it.
 
-use std::{fs, path::Path, sync::Arc};
+use std::{path::Path, sync::Arc};
 
 use super::{
     RunError,
     logs::{Logs, OutputFilter, Searched},
 };
 use crate::{
+    folder::ResultKind,
     recorder::Recorder,
     verdict::{INVENTORY, SCENARIO},
 };
 use netsplit_model::{
     application::Application,
     cluster::{Inventory, InventoryFile, Sites},
+    private::Owner,
     secrets::{KNOWN, Secrets},
 };
 use netsplit_scenario::Scenario;
@@ -27,6 +29,7 @@ pub(super) fn begin(
     applications: &[Application],
     logs: Logs,
 ) -> Result<(Recorder, Scenario), RunError> {
+    ResultKind::Run.refuse_taken(directory)?;
     let mut secrets = Secrets::clone(&KNOWN.now());
     secrets.add_inventory(inventory);
     secrets.add_scenario(&scenario.text);
@@ -41,7 +44,7 @@ pub(super) fn begin(
     let recorder = Recorder::masking(directory, Arc::clone(&secrets))?.behind(|sink| filter.before(sink));
     let keep = |name: &str, text: &str| {
         let path = directory.join(name);
-        fs::write(&path, text).map_err(|source| RunError::Keep { path, source })
+        Owner::caller().write(&path, text).map_err(|source| RunError::Keep { path, source })
     };
     keep(SCENARIO, &kept.text)?;
     for application in applications {
@@ -63,6 +66,8 @@ fn masked(scenario: &Scenario, secrets: &Secrets) -> Scenario {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -63,6 +63,7 @@ pub use sides::observer_warning;
 #[doc(hidden)]
 pub use typos::likely_typos;
 
+use crate::folder::Taken;
 use crate::{
     journal::JournalError,
     recorder::{RecordError, Recorder},
@@ -104,6 +105,9 @@ impl Waits {
 /// Why a run could not begin, or why its reports could not be written.
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
 pub enum RunError {
+    #[error(transparent)]
+    #[diagnostic(transparent)]
+    Taken(#[from] Taken),
     /// The record cannot be written.
     #[error(transparent)]
     Record(#[from] RecordError),

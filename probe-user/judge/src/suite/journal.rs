@@ -7,10 +7,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Suite;
+use crate::folder::ResultKind;
 use crate::journal::{self, JournalError};
 use netsplit_scenario::{PreparedScenario, Row};
 
-pub const JOURNAL: &str = "suite.jsonl";
+pub const JOURNAL: &str = ResultKind::Suite.record();
 
 /// A line of a suite's journal.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]

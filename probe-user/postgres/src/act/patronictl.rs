@@ -8,6 +8,7 @@ use crate::observe::patroni::roles::roles_now;
 use netsplit_act::{ActError, ActionContext};
 use netsplit_host::{PATRONICTL_CONFIG, Program, ProgramError, is_here, within};
 use netsplit_model::clock::wait_for;
+use netsplit_model::shell;
 use netsplit_model::{
     agent::{PatroniChange, PatroniRequest},
     cluster::{Inventory, Node, Target},
@@ -25,7 +26,7 @@ pub(super) fn ask(
     context: &ActionContext<'_>,
 ) -> Result<Answered, ActError> {
     let arguments = &request.arguments;
-    let words = format!("patronictl {}", arguments.join(" "));
+    let words = format!("patronictl {}", shell::line(arguments));
     let (command, place) = command(arguments, members, context)?;
     let answer = Answered { request: words.clone(), ..Answered::default() };
     let program = Program { command, words };

@@ -19,10 +19,11 @@ use overlay::{Pictures, essence};
 
 use crate::{
     Paint, ReportError,
-    directory::{json, write_files},
+    directory::json,
     document::{Text, html::html, markdown::markdown as as_markdown, terminal::Terminal},
     lanes::lanes,
     run_files::rebuild_runs,
+    written::{is_writable, write_files},
 };
 use netsplit_judge::{
     compare::{Comparison, ComparisonJournalEntry, Run, read_journal},
@@ -97,6 +98,8 @@ pub fn rebuild(directory: &Path) -> Result<Comparison, ReportError> {
         pictures.insert(name.to_owned(), essence(lanes(events)));
     })?;
     let comparison = Comparison::of(&name(directory), &entries, &runs);
-    write_all(directory, &comparison, &pictures)?;
+    if is_writable(directory) {
+        write_all(directory, &comparison, &pictures)?;
+    }
     Ok(comparison)
 }

@@ -6,15 +6,17 @@ mod map;
 mod tests;
 mod top;
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use crate::{
     Paint, ReportError, WarnedRuns,
-    directory::{json, write_files},
+    directory::json,
     document::{html::html, markdown::markdown, terminal::Terminal},
+    written::{Written, is_writable},
 };
 use document::{document, sections};
 use netsplit_judge::{
+    folder::FINDS,
     hunt::{Find, HuntJournalEntry, HuntResult, read_journal},
     record::{FigureKind, Figures},
     verdict::{
@@ -25,26 +27,23 @@ use netsplit_judge::{
 };
 use netsplit_model::document::counted;
 
-/// The folder with the scenarios of the finds.
-const FINDS: &str = "finds";
-
 /// Writes every report of a hunt into its directory, and a scenario for each find.
 pub fn write(directory: &Path, result: &HuntResult) -> Result<(), ReportError> {
-    let path = directory.join(FINDS);
-    // A hunt that went on may have other finds now.
-    let cleared = if path.exists() { fs::remove_dir_all(&path) } else { Ok(()) };
-    cleared.and_then(|()| fs::create_dir_all(&path)).map_err(|source| ReportError::Write { path, source })?;
-    write_files(&directory.join(FINDS), result.finds.iter().map(|find| (file(find), find.scenario.clone())))?;
+    let mut written = Written::load(directory);
+    written
+        .scenarios(FINDS, &result.finds.iter().map(|find| (file(find), find.scenario.clone())).collect())?;
     let document = document(result, directory);
     let files =
         [(RESULT, json(result)?), ("report.md", markdown(&document)), ("report.html", html(&document))];
-    write_files(directory, files)
+    written.finish_with(files)
 }
 
 /// Calculates the result of a hunt again from its journal, and writes its reports again.
 pub fn rebuild(directory: &Path) -> Result<HuntResult, ReportError> {
     let result = HuntResult::of(&name(directory), &read_journal(directory)?);
-    write(directory, &result)?;
+    if is_writable(directory) {
+        write(directory, &result)?;
+    }
     Ok(result)
 }
 

@@ -14,14 +14,16 @@ mod tables;
 mod tests;
 mod top;
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use crate::{
     Paint, ReportError,
-    directory::{json, write_files},
+    directory::json,
     document::{Link, Text, html::html, markdown::markdown, terminal::Terminal},
+    written::{Written, is_writable},
 };
 use netsplit_judge::{
+    folder::CUTS,
     map::{CutResult, MapResult, read_journal},
     verdict::{RESULT, name},
 };
@@ -30,25 +32,23 @@ use document::document;
 pub use listing::listing;
 pub use outcome::of_run as run_in_words;
 
-/// The folder with the scenario of each cut.
-const CUTS: &str = "cuts";
-
 /// Writes every report of a map into its directory, and a scenario for each cut that has an outcome.
 pub fn write(directory: &Path, result: &MapResult) -> Result<(), ReportError> {
-    let path = directory.join(CUTS);
-    fs::create_dir_all(&path).map_err(|source| ReportError::Write { path: path.clone(), source })?;
+    let mut written = Written::load(directory);
     let failovers: Vec<_> = result.cuts.iter().filter_map(CutResult::at_next_failover).collect();
-    write_files(&path, result.cuts.iter().chain(&failovers).filter_map(scenario))?;
+    written.scenarios(CUTS, &result.cuts.iter().chain(&failovers).filter_map(scenario).collect())?;
     let document = document(result);
     let files =
         [(RESULT, json(result)?), ("report.md", markdown(&document)), ("report.html", html(&document))];
-    write_files(directory, files)
+    written.finish_with(files)
 }
 
 /// Calculates the result of a map again from its journal, and writes its reports again.
 pub fn rebuild(directory: &Path) -> Result<MapResult, ReportError> {
     let result = MapResult::of(&name(directory), &read_journal(directory)?);
-    write(directory, &result)?;
+    if is_writable(directory) {
+        write(directory, &result)?;
+    }
     Ok(result)
 }
 

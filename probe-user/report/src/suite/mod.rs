@@ -22,9 +22,10 @@ use std::{collections::BTreeMap, path::Path};
 
 use crate::{
     ReportError,
-    directory::{json, write_files},
+    directory::json,
     document::{html::html, markdown::markdown},
     run_files::rebuild_runs,
+    written::write_files,
 };
 use netsplit_judge::{
     suite::{SuiteJournalEntry, SuiteResult, read_journal},

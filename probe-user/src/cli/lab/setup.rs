@@ -11,6 +11,7 @@ use crate::{
 };
 use netsplit_lab::setup::{Installer, Needs, SetupError, System, patroni};
 use netsplit_model::cluster::lab_setting;
+use netsplit_model::shell;
 
 /// Install the servers that a lab runs: PostgreSQL, etcd, HAProxy, Patroni, pgbouncer, keepalived and dnsmasq.
 ///
@@ -76,7 +77,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     }
     if let Some(file) = &args.system {
         let verb = if args.hosts { "hosts" } else { "up" };
-        say(&format!("next: netsplit lab {verb} --system {}", examples::shell_word(file)));
+        say(&format!("next: netsplit lab {verb} --system {}", shell::word(file)));
         return Ok(ExitCode::Success);
     }
     let (folder, demo) = (examples::FOLDER, examples::DEMO);

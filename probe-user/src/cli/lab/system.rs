@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::cli::{cluster::report, examples};
 use netsplit_lab::{Setting, SystemOptions};
+use netsplit_model::shell;
 use netsplit_model::{
     cluster::lab_setting::{SITES, SITES_ROUND_TRIP},
     document::{LoadError, list_of},
@@ -62,7 +63,7 @@ impl SystemArgs {
         }
         system.nodes = self.nodes.or(system.nodes);
         let set = set.iter().map(ToString::to_string).collect();
-        let options = SystemOptions { system, set, file: examples::shell_word(file) };
+        let options = SystemOptions { system, set, file: shell::word(file) };
         options.check().map_err(report)?;
         Ok(Some(options))
     }

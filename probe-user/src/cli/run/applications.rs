@@ -6,10 +6,11 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 
 use crate::{
     agents::{agent_on, refused},
-    cli::{examples::shell_word, output::say},
+    cli::output::say,
     words::listed,
 };
 use netsplit_host::script;
+use netsplit_judge::folder::APPLICATIONS;
 use netsplit_judge::scenario::Impossible;
 use netsplit_model::{
     agent::{NamespaceId, Refused, Request, TO_THE_END},
@@ -17,9 +18,7 @@ use netsplit_model::{
     cluster::Inventory,
     secrets::KNOWN,
 };
-
-/// The file in which a hunt or a map keeps its applications.
-const KEPT: &str = "applications.txt";
+use netsplit_model::{private::Owner, shell};
 
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct ApplicationArgs {
@@ -114,7 +113,7 @@ pub(in crate::cli) fn reach(all: &[Application]) -> miette::Result<()> {
 pub(in crate::cli) fn keep(all: &[Application], directory: &Path, journal: &str) -> miette::Result<()> {
     let mut texts: Vec<_> = all.iter().map(kept_text).collect();
     texts.sort();
-    let (text, path) = (texts.join("\n"), directory.join(KEPT));
+    let (text, path) = (texts.join("\n"), directory.join(APPLICATIONS));
     let earlier = fs::read_to_string(&path).unwrap_or_default();
     if earlier == text {
         return Ok(());
@@ -132,7 +131,8 @@ pub(in crate::cli) fn keep(all: &[Application], directory: &Path, journal: &str)
             if earlier.is_empty() { "no" } else { "other" }
         ));
     }
-    let written = fs::create_dir_all(directory).and_then(|()| fs::write(&path, text));
+    let owner = Owner::caller();
+    let written = owner.create_folder(directory).and_then(|()| owner.write(&path, text));
     written.into_diagnostic().wrap_err_with(|| format!("{} cannot be written", path.display()))
 }
 
@@ -146,7 +146,7 @@ pub(in crate::cli) fn say_how_to_repeat(all: &[Application]) {
     if all.is_empty() {
         return;
     }
-    let options = all.iter().map(|one| format!("--app {}", shell_word(Path::new(&one.argument()))));
+    let options = all.iter().map(|one| format!("--app {}", shell::word(one.argument())));
     say(&format!("to repeat a run, give its scenario to `netsplit run` with {}", listed(options, " ")));
 }
 
@@ -187,7 +187,11 @@ pub(super) mod tests {
             for second in &sets {
                 assert_eq!(keep(second, folder.path(), "j").is_ok(), first == second);
             }
-            assert!(!fs::read_to_string(folder.path().join(KEPT)).unwrap_or_default().contains("kept-pw-1"));
+            assert!(
+                !fs::read_to_string(folder.path().join(APPLICATIONS))
+                    .unwrap_or_default()
+                    .contains("kept-pw-1")
+            );
         }
     }
 }

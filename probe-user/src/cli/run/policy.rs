@@ -6,9 +6,10 @@ use miette::ensure;
 
 use crate::{
     agents::{refused, roles_of},
-    cli::{apply::span, examples::shell_word},
+    cli::apply::span,
 };
 use netsplit_judge::map::{LeaderEvent, PolicyRun};
+use netsplit_model::shell;
 use netsplit_model::{
     cluster::Inventory,
     policy::{self, Policy, Role},
@@ -48,7 +49,7 @@ impl<'t> PolicyFile<'t> {
             policy.roles().all(|role| *role != Role::Local),
             help = format!(
                 "`netsplit apply {} --for 30s` cuts this machine; for a cluster, write node = \"@leader\" or a node's name in the policy",
-                shell_word(file)
+                shell::word(file)
             ),
             "{} is a policy for `local`, which is no node of a cluster",
             file.display()

@@ -4,7 +4,6 @@ use std::{collections::BTreeMap, path::Path};
 
 use crate::cli::{
     ExitCode,
-    examples::shell_word,
     output::{Format, print_summary, say, width},
     wrap::height,
 };
@@ -12,6 +11,7 @@ use netsplit_judge::{
     suite::{SuiteResult, SuiteVerdict},
     verdict::{RunResult, RunVerdict},
 };
+use netsplit_model::shell;
 use netsplit_report::{Paint, closing, first_screen, suite};
 
 /// Prints a result on stdout, and the paths of its reports on stderr. `draw` makes what stands before the summary.
@@ -41,7 +41,7 @@ pub(in crate::cli) fn print_closing(
         return print_summary(|paint| closing(result, paint));
     }
     let hint = if result.has_begun() {
-        format!("All details: `netsplit report {}`", shell_word(directory))
+        format!("All details: `netsplit report {}`", shell::word(directory))
     } else {
         String::new()
     };
@@ -63,6 +63,9 @@ pub(in crate::cli) fn show_suite(
 }
 
 pub(in crate::cli) fn name_reports(directory: &Path) {
+    if crate::cli::output::say_if_read_only(directory) {
+        return;
+    }
     let page = directory.join("report.html");
     say(&format!("report: {}, and beside it report.md, result.json and junit.xml", page.display()));
 }

@@ -1,7 +1,6 @@
 //! `watch --out`: the runner records in one thread, and the live view shows its events in another.
 
 use std::{
-    io,
     path::Path,
     sync::{
         atomic::{AtomicBool, Ordering},
@@ -28,8 +27,8 @@ use crate::{
 };
 use netsplit_fleet::{Fleet, FleetMember};
 use netsplit_judge::{
-    recorder::{EVENTS_FILE, RecordError},
-    runner::{Cluster, Connect, Cutting, Logs, RunError, RunListener, RunNotice, run},
+    folder::ResultKind,
+    runner::{Cluster, Connect, Cutting, Logs, RunListener, RunNotice, run},
     scenario::{PreparedScenario, Scenario},
 };
 use netsplit_model::{
@@ -51,14 +50,7 @@ pub(super) fn record(
     view: &mut View,
     verbose: bool,
 ) -> miette::Result<ExitCode> {
-    let path = directory.join(EVENTS_FILE);
-    if path.exists() {
-        return Err(RunError::from(RecordError::Create {
-            path,
-            source: io::ErrorKind::AlreadyExists.into(),
-        })
-        .into());
-    }
+    ResultKind::Run.refuse_taken(directory)?;
     let InventoryFile { inventory, sites } = InventoryFile::load(file)?;
     let logs = args.logs.choice();
     let logs = if crate::pool::standing_lab(&inventory).is_some() { logs.in_a_lab() } else { logs };

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::rest::NO_REST;
+use netsplit_model::shell;
 use netsplit_model::{
     agent::{Ability, CheckResult},
     cluster::{Inventory, PatroniSetup, Timings, is_on},
@@ -95,7 +96,7 @@ pub(crate) fn settings(
     }
     if is_on(dynamic, "pause") {
         let seen = "it is on, so Patroni neither starts PostgreSQL again nor promotes a standby".to_owned();
-        let fix = format!("`patronictl resume {}` ends it", cluster.scope);
+        let fix = format!("`patronictl resume {}` ends it", shell::word(&cluster.scope));
         findings.push(CheckResult::fails(CheckResult::MAINTENANCE, Ability::Missing, seen, &fix));
     }
     findings

@@ -1,9 +1,8 @@
 //! `netsplit discover`.
 
 use std::{
-    fs::{self, File, OpenOptions, Permissions},
+    fs,
     io::{self, Write},
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
@@ -14,8 +13,10 @@ use super::{
     lab::system::load_by,
     output::{print, say},
 };
-use crate::discover::{self, Context, DescribedSystem, Named, Query, RealHosts};
-use netsplit_model::{cluster::InventoryFile, system::SystemFile};
+use crate::discover::{self, Context, DescribedSystem, Merged, Named, OldInventory, Query, RealHosts};
+use netsplit_model::{
+    cluster::InventoryFile, document::text_of_file, private::Owner, shell, system::SystemFile,
+};
 
 /// Find a cluster from any of its nodes, and write its inventory.
 ///
@@ -46,10 +47,10 @@ pub(super) struct Args {
     /// A node, or a host with HAProxy: `ssh:[USER@]HOST[:PORT]`, `container:NAME`, `netns:NAME`, `local` or `pod:[NAMESPACE/]NAME`; or the pods with some labels: `pods:[NAMESPACE/]SELECTOR`; or the containers of a project of Compose: `compose:PROJECT`
     #[arg(value_name = "TARGET", required = true)]
     targets: Vec<Named>,
-    /// The inventory to write; `-` prints it
+    /// The inventory to write, which only you can read; `-` prints it
     #[arg(long, value_name = "FILE", default_value = "inventory.toml")]
     out: PathBuf,
-    /// Replace the file if it exists. Keep its `[accept]`, `[client]`, `[[clients]]`, `[observer]`, `[site]` and `virtual_address` if it is about the same cluster
+    /// Update the file if it exists. Your comments and all keys that netsplit does not find stay, and `FILE.~1~` keeps the old file
     #[arg(long)]
     force: bool,
     /// The Patroni to take if a host has several: its scope, `SCOPE/GROUP` for Citus, its member's name, its configuration file or its
@@ -72,13 +73,18 @@ pub(super) struct Args {
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let old = replaced(args)?;
-    let found = discover::find(&query(args)?, old, &Context { hosts: &RealHosts, notify: &say })?;
+    let context = Context { hosts: &RealHosts, notify: &say };
+    let found = discover::find(&query(args)?, old.as_ref().map(|old| old.file.clone()), &context)?;
+    let merged = found.merged(old.as_ref())?;
     if args.out == Path::new("-") {
-        print(&found.inventory)?;
+        print(&merged.text)?;
     } else {
-        write(&args.out, &found.inventory, args.force)?;
-        let file = args.out.display();
-        say(&format!("wrote {file}: {}", found.summary));
+        let copy = write(&args.out, &merged.text, args.force)?;
+        say(&format!("wrote {}: {}", args.out.display(), found.summary));
+        if let Some(copy) = copy {
+            say_what_stays(&merged, &copy);
+        }
+        let file = shell::word(&args.out);
         say(&if args.plain {
             format!(
                 "next: `netsplit apply --cluster {file} --topology edge NODE NODE --action drop --for 30s` cuts two apart"
@@ -111,33 +117,35 @@ fn query(args: &Args) -> miette::Result<Query> {
 }
 
 /// Reads the inventory that `--force` replaces. An empty file has nothing to keep.
-fn replaced(args: &Args) -> miette::Result<Option<InventoryFile>> {
-    let has_text = fs::metadata(&args.out).is_ok_and(|file| file.is_file() && file.len() > 0);
-    if !args.force || !has_text {
+fn replaced(args: &Args) -> miette::Result<Option<OldInventory>> {
+    if !args.force || !has_text(&args.out) {
         return Ok(None);
     }
     let unread = || {
-        let file = args.out.display();
         format!(
-            "`--force` keeps `[accept]` and `[client]` of {file}, but cannot read them: correct or delete the file"
+            "`--force` keeps your keys of {}, but cannot read them: correct or delete the file",
+            args.out.display()
         )
     };
-    InventoryFile::load(&args.out).map(Some).wrap_err_with(unread)
+    let file = InventoryFile::load(&args.out).wrap_err_with(unread)?;
+    let text = text_of_file(&args.out).into_diagnostic().wrap_err_with(unread)?;
+    Ok(Some(OldInventory { text, file }))
 }
 
-fn write(path: &Path, text: &str, force: bool) -> miette::Result<()> {
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).create_new(!force);
-    let has_password = text.lines().any(|line| !line.starts_with('#') && line.contains("password="));
-    let fill = |mut file: File| {
-        if has_password {
-            file.set_permissions(Permissions::from_mode(0o600))?;
-        }
-        file.write_all(text.as_bytes())
+fn has_text(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() > 0)
+}
+
+/// Returns the copy of the old file, if that had another text.
+fn write(path: &Path, text: &str, force: bool) -> miette::Result<Option<PathBuf>> {
+    let written = if force && path.exists() {
+        replace(path, text)
+    } else {
+        Owner::caller().create_new(path).and_then(|mut file| file.write_all(text.as_bytes())).map(|()| None)
     };
-    match options.open(path).and_then(fill) {
+    match written {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(miette!(
-            help = "`--force` replaces it, and `--out FILE` writes another",
+            help = "`--force` updates it, and `--out FILE` writes another",
             "{} exists",
             path.display()
         )),
@@ -145,6 +153,32 @@ fn write(path: &Path, text: &str, force: bool) -> miette::Result<()> {
             written.into_diagnostic().wrap_err_with(|| format!("{} cannot be written", path.display()))
         }
     }
+}
+
+fn replace(path: &Path, text: &str) -> io::Result<Option<PathBuf>> {
+    let (owner, mut copy) = (Owner::caller(), None);
+    if has_text(path) && fs::read(path)? != text.as_bytes() {
+        copy = Some(owner.keep_copy(path)?);
+    }
+    // The user's link to the inventory stays a link.
+    owner.write(&fs::canonicalize(path)?, text)?;
+    Ok(copy)
+}
+
+/// Names keys, and no values: these can be secrets.
+fn say_what_stays(merged: &Merged, copy: &Path) {
+    if merged.is_unrelated {
+        say(
+            "the old inventory is about a cluster with another scope or other nodes, so its keys are not in the new one, except `protect`",
+        );
+    }
+    if !merged.kept.is_empty() {
+        say(&format!("kept, and not discovered: {}", merged.kept.join(", ")));
+    }
+    if !merged.changed.is_empty() {
+        say(&format!("changed or removed: {}", merged.changed.join(", ")));
+    }
+    say(&format!("the old inventory is now {}", copy.display()));
 }
 
 #[cfg(test)]
@@ -172,11 +206,11 @@ mod tests {
         let out = folder.path().join("inventory.toml");
         let unforced = args(&out, false);
         let args = args(&out, true);
-        assert_eq!(replaced(&args).expect("no file"), None);
+        assert!(replaced(&args).expect("no file").is_none());
         for (text, is_refused) in [("", false), ("[client]\nconect = \"host=10.0.0.9\"\n", true)] {
             fs::write(&out, text).expect("a file");
             assert_eq!(replaced(&args).is_err(), is_refused, "{text}");
-            assert_eq!(replaced(&unforced).expect("the file is not read"), None);
+            assert!(replaced(&unforced).expect("the file is not read").is_none());
         }
     }
 }

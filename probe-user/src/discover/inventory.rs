@@ -7,7 +7,10 @@ use super::{
     search::DiscoveredCluster,
 };
 use crate::words::listed;
-use netsplit_model::cluster::{Inventory, Node, Protected, SiteTables, Sites};
+use netsplit_model::{
+    cluster::{Inventory, Node, Protected, SiteTables, Sites, Target},
+    shell,
+};
 
 impl DiscoveredCluster {
     /// Returns the tables of the old sites, if the cluster still has their machines.
@@ -23,18 +26,15 @@ impl DiscoveredCluster {
         SiteTables::text(sites).into_diagnostic()
     }
 
-    /// Keeps what only the operator knows of the cluster.
+    /// Takes the keys of the old inventory that the rest of the search needs, or that replace what it finds.
     pub(super) fn keep_old_tables(&mut self, mut old: Inventory, notify: Notify<'_>) {
         let Some(cluster) = &mut self.cluster else { return };
-        let is_known = |node: &Node| old.nodes.iter().any(|known| is_same_machine(known, node));
-        if old.scope_and_group() != cluster.scope_and_group() || !cluster.nodes.iter().any(is_known) {
-            if old.client.is_some() || !old.clients.is_empty() || !old.accept.is_default() {
-                notify(
-                    "not keeping [accept] and [client], because the old inventory is about a cluster with another scope or other nodes",
-                );
-            }
+        // An operator reaches each cluster in the same way.
+        cluster.protect.clone_from(&old.protect);
+        if !is_same_cluster(&old, cluster) {
             return;
         }
+        keep_old_nodes(cluster, &old, &mut self.notes);
         // The operator has not written this client, and it would keep the port of another section.
         let port = |cluster: &Inventory| cluster.haproxy.as_ref().map(|haproxy| haproxy.primary.port());
         if has_client_of_haproxy(&old)
@@ -117,9 +117,15 @@ impl DiscoveredCluster {
         // The inventory need not list netsplit's own sessions between nodes, because netsplit protects them by itself.
         let is_node =
             |way: &&Protected| cluster.machines().iter().any(|node| way.addresses.contains(&node.address));
-        cluster.protect = self.way_in.iter().filter(|way| !is_node(way)).copied().collect();
-        if cluster.profile().unwatched.is_some() {
-            let title = format!("The hosts that `netsplit discover --plain {}` found.", listed(targets, " "));
+        let ways: Vec<Protected> = self.way_in.iter().filter(|way| !is_node(way)).copied().collect();
+        for way in ways {
+            if !cluster.protect.contains(&way) {
+                cluster.protect.push(way);
+            }
+        }
+        let targets = shell::line(targets.iter().map(ToString::to_string));
+        if is_plain(cluster) {
+            let title = format!("The hosts that `netsplit discover --plain {targets}` found.");
             return cluster.written(&title, &self.notes).into_diagnostic();
         }
         let passwords = if self.has_password {
@@ -128,16 +134,15 @@ impl DiscoveredCluster {
             "netsplit added no passwords: they stay on the hosts."
         };
         let title = format!(
-            "The cluster `{}`, as `netsplit discover {}` found it. {passwords}",
-            full_name(cluster),
-            listed(targets, " ")
+            "The cluster `{}`, as `netsplit discover {targets}` found it. {passwords}",
+            full_name(cluster)
         );
         cluster.written(&title, &self.notes).into_diagnostic()
     }
 
     pub(super) fn in_words(&self) -> String {
         let Some(cluster) = &self.cluster else { return "nothing".to_owned() };
-        if cluster.profile().unwatched.is_some() {
+        if is_plain(cluster) {
             return listed(
                 cluster.nodes.iter().map(|node| format!("{} at {}", node.name, node.address)),
                 ", ",
@@ -173,6 +178,55 @@ impl DiscoveredCluster {
     }
 }
 
+/// Returns whether an inventory has only hosts, and no system.
+pub(super) fn is_plain(cluster: &Inventory) -> bool {
+    cluster.profile().unwatched.is_some()
+}
+
+fn is_under_patroni(cluster: &Inventory) -> bool {
+    cluster.profile().has("[patroni]")
+}
+
+/// Returns whether the keys of an old inventory are meant for the cluster that netsplit has found.
+pub(super) fn is_same_cluster(old: &Inventory, found: &Inventory) -> bool {
+    let is_known = |node: &Node| old.nodes.iter().any(|known| is_same_machine(known, node));
+    if !found.nodes.iter().any(is_known) {
+        return false;
+    }
+    if is_plain(old) || is_plain(found) {
+        return true;
+    }
+    let scope = |cluster: &Inventory| is_under_patroni(cluster).then(|| cluster.scope_and_group());
+    scope(old) == scope(found) && old.is_pair() == found.is_pair()
+}
+
+/// Keeps the operator's nodes and their names, unless Patroni or Kubernetes says which nodes there are.
+fn keep_old_nodes(cluster: &mut Inventory, old: &Inventory, notes: &mut [(String, String)]) {
+    if is_under_patroni(cluster) || cluster.is_pair() || cluster.kubernetes.is_some() {
+        return;
+    }
+    // The commands of such a system know a node by its host's name.
+    let has_fixed_names = cluster.system.as_ref().is_some_and(|it| it.fenced.is_some() || it.links.is_some());
+    for known in &old.nodes {
+        if cluster.node(&known.name).is_some() {
+            continue;
+        }
+        match cluster.nodes.iter().position(|node| node.transport == known.transport) {
+            Some(_) if has_fixed_names => {}
+            Some(index) => {
+                let found_name = std::mem::replace(&mut cluster.nodes[index].name, known.name.clone());
+                for (about, _) in notes.iter_mut().filter(|(about, _)| *about == found_name) {
+                    about.clone_from(&known.name);
+                }
+            }
+            // Containers come and go with their project.
+            None if matches!(known.transport, Target::Container(_)) => {}
+            None if cluster.nodes.iter().any(|node| node.address == known.address) => {}
+            None => cluster.nodes.push(known.clone()),
+        }
+    }
+}
+
 /// Keeps what the operator has written about a store that netsplit does not watch.
 fn keep_old_store(cluster: &mut Inventory, old: &Inventory) {
     if !cluster.etcd_urls().is_empty() || cluster.patroni.store != old.patroni.store {
@@ -204,7 +258,7 @@ fn full_name(cluster: &Inventory) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::cluster::{Client, HaproxyEndpoints, Target, Timings};
+    use netsplit_model::cluster::{Client, HaproxyEndpoints, Timings};
 
     #[test]
     fn each_member_of_the_store_gets_one_machine_with_its_own_name() {
@@ -252,6 +306,24 @@ mod tests {
             let written = Inventory::parse(&text.expect("TOML"), "x.toml").expect("a good inventory");
             assert_eq!((written.accept == accept, written.client), (is_kept, expected), "{old:?}");
         }
+    }
+
+    #[test]
+    fn plain_hosts_keep_their_names_and_what_is_protected() {
+        let plain = |nodes: &[(&str, u8)]| {
+            let node = |&(name, last): &(&str, u8)| {
+                Node::new(name, format!("ssh:h{last}").parse().unwrap(), [10, 0, 0, last].into())
+            };
+            Inventory::new("", Timings::none(), nodes.iter().map(node).collect())
+        };
+        let ways = ["192.0.2.1", "192.0.2.2:22"].map(|way| way.parse::<Protected>().unwrap());
+        let old = Inventory { protect: vec![ways[0]], ..plain(&[("web", 1), ("backup", 3)]) };
+        let cluster = Some(plain(&[("h1", 1), ("h2", 2)]));
+        let mut found = DiscoveredCluster { cluster, ..DiscoveredCluster::default() };
+        found.way_in.extend(ways);
+        found.keep_old_tables(old, &|_| ());
+        let written = Inventory::parse(&found.written(&[]).unwrap(), "x.toml").unwrap();
+        assert_eq!((written.names(), &written.protect[..]), (vec!["web", "h2", "backup"], &ways[..]));
     }
 
     #[test]

@@ -1,11 +1,13 @@
 //! Finds a cluster from some of its machines, and returns its inventory.
 
 mod client;
+mod comments;
 mod compose;
 mod context;
 mod described;
 mod haproxy;
 mod inventory;
+mod merge;
 mod named;
 mod pair;
 mod places;
@@ -20,6 +22,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 use context::Notify;
 pub(crate) use context::{Context, RealHosts};
 pub(crate) use haproxy::known_as;
+pub(crate) use merge::{Merged, OldInventory};
 use netsplit_model::{
     cluster::{Inventory, InventoryFile, Sites, Target},
     system::System,
@@ -57,15 +60,16 @@ pub(crate) struct DescribedSystem {
 /// The result of a search.
 #[derive(Debug)]
 pub(crate) struct Discovery {
-    /// The text of the inventory's file.
+    /// The text of an inventory, without the old keys that only [`Discovery::merged`] keeps.
     pub inventory: String,
+    pub cluster: Option<Inventory>,
     /// The cluster in one line.
     pub summary: String,
     /// What netsplit could not find out.
     pub unknown: Vec<String>,
 }
 
-/// Finds the cluster. Keeps the operator's tables of the `old` inventory, if that is about the same cluster.
+/// Finds the cluster. The search takes the operator's choices from the `old` inventory, if that is about the same cluster.
 pub(crate) fn find(
     query: &Query,
     old: Option<InventoryFile>,
@@ -88,7 +92,7 @@ pub(crate) fn find(
     // netsplit may have asked a host twice.
     let mut distinct = BTreeSet::new();
     found.unknown.retain(|unknown| distinct.insert(unknown.clone()));
-    Ok(Discovery { inventory, summary: found.in_words(), unknown: found.unknown })
+    Ok(Discovery { inventory, summary: found.in_words(), cluster: found.cluster, unknown: found.unknown })
 }
 
 fn find_postgres(

@@ -14,6 +14,7 @@ use crate::{
     words::listed,
 };
 use netsplit_agent::host::namespace_of;
+use netsplit_model::shell;
 use netsplit_model::{
     agent::{Discovered, FoundPatroni, PatroniChoice, RefusalReason, Refused, Request, TO_THE_END},
     causes::in_a_line,
@@ -213,7 +214,7 @@ fn undecided(target: &Target, several: &[&FoundPatroni]) -> miette::Report {
         let paths = one.config.iter().chain(&one.data_dir).map(|path| path.display().to_string());
         let mut words = [one.scope_and_group(), one.name.clone()].into_iter().chain(paths);
         let is_unique = |word: &String| several.iter().filter(|other| other.is_called(word)).count() == 1;
-        format!("`--patroni {}`", words.find(is_unique).unwrap_or_else(|| one.name.clone()))
+        format!("`--patroni {}`", shell::word(words.find(is_unique).unwrap_or_else(|| one.name.clone())))
     };
     let help = format!("choose one with {}", listed(several.iter().map(option), " or "));
     miette!(help = help, "several Patronis run on {target}: {}", listed(several, " and "))

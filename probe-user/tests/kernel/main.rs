@@ -26,4 +26,5 @@ mod left_behind;
 mod link;
 mod manual;
 mod revert_all;
+mod secrets;
 mod verifier;

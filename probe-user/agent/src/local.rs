@@ -439,6 +439,7 @@ impl Local {
             Request::Connections(span) => {
                 return connections::watch(self.cluster()?, span, stop).map(Answer::Connections);
             }
+            Request::SecretDigests => return Ok(Answer::SecretDigests(secrets::digests(self.cluster()?))),
             Request::NodeRoles => return Ok(Answer::NodeRoles(observed(self.cluster()?).node_roles())),
             Request::ReadIds { node, run, within } => return self.read_ids(&node, &run, within, stop),
             Request::WithoutData(nodes) => lock(&self.watch).iter().for_each(|watch| watch.leave_out(&nodes)),

@@ -25,11 +25,12 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     clients::{ClientOrder, ClientsOrder},
-    cluster::{Inventory, Node, Target},
+    cluster::{Inventory, LogLocation, Node, Target},
     cut::CutRehearsal,
-    events::{EventSink, HostSeen, LeftBehind, NodeRole},
+    events::{EventSink, HostSeen, LeftBehind, LogEntry, NodeRole},
     lock,
     policy::Roles,
+    secrets::SecretDigests,
     traffic::CutTraffic,
 };
 
@@ -202,6 +203,25 @@ impl Fleet {
     fn tell_all(&self, request: &Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let done = at_once(&self.members.0, |member| member.ask::<()>(request.clone(), stop));
         done.into_iter().collect::<Result<(), _>>().map(|()| Answer::Done)
+    }
+
+    /// Returns a sink that masks the passwords of the pods' Patronis, which only their agents know.
+    fn masking(&self, cluster: &Inventory, events: &EventSink, stop: &StopCheck<'_>) -> EventSink {
+        let logged = cluster.nodes.iter().filter(|node| node.patroni_log == Some(LogLocation::Kubectl));
+        let members = logged.filter_map(|node| self.members.of(&node.transport).ok());
+        let mut digests = SecretDigests::default();
+        // A pod that does not answer refuses to watch, too.
+        for own in at_once(members, |member| member.ask::<SecretDigests>(Request::SecretDigests, stop))
+            .into_iter()
+            .flatten()
+        {
+            digests.extend(own);
+        }
+        let events = events.clone();
+        EventSink::to(move |event| {
+            let found = event.after::<LogEntry>().map_or_default(|entry| digests.found_in(&entry.text));
+            events.send(found.in_event(event));
+        })
     }
 
     /// Lets each host with a machine try what it can do.
@@ -519,7 +539,7 @@ impl Agent for Fleet {
             Request::Watch(_) => {
                 if let Some((cluster, events)) = &self.in_pods {
                     *lock(&self.api_watch) = Some(ApiWatch::begin(cluster, events));
-                    *lock(&self.logs) = Some(PodLogs::follow(cluster, events));
+                    *lock(&self.logs) = Some(PodLogs::follow(cluster, &self.masking(cluster, events, stop)));
                 }
                 self.introduce_cluster(stop);
                 self.tell_all(&request, stop)

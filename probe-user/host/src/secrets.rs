@@ -4,10 +4,12 @@ use std::io::{self, Write};
 
 use serde_json::Value;
 
+use crate::{PatroniConfig, is_here};
 use netsplit_model::{
     agent::{Answer, Refused},
+    cluster::Inventory,
     events::{CommandResult, EventSink, Observation},
-    secrets::{KNOWN, KnownSecrets, Secrets},
+    secrets::{KNOWN, KnownSecrets, SecretDigests, Secrets},
 };
 
 static OWN: KnownSecrets = KnownSecrets::new();
@@ -40,6 +42,15 @@ fn add_setting(secrets: &mut Secrets, key: &str, value: &Value) {
             secrets.add_script(&text);
         }
     }
+}
+
+/// Returns the digests of the passwords of this host's Patronis.
+pub fn digests(cluster: &Inventory) -> SecretDigests {
+    for node in cluster.nodes.iter().filter(|node| is_here(&node.transport)) {
+        // The observers report a configuration that cannot be read.
+        let _ = PatroniConfig::of(node);
+    }
+    OWN.now().digests()
 }
 
 /// Returns a sink that masks each event, and passes it on.

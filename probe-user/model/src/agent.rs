@@ -48,6 +48,7 @@ use netsplit_core::{
     events::{EdgeProbe, HostSeen, NodeRole, ProbeMet},
     policy::{NodePlan, Plan, Roles},
     proof::{self, PlannedEdge, RuleHits},
+    secrets::SecretDigests,
     traffic::CutTraffic,
 };
 use netsplit_text::packet::Packet;
@@ -102,6 +103,8 @@ pub enum Request {
     Roles,
     /// Run the system's `role` on each node that the agent can enter. Answer: a [`NodeRole`] for each.
     NodeRoles,
+    /// Read the passwords in the configuration of each Patroni that the agent can enter. Answer: their [`SecretDigests`].
+    SecretDigests,
     /// Run the system's `read` on a node. Answer: the ids that it printed.
     ReadIds {
         node: String,
@@ -276,6 +279,7 @@ pub enum Answer {
     Host(HostFacts),
     Roles(Roles),
     NodeRoles(BTreeMap<String, NodeRole>),
+    SecretDigests(SecretDigests),
     Slots(Slots),
     Ids(Vec<u64>),
     Identity(ClusterIdentity),

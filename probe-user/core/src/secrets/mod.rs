@@ -5,6 +5,7 @@
 
 mod command;
 mod data;
+mod digests;
 mod encoded;
 mod find;
 #[cfg(test)]
@@ -20,6 +21,7 @@ use std::{
 use crate::lock;
 
 pub use command::{outline, outline_of_arguments};
+pub use digests::SecretDigests;
 use find::names_a_secret;
 pub use netsplit_text::document::MASK;
 

@@ -252,3 +252,11 @@ fn only_the_first_program_of_a_script_is_shown() {
     }
     assert_eq!(outline_of_arguments(&["sh", "-c", "unlock 1"].map(str::to_owned)), "sh …");
 }
+
+#[test]
+fn a_secret_is_masked_by_its_digest() {
+    let digests = knowing("größe-7").digests();
+    let line = "login with –größe-7–, not größe-8";
+    assert_eq!(digests.found_in(line).in_text(line), "login with –***–, not größe-8");
+    assert_eq!(knowing("swordfish").digests(), super::SecretDigests::default());
+}

@@ -4,7 +4,7 @@ use std::{borrow::Cow, net::IpAddr, ops::Range};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{MASK, Secrets, command::labels_a_secret, encoded, names_a_secret};
+use super::{MASK, SecretDigests, Secrets, command::labels_a_secret, encoded, names_a_secret};
 use crate::events::{CONTAINER_STARTS, UNREAD_LOG, UNSEEN_LEADER};
 use netsplit_text::visible::visible;
 
@@ -94,6 +94,13 @@ impl Secrets {
             done = done.max(place.end);
         }
         Cow::Owned(masked + &text[done..])
+    }
+
+    /// Returns the digests of the secrets that are masked in every place. The hash of a word or a number would give it away.
+    pub fn digests(&self) -> SecretDigests {
+        SecretDigests::of(
+            self.forms.iter().map(String::as_str).filter(|form| self.look(form) == Look::Distinct),
+        )
     }
 
     fn look(&self, secret: &str) -> Look {

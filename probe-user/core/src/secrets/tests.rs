@@ -258,5 +258,5 @@ fn a_secret_is_masked_by_its_digest() {
     let digests = knowing("größe-7").digests();
     let line = "login with –größe-7–, not größe-8";
     assert_eq!(digests.found_in(line).in_text(line), "login with –***–, not größe-8");
-    assert_eq!(knowing("swordfish").digests(), super::SecretDigests::default());
+    assert_eq!(knowing("swordfish").digests(), SecretDigests::default());
 }

@@ -220,7 +220,7 @@ fn a_kept_inventory_has_no_password() {
         &inventory,
         netsplit_model::cluster::Sites::new(),
         &[],
-        Logs::Known,
+        crate::runner::Logs::Known,
     )
     .expect("two files");
     let kept = fs::read_to_string(folder.path().join("inventory.toml")).expect("an inventory");

@@ -265,7 +265,7 @@ fn begin(mut command: Command, host: &str, version: &str) -> Result<Option<Start
             let words = said.last();
             // ssh(1): 255 if an error occurred in ssh itself.
             return Err(failure(&if status.code() == Some(255) {
-                let host = netsplit_model::shell::word(host.to_string());
+                let host = netsplit_model::shell::word(host);
                 format!("ssh cannot connect: {words}; `ssh {host} true` has to work without a question")
             } else if status.signal().is_some() {
                 format!("no agent answered within {} s: {words}", CONNECT_TIMEOUT.as_secs())

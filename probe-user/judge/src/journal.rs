@@ -116,7 +116,7 @@ pub fn read<N: DeserializeOwned>(
             Ok(entry) => entries.push(entry),
             Err(_) if line.trim_ascii().is_empty() => {}
             Err(_) => {
-                tracing::warn!("line {number} of {} cannot be read, so netsplit skips it", path.display())
+                tracing::warn!("line {number} of {} cannot be read, so netsplit skips it", path.display());
             }
         }
     }

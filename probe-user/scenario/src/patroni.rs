@@ -163,7 +163,7 @@ impl LabNeeds {
         unmet.extend(self.unmet_timings(inventory.timings));
         for setting in self.not_set(inventory) {
             let need = UnmetNeed::new(format!("it must be a lab with {setting}"));
-            unmet.push(need.met_by(format!("--set {}", shell::word(setting.to_string()))));
+            unmet.push(need.met_by(format!("--set {}", shell::word(setting))));
         }
         unmet
     }

@@ -1,6 +1,6 @@
 //! The sites of a cluster: the tables `[site.NAME]` of its inventory.
 
-use std::{collections::BTreeMap, fs, io, path::Path};
+use std::{collections::BTreeMap, io, path::Path};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -59,12 +59,12 @@ command = 'PGPASSWORD=Zq7x-expect sleep 0.1; true'
 within = "1m"
 "#;
 
-const APPLICATION: &str = r#"
+const APPLICATION: &str = r"
 setup = 'PGPASSWORD=Zq7x-setup sleep 0.1; true'
 start = 'PGPASSWORD=Zq7x-app sleep 600; true'
 load = 'echo password=Zq7x-load; sleep 600; true'
 probe = 'PGPASSWORD=Zq7x-probe sleep 0.05; true'
-"#;
+";
 
 const CUT: &str = "[[rule]]\nnode = 'a'\nports = [7000]\naction = 'drop'\n";
 

@@ -345,7 +345,7 @@ machines = ['e1']
         file.save(&path).unwrap();
         assert_eq!(InventoryFile::load(&path).unwrap(), file);
         file.without_passwords().save(&path).unwrap();
-        assert!(!fs::read_to_string(&path).unwrap().contains("hunter22"));
+        assert!(!std::fs::read_to_string(&path).unwrap().contains("hunter22"));
         assert_eq!(InventoryFile::load(&path).unwrap().sites.len(), 3);
     }
 
